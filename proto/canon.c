@@ -179,10 +179,10 @@ static int dump_object(const json_t *v, const char *const *sets, struct buf *out
 static int dump_array(const json_t *v, struct buf *out, struct err *err)
 {
     buf_add(out, "[", 1);
-    for (size_t i = 0; i < json_array_size(v); i++) {
+    JSON_EACH_AT (i, item, v) {
         if (i > 0)
             buf_add(out, ",", 1);
-        int rc = dump_value(json_array_get(v, i), out, err);
+        int rc = dump_value(item, out, err);
         if (rc < 0)
             return rc;
     }

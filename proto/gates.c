@@ -4,6 +4,7 @@
 
 #include "proto/base/pattern.h"
 #include "proto/base/tidy.h"
+#include "proto/json_read.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
 #define APPROVALS_DEFAULT 1
@@ -19,10 +20,7 @@ static const char *const known[] = {
 
 static int check_members(const json_t *o, struct err *err)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)(uintptr_t)o, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, o) {
         size_t i = 0;
         while (known[i] != NULL && strcmp(known[i], key) != 0)
             i++;
@@ -88,8 +86,7 @@ static int read_list(const json_t *o, const char *key, size_t max, char ***ret, 
 static int read_tags(const json_t *o, const char *member, struct gate_tag **ret, size_t *ret_n,
                      struct err *err)
 {
-    json_t *tags = json_object_get(o, member), *value;
-    const char *key;
+    json_t *tags = json_object_get(o, member);
     if (tags == NULL)
         return 0;
     if (!json_is_object(tags) || json_object_size(tags) < 1 ||
@@ -97,8 +94,7 @@ static int read_tags(const json_t *o, const char *member, struct gate_tag **ret,
         return err_set(err, ERR_INVALID, "\"%s\" is not an object with 1 to %d members", member,
                        GATES_LIST_MAX);
     *ret = xcalloc(json_object_size(tags), sizeof **ret);
-    json_object_foreach(tags, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, tags) {
         if (!json_is_string(value))
             return err_set(err, ERR_INVALID, "\"%s\".\"%.40s\" must be a string", member, key);
         (*ret)[(*ret_n)++] = (struct gate_tag){xstrdup(key), xstrdup(json_string_value(value))};

@@ -48,11 +48,8 @@ void agent_checks_user(const struct agent *a, const struct api_client *user)
 
 static void report_users(const struct agent *a, Skein__HostChecks *checks)
 {
-    const char *name;
-    json_t *life;
     checks->users = xcalloc(json_object_size(a->checks->users), sizeof(Skein__UserCertificate *));
-    json_object_foreach(a->checks->users, name, life)
-    {
+    JSON_EACH_MEMBER (name, life, a->checks->users) {
         if (checks->n_users == USERS_MAX || roster_by_name(trust_roster(a->trust), name) == NULL)
             continue;
         Skein__UserCertificate *u = xmalloc(sizeof *u);

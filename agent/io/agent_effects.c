@@ -13,6 +13,7 @@
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 static void do_send(void *arg, struct effect *e)
 {
@@ -153,11 +154,8 @@ static void do_audited(void *arg, const json_t *record)
 {
     struct agent *a = arg;
     _cleanup_(buf_done) struct buf line = {0};
-    const char *key;
-    json_t *value;
     agent_audit_recorded(a->audit, record);
-    json_object_foreach((json_t *)(uintptr_t)record, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, record) {
         bool shown_otherwise = strcmp(key, "event") == 0 || strcmp(key, "at") == 0 ||
                                strcmp(key, "host") == 0 || strcmp(key, "digest") == 0;
         if (shown_otherwise || json_is_null(value))

@@ -50,23 +50,18 @@ struct agent_settings {
 static json_t *senders_values(json_t *values)
 {
     static const char *const prefixes[] = {"notices.", "report.", "issuer."};
-    json_t *found = json_object(), *value;
-    const char *key;
-    json_object_foreach(values, key, value)
-    {
+    json_t *found = json_object();
+    JSON_EACH_MEMBER (key, value, values)
         for (size_t i = 0; i < ARRAY_SIZE(prefixes); i++)
             if (strncmp(key, prefixes[i], strlen(prefixes[i])) == 0)
                 json_object_set(found, key, value);
-    }
     return found;
 }
 
 static json_t *shown(const struct agent_settings *s)
 {
-    json_t *list = effective_shown(s->effective), *one;
-    size_t i;
-    json_array_foreach(list, i, one)
-    {
+    json_t *list = effective_shown(s->effective);
+    JSON_EACH (one, list) {
         const Skein__Vote *v =
             settings_vote(s->held, json_string_value(json_object_get(one, "key")));
         if (v == NULL)

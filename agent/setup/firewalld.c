@@ -85,8 +85,8 @@ static int add_source(firewalld_run *run, const char *source, json_t *networks, 
 
 static bool any_contains(const json_t *networks, const char *address)
 {
-    for (size_t i = 0; i < json_array_size(networks); i++)
-        if (network_contains(text(json_array_get(networks, i)), address))
+    JSON_EACH (network, networks)
+        if (network_contains(text(network), address))
             return true;
     return false;
 }
@@ -108,24 +108,21 @@ int firewalld_zones_for(firewalld_run *run, const char *interface, const json_t 
                         json_t *zones, struct err *err)
 {
     _cleanup_json_ json_t *active = NULL, *default_zone = NULL, *matched = json_object();
-    const char *zone;
-    json_t *bindings;
     if (read_zones(run, &active, &default_zone, err) < 0)
         return -(int)err->code;
     const char *interface_zone = text(default_zone);
-    json_object_foreach(active, zone, bindings)
-    {
+    JSON_EACH_MEMBER (zone, bindings, active) {
         const json_t *interfaces = json_object_get(bindings, "interfaces");
         const json_t *sources = json_object_get(bindings, "sources");
         _cleanup_json_ json_t *networks = json_array();
-        for (size_t i = 0; i < json_array_size(interfaces); i++)
-            if (strcmp(text(json_array_get(interfaces, i)), interface) == 0)
+        JSON_EACH (item, interfaces)
+            if (strcmp(text(item), interface) == 0)
                 interface_zone = zone;
-        for (size_t i = 0; i < json_array_size(sources); i++)
-            if (add_source(run, text(json_array_get(sources, i)), networks, err) < 0)
+        JSON_EACH (source, sources)
+            if (add_source(run, text(source), networks, err) < 0)
                 return -(int)err->code;
-        for (size_t i = 0; i < json_array_size(peers); i++) {
-            const char *peer = text(json_array_get(peers, i));
+        JSON_EACH (entry, peers) {
+            const char *peer = text(entry);
             if (any_contains(networks, peer)) {
                 json_object_set_new(zones, zone, json_true());
                 json_object_set_new(matched, peer, json_true());
@@ -169,11 +166,9 @@ static void set_range(struct port_set *set, const char *range, bool value)
 static void remove_ports(struct port_set *closed, const json_t *settings)
 {
     const json_t *ports = setting(settings, "ports");
-    for (size_t i = 0; i < json_array_size(ports); i++) {
-        const json_t *pair = json_array_get(ports, i);
+    JSON_EACH (pair, ports)
         if (strcmp(text(json_array_get(pair, 1)), "tcp") == 0)
             set_range(closed, text(json_array_get(pair, 0)), false);
-    }
 }
 
 /* A service that the running firewalld does not know yet opens nothing. */
@@ -250,13 +245,13 @@ int firewalld_closed(firewalld_run *run, const char *zone, bool permanent, const
         return -(int)err->code;
     const json_t *services = setting(settings, "services"), *rules = setting(settings, "rules_str");
     bool accepts_all = strcmp(text(setting(settings, "target")), "ACCEPT") == 0;
-    for (size_t i = 0; i < json_array_size(wanted); i++)
-        set_range(closed, text(json_array_get(wanted, i)), !accepts_all);
+    JSON_EACH (item, wanted)
+        set_range(closed, text(item), !accepts_all);
     remove_ports(closed, settings);
-    for (size_t i = 0; i < json_array_size(services); i++)
-        remove_service(run, closed, text(json_array_get(services, i)));
-    for (size_t i = 0; i < json_array_size(rules); i++)
-        remove_rule(run, closed, text(json_array_get(rules, i)), peers);
+    JSON_EACH (service, services)
+        remove_service(run, closed, text(service));
+    JSON_EACH (rule, rules)
+        remove_rule(run, closed, text(rule), peers);
     *ret = ranges_of(closed);
     return 0;
 }

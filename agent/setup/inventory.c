@@ -180,13 +180,9 @@ static int take_host(const char *name, const json_t *variables, struct inventory
 static int nothing_chosen(const json_t *groups, const char *what, const char *only, struct err *err)
 {
     _cleanup_(buf_done) struct buf names = {0};
-    const char *name;
-    json_t *g;
-    json_object_foreach((json_t *)(uintptr_t)groups, name, g)
-    {
+    JSON_EACH_MEMBER (name, g, groups)
         if (strcmp(name, "_meta") != 0 && strcmp(name, "ungrouped") != 0)
             buf_addf(&names, "%s %s", names.len > 0 ? "," : "", name);
-    }
     if (only == NULL)
         return err_set(err, ERR_NOT_FOUND, "%s contains no hosts", what);
     return err_set(err, ERR_NOT_FOUND,

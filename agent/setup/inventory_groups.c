@@ -63,10 +63,8 @@ static int expand_all(json_t *groups, struct err *err)
 {
     struct expansion x = {.is_plain_list = json_object_size(groups) == 1 &&
                                            json_object_get(groups, "ungrouped") != NULL};
-    const char *name, *pattern;
-    json_t *g;
-    json_object_foreach(groups, name, g)
-    {
+    const char *pattern;
+    JSON_EACH_MEMBER (name, g, groups) {
         _cleanup_json_ json_t *hosts = x.hosts = json_object();
         json_object_foreach(json_object_get(g, "hosts"), pattern, x.variables)
         {
@@ -169,8 +167,6 @@ static const char *group_in_cycle(struct tree *t)
 /* Makes each group deeper than its parents, in topological order (Kahn, 1962). */
 static int set_depths(struct tree *t, struct err *err)
 {
-    const char *name;
-    json_t *unused;
     size_t n = 0;
     for (size_t i = 0; i < t->n; i++)
         if (t->groups[i].waiting == 0)
@@ -179,8 +175,7 @@ static int set_depths(struct tree *t, struct err *err)
         const struct group *g = t->queue[i];
         if (g->depth > DEPTH_MAX)
             return err_set(err, ERR_LIMIT, "groups are nested more than %d levels deep", DEPTH_MAX);
-        json_object_foreach(json_object_get(g->members, "children"), name, unused)
-        {
+        JSON_EACH_MEMBER (name, unused, json_object_get(g->members, "children")) {
             struct group *child = find_group(t, name);
             if (child == NULL)
                 continue;
@@ -221,15 +216,12 @@ static void visit(struct tree *t, struct group *g, size_t *n)
 /* listed is {GROUP: the host's variables in that group}, in the file's order. */
 static json_t *describe(struct tree *t, json_t *listed)
 {
-    json_t *holders = json_pack("{s:b}", "all", 1), *variables = json_object(), *own;
-    const char *name;
+    json_t *holders = json_pack("{s:b}", "all", 1), *variables = json_object();
     size_t n = 0;
     t->hosts++;
     visit(t, find_group(t, "all"), &n);
-    json_object_foreach(listed, name, own)
-    {
+    JSON_EACH_MEMBER (name, own, listed)
         visit(t, find_group(t, name), &n);
-    }
     for (size_t i = 0; i < n; i++)
         for (size_t k = 0; k < t->queue[i]->n_parents; k++)
             visit(t, &t->groups[t->queue[i]->parents[k]], &n);
@@ -239,21 +231,17 @@ static json_t *describe(struct tree *t, json_t *listed)
         json_object_set_new(holders, t->queue[i]->name, json_true());
         copy_variables(variables, json_object_get(t->queue[i]->members, "vars"));
     }
-    json_object_foreach(listed, name, own)
-    {
+    JSON_EACH_MEMBER (name, own, listed)
         json_object_update(variables, own);
-    }
     return json_pack("{s:o, s:o}", "groups", holders, "vars", variables);
 }
 
 /* Returns {HOST: {GROUP: the host's variables in that group}}. */
 static json_t *list_hosts(const struct tree *t)
 {
-    json_t *hosts = json_object(), *own;
-    const char *name;
+    json_t *hosts = json_object();
     for (size_t i = 0; i < t->n; i++)
-        json_object_foreach(json_object_get(t->groups[i].members, "hosts"), name, own)
-        {
+        JSON_EACH_MEMBER (name, own, json_object_get(t->groups[i].members, "hosts")) {
             if (json_object_get(hosts, name) == NULL)
                 json_object_set_new(hosts, name, json_object());
             json_object_set_nocheck(json_object_get(hosts, name), t->groups[i].name, own);

@@ -5,6 +5,7 @@
 #include <regex.h>
 
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 #define PARTS_MAX 1000
 
@@ -97,13 +98,9 @@ static bool matches(const struct part *p, const char *name)
 
 static bool matches_a_key(const struct part *p, const json_t *object)
 {
-    const char *key;
-    json_t *unused;
-    json_object_foreach((json_t *)(uintptr_t)object, key, unused)
-    {
+    JSON_EACH_MEMBER (key, unused, object)
         if (strcmp(key, "_meta") != 0 && matches(p, key))
             return true;
-    }
     return false;
 }
 

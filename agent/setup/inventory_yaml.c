@@ -13,19 +13,13 @@
 /* ansible-inventory prints a string from an untrusted source as {"__ansible_unsafe": STRING}. */
 static json_t *unwrapped(json_t *v)
 {
-    json_t *inner = json_object_get(v, "__ansible_unsafe"), *child;
-    const char *key;
-    size_t i;
+    json_t *inner = json_object_get(v, "__ansible_unsafe");
     if (json_is_string(inner))
         return inner;
-    json_object_foreach(v, key, child)
-    {
+    JSON_EACH_MEMBER (key, child, v)
         json_object_set(v, key, unwrapped(child));
-    }
-    json_array_foreach(v, i, child)
-    {
+    JSON_EACH_AT (i, child, v)
         json_array_set(v, i, unwrapped(child));
-    }
     return v;
 }
 
@@ -49,29 +43,21 @@ static int parse(const char *text, const char *what, json_t **ret, struct err *e
 /* "hosts" may be a list, as ansible-inventory has it, or a single name. */
 static json_t *as_members(const json_t *v)
 {
-    json_t *o = json_object(), *value;
-    const char *key;
-    size_t i;
-    const json_t *item;
+    json_t *o = json_object();
     if (json_is_string(v))
         json_object_set_new(o, json_string_value(v), json_object());
-    json_array_foreach(v, i, item)
-    {
+    JSON_EACH (item, v)
         if (json_is_string(item))
             json_object_set_new(o, json_string_value(item), json_object());
-    }
-    json_object_foreach((json_t *)(uintptr_t)v, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, v)
         json_object_set_new(o, key, json_is_object(value) ? json_incref(value) : json_object());
-    }
     return o;
 }
 
 static int flatten(json_t *to, const char *name, const json_t *group, const char *what,
                    unsigned depth, struct err *err)
 {
-    json_t *own = json_object_get(to, name), *child;
-    const char *key;
+    json_t *own = json_object_get(to, name);
     if (depth > DEPTH_MAX)
         return err_set(err, ERR_LIMIT, "%s: groups are nested more than %d levels deep", what,
                        DEPTH_MAX);
@@ -79,20 +65,17 @@ static int flatten(json_t *to, const char *name, const json_t *group, const char
         own = json_pack("{s:{}, s:{}, s:{}}", "hosts", "children", "vars");
         json_object_set_new(to, name, own);
     }
-    json_object_foreach((json_t *)(uintptr_t)group, key, child)
-    {
+    JSON_EACH_MEMBER (key, child, group)
         if (strcmp(key, "hosts") != 0 && strcmp(key, "children") != 0 && strcmp(key, "vars") != 0)
             return err_set(
                 err, ERR_INVALID,
                 "%s: group %.60s has the unknown key \"%.60s\"; expected hosts, children or vars",
                 what, name, key);
-    }
     _cleanup_json_ json_t *hosts = as_members(json_object_get(group, "hosts"));
     _cleanup_json_ json_t *children = as_members(json_object_get(group, "children"));
     json_object_update_recursive(json_object_get(own, "hosts"), hosts);
     json_object_update(json_object_get(own, "vars"), json_object_get(group, "vars"));
-    json_object_foreach(children, key, child)
-    {
+    JSON_EACH_MEMBER (key, child, children) {
         json_object_set_new(json_object_get(own, "children"), key, json_object());
         if (flatten(to, key, child, what, depth + 1, err) < 0)
             return -(int)err->code;
@@ -103,25 +86,20 @@ static int flatten(json_t *to, const char *name, const json_t *group, const char
 /* {"_meta": {"hostvars": {HOST: {...}}}}: variables that ansible-inventory has worked out. */
 static void take_variables(json_t *groups, const json_t *meta)
 {
-    const char *key;
-    json_t *variables, *hosts = json_pack("{s:{}, s:{}, s:{}}", "hosts", "children", "vars");
-    json_object_foreach(json_object_get(meta, "hostvars"), key, variables)
-    {
+    json_t *hosts = json_pack("{s:{}, s:{}, s:{}}", "hosts", "children", "vars");
+    JSON_EACH_MEMBER (key, variables, json_object_get(meta, "hostvars"))
         json_object_set(json_object_get(hosts, "hosts"), key, variables);
-    }
     json_object_set_new(groups, "_meta", hosts);
 }
 
 int inventory_read_yaml(const char *text, const char *what, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    json_t *groups, *group;
-    const char *key;
+    json_t *groups;
     if (parse(text, what, &doc, err) < 0)
         return -(int)err->code;
     groups = json_object();
-    json_object_foreach(doc, key, group)
-    {
+    JSON_EACH_MEMBER (key, group, doc) {
         if (strcmp(key, "_meta") != 0 && flatten(groups, key, group, what, 0, err) < 0) {
             json_decref(groups);
             return -(int)err->code;

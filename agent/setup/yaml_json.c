@@ -18,8 +18,8 @@ static void merge(json_t *o)
     _cleanup_json_ json_t *from = json_incref(json_object_get(o, "<<"));
     json_object_del(o, "<<");
     json_object_update_missing(o, from);
-    for (size_t i = 0; i < json_array_size(from); i++)
-        json_object_update_missing(o, json_array_get(from, i));
+    JSON_EACH (item, from)
+        json_object_update_missing(o, item);
 }
 
 static json_t *mapping_of(struct reader *r, const yaml_node_t *n, unsigned depth)

@@ -95,25 +95,17 @@ static bool held(const struct checker *c, const json_t *vm)
 
 static bool has_fixed_device(const json_t *vm)
 {
-    size_t i;
-    const json_t *d;
-    json_array_foreach(json_object_get(vm, "devices"), i, d)
-    {
+    JSON_EACH (d, json_object_get(vm, "devices"))
         if (!json_is_true(json_object_get(d, "migratable")))
             return true;
-    }
     return false;
 }
 
 static bool in_flight(const struct checker *c, int vm)
 {
-    size_t i;
-    const json_t *f;
-    json_array_foreach(json_object_get(c->w.doc, "in_flight"), i, f)
-    {
+    JSON_EACH (f, json_object_get(c->w.doc, "in_flight"))
         if (world_vm(&c->w, text(f, "vm"), text(f, "vm")) == vm)
             return true;
-    }
     return false;
 }
 
@@ -295,20 +287,17 @@ static void check_in_place(struct checker *c, const char *id, const json_t *a, c
 static void check_copy(struct checker *c, const char *id, const json_t *a)
 {
     const char *name = text(a, "vm"), *uuid = json_string_value(json_object_get(a, "uuid"));
-    const json_t *parameters = json_object_get(a, "parameters"), *pool;
+    const json_t *parameters = json_object_get(a, "parameters");
     int v = world_vm(&c->w, name, uuid), at = world_host(&c->w, text(a, "from"));
     bool found = false;
-    size_t i;
     if (v < 0 || at < 0 || at != world_host(&c->w, text(a, "to")) || c->w.vms[v].at != at) {
         find(c, id, FIT_PLACE,
              "the action names VM %s on host %s, but the snapshot has no such VM on that host",
              name, text(a, "from"));
         return;
     }
-    json_array_foreach(json_object_get(c->w.hosts[at].json, "storage"), i, pool)
-    {
+    JSON_EACH (pool, json_object_get(c->w.hosts[at].json, "storage"))
         found = found || strcmp(text(pool, "name"), text(parameters, "pool")) == 0;
-    }
     if (!found)
         find(c, id, FIT_COMPATIBILITY, "%s has no pool \"%s\"", text(a, "from"),
              text(parameters, "pool"));
@@ -371,10 +360,7 @@ static void check_action(struct checker *c, const json_t *a)
 static int64_t reserved(const struct checker *c, int host, const char *what)
 {
     int64_t sum = 0;
-    size_t i;
-    const json_t *r;
-    json_array_foreach(json_object_get(c->w.doc, "reservations"), i, r)
-    {
+    JSON_EACH (r, json_object_get(c->w.doc, "reservations")) {
         int v = world_vm(&c->w, text(r, "vm"), text(r, "vm"));
         if (strcmp(text(r, "host"), c->w.hosts[host].name) == 0 && (v < 0 || !in_flight(c, v)))
             sum += json_integer_value(json_object_get(r, what));
@@ -385,10 +371,7 @@ static int64_t reserved(const struct checker *c, int host, const char *what)
 /* Room promised to VMs that were under way to h when the snapshot was taken. */
 static void add_flights(const struct checker *c, int h, int64_t *memory, int64_t *vcpus)
 {
-    size_t i;
-    const json_t *f;
-    json_array_foreach(json_object_get(c->w.doc, "in_flight"), i, f)
-    {
+    JSON_EACH (f, json_object_get(c->w.doc, "in_flight")) {
         int v = world_vm(&c->w, text(f, "vm"), text(f, "vm"));
         if (v < 0 || !c->w.vms[v].counts || world_host(&c->w, text(f, "to")) != h ||
             c->w.vms[v].at == h)
@@ -513,13 +496,11 @@ static bool receives(const struct checker *c, int h)
 static void check_capacity(struct checker *c)
 {
     for (int h = 0; h < c->w.n_hosts; h++) {
-        size_t i;
-        const json_t *pool;
         if (!receives(c, h))
             continue;
         check_plain(c, h);
         check_physical(c, h);
-        json_array_foreach(json_object_get(c->w.hosts[h].json, "hugepages"), i, pool)
+        JSON_EACH (pool, json_object_get(c->w.hosts[h].json, "hugepages"))
             check_pages(c, h, pool);
         check_disk(c, h);
     }
@@ -653,12 +634,11 @@ static void end_step(struct checker *c)
 
 static void check_step(struct checker *c, const json_t *step)
 {
-    size_t i;
-    const json_t *a;
     const json_t *actions = json_object_get(step, "actions");
     if (json_array_size(actions) == 0)
         find(c, "", FIT_ORDER, "the plan has a step without actions");
-    json_array_foreach(actions, i, a) check_action(c, a);
+    JSON_EACH (a, actions)
+        check_action(c, a);
     check_capacity(c);
     check_limits(c);
     check_rules_during(c);
@@ -675,12 +655,8 @@ static void check_step(struct checker *c, const json_t *step)
 static void check_ids(struct checker *c, const json_t *steps)
 {
     _cleanup_json_ json_t *seen = json_object();
-    size_t i, k;
-    const json_t *step, *a;
-    json_array_foreach(steps, i, step)
-    {
-        json_array_foreach(json_object_get(step, "actions"), k, a)
-        {
+    JSON_EACH (step, steps) {
+        JSON_EACH (a, json_object_get(step, "actions")) {
             const char *id = text(a, "id");
             if (id[0] == '\0' || json_object_get(seen, id) != NULL)
                 find(c, id, FIT_ID, "an action's ID is missing or not unique");

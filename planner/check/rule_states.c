@@ -102,9 +102,8 @@ json_t *rule_states(json_t *snapshot)
     struct err err;
     if (world_open(snapshot, &w, &err) < 0)
         return states;
-    for (size_t i = 0; i < json_array_size(rules); i++)
-        json_object_set_new(states, text_of(json_array_get(rules, i), "name"),
-                            json_pack("{s:b}", "violated", false));
+    JSON_EACH (rule, rules)
+        json_object_set_new(states, text_of(rule, "name"), json_pack("{s:b}", "violated", false));
 
     for (const struct w_rule *r = w.rules; r < w.rules + w.n_rules; r++) {
         /* The name of a group is "RULE (KEY=VALUE)". */

@@ -1,6 +1,7 @@
 #include "planner/check/site_pairs.h"
 
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 struct crossing {
     const json_t *link, *from, *to;
@@ -33,8 +34,7 @@ static json_t *read_pairs(const struct crossing *x, const char *key)
 static json_t *translate_networks(const json_t *networks, const json_t *pairs)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(networks); i++) {
-        json_t *name = json_array_get(networks, i);
+    JSON_EACH (name, networks) {
         json_t *other =
             json_is_string(name) ? json_object_get(pairs, json_string_value(name)) : NULL;
         json_array_append(list, other != NULL ? other : name);
@@ -51,10 +51,8 @@ static bool has_kind(const char *need, const char *kinds)
 /* Returns NULL if the mapping removes the need. */
 static json_t *translate_need(const char *need, json_t *pairs)
 {
-    const char *value = strchr(need, ':'), *name;
-    json_t *other;
-    json_object_foreach(pairs, name, other)
-    {
+    const char *value = strchr(need, ':');
+    JSON_EACH_MEMBER (name, other, pairs) {
         size_t n = strlen(name);
         if (value == NULL || strncmp(value + 1, name, n) != 0 ||
             (value[n + 1] != '\0' && value[n + 1] != ' '))
@@ -69,8 +67,8 @@ static json_t *translate_need(const char *need, json_t *pairs)
 static json_t *translate_needs(const json_t *needs, json_t *networks, json_t *pools)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(needs); i++) {
-        const char *need = json_string_value(json_array_get(needs, i));
+    JSON_EACH (item, needs) {
+        const char *need = json_string_value(item);
         if (need == NULL)
             continue;
         json_t *pairs = has_kind(need, "|pool|") ? pools : NULL;
@@ -85,10 +83,9 @@ static json_t *translate_needs(const json_t *needs, json_t *networks, json_t *po
 
 static const json_t *find_storage(const json_t *host, const char *name)
 {
-    const json_t *list = json_object_get(host, "storage");
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (strcmp(text(json_array_get(list, i), "name"), name) == 0)
-            return json_array_get(list, i);
+    JSON_EACH (item, json_object_get(host, "storage"))
+        if (strcmp(text(item, "name"), name) == 0)
+            return item;
     return NULL;
 }
 
@@ -110,10 +107,8 @@ static json_t *pool_name(const json_t *host, const char *side)
 /* The source's local pools, and the destination's pools that they are mapped to. */
 static json_t *read_pools(const struct crossing *x)
 {
-    json_t *sides = read_pairs(x, "pools"), *pools = json_object(), *to;
-    const char *from;
-    json_object_foreach(sides, from, to)
-    {
+    json_t *sides = read_pairs(x, "pools"), *pools = json_object();
+    JSON_EACH_MEMBER (from, to, sides) {
         json_t *name = pool_name(x->from, from);
         const char *pool = json_is_string(name) ? json_string_value(name) : "";
         if (json_is_false(json_object_get(find_storage(x->from, pool), "shared")))
@@ -130,8 +125,8 @@ static bool has_replica(const struct crossing *x, const json_t *replicated, cons
     const json_t *list = json_object_get(x->to, "storage");
     if (here == NULL || json_object_get(replicated, name) == NULL)
         return false;
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *there = strstr(text(json_array_get(list, i), "mount"), " on /");
+    JSON_EACH (item, list) {
+        const char *there = strstr(text(item, "mount"), " on /");
         if (there != NULL && strcmp(here, there) == 0)
             return true;
     }
@@ -142,8 +137,7 @@ static void translate_storage(const struct crossing *x, const json_t *pools, jso
 {
     const json_t *storage = json_object_get(vm, "storage");
     json_t *replicated = read_pairs(x, "replicated"), *kept = json_array(), *mapped = json_array();
-    for (size_t i = 0; i < json_array_size(storage); i++) {
-        json_t *item = json_array_get(storage, i);
+    JSON_EACH (item, storage) {
         const char *name = json_is_string(item) ? json_string_value(item) : text(item, "name");
         if (!has_replica(x, replicated, name))
             json_array_append(kept, item);
@@ -162,8 +156,8 @@ static bool find_crossing(const struct world *w, int from, int to, struct crossi
         return false;
     *ret = (struct crossing){.from = w->hosts[from].json, .to = w->hosts[to].json};
     const char *here = text(ret->from, "site"), *there = text(ret->to, "site");
-    for (size_t i = 0; i < json_array_size(links); i++) {
-        ret->link = json_array_get(links, i);
+    JSON_EACH (item, links) {
+        ret->link = item;
         ret->backward = strcmp(text(ret->link, "b"), here) == 0;
         if (strcmp(text(ret->link, ret->backward ? "b" : "a"), here) == 0 &&
             strcmp(text(ret->link, ret->backward ? "a" : "b"), there) == 0)

@@ -45,10 +45,7 @@ static bool zero(const json_t *o, const char *key)
 static double pools_mib(const json_t *host, bool *known, bool *plausible)
 {
     double sum = 0;
-    size_t i;
-    const json_t *p;
-    json_array_foreach(json_object_get(host, "hugepages"), i, p)
-    {
+    JSON_EACH (p, json_object_get(host, "hugepages")) {
         if (!json_is_number(json_object_get(p, "total")))
             *known = false;
         if (exceeds(p, "free", "total"))
@@ -60,9 +57,8 @@ static double pools_mib(const json_t *host, bool *known, bool *plausible)
 
 static void read_host(const json_t *o, struct w_host *h)
 {
-    const json_t *cpu = json_object_get(o, "cpu"), *memory = json_object_get(o, "memory"), *s;
+    const json_t *cpu = json_object_get(o, "cpu"), *memory = json_object_get(o, "memory");
     bool known = true, plausible = true;
-    size_t i;
     *h = (struct w_host){.name = text(o, "name"),
                          .state = text(o, "state"),
 
@@ -74,8 +70,8 @@ static void read_host(const json_t *o, struct w_host *h)
                 !zero(memory, "total_mib") && !exceeds(memory, "used_mib", "total_mib") &&
                 !exceeds(memory, "reserved_mib", "total_mib") &&
                 !(pools > number_or(memory, "total_mib", INFINITY));
-    json_array_foreach(json_object_get(o, "storage"), i, s) plausible =
-        plausible && !exceeds(s, "free_mib", "total_mib");
+    JSON_EACH (s, json_object_get(o, "storage"))
+        plausible = plausible && !exceeds(s, "free_mib", "total_mib");
     h->plausible = plausible;
     int64_t total = amount(memory, "total_mib", false);
     double rest = (double)total - ceil(number_or(memory, "reserved_mib", 0)) - pools;
@@ -128,20 +124,16 @@ static void measure_physical(struct world *w)
 
 static bool tags_fit(const json_t *have, const json_t *want)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)want, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, want)
         if (!json_equal(json_object_get(have, key), value))
             return false;
-    }
     return true;
 }
 
 static bool lacks_all(const json_t *tags, const json_t *keys)
 {
-    for (size_t i = 0; i < json_array_size(keys); i++)
-        if (json_object_get(tags, json_string_value(json_array_get(keys, i))) != NULL)
+    JSON_EACH (key, keys)
+        if (json_object_get(tags, json_string_value(key)) != NULL)
             return false;
     return true;
 }
@@ -166,8 +158,8 @@ static void read_members(const struct world *w, const json_t *o, struct w_rule *
         if (tags_fit(tags, select) && lacks_all(tags, without))
             r->vms[r->n_vms++] = v;
     }
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *name = json_string_value(json_array_get(names, i));
+    JSON_EACH_AT (i, item, names) {
+        const char *name = json_string_value(item);
         int v = name == NULL ? -1 : world_vm(w, name, name);
         if (v >= 0)
             add_member(r, v);
@@ -196,16 +188,14 @@ static void read_rule(const struct world *w, const json_t *o, struct w_rule *r)
         if (tags_fit(json_object_get(w->vms[v].json, "tags"), second))
             add_member(r, v);
     r->hosts = xcalloc((size_t)w->n_hosts + 1, sizeof *r->hosts);
-    size_t i;
-    const json_t *name, *select = json_object_get(o, "select_hosts");
+    const json_t *select = json_object_get(o, "select_hosts");
     const json_t *without = json_object_get(o, "hosts_without_tags");
     for (int h = 0; (json_is_object(select) || json_array_size(without) > 0) && h < w->n_hosts;
          h++) {
         const json_t *tags = json_object_get(w->hosts[h].json, "tags");
         r->hosts[h] = tags_fit(tags, select) && lacks_all(tags, without);
     }
-    json_array_foreach(json_object_get(o, "hosts"), i, name)
-    {
+    JSON_EACH (name, json_object_get(o, "hosts")) {
         int h = json_is_string(name) ? world_host(w, json_string_value(name)) : -1;
         if (h >= 0)
             r->hosts[h] = true;
@@ -232,7 +222,7 @@ static json_t *group_members(const struct world *w, const struct w_rule *r, cons
 /* A rule with "each" becomes one rule for each group. */
 static void add_rules(struct world *w, const json_t *o, size_t *cap)
 {
-    const char *each = text(o, "each"), *value;
+    const char *each = text(o, "each");
     struct w_rule all;
     read_rule(w, o, &all);
     if (each == NULL) {
@@ -242,9 +232,7 @@ static void add_rules(struct world *w, const json_t *o, size_t *cap)
     }
     const char *tag = strncmp(each, "tag:", 4) == 0 ? each + 4 : NULL;
     _cleanup_json_ json_t *groups = group_members(w, &all, tag);
-    json_t *members;
-    json_object_foreach(groups, value, members)
-    {
+    JSON_EACH_MEMBER (value, members, groups) {
         struct w_rule r = all;
         r.name = r.own_name = xasprintf("%s (%s=%s)", all.name, tag != NULL ? tag : "owner", value);
         r.hosts = xmemdup(all.hosts, ((size_t)w->n_hosts + 1) * sizeof *all.hosts);
@@ -362,8 +350,8 @@ static void read_all(struct world *w)
         enter(w->uuid_index, w->vms[w->n_vms].uuid, w->n_vms);
     }
     measure_physical(w);
-    for (size_t i = 0; i < json_array_size(rules); i++)
-        add_rules(w, json_array_get(rules, i), &cap_rules);
+    JSON_EACH (rule, rules)
+        add_rules(w, rule, &cap_rules);
     w->total = limit(limits, "total", 5);
     w->inflow = limit(limits, "inflow_per_host", 1);
     w->outflow = limit(limits, "outflow_per_host", 2);

@@ -60,8 +60,7 @@ static json_t *hosts_not_in(const struct model *m, const json_t *on)
 static void add_differences(const struct model *m, json_t *ret)
 {
     _cleanup_json_ json_t *all = json_object();
-    json_t *out = json_array(), *on;
-    const char *what;
+    json_t *out = json_array();
     for (int h = 0; h < m->n_hosts; h++) {
         const struct model_host *host = &m->hosts[h];
         for (int i = 0; i < host->networks.n; i++)
@@ -76,8 +75,7 @@ static void add_differences(const struct model *m, json_t *ret)
         if (host->libvirt != NULL)
             note(all, "libvirt", host->libvirt, host->name);
     }
-    json_object_foreach(all, what, on)
-    {
+    JSON_EACH_MEMBER (what, on, all) {
         json_t *not_on = hosts_not_in(m, on);
         if (json_array_size(not_on) > 0)
             json_array_append_new(

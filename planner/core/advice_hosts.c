@@ -144,8 +144,7 @@ static json_t *names_of(const struct model *m, const json_t *list, int64_t *ret_
 {
     json_t *names = json_array();
     *ret_mib = 0;
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *item = json_array_get(list, i);
+    JSON_EACH (item, list) {
         int vm = model_find_vm(m, text_or(item, "uuid", text_at(item, "vm")));
         json_array_append(names, json_object_get(item, "vm"));
         if (vm >= 0)
@@ -172,8 +171,7 @@ static int assess_by_plans(struct assessment *a, int host, struct err *err)
               number_at(drain, "ms"), names_of(m, blocked, &mib));
     json_object_del(host_json(a, host), "estimated");
     json_array_clear(a->stuck[host]);
-    for (size_t i = 0; i < json_array_size(blocked); i++) {
-        json_t *vm = json_array_get(blocked, i);
+    JSON_EACH (vm, blocked) {
         json_object_del(vm, "uuid");
         json_object_del(vm, "fallback");
         json_array_append(a->stuck[host], vm);

@@ -92,8 +92,8 @@ static void describe_storage(struct place_job *job, const json_t *request, json_
     const json_t *disks = json_object_get(request, "disks");
     _cleanup_json_ json_t *storage = json_array();
     json_array_extend(storage, json_object_get(request, "storage"));
-    for (size_t i = 0; i < json_array_size(disks); i++) {
-        const char *path = json_string_value(json_array_get(disks, i));
+    JSON_EACH (disk, disks) {
+        const char *path = json_string_value(disk);
         const char *name = storage_of(job->base, path);
         if (name != NULL)
             json_array_append_new(storage, json_string(name));
@@ -190,9 +190,9 @@ static void list_reserved(struct place_job *job, const json_t *reserved, json_t 
     job->previous_host = xcalloc((size_t)job->count, sizeof *job->previous_host);
     for (int k = 0; k < job->count; k++)
         job->previous_host[k] = MODEL_NONE;
-    for (size_t i = 0; i < json_array_size(reserved); i++) {
-        json_t *vm = json_object_get(json_array_get(reserved, i), "vm");
-        const char *name = text_at(json_array_get(reserved, i), "host");
+    JSON_EACH (item, reserved) {
+        json_t *vm = json_object_get(item, "vm");
+        const char *name = text_at(item, "host");
         int host = name != NULL ? model_find_host(job->base, name) : MODEL_NONE;
         bool own = false;
         for (size_t k = 0; k < json_array_size(job->vms) && !own; k++) {
@@ -315,8 +315,7 @@ static void stage(struct place_job *job, const struct model_vm *like)
 /* A request for a new VM may be repeated after the VM was created. */
 static int find_created(struct place_job *job, struct err *err)
 {
-    for (size_t i = 0; i < json_array_size(job->vms); i++) {
-        const json_t *vm = json_array_get(job->vms, i);
+    JSON_EACH (vm, job->vms) {
         const char *uuid = text_at(vm, "uuid"), *name = text_at(vm, "name");
         int v = uuid != NULL ? model_find_vm(job->base, uuid) : MODEL_NONE;
         if (v == MODEL_NONE && name != NULL) {

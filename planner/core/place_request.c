@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "planner/core/place_priv.h"
+#include "proto/json_read.h"
 
 #define NAME_MAX_BYTES 200
 #define TAGS_MAX 64
@@ -46,16 +47,12 @@ static bool is_plain(const char *text, size_t most)
 
 static int check_texts(const char *key, const json_t *value, struct err *err)
 {
-    const char *tag;
-    const json_t *item;
     bool ok = json_object_size(value) <= TAGS_MAX && json_array_size(value) <= 512;
-    for (size_t i = 0; i < json_array_size(value); i++)
-        ok = ok && is_plain(json_string_value(json_array_get(value, i)), 1024);
-    json_object_foreach((json_t *)value, tag, item)
-    {
+    JSON_EACH (item, value)
+        ok = ok && is_plain(json_string_value(item), 1024);
+    JSON_EACH_MEMBER (tag, item, value)
         ok = ok && tag[0] != '\0' && is_plain(tag, NAME_MAX_BYTES) &&
              is_plain(json_string_value(item), NAME_MAX_BYTES);
-    }
     if (ok)
         return 0;
     return err_set(err, ERR_INVALID,
@@ -71,10 +68,7 @@ static bool has_outer_space(const char *text)
 /* No rule could select such a tag, so the placement would bypass the rule that was meant. */
 static int check_tags(const json_t *tags, struct err *err)
 {
-    const char *key;
-    const json_t *value;
-    json_object_foreach((json_t *)tags, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, tags) {
         if (has_outer_space(key) || strpbrk(key, ",=") != NULL)
             return err_set(
                 err, ERR_INVALID,
@@ -122,12 +116,9 @@ static int refuse_field(const char *key, struct err *err)
 
 int place_request_check(const json_t *request, struct err *err)
 {
-    const char *key;
-    const json_t *value;
     if (!json_is_object(request))
         return err_set(err, ERR_INVALID, "the placement request must be a JSON object");
-    json_object_foreach((json_t *)request, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, request) {
         size_t i = 0;
         while (i < ARRAY_SIZE(request_fields) && strcmp(request_fields[i].name, key) != 0)
             i++;

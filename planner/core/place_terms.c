@@ -78,8 +78,7 @@ bool place_terms_veto(const struct placing *x, int host, struct planner_verdict 
     if (x->term_index[host] < 0)
         return false;
     const json_t *list = json_object_get(x->policies->terms, "vetoes");
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *term = json_array_get(list, i);
+    JSON_EACH (term, list) {
         if (json_integer_value(json_object_get(term, "host")) != x->term_index[host])
             continue;
         struct fit_refusal why = {0};
@@ -132,7 +131,7 @@ int place_terms_object(const struct placing *x, int vm, int host, struct planner
         if (n++ == 0 && ret != NULL)
             object(term, text_of(term, "message"), ret);
     }
-    for (size_t i = 0; i < json_array_size(limits); i++)
-        n += exceeds_limit(x, json_array_get(limits, i), vm, host, n == 0 ? ret : NULL);
+    JSON_EACH (limit, limits)
+        n += exceeds_limit(x, limit, vm, host, n == 0 ? ret : NULL);
     return n;
 }

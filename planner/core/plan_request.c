@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 #define NUMBER_MAX 1000000
 
@@ -87,8 +88,8 @@ static bool is_item(const struct member *member, const json_t *item)
 
 static bool is_list(const struct member *member, const json_t *list)
 {
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (!is_item(member, json_array_get(list, i)))
+    JSON_EACH (item, list)
+        if (!is_item(member, item))
             return false;
     return json_is_array(list);
 }
@@ -148,13 +149,10 @@ static int read_kind(const json_t *doc, enum plan_kind *ret, struct err *err)
 
 static int read_request(const json_t *doc, struct plan_request *request, struct err *err)
 {
-    const char *name;
-    json_t *value;
     if (read_kind(doc, &request->kind, err) < 0)
         return -(int)err->code;
     const struct kind *kind = &kinds[request->kind];
-    json_object_foreach((json_t *)(uintptr_t)doc, name, value)
-    {
+    JSON_EACH_MEMBER (name, value, doc) {
         if (strcmp(name, "kind") == 0)
             continue;
         const struct member *member = find_member(kind, name);

@@ -27,22 +27,18 @@ int round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus, struc
         json_read_objects(snapshot, "vms", &all_vms, err) < 0)
         return err_wrap(err, "rolling update");
     _cleanup_json_ json_t *draining = json_array(), *avoided = json_array(), *vms = json_array();
-    json_t *one, *limits = member(snapshot, "limits", json_object);
-    size_t i;
+    json_t *limits = member(snapshot, "limits", json_object);
     if (n_plus > json_integer_value(json_object_get(limits, "n_plus")))
         json_object_set_new(limits, "n_plus", json_integer(n_plus));
-    json_array_foreach(all_hosts, i, one)
-    {
+    JSON_EACH (one, all_hosts) {
         if (strcmp(text_of(one, "state"), "draining") == 0)
             json_array_append(draining, json_object_get(one, "name"));
         else if (json_lists(waiting, text_of(one, "name")))
             json_array_append(avoided, json_object_get(one, "name"));
     }
-    json_array_foreach(all_vms, i, one)
-    {
+    JSON_EACH (one, all_vms)
         if (json_lists(draining, text_of(one, "host")))
             json_array_append_new(vms, json_string(id_of(one)));
-    }
     if (json_array_size(avoided) > 0 && json_array_size(vms) > 0)
         json_array_append_new(member(snapshot, "rules", json_array),
                               json_pack("{s:s, s:s, s:s, s:i, s:O, s:O}", "name", RULE_NAME, "type",

@@ -125,12 +125,9 @@ static void set_in_flight(struct replay *r)
 
 void replay_put_named(struct replay *r, const char *list, json_t *entry)
 {
-    size_t i;
-    json_t *old;
     if (!json_is_array(json_object_get(r->doc, list)))
         json_object_set_new(r->doc, list, json_array());
-    json_array_foreach(json_object_get(r->doc, list), i, old)
-    {
+    JSON_EACH (old, json_object_get(r->doc, list)) {
         if (!json_equal(json_object_get(old, "name"), json_object_get(entry, "name")))
             continue;
         json_object_update_recursive(old, entry);

@@ -43,16 +43,12 @@ static bool value_is_plain(const json_t *v, int depth)
 {
     if (depth > DEPTH_MAX)
         return false;
-    const char *key;
-    json_t *item;
-    size_t i;
     switch (json_typeof(v)) {
     case JSON_STRING:
         return text_is_plain(json_string_value(v)) &&
                strlen(json_string_value(v)) == json_string_length(v);
     case JSON_OBJECT:
-        json_object_foreach((json_t *)v, key, item)
-        {
+        JSON_EACH_MEMBER (key, item, v) {
             /* A VM's name comes from the snapshot, may hold anything, and is escaped on output. */
             bool name = strcmp(key, "vm") == 0 && json_is_string(item) &&
                         json_string_length(item) <= TEXT_MAX;
@@ -61,7 +57,9 @@ static bool value_is_plain(const json_t *v, int depth)
         }
         return true;
     case JSON_ARRAY:
-        json_array_foreach(v, i, item) if (!value_is_plain(item, depth + 1)) return false;
+        JSON_EACH (item, v)
+            if (!value_is_plain(item, depth + 1))
+                return false;
         return true;
     case JSON_INTEGER:
     case JSON_REAL:
@@ -103,8 +101,8 @@ static int take_field(json_t *doc, const char *name, json_type type, json_t **re
 
 static int check_texts(const json_t *array, struct err *err)
 {
-    for (size_t i = 0; i < json_array_size(array); i++)
-        if (!json_is_string(json_array_get(array, i)))
+    JSON_EACH (item, array)
+        if (!json_is_string(item))
             return err_set(err, ERR_POLICY,
                            "the policy worker's warnings or output lines are not strings");
     return 0;

@@ -245,10 +245,7 @@ void join_answer_done(struct join_answer *answer)
 static bool are_addresses(const json_t *list)
 {
     static const char chars[] = "0123456789abcdefABCDEF.:[]";
-    size_t i;
-    const json_t *item;
-    json_array_foreach(list, i, item)
-    {
+    JSON_EACH (item, list) {
         const char *text = json_string_value(item);
         if (text == NULL || strchr(text, ':') == NULL || strlen(text) > ADDRESS_MAX ||
             strspn(text, chars) != strlen(text))
@@ -260,13 +257,9 @@ static bool are_addresses(const json_t *list)
 static bool are_hosts(const json_t *list)
 {
     struct err err;
-    size_t i;
-    const json_t *item;
-    json_array_foreach(list, i, item)
-    {
+    JSON_EACH (item, list)
         if (!json_is_string(item) || name_check("host", json_string_value(item), &err) < 0)
             return false;
-    }
     return json_is_array(list);
 }
 

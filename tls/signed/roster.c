@@ -224,10 +224,7 @@ int roster_remove(struct roster *roster, const char *name, struct err *err)
 json_t *roster_one_person(const json_t *gates, bool suffices)
 {
     json_t *list = json_array();
-    size_t i;
-    const json_t *rule;
-    json_array_foreach(gates, i, rule)
-    {
+    JSON_EACH (rule, gates) {
         const char *name = json_string_value(json_object_get(rule, "name"));
         if (name == NULL || strcmp(name, GATES_ONE_PERSON) != 0)
             json_array_append(list, (json_t *)(uintptr_t)rule);
@@ -334,8 +331,8 @@ int roster_cosign(const char *bytes, size_t len, const struct identity *admin, c
 static int parse_roles(const json_t *array, roles *ret, struct err *err)
 {
     roles set = 0;
-    for (size_t i = 0; i < json_array_size(array); i++) {
-        const char *word = json_string_value(json_array_get(array, i));
+    JSON_EACH (item, array) {
+        const char *word = json_string_value(item);
         roles role = word != NULL ? role_of(word) : 0;
         if (role == 0)
             return unknown_role(word != NULL ? word : "", err);
@@ -374,8 +371,8 @@ static int parse_people(const json_t *people, struct roster *roster, struct err 
     if (!json_is_array(people) || json_array_size(people) > PEOPLE_MAX)
         return err_set(err, ERR_INVALID, "roster: people must be a list of at most %d entries",
                        PEOPLE_MAX);
-    for (size_t i = 0; i < json_array_size(people); i++) {
-        int rc = parse_person(json_array_get(people, i), roster, err);
+    JSON_EACH_AT (i, item, people) {
+        int rc = parse_person(item, roster, err);
         if (rc < 0)
             return err_wrap(err, "roster: user %zu", i + 1);
     }
@@ -422,9 +419,9 @@ static int parse_passkeys(const json_t *list, struct roster *roster, struct err 
     if (list != NULL && (!json_is_array(list) || json_array_size(list) > PASSKEYS_MAX))
         return err_set(err, ERR_INVALID, "roster: passkeys must be a list of at most %d entries",
                        PASSKEYS_MAX);
-    for (size_t i = 0; i < json_array_size(list); i++) {
+    JSON_EACH_AT (i, item, list) {
         _cleanup_(passkey_done) struct passkey p = {0};
-        int rc = passkey_read(json_array_get(list, i), &p, err);
+        int rc = passkey_read(item, &p, err);
         if (rc == 0 && i > 0 && strcmp(roster->passkeys[i - 1].id, p.id) >= 0)
             rc = err_set(err, ERR_INVALID, "listed twice or out of order");
         if (rc < 0 || (rc = roster_set_passkey(roster, &p, err)) < 0)
@@ -522,8 +519,8 @@ static int check_signatures(const json_t *doc, const struct anchor *people, cons
     const json_t *list = json_object_get(doc, "signatures"), *body = json_object_get(doc, "body");
     if (json_array_size(list) > SIGNATURES_MAX)
         return err_set(err, ERR_LIMIT, "roster: more than %d signatures", SIGNATURES_MAX);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        int rc = check_signature(json_array_get(list, i), body, people, cluster, at, signers, err);
+    JSON_EACH_AT (i, item, list) {
+        int rc = check_signature(item, body, people, cluster, at, signers, err);
         if (rc < 0)
             return err_wrap(err, "roster: signature %zu", i + 1);
     }

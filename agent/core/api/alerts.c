@@ -56,8 +56,6 @@ static Skein__Alert *alert_new(json_t *labels, const char *host, const char *per
 {
     _cleanup_(freep) char *text = json_dumps(labels, JSON_COMPACT | JSON_SORT_KEYS);
     uint8_t hash[HASH_SIZE];
-    const char *key;
-    json_t *value;
     Skein__Alert *a = xmalloc(sizeof *a);
     skein__alert__init(a);
     hash_domain("skein.alert/1", text, strlen(text), hash);
@@ -67,11 +65,9 @@ static Skein__Alert *alert_new(json_t *labels, const char *host, const char *per
     a->has_resolved = a->resolved = resolved;
     a->labels = xcalloc(STATE_ALERT_LABELS_MAX, sizeof *a->labels);
     add_label(a, "alertname", json_object_get(labels, "alertname"));
-    json_object_foreach(labels, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, labels)
         if (strcmp(key, "alertname") != 0)
             add_label(a, key, value);
-    }
     return a;
 }
 

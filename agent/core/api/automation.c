@@ -124,10 +124,8 @@ static json_t *problem_json(const struct automation *a)
 void api_mark_orders(const struct api_context *c, json_t *orders)
 {
     _cleanup_(freep) struct automation *list = NULL;
-    size_t n = list_orders(c, &list), i;
-    json_t *o;
-    json_array_foreach(orders, i, o)
-    {
+    size_t n = list_orders(c, &list);
+    JSON_EACH (o, orders) {
         json_object_set_new(o, "problem", json_null());
         for (size_t k = 0; k < n; k++)
             if (strcmp(list[k].vote->key, json_string_value(json_object_get(o, "digest"))) == 0)
@@ -168,10 +166,8 @@ void api_mark_policy(const struct api_context *c, const Skein__PolicyRecord *r, 
     json_object_set_new(policy, "mode", json_string(mode_of(r, automation_of(list, n, r->name))));
     json_object_set_new(policy, "shipped_differs", json_boolean(differs));
     const json_t *configured = c->step->conf->policy_params;
-    for (size_t i = 0; i < json_array_size(configured); i++) {
-        const json_t *one = json_array_get(configured, i);
+    JSON_EACH (one, configured)
         if (json_equal(json_object_get(one, "name"), json_object_get(policy, "name")))
             json_object_set_new(policy, "configured_params",
                                 json_deep_copy(json_object_get(one, "params")));
-    }
 }

@@ -141,8 +141,8 @@ static int check_disks(const struct api_context *c, const Skein__VmDetail *vm,
 static bool has_just_left(const struct api_context *c, const char *uuid, const char *host)
 {
     _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, host);
-    for (size_t i = 0; i < json_array_size(vms); i++)
-        if (strcmp(json_string_value(json_object_get(json_array_get(vms, i), "uuid")), uuid) == 0)
+    JSON_EACH (vm, vms)
+        if (strcmp(json_string_value(json_object_get(vm, "uuid")), uuid) == 0)
             return false;
     return true;
 }

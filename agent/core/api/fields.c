@@ -74,8 +74,8 @@ int api_keep_fields(const char *query, json_t **doc, struct err *err)
         _cleanup_json_ json_t *whole = *doc;
         *doc = pick(whole, fields, n);
     }
-    for (size_t i = 0; i < json_array_size(*doc); i++)
-        json_array_set_new(*doc, i, pick(json_array_get(*doc, i), fields, n));
+    JSON_EACH_AT (i, item, *doc)
+        json_array_set_new(*doc, i, pick(item, fields, n));
     return 0;
 }
 
@@ -95,12 +95,12 @@ int api_keep_having(const char *query, json_t **list, struct err *err)
         return n;
     _cleanup_json_ json_t *all = *list;
     *list = json_array();
-    for (size_t i = 0; i < json_array_size(all); i++) {
+    JSON_EACH (item, all) {
         bool has = false;
         for (int k = 0; k < n && !has; k++)
-            has = says_something(value_of(json_array_get(all, i), &fields[k]));
+            has = says_something(value_of(item, &fields[k]));
         if (has)
-            json_array_append(*list, json_array_get(all, i));
+            json_array_append(*list, item);
     }
     return 0;
 }

@@ -140,14 +140,12 @@ void api_answer_hosts(struct api_context *c, const struct caller *caller, const 
         return;
     }
     json_t *theirs = json_object_get(leader, "hosts"), *own = json_object_get(doc, "hosts");
-    for (size_t i = 0; i < json_array_size(theirs); i++) {
-        json_t *host = json_array_get(theirs, i);
+    JSON_EACH (host, theirs) {
         const char *name = json_string_value(json_object_get(host, "name"));
         if (name != NULL)
             json_object_set(by_name, name, host);
     }
-    for (size_t i = 0; i < json_array_size(own); i++) {
-        json_t *host = json_array_get(own, i);
+    JSON_EACH (host, own) {
         const char *name = json_string_value(json_object_get(host, "name"));
         json_t *known = name != NULL ? json_object_get(by_name, name) : NULL;
         /* A new leader may not have the host's details yet. */

@@ -5,6 +5,7 @@
 #include "agent/core/base/health.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/ha/protection.h"
+#include "proto/json_read.h"
 
 #define NAMED_VMS 10 /* in one finding */
 
@@ -43,8 +44,7 @@ static const char *vms_word(size_t n)
 /* Adds the VMs that were running on an unreachable host to the finding about that host. */
 static void name_vms_of_silent_hosts(const struct ha *ha, json_t *health)
 {
-    for (size_t i = 0; i < json_array_size(health); i++) {
-        json_t *finding = json_array_get(health, i);
+    JSON_EACH (finding, health) {
         const char *host = json_string_value(json_object_get(finding, "about"));
         _cleanup_(names_done) struct names names = {0};
         Skein__VmRecord *const *vms;

@@ -20,8 +20,7 @@ static json_t *list_shortfalls(const struct api_context *c, const struct protect
 {
     const json_t *all = json_object_get(p->outcome, "shortfalls");
     json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        json_t *shortfall = json_array_get(all, i);
+    JSON_EACH (shortfall, all) {
         const Skein__VmRecord *vm = ha_vm(state_ha(c->state), text_of(shortfall, "uuid"));
         if (vm != NULL && protection_covers(vm))
             json_array_append(list, shortfall);
@@ -69,9 +68,8 @@ static json_t *capacity_json(const struct api_context *c, const struct protectio
 void api_put_protection(const struct api_context *c, json_t *ha)
 {
     const struct protection *p = leader_protection(c->duty, c->state);
-    const json_t *vms = json_object_get(ha, "vms");
-    for (size_t i = 0; i < json_array_size(vms); i++)
-        put_vm(c, p, json_array_get(vms, i));
+    JSON_EACH (vm, json_object_get(ha, "vms"))
+        put_vm(c, p, vm);
     json_object_set_new(ha, "capacity", p != NULL ? capacity_json(c, p) : json_null());
 }
 
@@ -120,11 +118,8 @@ static void check_shortfalls(const json_t *shortfalls, json_t *health)
 
 static void check_orders(const struct api_context *c, const struct protection *p, json_t *health)
 {
-    const char *uuid;
-    const json_t *order;
     int findings = 0;
-    json_object_foreach(p->orders, uuid, order)
-    {
+    JSON_EACH_MEMBER (uuid, order, p->orders) {
         const Skein__VmRecord *vm = ha_vm(state_ha(c->state), uuid);
         const char *problem = text_at(order, "problem");
         if (vm != NULL && problem != NULL && findings++ < FINDINGS_MAX)

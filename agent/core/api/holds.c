@@ -64,13 +64,10 @@ static void add_cooldown(const struct api_context *c, const json_t *vm, const js
 
 static const json_t *longest_cooldown(const json_t *policies)
 {
-    const json_t *longest = NULL, *policy;
-    size_t i;
-    json_array_foreach(policies, i, policy)
-    {
+    const json_t *longest = NULL;
+    JSON_EACH (policy, policies)
         if (number_at(policy, "cooldown_ms") > MAX(number_at(longest, "cooldown_ms"), (int64_t)0))
             longest = policy;
-    }
     return longest;
 }
 
@@ -78,8 +75,8 @@ static void add_backup(const json_t *vm, json_t *list)
 {
     const json_t *blockers = json_object_get(vm, "blockers");
     struct blocker b;
-    for (size_t i = 0; i < json_array_size(blockers); i++) {
-        blocker_read(json_string_value(json_array_get(blockers, i)), text_of(vm, "name"), &b);
+    JSON_EACH (item, blockers) {
+        blocker_read(json_string_value(item), text_of(vm, "name"), &b);
         if (strcmp(b.code, "BACKUP") == 0)
             add_row(list, vm, "backup", 0, api_text(b.said));
     }
@@ -90,11 +87,10 @@ json_t *api_all_holds(const struct api_context *c)
     _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, NULL);
     _cleanup_json_ json_t *duty = leader_status(c->duty);
     _cleanup_(freep) struct backoff *failed = NULL;
-    const json_t *policy = longest_cooldown(json_object_get(duty, "policies")), *vm;
-    size_t n_failed = setbacks(c->state, c->step->now.wall, &failed), i;
+    const json_t *policy = longest_cooldown(json_object_get(duty, "policies"));
+    size_t n_failed = setbacks(c->state, c->step->now.wall, &failed);
     json_t *list = json_array();
-    json_array_foreach(vms, i, vm)
-    {
+    JSON_EACH (vm, vms) {
         add_holds(c, vm, list);
         add_cooldown(c, vm, policy, list);
         add_backup(vm, list);

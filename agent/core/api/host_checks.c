@@ -109,10 +109,7 @@ static json_t *differences(const struct api_context *c)
 static void gather_differences(const struct api_context *c, json_t *groups)
 {
     _cleanup_json_ json_t *list = differences(c);
-    const json_t *d;
-    size_t i;
-    json_array_foreach(list, i, d)
-    {
+    JSON_EACH (d, list) {
         _cleanup_(freep) char *message =
             xasprintf("%s is \"%s\", but \"%s\" on the leader %s", text_at(d, "key"),
                       text_at(d, "value"), text_at(d, "expected"), c->step->conf->host);
@@ -182,9 +179,8 @@ static bool is_reported_now(const struct api_context *c, const char *person)
 static bool is_reported_as_admin(const json_t *health, const char *person)
 {
     const char *code = health_check(CHECK_ADMIN_CERTIFICATE_EXPIRES)->code;
-    for (size_t i = 0; i < json_array_size(health); i++)
-        if (strcmp(text_at(json_array_get(health, i), "code"), code) == 0 &&
-            strcmp(text_at(json_array_get(health, i), "about"), person) == 0)
+    JSON_EACH (item, health)
+        if (strcmp(text_at(item, "code"), code) == 0 && strcmp(text_at(item, "about"), person) == 0)
             return true;
     return false;
 }
@@ -192,10 +188,7 @@ static bool is_reported_as_admin(const json_t *health, const char *person)
 static void check_users(const struct api_context *c, json_t *health)
 {
     _cleanup_json_ json_t *newest = newest_certificates(c);
-    const char *person;
-    json_t *life;
-    json_object_foreach(newest, person, life)
-    {
+    JSON_EACH_MEMBER (person, life, newest) {
         char at[TIME_TEXT_SIZE];
         msec since = json_integer_value(json_array_get(life, 0));
         msec end = json_integer_value(json_array_get(life, 1)), left = end - c->step->now.wall;
@@ -213,12 +206,11 @@ static void check_users(const struct api_context *c, json_t *health)
 void api_check_hosts_reports(const struct api_context *c, json_t *health)
 {
     _cleanup_json_ json_t *groups = json_object();
-    const char *key;
-    json_t *group;
     gather_reported(c, groups);
     gather_differences(c, groups);
     gather_outdated(c, groups);
-    json_object_foreach(groups, key, group) json_array_append_new(health, group_finding(group));
+    JSON_EACH_MEMBER (key, group, groups)
+        json_array_append_new(health, group_finding(group));
     if (api_leads(c))
         check_users(c, health);
 }

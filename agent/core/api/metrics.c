@@ -8,6 +8,7 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/automation.h"
 #include "planner/core/model/metrics.h"
+#include "proto/json_read.h"
 
 #define MIB (1024.0 * 1024.0)
 
@@ -307,14 +308,12 @@ void metrics_tally(struct buf *b, const struct tally *t)
 /* What `skein status` warns of, one sample each. */
 static void health(const struct api_context *c, struct buf *b)
 {
-    json_t *status = NULL, *alert;
-    size_t i;
+    json_t *status = NULL;
     if (api_show_status(c, NULL, &status, NULL) < 0)
         return;
     metrics_family(b, "skein_health_alert", "gauge",
                    "1 for each health finding that skein status reports.");
-    json_array_foreach(json_object_get(status, "health"), i, alert)
-    {
+    JSON_EACH (alert, json_object_get(status, "health")) {
         static const char *const keys[] = {"code", "severity", "about"};
         _cleanup_(buf_done) struct buf labels = {0};
         for (size_t k = 0; k < ARRAY_SIZE(keys); k++)

@@ -88,21 +88,14 @@ static bool leaves(const struct plan *p, const char *host)
 /* The refusals of one list that concern VMs of this host, each VM once. */
 static void add_blocked(json_t *blocked, const json_t *refused, const json_t *vms)
 {
-    size_t i, k, n;
-    const json_t *one, *vm, *known;
-    json_array_foreach(refused, i, one)
-    {
+    JSON_EACH (one, refused) {
         const char *name = json_string_value(json_object_get(one, "vm"));
         bool here = false, again = false;
-        json_array_foreach(vms, k, vm)
-        {
+        JSON_EACH (vm, vms)
             here = here || (name != NULL &&
                             strcmp(name, json_string_value(json_object_get(vm, "vm"))) == 0);
-        }
-        json_array_foreach(blocked, n, known)
-        {
+        JSON_EACH (known, blocked)
             again = again || json_equal(json_object_get(known, "vm"), json_object_get(one, "vm"));
-        }
         if (here && !again)
             json_array_append(blocked, (json_t *)(uintptr_t)one);
     }
@@ -136,10 +129,7 @@ static json_t *plans_json(const struct api_context *c, const char *host, json_t 
 static void add_outcome(const struct api_context *c, json_t *o, json_t *blocked, const json_t *vms)
 {
     _cleanup_json_ json_t *duty = leader_status(c->duty);
-    size_t i;
-    json_t *policy;
-    json_array_foreach(json_object_get(duty, "policies"), i, policy)
-    {
+    JSON_EACH (policy, json_object_get(duty, "policies")) {
         const char *name = json_string_value(json_object_get(policy, "name"));
         if (name == NULL || strcmp(name, leader_drain_policy(c->duty)) != 0)
             continue;
@@ -319,10 +309,7 @@ int api_show_orders(const struct api_context *c, const struct api_request *r, js
 static json_t *names_of(const struct api_context *c, const json_t *uuids)
 {
     json_t *list = json_array();
-    const json_t *uuid;
-    size_t i;
-    json_array_foreach(uuids, i, uuid)
-    {
+    JSON_EACH (uuid, uuids) {
         const struct view_host *host;
         const Skein__VmDetail *vm = view_vm(c->view, json_string_value(uuid), &host);
         json_array_append_new(list,

@@ -112,8 +112,8 @@ static bool add_racks(struct shortlist *s, const struct place_job *job)
     int n = 0;
     if (s->racks == NULL)
         s->racks = json_object();
-    for (size_t i = 0; i < json_array_size(s->hosts); i++)
-        add_rack(s, m, model_find_host(m, json_string_value(json_array_get(s->hosts, i))));
+    JSON_EACH (host, s->hosts)
+        add_rack(s, m, model_find_host(m, json_string_value(host)));
     if (job->like != MODEL_NONE)
         add_rack(s, m, m->vms[job->like].host);
     for (int h = 0; h < m->n_hosts; h++)
@@ -127,8 +127,8 @@ json_t *shortlist_context(const struct shortlist *s, const struct place_job *job
     json_t *names = json_copy(s->hosts);
     if (job->like != MODEL_NONE)
         json_array_append_new(names, json_string(m->hosts[m->vms[job->like].host].name));
-    for (size_t i = 0; i < json_array_size(s->hosts); i++) {
-        int h = model_find_host(m, json_string_value(json_array_get(s->hosts, i)));
+    JSON_EACH (host, s->hosts) {
+        int h = model_find_host(m, json_string_value(host));
         const struct model_host *warm = h != MODEL_NONE ? warmest_neighbour(m, &m->hosts[h]) : NULL;
         if (warm != NULL)
             json_array_append_new(names, json_string(warm->name));
@@ -157,8 +157,8 @@ static enum shortlist_outcome extend(struct shortlist *s, const struct place_job
     size_t before = json_array_size(s->hosts), size = before * GROWTH;
     if (size > (size_t)job->base->n_hosts / SHARE_MAX)
         return SHORTLIST_TOO_SHORT;
-    for (size_t i = 0; i < json_array_size(chosen); i++)
-        add_once(s->hosts, json_array_get(chosen, i));
+    JSON_EACH (item, chosen)
+        add_once(s->hosts, item);
     add_samples(s, size - before);
     if (s->racks != NULL && !add_racks(s, job))
         return SHORTLIST_TOO_SHORT;
@@ -179,9 +179,8 @@ enum shortlist_outcome shortlist_decide(struct shortlist *s, struct place_job *j
     if (!json_is_false(json_object_get(notes, "needs_cluster")))
         return SHORTLIST_TOO_SHORT;
     _cleanup_json_ json_t *answer = place_run(job, &(struct place_policies){.terms = terms});
-    const json_t *chosen = json_object_get(answer, "hosts");
-    for (size_t i = 0; i < json_array_size(chosen); i++)
-        if (!json_lists(judged, json_string_value(json_array_get(chosen, i))))
+    JSON_EACH (item, json_object_get(answer, "hosts"))
+        if (!json_lists(judged, json_string_value(item)))
             return extend(s, job, answer);
     if (guarded)
         keep_judged(json_object_get(answer, "ranking"), judged);

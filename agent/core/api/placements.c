@@ -350,8 +350,8 @@ static void finish_from_model(struct api_placements *p, struct api_context *c, j
 {
     const json_t *hosts = json_object_get(answer, "hosts");
     bool outdated = json_array_size(hosts) == 0 && lags(p, c, NULL);
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        outdated = outdated || lags(p, c, json_string_value(json_array_get(hosts, i)));
+    JSON_EACH (host, hosts)
+        outdated = outdated || lags(p, c, json_string_value(host));
     if (outdated) {
         json_decref(answer);
         start_again(p);

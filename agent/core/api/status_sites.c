@@ -65,8 +65,8 @@ static void warn_of_unknown_hosts(const struct api_context *c, const char *name,
                                   json_t *warnings)
 {
     _cleanup_json_ json_t *items = names_split(text_of(site, field), NAMES_WORDS);
-    for (size_t k = 0; k < json_array_size(items); k++) {
-        const char *item = json_string_value(json_array_get(items, k));
+    JSON_EACH (entry, items) {
+        const char *item = json_string_value(entry);
         bool found = false;
         for (size_t i = 0; i < view_count(c->view) && !found; i++)
             found = selects(view_at(c->view, i), item);
@@ -99,19 +99,17 @@ static void warn_of_unknown_site(const json_t *sites, const char *name, const ch
 /* Settings that have no effect, which is usually a typing error. Hosts may join later. */
 static json_t *warnings_json(const struct api_context *c, json_t *sites, const json_t *links)
 {
-    json_t *warnings = json_array(), *site;
-    const char *name;
-    json_object_foreach(sites, name, site)
-    {
+    json_t *warnings = json_array();
+    JSON_EACH_MEMBER (name, site, sites) {
         warn_of_unknown_hosts(c, name, site, "hosts", is_selected_by_name, warnings);
         warn_of_unknown_hosts(c, name, site, "domains", is_selected_by_domain, warnings);
         warn_of_unknown_site(sites, text_of(site, "failover"), "a failover setting", warnings);
     }
-    for (size_t i = 0; i < json_array_size(links); i++) {
-        warn_of_unknown_site(sites, text_of(json_array_get(links, i), "a"), "a link", warnings);
-        warn_of_unknown_site(sites, text_of(json_array_get(links, i), "b"), "a link", warnings);
+    JSON_EACH (item, links) {
+        warn_of_unknown_site(sites, text_of(item, "a"), "a link", warnings);
+        warn_of_unknown_site(sites, text_of(item, "b"), "a link", warnings);
         if (api_leads(c))
-            warn_of_unknown_policies(c, json_array_get(links, i), warnings);
+            warn_of_unknown_policies(c, item, warnings);
     }
     return warnings;
 }
@@ -249,10 +247,8 @@ void api_put_sites(const struct api_context *c, json_t *status, json_t *health)
     if (!api_leads(c))
         return;
     _cleanup_json_ json_t *drains = sites_drains(c->state, c->step->now.wall - EXPIRY_NOTICE_MS);
-    json_t *list = json_array(), *drain;
-    const char *site;
-    json_object_foreach(drains, site, drain)
-    {
+    json_t *list = json_array();
+    JSON_EACH_MEMBER (site, drain, drains) {
         json_t *o = drain_json(c, drain, health);
         if (o != NULL)
             json_array_append_new(list, o);

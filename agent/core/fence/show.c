@@ -103,10 +103,8 @@ json_t *fence_show_fencers(const struct fence *f, const struct fence_context *c,
 static void add(json_t *health, enum check check, const char *host, json_t *message)
 {
     const char *code = health_check(check)->code;
-    size_t i, n = 0;
-    const json_t *other;
-    json_array_foreach(health, i, other)
-    {
+    size_t n = 0;
+    JSON_EACH (other, health) {
         if (strcmp(json_string_value(json_object_get(other, "code")), code) != 0)
             continue;
         if (++n == FINDINGS_MAX ||

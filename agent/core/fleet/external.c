@@ -74,8 +74,7 @@ static char *subject_of(enum external_scope scope, const json_t *labels)
 static int read_vector(enum external_scope scope, const json_t *result, json_t *values,
                        struct err *err)
 {
-    for (size_t i = 0; i < json_array_size(result); i++) {
-        const json_t *series = json_array_get(result, i);
+    JSON_EACH (series, result) {
         _cleanup_(freep) char *subject = subject_of(scope, json_object_get(series, "metric"));
         if (subject == NULL)
             return err_set(err, ERR_INVALID, "a series has none of the labels %s",
@@ -188,8 +187,7 @@ static const json_t *value_by(const json_t *values, const json_t *object, const 
 
 static void put_values(json_t *list, const char *name, const json_t *values)
 {
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *object = json_array_get(list, i);
+    JSON_EACH (object, list) {
         const json_t *value = value_by(values, object, "uuid");
         put_value(object, name, value != NULL ? value : value_by(values, object, "name"));
     }
@@ -197,10 +195,7 @@ static void put_values(json_t *list, const char *name, const json_t *values)
 
 void external_put(json_t *snapshot, json_t *results, msec mono)
 {
-    const char *key;
-    json_t *result;
-    json_object_foreach(results, key, result)
-    {
+    JSON_EACH_MEMBER (key, result, results) {
         enum external_scope scope = EXTERNAL_CLUSTER;
         const char *name = external_name(key, &scope);
         const json_t *values = json_object_get(result, "values");

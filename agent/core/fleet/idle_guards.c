@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "agent/core/orders/gate.h"
+#include "proto/json_read.h"
 
 /* ---- approval rules ---- */
 
@@ -99,10 +100,7 @@ static const char *tag_value(const struct settings *settings, enum tag_kind kind
 static bool selects(json_t *selector, const struct settings *settings, enum tag_kind kind,
                     const char *id, Skein__Tag *const *tags, size_t n)
 {
-    const char *key;
-    json_t *wanted;
-    json_object_foreach(selector, key, wanted)
-    {
+    JSON_EACH_MEMBER (key, wanted, selector) {
         const char *value = tag_value(settings, kind, id, tags, n, key);
         if (value == NULL || !json_is_string(wanted) ||
             strcmp(value, json_string_value(wanted)) != 0)
@@ -140,8 +138,8 @@ static bool is_member(const json_t *rule, const struct settings *settings,
         if (json_is_string(json_array_get(vms, i)) &&
             strcmp(json_string_value(json_array_get(vms, i)), vm->uuid) == 0)
             return true;
-    for (size_t i = 0; i < json_array_size(without); i++)
-        if (has_tag(settings, vm, json_string_value(json_array_get(without, i))))
+    JSON_EACH (item, without)
+        if (has_tag(settings, vm, json_string_value(item)))
             return false;
     return vms == NULL && selects(json_object_get(rule, "select"), settings, TAG_VM, vm->uuid,
                                   vm->tags, vm->n_tags);
@@ -186,8 +184,8 @@ int idle_placement_rule(const json_t *rule, const struct view *view,
     json_t *select_hosts = json_object_get(rule, "select_hosts");
     if (name == NULL)
         return 0;
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const char *host = json_string_value(json_array_get(hosts, i));
+    JSON_EACH (item, hosts) {
+        const char *host = json_string_value(item);
         if (host != NULL && view_find(view, host) == NULL)
             return err_set(err, ERR_NOT_FOUND,
                            "placement rule %s names host \"%s\", which is not in the cluster", name,
@@ -195,8 +193,8 @@ int idle_placement_rule(const json_t *rule, const struct view *view,
     }
     if (!complete)
         return 0;
-    for (size_t i = 0; i < json_array_size(vms); i++) {
-        const char *uuid = json_string_value(json_array_get(vms, i));
+    JSON_EACH (vm, vms) {
+        const char *uuid = json_string_value(vm);
         if (uuid != NULL && view_vm(view, uuid, NULL) == NULL)
             return err_set(err, ERR_NOT_FOUND,
                            "placement rule %s names VM %s, which is on no host; a VM that was "

@@ -3,6 +3,7 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/sites.h"
+#include "proto/json_read.h"
 
 #define SETUP_MS                                                                                   \
     1500 /* of a move that is not copying: connections, and both hosts looked at; until it         \
@@ -274,16 +275,10 @@ static void put_learnt_link(json_t *o, const struct learnt *l, const struct mome
 void learn_put(const struct state *state, const struct moment *now, json_t *vms, json_t *hosts)
 {
     struct learnt l;
-    json_t *o;
-    size_t i;
     learn(state, &l);
-    json_array_foreach(vms, i, o)
-    {
+    JSON_EACH (o, vms)
         put_learnt_vm(o, &l, now);
-    }
-    json_array_foreach(hosts, i, o)
-    {
+    JSON_EACH (o, hosts)
         put_learnt_link(o, &l, now);
-    }
     learnt_done(&l);
 }

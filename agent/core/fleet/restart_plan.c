@@ -182,8 +182,8 @@ static void add_tag_rules(struct model *m, const json_t *list)
     for (int i = 0; i < m->n_rules; i++)
         rules[i] = m->rules[i];
     m->rules = rules;
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *o = json_array_get(list, i), *uuids = json_object_get(o, "vms");
+    JSON_EACH_AT (i, o, list) {
+        const json_t *uuids = json_object_get(o, "vms");
         const char *name = text_of(o, "rule");
         struct model_rule rule = {
             .name = arena_copy(&m->arena, name, strlen(name)),
@@ -194,8 +194,8 @@ static void add_tag_rules(struct model *m, const json_t *list)
             .vms = arena_array(&m->arena, json_array_size(uuids) + 1, sizeof(int)),
             .minimum = QUANTITY_UNKNOWN,
             .maximum = QUANTITY_UNKNOWN};
-        for (size_t k = 0; k < json_array_size(uuids); k++) {
-            const char *uuid = json_string_value(json_array_get(uuids, k));
+        JSON_EACH (item, uuids) {
+            const char *uuid = json_string_value(item);
             int vm = uuid != NULL ? model_find_vm(m, uuid) : MODEL_NONE;
             if (vm < 0 || listed_in[vm] == i + 1)
                 continue;

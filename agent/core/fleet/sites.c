@@ -116,10 +116,7 @@ int sites_check_setting(const char *key, const char *value, struct err *err)
 int sites_check_voters(json_t *changes, const struct view *view, const struct node_conf *conf,
                        struct err *err)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(changes, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, changes) {
         struct site_key k;
         struct site_windows windows;
         if (!starts_with(key, LINKS_PREFIX) || !parse_key(key, &k) ||
@@ -138,10 +135,8 @@ int sites_check_voters(json_t *changes, const struct view *view, const struct no
 
 json_t *sites_read(const struct settings *settings)
 {
-    json_t *sites = json_object(), *value;
-    const char *key;
-    json_object_foreach(settings_values(settings), key, value)
-    {
+    json_t *sites = json_object();
+    JSON_EACH_MEMBER (key, value, settings_values(settings)) {
         struct site_key k;
         struct err err;
         if (!starts_with(key, SITES_PREFIX) ||
@@ -163,16 +158,15 @@ static size_t match_rank(const json_t *site, const char *host, const char *domai
     _cleanup_json_ json_t *hosts = names_split(text_of(site, "hosts"), NAMES_WORDS);
     _cleanup_json_ json_t *domains = names_split(text_of(site, "domains"), NAMES_WORDS);
     size_t rank = 0;
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const char *item = json_string_value(json_array_get(hosts, i));
+    JSON_EACH (entry, hosts) {
+        const char *item = json_string_value(entry);
         if (strcmp(item, host) == 0)
             return SIZE_MAX;
         if (host_pattern_matches(item, host))
             rank = MAX(rank, SETTINGS_VALUE_MAX + strlen(item));
     }
-    for (size_t i = 0; i < json_array_size(domains); i++) {
-        _cleanup_(freep) char *item =
-            failure_domain_read(json_string_value(json_array_get(domains, i)));
+    JSON_EACH (element, domains) {
+        _cleanup_(freep) char *item = failure_domain_read(json_string_value(element));
         if (failure_domain_within(domain, item))
             rank = MAX(rank, strlen(item));
     }
@@ -181,11 +175,9 @@ static size_t match_rank(const json_t *site, const char *host, const char *domai
 
 const char *sites_find(const json_t *sites, const char *host, const char *domain)
 {
-    const char *name, *best = NULL;
+    const char *best = NULL;
     size_t best_rank = 0;
-    json_t *site;
-    json_object_foreach((json_t *)sites, name, site)
-    {
+    JSON_EACH_MEMBER (name, site, sites) {
         size_t rank = match_rank(site, host, domain);
         if (rank > best_rank || (rank == best_rank && best != NULL && strcmp(name, best) < 0)) {
             best = name;
@@ -211,8 +203,7 @@ void sites_add_to_hosts(const struct settings *settings, const struct state *sta
     if (json_object_size(sites) == 0)
         return;
     _cleanup_json_ json_t *drains = sites_drains(state, wall);
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        json_t *host = json_array_get(hosts, i);
+    JSON_EACH (host, hosts) {
         const char *name = text_of(host, "name");
         const char *site = sites_find(sites, name, text_of(host, "failure_domain"));
         if (site == NULL)
@@ -243,10 +234,8 @@ json_t *sites_find_link(const json_t *links, const char *a, const char *b)
 /* The settings are ordered by age. If both links.A.B and links.B.A are set, the newer one wins. */
 json_t *sites_links(const struct settings *settings)
 {
-    json_t *links = json_array(), *value;
-    const char *key;
-    json_object_foreach(settings_values(settings), key, value)
-    {
+    json_t *links = json_array();
+    JSON_EACH_MEMBER (key, value, settings_values(settings)) {
         struct site_key k;
         struct err err;
         if (!starts_with(key, LINKS_PREFIX) ||
@@ -302,8 +291,7 @@ void sites_add_round_trips(const json_t *sites, const struct view *view, const c
 void sites_add_disk_sizes(const struct view *view, json_t *vms)
 {
     static const struct migration_choice full_copy = {.storage = MIGRATE_STORAGE_ALL};
-    for (size_t i = 0; i < json_array_size(vms); i++) {
-        json_t *o = json_array_get(vms, i);
+    JSON_EACH (o, vms) {
         const Skein__VmDetail *vm = view_vm_on(view, text_of(o, "host"), text_of(o, "uuid"));
         uint64_t largest = 0;
         int n = 0;
@@ -349,13 +337,9 @@ json_t *sites_drains(const struct state *state, msec wall)
 
 const json_t *sites_drain_of(const json_t *drains, const char *host)
 {
-    const char *site;
-    json_t *drain;
-    json_object_foreach((json_t *)drains, site, drain)
-    {
+    JSON_EACH_MEMBER (site, drain, drains)
         if (json_lists(json_at(drain, "hosts"), host))
             return drain;
-    }
     return NULL;
 }
 
@@ -370,8 +354,8 @@ size_t sites_vms_left(const json_t *drain, const struct view *view, const struct
 {
     const json_t *hosts = json_object_get(drain, "hosts");
     size_t n = 0;
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const struct view_host *h = view_find(view, json_string_value(json_array_get(hosts, i)));
+    JSON_EACH (host, hosts) {
+        const struct view_host *h = view_find(view, json_string_value(host));
         if (h == NULL)
             continue;
         int64_t recorded = remembered_count(state_ha(state), h, conf);

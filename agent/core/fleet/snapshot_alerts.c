@@ -16,10 +16,7 @@ json_t *snapshot_alert(const Skein__Alert *alert, const struct moment *now)
 
 static void put_alert(json_t *hosts, const Skein__Alert *alert, const struct moment *now)
 {
-    json_t *host;
-    size_t i;
-    json_array_foreach(hosts, i, host)
-    {
+    JSON_EACH (host, hosts) {
         if (strcmp(json_string_value(json_object_get(host, "name")), alert->host) != 0)
             continue;
         if (json_object_get(host, "alerts") == NULL)

@@ -231,8 +231,7 @@ static bool may_have_files(const json_t *o)
 
 void snapshot_files_add(struct snapshot_files *files, json_t *vms)
 {
-    for (size_t i = 0; i < json_array_size(vms); i++) {
-        json_t *o = json_array_get(vms, i);
+    JSON_EACH (o, vms) {
         const char *host = json_string_value(json_object_get(o, "host"));
         const char *uuid = json_string_value(json_object_get(o, "uuid"));
         if (!may_have_files(o) || host == NULL || uuid == NULL)

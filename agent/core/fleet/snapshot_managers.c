@@ -39,11 +39,9 @@ static void add_part(json_t *by_name, const struct view_host *host, const Skein_
 static json_t *carried_set(const json_t *vms)
 {
     json_t *set = json_object();
-    for (size_t i = 0; i < json_array_size(vms); i++) {
-        const json_t *vm = json_array_get(vms, i);
+    JSON_EACH (vm, vms)
         if (json_object_get(vm, "carrier") != NULL)
             json_object_set_new(set, json_string_value(json_object_get(vm, "uuid")), json_true());
-    }
     return set;
 }
 
@@ -51,18 +49,15 @@ void snapshot_add_manager_rules(json_t *rules, const struct view *view, const js
 {
     _cleanup_json_ json_t *by_name = json_object();
     _cleanup_json_ json_t *carried = carried_set(vms);
-    const char *name, *uuid;
-    json_t *rule, *value;
     for (size_t i = 0; i < view_count(view); i++) {
         const struct view_host *host = view_at(view, i);
         const Skein__Managed *m = host->capability != NULL ? host->capability->managed : NULL;
         for (size_t k = 0; m != NULL && m->manager != NULL && k < m->n_rules; k++)
             add_part(by_name, host, m->rules[k], carried);
     }
-    json_object_foreach(by_name, name, rule)
-    {
+    JSON_EACH_MEMBER (name, rule, by_name) {
         json_t *list = json_array();
-        json_object_foreach(json_object_get(rule, "vms"), uuid, value)
+        JSON_EACH_MEMBER (uuid, value, json_object_get(rule, "vms"))
             json_array_append_new(list, json_string(uuid));
         json_object_set_new(rule, "vms", list);
         if (json_array_size(list) > 0)

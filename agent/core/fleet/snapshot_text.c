@@ -41,8 +41,7 @@ static void take_batch(void *arg, json_t *batch)
     snapshot_files_add(w->files, batch);
     if (w->with_disk_sizes)
         sites_add_disk_sizes(w->view, batch);
-    for (size_t i = 0; i < json_array_size(batch); i++) {
-        json_t *vm = json_array_get(batch, i);
+    JSON_EACH (vm, batch) {
         json_t *uuid = json_object_get(vm, "uuid"), *carrier = json_object_get(vm, "carrier");
         if (carrier != NULL || json_object_get(w->planned, json_string_value(uuid)) != NULL)
             json_array_append_new(w->notable,
@@ -77,8 +76,8 @@ json_t *snapshot_put_vms(json_t *doc, const struct view *view, const struct stat
 
 static bool is_list_of_texts(const json_t *list)
 {
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (!json_is_string(json_array_get(list, i)))
+    JSON_EACH (item, list)
+        if (!json_is_string(item))
             return false;
     return json_array_size(list) > 0;
 }
@@ -105,14 +104,10 @@ static int add_members(json_t *doc, bool before, struct buf *out, struct err *er
     static const char *const sets[] = {"hosts", "vms", "rules", NULL};
     _cleanup_json_ json_t *part = json_object();
     _cleanup_(freep) char *text = NULL;
-    const char *key;
-    json_t *value;
     size_t len;
-    json_object_foreach(doc, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, doc)
         if ((strcmp(key, "history") < 0) == before)
             json_object_set(part, key, value);
-    }
     int rc = canon_dump_sets(part, sets, &text, &len, err);
     if (rc == 0)
         buf_add(out, text + 1, len - 2);

@@ -8,6 +8,7 @@
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"
+#include "proto/json_read.h"
 
 /* Temperatures of machines that work, in thousandths of a degree: a sensor that says 0, -3, 150 or
  * 900 is broken or not connected. */
@@ -300,14 +301,11 @@ static void set_domain(struct entry *e, const char *domain)
 /* Hosts that an earlier life knew, and that have not spoken up since this one began. */
 static void miss_silent(struct view *view, struct moment now)
 {
-    size_t i;
-    json_t *o;
     if (view->first_mono == 0)
         view->first_mono = now.mono;
     if (view->recalled == NULL || now.mono - view->first_mono < RECALL_AFTER)
         return;
-    json_array_foreach(view->recalled, i, o)
-    {
+    JSON_EACH (o, view->recalled) {
         struct entry *e = entry_get(view, json_string_value(json_object_get(o, "name")));
         e->host.heard_wall = json_integer_value(json_object_get(o, "heard_ms"));
         e->recalled_speaks = (unsigned)json_integer_value(json_object_get(o, "speaks"));
@@ -476,11 +474,9 @@ static unsigned last_speaks(const struct view *view, const char *host)
     size_t at = entry_place(view, host, &found);
     if (found && view->entries[at]->capability != NULL)
         return view->entries[at]->capability->speaks;
-    for (size_t i = 0; i < json_array_size(view->recalled); i++) {
-        const json_t *o = json_array_get(view->recalled, i);
+    JSON_EACH (o, view->recalled)
         if (strcmp(json_string_value(json_object_get(o, "name")), host) == 0)
             return (unsigned)json_integer_value(json_object_get(o, "speaks"));
-    }
     return found ? view->entries[at]->recalled_speaks : 0;
 }
 
@@ -517,15 +513,11 @@ json_t *view_hosts(const struct view *view, const char *own, struct moment now)
 
 void view_recall(struct view *view, const json_t *hosts)
 {
-    size_t i;
-    json_t *o;
     json_decref(view->recalled);
     view->recalled = json_array();
-    json_array_foreach(json_object_get(hosts, "hosts"), i, o)
-    {
+    JSON_EACH (o, json_object_get(hosts, "hosts"))
         if (is_nonempty(json_string_value(json_object_get(o, "name"))))
             json_array_append(view->recalled, o);
-    }
 }
 
 void view_forget(struct view *view, const char *host)

@@ -21,8 +21,8 @@ static int read_list(const json_t *command, const char *key, void *ret, size_t i
     if (list != NULL && (!json_is_array(list) || json_array_size(list) > max))
         return err_set(err, ERR_INVALID, "command: \"%s\" must be a list of at most %zu strings",
                        key, max);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *text = json_string_value(json_array_get(list, i));
+    JSON_EACH_AT (i, item, list) {
+        const char *text = json_string_value(item);
         if (text == NULL || text[0] == '\0' || !codec_text_ok(text, item_size - 1))
             return err_set(err, ERR_INVALID, "command: item %zu of \"%s\" is invalid", i + 1, key);
         snprintf((char *)ret + i * item_size, item_size, "%s", text);

@@ -321,15 +321,13 @@ static char *read_nothing(struct question *q, const struct evaluated *answer)
     _cleanup_json_ json_t *body = NULL;
     if (canon_parse(answer->body, answer->body_len, "plan", &body, &err) < 0)
         return NULL;
-    const json_t *steps = json_object_get(body, "steps"), *one;
+    const json_t *steps = json_object_get(body, "steps");
     if (!json_is_array(steps) || json_array_size(steps) > 0)
         return NULL;
     const char *reason = json_string_value(json_object_get(body, "reason"));
     struct buf text = {0};
     buf_adds(&text, reason != NULL ? reason : "nothing to do");
-    size_t i;
-    json_array_foreach(json_object_get(body, "refused"), i, one)
-    {
+    JSON_EACH_AT (i, one, json_object_get(body, "refused")) {
         const char *vm = json_string_value(json_object_get(one, "vm"));
         const char *host = json_string_value(json_object_get(one, "host"));
         const char *message = json_string_value(json_object_get(one, "message"));
@@ -377,20 +375,14 @@ static json_t *moves_of(const struct evaluated *answer)
     if (answer->body == NULL ||
         canon_parse(answer->body, answer->body_len, "plan", &body, &err) < 0)
         return moves;
-    size_t i, k;
-    const json_t *step, *action;
-    json_array_foreach(json_object_get(body, "steps"), i, step)
-    {
-        json_array_foreach(json_object_get(step, "actions"), k, action)
-        {
+    JSON_EACH (step, json_object_get(body, "steps"))
+        JSON_EACH (action, json_object_get(step, "actions"))
             json_array_append_new(moves, json_pack("{s:O?, s:O?, s:O?, s:O?, s:O?}", "vm",
                                                    json_object_get(action, "vm"), "uuid",
                                                    json_object_get(action, "uuid"), "from",
                                                    json_object_get(action, "from"), "to",
                                                    json_object_get(action, "to"), "reason",
                                                    json_object_get(action, "reason")));
-        }
-    }
     return moves;
 }
 

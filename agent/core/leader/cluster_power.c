@@ -48,9 +48,8 @@ static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, s
             continue;
         _cleanup_json_ json_t *order = start_order_describe(
             r->d->start_order, r->state, view_vm_on(r->view, vms[i]->host, vms[i]->uuid));
-        const json_t *names = json_at(order, "vms");
-        for (size_t k = 0; k < json_array_size(names); k++)
-            json_object_set_new(needed, json_string_value(json_array_get(names, k)), json_true());
+        JSON_EACH (name, json_at(order, "vms"))
+            json_object_set_new(needed, json_string_value(name), json_true());
     }
     return needed;
 }

@@ -108,10 +108,7 @@ static uint64_t shared_hash(const struct placement_model *pm, const struct place
 static void mark_tagged(struct placement_model *pm, json_t *settings, const json_t *others)
 {
     const struct model *m = model_base_model(pm->base);
-    const char *key;
-    json_t *value;
-    json_object_foreach(settings, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, settings) {
         struct tag_key tag;
         if (json_equal(value, json_object_get(others, key)) || !tag_setting_parse(key, &tag))
             continue;
@@ -194,8 +191,8 @@ int placement_model_excerpt(const struct placement_model *pm, const struct place
                             struct err *err)
 {
     _cleanup_(freep) bool *wanted = xcalloc(pm->n_hosts + 1, sizeof *wanted);
-    for (size_t i = 0; i < json_array_size(names); i++)
-        want(pm, json_string_value(json_array_get(names, i)), wanted);
+    JSON_EACH (name, names)
+        want(pm, json_string_value(name), wanted);
     host_watch_add_related(pm->hosts, pm->n_hosts, wanted);
     for (size_t i = json_array_size(reserved); i-- > 0;) {
         const struct host_watch *w =
@@ -224,8 +221,8 @@ static void complete_manager_rules(json_t *doc, const struct view *view)
     }
     json_array_extend(complete, json_object_get(doc, "rules"));
     snapshot_add_manager_rules(complete, view, vms);
-    for (size_t i = 0; i < json_array_size(complete); i++) { /* later rules replace earlier ones */
-        rule = json_array_get(complete, i);
+    JSON_EACH (item, complete) { /* later rules replace earlier ones */
+        rule = item;
         json_object_set(by_name, json_string_value(json_object_get(rule, "name")), rule);
     }
     json_object_foreach(by_name, name, rule) json_array_append(rules, rule);

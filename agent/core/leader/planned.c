@@ -109,9 +109,8 @@ static bool is_subject(const struct state *state, const struct purpose *purpose,
         return true;
     if (request == NULL)
         return false;
-    for (size_t i = 0; i < json_array_size(request->moves); i++)
-        if (strcmp(json_string_value(json_object_get(json_array_get(request->moves, i), "vm")),
-                   move->uuid) == 0)
+    JSON_EACH (item, request->moves)
+        if (strcmp(json_string_value(json_object_get(item, "vm")), move->uuid) == 0)
             return true;
     return plan_request_names(request->hosts, move->from) ||
            plan_request_names(json_object_get(request->order, "hosts"), move->from);

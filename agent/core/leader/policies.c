@@ -195,11 +195,9 @@ const char *leader_source(const struct leader *d, const struct evaluator *e,
 
 void leader_guards(const struct leader *d, const struct state *state, json_t *snapshot)
 {
-    size_t i, len;
-    json_t *guard;
+    size_t len;
     char digest[HASH_HEX_SIZE];
-    json_array_foreach(json_object_get(snapshot, "guards"), i, guard)
-    {
+    JSON_EACH (guard, json_object_get(snapshot, "guards")) {
         const char *name = json_string_value(json_object_get(guard, "name"));
         const struct evaluator *e = find(d, name, false);
         const char *source =
@@ -229,15 +227,11 @@ void leader_policy_failed(struct step *s, struct evaluator *e, const struct stat
 
 static bool same_moves(const json_t *a, const json_t *b)
 {
-    size_t i;
-    const json_t *m;
     if (json_array_size(a) != json_array_size(b))
         return false;
-    json_array_foreach(a, i, m)
-    {
+    JSON_EACH (m, a)
         if (json_find_like(b, m, "uuid", "to") == NULL)
             return false;
-    }
     return true;
 }
 

@@ -157,8 +157,8 @@ void leader_protection_assume(json_t *snapshot, const struct plan_request *reque
 {
     if (request->rule != NULL)
         assume_rule(snapshot, request->rule);
-    for (size_t i = 0; i < json_array_size(request->placed); i++)
-        assume_placed(snapshot, json_array_get(request->placed, i));
+    JSON_EACH (item, request->placed)
+        assume_placed(snapshot, item);
 }
 
 /* ---- the continuous check ---- */
@@ -229,12 +229,10 @@ static void take_outcome(struct leader_protection *p, const struct step *s, json
 {
     const json_t *shortfalls = json_object_get(outcome, "shortfalls");
     json_t *vms = json_object();
-    for (size_t i = 0; i < json_array_size(p->asked); i++)
-        json_object_set_new(vms, json_string_value(json_array_get(p->asked, i)), json_null());
-    for (size_t i = 0; i < json_array_size(shortfalls); i++) {
-        json_t *shortfall = json_array_get(shortfalls, i);
+    JSON_EACH (item, p->asked)
+        json_object_set_new(vms, json_string_value(item), json_null());
+    JSON_EACH (shortfall, shortfalls)
         json_object_set(vms, text_of(shortfall, "uuid"), shortfall);
-    }
     json_decref(p->last.outcome);
     json_decref(p->last.vms);
     p->last.outcome = json_incref(outcome);

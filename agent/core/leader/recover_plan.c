@@ -35,13 +35,13 @@ static json_t *list_actions(const struct recovery_round *r, const json_t *wake)
         if (r->vms[i].host != NULL && !r->vms[i].planned)
             json_array_append_new(actions,
                                   start_action(r, &r->vms[i], json_array_size(actions) + 1));
-    for (size_t i = 0; i < json_array_size(wake); i++)
-        if (json_object_get(waking, json_string_value(json_array_get(wake, i))) == NULL)
-            json_array_append_new(
-                actions, json_pack("{s:o, s:s, s:O, s:s}", "id",
-                                   json_sprintf("s1-%zu", json_array_size(actions) + 1), "type",
-                                   "wake", "host", json_array_get(wake, i), "reason",
-                                   "the running hosts cannot take all interrupted VMs"));
+    JSON_EACH (item, wake)
+        if (json_object_get(waking, json_string_value(item)) == NULL)
+            json_array_append_new(actions,
+                                  json_pack("{s:o, s:s, s:O, s:s}", "id",
+                                            json_sprintf("s1-%zu", json_array_size(actions) + 1),
+                                            "type", "wake", "host", item, "reason",
+                                            "the running hosts cannot take all interrupted VMs"));
     return actions;
 }
 
@@ -70,9 +70,7 @@ static int propose(const struct recovery_round *r, const struct question *q, jso
 /* Agents of earlier versions cannot start VMs. */
 static void close_old_hosts(const struct recovery_round *r, json_t *snapshot)
 {
-    const json_t *hosts = json_object_get(snapshot, "hosts");
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        json_t *host = json_array_get(hosts, i);
+    JSON_EACH (host, json_object_get(snapshot, "hosts")) {
         const struct view_host *h =
             view_find(r->view, json_string_value(json_object_get(host, "name")));
         if (h == NULL || !view_fresh(h, r->s->now, r->d->conf->stale_after) ||

@@ -85,8 +85,8 @@ static void add_tag_rule(json_t *rules, json_t *item)
 {
     if (json_object_get(item, "rule") == NULL || json_array_size(rules) >= TAG_RULES_MAX)
         return;
-    for (size_t i = 0; i < json_array_size(rules); i++)
-        if (json_equal(json_array_get(rules, i), item))
+    JSON_EACH (rule, rules)
+        if (json_equal(rule, item))
             return;
     json_array_append(rules, item);
 }
@@ -105,9 +105,9 @@ bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evalua
     _cleanup_json_ json_t *refusals =
         answer != NULL && answer->refusals != NULL ? json_loads(answer->refusals, 0, NULL) : NULL;
     _cleanup_json_ json_t *vetoes = json_object();
-    for (size_t k = 0; k < json_array_size(refusals); k++) {
-        add_veto(vetoes, json_array_get(refusals, k));
-        add_tag_rule(json_object_get(r->vetoes, RESTART_TAG_RULES), json_array_get(refusals, k));
+    JSON_EACH (refusal, refusals) {
+        add_veto(vetoes, refusal);
+        add_tag_rule(json_object_get(r->vetoes, RESTART_TAG_RULES), refusal);
     }
     const char *uuid;
     json_t *hosts;

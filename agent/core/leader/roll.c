@@ -334,18 +334,12 @@ static void ask_for_wave(const struct rolling *v)
 static const json_t *find_backup(const json_t *blocked)
 {
     _cleanup_json_ json_t *hindered = json_object();
-    const json_t *one;
-    size_t i;
-    json_array_foreach(blocked, i, one)
-    {
+    JSON_EACH (one, blocked)
         if (strcmp(text_of(one, "code"), "BACKUP") != 0)
             json_object_set_new(hindered, text_of(one, "host"), json_true());
-    }
-    json_array_foreach(blocked, i, one)
-    {
+    JSON_EACH (one, blocked)
         if (json_object_get(hindered, text_of(one, "host")) == NULL)
             return one;
-    }
     return NULL;
 }
 

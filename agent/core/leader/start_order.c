@@ -100,8 +100,8 @@ static json_t *list_named(struct start_order *o, const struct state *state,
 {
     _cleanup_json_ json_t *words = names_split(tag_of(state, vm, START_ORDER_TAG), NAMES_COMMAS);
     json_t *uuids = json_array();
-    for (size_t i = 0; i < json_array_size(words); i++) {
-        const char *word = json_string_value(json_array_get(words, i));
+    JSON_EACH (item, words) {
+        const char *word = json_string_value(item);
         index_names(o, state);
         if (json_object_get(o->names, word) != NULL)
             json_array_extend(uuids, json_object_get(o->names, word));
@@ -131,8 +131,8 @@ static bool leads_to(struct start_order *o, const struct state *state, const cha
                      const char *goal)
 {
     _cleanup_json_ json_t *queue = json_pack("[s]", uuid), *seen = json_object();
-    for (size_t i = 0; i < json_array_size(queue); i++) {
-        const char *next = json_string_value(json_array_get(queue, i));
+    JSON_EACH (item, queue) {
+        const char *next = json_string_value(item);
         _cleanup_(decoded_freep) ProtobufCMessage *definition = NULL;
         if (strcmp(next, goal) == 0)
             return true;
@@ -259,9 +259,8 @@ int start_order_check(const struct start_order_context *c, const Skein__VmRecord
     struct entry *own = entry_of(c, record);
     if (own->waits_since == 0)
         own->waits_since = now;
-    for (size_t i = 0; i < json_array_size(awaited); i++) {
-        const Skein__VmRecord *other =
-            ha_vm(state_ha(c->state), json_string_value(json_array_get(awaited, i)));
+    JSON_EACH (item, awaited) {
+        const Skein__VmRecord *other = ha_vm(state_ha(c->state), json_string_value(item));
         struct entry *e = entry_of(c, other);
         /* In a chain, the timeout begins when the VM before this one has stopped waiting. */
         if (check_ready(c, other, e, &why) < 0 && e->held_at != 0 && now - e->held_at < FORGET_MS)

@@ -61,8 +61,8 @@ static void add_shut_off(json_t *snapshot, json_t *vm, const char *host)
 static void add_wakes(const struct model *m, const json_t *names, const struct model_vm *vm,
                       struct planner_action *ret)
 {
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        int host = model_find_host(m, json_string_value(json_array_get(names, i)));
+    JSON_EACH_AT (i, name, names) {
+        int host = model_find_host(m, json_string_value(name));
         ret[i] = wake_action(m, host);
         snprintf(ret[i].reason, sizeof ret[i].reason,
                  "%s is in standby, and the start of %s needs it", m->hosts[host].name,
@@ -175,8 +175,8 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
         (rc = model_parse(q->snapshot, q->snapshot_len, &m, err)) < 0 ||
         (rc = make_body(m, request, e, signed_request.command, wake, ret, err)) < 0)
         return rc;
-    for (size_t i = 0; i < json_array_size(wake); i++) /* this plan wakes them, not a policy */
-        reservations_want_host(d->reservations, json_string_value(json_array_get(wake, i)), 0);
+    JSON_EACH (item, wake) /* this plan wakes them, not a policy */
+        reservations_want_host(d->reservations, json_string_value(item), 0);
     q->seed = e->seed;
     memcpy(q->snapshot_digest, m->digest, sizeof q->snapshot_digest);
     struct reservation_terms terms = {.id = (uint32_t)step_random(s)};

@@ -234,8 +234,7 @@ static void ask_policy(struct leader *d, struct step *s, const struct view *view
 static json_t *read_vetoes(const struct plan *p, const json_t *refusals)
 {
     json_t *vetoes = json_object();
-    for (size_t i = 0; i < json_array_size(refusals); i++) {
-        const json_t *o = json_array_get(refusals, i);
+    JSON_EACH (o, refusals) {
         const char *action = json_string_value(json_object_get(o, "action"));
         const char *code = json_string_value(json_object_get(o, "code"));
         const char *message = json_string_value(json_object_get(o, "message"));

@@ -160,8 +160,8 @@ json_t *wanted_now(const json_t *health, const struct state *state, msec wall,
 {
     json_t *wanted = json_object();
     struct plan *const *plans;
-    for (size_t i = 0; i < json_array_size(health); i++)
-        put(wanted, json_deep_copy(json_array_get(health, i)), ignored, n_ignored);
+    JSON_EACH (item, health)
+        put(wanted, json_deep_copy(item), ignored, n_ignored);
     for (size_t i = 0, n = state_plans(state, &plans); i < n; i++) {
         const struct plan *p = plans[i];
         msec end = (msec)p->put->expires_at_ms;

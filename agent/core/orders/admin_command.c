@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/orders/admin.h"
+#include "proto/json_read.h"
 
 const char *admin_verb_name(enum admin_verb v)
 {
@@ -25,15 +26,13 @@ static bool named_before(const struct admin_command *c, const char *host)
 
 static int read_hosts(const json_t *command, struct admin_command *c, struct err *err)
 {
-    const json_t *list = json_object_get(command, "hosts"), *item;
-    size_t i;
+    const json_t *list = json_object_get(command, "hosts");
     if (!json_is_array(list) || json_array_size(list) == 0)
         return err_set(err, ERR_INVALID, "command: \"hosts\" is not a list of hosts");
     if (json_array_size(list) > ADMIN_COMMAND_HOSTS)
         return err_set(err, ERR_LIMIT, "command: %zu hosts are named, but the limit is %d",
                        json_array_size(list), ADMIN_COMMAND_HOSTS);
-    json_array_foreach(list, i, item)
-    {
+    JSON_EACH_AT (i, item, list) {
         const char *name = json_string_value(item);
         if (name == NULL || !admin_is_host_name(name))
             return err_set(err, ERR_INVALID, "command: hosts[%zu] is not a valid host name", i);
@@ -91,10 +90,7 @@ const char *admin_without_name(enum admin_without w)
 
 static int read_without(const json_t *command, struct admin_command *c, struct err *err)
 {
-    const json_t *list = json_object_get(command, "without"), *item;
-    size_t i;
-    json_array_foreach(list, i, item)
-    {
+    JSON_EACH_AT (i, item, json_object_get(command, "without")) {
         const char *name = json_string_value(item);
         unsigned before = c->without;
         for (unsigned w = 0; name != NULL && w < ADMIN_WITHOUT_COUNT; w++)

@@ -17,8 +17,8 @@ static int read_restore(const json_t *command, struct cluster_command *c, struct
     c->hosts = json_at(command, "hosts");
     if (c->part[0] == '\0' || c->offset + strlen(c->part) > c->size)
         return err_set(err, ERR_INVALID, "command: \"source\" is not a part of a backup");
-    for (size_t i = 0; i < json_array_size(c->hosts); i++) {
-        const char *name = json_string_value(json_array_get(c->hosts, i));
+    JSON_EACH_AT (i, host, c->hosts) {
+        const char *name = json_string_value(host);
         if (name == NULL || !admin_is_host_name(name))
             return err_set(err, ERR_INVALID, "command: hosts[%zu] is not a valid host name", i);
     }

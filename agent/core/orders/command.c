@@ -94,17 +94,13 @@ static bool has_word(const char *words, const char *word)
 static int check_members(const json_t *object, const char *name, const char *common,
                          const char *members, struct err *err)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)(uintptr_t)object, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, object)
         if (key[0] == '\0' || strchr(key, ' ') != NULL ||
             (!has_word(common, key) && !has_word(members, key)))
             return err_set(err, ERR_UNSUPPORTED,
                            "command: the field \"%.40s\" does not belong to \"%.40s\", or is "
                            "unknown to this version",
                            key, name);
-    }
     return 0;
 }
 

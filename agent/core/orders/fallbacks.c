@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "proto/codec.h"
+#include "proto/json_read.h"
 
 /* In a command, or in what it says of one VM. */
 static int read_fallback(const json_t *o, char *ret, size_t size, struct err *err)
@@ -22,8 +23,7 @@ static int read_fallback(const json_t *o, char *ret, size_t size, struct err *er
 
 int fallbacks_read(const json_t *command, struct fallbacks *ret, struct err *err)
 {
-    const json_t *list = json_object_get(command, "fallbacks"), *item;
-    size_t i;
+    const json_t *list = json_object_get(command, "fallbacks");
     if (read_fallback(command, ret->all, sizeof ret->all, err) < 0)
         return -(int)err->code;
     if (list != NULL && !json_is_array(list))
@@ -31,8 +31,7 @@ int fallbacks_read(const json_t *command, struct fallbacks *ret, struct err *err
     if (json_array_size(list) > FALLBACKS_MAX)
         return err_set(err, ERR_LIMIT, "command: %zu VMs have a fallback, but the limit is %d",
                        json_array_size(list), FALLBACKS_MAX);
-    json_array_foreach(list, i, item)
-    {
+    JSON_EACH_AT (i, item, list) {
         struct vm_fallback *f = &ret->vms[i];
         if (command_item(item, "fallbacks", "vm uuid fallback", err) < 0 ||
             command_text(item, "vm", true, f->vm, sizeof f->vm, err) < 0 ||

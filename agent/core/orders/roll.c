@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/orders/admin.h"
+#include "proto/json_read.h"
 
 #define LIMIT_MAX_S 86400
 
@@ -22,12 +23,11 @@ bool roll_names(const char *hosts, const char *host)
 
 static int read_hosts(const json_t *command, struct roll_terms *t, struct err *err)
 {
-    const json_t *list = json_object_get(command, "hosts"), *item;
-    size_t i, used = 0;
+    const json_t *list = json_object_get(command, "hosts");
+    size_t used = 0;
     if (json_array_size(list) == 0)
         return err_set(err, ERR_INVALID, "roll: \"hosts\" is not a list of hosts");
-    json_array_foreach(list, i, item)
-    {
+    JSON_EACH_AT (i, item, list) {
         const char *name = json_string_value(item);
         if (name == NULL || !admin_is_host_name(name) || roll_names(t->hosts, name))
             return err_set(err, ERR_INVALID,

@@ -28,10 +28,7 @@ static bool name_ok(const char *name)
 
 static int check_vms(const json_t *rule, struct err *err)
 {
-    size_t i;
-    const json_t *vm;
-    json_array_foreach(json_object_get(rule, "vms"), i, vm)
-    {
+    JSON_EACH_AT (i, vm, json_object_get(rule, "vms")) {
         const char *uuid = json_string_value(vm);
         if (uuid == NULL || !uuid_is_valid(uuid))
             return err_set(err, ERR_INVALID, "command: rule.vms[%zu] is not a valid VM UUID", i);

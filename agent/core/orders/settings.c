@@ -2,6 +2,7 @@
 
 #include "proto/base/sorted.h"
 #include "proto/codec.h"
+#include "proto/json_read.h"
 
 struct settings {
     Skein__Settings *message; /* owned; the oldest command comes first */
@@ -214,8 +215,7 @@ static int check_value(const struct trust_command *c, const char *key, const jso
 
 int settings_check(const struct trust_command *c, struct err *err)
 {
-    json_t *values = settings_command_values(c), *value;
-    const char *key;
+    json_t *values = settings_command_values(c);
     char reason[COMMAND_REASON_MAX];
     if (strcmp(command_type(c), SETTINGS_VERB) != 0)
         return err_set(err, ERR_INVALID, "command: the type is not \"" SETTINGS_VERB "\"");
@@ -225,11 +225,9 @@ int settings_check(const struct trust_command *c, struct err *err)
         return rc;
     if (json_object_size(values) == 0)
         return err_set(err, ERR_INVALID, "command: \"values\" must be an object with a key");
-    json_object_foreach(values, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, values)
         if (check_value(c, key, value, err) < 0)
             return -(int)err->code;
-    }
     return MIN(rc, 0);
 }
 
@@ -238,10 +236,7 @@ static int check_limits(const struct settings *s, json_t *values, size_t envelop
                         struct err *err)
 {
     size_t keys = json_object_size(s->values), bytes = envelope_len, set = 0;
-    const char *key;
-    json_t *value;
-    json_object_foreach(values, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, values) {
         keys -= settings_get(s, key) != NULL;
         set += json_is_string(value);
     }
@@ -258,8 +253,8 @@ static int check_limits(const struct settings *s, json_t *values, size_t envelop
 int settings_apply(struct settings *s, const struct trust_command *c,
                    const ProtobufCBinaryData *envelope, msec at, struct err *err)
 {
-    json_t *values = settings_command_values(c), *value;
-    const char *key, *reason = json_string_value(json_object_get(c->command, "reason"));
+    json_t *values = settings_command_values(c);
+    const char *reason = json_string_value(json_object_get(c->command, "reason"));
     if (settings_check(c, err) < 0 || check_limits(s, values, envelope->len, err) < 0)
         return -(int)err->code;
     const struct command_by by = {c->person, c->key, reason != NULL ? reason : "", c->roles,
@@ -267,8 +262,7 @@ int settings_apply(struct settings *s, const struct trust_command *c,
     const Skein__Vote vote = command_vote(SETTINGS_VERB, &by, envelope, at);
     Skein__SettingsCommand *added = NULL;
     remove_keys(s, values);
-    json_object_foreach(values, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, values) {
         if (json_is_null(value))
             continue;
         if (added == NULL)

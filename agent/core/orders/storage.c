@@ -1,6 +1,7 @@
 #include "agent/core/orders/storage.h"
 
 #include "agent/core/orders/tags.h"
+#include "proto/json_read.h"
 
 /* Operators may set tags, but only an admin may lift the lock requirement. */
 static bool exceeds_role(const char *key, const char *value, unsigned roles)
@@ -11,10 +12,7 @@ static bool exceeds_role(const char *key, const char *value, unsigned roles)
 
 int storage_check_command(const struct trust_command *c, struct err *err)
 {
-    const char *setting;
-    json_t *value;
-    json_object_foreach(settings_command_values(c), setting, value)
-    {
+    JSON_EACH_MEMBER (setting, value, settings_command_values(c)) {
         struct tag_key tag;
         if (tag_setting_parse(setting, &tag) &&
             exceeds_role(tag.key, json_string_value(value), c->roles))

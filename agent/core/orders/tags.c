@@ -23,10 +23,7 @@ static json_t *member_object(json_t *parent, const char *key)
 void tags_add_to_list(const struct settings *settings, enum tag_kind kind, json_t *list)
 {
     _cleanup_json_ json_t *by_id = json_object();
-    const char *setting;
-    json_t *value;
-    json_object_foreach(settings_values(settings), setting, value)
-    {
+    JSON_EACH_MEMBER (setting, value, settings_values(settings)) {
         struct tag_key tag;
         if (tag_setting_parse(setting, &tag) && tag.kind == kind)
             json_object_set(member_object(by_id, tag.id), tag.key, value);
@@ -60,10 +57,7 @@ Skein__VmDetail *tags_add_to_vm(const struct settings *settings, const Skein__Vm
     _cleanup_(freep) char *prefix = tag_setting(TAG_VM, vm->uuid, "");
     size_t n = strlen(prefix);
     Skein__VmDetail *copy = NULL;
-    const char *setting;
-    json_t *value;
-    json_object_foreach(settings_values(settings), setting, value)
-    {
+    JSON_EACH_MEMBER (setting, value, settings_values(settings)) {
         if (strncmp(setting, prefix, n) != 0 || setting[n] == '\0')
             continue;
         if (copy == NULL)
@@ -130,10 +124,7 @@ static const struct gate_rule *rule_using(const struct gate_rules *rules, const 
 int tags_check_command(const struct gate_rules *rules, const struct trust_command *c,
                        struct err *err)
 {
-    const char *setting;
-    json_t *value;
-    json_object_foreach(settings_command_values(c), setting, value)
-    {
+    JSON_EACH_MEMBER (setting, value, settings_command_values(c)) {
         struct tag_key tag;
         if (!tag_setting_parse(setting, &tag))
             continue;

@@ -64,15 +64,13 @@ static bool is_address(const char *text)
 int tokens_names(const json_t *command, const char *key, const char *ret[TOKENS_NAMES_MAX],
                  size_t *ret_n, struct err *err)
 {
-    const json_t *list = json_object_get(command, key), *item;
+    const json_t *list = json_object_get(command, key);
     bool dns = strcmp(key, "dns") == 0;
-    size_t i;
     *ret_n = 0;
     if (list != NULL && (!json_is_array(list) || json_array_size(list) > TOKENS_NAMES_MAX))
         return err_set(err, ERR_INVALID, "command: \"%s\" must be a list of at most %d items", key,
                        TOKENS_NAMES_MAX);
-    json_array_foreach(list, i, item)
-    {
+    JSON_EACH_AT (i, item, list) {
         if (!json_is_string(item))
             return err_set(err, ERR_INVALID, "command: %s[%zu] is not a string", key, i);
         if (dns ? !is_dns(json_string_value(item)) : !is_address(json_string_value(item)))

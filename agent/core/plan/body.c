@@ -215,12 +215,10 @@ static int read_step(struct plan_body *b, size_t *cap, const json_t *step, unsig
 {
     struct place at = {.object = step};
     snprintf(at.path, sizeof at.path, "plan: steps[%u]", index);
-    const json_t *actions, *action;
+    const json_t *actions;
     if (get_array(&at, "actions", &actions, err) < 0)
         return -(int)err->code;
-    size_t i;
-    json_array_foreach(actions, i, action)
-    {
+    JSON_EACH_AT (i, action, actions) {
         if (b->n_moves == PLAN_MOVES_MAX)
             return err_set(err, ERR_LIMIT, "the plan has more than %d actions, which is the limit",
                            PLAN_MOVES_MAX);
@@ -279,13 +277,10 @@ static int read_ask(const struct place *at, struct plan_body *b, struct err *err
 
 static int read_asks(const json_t *list, struct plan_body *b, struct err *err)
 {
-    size_t i;
-    const json_t *ask;
     if (list != NULL && !json_is_array(list))
         return err_set(err, ERR_INVALID, "plan.approvals_required: not an array");
     b->asks = xcalloc(PLAN_ASKS_MAX, sizeof *b->asks);
-    json_array_foreach(list, i, ask)
-    {
+    JSON_EACH_AT (i, ask, list) {
         struct place at = {.object = ask};
         snprintf(at.path, sizeof at.path, "plan: approvals_required[%zu]", i);
         if (read_ask(&at, b, err) < 0)

@@ -125,9 +125,8 @@ static int start(struct state *st, const struct trust_command *t, const struct r
     st->roll = (Skein__Roll *)codec_copy(&r.base);
     st->roll_terms = c->terms;
     st->roll->hosts = xcalloc(json_array_size(hosts), sizeof *st->roll->hosts);
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        st->roll->hosts[st->roll->n_hosts++] =
-            host_new(json_string_value(json_array_get(hosts, i)), st->last.at);
+    JSON_EACH (host, hosts)
+        st->roll->hosts[st->roll->n_hosts++] = host_new(json_string_value(host), st->last.at);
     set_state(st, ROLL_STATE(RUNS), "");
     return 0;
 }

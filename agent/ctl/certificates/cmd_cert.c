@@ -162,8 +162,7 @@ static void print_table(const json_t *list)
 {
     printf("%-8s %-20s %-8s %-21s %-6s %s\n", "USE", "NAME", "STATUS", "NOT AFTER", "LEFT",
            "SERIAL");
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *e = json_array_get(list, i);
+    JSON_EACH (e, list) {
         const char *const keys[] = {"use", "name", "status", "not_after", "serial"};
         const char *v[ARRAY_SIZE(keys)];
         char left[24];

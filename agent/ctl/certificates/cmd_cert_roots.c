@@ -44,10 +44,7 @@ static bool is_without(const struct args *a, const char *name)
 static bool is_out(const struct args *a, const char *host)
 {
     bool revoked = false;
-    size_t i;
-    const json_t *one;
-    json_array_foreach(a->issued, i, one)
-    {
+    JSON_EACH (one, a->issued) {
         if (strcmp(text_or(one, "name", ""), host) != 0 ||
             strcmp(text_or(one, "use", ""), "agent") != 0)
             continue;
@@ -109,15 +106,12 @@ static int look(const struct cli *cli, const struct args *args, int64_t number, 
                 struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    size_t i;
-    const json_t *host;
     int rc = call_patiently(cli, "/v1/hosts", NULL, &doc, err);
     if (rc == 0)
         text_tidy_json(&doc);
     if (rc < 0)
         return rc;
-    json_array_foreach(json_object_get(doc, "hosts"), i, host)
-    {
+    JSON_EACH (host, json_object_get(doc, "hosts")) {
         const char *name = text_or(host, "name", "?");
         bool alive = json_is_true(json_object_get(host, "alive"));
         const char *why = alive ? "" : " (unreachable)";
@@ -197,10 +191,8 @@ static void check_signer(const struct signers *s, const json_t *vote, const char
 static int check_orders(const struct signers *s, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    size_t i;
-    const json_t *order;
     int rc = cli_call(s->cli, "/v1/orders", NULL, &doc, err);
-    json_array_foreach(json_object_get(doc, "orders"), i, order)
+    JSON_EACH (order, json_object_get(doc, "orders"))
         check_signer(s, order, text_or(order, "name", "?"), " (standing order)");
     return rc;
 }
@@ -209,12 +201,10 @@ static int check_plan(const struct signers *s, const char *id, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", id);
-    size_t i;
-    const json_t *vote;
     int rc = cli_call(s->cli, path, NULL, &doc, err);
-    json_array_foreach(json_object_get(doc, "approvals"), i,
-                       vote) if (strcmp(text_or(vote, "verdict", ""), "approve") == 0)
-        check_signer(s, vote, id, " (plan)");
+    JSON_EACH (vote, json_object_get(doc, "approvals"))
+        if (strcmp(text_or(vote, "verdict", ""), "approve") == 0)
+            check_signer(s, vote, id, " (plan)");
     return rc;
 }
 
@@ -222,13 +212,11 @@ static int check_plans(const struct signers *s, struct err *err)
 {
     static const char *const lives[] = {"APPROVED", "ONGOING", "PAUSED", "ROLLING_BACK"};
     _cleanup_json_ json_t *doc = NULL;
-    size_t i;
-    const json_t *plan;
     int rc = cli_call(s->cli, "/v1/plans", NULL, &doc, err);
-    json_array_foreach(json_object_get(doc, "plans"), i,
-                       plan) for (size_t k = 0; rc == 0 && k < ARRAY_SIZE(lives);
-                                  k++) if (strcmp(text_or(plan, "state", ""), lives[k]) == 0) rc =
-        check_plan(s, text_or(plan, "id", "?"), err);
+    JSON_EACH (plan, json_object_get(doc, "plans"))
+        for (size_t k = 0; rc == 0 && k < ARRAY_SIZE(lives); k++)
+            if (strcmp(text_or(plan, "state", ""), lives[k]) == 0)
+                rc = check_plan(s, text_or(plan, "id", "?"), err);
     return rc;
 }
 
@@ -304,13 +292,11 @@ static int sign(const struct args *args, struct authority *a,
 static int tell_people(const struct authority *a, struct err *err)
 {
     _cleanup_json_ json_t *names = NULL;
-    size_t i;
-    const json_t *name;
     int rc = authority_renew_people(a, args_now(), &names, err);
     if (rc < 0)
         return rc;
     printf("give these new certificates to their users:");
-    json_array_foreach(names, i, name)
+    JSON_EACH (name, names)
         printf(" %s/people/%s.pem", a->directory, json_string_value(name));
     puts("");
     return 0;

@@ -50,10 +50,8 @@ static char *hosts_cell(const json_t *context)
 {
     const json_t *servers = json_at(context, "servers");
     struct buf hosts = {0};
-    for (size_t i = 0; i < json_array_size(servers); i++) {
-        const json_t *s = json_array_get(servers, i);
+    JSON_EACH_AT (i, s, servers)
         buf_addf(&hosts, "%s%s", i > 0 ? "," : "", text_or(s, "host", text_of(s, "url")));
-    }
     return hosts.len > 0 ? buf_take(&hosts) : xstrdup("-");
 }
 
@@ -70,8 +68,8 @@ static int run_list(struct cli *cli, const struct options *o _unused_, struct er
 {
     _cleanup_json_ json_t *names = context_names(), *list = json_array();
     _cleanup_(freep) char *current = context_current();
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *name = json_string_value(json_array_get(names, i));
+    JSON_EACH (item, names) {
+        const char *name = json_string_value(item);
         if (cli->format == CLI_NAME)
             puts(name);
         else
@@ -201,9 +199,8 @@ static int run_import(struct cli *cli, const struct options *o, struct err *err)
         (rc = apply_options(c, o, err)) < 0)
         return rc;
     const json_t *servers = json_object_get(from->doc, "servers");
-    for (size_t i = 0; i < json_array_size(servers); i++)
-        context_add_server(c, text_at(json_array_get(servers, i), "host"),
-                           text_or(json_array_get(servers, i), "url", ""));
+    JSON_EACH (server, servers)
+        context_add_server(c, text_at(server, "host"), text_or(server, "url", ""));
     bool has_key = text_at(from->doc, "key") == NULL && file_exists(from->key);
     if ((rc = install(c, from->ca, from->certificate, has_key ? from->key : cli->tls_key, err)) < 0)
         return rc;

@@ -7,6 +7,7 @@
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
+#include "proto/json_read.h"
 #include "proto/token.h"
 #include "tls/authority/ask.h"
 #include "tls/authority/join.h"
@@ -116,10 +117,8 @@ static int put(const struct join_args *a, gid_t group, const struct keys *keys,
 
 static void print_list(const char *key, const json_t *list)
 {
-    size_t i;
-    const json_t *item;
     printf("%s = [", key);
-    json_array_foreach(list, i, item)
+    JSON_EACH_AT (i, item, list)
         printf("%s \"%s\"", i > 0 ? "," : "", json_string_value(item));
     printf(" ];");
 }

@@ -52,12 +52,9 @@ static CLI_PLAIN_COMMAND(
 static int fetch_token(const struct cli *cli, const char *id, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    json_t *token;
-    size_t i;
     if (cli_call(cli, "/v1/tokens", NULL, &doc, err) < 0)
         return -(int)err->code;
-    json_array_foreach(json_object_get(doc, "tokens"), i, token)
-    {
+    JSON_EACH (token, json_object_get(doc, "tokens")) {
         if (strcasecmp(text_of(token, "id"), id) == 0) {
             *ret = json_incref(token);
             return 0;

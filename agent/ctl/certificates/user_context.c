@@ -37,15 +37,11 @@ void user_context_servers(struct context *c, const struct cli *cli, const struct
     const json_t *known = cli != NULL && is_of(cli->context, a)
                               ? json_object_get(cli->context->doc, "servers")
                               : NULL;
-    const char *name;
-    json_t *address;
     if (cli != NULL && cli->url != NULL && !cli->fails_over)
         context_add_server(c, NULL, cli->url);
-    for (size_t i = 0; i < json_array_size(known); i++)
-        context_add_server(c, text_at(json_array_get(known, i), "host"),
-                           text_or(json_array_get(known, i), "url", ""));
-    json_object_foreach(json_object_get(notes, "hosts"), name, address)
-    {
+    JSON_EACH (item, known)
+        context_add_server(c, text_at(item, "host"), text_or(item, "url", ""));
+    JSON_EACH_MEMBER (name, address, json_object_get(notes, "hosts")) {
         const char *ip = json_is_string(address) ? json_string_value(address) : name;
         _cleanup_(freep) char *url = strchr(ip, ':') != NULL ? xasprintf("https://[%s]:7443", ip)
                                                              : xasprintf("https://%s:7443", ip);

@@ -10,8 +10,7 @@
 static void add_expiry(json_t *user, const json_t *issued)
 {
     const char *latest = NULL;
-    for (size_t i = 0; i < json_array_size(issued); i++) {
-        const json_t *crt = json_array_get(issued, i);
+    JSON_EACH (crt, issued) {
         const char *end = text_or(crt, "not_after", "");
         if (strcmp(text_or(crt, "key", ""), text_or(user, "key", "?")) == 0 &&
             strcmp(text_or(crt, "status", ""), "revoked") != 0 &&
@@ -46,10 +45,10 @@ int user_list(const struct cli *cli, const char *directory, struct err *err)
     if (directory != NULL && authority_open(directory, NULL, args_now(), &a, &offline) == 0)
         authority_list(&a, args_now(), &issued, &offline);
     const json_t *users = json_object_get(doc, "users");
-    for (size_t i = 0; i < json_array_size(users); i++) {
-        add_expiry(json_array_get(users, i), issued);
+    JSON_EACH (user, users) {
+        add_expiry(user, issued);
         if (cli->format == CLI_NAME)
-            puts(text_or(json_array_get(users, i), "name", "?"));
+            puts(text_or(user, "name", "?"));
     }
     const json_t *one = cli->n_operands > 0 ? json_find(users, "name", cli->operands[0]) : NULL;
     if (cli->n_operands > 0 && one == NULL)

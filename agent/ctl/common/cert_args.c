@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 #include "proto/plan_classes.h"
 #include "tls/pki/file.h"
 #include "tls/pki/identity.h"
@@ -156,10 +157,7 @@ msec args_now(void)
 int args_classes(const json_t *classes, const char *where, struct err *err)
 {
     static const char *const known[] = {PLAN_CLASSES, NULL};
-    size_t i;
-    const json_t *class;
-    json_array_foreach(classes, i, class)
-    {
+    JSON_EACH (class, classes) {
         const char *word = json_string_value(class), *near;
         size_t k = 0;
         while (word != NULL && known[k] != NULL && strcmp(known[k], word) != 0)

@@ -90,8 +90,8 @@ static int check_document(const json_t *doc, struct err *err)
         return err_set(err, ERR_INVALID, "the schema is not " SCHEMA);
     if (!uuid_is_valid(text_or(doc, "cluster_uuid", "")) || !json_is_array(servers))
         return err_set(err, ERR_INVALID, "cluster_uuid or servers is missing");
-    for (size_t i = 0; i < json_array_size(servers); i++)
-        if (strncmp(text_or(json_array_get(servers, i), "url", ""), "https://", 8) != 0)
+    JSON_EACH_AT (i, server, servers)
+        if (strncmp(text_or(server, "url", ""), "https://", 8) != 0)
             return err_set(err, ERR_INVALID, "the URL of server %zu must start with https://",
                            i + 1);
     int rc = name_check("cluster", text_or(doc, "cluster", ""), err);
@@ -185,10 +185,10 @@ struct context *context_find(const char *cluster_uuid, const char *user)
     _cleanup_(freep) char *current = context_current();
     if (current != NULL)
         json_array_insert_new(names, 0, json_string(current));
-    for (size_t i = 0; i < json_array_size(names); i++) {
+    JSON_EACH (name, names) {
         _cleanup_(context_freep) struct context *c = NULL;
         struct err err;
-        if (context_open(json_string_value(json_array_get(names, i)), &c, &err) == 0 && c != NULL &&
+        if (context_open(json_string_value(name), &c, &err) == 0 && c != NULL &&
             strcmp(context_text(c, "cluster_uuid"), cluster_uuid) == 0 &&
             (user == NULL || strcmp(context_text(c, "user"), user) == 0))
             return TAKE_PTR(c);
@@ -286,8 +286,8 @@ void context_remove_server(struct context *c, const char *host)
 /* An agent that has just started or is cut off knows few hosts. Its list removes nothing. */
 static bool is_complete(const json_t *hosts)
 {
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        if (json_is_true(json_object_get(json_array_get(hosts, i), "planner")))
+    JSON_EACH (host, hosts)
+        if (json_is_true(json_object_get(host, "planner")))
             return true;
     return false;
 }
@@ -305,8 +305,7 @@ void context_learn(struct context *c, const json_t *hosts)
         if (name != NULL && (host == NULL || moved))
             json_array_remove(servers, n);
     }
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
+    JSON_EACH (host, hosts) {
         const char *url = text_or(host, "api_url", "");
         if (json_is_true(json_object_get(host, "alive")) && strncmp(url, "https://", 8) == 0)
             context_add_server(c, text_at(host, "name"), url);

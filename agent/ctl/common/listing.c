@@ -21,8 +21,8 @@ int listing_show(const struct cli *cli, const struct listing *listing)
         return cli_failed(&err);
     }
     if (cli->format == CLI_NAME) {
-        for (size_t i = 0; i < json_array_size(rows); i++)
-            puts(text_or(json_array_get(rows, i), listing->columns[0].path, "?"));
+        JSON_EACH (row, rows)
+            puts(text_or(row, listing->columns[0].path, "?"));
         return 0;
     }
     table_show(stdout, listing->columns, listing->n, rows, cli->format == CLI_WIDE);

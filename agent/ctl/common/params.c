@@ -36,14 +36,10 @@ json_t *params_for_policy(json_t *params, const char *const *typed, const char *
         .task = WORKER_CHECK, .policy_name = "policy", .policy = source, .policy_len = len};
     _cleanup_(worker_result_done) struct worker_result result = {0};
     struct err ignored;
-    const char *key;
-    json_t *value;
     if (params == NULL || worker_run(&request, &result, &ignored) < 0)
         return json_incref(params);
     json_t *all = json_object();
-    json_object_foreach(params, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, params)
         json_object_set_new(all, key, params_typed_value(key, value, typed, result.manifest));
-    }
     return all;
 }

@@ -27,8 +27,8 @@ void shortfall_print(FILE *to, const json_t *outcome, const char *change)
 {
     _cleanup_json_ json_t *warnings = shortfall_warnings(outcome, change);
     text_tidy_json(&warnings);
-    for (size_t i = 0; i < json_array_size(warnings); i++)
-        fprintf(to, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
+    JSON_EACH (warning, warnings)
+        fprintf(to, "warning: %s\n", json_string_value(warning));
 }
 
 /* A warning is not worth a second wait, or a search on this machine if the leader is old. */

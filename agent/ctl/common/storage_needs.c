@@ -1,6 +1,7 @@
 #include "agent/ctl/common/storage_needs.h"
 
 #include "proto/base/shell.h"
+#include "proto/json_read.h"
 
 /* The blocker of a VM whose tag refuses recommends another command. */
 bool storage_setting_lifts(const char *blocker)
@@ -11,17 +12,12 @@ bool storage_setting_lifts(const char *blocker)
 struct storage_needs storage_needs_count(const json_t *vms)
 {
     struct storage_needs needs = {0};
-    const json_t *vm, *blocker;
-    size_t i, k;
-    json_array_foreach(vms, i, vm)
-    {
+    JSON_EACH (vm, vms) {
         if (json_is_string(json_object_get(vm, "manager")))
             continue;
         needs.local += json_number_value(json_object_get(vm, "local_disk_mib")) > 0;
-        json_array_foreach(json_object_get(vm, "blockers"), k, blocker)
-        {
+        JSON_EACH (blocker, json_object_get(vm, "blockers"))
             needs.unlocked += storage_setting_lifts(json_string_value(blocker));
-        }
     }
     return needs;
 }
@@ -39,14 +35,10 @@ json_t *storage_needs_settings(const struct storage_needs *needs)
 char *storage_settings_command(json_t *values)
 {
     struct buf line = {0};
-    const char *key;
-    json_t *value;
     if (json_object_size(values) == 0)
         return NULL;
     buf_adds(&line, "skein config set");
-    json_object_foreach(values, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, values)
         shell_addf(&line, " %s %s", key, json_string_value(value));
-    }
     return buf_take(&line);
 }

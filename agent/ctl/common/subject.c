@@ -84,8 +84,8 @@ int subject_check_hosts(const struct cli *cli, const json_t *names, struct err *
         fprintf(stderr, "warning: the host names were not checked: %s\n", why.msg);
         return 0;
     }
-    for (size_t i = 0; i < json_array_size(names); i++) {
-        const char *name = json_string_value(json_array_get(names, i));
+    JSON_EACH (item, names) {
+        const char *name = json_string_value(item);
         if (json_find(json_object_get(doc, "hosts"), "name", name) == NULL && !has_order(cli, name))
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts",
                            name);

@@ -5,14 +5,11 @@
 
 static int not_found(const json_t *list, const char *word, struct err *err)
 {
-    size_t i, n = 0;
-    const json_t *vm;
+    size_t n = 0;
     _cleanup_(freep) const char **names = xcalloc(json_array_size(list) + 1, sizeof *names);
-    json_array_foreach(list, i, vm)
-    {
+    JSON_EACH (vm, list)
         if (text_at(vm, "name") != NULL)
             names[n++] = text_at(vm, "name");
-    }
     const char *near = nearest_word(word, names);
     return err_set(err, ERR_NOT_FOUND, "there is no VM \"%.64s\"%s%.64s%s; try: skein vms", word,
                    near != NULL ? "; did you mean \"" : "", near != NULL ? near : "",
@@ -21,12 +18,10 @@ static int not_found(const json_t *list, const char *word, struct err *err)
 
 int vm_find(const json_t *list, const char *word, const json_t **ret, struct err *err)
 {
-    size_t i, n = 0;
-    const json_t *vm;
+    size_t n = 0;
     _cleanup_(freep) char *wanted = text_escape(word); /* typed as it is, or as it is shown */
     _cleanup_(buf_done) struct buf uuids = {0};
-    json_array_foreach(list, i, vm)
-    {
+    JSON_EACH (vm, list) {
         const char *uuid = text_or(vm, "uuid", "");
         _cleanup_(freep) char *name = text_escape(text_or(vm, "name", ""));
         if (strcmp(uuid, word) != 0 && strcmp(name, wanted) != 0)

@@ -67,8 +67,8 @@ static int add_zone(const char *typed, struct buf *out, struct err *err)
 
 int windows_resolve(json_t *list, struct err *err)
 {
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *typed = json_string_value(json_array_get(list, i));
+    JSON_EACH_AT (i, item, list) {
+        const char *typed = json_string_value(item);
         if (typed == NULL)
             continue;
         const char *zone = zone_part(typed);

@@ -26,14 +26,11 @@ static int compare_devices(const void *a, const void *b)
 /* A host never fences itself. An unreadable file has no ID, and is always listed. */
 static json_t *without_own_devices(const json_t *devices)
 {
-    json_t *list = json_array(), *device;
-    size_t i;
-    json_array_foreach(devices, i, device)
-    {
+    json_t *list = json_array();
+    JSON_EACH (device, devices)
         if (text_at(device, "id") == NULL ||
             strcmp(text_or(device, "host", ""), text_or(device, "fencer", "")) != 0)
             json_array_append(list, device);
-    }
     return list;
 }
 
@@ -97,15 +94,12 @@ static void print_devices(const json_t *devices)
 static void warn_of_unknown_hosts(const struct cli *cli, const json_t *devices)
 {
     _cleanup_json_ json_t *answer = NULL, *known = json_object();
-    const json_t *item;
     struct err err;
-    size_t i;
     if (json_array_size(devices) == 0 || cli_get(cli, "/v1/hosts", &answer, &err) < 0)
         return;
-    json_array_foreach(json_object_get(answer, "hosts"), i, item)
+    JSON_EACH (item, json_object_get(answer, "hosts"))
         json_object_set_new(known, text_or(item, "name", ""), json_true());
-    json_array_foreach(devices, i, item)
-    {
+    JSON_EACH (item, devices) {
         const char *host = text_at(item, "host");
         if (host == NULL || json_object_get(known, host) != NULL)
             continue;
@@ -119,26 +113,21 @@ static void warn_of_unknown_hosts(const struct cli *cli, const json_t *devices)
 
 static void print_list(const json_t *answer)
 {
-    const json_t *item, *drill = json_at(answer, "drill");
+    const json_t *drill = json_at(answer, "drill");
     _cleanup_json_ json_t *devices = without_own_devices(json_at(answer, "devices"));
-    size_t i;
     printf("Fencers:");
-    json_array_foreach(json_at(answer, "fencers"), i, item)
-    {
+    JSON_EACH_AT (i, item, json_at(answer, "fencers"))
         printf("%s %s%s", i > 0 ? "," : "", text_or(item, "host", "?"),
                json_is_true(json_at(item, "reachable")) ? "" : " (unreachable)");
-    }
     printf("\n\n");
     if (json_array_size(devices) == 0)
         printf("The fencers have no fence devices. To add one, see: skein fence add --help\n");
     else
         print_devices(devices);
-    json_array_foreach(json_at(answer, "losses"), i, item)
-    {
+    JSON_EACH_AT (i, item, json_at(answer, "losses"))
         printf("%s%s is unreachable: %s (fencer %s)\n", i == 0 ? "\n" : "",
                text_or(item, "host", "?"), text_or(item, "message", "?"),
                text_or(item, "fencer", "?"));
-    }
     if (text_at(drill, "message") != NULL)
         printf("\nDrill of %s (%s): %s\n", text_or(drill, "host", "?"),
                text_or(drill, "state", "?"), text_at(drill, "message"));
@@ -168,14 +157,10 @@ static CLI_PLAIN_COMMAND(
 
 static int check_fencers(const json_t *answer, const char *host, struct err *err)
 {
-    const json_t *fencer;
-    size_t i;
-    json_array_foreach(json_at(answer, "fencers"), i, fencer)
-    {
+    JSON_EACH (fencer, json_at(answer, "fencers"))
         if (json_is_true(json_at(fencer, "reachable")) &&
             strcmp(text_or(fencer, "host", ""), host) != 0)
             return 0;
-    }
     return err_set(err, ERR_UNAVAILABLE,
                    "no fencer other than %s is reachable; try: skein fence list", host);
 }

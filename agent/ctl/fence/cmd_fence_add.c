@@ -208,8 +208,8 @@ static int change_remotely(const struct change *c, json_t *results, struct err *
     _cleanup_(buf_done) struct buf input = {0};
     _cleanup_(freep) char *command = remote_command(c);
     _cleanup_json_ json_t *names = host_list_read(c->on);
-    for (size_t i = 0; i < json_array_size(names); i++)
-        if (inventory_add(&fencers, json_string_value(json_array_get(names, i)), err) < 0)
+    JSON_EACH (name, names)
+        if (inventory_add(&fencers, json_string_value(name), err) < 0)
             return err_wrap(err, "--on");
     if (fencers.n == 0)
         return err_set(err, ERR_INVALID, "--on names no host");
@@ -254,20 +254,16 @@ static void print_result(const struct change *c, const json_t *result)
 static void warn_of_unusable_device(const struct cli *cli, const char *host)
 {
     _cleanup_json_ json_t *status = NULL, *answer = NULL;
-    const json_t *h;
     struct err err;
-    size_t i;
     if (cli_call(cli, "/v1/status", NULL, &status, &err) < 0 ||
         cli_call(cli, "/v1/hosts", NULL, &answer, &err) < 0)
         return;
     if (strcmp(text_or(status, "host", ""), host) == 0)
         fprintf(stderr, "warning: %s never fences itself; add the device on two other fencers\n",
                 host);
-    json_array_foreach(json_object_get(answer, "hosts"), i, h)
-    {
+    JSON_EACH (h, json_object_get(answer, "hosts"))
         if (strcmp(text_or(h, "name", ""), host) == 0)
             return;
-    }
     fprintf(stderr, "warning: the cluster has no host %s; if the name is wrong, run: %s\n", host,
             SHELL("skein fence remove %s", host));
 }
@@ -275,11 +271,9 @@ static void warn_of_unusable_device(const struct cli *cli, const char *host)
 static int make_change(const struct cli *cli, const struct change *c)
 {
     _cleanup_json_ json_t *results = json_array();
-    const json_t *result;
     const char *power = NULL;
     struct err err = {0};
     bool failed = false;
-    size_t i;
     if (c->device != NULL && !c->no_check && cli->format != CLI_JSON && isatty(STDERR_FILENO))
         fprintf(stderr, "Querying the device, which can take up to 30 s...\n");
     if (c->on == NULL) {
@@ -288,8 +282,7 @@ static int make_change(const struct cli *cli, const struct change *c)
     } else if (change_remotely(c, results, &err) < 0) {
         return cli_failed(&err);
     }
-    json_array_foreach(results, i, result)
-    {
+    JSON_EACH (result, results) {
         failed = failed || text_at(result, "error") != NULL;
         if (cli->format != CLI_JSON)
             print_result(c, result);

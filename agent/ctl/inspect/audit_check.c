@@ -534,13 +534,9 @@ static int learn_line(struct check *k, const char *line, size_t len, struct err 
     const char *host = json_string_value(json_object_get(doc, "host"));
     _cleanup_(freep) char *where = xasprintf("the voters committed (according to the export of %s)",
                                              host != NULL ? host : "?");
-    size_t i;
-    const json_t *head;
-    json_array_foreach(json_object_get(doc, "heads"), i, head)
-    {
+    JSON_EACH_AT (i, head, json_object_get(doc, "heads"))
         if (know_head(k, head, where, err) < 0)
             return err_wrap(err, "heads[%zu]", i);
-    }
     return 0;
 }
 

@@ -77,14 +77,12 @@ static const struct table_column log_columns[] = {
 
 static void print_logs(const json_t *doc)
 {
-    size_t i;
-    const json_t *log, *text;
     table_show(stdout, log_columns, ARRAY_SIZE(log_columns), json_at(doc, "logs"), false);
-    json_array_foreach(json_object_get(doc, "proofs"), i, log)
+    JSON_EACH (log, json_object_get(doc, "proofs"))
         printf("%s: record %lld is in its log: %s\n", text_or(log, "host", "?"),
                (long long)number_at(log, "seq"),
                text_or(log, "record", "(the log continues from the older checkpoint)"));
-    json_array_foreach(json_object_get(doc, "notes"), i, text)
+    JSON_EACH (text, json_object_get(doc, "notes"))
         printf("note: %s\n", json_string_value(text));
 }
 
@@ -198,10 +196,7 @@ static int export_page(const struct cli *cli, struct export_run *e, uint64_t siz
     uint64_t before = e->tree.size;
     _cleanup_(freep) char *path = entries_path((int)before + 1, PAGE);
     int rc = cli_call(cli, path, NULL, &doc, err);
-    size_t i;
-    const json_t *entry;
-    json_array_foreach(json_object_get(doc, "entries"), i, entry)
-    {
+    JSON_EACH (entry, json_object_get(doc, "entries")) {
         const char *text = text_at(entry, "text");
         if (number_at(entry, "seq") != (int64_t)e->tree.size + 1 || text == NULL ||
             e->tree.size == size)

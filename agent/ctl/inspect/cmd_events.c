@@ -37,9 +37,8 @@ static int show_recent(const struct cli *cli, int limit, struct err *err)
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(freep) char *path = xasprintf("/v1/events/recent?limit=%d", limit);
     int rc = cli_call(cli, path, NULL, &doc, err);
-    size_t i;
-    json_t *event;
-    json_array_foreach(json_object_get(doc, "events"), i, event) print_event(cli, event);
+    JSON_EACH (event, json_object_get(doc, "events"))
+        print_event(cli, event);
     return rc;
 }
 

@@ -21,12 +21,10 @@ static bool has_value(const json_t *file, const char *key, const char *wanted)
 static json_t *select_files(const json_t *all, const struct selection *s)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(all); i++) {
-        json_t *file = json_array_get(all, i);
+    JSON_EACH (file, all)
         if (has_value(file, "site", s->site) && has_value(file, "host", s->host) &&
             (has_value(file, "vm", s->vm) || has_value(file, "uuid", s->vm)))
             json_array_append(list, file);
-    }
     return list;
 }
 
@@ -128,10 +126,10 @@ static int release_files(const struct cli *cli, const struct sign_args *sign, js
     char size[TEXT_SIZE];
     size_t n = 0;
     int64_t mib = 0;
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (can_release(json_array_get(list, i))) {
+    JSON_EACH (item, list)
+        if (can_release(item)) {
             n++;
-            mib = sat_add(mib, MAX(number_at(json_array_get(list, i), "size_mib"), (int64_t)0));
+            mib = sat_add(mib, MAX(number_at(item, "size_mib"), (int64_t)0));
         }
     if (n == 0)
         return 0;
@@ -140,9 +138,9 @@ static int release_files(const struct cli *cli, const struct sign_args *sign, js
     if (!sign->yes && !confirm("Delete %zu file%s with %s permanently?", n, n == 1 ? "" : "s",
                                text_mib(mib, size)))
         return err_set(err, ERR_CANCELLED, "nothing was deleted");
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (can_release(json_array_get(list, i)))
-            release_file(cli, signer, json_array_get(list, i), to);
+    JSON_EACH (entry, list)
+        if (can_release(entry))
+            release_file(cli, signer, entry, to);
     return 0;
 }
 
@@ -164,8 +162,7 @@ static int release(const struct cli *cli, const struct sign_args *sign, bool dry
         return err_set(err, ERR_UNAVAILABLE,
                        "the leader is not responding, so the VMs cannot be located; try: skein "
                        "status");
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *file = json_array_get(list, i);
+    JSON_EACH (file, list) {
         json_object_set_new(file, "action", planned_action(file));
         json_object_set_new(file, "deleted", json_false());
     }
@@ -177,8 +174,8 @@ static int release(const struct cli *cli, const struct sign_args *sign, bool dry
         return -(int)err->code;
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
-    for (size_t i = 0; i < json_array_size(list); i++)
-        kept += has_failed(json_array_get(list, i));
+    JSON_EACH (item, list)
+        kept += has_failed(item);
     if (dry_run || kept == 0)
         return 0;
     return err_set(err, ERR_CONFLICT,
@@ -198,8 +195,8 @@ static void show(const struct cli *cli, const json_t *doc)
         puts("no leftover files");
     else
         print_files(stdout, list, cli->format == CLI_WIDE, "KEPT BECAUSE", "reason");
-    for (size_t i = 0; i < json_array_size(list); i++)
-        has_releasable = has_releasable || can_release(json_array_get(list, i));
+    JSON_EACH (item, list)
+        has_releasable = has_releasable || can_release(item);
     if (has_releasable && cli->format != CLI_JSON)
         puts(
             "To delete the disks of VMs that have moved to another site: skein leftovers --release "

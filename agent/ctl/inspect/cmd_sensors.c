@@ -105,9 +105,9 @@ static void print_sensors(const json_t *sensors)
                                                   {"WHY", .path = "why", .absent = ""}};
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
     for (int order = 0; order < 3; order++)
-        for (size_t i = 0; i < json_array_size(sensors); i++)
-            if (order_of(json_array_get(sensors, i)) == order)
-                table_add(t, json_array_get(sensors, i));
+        JSON_EACH (sensor, sensors)
+            if (order_of(sensor) == order)
+                table_add(t, sensor);
     table_print(t, stdout);
 }
 

@@ -59,10 +59,8 @@ static void suggest_from(struct why *w, const char *remedy)
 
 void why_findings(struct why *w, const char *about)
 {
-    const json_t *finding;
-    size_t i, n = 0;
-    json_array_foreach(json_at(w->status, "health"), i, finding)
-    {
+    size_t n = 0;
+    JSON_EACH (finding, json_at(w->status, "health")) {
         if (strcmp(text_of(finding, "about"), about) != 0 || n++ >= DETAILS_MAX)
             continue;
         why_say(w, "%s: %s", text_of(finding, "severity"), text_of(finding, "message"));
@@ -130,15 +128,12 @@ json_t *why_last_event(const struct why *w, const char *key, const char *id, con
 
 static void say_results(struct why *w, const json_t *plan)
 {
-    const json_t *result;
-    size_t i, n = 0;
-    json_array_foreach(json_at(plan, "results"), i, result)
-    {
+    size_t n = 0;
+    JSON_EACH (result, json_at(plan, "results"))
         if (strcmp(text_of(result, "state"), "SUCCEEDED") != 0 &&
             text_of(result, "message")[0] != '\0' && n++ < DETAILS_MAX)
             why_say(w, "Action %s is %s: %s", text_of(result, "action"), text_of(result, "state"),
                     text_of(result, "message"));
-    }
 }
 
 static int why_plan(struct why *w, const char *word, struct err *err)

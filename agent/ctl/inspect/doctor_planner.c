@@ -17,14 +17,10 @@ static bool is_said(const json_t *findings, const char *code)
 /* Advice is no refusal, and hides none. */
 static bool is_refused(const json_t *findings, const char *code)
 {
-    size_t i;
-    const json_t *f;
-    json_array_foreach(findings, i, f)
-    {
+    JSON_EACH (f, findings)
         if (strcmp(text_or(f, "code", ""), code) == 0 &&
             !json_is_true(json_object_get(f, "advice")))
             return true;
-    }
     return false;
 }
 
@@ -65,11 +61,9 @@ static void add_lacks(const struct model *m, const struct planner_move *move, js
  * them. *ret_rest: why this VM has one; NULL: it has none. */
 static json_t *without_back_off(const json_t *snapshot, const char *uuid, const char **ret_rest)
 {
-    size_t i;
-    json_t *rule, *kept = json_array(), *doc = json_copy((json_t *)(uintptr_t)snapshot);
+    json_t *kept = json_array(), *doc = json_copy((json_t *)(uintptr_t)snapshot);
     *ret_rest = NULL;
-    json_array_foreach(json_object_get(snapshot, "rules"), i, rule)
-    {
+    JSON_EACH (rule, json_object_get(snapshot, "rules")) {
         const char *name = text_or(rule, "name", "");
         if (strncmp(name, MODEL_BACK_OFF, strlen(MODEL_BACK_OFF)) != 0)
             json_array_append(kept, rule);
@@ -103,9 +97,7 @@ static int add_refusals(const struct cli *cli, const json_t *snapshot, const str
         json_object_set_new(request, "parameters", json_pack("{s:s}", "mode", "offline"));
     if (preview_ask_about(cli, snapshot, request, &preview, err) < 0)
         return -(int)err->code;
-    const json_t *refused = json_object_get(preview, "refused");
-    for (size_t i = 0; i < json_array_size(refused); i++) {
-        const json_t *one = json_array_get(refused, i);
+    JSON_EACH (one, json_object_get(preview, "refused")) {
         struct fit_refusal why = {0};
         snprintf(why.message, sizeof why.message, "%s", text_or(one, "message", ""));
         snprintf(why.relax, sizeof why.relax, "%s", text_or(one, "relax", ""));
@@ -126,10 +118,7 @@ static void keep_only_jobs(json_t *findings)
 
 void doctor_rename(json_t *findings)
 {
-    size_t i;
-    json_t *f;
-    json_array_foreach(findings, i, f)
-    {
+    JSON_EACH (f, findings) {
         const char *name = text_or(f, "code", "");
         enum fit_code code = fit_code_from_name(name);
         if (code == FIT_COUNT || strcmp(fit_code_name(code), name) == 0)

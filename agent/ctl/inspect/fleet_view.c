@@ -8,13 +8,9 @@
 static char *tags_cell(const json_t *item)
 {
     struct buf text = {0};
-    const char *key;
-    json_t *value;
-    json_object_foreach(json_object_get(item, "tags"), key, value)
-    {
+    JSON_EACH_MEMBER (key, value, json_object_get(item, "tags"))
         buf_addf(&text, "%s%s=%s", text.len > 0 ? "," : "", key,
                  json_is_string(value) ? json_string_value(value) : "?");
-    }
     return text.len > 0 ? buf_take(&text) : xstrdup("-");
 }
 

@@ -3,14 +3,12 @@
 #include <string.h>
 
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 char *record_details(const json_t *record, bool with_plan)
 {
     struct buf b = {0};
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)(uintptr_t)record, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, record) {
         if (strcmp(key, "event") == 0 || (!with_plan && strcmp(key, "plan") == 0) ||
             strcmp(key, "at") == 0 || strcmp(key, "host") == 0 || json_is_null(value) ||
             (json_is_string(value) && json_string_length(value) == 0))

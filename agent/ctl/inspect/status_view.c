@@ -17,12 +17,8 @@
 static char *counts_text(const json_t *counts)
 {
     struct buf b = {0};
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)(uintptr_t)counts, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, counts)
         buf_addf(&b, "%s%lld %s", b.len > 0 ? ", " : "", (long long)json_integer_value(value), key);
-    }
     if (b.len == 0)
         buf_adds(&b, "none");
     return buf_take(&b);
@@ -115,27 +111,18 @@ static void print_link(FILE *to, const json_t *link)
 
 static void print_sites(FILE *to, const json_t *status)
 {
-    size_t i;
-    const json_t *o, *sites = json_object_get(status, "sites");
-    json_array_foreach(sites, i, o)
-    {
+    JSON_EACH_AT (i, o, json_object_get(status, "sites"))
         fprintf(to, "%s%s: hosts %lld, voters %lld%s\n", i == 0 ? "sites    " : "         ",
                 text_or(o, "name", "(no site)"), (long long)number_at(o, "hosts"),
                 (long long)number_at(o, "voters"),
                 json_is_true(json_object_get(o, "holds_quorum"))
                     ? ";  losing this site would cost the quorum"
                     : "");
-    }
-    json_array_foreach(json_object_get(status, "site_links"), i, o)
-    {
+    JSON_EACH (o, json_object_get(status, "site_links"))
         print_link(to, o);
-    }
-    json_array_foreach(json_object_get(status, "site_warnings"), i, o)
-    {
+    JSON_EACH (o, json_object_get(status, "site_warnings"))
         fprintf(to, "         warning: %s\n", json_is_string(o) ? json_string_value(o) : "?");
-    }
-    json_array_foreach(json_object_get(status, "site_drains"), i, o)
-    {
+    JSON_EACH (o, json_object_get(status, "site_drains")) {
         fprintf(to, "drain    %s -> %s: %s, active VMs left %lld;  try: %s\n",
                 text_or(o, "site", "?"), text_or(o, "to_site", "?"), text_or(o, "state", "?"),
                 (long long)number_at(o, "vms_left"),
@@ -239,17 +226,16 @@ static void print_managed(FILE *to, const json_t *status)
 /* If the leader has joined the outcomes of several policies, each gets a line of its own. */
 static void print_idle(FILE *to, const json_t *status)
 {
-    const json_t *policies = json_at(status, "policies"), *policy;
+    const json_t *policies = json_at(status, "policies");
     const char *idle = text_of(status, "idle_reason");
     const char *first = text_of(json_array_get(policies, 0), "name");
-    size_t i, len = strlen(first);
+    size_t len = strlen(first);
     if (json_array_size(policies) < 2 || strncmp(idle, first, len) != 0 || idle[len] != ':') {
         if (idle[0] != '\0')
             fprintf(to, "idle: %s\n", idle);
         return;
     }
-    json_array_foreach(policies, i, policy)
-    {
+    JSON_EACH (policy, policies) {
         _cleanup_(freep) char *outcome = xstrdup(text_or(policy, "outcome", "not evaluated yet"));
         bool is_long = strlen(outcome) > IDLE_BYTES;
         text_cut(outcome, IDLE_BYTES);

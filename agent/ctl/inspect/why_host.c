@@ -7,9 +7,8 @@
 
 static void say_order(struct why *w, const char *name, const json_t *order)
 {
-    const json_t *plan = json_array_get(json_at(order, "plans"), 0), *blocked;
+    const json_t *plan = json_array_get(json_at(order, "plans"), 0);
     const char *reason = text_of(order, "reason");
-    size_t i;
     why_say(w, "%s set it to %s at %s%s%s", text_of(order, "person"), text_of(order, "state"),
             text_of(order, "since"), reason[0] != '\0' ? ": " : "", reason);
     if (plan != NULL) {
@@ -17,11 +16,9 @@ static void say_order(struct why *w, const char *name, const json_t *order)
                 text_of(plan, "state"));
         why_suggest(w, SHELL("skein why %s", text_of(plan, "id")));
     }
-    json_array_foreach(json_at(order, "blocked"), i, blocked)
-    {
+    JSON_EACH_AT (i, blocked, json_at(order, "blocked"))
         if (i < BLOCKED_NAMED)
             why_refusal(w, text_of(blocked, "vm"), blocked);
-    }
     if (json_array_size(json_at(order, "blocked")) > 0)
         why_suggest(w, SHELL("skein drain --dry-run %s", name));
     why_suggest(w, SHELL("skein restore %s", name));
@@ -31,12 +28,9 @@ static void say_order(struct why *w, const char *name, const json_t *order)
 static int say_power_policies(struct why *w, const char *name)
 {
     json_t *policies = json_at(w->policies, "policies");
-    const json_t *policy;
-    size_t i;
     int n = 0;
     policy_values_add(w->cli, policies);
-    json_array_foreach(policies, i, policy)
-    {
+    JSON_EACH (policy, policies) {
         if (!why_policy_is_on(policy) || strcmp(text_of(policy, "goal"), "consolidate") != 0)
             continue;
         const json_t *refusal = json_find(json_at(policy, "run.refused"), "host", name);

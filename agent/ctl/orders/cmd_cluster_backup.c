@@ -22,10 +22,9 @@ static void describe(const json_t *file, FILE *to)
             "tags %lld\n",
             (long long)number_at(contents, "vms"), (long long)number_at(contents, "fence_devices"),
             (long long)number_at(contents, "rules"), (long long)number_at(contents, "settings"));
-    for (size_t i = 0; i < json_array_size(orders); i++)
-        fprintf(to, "Standing order:     for policy %s, by %s\n",
-                text_of(json_array_get(orders, i), "policy"),
-                text_of(json_array_get(orders, i), "person"));
+    JSON_EACH (order, orders)
+        fprintf(to, "Standing order:     for policy %s, by %s\n", text_of(order, "policy"),
+                text_of(order, "person"));
 }
 
 /* ---- backup ---- */
@@ -35,10 +34,8 @@ static void list_host_files(const json_t *file)
     _cleanup_json_ json_t *files = json_deep_copy(json_at(file, "backup.host_files"));
     text_tidy_json(&files);
     puts("\nThe backup does not contain these directories, so back them up too:");
-    for (size_t i = 0; i < json_array_size(files); i++) {
-        const json_t *f = json_array_get(files, i);
+    JSON_EACH (f, files)
         printf("  %-17s %s: %s\n", text_of(f, "path"), text_of(f, "where"), text_of(f, "content"));
-    }
 }
 
 static char *default_name(const json_t *file)
@@ -118,8 +115,8 @@ static int upload(const struct cli *cli, const struct restore_args *a, const jso
     if (sign_open(cli, &a->sign, &signer, err) < 0 ||
         cli_call(cli, "/v1/hosts", NULL, &hosts, err) < 0)
         return -(int)err->code;
-    for (size_t i = 0; i < json_array_size(json_at(hosts, "hosts")); i++)
-        json_array_append(names, json_at(json_array_get(json_at(hosts, "hosts"), i), "name"));
+    JSON_EACH (host, json_at(hosts, "hosts"))
+        json_array_append(names, json_at(host, "name"));
     _cleanup_(freep) char *text = json_dumps(file, JSON_COMPACT | JSON_ENSURE_ASCII);
     for (size_t offset = 0, size = strlen(text); offset < size; offset += PART_BYTES) {
         if (size > PART_BYTES)

@@ -33,10 +33,8 @@ static const struct table_column columns[] = {
 
 static void print_settings(const json_t *doc)
 {
-    const json_t *one;
-    size_t i;
     table_show(stdout, columns, ARRAY_SIZE(columns), json_at(doc, "settings"), false);
-    json_array_foreach(json_object_get(doc, "differences"), i, one)
+    JSON_EACH_AT (i, one, json_object_get(doc, "differences"))
         printf("%swarning: %s is \"%s\" on %s, but \"%s\" on the leader %s\n", i == 0 ? "\n" : "",
                text_or(one, "key", "?"), text_or(one, "value", "?"), text_or(one, "host", "?"),
                text_or(one, "expected", "?"), text_or(doc, "host", "?"));
@@ -80,8 +78,8 @@ static bool belongs_to(const char *key, const char *setting)
 static int unknown_key(const json_t *settings, const char *key, struct err *err)
 {
     _cleanup_(freep) const char **names = xcalloc(json_array_size(settings) + 1, sizeof *names);
-    for (size_t i = 0; i < json_array_size(settings); i++)
-        names[i] = text_or(json_array_get(settings, i), "key", "");
+    JSON_EACH_AT (i, setting, settings)
+        names[i] = text_or(setting, "key", "");
     const char *near = nearest_word(key, names);
     if (near != NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no setting \"%s\"; did you mean %s?", key,
@@ -124,10 +122,8 @@ static CLI_PLAIN_COMMAND(
 /* Prints the results. Returns the number of failed deliveries. */
 static size_t report_test(const struct cli *cli, const json_t *answer)
 {
-    const json_t *one;
-    size_t i, failed = 0;
-    json_array_foreach(json_object_get(answer, "receivers"), i, one)
-    {
+    size_t failed = 0;
+    JSON_EACH (one, json_object_get(answer, "receivers")) {
         bool delivered = json_is_true(json_object_get(one, "delivered"));
         _cleanup_(freep) char *line =
             xasprintf("%s (%s): %s %s a test notification%s%s", text_or(one, "receiver", "?"),
@@ -190,13 +186,9 @@ static CLI_COMMAND(
 
 static bool sets_receiver(json_t *values)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(values, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, values)
         if (json_is_string(value) && belongs_to(key, RECEIVER_KEY))
             return true;
-    }
     return false;
 }
 
@@ -223,8 +215,6 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *before = NULL, *after = NULL, *tested = NULL, *answer = NULL;
     _cleanup_(freep) char *envelope = NULL;
-    const char *key;
-    json_t *value;
     int rc;
     if ((rc = sign_open(cli, sign, &signer, err)) < 0 ||
         (rc = cli_get(cli, "/v1/config", &before, err)) < 0 ||
@@ -244,7 +234,7 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
         json_object_set(answer, "receivers", json_object_get(tested, "receivers"));
         cli_print_json(answer);
     } else if (cli_get(cli, "/v1/config", &after, err) == 0) {
-        json_object_foreach(values, key, value)
+        JSON_EACH_MEMBER (key, value, values)
             print_change(key, json_find(json_at(before, "settings"), "key", key),
                          json_find(json_at(after, "settings"), "key", key));
     }
@@ -265,9 +255,8 @@ static int normalise_value(const char *key, char **value, struct err *err)
     int64_t mbps;
     if (is_link_setting(key, ".windows") && windows_from_option(*value, read, err) < 0)
         return err_wrap(err, "%s", key);
-    const json_t *windows = json_object_get(read, "windows");
-    for (size_t i = 0; i < json_array_size(windows); i++)
-        buf_addf(&text, "%s%s", i > 0 ? "; " : "", json_string_value(json_array_get(windows, i)));
+    JSON_EACH_AT (i, window, json_object_get(read, "windows"))
+        buf_addf(&text, "%s%s", i > 0 ? "; " : "", json_string_value(window));
     if (is_link_setting(key, ".mbps") &&
         quantity_parse_whole(*value, UNIT_MBPS, 0, INT32_MAX, &mbps, NULL) == 0)
         buf_addf(&text, "%lld", (long long)mbps);

@@ -54,8 +54,6 @@ static int check_args(const struct cli *cli, struct drain_args *a)
 static int find_hosts(const struct cli *cli, const struct drain_args *a, json_t **ret_doc,
                       struct drain_hosts *ret, struct err *err)
 {
-    size_t i;
-    const json_t *host;
     ret->names = xcalloc(HOST_ORDER_MAX, sizeof *ret->names);
     for (int k = 0; k < cli->n_operands; k++)
         if (!drain_names(ret, cli->operands[k]))
@@ -65,8 +63,7 @@ static int find_hosts(const struct cli *cli, const struct drain_args *a, json_t 
     int rc = cli_call(cli, "/v1/hosts", NULL, ret_doc, err);
     if (rc < 0)
         return rc;
-    json_array_foreach(json_object_get(*ret_doc, "hosts"), i, host)
-    {
+    JSON_EACH (host, json_object_get(*ret_doc, "hosts")) {
         const char *name = text_at(host, "name");
         if (name == NULL || !failure_domain_within(text_or(host, "failure_domain", ""), a->domain))
             continue;
@@ -110,9 +107,9 @@ static int follow_shut_off(const struct cli *cli, const struct drain_hosts *host
         return rc;
     json_t *all = json_object_get(doc, "hosts");
     json_array_clear(*records);
-    for (size_t i = 0; i < json_array_size(all); i++)
-        if (drain_names(hosts, text_at(json_array_get(all, i), "host")))
-            json_array_append(*records, json_array_get(all, i));
+    JSON_EACH (item, all)
+        if (drain_names(hosts, text_at(item, "host")))
+            json_array_append(*records, item);
     return rc;
 }
 

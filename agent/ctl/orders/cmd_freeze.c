@@ -21,10 +21,7 @@
 static void print_other_holds(const json_t *response)
 {
     _cleanup_json_ json_t *others = json_array();
-    json_t *row;
-    size_t i;
-    json_array_foreach(json_at(response, "all"), i, row)
-    {
+    JSON_EACH (row, json_at(response, "all")) {
         const char *source = text_of(row, "source");
         if (strcmp(source, "migration") == 0 || strcmp(source, "metadata") == 0)
             json_array_append(others, row);

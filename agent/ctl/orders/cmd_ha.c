@@ -51,14 +51,10 @@ static int fetch_host(const struct cli *cli, const char *host, json_t **ret, str
 static char *names_of(const json_t *ha, bool is_protected)
 {
     struct buf names = {0};
-    size_t i;
-    const json_t *vm;
-    json_array_foreach(json_object_get(ha, "vms"), i, vm)
-    {
+    JSON_EACH (vm, json_object_get(ha, "vms"))
         if (json_is_true(json_object_get(vm, "protected")) == is_protected &&
             strcmp(text_or(vm, "availability", ""), "stopped") != 0)
             buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", text_or(vm, "name", "?"));
-    }
     return names.len > 0 ? buf_take(&names) : xstrdup("none");
 }
 
@@ -83,8 +79,8 @@ static int parse_per_hour(const struct cli *cli, const char *text, json_t *comma
 static bool has_tag(const json_t *vms, const char *selector)
 {
     size_t len = strcspn(selector, "=");
-    for (size_t i = 0; i < json_array_size(vms); i++) {
-        const json_t *tags = json_object_get(json_array_get(vms, i), "tags");
+    JSON_EACH (vm, vms) {
+        const json_t *tags = json_object_get(vm, "tags");
         const char *value = json_string_value(json_object_getn(tags, selector, len));
         if (value != NULL && (selector[len] == '\0' || strcmp(value, selector + len + 1) == 0))
             return true;
@@ -100,8 +96,8 @@ static void warn_of_unused_tags(const struct cli *cli, const json_t *tags)
     if (json_array_size(tags) == 0 ||
         cli_call(cli, "/v1/vms?fields=name,tags", NULL, &answer, &err) < 0)
         return;
-    for (size_t i = 0; i < json_array_size(tags); i++) {
-        const char *tag = json_string_value(json_array_get(tags, i));
+    JSON_EACH (item, tags) {
+        const char *tag = json_string_value(item);
         if (!has_tag(json_object_get(answer, "vms"), tag))
             fprintf(stderr,
                     "warning: no VM has the tag %s; check the spelling with: skein vms -o wide\n",
@@ -176,16 +172,12 @@ static CLI_COMMAND(
 /* Without its start gate, a returning host may autostart a VM that now runs elsewhere. */
 static void warn_of_lost_hosts(const json_t *ha)
 {
-    size_t i;
-    const json_t *h;
-    json_array_foreach(json_object_get(ha, "hosts"), i, h)
-    {
+    JSON_EACH (h, json_object_get(ha, "hosts"))
         if (json_is_true(json_object_get(h, "proven")))
             fprintf(stderr,
                     "warning: host %s is still lost; when it returns, check that it does not start "
                     "the VMs that were restarted elsewhere\n",
                     text_or(h, "host", "?"));
-    }
 }
 
 static CLI_COMMAND(

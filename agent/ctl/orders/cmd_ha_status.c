@@ -42,9 +42,8 @@ static void print_names(const json_t *list)
 
 static void add_option(struct buf *text, const json_t *list, const char *first, const char *next)
 {
-    for (size_t i = 0; i < json_array_size(list); i++)
-        buf_addf(text, "%s%s", i == 0 ? first : next,
-                 SHELL("%s", json_string_value(json_array_get(list, i))));
+    JSON_EACH_AT (i, item, list)
+        buf_addf(text, "%s%s", i == 0 ? first : next, SHELL("%s", json_string_value(item)));
 }
 
 char *ha_options_text(const json_t *ha)
@@ -100,14 +99,10 @@ static void print_cluster(const json_t *ha)
 
 static bool holds_protected_vms(const json_t *ha, const char *host)
 {
-    size_t i;
-    const json_t *vm;
-    json_array_foreach(json_object_get(ha, "vms"), i, vm)
-    {
+    JSON_EACH (vm, json_object_get(ha, "vms"))
         if (json_is_true(json_object_get(vm, "protected")) &&
             strcmp(text_or(vm, "host", ""), host) == 0)
             return true;
-    }
     return false;
 }
 
@@ -121,15 +116,11 @@ char *ha_lost_since_text(const json_t *host)
 static void print_fencing(const json_t *ha)
 {
     _cleanup_json_ json_t *automatic = json_array(), *manual = json_array();
-    size_t i;
-    const json_t *h;
     if (!json_is_true(json_object_get(ha, "enabled")))
         return;
-    json_array_foreach(json_object_get(ha, "fencing"), i, h)
-    {
+    JSON_EACH (h, json_object_get(ha, "fencing"))
         json_array_append(json_array_size(json_object_get(h, "fencers")) > 0 ? automatic : manual,
                           json_object_get(h, "host"));
-    }
     if (json_array_size(automatic) > 0) {
         fputs(number_at(ha, "consent.fences_per_hour") > 0
                   ? "Fenced automatically: "
@@ -148,10 +139,7 @@ static void print_fencing(const json_t *ha)
 
 static void print_losses(const json_t *ha)
 {
-    size_t i;
-    const json_t *h;
-    json_array_foreach(json_object_get(ha, "hosts"), i, h)
-    {
+    JSON_EACH (h, json_object_get(ha, "hosts")) {
         const char *host = text_or(h, "host", "?");
         if (!json_is_integer(json_object_get(h, "loss")))
             continue;
@@ -240,11 +228,10 @@ static void add_vm(struct table *t, const json_t *vm, json_t *notes)
         json_object_set_new(notes, "down",
                             json_string("to accept that a VM stays down, run: skein ha "
                                         "acknowledge VM"));
-    for (size_t i = 0; i < json_array_size(delays); i++) {
-        const char *type = text_or(json_array_get(delays, i), "type", "?");
+    JSON_EACH (delay, delays) {
+        const char *type = text_or(delay, "type", "?");
         buf_addf(&detail, "%sstorage delay: %s", detail.len > 0 ? "; " : "", type);
-        json_object_set_new(notes, type,
-                            json_string(text_or(json_array_get(delays, i), "delay", "?")));
+        json_object_set_new(notes, type, json_string(text_or(delay, "delay", "?")));
     }
     table_line(t);
     table_set(t, 0, text_or(vm, "name", "?"));
@@ -264,8 +251,6 @@ static void print_vms(const json_t *list, const char *host)
     size_t n = json_array_size(list);
     _cleanup_(freep) const json_t **vms = xcalloc(n + 1, sizeof(json_t *));
     _cleanup_json_ json_t *notes = json_object();
-    const char *key;
-    json_t *note;
     for (size_t i = 0; i < n; i++)
         vms[i] = json_array_get(list, i);
     qsort(vms, n, sizeof(json_t *), by_name);
@@ -279,10 +264,8 @@ static void print_vms(const json_t *list, const char *host)
     table_print(t, stdout);
     if (json_object_size(notes) > 0)
         puts("");
-    json_object_foreach(notes, key, note)
-    {
+    JSON_EACH_MEMBER (key, note, notes)
         printf("%s: %s\n", key, json_string_value(note));
-    }
 }
 
 static int fetch_checked(const struct cli *cli, const char *host, json_t **ret, struct err *err)
@@ -304,11 +287,9 @@ static int add_capacity(const struct cli *cli, json_t *ha, struct err *err)
     if (!flag_at(ha, "enabled") || json_object_get(ha, "capacity") != NULL)
         return 0;
     json_t *uuids = json_array();
-    for (size_t i = 0; i < json_array_size(vms); i++) {
-        const json_t *vm = json_array_get(vms, i);
+    JSON_EACH (vm, vms)
         if (flag_at(vm, "protected") && strcmp(text_or(vm, "availability", ""), "stopped") != 0)
             json_array_append(uuids, json_object_get(vm, "uuid"));
-    }
     if (preview_ask(cli, json_pack("{s:s, s:o}", "kind", "restart", "vms", uuids), &capacity, err) <
         0)
         return -(int)err->code;

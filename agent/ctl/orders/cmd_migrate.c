@@ -121,8 +121,8 @@ static int losses_read(const char *list, struct migration_choice *c, struct err 
     _cleanup_json_ json_t *names = names_split(list, NAMES_WORDS);
     if (json_array_size(names) == 0)
         json_array_append_new(names, json_string("")); /* the error then lists the choices */
-    for (size_t i = 0; i < json_array_size(names); i++)
-        if (inventory_accept(json_string_value(json_array_get(names, i)), &c->accepted, err) < 0)
+    JSON_EACH (name, names)
+        if (inventory_accept(json_string_value(name), &c->accepted, err) < 0)
             return err_wrap(err, "--accept-loss");
     return 0;
 }
@@ -137,9 +137,7 @@ static bool add_group(const struct cli *cli, json_t *command)
                   text_of(command, "to"), "parameters", json_at(command, "parameters"));
     if (preview_ask(cli, request, &preview, &(struct err){0}) < 0)
         return false;
-    const json_t *moves = json_at(preview, "moves");
-    for (size_t i = 0; i < json_array_size(moves); i++) {
-        const json_t *move = json_array_get(moves, i);
+    JSON_EACH (move, json_at(preview, "moves")) {
         if (strcmp(text_or(move, "uuid", uuid), uuid) == 0)
             continue;
         _cleanup_(freep) char *name = text_escape(text_of(move, "vm"));

@@ -32,14 +32,10 @@ static const struct table_column columns[] = {
 
 static void warn_of_problems(const json_t *doc)
 {
-    size_t i;
-    const json_t *o;
-    json_array_foreach(json_at(doc, "orders"), i, o)
-    {
+    JSON_EACH (o, json_at(doc, "orders"))
         if (text_at(o, "problem") != NULL)
             printf("\nwarning: standing order %s for %s covers nothing: %s\n",
                    text_or(o, "id", "?"), text_or(o, "policy", "?"), text_at(o, "problem"));
-    }
 }
 
 static const struct listing order_listing = {"/v1/orders", "orders", columns, ARRAY_SIZE(columns),
@@ -71,13 +67,10 @@ struct order_args {
 static int check_classes(const json_t *classes, const struct policy_version *policy, bool rollback,
                          struct err *err)
 {
-    size_t i;
-    const json_t *class;
     int rc = args_classes(classes, "--classes", err);
     if (rc < 0 || classes == NULL)
         return rc;
-    json_array_foreach(classes, i, class)
-    {
+    JSON_EACH (class, classes) {
         const char *word = json_string_value(class);
         if (strcmp(word, policy->class) == 0 || (rollback && strcmp(word, "rollback") == 0))
             return 0;

@@ -84,12 +84,10 @@ static int check_named(const struct cli *cli, const json_t *known, struct err *e
 static int choose_hosts(const struct cli *cli, const struct start_args *a, const json_t *snapshot,
                         json_t *names, struct err *err)
 {
-    size_t i;
-    json_t *host, *known = json_object_get(snapshot, "hosts");
+    json_t *known = json_object_get(snapshot, "hosts");
     if (check_named(cli, known, err) < 0)
         return -(int)err->code;
-    json_array_foreach(known, i, host)
-    {
+    JSON_EACH (host, known) {
         const char *name = text_or(host, "name", ""), *state = text_or(host, "state", "unknown");
         if ((cli->n_operands > 0 && !is_named(cli, name)) ||
             (a->domain != NULL &&
@@ -164,8 +162,8 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
         roll_print_forecast(cli->format == CLI_JSON ? stderr : stdout, doc);
     const json_t *blocked = json_object_get(doc, "blocked");
     size_t backups = 0;
-    for (size_t i = 0; i < json_array_size(blocked); i++)
-        backups += strcmp(text_of(json_array_get(blocked, i), "code"), "BACKUP") == 0;
+    JSON_EACH (item, blocked)
+        backups += strcmp(text_of(item, "code"), "BACKUP") == 0;
     if (a->dry_run || a->force || backups == json_array_size(blocked))
         return 0;
     return err_set(err, ERR_CONFLICT,

@@ -27,37 +27,31 @@
 static char *about(const json_t *one)
 {
     struct buf b = {0};
-    size_t i;
-    const json_t *item, *rule = json_object_get(one, "rule");
-    const char *key;
-    json_array_foreach(json_object_get(one, "vms"), i, item)
-    {
+    const json_t *rule = json_object_get(one, "rule");
+    JSON_EACH_AT (i, item, json_object_get(one, "vms")) {
         const char *name = json_string_value(item);
         const json_t *uuid = json_array_get(json_object_get(rule, "vms"), i);
         buf_addf(&b, "%s%s", i > 0 ? ", " : "", name != NULL ? name : json_string_value(uuid));
     }
-    json_object_foreach(json_object_get(rule, "select"), key, item)
+    JSON_EACH_MEMBER (key, item, json_object_get(rule, "select"))
         buf_addf(&b, "%s%s=%s", b.len > 0 ? " and " : "", key, json_string_value(item));
-    json_array_foreach(json_object_get(rule, "without_tags"), i, item)
+    JSON_EACH (item, json_object_get(rule, "without_tags"))
         buf_addf(&b, "%sno tag %s", b.len > 0 ? " and " : "", json_string_value(item));
     if (json_is_string(json_object_get(rule, "each")))
         buf_addf(&b, "%sfor each %s", b.len > 0 ? ", " : "", text_or(rule, "each", ""));
     const char *joint = " apart from ";
-    json_object_foreach(json_object_get(rule, "apart_from"), key, item)
-    {
+    JSON_EACH_MEMBER (key, item, json_object_get(rule, "apart_from")) {
         buf_addf(&b, "%s%s=%s", joint, key, json_string_value(item));
         joint = " and ";
     }
-    json_array_foreach(json_object_get(rule, "hosts"), i, item)
+    JSON_EACH_AT (i, item, json_object_get(rule, "hosts"))
         buf_addf(&b, "%s%s", i > 0 ? ", " : " : ", json_string_value(item));
     const char *between = " : ";
-    json_object_foreach(json_object_get(rule, "select_hosts"), key, item)
-    {
+    JSON_EACH_MEMBER (key, item, json_object_get(rule, "select_hosts")) {
         buf_addf(&b, "%s%s=%s", between, key, json_string_value(item));
         between = " and ";
     }
-    json_array_foreach(json_object_get(rule, "hosts_without_tags"), i, item)
-    {
+    JSON_EACH (item, json_object_get(rule, "hosts_without_tags")) {
         buf_addf(&b, "%sno tag %s", between, json_string_value(item));
         between = " and ";
     }
@@ -144,13 +138,11 @@ static int vms_of(const struct cli *cli, const char *text, json_t **ret, struct 
 {
     _cleanup_json_ json_t *doc = NULL, *words = names_split(text, NAMES_COMMAS),
                           *uuids = json_array();
-    const json_t *word, *vm;
-    size_t i;
+    const json_t *vm;
     int rc = cli_call(cli, "/v1/vms", NULL, &doc, err);
     if (rc < 0)
         return rc;
-    json_array_foreach(words, i, word)
-    {
+    JSON_EACH (word, words) {
         if ((rc = vm_find_in(doc, json_string_value(word), &vm, err)) < 0)
             return rc;
         json_array_append(uuids, json_object_get(vm, "uuid"));
@@ -163,12 +155,9 @@ static int vms_of(const struct cli *cli, const char *text, json_t **ret, struct 
 static int tags_of(const char *option, const char *text, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *tags = json_object();
-    const char *key;
-    json_t *value;
     if (tag_list_read_values(text, tags, err) < 0)
         return err_wrap(err, "%s", option);
-    json_object_foreach(tags, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, tags) {
         const char *comma = strchr(json_string_value(value), ',');
         if (comma != NULL)
             return err_set(err, ERR_INVALID, "%s \"%.64s\" is not KEY=VALUE", option, comma + 1);

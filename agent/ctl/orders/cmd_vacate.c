@@ -55,14 +55,10 @@ static int find(const struct cli *cli, const char *path, const char *member, con
                 json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    size_t i;
-    json_t *item;
     int rc = cli_get(cli, path, &doc, err);
-    json_array_foreach(json_object_get(doc, "hosts"), i, item)
-    {
+    JSON_EACH (item, json_object_get(doc, "hosts"))
         if (*ret == NULL && strcmp(text_or(item, member, ""), value) == 0)
             *ret = json_incref(item);
-    }
     return rc;
 }
 
@@ -71,16 +67,12 @@ static bool nobody_approves(const struct cli *cli, const char *policy)
 {
     _cleanup_json_ json_t *doc = NULL;
     struct err err;
-    size_t i;
-    const json_t *order;
     int rc = cli_get(cli, "/v1/orders", &doc, &err);
-    json_array_foreach(json_object_get(doc, "orders"), i, order)
-    {
+    JSON_EACH (order, json_object_get(doc, "orders"))
         if (strcmp(text_or(order, "policy", ""), policy) == 0 &&
             text_at(order, "policy_digest") != NULL && number_at(order, "moves_per_hour") > 0 &&
             text_at(order, "problem") == NULL)
             return false;
-    }
     return rc == 0;
 }
 

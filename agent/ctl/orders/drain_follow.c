@@ -48,8 +48,6 @@ static bool may_stay(const json_t *record, const json_t *vm)
 
 static void add_record(struct seen *s, json_t *record)
 {
-    size_t i;
-    const json_t *vm;
     const json_t *plans = json_object_get(record, "plans");
     const char *state = text_or(record, "state", "");
     json_array_append(s->records, record);
@@ -61,15 +59,11 @@ static void add_record(struct seen *s, json_t *record)
     s->shut_off += json_array_size(json_object_get(record, "shut_off"));
     s->moving += (size_t)MAX(number_at(record, "moving"), 0);
     s->plans += json_array_size(plans);
-    json_array_foreach(json_object_get(record, "vms"), i, vm)
-    {
+    JSON_EACH (vm, json_object_get(record, "vms"))
         s->bound += !may_stay(record, vm);
-    }
-    json_array_foreach(json_object_get(record, "blocked"), i, vm)
-    {
+    JSON_EACH (vm, json_object_get(record, "blocked"))
         if (strcmp(text_or(vm, "code", ""), "BACKUP") == 0)
             s->backup = text_or(vm, "message", "a VM is being backed up");
-    }
     s->taken_back =
         s->taken_back || (strcmp(state, "draining") != 0 && strcmp(state, "maintenance") != 0);
     const json_t *plan = json_array_get(plans, json_array_size(plans) - 1);
@@ -82,18 +76,14 @@ static void add_record(struct seen *s, json_t *record)
 static int look(struct watch *w, struct seen *s, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    size_t i;
-    json_t *record;
     *s = (struct seen){.records = json_array()};
     int rc = cli_call(w->cli, "/v1/maintenance", NULL, &doc, err);
     if (rc < 0)
         return rc;
     text_tidy_json(&doc);
-    json_array_foreach(json_object_get(doc, "hosts"), i, record)
-    {
+    JSON_EACH (record, json_object_get(doc, "hosts"))
         if (drain_names(w->hosts, text_or(record, "host", "")))
             add_record(s, record);
-    }
     s->taken_back = s->taken_back || json_array_size(s->records) < w->hosts->n;
     return 0;
 }
@@ -193,17 +183,11 @@ static bool waits_for_backup(struct watch *w, const struct seen *s, msec limit, 
 
 static int stays(const struct seen *s, struct err *err)
 {
-    size_t i, k;
-    const json_t *record, *vm;
     _cleanup_(buf_done) struct buf names = {0};
-    json_array_foreach(s->records, i, record)
-    {
-        json_array_foreach(json_object_get(record, "vms"), k, vm)
-        {
+    JSON_EACH (record, s->records)
+        JSON_EACH (vm, json_object_get(record, "vms"))
             if (!may_stay(record, vm))
                 buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", text_or(vm, "vm", "?"));
-        }
-    }
     err_set(err, ERR_CONFLICT,
             "%zu VM%s cannot move for now: %.400s. The drain continues, and migrates the "
             "remaining VMs when possible; try: skein drain --dry-run",
@@ -305,10 +289,7 @@ static const struct table_column columns[] = {
 
 static void add_moves(struct table *t, const json_t *report, size_t *moved, size_t *all)
 {
-    size_t i;
-    const json_t *move;
-    json_array_foreach(json_object_get(report, "moves"), i, move)
-    {
+    JSON_EACH (move, json_object_get(report, "moves")) {
         ++*all;
         *moved += strcmp(text_of(move, "state"), "SUCCEEDED") == 0;
         table_add(t, move);

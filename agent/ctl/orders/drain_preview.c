@@ -43,16 +43,12 @@ static const struct table_column columns[] = {
 /* They are neither part of what is planned nor in its way. */
 static void print_moving(FILE *to, const json_t *preview)
 {
-    size_t i;
-    const json_t *vm;
-    json_array_foreach(json_object_get(preview, "moving"), i, vm)
-    {
+    JSON_EACH (vm, json_object_get(preview, "moving"))
         fprintf(to, "  %s is migrating from %s to %s%s\n", text_or(vm, "vm", "?"),
                 text_or(vm, "from", "?"), text_or(vm, "to", "?"),
                 json_is_true(json_object_get(vm, "arrives"))
                     ? ", and will then be migrated away again"
                     : "");
-    }
 }
 
 /* The plan can also move the VMs of other hosts: to make room, or because those hosts drain too. */
@@ -61,10 +57,9 @@ static size_t count_own_moves(const json_t *preview)
     const json_t *moves = json_object_get(preview, "moves"),
                  *hosts = json_object_get(preview, "hosts");
     size_t n = 0;
-    for (size_t i = 0; i < json_array_size(moves); i++)
-        for (size_t k = 0; k < json_array_size(hosts); k++)
-            if (json_equal(json_object_get(json_array_get(moves, i), "from"),
-                           json_object_get(json_array_get(hosts, k), "host")))
+    JSON_EACH (move, moves)
+        JSON_EACH (host, hosts)
+            if (json_equal(json_object_get(move, "from"), json_object_get(host, "host")))
                 n++;
     return n;
 }
@@ -76,8 +71,8 @@ static void print_sum(FILE *to, const json_t *preview)
     size_t moves = count_own_moves(preview),
            others = json_array_size(json_object_get(preview, "moves")) - moves,
            blocked = json_array_size(json_object_get(preview, "blocked"));
-    for (size_t i = 0; i < json_array_size(wakes); i++)
-        fprintf(to, "the plan wakes %s\n", json_string_value(json_array_get(wakes, i)));
+    JSON_EACH (wake, wakes)
+        fprintf(to, "the plan wakes %s\n", json_string_value(wake));
     if (others > 0)
         fprintf(to, "the plan also moves %zu VM%s of other hosts\n", others,
                 others == 1 ? "" : "s");
@@ -94,26 +89,21 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
 {
     _cleanup_json_ json_t *preview = json_deep_copy(raw);
     text_tidy_json(&preview);
-    size_t i;
-    const json_t *one, *moves = json_object_get(preview, "moves"),
-                       *blocked = json_object_get(preview, "blocked");
-    json_array_foreach(json_object_get(preview, "hosts"), i, one)
-    {
+    const json_t *moves = json_object_get(preview, "moves"),
+                 *blocked = json_object_get(preview, "blocked");
+    JSON_EACH (one, json_object_get(preview, "hosts"))
         fprintf(to, "%s: %lld VM%s\n", text_or(one, "host", "?"), (long long)number_at(one, "vms"),
                 number_at(one, "vms") == 1 ? "" : "s");
-    }
     print_moving(to, preview);
     if (full)
         table_show(to, columns, ARRAY_SIZE(columns), moves, false);
     plan_print_limit(to, preview, "");
     print_sum(to, preview);
-    json_array_foreach(blocked, i, one)
-    {
+    JSON_EACH (one, blocked)
         fprintf(to, "  %s on %s: %s: %s%s%s; fallback: %s\n", text_or(one, "vm", "?"),
                 text_or(one, "host", "?"), text_or(one, "code", "?"), text_or(one, "message", "?"),
                 text_at(one, "relax") != NULL ? "; it could move if: " : "",
                 text_or(one, "relax", ""), text_or(one, "fallback", "wait"));
-    }
     shut_off_print(to, json_object_get(preview, "shut_off"));
     shortfall_print(to, raw, "after this drain");
     fflush(to);

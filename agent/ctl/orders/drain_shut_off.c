@@ -14,8 +14,7 @@
 json_t *shut_off_of_vms(const json_t *vms, const struct drain_hosts *hosts)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(vms); i++) {
-        const json_t *vm = json_array_get(vms, i);
+    JSON_EACH (vm, vms) {
         const char *state = text_or(vm, "state", ""), *uuid = text_or(vm, "uuid", "");
         if (drain_names(hosts, text_at(vm, "host")) &&
             (strcmp(state, "stopped") == 0 || strcmp(state, "crashed") == 0))
@@ -30,8 +29,8 @@ json_t *shut_off_of_vms(const json_t *vms, const struct drain_hosts *hosts)
 json_t *shut_off_of_records(const json_t *records)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(records); i++)
-        json_array_extend(list, json_object_get(json_array_get(records, i), "shut_off"));
+    JSON_EACH (record, records)
+        json_array_extend(list, json_object_get(record, "shut_off"));
     return list;
 }
 
@@ -91,8 +90,7 @@ void shut_off_request(struct self_approval *approval, const struct drain_hosts *
                       FILE *to)
 {
     msec give_up_at = clock_mono() + NEW_LEADER_MS;
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *o = json_array_get(list, i);
+    JSON_EACH (o, list) {
         _cleanup_json_ json_t *answer = NULL;
         struct err err;
         if (text_at(o, "to") == NULL)
@@ -139,8 +137,7 @@ int shut_off_wait(const struct cli *cli, const json_t *list, msec limit, FILE *t
 {
     _cleanup_(buf_done) struct buf left = {0};
     msec until = limit > 0 ? clock_mono() + limit : 0;
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *o = json_array_get(list, i);
+    JSON_EACH (o, list) {
         const char *plan = text_at(o, "plan");
         _cleanup_(freep) char *vm = text_escape(text_or(o, "vm", "?"));
         int moved = plan != NULL ? wait_for_one(cli, plan, until, err) : 0;

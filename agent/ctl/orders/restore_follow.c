@@ -17,13 +17,10 @@ static json_t *find_holds(const struct cli *cli)
     if (cli_call(cli, "/v1/snapshot?fields=taken_at,vms", NULL, &snapshot, &ignored) < 0)
         return holds;
     text_tidy_json(&snapshot);
-    const json_t *vms = json_object_get(snapshot, "vms");
-    for (size_t i = 0; i < json_array_size(vms); i++) {
-        const json_t *vm = json_array_get(vms, i);
+    JSON_EACH (vm, json_object_get(snapshot, "vms"))
         if (text_at(vm, "hold_until") != NULL &&
             time_at(vm, "hold_until") > time_at(snapshot, "taken_at"))
             json_object_set(holds, text_or(vm, "uuid", ""), json_object_get(vm, "hold_until"));
-    }
     return holds;
 }
 
@@ -49,10 +46,9 @@ static int list_away(const struct cli *cli, const struct drain_hosts *hosts, con
     if (rc < 0)
         return rc;
     text_tidy_json(&doc);
-    const json_t *records = json_object_get(doc, "hosts");
-    for (size_t i = 0; i < json_array_size(records); i++) {
-        const char *host = text_at(json_array_get(records, i), "host");
-        const json_t *vms = json_object_get(json_array_get(records, i), "away");
+    JSON_EACH (record, json_object_get(doc, "hosts")) {
+        const char *host = text_at(record, "host");
+        const json_t *vms = json_object_get(record, "away");
         for (size_t k = 0; drain_names(hosts, host) && k < json_array_size(vms); k++) {
             const json_t *vm = json_array_get(vms, k);
             const char *until = json_string_value(json_object_get(holds, text_or(vm, "uuid", "")));
@@ -92,8 +88,8 @@ static bool returns_to(const json_t *summary, const struct drain_hosts *hosts)
 {
     const json_t *origins = json_object_get(summary, "origins");
     bool ours = json_array_size(origins) == 0; /* an older leader does not record them */
-    for (size_t i = 0; i < json_array_size(origins); i++)
-        ours = ours || drain_names(hosts, text_at(json_array_get(origins, i), "host"));
+    JSON_EACH (origin, origins)
+        ours = ours || drain_names(hosts, text_at(origin, "host"));
     return ours && strcmp(text_or(summary, "class", ""), "restore") == 0;
 }
 
@@ -103,9 +99,7 @@ static int find_plan(const struct cli *cli, const struct drain_hosts *hosts,
 {
     _cleanup_json_ json_t *doc = NULL;
     int rc = cli_call(cli, "/v1/plans", NULL, &doc, err);
-    const json_t *plans = json_object_get(doc, "plans");
-    for (size_t i = 0; i < json_array_size(plans); i++) {
-        const json_t *plan = json_array_get(plans, i);
+    JSON_EACH (plan, json_object_get(doc, "plans")) {
         const char *id = text_or(plan, "id", "-");
         if (returns_to(plan, hosts) && !plan_has_ended(text_or(plan, "state", "")) &&
             id[strspn(id, "0123456789abcdef")] == '\0') {

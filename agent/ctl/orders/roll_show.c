@@ -16,11 +16,10 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
                                                   {.name = "MOVES", .right = true},
                                                   {.name = "DRAIN", .right = true}};
     char text[TEXT_SIZE];
-    size_t i, hosts = 0;
-    const json_t *one, *waves = json_object_get(forecast, "waves");
+    size_t hosts = 0;
+    const json_t *waves = json_object_get(forecast, "waves");
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    json_array_foreach(waves, i, one)
-    {
+    JSON_EACH_AT (i, one, waves) {
         _cleanup_(freep) char *names = json_join(json_object_get(one, "hosts"), ", ");
         hosts += json_array_size(json_object_get(one, "hosts"));
         table_line(t);
@@ -35,15 +34,13 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
             "program's run time\n",
             hosts, (long long)number_at(forecast, "vms"), (long long)number_at(forecast, "moves"),
             text_ms(number_at(forecast, "ms"), text), json_array_size(waves));
-    json_array_foreach(json_object_get(forecast, "stopped"), i, one)
-    {
+    JSON_EACH (one, json_object_get(forecast, "stopped")) {
         bool is_saved = strcmp(text_or(one, "fallback", ""), "suspend") == 0;
         fprintf(to, "VM %s will be %s on %s, and is not started again: %s\n",
                 text_or(one, "vm", "?"), is_saved ? "saved" : "shut down",
                 text_or(one, "host", "?"), text_or(one, "message", "?"));
     }
-    json_array_foreach(json_object_get(forecast, "blocked"), i, one)
-    {
+    JSON_EACH (one, json_object_get(forecast, "blocked")) {
         const char *vm = text_at(one, "vm");
         bool waits = strcmp(text_of(one, "code"), "BACKUP") == 0;
         fprintf(to, "%s %s: %s%s%s%s: %s\n", text_or(one, "host", "?"),
@@ -128,10 +125,7 @@ static bool differs(const json_t *a, const json_t *b, const char *key)
 /* before may be NULL. */
 static void print_news(FILE *to, const json_t *before, const json_t *roll)
 {
-    size_t i;
-    const json_t *host;
-    json_array_foreach(json_object_get(roll, "hosts"), i, host)
-    {
+    JSON_EACH_AT (i, host, json_object_get(roll, "hosts")) {
         const json_t *was = json_array_get(json_object_get(before, "hosts"), i);
         const char *message = message_of(host);
         if (differs(was, host, "since") || (differs(was, host, "message") && message[0] != '\0'))

@@ -33,9 +33,9 @@ static int put_hosts(const json_t *snapshot, const char *site, json_t *order, co
 {
     const json_t *hosts = json_object_get(snapshot, "hosts");
     _cleanup_json_ json_t *names = json_array();
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        if (strcmp(text_or(json_array_get(hosts, i), "site", ""), site) == 0)
-            json_array_append(names, json_object_get(json_array_get(hosts, i), "name"));
+    JSON_EACH (host, hosts)
+        if (strcmp(text_or(host, "site", ""), site) == 0)
+            json_array_append(names, json_object_get(host, "name"));
     if (site[0] == '\0' || json_array_size(names) == 0)
         return err_set(err, ERR_NOT_FOUND,
                        "no host is in site \"%.64s\"; skein status lists the sites, and skein "
@@ -47,9 +47,8 @@ static int put_hosts(const json_t *snapshot, const char *site, json_t *order, co
 
 static int check_tag(const json_t *snapshot, const char *key, struct err *err)
 {
-    const json_t *vms = json_object_get(snapshot, "vms");
-    for (size_t i = 0; i < json_array_size(vms); i++)
-        if (json_object_get(json_object_get(json_array_get(vms, i), "tags"), key) != NULL)
+    JSON_EACH (vm, json_object_get(snapshot, "vms"))
+        if (json_object_get(json_object_get(vm, "tags"), key) != NULL)
             return 0;
     return err_set(err, ERR_NOT_FOUND, "--together: no VM has the tag \"%.64s\"; try: skein tag",
                    key);
@@ -150,9 +149,8 @@ static int report(const struct cli *cli, const struct site_drain_args *a, struct
 
 static bool can_progress(const json_t *rest)
 {
-    const json_t *blocked = json_object_get(rest, "blocked");
-    for (size_t i = 0; i < json_array_size(blocked); i++)
-        if (json_is_true(json_object_get(json_array_get(blocked, i), "temporary")))
+    JSON_EACH (item, json_object_get(rest, "blocked"))
+        if (json_is_true(json_object_get(item, "temporary")))
             return true;
     return json_array_size(json_object_get(rest, "waves")) > 0;
 }
@@ -168,8 +166,7 @@ static char *progress_line(const json_t *status, const json_t *drain, const json
         buf_addf(&line, "; %s", text_at(drain, "reason"));
     else if (next != NULL && time_at(next, "starts_at") > time_at(rest, "at"))
         buf_addf(&line, "; the next wave starts at %.16s UTC", text_or(next, "starts_at", "?"));
-    for (size_t i = 0; i < json_array_size(moving); i++) {
-        const json_t *m = json_array_get(moving, i);
+    JSON_EACH (m, moving) {
         buf_addf(&line, "; %s -> %s", text_or(m, "vm", "?"), text_or(m, "to", "?"));
         if (number_at(m, "percent") >= 10)
             buf_addf(&line, " %lld %%", (long long)number_at(m, "percent") / 10 * 10);
@@ -264,11 +261,11 @@ static void warn_of_settings(const struct cli *cli)
         return;
     const json_t *warnings = json_object_get(status, "site_warnings");
     const json_t *sites = json_object_get(status, "sites");
-    for (size_t i = 0; i < json_array_size(warnings); i++)
-        if (json_is_string(json_array_get(warnings, i)))
-            fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
-    for (size_t i = 0; i < json_array_size(sites); i++)
-        if (text_at(json_array_get(sites, i), "name") == NULL)
+    JSON_EACH (warning, warnings)
+        if (json_is_string(warning))
+            fprintf(stderr, "warning: %s\n", json_string_value(warning));
+    JSON_EACH (site, sites)
+        if (text_at(site, "name") == NULL)
             fputs("warning: some hosts are in no site; see: skein hosts -o wide\n", stderr);
 }
 
@@ -330,8 +327,7 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
         sign_open(cli, sign, &signer, err) < 0)
         return -(int)err->code;
     const json_t *orders = json_object_get(doc, "orders"), *newest = NULL;
-    for (size_t i = 0; i < json_array_size(orders); i++) {
-        const json_t *order = json_array_get(orders, i);
+    JSON_EACH (order, orders) {
         _cleanup_json_ json_t *answer = NULL;
         if (text_at(order, "site") == NULL || strcmp(text_at(order, "site"), a->site) != 0)
             continue;

@@ -17,10 +17,9 @@ static void put_totals(json_t *doc, const char *key)
 {
     const json_t *waves = json_object_get(doc, "waves");
     int64_t vms = 0, mib = 0, ms = 0, downtime_ms = 0;
-    for (size_t i = 0; i < json_array_size(waves); i++) {
-        const json_t *moves = json_object_get(json_array_get(waves, i), "moves");
-        for (size_t k = 0; k < json_array_size(moves); k++) {
-            const json_t *move = json_array_get(moves, k), *f = json_object_get(move, key);
+    JSON_EACH (wave, waves) {
+        JSON_EACH (move, json_object_get(wave, "moves")) {
+            const json_t *f = json_object_get(move, key);
             if (strcmp(text_or(move, "state", "SUCCEEDED"), "SUCCEEDED") != 0)
                 continue;
             vms++;
@@ -67,8 +66,7 @@ static int add_reported_wave(const struct cli *cli, const char *id, json_t *wave
         return -(int)err->code;
     const json_t *reported = json_object_get(report, "moves");
     json_t *moves = json_array();
-    for (size_t i = 0; i < json_array_size(reported); i++) {
-        const json_t *m = json_array_get(reported, i);
+    JSON_EACH (m, reported) {
         bool lost_approval = strcmp(text_or(m, "state", ""), "CANCELLED") == 0 &&
                              strcmp(text_or(m, "code", ""), err_name(ERR_EXPIRED)) == 0;
         const char *message =
@@ -91,8 +89,7 @@ static int add_reported_wave(const struct cli *cli, const char *id, json_t *wave
 static size_t add_moved_vms(const json_t *moves, json_t *vms)
 {
     size_t migrations = 0;
-    for (size_t i = 0; i < json_array_size(moves); i++) {
-        const json_t *m = json_array_get(moves, i);
+    JSON_EACH (m, moves) {
         if (strcmp(text_or(m, "state", ""), "SUCCEEDED") != 0)
             continue;
         json_object_set_new(vms, text_or(m, "uuid", ""), json_true());
@@ -105,18 +102,17 @@ static size_t add_moved_vms(const json_t *moves, json_t *vms)
 static int mark_rolled_back(const struct cli *cli, const json_t *plan, json_t *waves,
                             struct err *err)
 {
-    for (size_t i = 0; i < json_array_size(waves); i++) {
-        const json_t *wave = json_array_get(waves, i), *moves = json_object_get(wave, "moves");
+    JSON_EACH (wave, waves) {
+        const json_t *moves = json_object_get(wave, "moves");
         _cleanup_json_ json_t *report = NULL, *returned = json_object();
         if (!json_equal(json_object_get(plan, "rolls_back"), json_object_get(wave, "plan")))
             continue;
         if (get_report(cli, text_or(plan, "id", ""), &report, err) < 0)
             return -(int)err->code;
         add_moved_vms(json_object_get(report, "moves"), returned);
-        for (size_t k = 0; k < json_array_size(moves); k++)
-            if (json_object_get(returned, text_or(json_array_get(moves, k), "uuid", "")) != NULL)
-                json_object_set(json_array_get(moves, k), "rolled_back_by",
-                                json_object_get(plan, "id"));
+        JSON_EACH (move, moves)
+            if (json_object_get(returned, text_or(move, "uuid", "")) != NULL)
+                json_object_set(move, "rolled_back_by", json_object_get(plan, "id"));
     }
     return 0;
 }
@@ -127,8 +123,8 @@ static void count_moved_vms(json_t *doc)
     const json_t *waves = json_object_get(doc, "waves");
     _cleanup_json_ json_t *vms = json_object();
     size_t migrations = 0;
-    for (size_t i = 0; i < json_array_size(waves); i++)
-        migrations += add_moved_vms(json_object_get(json_array_get(waves, i), "moves"), vms);
+    JSON_EACH (wave, waves)
+        migrations += add_moved_vms(json_object_get(wave, "moves"), vms);
     json_object_set_new(doc, "vms", json_integer((json_int_t)json_object_size(vms)));
     json_object_set_new(doc, "migrations", json_integer((json_int_t)migrations));
 }

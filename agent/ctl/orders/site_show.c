@@ -44,10 +44,8 @@ static json_t *move_rows(const json_t *doc)
 {
     const json_t *waves = json_object_get(doc, "waves");
     json_t *rows = json_array();
-    for (size_t i = 0; i < json_array_size(waves); i++) {
-        const json_t *wave = json_array_get(waves, i), *moves = json_object_get(wave, "moves");
-        for (size_t k = 0; k < json_array_size(moves); k++) {
-            const json_t *m = json_array_get(moves, k);
+    JSON_EACH_AT (i, wave, waves) {
+        JSON_EACH (m, json_object_get(wave, "moves")) {
             bool is_undone = text_at(m, "rolled_back_by") != NULL;
             bool succeeded = strcmp(text_or(m, "state", ""), "SUCCEEDED") == 0;
             const char *message = succeeded ? "" : text_or(m, "message", "");
@@ -68,8 +66,7 @@ static json_t *blocked_rows(const json_t *doc)
 {
     const json_t *blocked = json_object_get(doc, "blocked");
     json_t *rows = json_array();
-    for (size_t i = 0; i < json_array_size(blocked); i++) {
-        const json_t *b = json_array_get(blocked, i);
+    JSON_EACH (b, blocked) {
         if (is_report(doc) && strcmp(text_or(b, "code", ""), "IN_FLIGHT") == 0)
             continue; /* its wave lists it */
         json_array_append_new(rows,
@@ -120,10 +117,8 @@ static void add_exceptions(const json_t *doc, json_t *sentences)
 {
     const json_t *waves = json_object_get(doc, "waves");
     size_t unmeasured = 0, undone = 0;
-    for (size_t i = 0; i < json_array_size(waves); i++) {
-        const json_t *moves = json_object_get(json_array_get(waves, i), "moves");
-        for (size_t k = 0; k < json_array_size(moves); k++) {
-            const json_t *m = json_array_get(moves, k);
+    JSON_EACH (wave, waves) {
+        JSON_EACH (m, json_object_get(wave, "moves")) {
             undone += text_at(m, "rolled_back_by") != NULL;
             unmeasured += strcmp(text_or(m, "state", ""), "SUCCEEDED") == 0 &&
                           number_at(m, "measured.mib") == QUANTITY_UNKNOWN;
@@ -190,10 +185,8 @@ static json_t *summary(const json_t *doc)
                                     text_ms(time_at(doc, "ends_at") - time_at(doc, "at"), duration),
                                     text_or(doc, "ends_at", "?")));
     json_array_append_new(sentences, link_sentence(doc));
-    const json_t *mappings = json_object_get(doc, "mappings");
-    for (size_t i = 0; i < json_array_size(mappings); i++)
-        json_array_append_new(
-            sentences, mapping_sentence(json_array_get(mappings, i), text_or(doc, "site", "?")));
+    JSON_EACH (mapping, json_object_get(doc, "mappings"))
+        json_array_append_new(sentences, mapping_sentence(mapping, text_or(doc, "site", "?")));
     return sentences;
 }
 
@@ -203,10 +196,10 @@ static void print_rows(FILE *to, const struct table_column *columns, size_t n, b
                        const json_t *rows)
 {
     struct table *t = table_new(columns, n, wide);
-    for (size_t i = 0; i < json_array_size(rows); i++) {
+    JSON_EACH (row, rows) {
         table_line(t);
         for (size_t k = 0; k < n; k++)
-            table_set(t, k, json_string_value(json_array_get(json_array_get(rows, i), k)));
+            table_set(t, k, json_string_value(json_array_get(row, k)));
     }
     table_print(t, to);
 }
@@ -218,8 +211,8 @@ void site_print(FILE *to, const json_t *doc)
     _cleanup_json_ json_t *moves = move_rows(safe), *blocked = blocked_rows(safe),
                           *sentences = summary(safe);
     print_rows(to, move_columns, ARRAY_SIZE(move_columns), is_report(safe), moves);
-    for (size_t i = 0; i < json_array_size(sentences); i++)
-        fprintf(to, "%s\n", json_string_value(json_array_get(sentences, i)));
+    JSON_EACH (sentence, sentences)
+        fprintf(to, "%s\n", json_string_value(sentence));
     if (json_array_size(blocked) > 0)
         fprintf(to, "VMs that cannot move:\n");
     print_rows(to, blocked_columns, ARRAY_SIZE(blocked_columns), false, blocked);
@@ -238,11 +231,11 @@ static void write_rows(FILE *to, const char *title, const struct table_column *c
         if (wide || !columns[k].wide)
             fprintf(to, "<th%s>%s</th>", columns[k].right ? " class=\"n\"" : "", columns[k].name);
     fputs("</tr>\n", to);
-    for (size_t i = 0; i < json_array_size(rows); i++) {
+    JSON_EACH (row, rows) {
         fputs("<tr>", to);
         for (size_t k = 0; k < n && (wide || !columns[k].wide); k++) {
             fputs(columns[k].right ? "<td class=\"n\">" : "<td>", to);
-            html_put_name(to, json_string_value(json_array_get(json_array_get(rows, i), k)));
+            html_put_name(to, json_string_value(json_array_get(row, k)));
             fputs("</td>", to);
         }
         fputs("</tr>\n", to);
@@ -263,9 +256,9 @@ void site_write_page(FILE *to, const json_t *doc)
     fputs("</h1>\n<p><small>As of ", to);
     html_put(to, text_or(doc, "at", "?"));
     fputs("</small></p>\n<ul>\n", to);
-    for (size_t i = 0; i < json_array_size(sentences); i++) {
+    JSON_EACH (sentence, sentences) {
         fputs("<li>", to);
-        html_put(to, json_string_value(json_array_get(sentences, i)));
+        html_put(to, json_string_value(sentence));
         fputs("</li>\n", to);
     }
     fputs("</ul>\n", to);

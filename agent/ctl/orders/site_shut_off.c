@@ -11,8 +11,7 @@ int site_move_shut_off(const struct cli *cli, const struct signer *signer,
     _cleanup_json_ json_t *moving = json_array();
     _cleanup_(freep) const char **names = xcalloc(json_array_size(list) + 1, sizeof(char *));
     struct drain_hosts sources = {.names = names};
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *vm = json_array_get(list, i);
+    JSON_EACH (vm, list) {
         if (text_at(vm, "to") == NULL)
             continue;
         json_array_append(moving, vm);

@@ -21,13 +21,10 @@ static const struct table_column columns[] = {
 
 json_t *vm_holds_of(const json_t *response, const char *uuid)
 {
-    json_t *rows = json_array(), *row;
-    size_t i;
-    json_array_foreach(json_at(response, "all"), i, row)
-    {
+    json_t *rows = json_array();
+    JSON_EACH (row, json_at(response, "all"))
         if (strcmp(text_of(row, "uuid"), uuid) == 0)
             json_array_append(rows, row);
-    }
     return rows;
 }
 
@@ -73,19 +70,16 @@ int vm_holds_release(const struct cli *cli, const struct sign_args *sign, struct
 {
     _cleanup_json_ json_t *vms = NULL, *holds = NULL, *answer = NULL;
     _cleanup_(buf_done) struct buf ended = {0};
-    const json_t *vm, *row;
-    size_t i;
+    const json_t *vm;
     if (cli_call(cli, "/v1/vms?fields=name,uuid", NULL, &vms, err) < 0 ||
         vm_find_in(vms, cli->operands[0], &vm, err) < 0 ||
         cli_get(cli, "/v1/holds", &holds, err) < 0)
         return cli_failed(err);
     _cleanup_json_ json_t *rows = vm_holds_of(holds, text_of(vm, "uuid"));
     const json_t *backup = json_find(rows, "source", "backup");
-    json_array_foreach(rows, i, row)
-    {
+    JSON_EACH (row, rows)
         if (strcmp(text_of(row, "source"), "backup") != 0)
             buf_addf(&ended, "%s%s", ended.len > 0 ? ", " : "", text_of(row, "source"));
-    }
     if (json_at(holds, "all") == NULL)
         err_set(err, ERR_UNSUPPORTED,
                 "the leader is too old for this command; upgrade the agents, "

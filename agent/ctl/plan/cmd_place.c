@@ -212,8 +212,8 @@ static void print_for_scripts(const struct cli *cli, const struct place_args *a,
         cli_print_json(result);
         return;
     }
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const char *host = json_string_value(json_array_get(hosts, i));
+    JSON_EACH (item, hosts) {
+        const char *host = json_string_value(item);
         _cleanup_(freep) char *uri = uri_of(a->uri, host);
         puts(cli->format == CLI_URI ? uri : host);
     }

@@ -38,12 +38,9 @@ static void explain_staying(int64_t cost, bool first)
 /* "would cost: h3 +120, not moving +5000"; "h4: MEMORY: ..." */
 static void explain_alternatives(const json_t *action)
 {
-    size_t i;
-    const json_t *x;
     const char *from = text_or(action, "from", "");
     bool first = true;
-    json_array_foreach(json_object_get(action, "alternatives"), i, x)
-    {
+    JSON_EACH (x, json_object_get(action, "alternatives")) {
         const char *host = text_or(x, "host", "?");
         if (text_at(x, "code") != NULL)
             continue;
@@ -56,12 +53,10 @@ static void explain_alternatives(const json_t *action)
     }
     if (!first)
         putchar('\n');
-    json_array_foreach(json_object_get(action, "alternatives"), i, x)
-    {
+    JSON_EACH (x, json_object_get(action, "alternatives"))
         if (text_at(x, "code") != NULL)
             printf("          %s: %s: %s\n", text_or(x, "host", "?"), text_or(x, "code", "?"),
                    text_or(x, "message", ""));
-    }
 }
 
 static void explain_action(const json_t *action, size_t step)
@@ -83,16 +78,10 @@ static void explain_action(const json_t *action, size_t step)
 
 static void explain_moves(const json_t *doc, const char *vm)
 {
-    size_t i, k;
-    const json_t *step, *action;
-    json_array_foreach(json_at(doc, "body.steps"), i, step)
-    {
-        json_array_foreach(json_object_get(step, "actions"), k, action)
-        {
+    JSON_EACH_AT (i, step, json_at(doc, "body.steps"))
+        JSON_EACH (action, json_object_get(step, "actions"))
             if (is_about(action, vm))
                 explain_action(action, i + 1);
-        }
-    }
 }
 
 /* ---- for programs ---- */
@@ -100,13 +89,10 @@ static void explain_moves(const json_t *doc, const char *vm)
 /* {"plan", "reason", "steps", "refused"}, the last narrowed to one VM. */
 static json_t *explain_json(const json_t *doc, const char *vm)
 {
-    size_t i;
-    json_t *refusal, *refused = json_array();
-    json_array_foreach(json_at(doc, "body.refused"), i, refusal)
-    {
+    json_t *refused = json_array();
+    JSON_EACH (refusal, json_at(doc, "body.refused"))
         if (plan_view_concerns(refusal, vm))
             json_array_append(refused, refusal);
-    }
     return json_pack("{s:s, s:O?, s:O?, s:O?, s:o}", "plan", text_or(doc, "id", "?"), "reason",
                      json_at(doc, "body.reason"), "steps", json_at(doc, "body.steps"), "predicted",
                      json_at(doc, "body.predicted"), "refused", refused);

@@ -20,10 +20,7 @@ static void print_health(const json_t *health)
 {
     if (json_integer_value(json_object_get(health, "errors")) == 0)
         return;
-    const char *hook;
-    json_t *h;
-    json_object_foreach(json_object_get(health, "hooks"), hook, h)
-    {
+    JSON_EACH_MEMBER (hook, h, json_object_get(health, "hooks")) {
         const char *last = json_string_value(json_object_get(h, "last_error"));
         if (last != NULL)
             fprintf(stderr, "warning: hook %s failed %lld times: %s\n", hook,
@@ -33,12 +30,8 @@ static void print_health(const json_t *health)
 
 static void print_lines(const char *before, const json_t *list)
 {
-    size_t i;
-    json_t *line;
-    json_array_foreach(list, i, line)
-    {
+    JSON_EACH (line, list)
         fprintf(stderr, "%s: %s\n", before, json_string_value(line));
-    }
 }
 
 /* Where less than was asked for could be kept. */

@@ -27,13 +27,9 @@ static bool has_succeeded(const json_t *doc, const char *action)
 /* [{"uuid", "to"}]: each VM to where its first move took it from. Lines for people on `to`. */
 static int moves_back(const json_t *doc, FILE *to, json_t **ret, struct err *err)
 {
-    size_t i, k;
-    const json_t *step, *action;
     _cleanup_json_ json_t *moves = json_array();
-    json_array_foreach(json_at(doc, "body.steps"), i, step)
-    {
-        json_array_foreach(json_object_get(step, "actions"), k, action)
-        {
+    JSON_EACH (step, json_at(doc, "body.steps")) {
+        JSON_EACH (action, json_object_get(step, "actions")) {
             const char *uuid = text_or(action, "uuid", ""), *from = text_or(action, "from", "");
             if (!text_is_move(action) || !has_succeeded(doc, text_or(action, "id", "")) ||
                 json_find(moves, "uuid", uuid) != NULL)
@@ -57,20 +53,14 @@ static int moves_back(const json_t *doc, FILE *to, json_t **ret, struct err *err
 
 static bool leaves_drained_site(const json_t *doc, const json_t *order)
 {
-    size_t i, k;
-    const json_t *step, *action;
-    json_array_foreach(json_at(doc, "body.steps"), i, step)
-    {
-        json_array_foreach(json_object_get(step, "actions"), k, action)
-        {
+    JSON_EACH (step, json_at(doc, "body.steps"))
+        JSON_EACH (action, json_object_get(step, "actions"))
             if (text_is_move(action) && has_succeeded(doc, text_or(action, "id", "")) &&
                 json_lists(json_at(order, "hosts"),
                            json_string_value(json_object_get(action, "from"))) &&
                 !json_lists(json_at(order, "hosts"),
                             json_string_value(json_object_get(action, "to"))))
                 return true;
-        }
-    }
     return false;
 }
 
@@ -99,11 +89,9 @@ static void warn_of_site_drain(const struct cli *cli, const json_t *doc)
 /* Is a VM or a leftover file on the destination of its VM's move? */
 static bool is_at_destination(const json_t *item, const json_t *moves)
 {
-    for (size_t i = 0; i < json_array_size(moves); i++) {
-        const json_t *move = json_array_get(moves, i);
+    JSON_EACH (move, moves)
         if (json_equal(json_object_get(item, "uuid"), json_object_get(move, "uuid")))
             return json_equal(json_object_get(item, "host"), json_object_get(move, "to"));
-    }
     return false;
 }
 
@@ -114,23 +102,20 @@ static int check_obstacles(const struct cli *cli, const json_t *moves, struct er
     if (cli_call(cli, "/v1/vms", NULL, &vms, err) < 0)
         return -(int)err->code;
     size_t returned = 0;
-    for (size_t i = 0; i < json_array_size(json_object_get(vms, "vms")); i++)
-        returned += is_at_destination(json_array_get(json_object_get(vms, "vms"), i), moves);
+    JSON_EACH (vm, json_object_get(vms, "vms"))
+        returned += is_at_destination(vm, moves);
     if (returned >= json_array_size(moves))
         return err_set(err, ERR_CONFLICT,
                        "the plan's VMs are already back on their original hosts");
     struct err ignored; /* an older agent lacks the route */
     if (cli_get(cli, "/v1/leftovers", &leftovers, &ignored) < 0)
         return 0;
-    const json_t *files = json_object_get(leftovers, "leftovers");
-    for (size_t i = 0; i < json_array_size(files); i++) {
-        const json_t *file = json_array_get(files, i);
+    JSON_EACH (file, json_object_get(leftovers, "leftovers"))
         if (json_is_true(json_object_get(file, "modified")) && is_at_destination(file, moves))
             return err_set(err, ERR_CONFLICT,
                            "%s on %s was modified after the migration, and a rollback does not "
                            "overwrite that file; move the file away",
                            text_or(file, "path", "?"), text_or(file, "host", "?"));
-    }
     return 0;
 }
 

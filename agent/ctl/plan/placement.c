@@ -178,8 +178,8 @@ static char *refusal_text(const json_t *answer)
     struct buf text = {0};
     const char *code, *separator = " (";
     json_t *count;
-    for (size_t i = 0; i < json_array_size(rejected); i++) {
-        code = text_or(json_array_get(rejected, i), "code", "");
+    JSON_EACH (item, rejected) {
+        code = text_or(item, "code", "");
         json_object_set_new(counts, code,
                             json_integer(json_integer_value(json_object_get(counts, code)) + 1));
     }
@@ -204,10 +204,9 @@ static char *refusal_text(const json_t *answer)
 
 int placement_check(const json_t *answer, bool explain, struct err *err)
 {
-    const json_t *warnings = json_at(answer, "warnings");
-    for (size_t i = 0; i < json_array_size(warnings); i++)
-        if (json_is_string(json_array_get(warnings, i)))
-            warn(json_string_value(json_array_get(warnings, i)));
+    JSON_EACH (warning, json_at(answer, "warnings"))
+        if (json_is_string(warning))
+            warn(json_string_value(warning));
     if (text_at(answer, "host") != NULL)
         return 0;
     if (explain)
@@ -219,9 +218,8 @@ int placement_check(const json_t *answer, bool explain, struct err *err)
 /* Would a named destination be accepted? A guard's own code is not a known refusal. */
 static bool can_override(const json_t *answer)
 {
-    const json_t *rejected = json_at(answer, "rejected");
-    for (size_t i = 0; i < json_array_size(rejected); i++) {
-        const char *code = text_or(json_array_get(rejected, i), "code", "");
+    JSON_EACH (item, json_at(answer, "rejected")) {
+        const char *code = text_or(item, "code", "");
         enum fit_code known = fit_code_from_name(code);
         if (strcmp(code, "NO_HEADROOM") == 0 || known == FIT_POLICY || known == FIT_COUNT)
             return true;
@@ -263,9 +261,8 @@ int placement_destination(const struct cli *cli, const json_t *vm, bool copy_sto
                        "skein migrate VM HOST",
                        why);
     }
-    const json_t *ranking = json_at(answer, "ranking");
-    for (size_t i = 0; i < json_array_size(ranking); i++) { /* a shut-off VM's host may be first */
-        const char *host = text_or(json_array_get(ranking, i), "host", "");
+    JSON_EACH (item, json_at(answer, "ranking")) { /* a shut-off VM's host may be first */
+        const char *host = text_or(item, "host", "");
         if (strcmp(host, text_or(answer, "vm.host", "")) != 0) {
             *ret = xstrdup(host);
             return 0;
@@ -298,9 +295,7 @@ static bool is_warm(const struct cli *cli, const char *name)
     struct err err;
     if (cli_call(cli, "/v1/hosts?fields=name,temperature", NULL, &answer, &err) < 0)
         return false;
-    const json_t *hosts = json_at(answer, "hosts");
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
+    JSON_EACH (host, json_at(answer, "hosts")) {
         const json_t *inlet_max = json_at(host, "temperature.inlet_max_celsius");
         if (strcmp(text_or(host, "name", ""), name) == 0)
             return json_number_value(json_at(host, "temperature.cpu_celsius")) >=

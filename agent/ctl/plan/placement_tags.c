@@ -12,13 +12,9 @@ int placement_put_tags(json_t *request, const char *const *lists, struct err *er
     for (; *lists != NULL; lists++)
         if (tag_list_read_values(*lists, tags, err) < 0)
             return err_wrap(err, "--tag");
-    const char *key;
-    json_t *value;
-    json_object_foreach(tags, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, tags)
         if (tag_check(key, json_string_value(value), err) < 0)
             return err_wrap(err, "--tag");
-    }
     json_object_update_missing(tags, json_object_get(request, "tags"));
     return json_object_set(request, "tags", tags);
 }

@@ -106,8 +106,6 @@ static void say_action(struct plan_follower *f, const json_t *doc, const json_t 
 
 void plan_follower_show(struct plan_follower *f, const json_t *doc)
 {
-    size_t i, k;
-    const json_t *step, *action;
     _cleanup_(freep) char *state = text_state_of(doc);
     _cleanup_(freep) char *head = xasprintf("plan %s  %s", text_or(doc, "id", "?"), state);
     if (f->drawn > 0)
@@ -115,13 +113,9 @@ void plan_follower_show(struct plan_follower *f, const json_t *doc)
     f->drawn = 0;
     if (f->terminal)
         draw_line(f, head);
-    json_array_foreach(json_at(doc, "body.steps"), i, step)
-    {
-        json_array_foreach(json_object_get(step, "actions"), k, action)
-        {
+    JSON_EACH (step, json_at(doc, "body.steps"))
+        JSON_EACH (action, json_object_get(step, "actions"))
             (f->terminal ? draw_action : say_action)(f, doc, action);
-        }
-    }
     if (!f->terminal && is_news(f, "plan", head))
         fprintf(f->to, "%s\n", head);
     fflush(f->to);

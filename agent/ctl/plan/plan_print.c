@@ -77,10 +77,7 @@ static void print_refused(FILE *to, const json_t *r)
 
 void plan_print_rules(FILE *to, const json_t *body, const char *indent)
 {
-    size_t i;
-    const json_t *change;
-    json_array_foreach(json_at(body, "predicted.rules"), i, change)
-    {
+    JSON_EACH (change, json_at(body, "predicted.rules")) {
         const json_t *vms = json_object_get(change, "vms");
         size_t n = json_array_size(vms);
         struct buf line = {0};
@@ -127,6 +124,6 @@ void plan_print(FILE *to, const struct plan_doc *plan)
     const json_t *refused = json_object_get(plan->body, "refused");
     if (json_array_size(refused) > 0)
         fprintf(to, "  refused\n");
-    for (size_t i = 0; i < json_array_size(refused); i++)
-        print_refused(to, json_array_get(refused, i));
+    JSON_EACH (item, refused)
+        print_refused(to, item);
 }

@@ -20,11 +20,8 @@ bool plan_has_ended(const char *state)
 
 char *plan_asks_of(const json_t *body, const char *action)
 {
-    size_t i;
-    const json_t *one;
     struct buf b = {0};
-    json_array_foreach(json_object_get(body, "approvals_required"), i, one)
-    {
+    JSON_EACH (one, json_object_get(body, "approvals_required")) {
         const char *why = text_or(one, "reason", "");
         if (strcmp(text_or(one, "action", ""), action) == 0)
             buf_addf(&b, "needs the approval of %s%s%s", text_or(one, "approvers", "?"),
@@ -142,14 +139,11 @@ static void set_predictions(struct table *t, const json_t *action)
 
 static void add_parameters(struct table *t, const json_t *action)
 {
-    const char *key;
-    json_t *value;
     _cleanup_(buf_done) struct buf b = {0};
     const char *carrier = text_at(action, "carrier");
     if (carrier != NULL)
         buf_addf(&b, "by %s", carrier);
-    json_object_foreach(json_object_get(action, "parameters"), key, value)
-    {
+    JSON_EACH_MEMBER (key, value, json_object_get(action, "parameters")) {
         if (carrier != NULL && strcmp(key, "mode") != 0 && strcmp(key, "deadline_s") != 0)
             continue; /* the manager goes by its own settings */
         _cleanup_(freep) char *text = json_is_string(value)
@@ -165,13 +159,9 @@ static void add_parameters(struct table *t, const json_t *action)
 static char *accepted_losses(const json_t *action)
 {
     struct buf b = {0};
-    const json_t *item;
-    size_t i;
-    json_array_foreach(json_at(action, "parameters.accept_loss"), i, item)
-    {
+    JSON_EACH_AT (i, item, json_at(action, "parameters.accept_loss"))
         buf_addf(&b, "%s%s", i == 0 ? "ACCEPTS LOSS OF " : ", ",
                  json_is_string(item) ? json_string_value(item) : "?");
-    }
     buf_adds(&b, b.len > 0 ? " " : "");
     return buf_take(&b);
 }
@@ -209,17 +199,12 @@ static void add_action(struct table *t, const json_t *doc, const json_t *action,
 
 static void view_steps(FILE *to, const json_t *doc, bool full)
 {
-    size_t i, k;
-    const json_t *step, *action;
     bool begun = json_array_size(json_object_get(doc, "results")) > 0;
-    json_array_foreach(json_at(doc, "body.steps"), i, step)
-    {
+    JSON_EACH_AT (i, step, json_at(doc, "body.steps")) {
         struct table *t = table_new(move_columns, ARRAY_SIZE(move_columns), begun);
         fprintf(to, "step %zu\n", i + 1);
-        json_array_foreach(json_object_get(step, "actions"), k, action)
-        {
+        JSON_EACH (action, json_object_get(step, "actions"))
             add_action(t, doc, action, full);
-        }
         table_print(t, to);
     }
 }
@@ -289,14 +274,11 @@ static void add_refusal(struct table *t, const json_t *refusal)
 
 static size_t view_some_refusals(FILE *to, const json_t *doc, const char *vm, size_t limit)
 {
-    size_t i, n = 0;
-    const json_t *refusal;
+    size_t n = 0;
     struct table *t = table_new(refusal_columns, ARRAY_SIZE(refusal_columns), false);
-    json_array_foreach(json_at(doc, "body.refused"), i, refusal)
-    {
+    JSON_EACH (refusal, json_at(doc, "body.refused"))
         if (plan_view_concerns(refusal, vm) && n++ < limit)
             add_refusal(t, refusal);
-    }
     if (n > 0)
         fprintf(to, "\nnot moved\n");
     table_print(t, to);
@@ -313,10 +295,7 @@ void plan_view_refusals(FILE *to, const json_t *doc, const char *vm)
 
 void plan_view_origins(FILE *to, const json_t *doc, const char *prefix)
 {
-    size_t i;
-    const json_t *origin;
-    json_array_foreach(json_object_get(doc, "origins"), i, origin)
-    {
+    JSON_EACH (origin, json_object_get(doc, "origins")) {
         if (text_at(origin, "person") != NULL)
             fprintf(to, "%sordered by %s: %s\n", prefix, text_at(origin, "person"),
                     text_or(origin, "text", "?"));
@@ -364,40 +343,31 @@ static void view_approvals(FILE *to, const json_t *doc)
 /* What whoever approves it should know. */
 static void view_differences(FILE *to, const json_t *doc)
 {
-    size_t i;
-    const json_t *fact;
-    json_array_foreach(json_object_get(doc, "differs"), i, fact)
-    {
+    JSON_EACH_AT (i, fact, json_object_get(doc, "differs"))
         fprintf(to, "%schanged since the plan was made: %s\n", i == 0 ? "\n" : "",
                 json_string_value(fact));
-    }
 }
 
 /* A plan can list several refusals for one VM, one for each destination. */
 static size_t count_left_behind(const json_t *doc)
 {
-    size_t i;
-    const json_t *refusal;
     _cleanup_json_ json_t *names = json_object();
-    json_array_foreach(json_at(doc, "body.refused"), i, refusal)
-    {
+    JSON_EACH (refusal, json_at(doc, "body.refused"))
         if (text_at(refusal, "vm") != NULL)
             json_object_set_new(names, text_at(refusal, "vm"), json_true());
-    }
     return json_object_size(names);
 }
 
 static void view_sum(FILE *to, const json_t *doc)
 {
-    size_t i, k, moves = 0;
-    const json_t *step, *action;
+    size_t i, moves = 0;
+    const json_t *step;
     const char *word = "move";
     int64_t mib = 0;
     char size[TEXT_SIZE], time[TEXT_SIZE];
     json_array_foreach(json_at(doc, "body.steps"), i, step)
     {
-        json_array_foreach(json_object_get(step, "actions"), k, action)
-        {
+        JSON_EACH (action, json_object_get(step, "actions")) {
             moves++;
             word = text_is_move(action) ? word : "action";
             mib = sat_add(mib, MAX(number_at(action, "estimate.mib"), 0));

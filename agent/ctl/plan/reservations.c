@@ -29,8 +29,8 @@ static const struct table_column columns[] = {
 static void print_ids(const json_t *list)
 {
     const char *previous = "";
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *id = text_or(json_array_get(list, i), "id", "");
+    JSON_EACH (item, list) {
+        const char *id = text_or(item, "id", "");
         if (strcmp(id, previous) != 0)
             puts(id);
         previous = id;
@@ -75,11 +75,8 @@ int reservations_command_release(const struct cli *cli, const char *name)
         return 0;
     }
     text_tidy_json(&answer);
-    const json_t *list = json_at(answer, "released");
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *row = json_array_get(list, i);
+    JSON_EACH (row, json_at(answer, "released"))
         printf("Released the capacity for %s on %s.\n", text_or(row, "name", "an unnamed VM"),
                text_or(row, "host", "-"));
-    }
     return 0;
 }

@@ -84,10 +84,9 @@ bool plan_awaits_approval(const json_t *doc)
 
 bool plan_approved_by(const json_t *doc, const char *user)
 {
-    const json_t *votes = json_object_get(doc, "approvals");
-    for (size_t i = 0; i < json_array_size(votes); i++)
-        if (strcmp(text_or(json_array_get(votes, i), "verdict", ""), "approve") == 0 &&
-            strcmp(text_or(json_array_get(votes, i), "person", ""), user) == 0)
+    JSON_EACH (vote, json_object_get(doc, "approvals"))
+        if (strcmp(text_or(vote, "verdict", ""), "approve") == 0 &&
+            strcmp(text_or(vote, "person", ""), user) == 0)
             return true;
     return false;
 }
@@ -139,10 +138,8 @@ static enum coverage coverage_of(const json_t *doc, const char *side, const char
     const json_t *steps = json_at(doc, "body.steps");
     if (strcmp(class, "drain") != 0 && strcmp(class, "restore") != 0 && strcmp(class, "user") != 0)
         return OTHER_ACTIONS;
-    for (size_t i = 0; i < json_array_size(steps); i++) {
-        const json_t *actions = json_object_get(json_array_get(steps, i), "actions");
-        for (size_t k = 0; k < json_array_size(actions); k++) {
-            const json_t *action = json_array_get(actions, k);
+    JSON_EACH (step, steps) {
+        JSON_EACH (action, json_object_get(step, "actions")) {
             if (texts_contain_n(hosts, n_hosts, text_or(action, side, text_or(action, "host", ""))))
                 continue;
             if (!text_is_move(action) && strcmp(text_or(action, "type", ""), "wake") != 0)

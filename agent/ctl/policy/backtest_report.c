@@ -199,22 +199,17 @@ static void print_saving(const json_t *results)
 
 static void print_lists(const json_t *results)
 {
-    size_t i;
-    const json_t *one, *policies = json_at(results, "policies");
+    const json_t *policies = json_at(results, "policies");
     if (json_array_size(policies) > 1) {
         printf("\n%-24s %8s %10s %9s\n", "POLICY", "MOVES", "GIB", "REVERSALS");
-        json_array_foreach(policies, i, one)
-        {
+        JSON_EACH (one, policies)
             printf("%-24s %8.0f %10.0f %9.0f\n", text_at(one, "name"), value_at(one, "migrations"),
                    value_at(one, "gib_moved"), value_at(one, "pingpongs"));
-        }
     }
-    json_array_foreach(json_at(results, "moves"), i, one)
-    {
+    JSON_EACH_AT (i, one, json_at(results, "moves"))
         printf("%s%s  %s  %s -> %s  (%g GiB, %s)\n", i == 0 ? "\n" : "", text_at(one, "at"),
                text_at(one, "vm"), text_or(one, "from", "-"), text_at(one, "to"),
                value_at(one, "gib"), text_or(one, "policy", "-"));
-    }
 }
 
 static void print_ratios(const json_t *with, const json_t *other)

@@ -110,18 +110,14 @@ static int add_policy(struct backtest *b, const char *path, struct err *err)
 
 int backtest_load(struct backtest *b, struct err *err)
 {
-    const char *key;
-    json_t *value;
     int rc = 0;
     b->stem = fork_server_new();
     b->policies = xcalloc((size_t)b->o->n_paths, sizeof *b->policies);
     for (int i = 0; i < b->o->n_paths && rc == 0; i++)
         rc = add_policy(b, b->o->paths[i], err);
-    json_object_foreach(b->o->params, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, b->o->params)
         if (rc == 0)
             rc = give_param(b, key, value, err);
-    }
     for (struct backtest_policy *p = b->policies; rc == 0 && p < b->policies + b->n_policies; p++)
         if (json_object_size(p->params) > 0 &&
             (rc = canon_dump(p->params, &p->params_text, NULL, err)) == 0)

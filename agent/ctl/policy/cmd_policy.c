@@ -33,8 +33,8 @@ static int check_file(const char *path, const char *roster, json_t **ret, struct
     rc = worker_run(&req, &r, err);
     if (rc == 0)
         rc = policy_spelling(path, text, roster, r.warnings, err);
-    for (size_t i = 0; i < json_array_size(r.warnings); i++)
-        fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(r.warnings, i)));
+    JSON_EACH (warning, r.warnings)
+        fprintf(stderr, "warning: %s\n", json_string_value(warning));
     if (rc == 0) {
         *ret = json_incref(r.manifest);
         text_tidy_json(ret);
@@ -45,8 +45,8 @@ static int check_file(const char *path, const char *roster, json_t **ret, struct
 /* Was a policy of that name among those before it? */
 static const char *earlier(const json_t *manifests, char **paths, const json_t *m)
 {
-    for (size_t i = 0; i < json_array_size(manifests); i++)
-        if (strcmp(text_of(json_array_get(manifests, i), "name"), text_of(m, "name")) == 0)
+    JSON_EACH_AT (i, manifest, manifests)
+        if (strcmp(text_of(manifest, "name"), text_of(m, "name")) == 0)
             return paths[i];
     return NULL;
 }
@@ -78,11 +78,8 @@ static void print_parameters(const json_t *parameters)
                                                   {.name = "DEFAULT"},
                                                   {.name = "ALLOWED"},
                                                   {.name = "MEANING", .wrap = true}};
-    const char *name;
-    const json_t *one;
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    json_object_foreach((json_t *)parameters, name, one)
-    {
+    JSON_EACH_MEMBER (name, one, parameters) {
         _cleanup_(freep) char *value = declared(one, "default"), *range = allowed(one);
         const char *unit = text_of(one, "unit"), *type = text_of(one, "type");
         _cleanup_(freep) char *kind = xasprintf("%s%s%s", type, unit[0] != '\0' ? ", " : "", unit);
@@ -100,12 +97,8 @@ static void print_manifest(const char *path, const json_t *m, bool with_paramete
 {
     printf("%s: ok: %s (class %s, goal %s), hooks", path, text_of(m, "name"), text_of(m, "class"),
            text_of(m, "goal"));
-    size_t i;
-    json_t *h;
-    json_array_foreach(json_object_get(m, "hooks"), i, h)
-    {
+    JSON_EACH (h, json_object_get(m, "hooks"))
         printf(" %s", json_string_value(h));
-    }
     printf("\n");
     if (with_parameters)
         print_parameters(json_object_get(m, "parameters"));

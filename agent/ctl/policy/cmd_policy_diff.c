@@ -13,15 +13,12 @@
 static json_t *moves_of(const json_t *steps)
 {
     json_t *moves = json_array();
-    for (size_t i = 0; i < json_array_size(steps); i++) {
-        const json_t *actions = json_object_get(json_array_get(steps, i), "actions");
-        for (size_t k = 0; k < json_array_size(actions); k++) {
-            const json_t *a = json_array_get(actions, k);
+    JSON_EACH (step, steps) {
+        JSON_EACH (a, json_object_get(step, "actions"))
             json_array_append_new(
                 moves, json_pack("{s:s, s:O?, s:s, s:s, s:s}", "vm", text_of(a, "vm"), "uuid",
                                  json_object_get(a, "uuid"), "from", text_of(a, "from"), "to",
                                  text_of(a, "to"), "reason", text_of(a, "reason")));
-        }
     }
     return moves;
 }
@@ -49,40 +46,29 @@ static int run(struct plan_args *a, const char *path, const char *snapshot, size
 
 static bool has_move(const json_t *moves, const json_t *m)
 {
-    size_t i;
-    json_t *x;
-    json_array_foreach(moves, i, x)
-    {
+    JSON_EACH (x, moves)
         if (json_equal(json_object_get(x, "uuid"), json_object_get(m, "uuid")) &&
             strcmp(text_of(x, "vm"), text_of(m, "vm")) == 0 &&
             strcmp(text_of(x, "to"), text_of(m, "to")) == 0)
             return true;
-    }
     return false;
 }
 
 /* The moves of `of` that `in` has too (both), or has not. */
 static json_t *pick(const json_t *of, const json_t *in, bool both)
 {
-    json_t *out = json_array(), *m;
-    size_t i;
-    json_array_foreach(json_object_get(of, "moves"), i, m)
-    {
+    json_t *out = json_array();
+    JSON_EACH (m, json_object_get(of, "moves"))
         if (has_move(json_object_get(in, "moves"), m) == both)
             json_array_append(out, m);
-    }
     return out;
 }
 
 static void print_moves(const char *sign, const json_t *moves)
 {
-    size_t i;
-    json_t *m;
-    json_array_foreach(moves, i, m)
-    {
+    JSON_EACH (m, moves)
         printf("%s %s  %s -> %s  %s\n", sign, text_of(m, "vm"), text_of(m, "from"),
                text_of(m, "to"), text_of(m, "reason"));
-    }
 }
 
 static int diff(struct plan_args *a, struct err *err)

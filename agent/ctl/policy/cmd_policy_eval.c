@@ -14,21 +14,14 @@
 static long count_actions(const json_t *body)
 {
     long n = 0;
-    size_t i;
-    json_t *step;
-    json_array_foreach(json_object_get(body, "steps"), i, step)
-    {
+    JSON_EACH (step, json_object_get(body, "steps"))
         n += (long)json_array_size(json_object_get(step, "actions"));
-    }
     return n;
 }
 
 static void print_hooks(const json_t *health)
 {
-    const char *name;
-    json_t *h;
-    json_object_foreach(json_object_get(health, "hooks"), name, h)
-    {
+    JSON_EACH_MEMBER (name, h, json_object_get(health, "hooks")) {
         long long calls = json_integer_value(json_object_get(h, "calls"));
         long long errors = json_integer_value(json_object_get(h, "errors"));
         if (calls == 0)
@@ -42,10 +35,7 @@ static void print_hooks(const json_t *health)
 
 static void print_notes(const json_t *notes)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach((json_t *)(uintptr_t)notes, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, notes) {
         char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(6));
         printf("note     %s = %s\n", key, text);
         free(text);
@@ -54,12 +44,8 @@ static void print_notes(const json_t *notes)
 
 static void print_lines(const char *what, const json_t *lines)
 {
-    size_t i;
-    json_t *line;
-    json_array_foreach(lines, i, line)
-    {
+    JSON_EACH (line, lines)
         printf("%-8s %s\n", what, json_string_value(line));
-    }
 }
 
 /* Whose approval is asked for, each once. */

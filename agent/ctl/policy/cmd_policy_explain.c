@@ -73,10 +73,7 @@ static int add_held(const struct cli *cli, struct explain_vm *x, const char *nam
 static int add_active(const struct cli *cli, struct explain_vm *x, const json_t *policies,
                       struct err *err)
 {
-    size_t i;
-    const json_t *p;
-    json_array_foreach(policies, i, p)
-    {
+    JSON_EACH (p, policies) {
         const char *name = text_or(p, "name", "");
         if (!json_is_object(json_object_get(p, "active")) ||
             text_at(p, "switched.person") != NULL ||
@@ -118,20 +115,14 @@ static int ask_file(struct words *w, struct explain_vm *x, struct err *err)
 
 static bool brought(const json_t *plan, const json_t *doc)
 {
-    size_t i, k, r;
-    const json_t *step, *action, *result;
-    json_array_foreach(json_at(plan, "body.steps"), i, step)
-    {
-        json_array_foreach(json_object_get(step, "actions"), k, action)
-        {
+    JSON_EACH (step, json_at(plan, "body.steps")) {
+        JSON_EACH (action, json_object_get(step, "actions")) {
             if (!json_equal(json_object_get(action, "uuid"), json_object_get(doc, "uuid")))
                 continue;
-            json_array_foreach(json_object_get(plan, "results"), r, result)
-            {
+            JSON_EACH (result, json_object_get(plan, "results"))
                 if (json_equal(json_object_get(result, "action"), json_object_get(action, "id")) &&
                     strcmp(text_or(result, "state", ""), "SUCCEEDED") == 0)
                     return json_equal(json_object_get(action, "to"), json_object_get(doc, "host"));
-            }
         }
     }
     return false;
@@ -141,14 +132,11 @@ static bool brought(const json_t *plan, const json_t *doc)
 static void add_plan(const struct cli *cli, json_t *doc)
 {
     struct err err;
-    size_t i;
     int looked_at = 0;
-    const json_t *p;
     _cleanup_json_ json_t *plans = NULL;
     if (text_at(doc, "since") == NULL || cli_call(cli, "/v1/plans", NULL, &plans, &err) < 0)
         return;
-    json_array_foreach(json_object_get(plans, "plans"), i, p)
-    {
+    JSON_EACH (p, json_object_get(plans, "plans")) {
         _cleanup_json_ json_t *plan = NULL;
         if (number_at(p, "succeeded") <= 0)
             continue;
@@ -189,14 +177,10 @@ static const struct table_column policy_columns[] = {
 /* "planner", or for whose plans alone it refuses. */
 static char *who(const json_t *answer)
 {
-    size_t i;
-    const json_t *policy;
     struct buf b = {0};
     buf_adds(&b, text_or(answer, "by", "?"));
-    json_array_foreach(json_object_get(answer, "policies"), i, policy)
-    {
+    JSON_EACH_AT (i, policy, json_object_get(answer, "policies"))
         buf_addf(&b, "%s%s", i == 0 ? ", for " : ", ", json_string_value(policy));
-    }
     return buf_take(&b);
 }
 

@@ -9,22 +9,16 @@
 
 static void add_values(json_t *values, const char *variable, const char *of, const json_t *object)
 {
-    const char *name;
-    json_t *value;
-    json_object_foreach(json_object_get(object, "external"), name, value)
-    {
+    JSON_EACH_MEMBER (name, value, json_object_get(object, "external"))
         json_array_append_new(values, json_pack("{s:o, s:s, s:O}", "field",
                                                 json_sprintf("%s.external.%s", variable, name),
                                                 "of", of, "value", value));
-    }
 }
 
 static void add_list(json_t *values, const char *variable, const json_t *list)
 {
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *item = json_array_get(list, i);
+    JSON_EACH (item, list)
         add_values(values, variable, text_or(item, "name", "?"), item);
-    }
 }
 
 static char *value_cell(const json_t *row)

@@ -48,10 +48,7 @@ static const struct table_column list_columns[] = {
 static void print_moves(const json_t *moves, const json_t *others, const char *only,
                         const char *both)
 {
-    size_t i;
-    const json_t *m;
-    json_array_foreach(moves, i, m)
-    {
+    JSON_EACH (m, moves) {
         const char *sign = json_find_like(others, m, "uuid", "to") != NULL ? both : only;
         if (sign != NULL)
             printf("  %s %s: %s -> %s  %s\n", sign, text_or(m, "vm", "?"), text_or(m, "from", "?"),
@@ -61,15 +58,13 @@ static void print_moves(const json_t *moves, const json_t *others, const char *o
 
 static void print_params(const json_t *policy, const char *stage)
 {
-    const json_t *version = json_object_get(policy, stage), *v;
-    const char *name;
+    const json_t *version = json_object_get(policy, stage);
     json_t *params = json_object_get(version, "params");
     if (json_object_size(params) == 0)
         return;
     printf("\n%s, version %.12s", text_or(policy, "name", "?"), text_or(version, "digest", "?"));
     const char *before = ", with ";
-    json_object_foreach(params, name, v)
-    {
+    JSON_EACH_MEMBER (name, v, params) {
         _cleanup_(freep) char *value =
             json_is_string(v) ? xstrdup(json_string_value(v)) : json_dumps(v, JSON_ENCODE_ANY);
         printf("%s%s = %s", before, name, value);
@@ -108,10 +103,7 @@ static void print_notes(const json_t *p)
     if (broken != NULL)
         printf("\n%s: version %.12s cannot run, so version %.12s runs instead: %s\n", name,
                text_or(p, "run.broken.digest", "?"), text_or(p, "run.digest", "?"), broken);
-    const json_t *hook;
-    const char *key;
-    json_object_foreach((json_t *)(uintptr_t)json_at(p, "run.health.hooks"), key, hook)
-    {
+    JSON_EACH_MEMBER (key, hook, json_at(p, "run.health.hooks")) {
         const char *error = text_at(hook, "last_error");
         if (error != NULL && number_at(hook, "errors") > 0)
             printf("\n%s: %s failed %lld of %lld times: %s\n", name, key,
@@ -163,16 +155,13 @@ CLI_PLAIN_COMMAND(
         cli_print_json(doc);
         return 0;
     }
-    const json_t *list = json_object_get(doc, "policies"), *p;
-    size_t i;
+    const json_t *list = json_object_get(doc, "policies");
     table_show(stdout, list_columns, ARRAY_SIZE(list_columns), list, false);
     if (text_at(doc, "paused.person") != NULL)
         printf("\nall policies were paused by %s at %s; to end that, run: skein policy resume\n",
                text_at(doc, "paused.person"), text_of(doc, "paused.since"));
-    json_array_foreach(list, i, p)
-    {
+    JSON_EACH (p, list)
         print_details(p);
-    }
     return 0;
 }
 
@@ -427,19 +416,15 @@ static void warn_of_orders(const struct cli *cli, const struct policy_version *v
 {
     _cleanup_json_ json_t *doc = NULL;
     struct err err = {0};
-    size_t i;
-    const json_t *o;
     if (cli_get(cli, "/v1/orders", &doc, &err) < 0)
         return;
-    json_array_foreach(json_object_get(doc, "orders"), i, o)
-    {
+    JSON_EACH (o, json_object_get(doc, "orders"))
         if (strcmp(text_or(o, "policy", ""), v->name) == 0 &&
             strcmp(text_or(o, "policy_digest", ""), v->digest) != 0)
             printf("standing order %.12s is for version %.12s: plans of version %.12s wait for "
                    "approval until you add a standing order for it, or run: %s\n",
                    text_or(o, "id", "?"), text_or(o, "policy_digest", "?"), v->digest,
                    SHELL("skein policy auto %s", v->name));
-    }
 }
 
 /* The version that is promoted is not the one in shadow, which goes on being asked. */

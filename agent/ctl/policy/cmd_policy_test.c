@@ -175,31 +175,22 @@ static void print_coverage(const json_t *c)
 /* How many failed. */
 static int count_failed(const json_t *r)
 {
-    size_t i;
-    json_t *t;
     int failed = (int)json_array_size(json_object_get(r, "failures"));
-    json_array_foreach(json_object_get(r, "tests"), i, t)
-    {
+    JSON_EACH (t, json_object_get(r, "tests"))
         failed += !json_is_true(json_object_get(t, "ok"));
-    }
     return failed;
 }
 
 static void print_report(const char *policy, const json_t *r)
 {
-    size_t i;
-    json_t *t;
-    json_array_foreach(json_object_get(r, "tests"), i, t)
-    {
+    JSON_EACH (t, json_object_get(r, "tests")) {
         bool ok = json_is_true(json_object_get(t, "ok"));
         printf("%s %s%s%s\n", ok ? "ok    " : "FAILED", text_of(t, "name"), ok ? "" : "\n       ",
                ok ? "" : text_of(t, "message"));
     }
-    json_array_foreach(json_object_get(r, "failures"), i, t)
-    {
+    JSON_EACH (t, json_object_get(r, "failures"))
         printf("FAILED %s: not %s: %s\n", text_of(t, "test"), text_of(t, "property"),
                text_of(t, "message"));
-    }
     printf("%s: %zu tests, %lld runs, %lld built-in checks, %d failed", policy,
            json_array_size(json_object_get(r, "tests")), number_of(r, "runs"),
            number_of(r, "checks"), count_failed(r));

@@ -88,29 +88,20 @@ static bool is_about(const json_t *o, const char *vm)
  * not in it. */
 static const json_t *action_of(const json_t *body, const char *vm)
 {
-    size_t i, k;
-    const json_t *step, *action, *found = NULL;
-    json_array_foreach(json_object_get(body, "steps"), i, step)
-    {
-        json_array_foreach(json_object_get(step, "actions"), k, action)
-        {
+    const json_t *found = NULL;
+    JSON_EACH (step, json_object_get(body, "steps"))
+        JSON_EACH (action, json_object_get(step, "actions"))
             if (is_about(action, vm))
                 found = action;
-        }
-    }
     return found;
 }
 
 /* Why it stays, of all hosts; NULL: nobody asked. */
 static const json_t *refusal_of(const json_t *body, const char *vm)
 {
-    size_t i;
-    const json_t *r;
-    json_array_foreach(json_object_get(body, "refused"), i, r)
-    {
+    JSON_EACH (r, json_object_get(body, "refused"))
         if (is_about(r, vm) && !json_is_string(json_object_get(r, "host")))
             return r;
-    }
     return NULL;
 }
 
@@ -163,15 +154,11 @@ static int ask(const struct explain_vm *x, const struct explained_policy *p, con
 /* The planner refuses most for everybody, and some for one policy's plans: a cooldown, a load. */
 static json_t *said_before(const json_t *list, const json_t *pair)
 {
-    size_t i;
-    json_t *said;
-    json_array_foreach(list, i, said)
-    {
+    JSON_EACH (said, list)
         if (json_is_array(json_object_get(said, "policies")) &&
             json_equal(json_object_get(said, "code"), json_object_get(pair, "code")) &&
             json_equal(json_object_get(said, "message"), json_object_get(pair, "message")))
             return said;
-    }
     return NULL;
 }
 
@@ -214,8 +201,7 @@ static json_t *flatten(json_t *hosts, size_t n_answered)
 int explain_vm_run(const struct explain_vm *x, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL, *hosts = json_object();
-    size_t answered = 0, i;
-    json_t *pair;
+    size_t answered = 0;
     int rc = begin(x, &doc, err);
     if (rc < 0)
         return rc;
@@ -228,7 +214,8 @@ int explain_vm_run(const struct explain_vm *x, json_t **ret, struct err *err)
             return rc;
         json_array_append_new(policies, policy);
         answered += pairs != NULL;
-        json_array_foreach(pairs, i, pair) add_pair(hosts, pair, text_or(policy, "name", "?"));
+        JSON_EACH (pair, pairs)
+            add_pair(hosts, pair, text_or(policy, "name", "?"));
     }
     json_object_set_new(doc, "answers", flatten(hosts, answered));
     *ret = TAKE_PTR(doc);

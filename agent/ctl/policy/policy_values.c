@@ -9,19 +9,18 @@
 /* Only the policy's own code declares the defaults, so it is loaded in the sandbox. */
 static void add_values(json_t *policy, const char *name, const json_t *record)
 {
-    const json_t *source = json_at(record, "active.source"), *declared;
+    const json_t *source = json_at(record, "active.source");
     struct worker_request req = {.task = WORKER_CHECK,
                                  .policy_name = name,
                                  .policy = json_string_value(source),
                                  .policy_len = json_string_length(source)};
     _cleanup_(worker_result_done) struct worker_result r = {0};
     struct err err;
-    const char *key;
     if (req.policy == NULL || worker_run(&req, &r, &err) < 0)
         return;
     json_object_set(policy, "goal", json_object_get(r.manifest, "goal"));
     json_t *values = json_object();
-    json_object_foreach(json_object_get(r.manifest, "parameters"), key, declared)
+    JSON_EACH_MEMBER (key, declared, json_object_get(r.manifest, "parameters"))
         json_object_set(values, key, json_object_get(declared, "default"));
     json_object_update_existing(values, json_object_get(record, "configured_params"));
     json_object_update(values, json_object_get(json_object_get(record, "active"), "params"));
@@ -30,10 +29,7 @@ static void add_values(json_t *policy, const char *name, const json_t *record)
 
 void policy_values_add(const struct cli *cli, json_t *policies)
 {
-    json_t *policy;
-    size_t i;
-    json_array_foreach(policies, i, policy)
-    {
+    JSON_EACH (policy, policies) {
         _cleanup_json_ json_t *record = NULL;
         const char *name = text_or(policy, "name", "");
         struct err err;
@@ -45,10 +41,7 @@ void policy_values_add(const struct cli *cli, json_t *policies)
 void policy_values_print(const json_t *policy)
 {
     _cleanup_(buf_done) struct buf line = {0};
-    const json_t *v;
-    const char *key;
-    json_object_foreach(json_object_get(policy, "values"), key, v)
-    {
+    JSON_EACH_MEMBER (key, v, json_object_get(policy, "values")) {
         _cleanup_(freep) char *value =
             json_is_string(v) ? xstrdup(json_string_value(v))
                               : json_dumps(v, JSON_ENCODE_ANY | JSON_REAL_PRECISION(6));

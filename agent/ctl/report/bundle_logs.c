@@ -81,12 +81,9 @@ static void tail(const char *from, const char *directory, const char *name)
 
 unsigned bundle_logs(const char *directory, const char *host, const json_t *report)
 {
-    size_t i;
-    const json_t *move;
     _cleanup_(freep) char *libvirtd = xasprintf("%s-libvirtd.txt", host);
     tail(LIBVIRT_LOGS "/libvirtd.log", directory, libvirtd);
-    json_array_foreach(json_object_get(report, "moves"), i, move)
-    {
+    JSON_EACH (move, json_object_get(report, "moves")) {
         const char *vm = text_or(move, "vm", "");
         if (vm[0] == '\0' || vm[0] == '.' || strchr(vm, '/') != NULL)
             continue;
@@ -127,11 +124,8 @@ unsigned bundle_others(const char *directory, const char *host, const char *plan
     static const char *const ends[] = {"from", "to"};
     _cleanup_json_ json_t *seen = json_object();
     unsigned missing = 0;
-    size_t i;
-    const json_t *move;
     json_object_set_new(seen, host, json_true());
-    json_array_foreach(json_object_get(report, "moves"), i, move)
-    {
+    JSON_EACH (move, json_object_get(report, "moves")) {
         for (size_t k = 0; k < ARRAY_SIZE(ends); k++) {
             const char *name = text_or(move, ends[k], "");
             if (name[0] == '\0' || name[0] == '-' || json_object_get(seen, name) != NULL)

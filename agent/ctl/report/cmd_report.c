@@ -64,8 +64,6 @@ static const struct table_column columns[] = {
 
 static void print_head(const json_t *report)
 {
-    size_t i;
-    const json_t *vote;
     _cleanup_(freep) char *state = text_state_of(report);
     printf("plan %s  %s\n", text_or(report, "id", "?"), state);
     printf("why   %s\n", text_or(report, "why", "-"));
@@ -73,12 +71,10 @@ static void print_head(const json_t *report)
            text_or(report, "policy", "none"), text_or(report, "made_at", "?"),
            text_or(report, "author", "?"));
     plan_view_origins(stdout, report, "who   ");
-    json_array_foreach(json_object_get(report, "approvals"), i, vote)
-    {
+    JSON_EACH (vote, json_object_get(report, "approvals"))
         printf("who   %s by %s (%s) at %s%s%s\n", text_verdict(vote), text_or(vote, "person", "?"),
                text_or(vote, "role", "?"), text_or(vote, "at", "?"),
                text_at(vote, "reason") != NULL ? ": " : "", text_or(vote, "reason", ""));
-    }
     printf("when  %s to %s\n\n", text_or(report, "started_at", "not started"),
            text_or(report, "ended_at", "not ended"));
 }
@@ -109,10 +105,7 @@ static void print_totals(const json_t *totals, const char *done)
 /* Under the table: what usually is behind each failure, and what to do; and what else was said. */
 static void print_failures(const json_t *report)
 {
-    size_t i;
-    const json_t *move;
-    json_array_foreach(json_object_get(report, "moves"), i, move)
-    {
+    JSON_EACH (move, json_object_get(report, "moves")) {
         if (text_at(move, "failure.kind") == NULL) {
             if (text_or(move, "message", "")[0] != '\0') /* as a file that is left */
                 printf("\n%s: %s\n", text_or(move, "vm", "?"), text_at(move, "message"));
@@ -128,13 +121,10 @@ static void print_failures(const json_t *report)
 
 static void print_report(const struct cli *cli, const json_t *report)
 {
-    size_t i;
-    const json_t *move;
     const char *done = "moved";
     struct table *t = table_new(columns, ARRAY_SIZE(columns), cli->format == CLI_WIDE);
     print_head(report);
-    json_array_foreach(json_object_get(report, "moves"), i, move)
-    {
+    JSON_EACH (move, json_object_get(report, "moves")) {
         table_add(t, move);
         done = text_is_move(move) ? done : "done";
     }

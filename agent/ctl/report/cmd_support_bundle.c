@@ -86,18 +86,14 @@ static int audit_part(struct bundle *b, const char *plan, struct err *err)
     _cleanup_(freep) char *path = xasprintf("/v1/audit?limit=%d", RECORDS);
     _cleanup_(freep) char *name = xasprintf("%s-audit.json", b->host);
     struct err why = {0};
-    size_t i;
-    json_t *entry;
     if (cli_call(b->cli, path, NULL, &doc, &why) < 0) {
         fprintf(stderr, "skipping %s: %s\n", name, why.msg);
         b->missing++;
         return 0;
     }
-    json_array_foreach(json_object_get(doc, "entries"), i, entry)
-    {
+    JSON_EACH (entry, json_object_get(doc, "entries"))
         if (strcmp(text_or(entry, "record.plan", ""), plan) == 0)
             json_array_append(kept, entry);
-    }
     return write_json(b, name, kept, err);
 }
 

@@ -83,24 +83,16 @@ static void put_row(FILE *to, const struct column *columns, size_t n, const json
 
 void month_csv_moves(FILE *to, const json_t *doc)
 {
-    const json_t *action;
-    size_t i;
     put_row(to, moves, ARRAY_SIZE(moves), NULL);
-    json_array_foreach(json_object_get(doc, "actions"), i, action)
-    {
+    JSON_EACH (action, json_object_get(doc, "actions"))
         put_row(to, moves, ARRAY_SIZE(moves), action);
-    }
 }
 
 void month_csv_days(FILE *to, const json_t *doc)
 {
-    json_t *host, *day;
-    size_t i, k;
     put_row(to, days, ARRAY_SIZE(days), NULL);
-    json_array_foreach(json_object_get(doc, "hosts"), i, host)
-    {
-        json_array_foreach(json_object_get(host, "days"), k, day)
-        {
+    JSON_EACH (host, json_object_get(doc, "hosts")) {
+        JSON_EACH (day, json_object_get(host, "days")) {
             _cleanup_json_ json_t *row = json_copy(day);
             json_object_set(row, "host", json_object_get(host, "name"));
             put_row(to, days, ARRAY_SIZE(days), row);

@@ -73,10 +73,7 @@ static void take_plan(struct gathering *g, const json_t *plan, json_t *report)
 static int take_remembered(const struct cli *cli, struct gathering *g, const json_t *plans,
                            struct err *err)
 {
-    const json_t *plan;
-    size_t i;
-    json_array_foreach(plans, i, plan)
-    {
+    JSON_EACH (plan, plans) {
         _cleanup_json_ json_t *report = NULL;
         /* One of another month may have begun or ended a host's sleep. */
         bool wanted =
@@ -262,15 +259,11 @@ static int keep_plan(const struct cli *cli, const char *folder, const json_t *pl
 int month_keep(const struct cli *cli, const char *folder, msec now, struct err *err)
 {
     _cleanup_json_ json_t *list = NULL;
-    const json_t *plan;
-    size_t i;
     if (keep_reading(cli, folder, now, err) < 0 || ask_plans(cli, &list, err) < 0)
         return -(int)err->code;
-    json_array_foreach(json_object_get(list, "plans"), i, plan)
-    {
+    JSON_EACH (plan, json_object_get(list, "plans"))
         if (has_id(plan) && time_at(plan, "made_at") >= 0 &&
             plan_has_ended(text_or(plan, "state", "")) && keep_plan(cli, folder, plan, err) < 0)
             return -(int)err->code;
-    }
     return 0;
 }

@@ -111,10 +111,7 @@ static void note_power(struct host *h, msec at, const json_t *host, bool awake)
 
 void month_hosts_reading(struct month_hosts *m, msec at, const json_t *hosts)
 {
-    const json_t *host;
-    size_t i;
-    json_array_foreach(hosts, i, host)
-    {
+    JSON_EACH (host, hosts) {
         if (text_at(host, "name") == NULL)
             continue;
         struct host *h = host_of(m, text_at(host, "name"));
@@ -146,10 +143,7 @@ void month_hosts_bound(struct month_hosts *m, msec at, int hosts)
 
 void month_hosts_plan(struct month_hosts *m, const json_t *report)
 {
-    const json_t *action;
-    size_t i;
-    json_array_foreach(json_object_get(report, "moves"), i, action)
-    {
+    JSON_EACH (action, json_object_get(report, "moves")) {
         const char *type = text_or(action, "type", "");
         if (strcmp(text_or(action, "state", ""), "SUCCEEDED") != 0)
             continue;
@@ -169,10 +163,8 @@ void month_hosts_plan(struct month_hosts *m, const json_t *report)
 
 json_t *month_hosts_essence(const json_t *hosts)
 {
-    json_t *list = json_array(), *host;
-    size_t i;
-    json_array_foreach(hosts, i, host)
-    {
+    json_t *list = json_array();
+    JSON_EACH (host, hosts) {
         const json_t *t = json_object_get(host, "temperature"), *p = json_object_get(host, "power");
         json_array_append_new(
             list, json_pack("{s:O*, s:O*, s:{s:O*, s:O*, s:O*, s:O*}, s:{s:O*, s:[O*]}}", "name",

@@ -54,8 +54,8 @@ static void put_bar(FILE *to, int64_t value, int64_t most)
 static int64_t sum_of(const json_t *list, const char *key)
 {
     int64_t sum = 0;
-    for (size_t i = 0; i < json_array_size(list); i++)
-        sum = sat_add(sum, MAX(number_at(json_array_get(list, i), key), 0));
+    JSON_EACH (item, list)
+        sum = sat_add(sum, MAX(number_at(item, key), 0));
     return sum;
 }
 
@@ -85,8 +85,6 @@ static void put_sums(FILE *to, const json_t *doc)
 static void put_reasons(FILE *to, const json_t *reasons)
 {
     char a[TEXT_SIZE];
-    const json_t *r;
-    size_t i;
     fputs("<h2>Moves by reason</h2>\n", to);
     if (json_array_size(reasons) == 0) {
         fputs("<p>No VM moved.</p>\n", to);
@@ -95,8 +93,7 @@ static void put_reasons(FILE *to, const json_t *reasons)
     fputs("<div class=\"wide\"><table>\n<thead><tr><th>Class</th><th>Policy</th>"
           "<th class=\"n\">Moves</th><th class=\"n\">Failed</th><th></th></tr></thead>\n<tbody>\n",
           to);
-    json_array_foreach(reasons, i, r)
-    {
+    JSON_EACH (r, reasons) {
         fputs("<tr>", to);
         page_cell(to, text_or(r, "class", "?"));
         page_cell(to, text_or(r, "policy", "requested by a user"));
@@ -111,8 +108,6 @@ static void put_reasons(FILE *to, const json_t *reasons)
 static void put_causes(FILE *to, const json_t *causes)
 {
     char a[TEXT_SIZE];
-    const json_t *c;
-    size_t i;
     fputs("<h2>Failures and their causes</h2>\n", to);
     if (json_array_size(causes) == 0) {
         fputs("<p>Nothing failed.</p>\n", to);
@@ -121,8 +116,7 @@ static void put_causes(FILE *to, const json_t *causes)
     fputs("<div class=\"wide\"><table>\n<thead><tr><th>Kind</th><th class=\"n\">Times</th>"
           "<th>Usual cause</th><th>Remedy</th><th>Latest failure</th></tr></thead>\n<tbody>\n",
           to);
-    json_array_foreach(causes, i, c)
-    {
+    JSON_EACH (c, causes) {
         _cleanup_(freep) char *last =
             xasprintf("%s, plan %s: %s", text_or(c, "last.vm", "?"), text_or(c, "last.plan", "?"),
                       text_or(c, "last.message", ""));
@@ -233,9 +227,8 @@ static void put_predictions(FILE *to, const json_t *doc)
 static void put_saved(FILE *to, const json_t *doc)
 {
     char a[TEXT_SIZE];
-    const json_t *hosts = json_object_get(doc, "hosts"), *h;
+    const json_t *hosts = json_object_get(doc, "hosts");
     milli most = 0;
-    size_t i;
     fputs("<h2>Host hours and energy saved</h2>\n", to);
     if (milli_at(doc, "saved.bound_host_hours") > 0) {
         fprintf(to, "<p>The load permitted at most %s host hours in standby",
@@ -243,10 +236,8 @@ static void put_saved(FILE *to, const json_t *doc)
         fprintf(to, " in the %s with readings.</p>\n",
                 with_unit(milli_at(doc, "saved.bound_covers_hours"), " hours", a));
     }
-    json_array_foreach(hosts, i, h)
-    {
+    JSON_EACH (h, hosts)
         most = MAX(most, milli_at(h, "standby_hours"));
-    }
     if (most == 0) {
         fputs("<p>No host is known to have been on standby.</p>\n", to);
         return;
@@ -256,8 +247,7 @@ static void put_saved(FILE *to, const json_t *doc)
           "<th class=\"n\">Idle power</th><th class=\"n\">Saved</th><th></th></tr></thead>\n"
           "<tbody>\n",
           to);
-    json_array_foreach(hosts, i, h)
-    {
+    JSON_EACH (h, hosts) {
         if (milli_at(h, "standby_hours") <= 0)
             continue;
         fputs("<tr>", to);
@@ -288,13 +278,10 @@ static const json_t *day_of(const json_t *host, int day)
 /* NULL: that sensor was not read on that day. */
 static const json_t *hottest(const json_t *hosts, const struct sensor *s, int day)
 {
-    const json_t *found = NULL, *host;
-    size_t i;
-    json_array_foreach(hosts, i, host)
-    {
+    const json_t *found = NULL;
+    JSON_EACH (host, hosts)
         if (milli_at(day_of(host, day), s->key) > milli_at(day_of(found, day), s->key))
             found = host;
-    }
     return found;
 }
 
@@ -350,15 +337,12 @@ static void put_weeks(FILE *to, const struct month *month, const json_t *hosts,
 static void put_grid(FILE *to, const struct month *month, const json_t *hosts,
                      const struct sensor *s)
 {
-    const json_t *host;
-    size_t i;
     fprintf(to, "<h3>%s, by host</h3>\n<div class=\"wide\"><table class=\"heat\">\n<thead><tr><th>",
             s->name);
     for (int day = 0; day < month->days; day++)
         fprintf(to, "</th><th>%d", day + 1);
     fputs("</th></tr></thead>\n<tbody>\n", to);
-    json_array_foreach(hosts, i, host)
-    {
+    JSON_EACH (host, hosts) {
         fputs("<tr><th>", to);
         html_put(to, text_or(host, "name", "?"));
         fputs("</th>", to);

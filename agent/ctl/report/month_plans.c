@@ -153,23 +153,17 @@ static json_t *actions_of(const json_t *reports)
 static json_t *entry_like(json_t *list, json_t *like, const char *key, const char *other)
 {
     _cleanup_json_ json_t *owned = like;
-    json_t *entry;
-    size_t i;
-    json_array_foreach(list, i, entry)
-    {
+    JSON_EACH (entry, list)
         if (by_key(entry, like, key) == 0 && by_key(entry, like, other) == 0)
             return entry;
-    }
     json_array_append(list, owned);
     return like;
 }
 
 static json_t *reasons_of(const json_t *actions)
 {
-    json_t *list = json_array(), *a;
-    size_t i;
-    json_array_foreach(actions, i, a)
-    {
+    json_t *list = json_array();
+    JSON_EACH (a, actions) {
         if (!text_is_move(a) || !has_ended(a))
             continue;
         json_t *like = json_pack("{s:s, s:s?, s:i}", "class", text_or(a, "class", "?"), "policy",
@@ -185,10 +179,8 @@ static json_t *reasons_of(const json_t *actions)
 
 static json_t *causes_of(const json_t *actions)
 {
-    json_t *list = json_array(), *a;
-    size_t i;
-    json_array_foreach(actions, i, a)
-    {
+    json_t *list = json_array();
+    JSON_EACH (a, actions) {
         if (text_at(a, "failure.kind") == NULL)
             continue;
         json_t *cause = entry_like(list, json_copy(json_object_get(a, "failure")), "kind", "cause");
@@ -203,10 +195,7 @@ static json_t *causes_of(const json_t *actions)
 static json_t *prediction_of(const json_t *actions, const char *key)
 {
     struct figures predicted = {0}, measured = {0}, errors = {0};
-    json_t *a;
-    size_t i;
-    json_array_foreach(actions, i, a)
-    {
+    JSON_EACH (a, actions) {
         int64_t is = number_at(a, key), said = number_at(json_object_get(a, "predicted"), key);
         if (!text_is_move(a) || !has_state(a, "SUCCEEDED") || is < 0 || said <= 0)
             continue;
@@ -241,16 +230,11 @@ json_t *month_plans(const char *month, const json_t *reports)
                        .classes = json_object(),
                        .outcomes = json_object(),
                        .failures = json_object()};
-    size_t i, k;
-    const json_t *report, *move;
-    json_array_foreach(reports, i, report)
-    {
+    JSON_EACH (report, reports) {
         json_count_up(m.states, text_or(report, "state", "?"));
         json_count_up(m.classes, text_or(report, "class", "?"));
-        json_array_foreach(json_object_get(report, "moves"), k, move)
-        {
+        JSON_EACH (move, json_object_get(report, "moves"))
             add_move(&m, move);
-        }
     }
     json_t *o = json_pack(
         "{s:s, s:I, s:o, s:o, s:I, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "month", month, "plans",

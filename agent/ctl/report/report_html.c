@@ -51,11 +51,8 @@ static void put_sums(FILE *to, const json_t *totals)
 
 static void put_votes(FILE *to, const json_t *report)
 {
-    size_t i;
-    const json_t *vote;
     char at[TEXT_SIZE];
-    json_array_foreach(json_object_get(report, "approvals"), i, vote)
-    {
+    JSON_EACH (vote, json_object_get(report, "approvals")) {
         _cleanup_(freep) char *text =
             xasprintf("%s (%s), %s%s%s", text_or(vote, "person", "?"), text_or(vote, "role", "?"),
                       when(vote, "at", "?", at), text_at(vote, "reason") != NULL ? ": " : "",
@@ -92,8 +89,7 @@ static void put_head(FILE *to, const json_t *report)
     page_state(to, "span", text_or(report, "state", "?"));
     fputs("</h1>\n<p class=\"why\">", to);
     html_put(to, text_or(report, "why", "-"));
-    for (size_t i = 0; i < json_array_size(json_object_get(report, "origins")); i++) {
-        const json_t *origin = json_array_get(json_object_get(report, "origins"), i);
+    JSON_EACH (origin, json_object_get(report, "origins")) {
         _cleanup_(freep) char *line =
             xasprintf("Ordered by %s: %s", text_or(origin, "person", "the host"),
                       text_or(origin, "text", "?"));
@@ -170,26 +166,20 @@ static void put_move(FILE *to, const json_t *report, const json_t *move)
 
 static void put_moves(FILE *to, const json_t *report)
 {
-    size_t i;
-    const json_t *move;
     fputs("<h2>Moves</h2>\n<div class=\"wide\"><table>\n<thead><tr><th>VM</th><th>From</th>"
           "<th>To</th><th>State</th><th>When</th><th class=\"n\">Took</th>"
           "<th class=\"n\">Downtime</th><th class=\"n\">Copied</th><th>Approved by</th>"
           "<th>Reason</th></tr></thead>\n<tbody>\n",
           to);
-    json_array_foreach(json_object_get(report, "moves"), i, move)
-    {
+    JSON_EACH (move, json_object_get(report, "moves"))
         put_move(to, report, move);
-    }
     fputs("</tbody>\n</table></div>\n", to);
 }
 
 static void put_commands(FILE *to, const json_t *report)
 {
-    size_t i, n = 0;
-    const json_t *move;
-    json_array_foreach(json_object_get(report, "moves"), i, move)
-    {
+    size_t n = 0;
+    JSON_EACH (move, json_object_get(report, "moves")) {
         if (text_at(move, "virsh") == NULL)
             continue;
         fputs(n++ == 0 ? "<h2>Equivalent virsh commands</h2>\n<div class=\"hand\">\n<code>"

@@ -51,15 +51,12 @@ static bool add(struct changes *c, const char *path, const char *before, char *t
 /* Texts of a list, borrowed; to be freed. */
 static const char **texts_of(const json_t *o, const char *key, size_t *ret_n)
 {
-    const json_t *list = json_object_get(o, key), *item;
+    const json_t *list = json_object_get(o, key);
     const char **texts = xcalloc(json_array_size(list) + 1, sizeof *texts);
-    size_t i;
     *ret_n = 0;
-    json_array_foreach(list, i, item)
-    {
+    JSON_EACH (item, list)
         if (json_is_string(item))
             texts[(*ret_n)++] = json_string_value(item);
-    }
     return texts;
 }
 
@@ -180,11 +177,8 @@ static int find_names(const json_t *order, struct changes *c, struct err *err)
     _cleanup_(freep) struct settings_name *names =
         xcalloc(json_object_size(hosts) + 1, sizeof *names);
     _cleanup_(freep) char *before = NULL;
-    const char *name;
-    json_t *address;
     size_t n = 0;
-    json_object_foreach((json_t *)(uintptr_t)hosts, name, address)
-    {
+    JSON_EACH_MEMBER (name, address, hosts) {
         names[n] = (struct settings_name){name, json_string_value(address)};
         n += !is_known(name);
     }

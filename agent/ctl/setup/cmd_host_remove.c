@@ -46,9 +46,9 @@ static void removal_done(struct removal *r)
 static const json_t *find(const json_t *doc, const char *list, const char *member, const char *name)
 {
     const json_t *all = json_object_get(doc, list);
-    for (size_t i = 0; i < json_array_size(all); i++)
-        if (has_text(json_array_get(all, i), member, name))
-            return json_array_get(all, i);
+    JSON_EACH (item, all)
+        if (has_text(item, member, name))
+            return item;
     return NULL;
 }
 
@@ -60,8 +60,7 @@ static int look_at_vms(struct removal *r, struct err *err)
     int rc = cli_get(&r->cli, "/v1/vms", &doc, err);
     const json_t *vms = json_object_get(doc, "vms");
     r->active.len = r->shut_off.len = 0;
-    for (size_t i = 0; i < json_array_size(vms); i++) {
-        const json_t *vm = json_array_get(vms, i);
+    JSON_EACH (vm, vms) {
         bool active = has_text(vm, "state", "running") || has_text(vm, "state", "paused") ||
                       has_text(vm, "state", "unknown");
         struct buf *to = active ? &r->active : &r->shut_off;
@@ -88,12 +87,10 @@ static int look_at_cluster(struct removal *r, struct err *err)
     r->alive = json_is_true(json_object_get(own, "alive"));
     r->votes = find(status, "voters", "host", r->host) != NULL;
     r->voters = json_array_size(json_object_get(status, "voters"));
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *h = json_array_get(hosts, i);
+    JSON_EACH (h, hosts)
         if (h != own && json_is_true(json_object_get(h, "alive")) && has_text(h, "state", "up") &&
             find(status, "voters", "host", text_or(h, "name", "")) == NULL)
             r->replaceable = true;
-    }
     if (has_text(status, "host", r->host) && json_array_size(hosts) > 1) {
         return err_set(err, ERR_CONFLICT,
                        "this command is connected to %s itself; run it on a workstation, or "
@@ -107,8 +104,8 @@ static int no_such_host(const struct removal *r, struct err *err)
 {
     const json_t *hosts = json_object_get(r->hosts, "hosts");
     _cleanup_(freep) const char **names = xcalloc(json_array_size(hosts) + 1, sizeof *names);
-    for (size_t i = 0; i < json_array_size(hosts); i++)
-        names[i] = text_or(json_array_get(hosts, i), "name", "");
+    JSON_EACH_AT (i, host, hosts)
+        names[i] = text_or(host, "name", "");
     const char *near = nearest_word(r->host, names);
     if (near != NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; did you mean \"%s\"?", r->host,
@@ -122,8 +119,7 @@ static int look_at_certificates(struct removal *r, struct err *err)
     bool known = false;
     int rc = authority_list(&r->a, args_now(), &issued, err);
     r->issuers = json_object();
-    for (size_t i = 0; i < json_array_size(issued); i++) {
-        const json_t *crt = json_array_get(issued, i);
+    JSON_EACH (crt, issued) {
         bool own = has_text(crt, "name", r->host);
         known = known || (own && has_text(crt, "use", "agent"));
         if (!has_text(crt, "use", "issuer") || !has_text(crt, "status", "valid"))
@@ -316,10 +312,7 @@ static int hand_over_vote(const struct removal *r, struct err *err)
 /* An issuer keeps the only copies of the certificates that it has issued or renewed. */
 static int collect_renewals(const struct removal *r, struct err *err)
 {
-    const char *issuer;
-    json_t *unused;
-    json_object_foreach(r->issuers, issuer, unused)
-    {
+    JSON_EACH_MEMBER (issuer, unused, r->issuers) {
         if (!fleet_knows(r->directory, issuer))
             fprintf(stderr,
                     "warning: the issuer %s may have issued more certificates for %s; copy "

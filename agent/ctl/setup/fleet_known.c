@@ -51,10 +51,7 @@ void fleet_recall_ways(const json_t *notes, struct inventory *hosts)
 
 void fleet_recall(const json_t *notes, struct inventory *hosts)
 {
-    const char *name;
-    json_t *way;
-    json_object_foreach(json_object_get(notes, "ssh"), name, way)
-    {
+    JSON_EACH_MEMBER (name, way, json_object_get(notes, "ssh")) {
         bool given = false;
         for (size_t i = 0; i < hosts->n; i++)
             given = given || strcmp(hosts->hosts[i].name, name) == 0 ||

@@ -41,13 +41,9 @@ static int name_of(const struct fleet *f, struct fleet_host *h, struct err *err)
 
 static const char *address_in(const json_t *facts, const char *network)
 {
-    size_t i;
-    const json_t *one;
-    json_array_foreach(json_object_get(facts, "addresses"), i, one)
-    {
+    JSON_EACH (one, json_object_get(facts, "addresses"))
         if (strncmp(json_string_value(one), network, strlen(network)) == 0)
             return json_string_value(one);
-    }
     return "";
 }
 
@@ -62,11 +58,9 @@ static const char *reached(const json_t *facts)
 static const char *like_the_others(const struct fleet *f, const json_t *facts)
 {
     const char *best = address_in(facts, "");
-    size_t longest = 0, k;
-    const json_t *one;
+    size_t longest = 0;
     for (size_t i = 0; i < f->n; i++)
-        json_array_foreach(json_object_get(facts, "addresses"), k, one)
-        {
+        JSON_EACH (one, json_object_get(facts, "addresses")) {
             const char *own = json_string_value(one), *other = reached(f->hosts[i].facts);
             size_t same = 0;
             while (own[same] != '\0' && own[same] == other[same])
@@ -108,12 +102,9 @@ static int check_twice(const struct fleet *f, size_t at, struct err *err)
 static int check_unknown(const struct fleet *f, struct err *err)
 {
     _cleanup_json_ json_t *issued = NULL;
-    const json_t *one;
-    size_t k;
     if (authority_list(&f->authority, args_now(), &issued, err) < 0)
         return -(int)err->code;
-    json_array_foreach(issued, k, one)
-    {
+    JSON_EACH (one, issued) {
         const char *name = text_of(one, "name");
         bool known = strcmp(text_of(one, "use"), use_name(USE_AGENT)) != 0 ||
                      strcmp(text_of(one, "status"), "valid") != 0;
@@ -132,9 +123,8 @@ static int check_unknown(const struct fleet *f, struct err *err)
 /* Has one of these hosts left the cluster? */
 static bool has_left(const struct fleet *f, const json_t *names)
 {
-    for (size_t i = 0; i < json_array_size(names); i++)
-        if (json_object_get(json_object_get(f->notes, "hosts"),
-                            json_string_value(json_array_get(names, i))) == NULL)
+    JSON_EACH (name, names)
+        if (json_object_get(json_object_get(f->notes, "hosts"), json_string_value(name)) == NULL)
             return true;
     return false;
 }
@@ -252,10 +242,9 @@ int fleet_order(const struct fleet *f, const struct fleet_host *h, bool certific
                 struct err *err)
 {
     const json_t *hosts = json_object_get(f->notes, "hosts");
-    const char *issuer = text_by_key(hosts, text_of(f->notes, "issuer")), *name;
-    json_t *seeds = json_array(), *address, *files = NULL;
-    json_object_foreach((json_t *)(uintptr_t)hosts, name, address)
-    {
+    const char *issuer = text_by_key(hosts, text_of(f->notes, "issuer"));
+    json_t *seeds = json_array(), *files = NULL;
+    JSON_EACH_MEMBER (name, address, hosts) {
         _cleanup_(freep) char *seed =
             fleet_with_port(json_string_value(address), SETTINGS_MESH_PORT);
         if (strcmp(name, h->name) != 0)

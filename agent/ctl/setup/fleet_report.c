@@ -63,12 +63,8 @@ static bool settles(const struct ssh *ssh, const struct fleet *f, struct ssh_tas
         ssh_all(ssh, "skein status -o json " HOST_SOCKET, one, 1);
         _cleanup_json_ json_t *status = answer_of(one);
         json_int_t there = 0;
-        const char *state;
-        json_t *count;
-        json_object_foreach(json_object_get(status, "hosts"), state, count)
-        {
+        JSON_EACH_MEMBER (state, count, json_object_get(status, "hosts"))
             there += strcmp(state, "offline") != 0 ? json_integer_value(count) : 0;
-        }
         bool all = there >= (json_int_t)f->n && json_is_object(json_object_get(status, "planner"));
         bool well = json_array_size(json_object_get(status, "health")) == 0;
         if ((all && (well || i >= SETTLES_AFTER / 4)) || i == SETTLES_AFTER)
@@ -81,8 +77,7 @@ static bool settles(const struct ssh *ssh, const struct fleet *f, struct ssh_tas
 static void show_findings(const struct fleet *f, const struct ssh_task *tasks)
 {
     _cleanup_json_ json_t *found = json_object();
-    const char *text;
-    json_t *hosts, *finding;
+    json_t *finding;
     for (size_t i = 0, k; i < f->n; i++) {
         _cleanup_json_ json_t *answer = answer_of(&tasks[i]);
         if (answer == NULL)
@@ -96,10 +91,8 @@ static void show_findings(const struct fleet *f, const struct ssh_task *tasks)
                                 json_sprintf("%s %s", text_by_key(found, line), f->hosts[i].name));
         }
     }
-    json_object_foreach(found, text, hosts)
-    {
+    JSON_EACH_MEMBER (text, hosts, found)
         printf("doctor on%s: %s\n", json_string_value(hosts), text);
-    }
 }
 
 int fleet_report(const struct ssh *ssh, const struct fleet *f, struct ssh_task *tasks,

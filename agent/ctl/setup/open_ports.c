@@ -69,13 +69,10 @@ static json_t *cluster_ports(const json_t *order)
 
 static json_t *peers_of(const json_t *order)
 {
-    json_t *peers = json_array(), *address;
-    const char *name;
-    json_object_foreach(json_object_get(order, "hosts"), name, address)
-    {
+    json_t *peers = json_array();
+    JSON_EACH_MEMBER (name, address, json_object_get(order, "hosts"))
         if (!json_equal(address, json_object_get(order, "address")))
             json_array_append(peers, address);
-    }
     return peers;
 }
 
@@ -95,20 +92,18 @@ static int add_changes(const char *zone, const json_t *peers, const json_t *want
 
 int open_ports_find(const json_t *order, json_t *changes, struct err *err)
 {
-    const char *address = json_string_value(json_object_get(order, "address")), *zone;
+    const char *address = json_string_value(json_object_get(order, "address"));
     if (!file_exists(FIREWALLD_RUNNING))
         return 0;
     _cleanup_(freep) char *interface = interface_with(address != NULL ? address : "");
     _cleanup_json_ json_t *peers = peers_of(order), *for_hosts = json_object();
     _cleanup_json_ json_t *for_users = json_object(), *all = json_object();
-    json_t *unused;
     if (firewalld_zones_for(run, interface, peers, for_hosts, err) < 0 ||
         firewalld_zones_for(run, interface, NULL, for_users, err) < 0)
         return -(int)err->code;
     json_object_update(all, for_hosts);
     json_object_update(all, for_users);
-    json_object_foreach(all, zone, unused)
-    {
+    JSON_EACH_MEMBER (zone, unused, all) {
         _cleanup_json_ json_t *wanted =
             json_object_get(for_hosts, zone) != NULL ? cluster_ports(order) : json_array();
         json_array_append_new(wanted, json_string(SETTINGS_API_PORT));
@@ -125,14 +120,13 @@ static bool is_permanent(const json_t *change)
 
 void open_ports_show(const json_t *changes, const char *verb)
 {
-    for (size_t i = 0; i < json_array_size(changes); i++) {
-        const json_t *change = json_array_get(changes, i),
-                     *ports = json_object_get(change, "ports");
+    JSON_EACH (change, changes) {
+        const json_t *ports = json_object_get(change, "ports");
         printf("firewalld zone %s (%s): %s TCP ports",
                json_string_value(json_object_get(change, "zone")),
                is_permanent(change) ? "permanent" : "runtime", verb);
-        for (size_t k = 0; k < json_array_size(ports); k++)
-            printf("%s %s", k > 0 ? "," : "", json_string_value(json_array_get(ports, k)));
+        JSON_EACH_AT (k, port, ports)
+            printf("%s %s", k > 0 ? "," : "", json_string_value(port));
         putchar('\n');
     }
 }
@@ -149,31 +143,28 @@ static int change_ports(const json_t *change, const char *option, struct err *er
                   json_object_get(change, "zone"));
     if (running && is_permanent(change))
         json_array_append_new(words, json_string("--permanent"));
-    for (size_t i = 0; i < json_array_size(ports); i++)
-        json_array_append_new(
-            words, json_sprintf("%s=%s/tcp", option, json_string_value(json_array_get(ports, i))));
+    JSON_EACH (port, ports)
+        json_array_append_new(words, json_sprintf("%s=%s/tcp", option, json_string_value(port)));
     _cleanup_(freep) const char **argv = xcalloc(json_array_size(words) + 1, sizeof *argv);
-    for (size_t i = 0; i < json_array_size(words); i++)
-        argv[i] = json_string_value(json_array_get(words, i));
+    JSON_EACH_AT (i, word, words)
+        argv[i] = json_string_value(word);
     return run_program(argv, NULL, NULL, err);
 }
 
 int open_ports_apply(const json_t *changes, struct undo *undo, struct err *err)
 {
-    for (size_t i = 0; i < json_array_size(changes); i++) {
-        json_t *change = json_array_get(changes, i);
+    JSON_EACH (change, changes)
         if (undo_ports(undo, change, err) < 0 || change_ports(change, "--add-port", err) < 0)
             return err_wrap(err, "cannot open the cluster's ports in firewalld");
-    }
     return 0;
 }
 
 void open_ports_revert(const struct undo *undo)
 {
     const json_t *changes = json_object_get(undo->doc, "ports");
-    for (size_t i = 0; i < json_array_size(changes); i++) {
+    JSON_EACH (change, changes) {
         struct err err = {0};
-        if (change_ports(json_array_get(changes, i), "--remove-port", &err) < 0)
+        if (change_ports(change, "--remove-port", &err) < 0)
             printf("warning: cannot close the cluster's ports in firewalld: %s\n", err.msg);
     }
 }

@@ -223,11 +223,8 @@ int services_restore(const struct undo *undo, struct err *err)
     enum libvirt_kind kind = services_kind();
     const struct libvirt_daemons *d = libvirt_daemons(kind);
     bool modular = kind == LIBVIRT_MODULAR;
-    const char *unit;
-    json_t *state;
     int rc = 0;
-    json_object_foreach(json_object_get(undo->doc, "units"), unit, state)
-    {
+    JSON_EACH_MEMBER (unit, state, json_object_get(undo->doc, "units")) {
         bool enabled =
             run_succeeds((const char *const[]){"systemctl", "--quiet", "is-enabled", unit, NULL});
         if (rc == 0 && enabled && !was(state, "enabled"))

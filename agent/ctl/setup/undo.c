@@ -165,14 +165,10 @@ int undo_begin(struct undo *u, struct err *err)
 
 int undo_settle(struct undo *u, struct err *err)
 {
-    const char *path;
-    json_t *note;
     char digest[HASH_HEX_SIZE];
-    json_object_foreach(files_of(u), path, note)
-    {
+    JSON_EACH_MEMBER (path, note, files_of(u))
         if (digest_of(path, digest))
             json_object_set_new(note, "written", json_string(digest));
-    }
     json_object_del(u->doc, "unfinished");
     return save(u, err);
 }
@@ -250,12 +246,9 @@ static int put_back(const struct undo *u, const char *path, const json_t *note, 
 
 int undo_files(const struct undo *u, const char *aside, unsigned *ret_kept, struct err *err)
 {
-    const char *path;
-    json_t *note;
     int rc = 0;
     *ret_kept = 0;
-    json_object_foreach(files_of(u), path, note)
-    {
+    JSON_EACH_MEMBER (path, note, files_of(u)) {
         if (rc == 0 && was_edited(path, note))
             rc = keep_aside(path, aside, ret_kept, err);
         if (rc == 0)

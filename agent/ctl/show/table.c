@@ -212,7 +212,7 @@ void table_show(FILE *to, const struct table_column *columns, size_t n, const js
                 bool wide)
 {
     struct table *t = table_new(columns, n, wide);
-    for (size_t i = 0; i < json_array_size(rows); i++)
-        table_add(t, json_array_get(rows, i));
+    JSON_EACH (row, rows)
+        table_add(t, row);
     table_print(t, to);
 }

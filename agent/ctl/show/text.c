@@ -75,10 +75,8 @@ static json_t *tidy_copy(const json_t *doc, bool *found);
 
 static json_t *tidy_object(const json_t *doc, bool *found)
 {
-    json_t *copy = json_object(), *value;
-    const char *key;
-    json_object_foreach((json_t *)(uintptr_t)doc, key, value)
-    {
+    json_t *copy = json_object();
+    JSON_EACH_MEMBER (key, value, doc) {
         _cleanup_(freep) char *name = text_escape(key);
         *found = strcmp(name, key) != 0 || *found;
         json_object_set_new(copy, name, tidy_copy(value, found));
@@ -107,8 +105,8 @@ static json_t *tidy_copy(const json_t *doc, bool *found)
     if (!json_is_array(doc))
         return json_deep_copy(doc);
     json_t *copy = json_array();
-    for (size_t i = 0; i < json_array_size(doc); i++)
-        json_array_append_new(copy, tidy_copy(json_array_get(doc, i), found));
+    JSON_EACH (item, doc)
+        json_array_append_new(copy, tidy_copy(item, found));
     return copy;
 }
 

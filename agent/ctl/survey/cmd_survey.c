@@ -114,17 +114,14 @@ static int write_page(const char *path, const struct survey *s, struct err *err)
 
 static void print_silent(FILE *to, const json_t *silent)
 {
-    size_t i;
-    const json_t *one;
-    json_array_foreach(silent, i, one)
+    JSON_EACH (one, silent)
         fprintf(to, "Not seen: %s (%s).\n", text_or(one, "host", "?"), text_or(one, "why", "?"));
 }
 
 static void print_sentences(const json_t *sentences)
 {
-    size_t i;
-    const json_t *one;
-    json_array_foreach(sentences, i, one) puts(json_string_value(one));
+    JSON_EACH (one, sentences)
+        puts(json_string_value(one));
 }
 
 /* For the command that would install. */

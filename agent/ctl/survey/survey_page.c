@@ -38,8 +38,7 @@ static void put_cell(FILE *to, const char *title, const char *text)
 
 static void put_stuck(FILE *to, const struct survey *s)
 {
-    size_t i;
-    const json_t *one, *stuck = json_object_get(s->advice, "stuck");
+    const json_t *stuck = json_object_get(s->advice, "stuck");
     if (json_array_size(stuck) == 0) {
         fputs("<p>None: every VM could move to another host.</p>\n", to);
         return;
@@ -47,8 +46,7 @@ static void put_stuck(FILE *to, const struct survey *s)
     fputs("<table><thead><tr><th>VM</th><th>Host</th><th>Reason</th><th>Remedy</th></tr>"
           "</thead>\n",
           to);
-    json_array_foreach(stuck, i, one)
-    {
+    JSON_EACH (one, stuck) {
         fputs("<tr>", to);
         put_cell(to, NULL, text_or(one, "vm", "?"));
         put_cell(to, "Host", text_or(one, "host", "?"));
@@ -81,8 +79,8 @@ static void put_move(FILE *to, const struct survey *s, const json_t *move)
 static void put_moves(FILE *to, const struct survey *s, const json_t *all)
 {
     char text[TEXT_SIZE];
-    const json_t *one, *moves = json_object_get(all, "moves");
-    size_t i, n = json_array_size(moves);
+    const json_t *moves = json_object_get(all, "moves");
+    size_t n = json_array_size(moves);
     if (n == 0) {
         fputs("<p>No VM would move.</p>\n", to);
         return;
@@ -96,7 +94,8 @@ static void put_moves(FILE *to, const struct survey *s, const json_t *all)
             "<ol class=\"moves\">\n",
             n <= MOVES_UNFOLDED ? " open" : "", n, n == 1 ? "" : "s",
             text_ms(number_at(all, "ms"), text));
-    json_array_foreach(moves, i, one) put_move(to, s, one);
+    JSON_EACH (one, moves)
+        put_move(to, s, one);
     fputs("</ol></details>\n", to);
 }
 
@@ -140,8 +139,7 @@ static void put_policy(FILE *to, const struct survey *s)
 
 static void put_differences(FILE *to, const struct survey *s)
 {
-    size_t i;
-    const json_t *one, *differences = json_object_get(s->advice, "differences");
+    const json_t *differences = json_object_get(s->advice, "differences");
     if (json_array_size(differences) == 0) {
         fputs("<p>The hosts do not differ in networks, shared storage, CPU model, QEMU or "
               "libvirt.</p>\n",
@@ -150,8 +148,7 @@ static void put_differences(FILE *to, const struct survey *s)
     }
     fputs("<table><thead><tr><th>Item</th><th>Present on</th><th>Missing on</th></tr></thead>\n",
           to);
-    json_array_foreach(differences, i, one)
-    {
+    JSON_EACH (one, differences) {
         _cleanup_(freep) char *on = survey_names(json_object_get(one, "on"), 6),
                               *off = survey_names(json_object_get(one, "not_on"), 6);
         fputs("<tr>", to);
@@ -180,17 +177,13 @@ static void put_next(FILE *to, const struct survey *s)
 
 static void put_said(FILE *to, const struct survey *s)
 {
-    size_t i;
-    const json_t *one;
     fputs("<ul class=\"said\">\n", to);
-    json_array_foreach(s->sentences, i, one)
-    {
+    JSON_EACH (one, s->sentences) {
         fputs("<li>", to);
         html_put(to, json_string_value(one));
         fputs("</li>\n", to);
     }
-    json_array_foreach(s->silent, i, one)
-    {
+    JSON_EACH (one, s->silent) {
         fputs("<li><span class=\"no\">Not seen:</span> ", to);
         html_put_name(to, text_or(one, "host", "?"));
         fputs(" (", to);

@@ -288,10 +288,7 @@ static int64_t known(int64_t value)
 static struct load *changes_by(const struct model *m, const json_t *moves)
 {
     struct load *all = xcalloc((size_t)m->n_hosts + 1, sizeof *all);
-    size_t i;
-    const json_t *move;
-    json_array_foreach(json_object_get(moves, "moves"), i, move)
-    {
+    JSON_EACH (move, json_object_get(moves, "moves")) {
         int vm = model_find_vm(m, text_or(move, "uuid", text_or(move, "vm", "")));
         for (int sign = -1; sign <= 1 && vm != MODEL_NONE; sign += 2) {
             int host = model_find_host(m, text_or(move, sign < 0 ? "from" : "to", ""));

@@ -65,10 +65,7 @@ int survey_plan(const struct model *m, const struct plan_request *request, json_
 
 static void add_moves(json_t *to, const json_t *step, size_t number)
 {
-    size_t i;
-    const json_t *a;
-    json_array_foreach(json_object_get(step, "actions"), i, a)
-    {
+    JSON_EACH (a, json_object_get(step, "actions")) {
         if (strcmp(text_or(a, "type", ""), "migrate") != 0)
             continue;
         json_array_append_new(to, json_pack("{s:O, s:O, s:O, s:O, s:O, s:I, s:O}", "vm",
@@ -92,13 +89,10 @@ static json_t *unchanged_host(const struct model *m, const struct model_host *h)
 
 static json_t *hosts_after(const struct model *m, const json_t *body)
 {
-    size_t i;
-    const json_t *changed;
     json_t *after = json_array();
     for (int h = 0; h < m->n_hosts; h++)
         json_array_append_new(after, unchanged_host(m, &m->hosts[h]));
-    json_array_foreach(json_at(body, "predicted.hosts"), i, changed)
-    {
+    JSON_EACH (changed, json_at(body, "predicted.hosts")) {
         json_t *host =
             json_array_get(after, (size_t)model_find_host(m, text_or(changed, "host", "")));
         json_object_update_existing(host, json_object_get(changed, "after"));
@@ -108,10 +102,9 @@ static json_t *hosts_after(const struct model *m, const json_t *body)
 
 static int as_advice(const struct model *m, const json_t *body, json_t **ret, struct err *err)
 {
-    size_t i;
-    const json_t *step;
     json_t *moves = json_array();
-    json_array_foreach(json_at(body, "steps"), i, step) add_moves(moves, step, i + 1);
+    JSON_EACH_AT (i, step, json_at(body, "steps"))
+        add_moves(moves, step, i + 1);
     *ret = json_pack("{s:O, s:O, s:o, s:O, s:o}", "name", json_at(body, "policy.name"), "reason",
                      json_at(body, "reason"), "moves", moves, "ms",
                      json_at(body, "predicted.makespan_ms"), "after", hosts_after(m, body));
@@ -159,15 +152,11 @@ static int assume_installed(struct model *m)
 /* A host in standby saves what it draws when idle. */
 static void add_savings(const struct model *m, const json_t *body, json_t *night)
 {
-    size_t i, k;
-    const json_t *step, *a;
     json_t *names = json_array();
     int64_t watts = 0;
     bool assumed = false;
-    json_array_foreach(json_at(body, "steps"), i, step)
-    {
-        json_array_foreach(json_object_get(step, "actions"), k, a)
-        {
+    JSON_EACH (step, json_at(body, "steps")) {
+        JSON_EACH (a, json_object_get(step, "actions")) {
             int host = model_find_host(m, text_or(a, "host", ""));
             if (strcmp(text_or(a, "type", ""), "standby") != 0 || host == MODEL_NONE)
                 continue;

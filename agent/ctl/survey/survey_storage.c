@@ -54,9 +54,8 @@ int survey_storage_assume(const struct survey_input *in, char **ret, size_t *ret
         return -(int)err->code;
     if (needs.local > 0)
         json_object_set_new(snapshot, "storage_local", json_string("drain"));
-    json_t *vms = json_object_get(snapshot, "vms");
-    for (size_t i = 0; i < json_array_size(vms); i++)
-        lift_blockers(json_array_get(vms, i));
+    JSON_EACH (vm, json_object_get(snapshot, "vms"))
+        lift_blockers(vm);
     return canon_dump(snapshot, ret, ret_len, err);
 }
 
@@ -68,10 +67,7 @@ static char *stuck_key(const char *host, const char *vm)
 static json_t *stuck_set(const json_t *advice)
 {
     json_t *set = json_object();
-    const json_t *one;
-    size_t i;
-    json_array_foreach(json_object_get(advice, "stuck"), i, one)
-    {
+    JSON_EACH (one, json_object_get(advice, "stuck")) {
         _cleanup_(freep) char *key = stuck_key(text_or(one, "host", ""), text_or(one, "vm", ""));
         json_object_set_new(set, key, json_true());
     }

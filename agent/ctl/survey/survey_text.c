@@ -51,13 +51,9 @@ char *survey_command(const json_t *move, const json_t *uris)
 
 const json_t *survey_stuck(const json_t *advice, const char *host, const char *vm)
 {
-    size_t i;
-    const json_t *one;
-    json_array_foreach(json_object_get(advice, "stuck"), i, one)
-    {
+    JSON_EACH (one, json_object_get(advice, "stuck"))
         if (strcmp(text_or(one, "host", ""), host) == 0 && strcmp(text_or(one, "vm", ""), vm) == 0)
             return one;
-    }
     return NULL;
 }
 
@@ -98,10 +94,7 @@ struct extreme {
 static struct extreme fullest(const json_t *hosts, const char *part, const char *whole)
 {
     struct extreme top = {NULL, QUANTITY_UNKNOWN};
-    size_t i;
-    const json_t *host;
-    json_array_foreach(hosts, i, host)
-    {
+    JSON_EACH (host, hosts) {
         int64_t share = survey_percent(milli_at(host, part), milli_at(host, whole));
         if (share != QUANTITY_UNKNOWN && (top.host == NULL || share > top.share))
             top = (struct extreme){host, share};
@@ -122,11 +115,8 @@ static void say_load(const json_t *hosts, json_t *to)
 /* The hosts that are above their maximum temperature; a new reference. */
 static json_t *overheated(const json_t *hosts)
 {
-    size_t i;
-    const json_t *host;
     json_t *names = json_array();
-    json_array_foreach(hosts, i, host)
-    {
+    JSON_EACH (host, hosts) {
         milli now = milli_at(host, "cpu_celsius"), max = milli_at(host, "cpu_max_celsius");
         if (now != QUANTITY_UNKNOWN && max != QUANTITY_UNKNOWN && now > max)
             json_array_append_new(names, json_sprintf("%s (%.0f °C, maximum %.0f °C)",
@@ -138,22 +128,19 @@ static json_t *overheated(const json_t *hosts)
 
 static void say_heat(const json_t *hosts, json_t *to)
 {
-    const json_t *host, *hottest = NULL;
-    size_t i, silent = 0;
+    const json_t *hottest = NULL;
+    size_t silent = 0;
     char text[TEXT_SIZE];
-    json_array_foreach(hosts, i, host)
-    {
+    JSON_EACH (host, hosts) {
         milli now = milli_at(host, "cpu_celsius");
         silent += now == QUANTITY_UNKNOWN;
         if (now != QUANTITY_UNKNOWN && (hottest == NULL || now > milli_at(hottest, "cpu_celsius")))
             hottest = host;
     }
     size_t equal = 0;
-    json_array_foreach(hosts, i, host)
-    {
+    JSON_EACH (host, hosts)
         equal +=
             hottest != NULL && milli_at(host, "cpu_celsius") == milli_at(hottest, "cpu_celsius");
-    }
     if (equal > 1 && equal == json_array_size(hosts))
         say(to, xasprintf("All hosts report a CPU temperature of %s °C.",
                           text_milli(milli_at(hottest, "cpu_celsius"), text)));
@@ -292,10 +279,9 @@ static void say_night(const json_t *advice, json_t *to)
 static void say_works(const json_t *hosts, json_t *to)
 {
     char text[TEXT_SIZE];
-    const json_t *host, *longest = NULL;
-    size_t i, bound = 0;
-    json_array_foreach(hosts, i, host)
-    {
+    const json_t *longest = NULL;
+    size_t bound = 0;
+    JSON_EACH (host, hosts) {
         bound += json_array_size(json_at(host, "works.stays")) > 0;
         if (number_at(host, "works.moves") > 0 &&
             (longest == NULL || number_at(host, "works.ms") > number_at(longest, "works.ms")))
@@ -327,11 +313,12 @@ static void say_policy(const json_t *policy, json_t *to)
 
 json_t *survey_sentences(const json_t *advice)
 {
-    const json_t *hosts = json_object_get(advice, "hosts"), *host;
+    const json_t *hosts = json_object_get(advice, "hosts");
     json_t *out = json_array();
     int64_t vms = 0;
-    size_t i, differences = json_array_size(json_object_get(advice, "differences"));
-    json_array_foreach(hosts, i, host) vms += number_at(host, "vms");
+    size_t differences = json_array_size(json_object_get(advice, "differences"));
+    JSON_EACH (host, hosts)
+        vms += number_at(host, "vms");
     say(out, xasprintf("%zu host%s, %lld running VM%s.", json_array_size(hosts),
                        plural(json_array_size(hosts)), (long long)vms, plural((size_t)vms)));
     say_load(hosts, out);

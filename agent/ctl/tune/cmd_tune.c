@@ -121,16 +121,12 @@ static int check_host(const json_t *hosts, const char *name, const json_t *vm, s
 /* A host that is not up lets the VM go, and does not take it back. */
 static int check_home(const json_t *hosts, const json_t *vm, struct err *err)
 {
-    const json_t *host;
-    size_t i;
-    json_array_foreach(hosts, i, host)
-    {
+    JSON_EACH (host, hosts)
         if (strcmp(text_or(host, "name", ""), text_or(vm, "host", "")) == 0 &&
             strcmp(text_or(host, "state", ""), "up") != 0)
             return err_set(err, ERR_CONFLICT, "host %s is %s, so %s could not migrate back to it",
                            text_at(host, "name"), text_or(host, "state", "not up"),
                            text_or(vm, "name", "?"));
-    }
     return 0;
 }
 
@@ -236,10 +232,7 @@ static void say_trial(const json_t *raw)
  * more than that, it is slowed ever more and in vain: so the move has a deadline of its own. */
 static bool halve(const json_t *trials, struct migration_choice *way)
 {
-    const json_t *trial;
-    size_t i;
-    json_array_foreach(trials, i, trial)
-    {
+    JSON_EACH (trial, trials) {
         int64_t mib = number_at(trial, "transferred_mib"), ms = number_at(trial, "duration_ms");
         if (mib <= 0 || ms <= 0)
             continue;

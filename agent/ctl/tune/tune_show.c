@@ -75,10 +75,7 @@ void tune_text(FILE *to, const json_t *doc)
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
     _cleanup_(freep) char *best = conclusion(doc), *end = ending(doc);
     char a[TEXT_SIZE];
-    const json_t *way;
-    size_t i;
-    json_array_foreach(json_object_get(doc, "ways"), i, way)
-    {
+    JSON_EACH (way, json_object_get(doc, "ways")) {
         size_t column = 0;
         snprintf(a, sizeof a, "%d of %d", (int)number_at(way, "succeeded"),
                  (int)number_at(way, "moves"));
@@ -107,20 +104,17 @@ static const char style[] =
 
 static void put_chart(FILE *to, const json_t *doc, const struct figure *f)
 {
-    const json_t *ways = json_object_get(doc, "ways"), *way;
-    size_t i, height = CHART_ROW * json_array_size(ways);
+    const json_t *ways = json_object_get(doc, "ways");
+    size_t height = CHART_ROW * json_array_size(ways);
     int64_t most = 1;
     char a[TEXT_SIZE];
-    json_array_foreach(ways, i, way)
-    {
+    JSON_EACH (way, ways)
         most = MAX(most, number_at(way, f->key));
-    }
     fprintf(to,
             "<div><h2>%s</h2><svg role=\"img\" aria-label=\"%s, for each profile\" width=\"%d\" "
             "height=\"%zu\" viewBox=\"0 0 %d %zu\">\n",
             f->title, f->title, CHART_WIDTH, height, CHART_WIDTH, height);
-    json_array_foreach(ways, i, way)
-    {
+    JSON_EACH_AT (i, way, ways) {
         int64_t value = number_at(way, f->key);
         double width = value < 0 ? 0 : MAX(CHART_BAR * (double)value / (double)most, 1);
         bool failed = number_at(way, "succeeded") < number_at(way, "moves");
@@ -158,15 +152,12 @@ static void put_metadata(FILE *to, const json_t *doc)
 static void put_trials(FILE *to, const json_t *trials)
 {
     char a[TEXT_SIZE];
-    const json_t *trial;
-    size_t i;
     fputs("<h2>Each move</h2>\n<div class=\"wide\"><table>\n<thead><tr><th>Profile</th><th>To</th>"
           "<th>State</th><th class=\"n\">Time</th><th class=\"n\">Downtime</th>"
           "<th class=\"n\">Copied</th><th class=\"n\">Slowed at most</th><th>Plan</th>"
           "<th>Remark</th></tr></thead>\n<tbody>\n",
           to);
-    json_array_foreach(trials, i, trial)
-    {
+    JSON_EACH (trial, trials) {
         fputs("<tr>", to);
         page_cell(to, text_or(trial, "way", "?"));
         page_cell(to, text_or(trial, "to", "?"));

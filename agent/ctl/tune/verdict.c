@@ -39,13 +39,10 @@ static int64_t figure_of(const json_t *trial, const char *key)
 static json_t *median(const json_t *trials, const char *key)
 {
     _cleanup_(freep) int64_t *values = xcalloc(json_array_size(trials) + 1, sizeof *values);
-    const json_t *trial;
-    size_t i, n = 0;
-    json_array_foreach(trials, i, trial)
-    {
+    size_t n = 0;
+    JSON_EACH (trial, trials)
         if (has_text(trial, "state", "SUCCEEDED") && figure_of(trial, key) >= 0)
             values[n++] = figure_of(trial, key);
-    }
     qsort(values, n, sizeof *values, compare_int64);
     return n == 0 ? json_null() : json_integer(sat_add(values[(n - 1) / 2], values[n / 2]) / 2);
 }
@@ -96,10 +93,8 @@ static json_t *ways_of(const json_t *trials)
 
 static const char *best_of(const json_t *ways, const char *key)
 {
-    const json_t *best = NULL, *ordinary = NULL, *way;
-    size_t i;
-    json_array_foreach(ways, i, way)
-    {
+    const json_t *best = NULL, *ordinary = NULL;
+    JSON_EACH (way, ways) {
         if (number_at(way, "succeeded") < number_at(way, "moves") || number_at(way, key) < 0)
             continue;
         if (has_text(way, "way", VERDICT_ORDINARY))

@@ -15,6 +15,7 @@
 #include "proto/base/endpoint.h"
 #include "proto/base/quantity.h"
 #include "proto/codec.h"
+#include "proto/json_read.h"
 
 /* From these factors on, the operator has probably written a percentage. */
 #define MEMORY_OVERCOMMIT_UNUSUAL 10
@@ -66,8 +67,7 @@ static int check_params(const struct config *c, const char *path, struct err *er
     for (size_t i = 0; i < c->n_policies_active; i++)
         names[i] = c->policies_active[i];
     names[c->n_policies_active] = ADMIN_DRAIN_POLICY;
-    for (size_t i = 0; i < json_array_size(c->policies_params); i++) {
-        const json_t *item = json_array_get(c->policies_params, i);
+    JSON_EACH (item, c->policies_params) {
         int rc = check_one_of("policies.params", json_string_value(json_object_get(item, "name")),
                               names, path, err);
         if (rc < 0)

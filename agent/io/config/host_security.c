@@ -35,18 +35,15 @@ void host_security_check_firewalld(firewalld_run *run, const char *libvirt_direc
     _cleanup_json_ json_t *zones = json_object();
     _cleanup_(buf_done) struct buf ports = {0};
     struct err err = {0};
-    const char *zone;
-    json_t *unused;
     if (firewalld_zones_in_use(run, zones, &err) < 0)
         return;
-    json_object_foreach(zones, zone, unused)
-    {
+    JSON_EACH_MEMBER (zone, unused, zones) {
         _cleanup_json_ json_t *wanted = TAKE_PTR(closed);
         if (firewalld_closed(run, zone, false, NULL, wanted, &closed, &err) < 0)
             return;
     }
-    for (size_t i = 0; i < json_array_size(closed); i++)
-        buf_addf(&ports, "%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(closed, i)));
+    JSON_EACH_AT (i, item, closed)
+        buf_addf(&ports, "%s%s", i > 0 ? ", " : "", json_string_value(item));
     if (ports.len > 0)
         finding_advise(
             f, "FIREWALL_CLOSED", NULL,

@@ -5,6 +5,7 @@
 #include "planner/core/model/shipped.h"
 #include "planner/worker/worker.h"
 #include "proto/base/log.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 
 static int read_one(const struct config *config, const char *name, struct node_policy *ret,
@@ -54,10 +55,7 @@ void policy_files_free(struct node_policy *policies, size_t n)
 static int check_params(const struct config *config, const struct node_policy *policy,
                         struct err *err)
 {
-    const json_t *item;
-    size_t i;
-    json_array_foreach(config->policies_params, i, item)
-    {
+    JSON_EACH (item, config->policies_params) {
         if (strcmp(json_string_value(json_object_get(item, "name")), policy->name) != 0)
             continue;
         _cleanup_(freep) char *params = json_dumps(json_object_get(item, "params"), JSON_COMPACT);

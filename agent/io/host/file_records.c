@@ -199,8 +199,8 @@ void file_records_open(const char *directory)
     store = directory != NULL ? xasprintf("%s/" FILE_NAME, directory) : NULL;
     n_records = 0;
     ARRAY_RESERVE(records, cap_records, json_array_size(list) + 1);
-    for (size_t i = 0; i < json_array_size(list); i++)
-        n_records += parse_record(json_array_get(list, i), &records[n_records]);
+    JSON_EACH (item, list)
+        n_records += parse_record(item, &records[n_records]);
     generation++;
     pthread_mutex_unlock(&lock);
 }

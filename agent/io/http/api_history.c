@@ -45,10 +45,7 @@ static json_t *point_of(const json_t *snapshot, msec at, const char *only)
     json_t *each = only == NULL && few ? json_object() : NULL;
     double cores = NAN, used = NAN, busiest = NAN, heat = NAN, inlet = NAN, watts = NAN;
     int asleep = 0;
-    size_t i;
-    const json_t *host;
-    json_array_foreach(json_object_get(snapshot, "hosts"), i, host)
-    {
+    JSON_EACH (host, json_object_get(snapshot, "hosts")) {
         const char *state = json_string_value(json_object_get(host, "state"));
         const char *name = json_string_value(json_object_get(host, "name"));
         if (only != NULL && (name == NULL || strcmp(name, only) != 0))

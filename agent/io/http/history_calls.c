@@ -79,10 +79,10 @@ static json_t *refusal(const struct err *err)
 static json_t *oldest_first(json_t *points)
 {
     _cleanup_(freep) const char **times = xcalloc(json_object_size(points) + 1, sizeof *times);
-    json_t *list = json_array(), *point;
-    const char *at;
+    json_t *list = json_array();
     size_t n = 0;
-    json_object_foreach(points, at, point) times[n++] = at;
+    JSON_EACH_MEMBER (at, point, points)
+        times[n++] = at;
     qsort(times, n, sizeof *times, compare_texts);
     for (size_t i = 0; i < n; i++)
         json_array_append(list, json_object_get(points, times[i]));
@@ -117,21 +117,16 @@ static void answer_if_whole(struct gathering *g)
 static void take(struct gathering *g, const char *host, const json_t *said)
 {
     const json_t *points = json_object_get(said, "points");
-    json_t *one;
-    size_t i;
     if (!json_is_array(points))
         json_array_append_new(g->missing, json_string(host));
-    json_array_foreach(points, i, one)
-    {
+    JSON_EACH (one, points) {
         const char *at = json_string_value(json_object_get(one, "at"));
         if (at != NULL)
             json_object_set(g->points, at, one);
     }
-    json_array_foreach(json_object_get(said, "missing"), i, one)
-    {
+    JSON_EACH_AT (i, one, json_object_get(said, "missing"))
         if (json_is_string(one) && i < GROUP_VOTERS_MAX)
             json_array_append(g->missing, one);
-    }
 }
 
 struct reading {

@@ -98,13 +98,9 @@ static int ask(const char *directory, const json_t *one, struct err *err)
 int hooks_ask(const char *directory, const char *questions, struct err *err)
 {
     _cleanup_json_ json_t *list = json_loads(questions, 0, NULL);
-    const json_t *one;
-    size_t i;
     int rc = 0;
-    json_array_foreach(list, i, one)
-    {
+    JSON_EACH (one, list)
         if (rc == 0)
             rc = ask(directory, one, err);
-    }
     return list != NULL ? rc : err_set(err, ERR_INTERNAL, "the hook requests are not valid JSON");
 }

@@ -125,16 +125,14 @@ static void forget_proxy_variables(const struct notifier_settings *s, FILE *out)
 int notifier_try(const struct notifier_settings *s, const char *cluster, const char *host,
                  FILE *out, struct err *err)
 {
-    size_t failed = 0, i;
-    const json_t *one;
+    size_t failed = 0;
     if (s->n_to == 0)
         return err_set(err, ERR_NOT_FOUND,
                        "notices.to lists no receivers; see skein-agent.conf(5); to test the "
                        "receivers in the cluster settings, run: skein config test");
     forget_proxy_variables(s, out);
     _cleanup_json_ json_t *results = notifier_test(s, cluster, host, NULL, PATIENCE_MS);
-    json_array_foreach(results, i, one)
-    {
+    JSON_EACH (one, results) {
         const char *error = json_string_value(json_object_get(one, "error"));
         failed += error != NULL;
         fprintf(out, "%s (%s): %s\n", json_string_value(json_object_get(one, "receiver")),
@@ -268,16 +266,13 @@ static void tend_as_planner(struct notifier *n, struct channel *c, const json_t 
 static void put_absence(json_t *absence, const json_t *wanted, const json_t *status)
 {
     _cleanup_(buf_done) struct buf names = {0};
-    json_t *notice = json_object_get(wanted, WANTED_NO_PLANNER), *voter;
-    size_t i;
+    json_t *notice = json_object_get(wanted, WANTED_NO_PLANNER);
     if (notice == NULL)
         return;
-    json_array_foreach(json_object_get(status, "voters"), i, voter)
-    {
+    JSON_EACH (voter, json_object_get(status, "voters"))
         if (!json_is_true(json_object_get(voter, "up")))
             buf_addf(&names, "%s%s", names.len > 0 ? ", " : "; unreachable voters: ",
                      json_string_value(json_object_get(voter, "host")));
-    }
     if (names.len > 0)
         json_object_set_new(notice, "message",
                             json_sprintf("%s%s",

@@ -48,10 +48,7 @@ static int start_server(virDomainPtr dom, struct err *err)
 
 static int export_all(virDomainPtr dom, const json_t *drives, struct err *err)
 {
-    const json_t *drive;
-    size_t i;
-    json_array_foreach(drives, i, drive)
-    {
+    JSON_EACH_AT (i, drive, drives) {
         json_t *node = json_object_get(json_object_get(drive, "inserted"), "node-name");
         if (node != NULL && monitor(dom, "block-export-add",
                                     json_pack("{s:s, s:o, s:O}", "type", "nbd", "id",

@@ -100,13 +100,10 @@ static int evict(virConnectPtr conn, const char *vm, const struct rbd_disk *disk
 {
     const char *const list[] = {"rbd", "lock", "ls", "--format=json", "--", disk->image, NULL};
     char output[OUTPUT_MAX];
-    const json_t *lock;
-    size_t i;
     if (run(conn, disk, list, deadline, output, err) < 0)
         return -(int)err->code;
     _cleanup_json_ json_t *locks = parse_output(output, '[');
-    json_array_foreach(locks, i, lock)
-    {
+    JSON_EACH (lock, locks) {
         const char *id = json_string_value(json_object_get(lock, "id"));
         const char *locker = json_string_value(json_object_get(lock, "locker"));
         const char *const remove[] = {"rbd",  "--rbd-blocklist-on-break-lock=true",
@@ -155,14 +152,11 @@ static json_t *watchers_of(virDomainPtr dom, const struct rbd_disk *disk, msec d
     const char *const status[] = {"rbd", "status", "--format=json", "--", disk->image, NULL};
     char output[OUTPUT_MAX];
     json_t *addresses = json_object();
-    const json_t *watcher;
     struct err ignored;
-    size_t i;
     if (run(virDomainGetConnect(dom), disk, status, deadline, output, &ignored) < 0)
         return addresses;
     _cleanup_json_ json_t *answer = parse_output(output, '{');
-    json_array_foreach(json_object_get(answer, "watchers"), i, watcher)
-    {
+    JSON_EACH (watcher, json_object_get(answer, "watchers")) {
         const char *address = json_string_value(json_object_get(watcher, "address"));
         if (address != NULL)
             json_object_set_new(addresses, address, json_true());
@@ -228,13 +222,9 @@ void rbd_blocklist_new_clients(virDomainPtr dom, json_t *before)
     for (const struct rbd_disk *disk = disks.items; disk < disks.items + disks.n; disk++) {
         const json_t *known = json_object_get(before, disk->image);
         _cleanup_json_ json_t *now = known != NULL ? watchers_of(dom, disk, deadline) : NULL;
-        const char *client;
-        json_t *unused;
-        json_object_foreach(now, client, unused)
-        {
+        JSON_EACH_MEMBER (client, unused, now)
             if (json_object_get(known, client) == NULL && is_on_other_host(client))
                 blocklist(dom, disk, client, deadline);
-        }
     }
 }
 

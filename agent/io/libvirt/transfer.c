@@ -21,6 +21,7 @@
 #include "agent/io/libvirt/site_move.h"
 #include "agent/io/libvirt/state.h"
 #include "proto/base/log.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 
 #define RECORD_BYTES_MAX ((size_t)256 << 20)
@@ -104,9 +105,8 @@ void transfer_read_snapshot_files(const struct libvirt *lv, const char *uuid,
         return;
     _cleanup_(freep) char *path = record_path(lv, uuid);
     json_t *record = json_load_file(path, 0, NULL);
-    const json_t *snapshots = json_object_get(record, "snapshots");
-    for (size_t i = 0; i < json_array_size(snapshots); i++) {
-        const char *xml = json_string_value(json_array_get(snapshots, i));
+    JSON_EACH (snapshot, json_object_get(record, "snapshots")) {
+        const char *xml = json_string_value(snapshot);
         if (xml != NULL)
             state_snapshot_files(xml, files, &ignored);
     }
@@ -411,10 +411,8 @@ int transfer_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
 
 static int redefine_snapshots(const struct transfer *t, virDomainPtr dom, struct err *err)
 {
-    const json_t *current = json_object_get(t->record, "current_snapshot"), *xml;
-    size_t i;
-    json_array_foreach(json_object_get(t->record, "snapshots"), i, xml)
-    {
+    const json_t *current = json_object_get(t->record, "current_snapshot");
+    JSON_EACH_AT (i, xml, json_object_get(t->record, "snapshots")) {
         unsigned flags = VIR_DOMAIN_SNAPSHOT_CREATE_REDEFINE;
         if (current != NULL && json_integer_value(current) == (json_int_t)i)
             flags |= VIR_DOMAIN_SNAPSHOT_CREATE_CURRENT;
@@ -432,10 +430,7 @@ static int redefine_snapshots(const struct transfer *t, virDomainPtr dom, struct
 
 static int redefine_checkpoints(const struct transfer *t, virDomainPtr dom, struct err *err)
 {
-    const json_t *xml;
-    size_t i;
-    json_array_foreach(json_object_get(t->record, "checkpoints"), i, xml)
-    {
+    JSON_EACH (xml, json_object_get(t->record, "checkpoints")) {
         virDomainCheckpointPtr checkpoint = virDomainCheckpointCreateXML(
             dom, json_string_value(xml), VIR_DOMAIN_CHECKPOINT_CREATE_REDEFINE);
         if (checkpoint == NULL)

@@ -14,15 +14,11 @@ static const char begin[] = "--[==[skein:params ", end[] = "]==] ", bom[] = "\xe
 
 static bool is_params(const json_t *params)
 {
-    const char *name;
-    json_t *v;
     if (!json_is_object(params) || json_object_size(params) > SETTINGS_MAX)
         return false;
-    json_object_foreach((json_t *)(uintptr_t)params, name, v)
-    {
+    JSON_EACH_MEMBER (name, v, params)
         if (!json_is_number(v) && !json_is_string(v) && !json_is_boolean(v))
             return false;
-    }
     return true;
 }
 

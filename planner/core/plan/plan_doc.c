@@ -500,14 +500,12 @@ static int read_action(struct reading *r, const json_t *o, struct plan_action *a
 static int read_step(struct plan_doc *d, const json_t *step, int number, size_t *cap,
                      struct err *err)
 {
-    const json_t *actions = json_object_get(step, "actions"), *o;
-    size_t i;
+    const json_t *actions = json_object_get(step, "actions");
     if (!json_is_array(actions) || json_array_size(actions) == 0)
         return err_set(err, ERR_INVALID,
                        "plan: body.steps[%d].actions: must be a list with at least one action",
                        number);
-    json_array_foreach(actions, i, o)
-    {
+    JSON_EACH_AT (i, o, actions) {
         if (d->n_actions >= ACTIONS_MAX)
             return err_set(err, ERR_LIMIT, "the plan has more than %d actions, which is the limit",
                            ACTIONS_MAX);
@@ -540,7 +538,7 @@ static int check_ids(const struct plan_doc *d, struct err *err)
 static int read_body(struct plan_doc *d, struct err *err)
 {
     struct reading r = {.place = "plan: body", .err = err};
-    const json_t *policy = json_object_get(d->body, "policy"), *step;
+    const json_t *policy = json_object_get(d->body, "policy");
     const json_t *steps = json_object_get(d->body, "steps");
     int rc = get_text(&r, d->body, "snapshot_digest", true, &d->snapshot_digest);
     if (rc == 0)
@@ -553,12 +551,10 @@ static int read_body(struct plan_doc *d, struct err *err)
         rc = get_text(&r, policy, "digest", false, &d->policy_digest);
     if (rc == 0 && !json_is_array(steps))
         rc = bad(&r, "steps", "must be a list");
-    size_t cap = 0, i;
-    json_array_foreach(steps, i, step)
-    {
+    size_t cap = 0;
+    JSON_EACH_AT (i, step, steps)
         if (rc == 0)
             rc = read_step(d, step, (int)i, &cap, err);
-    }
     d->n_steps = (int)json_array_size(steps);
     return rc < 0 ? rc : check_ids(d, err);
 }

@@ -229,8 +229,8 @@ void l_push_recent_moves(struct api *a, const char *list)
     const json_t *moves = json_object_get(a->decisions, list);
     luaL_checkstack(a->L, 12, NULL);
     lua_newtable(a->L);
-    for (size_t i = 0; i < json_array_size(moves); i++) {
-        l_push_recent(a, json_array_get(moves, i));
+    JSON_EACH_AT (i, move, moves) {
+        l_push_recent(a, move);
         lua_rawseti(a->L, -2, (lua_Integer)i + 1);
     }
     l_make_list(a);

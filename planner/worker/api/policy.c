@@ -194,10 +194,7 @@ void l_push_json_scalar(lua_State *L, const json_t *v)
 /* Set the fields of the table on top. */
 static void l_put_params(lua_State *L, json_t *params)
 {
-    const char *key;
-    json_t *v;
-    json_object_foreach(params, key, v)
-    {
+    JSON_EACH_MEMBER (key, v, params) {
         l_push_json_scalar(L, v);
         lua_setfield(L, -2, key);
     }
@@ -206,8 +203,7 @@ static void l_put_params(lua_State *L, json_t *params)
 /* The settings of that name, onto the table on top. */
 static void l_put_settings(lua_State *L, const struct policy *p, const char *name)
 {
-    for (size_t i = 0; i < json_array_size(p->settings); i++) {
-        const json_t *item = json_array_get(p->settings, i);
+    JSON_EACH (item, p->settings) {
         const char *its = json_string_value(json_object_get(item, "name"));
         if (its != NULL && strcmp(its, name) == 0)
             l_put_params(L, json_object_get(item, "params"));

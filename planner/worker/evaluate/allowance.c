@@ -50,8 +50,8 @@ struct allowance allowance_of(const struct policy *p, const struct model *m, mse
         return (struct allowance){.left = INT64_MAX};
     const char *text = m->decision_state_json;
     _cleanup_json_ json_t *doc = text != NULL ? json_loads(text, 0, NULL) : NULL;
-    const json_t *moves = json_object_get(doc, "moves"), *move;
-    size_t i, n = json_array_size(moves) + 1;
+    const json_t *moves = json_object_get(doc, "moves");
+    size_t n = json_array_size(moves) + 1;
     bool optimises = strcmp(p->class, "optimise") == 0;
     _cleanup_(freep) msec *of_all = xcalloc(n, sizeof *of_all),
                           *of_own = xcalloc(n, sizeof *of_own);
@@ -59,8 +59,7 @@ struct allowance allowance_of(const struct policy *p, const struct model *m, mse
                  own = {.at = of_own, .most = p->moves_per_hour};
     if (all.most == QUANTITY_UNKNOWN)
         all.most = usual(m);
-    json_array_foreach(moves, i, move)
-    {
+    JSON_EACH (move, moves) {
         msec at;
         if (!is_recent(move, now, &at))
             continue;

@@ -185,10 +185,8 @@ void evaluation_complete(struct evaluation *e)
 static void name_repaired_rules(json_t *body)
 {
     _cleanup_(buf_done) struct buf names = {0};
-    const json_t *change;
-    size_t i, n = 0;
-    json_array_foreach(json_at(body, "predicted.rules"), i, change)
-    {
+    size_t n = 0;
+    JSON_EACH (change, json_at(body, "predicted.rules")) {
         const char *effect = text_of(change, "effect");
         if (strcmp(effect, "repairs") != 0 && strcmp(effect, "improves") != 0)
             continue;

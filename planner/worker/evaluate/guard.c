@@ -73,11 +73,8 @@ void guards_load(struct evaluation *e)
     const char *guards = e->model->guards_json;
     _cleanup_json_ json_t *list = guards != NULL ? json_loads(guards, 0, NULL) : NULL;
     struct guard **at = &e->guards;
-    size_t i;
-    json_t *o;
     bool optimises = strcmp(e->policy.class, "optimise") == 0;
-    json_array_foreach(list, i, o)
-    {
+    JSON_EACH (o, list) {
         const char *name = json_string_value(json_object_get(o, "name"));
         const json_t *source = json_object_get(o, "source");
         if (name == NULL || !json_is_string(source) || strcmp(name, e->policy.name) == 0)

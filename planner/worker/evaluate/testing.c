@@ -53,21 +53,16 @@ static void testing_done(struct testing *t)
 /* May raise a memory error; v must be owned by the testing. */
 static void l_push_json(lua_State *L, const struct testing *t, const json_t *v)
 {
-    const char *key;
-    json_t *item;
-    size_t i;
     luaL_checkstack(L, 6, NULL);
     if (json_is_object(v)) {
         lua_createtable(L, 0, (int)json_object_size(v));
-        json_object_foreach((json_t *)v, key, item)
-        {
+        JSON_EACH_MEMBER (key, item, v) {
             l_push_json(L, t, item);
             lua_setfield(L, -2, key);
         }
     } else if (json_is_array(v)) {
         lua_createtable(L, (int)json_array_size(v), 0);
-        json_array_foreach(v, i, item)
-        {
+        JSON_EACH_AT (i, item, v) {
             l_push_json(L, t, item);
             lua_rawseti(L, -2, (lua_Integer)i + 1);
         }

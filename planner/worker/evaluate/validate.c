@@ -72,9 +72,8 @@ static json_t *rule_changes_of(const struct evaluation *e, const json_t *list, i
         xcalloc(json_array_size(list) + 1, sizeof *actions);
     struct planner_result plan = {.actions = actions};
     struct planner_move m;
-    for (size_t i = 0; i < json_array_size(list); i++)
-        if (json_object_get(json_array_get(list, i), "alone") == NULL &&
-            find_move(e->model, json_array_get(list, i), &m))
+    JSON_EACH (item, list)
+        if (json_object_get(item, "alone") == NULL && find_move(e->model, item, &m))
             actions[plan.n_actions++] =
                 (struct planner_action){.type = PLAN_MIGRATE, .vm = m.vm, .to = m.to};
     return rule_changes_json(e->model, &plan);
@@ -82,12 +81,10 @@ static json_t *rule_changes_of(const struct evaluation *e, const json_t *list, i
 
 static bool is_broken(const json_t *changes, const struct model_rule *rule)
 {
-    for (size_t i = 0; i < json_array_size(changes); i++) {
-        const json_t *change = json_array_get(changes, i);
+    JSON_EACH (change, changes)
         if (strcmp(json_string_value(json_object_get(change, "rule")), rule->name) == 0 &&
             strcmp(json_string_value(json_object_get(change, "effect")), "breaks") == 0)
             return true;
-    }
     return false;
 }
 
@@ -131,17 +128,17 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
         return rc;
     _cleanup_json_ json_t *changes = rule_changes_of(&e, list, first_tag_rule);
     _cleanup_(freep) struct planner_move *moves = xcalloc(json_array_size(list) + 1, sizeof *moves);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *action = json_object_get(json_array_get(list, i), "action");
+    JSON_EACH (item, list) {
+        json_t *action = json_object_get(item, "action");
         struct planner_verdict v = {0};
-        if (!find_move(e.model, json_array_get(list, i), &moves[n]))
+        if (!find_move(e.model, item, &moves[n]))
             continue;
         /* A host in standby has no measurements yet. It is judged after it has woken. */
         bool judged = action != NULL && e.model->hosts[moves[n].to].state != HOST_STANDBY;
-        bool later = json_is_true(json_object_get(json_array_get(list, i), "later"));
+        bool later = json_is_true(json_object_get(item, "later"));
         if (judged && (rc = policy_refuses(&e, moves, n, later, &v, err)) < 0)
             return rc;
-        bool alone = json_is_true(json_object_get(json_array_get(list, i), "alone"));
+        bool alone = json_is_true(json_object_get(item, "alone"));
         if (alone && !v.reject)
             continue;
         if (action != NULL && !v.reject)

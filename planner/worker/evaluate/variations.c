@@ -9,10 +9,7 @@
 /* The item of an array whose "name" or "uuid" it is. */
 static json_t *named(const json_t *array, const char *name)
 {
-    size_t i;
-    json_t *item;
-    json_array_foreach(array, i, item)
-    {
+    JSON_EACH (item, array) {
         const char *n = json_string_value(json_object_get(item, "name"));
         const char *u = json_string_value(json_object_get(item, "uuid"));
         if (name != NULL &&
@@ -54,26 +51,19 @@ static double heat_of(const struct model *m, const milli *heat, const char *vm)
 /* Every action of that type of a body, in order: a borrowed array to be freed by json_decref. */
 static json_t *actions(const json_t *body, const char *type)
 {
-    json_t *list = json_array(), *step, *action;
-    size_t i, k;
-    json_array_foreach(json_object_get(body, "steps"), i, step)
-    {
-        json_array_foreach(json_object_get(step, "actions"), k, action)
-        {
+    json_t *list = json_array();
+    JSON_EACH (step, json_object_get(body, "steps"))
+        JSON_EACH (action, json_object_get(step, "actions"))
             if (text_at(action, "type") != NULL && strcmp(text_at(action, "type"), type) == 0)
                 json_array_append(list, action);
-        }
-    }
     return list;
 }
 
 /* Hosts that are woken come before the first move, those that go to sleep after the last. */
 static void set_power(json_t *hosts, const json_t *body, const char *type, const char *state)
 {
-    json_t *list = actions(body, type), *action;
-    size_t i;
-    json_array_foreach(list, i, action)
-    {
+    json_t *list = actions(body, type);
+    JSON_EACH (action, list) {
         json_t *host = named(hosts, text_at(action, "host"));
         if (host != NULL)
             json_object_set_new(host, "state", json_string(state));
@@ -84,7 +74,7 @@ static void set_power(json_t *hosts, const json_t *body, const char *type, const
 json_t *variation_apply(const json_t *snapshot, const json_t *body, int n)
 {
     json_t *after = json_deep_copy(snapshot);
-    json_t *hosts = json_object_get(after, "hosts"), *vms = json_object_get(after, "vms"), *action;
+    json_t *hosts = json_object_get(after, "hosts"), *vms = json_object_get(after, "vms");
     _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT | JSON_REAL_PRECISION(15));
     _cleanup_(model_freep) struct model *m = NULL;
     struct err err;
@@ -94,12 +84,10 @@ json_t *variation_apply(const json_t *snapshot, const json_t *body, int n)
     if (m != NULL)
         figures_heat(m, heat);
     json_t *list = actions(body, "migrate");
-    size_t i;
     set_power(hosts, body, "wake", "up");
     if (n >= (int)json_array_size(list))
         set_power(hosts, body, "standby", "standby");
-    json_array_foreach(list, i, action)
-    {
+    JSON_EACH_AT (i, action, list) {
         const char *id = text_at(action, "uuid");
         json_t *vm = named(vms, id != NULL ? id : text_at(action, "vm"));
         if ((int)i >= n || vm == NULL)
@@ -124,34 +112,27 @@ static double noise(uint64_t *state)
 
 json_t *variation_noise(const json_t *snapshot, uint64_t seed)
 {
-    json_t *noisy = json_deep_copy(snapshot), *item, *v;
+    json_t *noisy = json_deep_copy(snapshot), *v;
     uint64_t state = seed * 0x9e3779b97f4a7c15ULL + 1;
-    size_t i;
-    json_array_foreach(json_object_get(noisy, "hosts"), i, item)
-    {
+    JSON_EACH (item, json_object_get(noisy, "hosts")) {
         double used = number(json_object_get(item, "cpu"), "used_cores");
         add(item, "cpu", "used_cores", 0.02 * used * noise(&state));
         add(item, "temperature", "cpu_celsius", 0.3 * noise(&state));
     }
-    json_array_foreach(json_object_get(noisy, "vms"), i, item)
-    {
+    JSON_EACH (item, json_object_get(noisy, "vms"))
         if ((v = json_object_get(item, "cpu_used_cores")) != NULL && json_is_number(v))
             json_object_set_new(item, "cpu_used_cores",
                                 json_real(json_number_value(v) * (1 + 0.02 * noise(&state))));
-    }
     return noisy;
 }
 
 bool variation_moves_again(const json_t *body, const json_t *next, bool back, char *text,
                            size_t size)
 {
-    json_t *first = actions(body, "migrate"), *second = actions(next, "migrate"), *a, *b;
-    size_t i, k;
+    json_t *first = actions(body, "migrate"), *second = actions(next, "migrate");
     bool found = false;
-    json_array_foreach(first, i, a)
-    {
-        json_array_foreach(second, k, b)
-        {
+    JSON_EACH (a, first) {
+        JSON_EACH (b, second) {
             bool same = json_equal(json_object_get(a, "uuid"), json_object_get(b, "uuid")) &&
                         json_equal(json_object_get(a, "vm"), json_object_get(b, "vm"));
             bool home = json_equal(json_object_get(a, "from"), json_object_get(b, "to"));

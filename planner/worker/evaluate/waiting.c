@@ -7,19 +7,15 @@ int waiting_moves(const struct evaluation *e, struct planner_move **ret)
 {
     const char *text = e->model->decision_state_json;
     _cleanup_json_ json_t *doc = text != NULL ? json_loads(text, 0, NULL) : NULL;
-    json_t *plan, *move;
-    size_t i, k;
     int n = 0;
     *ret = NULL;
-    json_array_foreach(json_object_get(doc, "waiting"), i, plan)
-    {
+    JSON_EACH (plan, json_object_get(doc, "waiting")) {
         const char *policy = json_string_value(json_object_get(plan, "policy"));
         json_t *moves = json_object_get(plan, "moves");
         if (policy == NULL || strcmp(policy, e->policy.name) != 0 || n > 0)
             continue;
         *ret = xcalloc(json_array_size(moves), sizeof **ret);
-        json_array_foreach(moves, k, move)
-        {
+        JSON_EACH (move, moves) {
             const char *vm = json_string_value(json_object_get(move, "vm"));
             const char *to = json_string_value(json_object_get(move, "to"));
             struct planner_move m = {vm != NULL ? model_find_vm(e->model, vm) : MODEL_NONE,

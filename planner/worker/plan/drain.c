@@ -8,20 +8,18 @@
 /* NULL if the VM has no fallback of its own. */
 static const char *own_fallback(const struct plan_request *request, const struct model_vm *vm)
 {
-    for (size_t i = 0; i < json_array_size(request->fallbacks); i++) {
-        const json_t *item = json_array_get(request->fallbacks, i);
+    JSON_EACH (item, request->fallbacks)
         if (strcmp(json_string_value(json_object_get(item, "uuid")), vm->id) == 0)
             return json_string_value(json_object_get(item, "fallback"));
-    }
     return NULL;
 }
 
 /* Makes the changes that the signed command makes to a snapshot (agent/core/fleet/snapshot.c). */
 static int assume_draining(struct model *m, const struct plan_request *request, struct err *err)
 {
-    for (size_t i = 0; i < json_array_size(request->hosts); i++) {
+    JSON_EACH (item, request->hosts) {
         int index;
-        if (planning_find_host(m, json_array_get(request->hosts, i), &index, err) < 0)
+        if (planning_find_host(m, item, &index, err) < 0)
             return -(int)err->code;
         struct model_host *host = &m->hosts[index];
         if (host->state != HOST_OFFLINE && host->state != HOST_STANDBY &&
@@ -155,8 +153,8 @@ static json_t *moving_json(const struct model *m, const json_t *hosts)
 static json_t *hosts_json(const struct model *m, const json_t *hosts)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        int h = model_find_host(m, json_string_value(json_array_get(hosts, i)));
+    JSON_EACH (host, hosts) {
+        int h = model_find_host(m, json_string_value(host));
         json_array_append_new(list, json_pack("{s:s, s:i}", "host", m->hosts[h].name, "vms",
                                               round_running_vms(m, h)));
     }

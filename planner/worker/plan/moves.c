@@ -46,10 +46,10 @@ static int find_moves(struct named_moves *x, struct err *err)
     const json_t *list = x->p->request->moves;
     bool is_strict = has_class(x->p, "user");
     x->moves = xcalloc(json_array_size(list) + 1, sizeof *x->moves);
-    for (size_t i = 0; i < json_array_size(list); i++) {
+    JSON_EACH (item, list) {
         struct planner_move *move = &x->moves[x->n];
         struct err ignored;
-        int rc = find_move(x->model, json_array_get(list, i), move, is_strict ? err : &ignored);
+        int rc = find_move(x->model, item, move, is_strict ? err : &ignored);
         if (rc < 0 && is_strict)
             return rc;
         if (rc == 0 && (is_strict || x->model->vms[move->vm].host != move->to))

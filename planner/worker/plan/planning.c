@@ -87,19 +87,15 @@ json_t *planning_moves_json(const struct model *m, const struct planner_result *
 /* The names of rules, and of VMs within sentences, may contain any character. */
 static void repair_strings(json_t *value)
 {
-    const char *key;
-    json_t *member;
     if (json_is_string(value)) {
         _cleanup_json_ json_t *repaired = planning_text(json_string_value(value));
         json_string_set(value, json_string_value(repaired));
     }
-    for (size_t i = 0; i < json_array_size(value); i++)
-        repair_strings(json_array_get(value, i));
-    json_object_foreach(value, key, member)
-    {
+    JSON_EACH (item, value)
+        repair_strings(item);
+    JSON_EACH_MEMBER (key, member, value)
         if (strcmp(key, "vm") != 0)
             repair_strings(member);
-    }
 }
 
 json_t *planning_outcome(json_t *outcome)

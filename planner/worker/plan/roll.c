@@ -72,9 +72,8 @@ static json_t *obstacles_of(const struct plan_request *request, const struct dra
             (long long)d->model->limits.n_plus);
         block_host(blocked, first, "N_PLUS", why);
     }
-    for (size_t i = 0; i < json_array_size(vms); i++)
-        json_array_append(is_stopped(json_array_get(vms, i)) ? stopped : blocked,
-                          json_array_get(vms, i));
+    JSON_EACH (vm, vms)
+        json_array_append(is_stopped(vm) ? stopped : blocked, vm);
     if (!voters_remain(d->model, request->hosts))
         block_host(blocked, first, "VOTERS",
                    "without this host, the remaining voters would have no quorum");
@@ -118,8 +117,8 @@ static int by_vms(const void *a, const void *b, void *model)
 static size_t line_up(const struct model *m, const json_t *waiting, json_t *blocked, int *ret)
 {
     size_t n = 0;
-    for (size_t i = 0; i < json_array_size(waiting); i++) {
-        const char *name = json_string_value(json_array_get(waiting, i));
+    JSON_EACH (item, waiting) {
+        const char *name = json_string_value(item);
         int h = model_find_host(m, name);
         enum host_state state = h != MODEL_NONE ? m->hosts[h].state : HOST_UNKNOWN;
         if (state == HOST_UP || state == HOST_CORDONED) {
@@ -199,11 +198,9 @@ static struct model *after_wave(const struct model *original, const struct model
     _cleanup_(freep) int *at = xcalloc((size_t)before->n_vms + 1, sizeof *at);
     for (int v = 0; v < before->n_vms; v++)
         at[v] = before->vms[v].host;
-    for (size_t i = 0; i < json_array_size(wave->moves); i++) {
-        const json_t *move = json_array_get(wave->moves, i);
+    JSON_EACH (move, wave->moves)
         at[index_of_vm(before, move)] =
             model_find_host(before, json_string_value(json_object_get(move, "to")));
-    }
     struct model *m = applied_new(original, at);
     for (int h = 0; h < m->n_hosts; h++) {
         m->hosts[h].state = before->hosts[h].state;
@@ -226,8 +223,8 @@ static struct model *after_wave(const struct model *original, const struct model
         shift_load(&from->used_cores, &to->used_cores, vm->cpu_used_cores);
         shift_load(&from->used_mib, &to->used_mib, vm->memory_used_mib);
     }
-    for (size_t i = 0; i < json_array_size(wave->stopped); i++)
-        m->vms[index_of_vm(m, json_array_get(wave->stopped, i))].state = VM_STOPPED;
+    JSON_EACH (item, wave->stopped)
+        m->vms[index_of_vm(m, item)].state = VM_STOPPED;
     return m;
 }
 

@@ -67,8 +67,7 @@ void planning_place_shut_off(const struct model *m, const json_t *destinations,
                              struct evaluation *e, json_t *list)
 {
     _cleanup_(freep) int64_t *mib = free_memory(m);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *o = json_array_get(list, i);
+    JSON_EACH (o, list) {
         struct fit_refusal why = {0};
         int vm = model_find_vm(m, json_string_value(json_object_get(o, "uuid")));
         int best = MODEL_NONE;

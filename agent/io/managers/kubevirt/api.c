@@ -192,8 +192,8 @@ int kube_list(const struct kube_api *api, const struct kube_list *list, struct e
         if (items == NULL) /* null where there are none */
             return err_set(err, ERR_UNAVAILABLE, "KubeVirt's API did not return a list for %s",
                            list->path);
-        for (size_t i = 0; i < json_array_size(items); i++)
-            list->each(list->arg, json_array_get(items, i));
+        JSON_EACH (item, items)
+            list->each(list->arg, item);
         free(next);
         next = xstrdup(text_of(page, "metadata.continue"));
     } while (next[0] != '\0');

@@ -79,9 +79,8 @@ static json_t *rule_number(struct kube_cluster *c, const char *name, const char 
     _cleanup_(freep) char *unique = xasprintf("%.200s (%.8s)", name, hex);
     json_object_set_new(c->rules, key, json_integer((json_int_t)c->facts->n_rules));
     Skein__ManagerRule *rule = facts_add_rule(c->facts, unique, type, true);
-    for (size_t i = 0; i < json_array_size(says); i++)
-        facts_add_text(&rule->hosts, &rule->n_hosts, "%s",
-                       json_string_value(json_array_get(says, i)));
+    JSON_EACH (say, says)
+        facts_add_text(&rule->hosts, &rule->n_hosts, "%s", json_string_value(say));
     return json_object_get(c->rules, key);
 }
 
@@ -96,11 +95,9 @@ static void rule_join(struct kube_cluster *c, const json_t *number, const char *
  * when it is scheduled: where the VM is, it may stay. */
 static json_t *rules_for(struct kube_cluster *c, const json_t *demands, const char *spared)
 {
-    const char *name;
-    json_t *item, *numbers = json_array();
+    json_t *numbers = json_array();
     json_auto_t *unmet = json_object();
-    json_object_foreach(c->open, name, item)
-    {
+    JSON_EACH_MEMBER (name, item, c->open) {
         _cleanup_(freep) char *why =
             strcmp(name, spared) != 0 ? placement_unmet(demands, item) : NULL;
         if (why == NULL)
@@ -109,10 +106,8 @@ static json_t *rules_for(struct kube_cluster *c, const json_t *demands, const ch
             json_object_set_new(unmet, why, json_array());
         json_array_append_new(json_object_get(unmet, why), json_string(name));
     }
-    json_object_foreach(unmet, name, item)
-    {
+    JSON_EACH_MEMBER (name, item, unmet)
         json_array_append(numbers, rule_number(c, name, "not-on", item));
-    }
     return numbers;
 }
 
@@ -127,8 +122,8 @@ static void add_node_rules(struct kube_cluster *c, const json_t *vmi, const Skei
     if (json_object_get(c->kinds, kind) == NULL)
         json_object_set_new(c->kinds, kind, rules_for(c, demands, spared));
     const json_t *numbers = json_object_get(c->kinds, kind);
-    for (size_t i = 0; i < json_array_size(numbers); i++)
-        rule_join(c, json_array_get(numbers, i), vm->vm->uuid);
+    JSON_EACH (number, numbers)
+        rule_join(c, number, vm->vm->uuid);
 }
 
 /* VMs of a namespace that each want a node without their like. Other forms of pod affinity are left
@@ -137,8 +132,7 @@ static void add_apart_rules(struct kube_cluster *c, const json_t *vmi, const Ske
 {
     const json_t *terms = json_at(
         vmi, "spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution");
-    for (size_t i = 0; i < json_array_size(terms); i++) {
-        json_t *term = json_array_get(terms, i);
+    JSON_EACH (term, terms) {
         const json_t *spaces = json_at(term, "namespaces");
         if (!has_text(term, "topologyKey", KUBE_HOSTNAME) ||
             !placement_selects(json_at(term, "labelSelector"), vmi) ||

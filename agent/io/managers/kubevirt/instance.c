@@ -28,9 +28,9 @@ const char *instance_uuid(const json_t *vmi)
 {
     const json_t *owners = json_at(vmi, "metadata.ownerReferences");
     const char *uid = text_of(vmi, "metadata.uid");
-    for (size_t i = 0; i < json_array_size(owners); i++)
-        if (has_text(json_array_get(owners, i), "kind", "VirtualMachine"))
-            uid = text_of(json_array_get(owners, i), "uid");
+    JSON_EACH (owner, owners)
+        if (has_text(owner, "kind", "VirtualMachine"))
+            uid = text_of(owner, "uid");
     return uuid_is_valid(uid) ? uid : NULL;
 }
 
@@ -50,13 +50,10 @@ static bool is_tag(const char *key, const json_t *value)
 /* Gate rules go by tags: one that is left out could save a move an approval. */
 static char *too_many_labels(const json_t *vmi)
 {
-    const char *key;
-    json_t *value, *labels = json_at(vmi, "metadata.labels");
+    json_t *labels = json_at(vmi, "metadata.labels");
     size_t n = 0;
-    json_object_foreach(labels, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, labels)
         n += is_tag(key, value);
-    }
     return n <= TAGS_MAX ? NULL
                          : facts_text("MANAGER_REFUSES: the VM has %zu labels in KubeVirt, but "
                                       "Skein reads at most %d labels; remove some labels",
@@ -144,24 +141,18 @@ static void describe_size(const json_t *vmi, Skein__VmDetail *vm)
 
 static void describe_tags(const json_t *vmi, Skein__VmDetail *vm)
 {
-    const char *key;
-    json_t *value, *labels = json_at(vmi, "metadata.labels");
-    json_object_foreach(labels, key, value)
-    {
+    json_t *labels = json_at(vmi, "metadata.labels");
+    JSON_EACH_MEMBER (key, value, labels)
         if (is_tag(key, value) && vm->n_tags < TAGS_MAX)
             facts_add_tag(&vm->tags, &vm->n_tags, key, json_string_value(value));
-    }
 }
 
 static void describe_pods(const json_t *vmi, Skein__ManagerVm *ret)
 {
-    const char *uid;
-    json_t *node, *pods = json_at(vmi, "status.activePods");
-    json_object_foreach(pods, uid, node)
-    {
+    json_t *pods = json_at(vmi, "status.activePods");
+    JSON_EACH_MEMBER (uid, node, pods)
         if (kube_is_name(uid) && json_string_length(node) > 0 && ret->n_places < PODS_MAX)
             facts_add_tag(&ret->places, &ret->n_places, json_string_value(node), uid);
-    }
 }
 
 void instance_describe(const json_t *vmi, bool queued, Skein__ManagerVm *ret)

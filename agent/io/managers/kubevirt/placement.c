@@ -22,8 +22,8 @@ const char *placement_closed(const json_t *node)
         return "KubeVirt does not run on the node";
     if (strcmp(schedulable, "true") != 0)
         return "the node is labelled kubevirt.io/schedulable=false";
-    for (size_t i = 0; i < json_array_size(taints); i++)
-        if (has_text(json_array_get(taints, i), "key", "kubevirt.io/drain"))
+    JSON_EACH (taint, taints)
+        if (has_text(taint, "key", "kubevirt.io/drain"))
             return "KubeVirt is draining the node";
     return NULL;
 }
@@ -39,13 +39,10 @@ static void want_label(json_t *labels, const char *prefix, const char *name)
 /* For each label of home that begins with has, one that begins with wanted. */
 static void want_like(json_t *labels, const json_t *home, const char *has, const char *wanted)
 {
-    const char *key;
-    json_t *value, *own = json_at(home, "metadata.labels");
-    json_object_foreach(own, key, value)
-    {
+    json_t *own = json_at(home, "metadata.labels");
+    JSON_EACH_MEMBER (key, value, own)
         if (strncmp(key, has, strlen(has)) == 0)
             want_label(labels, wanted, key + strlen(has));
-    }
 }
 
 /* A host-model VM keeps the CPU model of its first node, which only its pod records. Requiring the
@@ -61,11 +58,9 @@ static void want_processor(json_t *labels, const json_t *vmi, const json_t *home
         want_like(labels, home, HOST_MODEL, TAKES_MODEL);
         want_like(labels, home, HOST_FEATURE, CPU_FEATURE);
     }
-    for (size_t i = 0; i < json_array_size(features); i++) {
-        const json_t *feature = json_array_get(features, i);
+    JSON_EACH (feature, features)
         if (has_text(feature, "policy", "") || has_text(feature, "policy", "require"))
             want_label(labels, CPU_FEATURE, text_of(feature, "name"));
-    }
 }
 
 /* Not every release of KubeVirt gives and asks for these: the VM's own node tells. */
@@ -137,8 +132,7 @@ static bool expression_holds(const json_t *expression, const char *value)
 
 static bool expressions_hold(const json_t *expressions, const json_t *object, bool of_fields)
 {
-    for (size_t i = 0; i < json_array_size(expressions); i++) {
-        const json_t *expression = json_array_get(expressions, i);
+    JSON_EACH (expression, expressions) {
         const char *key = text_of(expression, "key");
         if (!expression_holds(expression,
                               of_fields ? text_of(object, key) : kube_label(object, key)))
@@ -150,13 +144,10 @@ static bool expressions_hold(const json_t *expressions, const json_t *object, bo
 /* The key of the first of these labels that the object lacks, or NULL. */
 static const char *label_lacking(json_t *labels, const json_t *object)
 {
-    const char *key;
-    json_t *value, *own = json_at(object, "metadata.labels");
-    json_object_foreach(labels, key, value)
-    {
+    json_t *own = json_at(object, "metadata.labels");
+    JSON_EACH_MEMBER (key, value, labels)
         if (!json_equal(value, json_object_get(own, key)))
             return key;
-    }
     return NULL;
 }
 
@@ -170,9 +161,9 @@ bool placement_selects(const json_t *selector, const json_t *object)
 /* One term is enough; an empty one holds for no node. */
 static bool a_term_holds(const json_t *terms, const json_t *node)
 {
-    for (size_t i = 0; i < json_array_size(terms); i++) {
-        const json_t *labels = json_at(json_array_get(terms, i), "matchExpressions");
-        const json_t *fields = json_at(json_array_get(terms, i), "matchFields");
+    JSON_EACH (term, terms) {
+        const json_t *labels = json_at(term, "matchExpressions");
+        const json_t *fields = json_at(term, "matchFields");
         if (json_array_size(labels) + json_array_size(fields) > 0 &&
             expressions_hold(labels, node, false) && expressions_hold(fields, node, true))
             return true;
@@ -182,13 +173,11 @@ static bool a_term_holds(const json_t *terms, const json_t *node)
 
 static bool is_tolerated(const json_t *taint, const json_t *tolerations)
 {
-    for (size_t i = 0; i < json_array_size(tolerations); i++) {
-        const json_t *t = json_array_get(tolerations, i);
+    JSON_EACH (t, tolerations)
         if ((has_text(t, "effect", "") || has_text(t, "effect", text_of(taint, "effect"))) &&
             (has_text(t, "key", "") || has_text(t, "key", text_of(taint, "key"))) &&
             (has_text(t, "operator", "Exists") || has_text(t, "value", text_of(taint, "value"))))
             return true;
-    }
     return has_text(taint, "effect", "PreferNoSchedule");
 }
 
@@ -203,13 +192,11 @@ char *placement_unmet(const json_t *demands, const json_t *node)
     }
     if (json_is_array(terms) && !a_term_holds(terms, node))
         return xstrdup("node affinity");
-    for (size_t i = 0; i < json_array_size(taints); i++) {
-        const json_t *taint = json_array_get(taints, i);
+    JSON_EACH (taint, taints)
         if (!is_tolerated(taint, json_at(demands, "tolerations")))
             return xasprintf("taint %s%s%s:%s", text_of(taint, "key"),
                              has_text(taint, "value", "") ? "" : "=", text_of(taint, "value"),
                              text_of(taint, "effect"));
-    }
     if (size[0] == '\0')
         return NULL;
     _cleanup_(freep) char *pages = xasprintf("hugepages-%s", size);

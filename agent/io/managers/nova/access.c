@@ -36,16 +36,13 @@ static int endpoint_in(const json_t *catalog, const struct nova_credentials *c, 
                        struct err *err)
 {
     const char *interface = c->interface != NULL ? c->interface : "public";
-    const json_t *found = NULL, *service, *e;
+    const json_t *found = NULL;
     _cleanup_(buf_done) struct buf offered = {0};
     bool several = false;
-    size_t i, k;
-    json_array_foreach(catalog, i, service)
-    {
+    JSON_EACH (service, catalog) {
         if (!has_text(service, "type", "compute"))
             continue;
-        json_array_foreach(json_object_get(service, "endpoints"), k, e)
-        {
+        JSON_EACH (e, json_object_get(service, "endpoints")) {
             buf_addf(&offered, "%s%.20s in %.40s", offered.len > 0 ? ", " : "",
                      text_by_key(e, "interface"), text_by_key(e, "region_id"));
             if (!has_text(e, "interface", interface) ||

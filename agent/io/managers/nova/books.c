@@ -53,12 +53,10 @@ static void add_host(Skein__ManagerFacts *facts, const json_t *service)
  * and metadata are its tenant's. */
 static void add_tags(Skein__VmDetail *vm, const json_t *server)
 {
-    const char *flavor = text_by_key(json_object_get(server, "flavor"), "original_name"), *key;
-    json_t *spec;
+    const char *flavor = text_by_key(json_object_get(server, "flavor"), "original_name");
     if (flavor[0] != '\0')
         facts_add_tag(&vm->tags, &vm->n_tags, "flavor", flavor);
-    json_object_foreach((json_t *)nova_server_specs(server), key, spec)
-    {
+    JSON_EACH_MEMBER (key, spec, nova_server_specs(server)) {
         const char *value = json_string_value(spec);
         if (strncmp(key, SPEC_SCOPE, strlen(SPEC_SCOPE)) != 0 || value == NULL)
             continue;
@@ -97,18 +95,11 @@ static void add_vm(Skein__ManagerFacts *facts, const json_t *server, const json_
 Skein__ManagerFacts *nova_books_facts(const struct nova_books *books)
 {
     Skein__ManagerFacts *facts = facts_new();
-    const char *id;
-    json_t *each;
-    size_t i;
-    json_array_foreach(books->services, i, each)
-    {
+    JSON_EACH (each, books->services)
         if (!has_text(each, "host", ""))
             add_host(facts, each);
-    }
-    json_object_foreach(books->servers, id, each)
-    {
+    JSON_EACH_MEMBER (id, each, books->servers)
         add_vm(facts, each, books->migrations);
-    }
     nova_books_rules(books, facts);
     return facts;
 }

@@ -61,53 +61,40 @@ static void read_openrc(const char *text, json_t *clouds)
 /* Copies the settings of one level. Keys under `auth` take precedence over keys beside `auth`. */
 static void add_settings(json_t *to, json_t *level)
 {
-    json_t *const parts[] = {level, json_object_get(level, "auth")}, *value;
-    const char *key;
+    json_t *const parts[] = {level, json_object_get(level, "auth")};
     for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
-        json_object_foreach(parts[i], key, value)
-        {
+        JSON_EACH_MEMBER (key, value, parts[i])
             if (!json_is_null(value))
                 json_object_set(to, key, value);
-        }
 }
 
 /* As in openstacksdk, the `values` of a region apply only if region_name selects that region. */
 static json_t *settings_of(json_t *cloud)
 {
-    json_t *settings = json_object(), *region;
-    size_t i;
+    json_t *settings = json_object();
     add_settings(settings, cloud);
-    json_array_foreach(json_object_get(cloud, "regions"), i, region)
-    {
+    JSON_EACH (region, json_object_get(cloud, "regions"))
         if (has_text(region, "name", text_by_key(cloud, "region_name")))
             add_settings(settings, json_object_get(region, "values"));
-    }
     return settings;
 }
 
 static int read_clouds_yaml(const char *text, json_t *clouds, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    const char *name;
-    json_t *cloud;
     if (yaml_json_read(text, "clouds.yaml", &doc, err) < 0)
         return -ERR_INVALID;
-    json_object_foreach(json_object_get(doc, "clouds"), name, cloud)
-    {
+    JSON_EACH_MEMBER (name, cloud, json_object_get(doc, "clouds"))
         if (json_is_object(cloud))
             json_object_set_new(clouds, name, settings_of(cloud));
-    }
     return 0;
 }
 
 static int choose(json_t *clouds, const char *name, const json_t **ret, struct err *err)
 {
     _cleanup_(buf_done) struct buf names = {0};
-    const char *key;
-    json_t *cloud;
     bool named = name != NULL && name[0] != '\0';
-    json_object_foreach(clouds, key, cloud)
-    {
+    JSON_EACH_MEMBER (key, cloud, clouds) {
         if (key[0] == '\0' || (named ? strcmp(key, name) == 0 : json_object_size(clouds) == 1)) {
             *ret = cloud;
             return 0;

@@ -110,16 +110,12 @@ static int update_groups(struct nova_look *l, struct nova_talk *t, struct err *e
 /* Only to say where busy servers go. */
 static int update_migrations(struct nova_look *l, struct nova_talk *t, struct err *err)
 {
-    const char *id;
-    json_t *server;
-    json_object_foreach(l->books.servers, id, server)
-    {
+    JSON_EACH_MEMBER (id, server, l->books.servers)
         if (nova_server_busy(server) != NULL)
             return read_list(t,
                              t->version >= NOVA_PAGED_MIGRATIONS ? "/os-migrations?limit=200"
                                                                  : "/os-migrations?status=running",
                              "migrations", &l->books.migrations, err);
-    }
     return 0;
 }
 

@@ -53,14 +53,11 @@ static msec rest_of(const json_t *record, const json_t *server, msec now)
 /* server NULL: of any. */
 static const json_t *last_of(const json_t *records, const char *server)
 {
-    const json_t *record, *last = NULL;
-    size_t i;
-    json_array_foreach(records, i, record)
-    {
+    const json_t *last = NULL;
+    JSON_EACH (record, records)
         if ((server == NULL || has_text(record, "instance_uuid", server)) &&
             integer_of(record, "id") > integer_of(last, "id"))
             last = record;
-    }
     return last;
 }
 
@@ -88,10 +85,8 @@ static bool is_unsaid_or(const json_t *record, const char *name, const char *tex
 
 const json_t *nova_migration_find(const json_t *records, const struct manager_move *move)
 {
-    const json_t *record, *first = NULL;
-    size_t i;
-    json_array_foreach(records, i, record)
-    {
+    const json_t *first = NULL;
+    JSON_EACH (record, records) {
         int64_t id = integer_of(record, "id");
         /* The user is said from 2.80 on, the destination once the scheduler has agreed. */
         if (id > marked_number(move) && (first == NULL || id < integer_of(first, "id")) &&
@@ -205,9 +200,7 @@ void nova_migration_bytes(const json_t *running, struct manager_progress *progre
 
 const char *nova_migration_request(const json_t *actions, const struct manager_move *move)
 {
-    const json_t *action;
-    size_t i;
-    json_array_foreach(actions, i, action) /* newest first */
+    JSON_EACH (action, actions) /* newest first */
     {
         if (has_text(action, "action", "live-migration") &&
             has_text(action, "user_id", marked_user(move)))
@@ -220,13 +213,10 @@ bool nova_migration_find_abort(const json_t *actions, const json_t *record,
                                const struct manager_move *move, struct manager_progress *progress)
 {
     const char *request = nova_migration_request(actions, move);
-    const json_t *action;
     bool aborted = false;
-    size_t i;
     if (request[0] == '\0' || !has_text(record, "status", "failed"))
         return false;
-    json_array_foreach(actions, i, action)
-    {
+    JSON_EACH (action, actions) {
         if (has_text(action, "request_id", request))
             break;
         if (has_text(action, "action", "live-migration")) /* aborts so far were of a later one */
@@ -241,10 +231,9 @@ bool nova_migration_find_abort(const json_t *actions, const json_t *record,
 void nova_migration_explain(const json_t *action, const json_t *record, msec now,
                             struct manager_progress *progress)
 {
-    const json_t *event, *first = NULL;
+    const json_t *first = NULL;
     bool open = false;
-    size_t i;
-    json_array_foreach(json_object_get(action, "events"), i, event) /* newest first */
+    JSON_EACH (event, json_object_get(action, "events")) /* newest first */
     {
         open |= has_text(event, "finish_time", "");
         if (has_text(event, "result", "Error") &&

@@ -209,10 +209,7 @@ static int close_host(struct manager_driver *m, const char *host, const char *re
     if (talk(m, &t, err) < 0 || nova_get_member(&t, NOVA_SERVICES, "services", &services, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *marked = facts_text(NOVA_MARK "%s", reason); /* 255: Nova's limit, too */
-    const json_t *service;
-    size_t i;
-    json_array_foreach(services, i, service)
-    {
+    JSON_EACH (service, services) {
         if (!has_text(service, "host", host))
             continue;
         bool ours = nova_service_is_ours(service);

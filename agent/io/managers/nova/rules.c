@@ -25,10 +25,9 @@ static void add_full_hosts(const json_t *members, const char *group, int64_t mos
                            Skein__ManagerFacts *facts)
 {
     _cleanup_json_ json_t *counts = json_object();
-    const char *host, *id;
-    json_t *server, *count;
-    json_object_foreach((json_t *)members, id, server)
-    {
+    const char *host;
+    json_t *count;
+    JSON_EACH_MEMBER (id, server, members) {
         host = text_by_key(server, SERVER_HOST);
         if (most > 1 || !nova_server_runs(server))
             json_count_up(counts, host);
@@ -39,8 +38,7 @@ static void add_full_hosts(const json_t *members, const char *group, int64_t mos
             continue;
         _cleanup_(freep) char *name = xasprintf("%s is full on %s", group, host);
         Skein__ManagerRule *rule = NULL;
-        json_object_foreach((json_t *)members, id, server)
-        {
+        JSON_EACH_MEMBER (id, server, members) {
             if (has_text(server, SERVER_HOST, host))
                 continue;
             if (rule == NULL) {
@@ -69,10 +67,7 @@ static void tie(const json_t *members, const char *group, Skein__ManagerFacts *f
 static json_t *members_of(const json_t *group, const json_t *servers)
 {
     json_t *members = json_object();
-    const json_t *member;
-    size_t i;
-    json_array_foreach(json_object_get(group, "members"), i, member)
-    {
+    JSON_EACH (member, json_object_get(group, "members")) {
         const char *id = json_string_value(member);
         if (id != NULL)
             json_object_set(members, id, json_object_get(servers, id));
@@ -92,7 +87,7 @@ static void add_group(const json_t *group, const json_t *servers, Skein__Manager
     _cleanup_json_ json_t *members = members_of(group, servers);
     _cleanup_(freep) char *name = xasprintf("server group %.60s (%.8s)", text_by_key(group, "name"),
                                             text_by_key(group, "id"));
-    const char *policy = policy_of(group), *id;
+    const char *policy = policy_of(group);
     bool must = strncmp(policy, "soft-", 5) != 0;
     const char *type = must ? policy : policy + 5;
     bool apart = strcmp(type, "anti-affinity") == 0;
@@ -106,11 +101,8 @@ static void add_group(const json_t *group, const json_t *servers, Skein__Manager
     if (most > 1 || json_object_size(members) < 2)
         return;
     Skein__ManagerRule *rule = facts_add_rule(facts, name, type, must);
-    json_t *server;
-    json_object_foreach(members, id, server)
-    {
+    JSON_EACH_MEMBER (id, server, members)
         add_vm(rule, id);
-    }
 }
 
 /* ---- zones and aggregates ---- */
@@ -143,17 +135,11 @@ static void note_values(struct places *p, const char *host, const char *key, con
 
 static void note_aggregate(struct places *p, const json_t *aggregate)
 {
-    json_t *metadata = json_object_get(aggregate, "metadata"), *host, *value;
-    const char *key;
-    size_t i;
-    json_array_foreach(json_object_get(aggregate, "hosts"), i, host)
-    {
-        json_object_foreach(metadata, key, value)
-        {
+    json_t *metadata = json_object_get(aggregate, "metadata");
+    JSON_EACH (host, json_object_get(aggregate, "hosts"))
+        JSON_EACH_MEMBER (key, value, metadata)
             if (json_is_string(host) && json_is_string(value))
                 note_values(p, json_string_value(host), key, json_string_value(value));
-        }
-    }
 }
 
 /* values: a host's, of one key; NULL: it has none. */
@@ -194,21 +180,15 @@ static bool meets(const json_t *metadata, const struct demand *d)
 
 static int64_t make_run_on(struct places *p, const char *name, const struct demand *d)
 {
-    const char *host;
-    json_t *metadata;
     bool all = true;
-    json_object_foreach(p->hosts, host, metadata)
-    {
+    JSON_EACH_MEMBER (host, metadata, p->hosts)
         all &= meets(metadata, d);
-    }
     if (all)
         return -1;
     Skein__ManagerRule *rule = facts_add_rule(p->facts, name, "run-on", true);
-    json_object_foreach(p->hosts, host, metadata)
-    {
+    JSON_EACH_MEMBER (host, metadata, p->hosts)
         if (meets(metadata, d))
             facts_add_text(&rule->hosts, &rule->n_hosts, "%s", host);
-    }
     return (int64_t)p->facts->n_rules - 1;
 }
 
@@ -229,8 +209,8 @@ static void keep_to(struct places *p, const json_t *server, char *name, struct d
 static void place(struct places *p, const json_t *server)
 {
     /* Up to 2.95 Nova does not say whether the server was asked for in its zone. */
-    json_t *home = json_object_get(p->hosts, text_by_key(server, SERVER_HOST)), *spec;
-    const char *zone = json_object_iter_key(json_object_iter(json_object_get(home, ZONE))), *key;
+    json_t *home = json_object_get(p->hosts, text_by_key(server, SERVER_HOST));
+    const char *zone = json_object_iter_key(json_object_iter(json_object_get(home, ZONE)));
     if (zone != NULL)
         keep_to(p, server, facts_text("availability zone %s", zone),
                 (struct demand){ZONE, zone, has_value});
@@ -242,8 +222,7 @@ static void place(struct places *p, const json_t *server)
                 : facts_text("hosts that are open to all projects"),
             (struct demand){TENANTS, tenant, is_open_to});
 
-    json_object_foreach((json_t *)nova_server_specs(server), key, spec)
-    {
+    JSON_EACH_MEMBER (key, spec, nova_server_specs(server)) {
         const char *wanted = json_string_value(spec);
         bool scoped = strncmp(key, SPEC_SCOPE, strlen(SPEC_SCOPE)) == 0;
         if (wanted == NULL || (!scoped && strchr(key, ':') != NULL))
@@ -258,27 +237,18 @@ void nova_books_rules(const struct nova_books *books, Skein__ManagerFacts *facts
 {
     _cleanup_json_ json_t *hosts = json_object(), *any = json_object(), *made = json_object();
     struct places p = {hosts, any, made, facts};
-    const char *id;
-    json_t *each;
-    size_t i;
-    json_array_foreach(books->groups, i, each)
-    {
+    JSON_EACH (each, books->groups) {
         /* Pages by offset overlap when a group is made meanwhile. */
         if (json_object_get(made, text_by_key(each, "id")) == NULL)
             add_group(each, books->servers, facts);
         json_object_set_new(made, text_by_key(each, "id"), json_integer(-1));
     }
-    json_array_foreach(books->services, i, each)
-    {
+    JSON_EACH (each, books->services) {
         json_put_object(hosts, text_by_key(each, "host"));
         note_values(&p, text_by_key(each, "host"), ZONE, text_by_key(each, "zone"));
     }
-    json_array_foreach(books->aggregates, i, each)
-    {
+    JSON_EACH (each, books->aggregates)
         note_aggregate(&p, each);
-    }
-    json_object_foreach(books->servers, id, each)
-    {
+    JSON_EACH_MEMBER (id, each, books->servers)
         place(&p, each);
-    }
 }

@@ -45,8 +45,7 @@ const char *ovirt_vm_busy(const json_t *vm)
 void ovirt_inventory_add_vms(json_t *vms, const json_t *page)
 {
     static const char *const fields[] = {"name", "status", "origin", "host", "placement_policy"};
-    for (size_t i = 0; i < json_array_size(page); i++) {
-        const json_t *vm = json_array_get(page, i);
+    JSON_EACH (vm, page) {
         if (!uuid_is_valid(text_of(vm, "id")) || has_text(vm, "host.id", ""))
             continue;
         json_t *kept = json_object();
@@ -59,11 +58,9 @@ void ovirt_inventory_add_vms(json_t *vms, const json_t *page)
 static json_t *index_by_id(const json_t *array)
 {
     json_t *index = json_object();
-    for (size_t i = 0; i < json_array_size(array); i++) {
-        json_t *item = json_array_get(array, i);
+    JSON_EACH (item, array)
         if (!has_text(item, "id", "") && !has_text(item, "name", ""))
             json_object_set(index, text_of(item, "id"), item);
-    }
     return index;
 }
 
@@ -72,8 +69,8 @@ static json_t *index_by_id(const json_t *array)
 /* Adds the objects of `known` to which a list of links refers. */
 static void add_linked(json_t *set, const json_t *links, const json_t *known)
 {
-    for (size_t i = 0; i < json_array_size(links); i++) {
-        const char *id = text_of(json_array_get(links, i), "id");
+    JSON_EACH (item, links) {
+        const char *id = text_of(item, "id");
         json_object_set(set, id, json_object_get(known, id));
     }
 }
@@ -85,8 +82,8 @@ static json_t *members_of(const struct builder *b, const json_t *group, const ch
     json_t *set = json_object();
     const json_t *labels = json_at(group, labels_path);
     add_linked(set, json_at(group, path), known);
-    for (size_t i = 0; i < json_array_size(labels); i++) {
-        const char *id = text_of(json_array_get(labels, i), "id");
+    JSON_EACH (label, labels) {
+        const char *id = text_of(label, "id");
         add_linked(set, json_at(json_object_get(b->labels, id), path), known);
     }
     return set;
@@ -96,20 +93,14 @@ static json_t *members_of(const struct builder *b, const json_t *group, const ch
 static void add_rule(const struct builder *b, const char *name, const char *type, bool must,
                      json_t *vms, json_t *hosts)
 {
-    const char *id;
-    json_t *member;
     if (json_object_size(vms) < (hosts != NULL ? 1u : 2u) ||
         (hosts != NULL && json_object_size(hosts) == 0))
         return;
     Skein__ManagerRule *rule = facts_add_rule(b->facts, name, type, must);
-    json_object_foreach(vms, id, member)
-    {
+    JSON_EACH_MEMBER (id, member, vms)
         facts_add_text(&rule->vms, &rule->n_vms, "%s", id);
-    }
-    json_object_foreach(hosts, id, member)
-    {
+    JSON_EACH_MEMBER (id, member, hosts)
         facts_add_text(&rule->hosts, &rule->n_hosts, "%s", text_of(member, "name"));
-    }
 }
 
 /* The engine refuses to separate a VM from the other members on its host. It could migrate them
@@ -117,10 +108,7 @@ static void add_rule(const struct builder *b, const char *name, const char *type
 static void tie(const struct builder *b, const json_t *group, json_t *vms)
 {
     _cleanup_json_ json_t *first_on_host = json_object();
-    const char *id;
-    json_t *vm;
-    json_object_foreach(vms, id, vm)
-    {
+    JSON_EACH_MEMBER (id, vm, vms) {
         const char *host = text_of(vm, "host.id");
         const char *first = json_string_value(json_object_get(first_on_host, host));
         if (first == NULL) {
@@ -190,22 +178,16 @@ static void add_placement(const struct builder *b, const char *id, json_t *vm)
 static void add_clusters(const struct builder *b)
 {
     _cleanup_json_ json_t *hosts = json_object(), *vms = json_object();
-    const char *id;
-    json_t *each;
-    json_object_foreach(b->hosts, id, each)
-    {
+    JSON_EACH_MEMBER (id, each, b->hosts)
         json_object_set(json_put_object(hosts, text_of(each, "cluster.id")), id, each);
-    }
     if (json_object_size(hosts) < 2)
         return;
-    json_object_foreach(b->in->vms, id, each)
-    {
+    JSON_EACH_MEMBER (id, each, b->in->vms) {
         const json_t *host = json_object_get(b->hosts, text_of(each, "host.id"));
         if (host != NULL)
             json_object_set(json_put_object(vms, text_of(host, "cluster.id")), id, each);
     }
-    json_object_foreach(hosts, id, each)
-    {
+    JSON_EACH_MEMBER (id, each, hosts) {
         _cleanup_(freep) char *name = xasprintf("cluster %.36s", id);
         add_rule(b, name, "run-on", true, json_object_get(vms, id), each);
     }
@@ -253,24 +235,14 @@ Skein__ManagerFacts *ovirt_inventory_facts(const struct ovirt_inventory *in)
     _cleanup_json_ json_t *hosts = index_by_id(in->hosts), *labels = index_by_id(in->labels);
     _cleanup_json_ json_t *groups = index_by_id(in->groups), *tied = json_object();
     const struct builder b = {in, hosts, labels, tied, facts_new()};
-    const char *id;
-    json_t *each;
-    json_object_foreach(hosts, id, each)
-    {
+    JSON_EACH_MEMBER (id, each, hosts)
         add_host(&b, each);
-    }
-    json_object_foreach(groups, id, each)
-    {
+    JSON_EACH_MEMBER (id, each, groups)
         add_group(&b, each);
-    }
-    json_object_foreach(labels, id, each)
-    {
+    JSON_EACH_MEMBER (id, each, labels)
         add_label(&b, each);
-    }
     add_clusters(&b);
-    json_object_foreach(in->vms, id, each)
-    {
+    JSON_EACH_MEMBER (id, each, in->vms)
         add_vm(&b, id, each);
-    }
     return b.facts;
 }

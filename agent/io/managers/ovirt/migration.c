@@ -15,8 +15,7 @@ enum {
 void ovirt_migration_read_own(struct ovirt_migration *m, const struct manager_move *move,
                               const json_t *events)
 {
-    for (size_t i = 0; i < json_array_size(events); i++) {
-        const json_t *event = json_array_get(events, i);
+    JSON_EACH (event, events) {
         uint64_t code = ovirt_number(event, "code");
         if (!has_text(event, "correlation_id", move->key))
             continue;
@@ -34,8 +33,7 @@ void ovirt_migration_read_later(struct ovirt_migration *m, const struct manager_
                                 const json_t *events)
 {
     uint64_t next_start = UINT64_MAX, first_cancel = UINT64_MAX;
-    for (size_t i = 0; i < json_array_size(events); i++) {
-        const json_t *event = json_array_get(events, i);
+    JSON_EACH (event, events) {
         uint64_t code = ovirt_number(event, "code"), index = ovirt_number(event, "id");
         if (index <= m->start_index || !has_text(event, "vm.id", move->uuid))
             continue;

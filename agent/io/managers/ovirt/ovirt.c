@@ -61,8 +61,7 @@ static int read_vms(const struct ovirt_operation *op, json_t *vms, struct err *e
 static int read_groups(const struct ovirt_operation *op, const json_t *hosts, json_t *groups,
                        struct err *err)
 {
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const json_t *host = json_array_get(hosts, i);
+    JSON_EACH (host, hosts) {
         const char *cluster = text_of(host, "cluster.id");
         _cleanup_json_ json_t *list = NULL;
         if (json_find(hosts, "cluster.id", cluster) != host) /* the cluster was read before */
@@ -79,12 +78,10 @@ static int read_groups(const struct ovirt_operation *op, const json_t *hosts, js
 static bool is_label_used(const json_t *label, const json_t *groups)
 {
     const char *id = text_of(label, "id");
-    for (size_t i = 0; i < json_array_size(groups); i++) {
-        const json_t *group = json_array_get(groups, i);
+    JSON_EACH (group, groups)
         if (json_find(json_at(group, "vm_labels.affinity_label"), "id", id) != NULL ||
             json_find(json_at(group, "host_labels.affinity_label"), "id", id) != NULL)
             return true;
-    }
     return ovirt_flag(label, "has_implicit_affinity_group");
 }
 
@@ -109,11 +106,9 @@ static int refresh_groups(struct ovirt *o, const struct ovirt_operation *op, con
     if (read_groups(op, hosts, groups, err) < 0 ||
         ovirt_list(op, "/affinitylabels", "affinity_label", &labels, err) < 0)
         return -(int)err->code;
-    for (size_t i = 0; i < json_array_size(labels); i++) {
-        json_t *label = json_array_get(labels, i);
+    JSON_EACH (label, labels)
         if (is_label_used(label, groups) && read_label_members(op, label, err) < 0)
             return -(int)err->code;
-    }
     json_decref(o->groups);
     json_decref(o->labels);
     o->groups = TAKE_PTR(groups);
