@@ -111,9 +111,9 @@ void node_send_capability(const struct node *node, struct step *s, const char *t
 /* Links that were there before the first observation brought none. */
 static void send_first_capability(const struct node *node, struct step *s)
 {
-    for (size_t i = 0; i < view_count(node->view); i++)
-        if (view_at(node->view, i)->linked)
-            node_send_capability(node, s, view_at(node->view, i)->name);
+    FOR_EACH_VIEW_HOST (host, node->view)
+        if (host->linked)
+            node_send_capability(node, s, host->name);
 }
 
 Skein__HostSummary *node_own_summary(struct node *node, struct step *s)
@@ -215,11 +215,9 @@ static void renew_sought(struct node *node, struct step *s)
     Skein__Sought *now = sought_gather(node->view);
     if (node->sought != NULL ? !codec_equal(&now->base, &node->sought->base) : now->n_paths > 0) {
         node_take_sought(node, s, now);
-        for (size_t i = 0; i < view_count(node->view); i++) {
-            const struct view_host *host = view_at(node->view, i);
+        FOR_EACH_VIEW_HOST (host, node->view)
             if (view_linked(host) && strcmp(host->name, s->conf->host) != 0)
                 sought_send(s, host->name, now);
-        }
     }
     sought_free(now);
 }

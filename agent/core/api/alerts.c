@@ -210,14 +210,13 @@ void api_alerts(struct api *api, struct api_context *c, const struct caller *cal
 int api_show_alerts(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
                     struct err *err _unused_)
 {
-    Skein__Alert *const *alerts;
     json_t *list = json_array();
-    for (size_t i = 0, n = state_alerts(c->state, &alerts); i < n; i++) {
-        if (!state_alert_fires(alerts[i], c->step->now.wall))
+    FOR_EACH_OF (Skein__Alert, alert, state_alerts, c->state) {
+        if (!state_alert_fires(alert, c->step->now.wall))
             continue;
-        json_t *o = snapshot_alert(alerts[i], &c->step->now);
-        json_object_set_new(o, "host", json_string(alerts[i]->host));
-        json_object_set_new(o, "person", json_string(alerts[i]->person));
+        json_t *o = snapshot_alert(alert, &c->step->now);
+        json_object_set_new(o, "host", json_string(alert->host));
+        json_object_set_new(o, "person", json_string(alert->person));
         json_array_append_new(list, o);
     }
     *ret = json_pack("{s:o}", "alerts", list);

@@ -24,11 +24,9 @@ static bool is_old(const struct view_host *host)
 static json_t *old_hosts(const struct api_context *c, bool voters)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *host = view_at(c->view, i);
+    FOR_EACH_VIEW_HOST (host, c->view)
         if (is_old(host) && step_votes(c->step->conf, host->name) == voters)
             json_array_append_new(list, json_string(host->name));
-    }
     return list;
 }
 
@@ -149,8 +147,7 @@ static json_t *vm_json(const struct api_context *c, const Skein__VmRecord *vm)
 /* An agent older than 0.3.0 sends no statements, so only the leader's view has its VMs. */
 static void add_vms_of_old_hosts(const struct api_context *c, const char *only, json_t *list)
 {
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *host = view_at(c->view, i);
+    FOR_EACH_VIEW_HOST (host, c->view) {
         bool wanted = is_old(host) && (only == NULL || strcmp(only, host->name) == 0);
         for (size_t k = 0; wanted && k < host->n_vms; k++) {
             const Skein__VmDetail *seen = host->vms[k];
@@ -242,12 +239,11 @@ int api_show_ha(const struct api_context *c, const struct api_request *r, json_t
 {
     const struct ha *ha = state_ha(c->state);
     _cleanup_(freep) char *only = api_query_text(r->query, "host");
-    Skein__HostRecord *const *hosts;
     Skein__VmRecord *const *vms;
     json_t *list = json_array();
-    for (size_t i = 0, n = ha_hosts(ha, &hosts); i < n; i++)
-        if (only == NULL || strcmp(only, hosts[i]->host) == 0)
-            json_array_append_new(list, host_json(c, hosts[i]));
+    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, ha)
+        if (only == NULL || strcmp(only, host->host) == 0)
+            json_array_append_new(list, host_json(c, host));
     json_t *inventory =
         json_pack("{s:I, s:i, s:I, s:I}", "vms", (json_int_t)ha_vms(ha, &vms), "vms_max",
                   HA_VMS_MAX, "definition_bytes", (json_int_t)ha_definition_bytes(ha),

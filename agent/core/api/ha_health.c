@@ -47,13 +47,12 @@ static void name_vms_of_silent_hosts(const struct ha *ha, json_t *health)
     JSON_EACH (finding, health) {
         const char *host = json_string_value(json_object_get(finding, "about"));
         _cleanup_(names_done) struct names names = {0};
-        Skein__VmRecord *const *vms;
         if (strcmp(json_string_value(json_object_get(finding, "code")),
                    health_check(CHECK_HOST_SILENT)->code) != 0)
             continue;
-        for (size_t k = 0, n = ha_vms_of(ha, host, &vms); k < n; k++)
-            if (vms[k]->state == HA_RECORD(RUNNING) && strcmp(vms[k]->host, host) == 0)
-                names_add(&names, vms[k]);
+        FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, ha, host)
+            if (vm->state == HA_RECORD(RUNNING) && strcmp(vm->host, host) == 0)
+                names_add(&names, vm);
         if (names.n == 0)
             continue;
         json_object_set_new(finding, "message",
@@ -68,13 +67,12 @@ static void name_vms_of_silent_hosts(const struct ha *ha, json_t *health)
 static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h, json_t *health)
 {
     _cleanup_(names_done) struct names names = {0};
-    Skein__VmRecord *const *vms;
     const struct view_host *seen = view_find(c->view, h->host);
     if (!remembered_host(seen, c->step->conf)) /* its next statement closes the loss */
         return 0;
-    for (size_t i = 0, n = ha_vms_of(state_ha(c->state), h->host, &vms); i < n; i++)
-        if (vms[i]->protect && ha_holder(vms[i], h->host) != NULL)
-            names_add(&names, vms[i]);
+    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, state_ha(c->state), h->host)
+        if (vm->protect && ha_holder(vm, h->host) != NULL)
+            names_add(&names, vm);
     if (names.n == 0)
         return 0;
     json_t *message = json_sprintf(
@@ -227,13 +225,12 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
 {
     const struct ha *ha = state_ha(c->state);
     _cleanup_(coverage_done) struct coverage coverage = {0};
-    Skein__HostRecord *const *hosts;
     Skein__VmRecord *const *vms;
     size_t unproven = 0;
     name_vms_of_silent_hosts(ha, health);
-    for (size_t i = 0, n = ha_hosts(ha, &hosts); i < n; i++)
-        if (ha_is_lost(hosts[i]) && !ha_is_proven_lost(hosts[i]))
-            unproven += check_loss(c, hosts[i], health);
+    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, ha)
+        if (ha_is_lost(host) && !ha_is_proven_lost(host))
+            unproven += check_loss(c, host, health);
     check_by_host(c, ha_down_vms, check_down_on_host, health);
     check_by_host(c, ha_faulty_vms, check_faults_on_host, health);
     count_coverage(ha, &coverage);
@@ -258,14 +255,13 @@ void api_ha_metrics(const struct api_context *c, struct buf *b)
 {
     const struct ha *ha = state_ha(c->state);
     _cleanup_(coverage_done) struct coverage coverage = {0};
-    Skein__HostRecord *const *hosts;
     Skein__VmRecord *const *vms;
     size_t unproven = 0;
     if (!step_votes(c->step->conf, c->step->conf->host))
         return;
     count_coverage(ha, &coverage);
-    for (size_t i = 0, n = ha_hosts(ha, &hosts); i < n; i++)
-        unproven += ha_is_lost(hosts[i]) && !ha_is_proven_lost(hosts[i]);
+    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, ha)
+        unproven += ha_is_lost(host) && !ha_is_proven_lost(host);
 
     const struct {
         const char *name, *help;

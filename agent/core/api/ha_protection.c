@@ -44,11 +44,10 @@ static void put_vm(const struct api_context *c, const struct protection *p, json
 /* Will a check soon cover a VM that the last check did not cover? */
 static bool is_pending(const struct api_context *c, const struct protection *p)
 {
-    Skein__VmRecord *const *vms;
     if (p->is_slow || p->failure.code != ERR_OK)
         return false;
-    for (size_t i = ha_vms(state_ha(c->state), &vms); i-- > 0;)
-        if (protection_covers(vms[i]) && verdict_of(p, vms[i]) == NULL)
+    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_vms, state_ha(c->state))
+        if (protection_covers(vm) && verdict_of(p, vm) == NULL)
             return true;
     return false;
 }

@@ -47,9 +47,7 @@ static int explain_attempt(const struct api_context *c, const struct plan *p,
 /* The newest attempt during this outage that has met an obstacle. */
 static int explain_attempts(const struct api_context *c, const Skein__VmRecord *vm, struct err *err)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(c->state, &plans); i-- > 0;) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, c->state) {
         for (size_t k = 0; plan_class_is_recovery(p->body->class) && k < p->body->n_moves; k++) {
             const struct plan_move *m = p->items[k].move;
             if (m->type == PLAN_START && m->down_since == (msec)vm->down_since_ms &&

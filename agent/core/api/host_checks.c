@@ -61,8 +61,7 @@ static json_t *group_finding(const json_t *group)
 
 static void gather_reported(const struct api_context *c, json_t *groups)
 {
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *h = view_at(c->view, i);
+    FOR_EACH_VIEW_HOST (h, c->view) {
         const Skein__HostChecks *checks = checks_of(c, h);
         for (size_t k = 0; checks != NULL && k < checks->n_findings; k++) {
             const Skein__HostFinding *f = checks->findings[k];
@@ -146,8 +145,7 @@ int api_show_config(const struct api_context *c, const struct api_request *r _un
 static json_t *newest_certificates(const struct api_context *c)
 {
     json_t *newest = json_object();
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *h = view_at(c->view, i);
+    FOR_EACH_VIEW_HOST (h, c->view) {
         const Skein__HostChecks *checks = h->capability != NULL ? h->capability->checks : NULL;
         for (size_t k = 0; checks != NULL && k < checks->n_users; k++) {
             const Skein__UserCertificate *u = checks->users[k];
@@ -167,8 +165,8 @@ static json_t *newest_certificates(const struct api_context *c)
 /* A host that is unreachable still reports users who have been removed since. */
 static bool is_reported_now(const struct api_context *c, const char *person)
 {
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const Skein__HostChecks *checks = checks_of(c, view_at(c->view, i));
+    FOR_EACH_VIEW_HOST (host, c->view) {
+        const Skein__HostChecks *checks = checks_of(c, host);
         for (size_t k = 0; checks != NULL && k < checks->n_users; k++)
             if (checks->users[k]->person != NULL && strcmp(checks->users[k]->person, person) == 0)
                 return true;

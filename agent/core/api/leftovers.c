@@ -81,8 +81,7 @@ int api_show_leftovers(const struct api_context *c, const struct api_request *r,
     json_t *list = json_array();
     (void)r;
     (void)err;
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *host = view_at(c->view, i);
+    FOR_EACH_VIEW_HOST (host, c->view) {
         const Skein__HostCapability *cap = host->capability;
         const char *site = sites_of_host(sites, c->view, host->name);
         bool current = api_leads(c) || strcmp(host->name, c->step->conf->host) == 0;

@@ -134,11 +134,9 @@ static void mesh(const struct api_context *c, struct buf *b)
     if (c->membership == NULL)
         return;
     membership_stats(c->membership, &g);
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *h = view_at(c->view, i);
+    FOR_EACH_VIEW_HOST (h, c->view)
         if (!h->gone && h->summary_mono > 0)
             oldest = MAX(oldest, now - h->summary_mono);
-    }
     metrics_single(b, "skein_mesh_members", "gauge",
                    "Number of live cluster members, including this host.",
                    (double)membership_alive(c->membership));
@@ -178,12 +176,11 @@ static void raft(const struct api_context *c, struct buf *b)
 
 static void plans(const struct api_context *c, struct buf *b)
 {
-    struct plan *const *list;
-    size_t n = state_plans(c->state, &list), helpless = 0;
+    size_t helpless = 0;
     size_t counts[SKEIN__PLAN_STATE__PLAN_REJECTED + 1] = {0};
-    for (size_t i = 0; i < n; i++) {
-        counts[list[i]->state]++;
-        helpless += plan_count(list[i], SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR);
+    FOR_EACH_PLAN (p, c->state) {
+        counts[p->state]++;
+        helpless += plan_count(p, SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR);
     }
     metrics_family(b, "skein_plans", "gauge",
                    "Number of stored plans, including finished ones, by state.");

@@ -105,11 +105,9 @@ static void add_blocked(json_t *blocked, const json_t *refused, const json_t *vm
 static json_t *plans_json(const struct api_context *c, const char *host, json_t *blocked,
                           const json_t *vms)
 {
-    struct plan *const *plans;
     json_t *list = json_array();
     bool read = false;
-    for (size_t i = state_plans(c->state, &plans); i-- > 0;) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, c->state) {
         if (strcmp(p->body->policy, leader_drain_policy(c->duty)) != 0 ||
             plan_state_ended(p->state))
             continue;
@@ -141,11 +139,9 @@ static void add_outcome(const struct api_context *c, json_t *o, json_t *blocked,
 static size_t count_moving(const struct api_context *c, const char *host)
 {
     size_t n = 0;
-    struct plan *const *plans;
-    for (size_t i = state_plans(c->state, &plans); i-- > 0;)
-        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves; k++)
-            n += plan_item_live(&plans[i]->items[k]) &&
-                 strcmp(plans[i]->items[k].move->from, host) == 0;
+    FOR_EACH_PLAN_NEWEST_FIRST (p, c->state)
+        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
+            n += plan_item_live(&p->items[k]) && strcmp(p->items[k].move->from, host) == 0;
     return n;
 }
 
@@ -188,10 +184,8 @@ int api_show_maintenance(const struct api_context *c, const struct api_request *
                          json_t **ret, struct err *err _unused_)
 {
     json_t *list = json_array();
-    Skein__HostAdmin *const *hosts;
-    size_t n = admin_hosts(state_admin(c->state), &hosts);
-    for (size_t i = 0; i < n; i++)
-        json_array_append_new(list, host_json(c, hosts[i]));
+    FOR_EACH_OF (Skein__HostAdmin, host, admin_hosts, state_admin(c->state))
+        json_array_append_new(list, host_json(c, host));
     *ret = json_pack("{s:o, s:s}", "hosts", list, "policy", leader_drain_policy(c->duty));
     return 0;
 }
@@ -202,16 +196,14 @@ int api_show_freezes(const struct api_context *c, const struct api_request *r _u
                      json_t **ret, struct err *err _unused_)
 {
     json_t *list = json_array();
-    Skein__Freeze *const *freezes;
-    size_t n = admin_freezes(state_admin(c->state), &freezes);
-    for (size_t i = 0; i < n; i++) {
-        if ((msec)freezes[i]->until_ms <= c->step->now.wall)
+    FOR_EACH_OF (Skein__Freeze, freeze, admin_freezes, state_admin(c->state)) {
+        if ((msec)freeze->until_ms <= c->step->now.wall)
             continue;
-        json_t *o = order_json(freezes[i]->vote, freezes[i]->since_ms);
-        json_object_set_new(o, "id", json_string(freezes[i]->id));
-        json_object_set_new(o, "suspends_ha", json_boolean(!freezes[i]->keeps_ha));
-        json_object_set_new(o, "shutdown", json_boolean(freezes[i]->shutdown));
-        json_object_set_new(o, "until", canon_time(freezes[i]->until_ms));
+        json_t *o = order_json(freeze->vote, freeze->since_ms);
+        json_object_set_new(o, "id", json_string(freeze->id));
+        json_object_set_new(o, "suspends_ha", json_boolean(!freeze->keeps_ha));
+        json_object_set_new(o, "shutdown", json_boolean(freeze->shutdown));
+        json_object_set_new(o, "until", canon_time(freeze->until_ms));
         json_array_append_new(list, o);
     }
     *ret = json_pack("{s:o}", "freezes", list);
@@ -290,14 +282,12 @@ static json_t *standing_json(const Skein__Vote *v)
 int api_show_orders(const struct api_context *c, const struct api_request *r, json_t **ret,
                     struct err *err)
 {
-    Skein__Vote *const *orders;
-    size_t n = state_orders(c->state, &orders);
     json_t *list = json_array();
     (void)r;
     (void)err;
-    for (size_t i = 0; i < n; i++)
-        if ((msec)orders[i]->expires_at_ms > c->step->now.wall)
-            json_array_append_new(list, standing_json(orders[i]));
+    FOR_EACH_OF (Skein__Vote, order, state_orders, c->state)
+        if ((msec)order->expires_at_ms > c->step->now.wall)
+            json_array_append_new(list, standing_json(order));
     api_mark_orders(c, list);
     *ret = json_pack("{s:o}", "orders", list);
     return 0;
@@ -337,16 +327,14 @@ int api_show_rules(const struct api_context *c, const struct api_request *r, jso
                    struct err *err)
 {
     (void)r, (void)err;
-    Skein__Rule *const *rules;
-    size_t n = rulebook_rules(state_rulebook(c->state), &rules);
     json_t *list = json_array();
-    for (size_t i = 0; i < n; i++) {
-        json_t *rule = json_loadb((const char *)rules[i]->rule.data, rules[i]->rule.len, 0, NULL);
-        json_t *o = order_json(rules[i]->vote, rules[i]->vote->at_ms);
+    FOR_EACH_OF (Skein__Rule, record, rulebook_rules, state_rulebook(c->state)) {
+        json_t *rule = json_loadb((const char *)record->rule.data, record->rule.len, 0, NULL);
+        json_t *o = order_json(record->vote, record->vote->at_ms);
         json_object_set_new(o, "vms", names_of(c, json_object_get(rule, "vms")));
-        json_object_set_new(o, "name", json_string(rules[i]->name));
+        json_object_set_new(o, "name", json_string(record->name));
         json_object_set_new(o, "rule", rule);
-        put_rule_state(c, rules[i], o);
+        put_rule_state(c, record, o);
         json_array_append_new(list, o);
     }
     *ret = json_pack("{s:o}", "rules", list);

@@ -79,22 +79,18 @@ static void clear_cache(struct api_placements *p)
 static uint64_t fingerprint(const struct api_context *c)
 {
     uint64_t hash = c->term + library_generation(state_library(c->state));
-    Skein__Rule *const *rules;
-    Skein__HostAdmin *const *hosts;
-    struct plan *const *plans;
-    for (size_t i = rulebook_rules(state_rulebook(c->state), &rules); i-- > 0;)
-        placement_hash_rule(&hash, rules[i], c->step->now.wall);
-    for (size_t i = admin_hosts(state_admin(c->state), &hosts); i-- > 0;) {
-        placement_hash(&hash, hosts[i]->host, strlen(hosts[i]->host));
-        placement_hash(&hash, &hosts[i]->state, sizeof hosts[i]->state);
+    FOR_EACH_OF_REVERSED (Skein__Rule, rule, rulebook_rules, state_rulebook(c->state))
+        placement_hash_rule(&hash, rule, c->step->now.wall);
+    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, state_admin(c->state)) {
+        placement_hash(&hash, host->host, strlen(host->host));
+        placement_hash(&hash, &host->state, sizeof host->state);
     }
-    for (size_t i = state_plans(c->state, &plans); i-- > 0;)
-        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves; k++)
-            if (plan_item_live(&plans[i]->items[k]))
-                placement_hash(&hash, plans[i]->items[k].move->uuid,
-                               strlen(plans[i]->items[k].move->uuid));
-    for (size_t i = 0; i < view_count(c->view); i++)
-        placement_hash(&hash, &(bool){view_reachable(view_at(c->view, i))}, sizeof(bool));
+    FOR_EACH_PLAN_NEWEST_FIRST (p, c->state)
+        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
+            if (plan_item_live(&p->items[k]))
+                placement_hash(&hash, p->items[k].move->uuid, strlen(p->items[k].move->uuid));
+    FOR_EACH_VIEW_HOST (host, c->view)
+        placement_hash(&hash, &(bool){view_reachable(host)}, sizeof(bool));
     return hash;
 }
 

@@ -109,8 +109,8 @@ int api_show_hosts(const struct api_context *c, const struct api_request *r, jso
                    struct err *err)
 {
     _cleanup_json_ json_t *list = json_array();
-    for (size_t i = 0; i < view_count(c->view); i++)
-        json_array_append_new(list, host_json(c, view_at(c->view, i)));
+    FOR_EACH_VIEW_HOST (host, c->view)
+        json_array_append_new(list, host_json(c, host));
     tags_add_to_list(api_settings(c), TAG_HOST, list);
     sites_add_to_hosts(api_settings(c), c->state, c->step->now.wall, list);
     if (api_keep_fields(r->query, &list, err) < 0)
@@ -205,12 +205,10 @@ static json_t *flight_json(const struct api_context *c, const struct plan *plan,
 json_t *api_in_flight(const struct api_context *c)
 {
     json_t *list = json_array();
-    struct plan *const *plans;
-    size_t n = state_plans(c->state, &plans);
-    for (size_t i = 0; i < n; i++)
-        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves; k++)
-            if (plan_item_live(&plans[i]->items[k]))
-                json_array_append_new(list, flight_json(c, plans[i], &plans[i]->items[k]));
+    FOR_EACH_PLAN (p, c->state)
+        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
+            if (plan_item_live(&p->items[k]))
+                json_array_append_new(list, flight_json(c, p, &p->items[k]));
     return list;
 }
 
@@ -234,10 +232,9 @@ int api_show_plans(const struct api_context *c, const struct api_request *r, jso
 
 static size_t count_matching(const struct state *state, const char *prefix)
 {
-    struct plan *const *plans;
-    size_t n = state_plans(state, &plans), found = 0;
-    for (size_t i = 0; i < n; i++)
-        found += strncmp(plans[i]->body->digest, prefix, strlen(prefix)) == 0;
+    size_t found = 0;
+    FOR_EACH_PLAN (p, state)
+        found += strncmp(p->body->digest, prefix, strlen(prefix)) == 0;
     return found;
 }
 

@@ -116,14 +116,13 @@ static json_t *warnings_json(const struct api_context *c, json_t *sites, const j
 
 static int check_signature(const struct api_context *c, const json_t *drain, struct err *err)
 {
-    Skein__Vote *const *orders;
     msec wall = c->step->now.wall;
     if (json_integer_value(json_object_get(drain, "expires_at_ms")) <= wall)
         return err_set(err, ERR_EXPIRED, "the signature of %s has expired",
                        text_of(drain, "person"));
-    for (size_t i = state_orders(c->state, &orders); i-- > 0;)
-        if (strcmp(orders[i]->key, text_of(drain, "digest")) == 0)
-            return automation_check_signer(c->state, orders[i], wall, err);
+    FOR_EACH_OF_REVERSED (Skein__Vote, order, state_orders, c->state)
+        if (strcmp(order->key, text_of(drain, "digest")) == 0)
+            return automation_check_signer(c->state, order, wall, err);
     return 0;
 }
 
@@ -185,9 +184,9 @@ static size_t count_vms_in(const struct api_context *c, const json_t *sites, con
 {
     json_t *hosts = json_array();
     _cleanup_json_ json_t *drain = json_pack("{s:o}", "hosts", hosts);
-    for (size_t i = 0; i < view_count(c->view); i++)
-        if (sites_of_host(sites, c->view, view_at(c->view, i)->name) == site)
-            json_array_append_new(hosts, json_string(view_at(c->view, i)->name));
+    FOR_EACH_VIEW_HOST (host, c->view)
+        if (sites_of_host(sites, c->view, host->name) == site)
+            json_array_append_new(hosts, json_string(host->name));
     return sites_vms_left(drain, c->view, c->state, c->step->conf);
 }
 
@@ -260,8 +259,7 @@ void api_put_sites(const struct api_context *c, json_t *status, json_t *health)
 int api_check_site_drain(const struct api_context *c, const struct order *order, struct err *err)
 {
     _cleanup_json_ json_t *drains = sites_drains(c->state, c->step->now.wall);
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *h = view_at(c->view, i);
+    FOR_EACH_VIEW_HOST (h, c->view) {
         bool is_destination = roll_names(order->to_hosts, h->name);
         const json_t *other = is_destination ? sites_drain_of(drains, h->name) : NULL;
         if (other != NULL)

@@ -136,17 +136,13 @@ int api_show_timeline(const struct api_context *c, const struct api_request *r, 
 {
     _cleanup_(filter_done) struct filter filter = {0};
     struct matches found = {0};
-    Skein__TimelineRecord *const *records;
-    struct plan *const *plans;
     if (read_filter(c, r->query, &filter, err) < 0)
         return -(int)err->code;
-    size_t n_records = timeline_records(state_timeline(c->state), &records);
-    size_t n_plans = state_plans(c->state, &plans);
-    for (size_t i = 0; i < n_records; i++)
-        collect(&found, &filter, records[i], false);
-    for (size_t i = 0; i < n_plans; i++)
-        for (size_t k = 0; k < plans[i]->body->n_moves; k++)
-            collect(&found, &filter, timeline_record_of(plans[i], &plans[i]->items[k]), true);
+    FOR_EACH_OF (Skein__TimelineRecord, record, timeline_records, state_timeline(c->state))
+        collect(&found, &filter, record, false);
+    FOR_EACH_PLAN (p, c->state)
+        for (size_t k = 0; k < p->body->n_moves; k++)
+            collect(&found, &filter, timeline_record_of(p, &p->items[k]), true);
     if (found.n > 0)
         qsort(found.items, found.n, sizeof *found.items, by_time);
     json_t *list = json_array();

@@ -71,11 +71,9 @@ int api_show_tokens(const struct api_context *c, const struct api_request *r, js
                     struct err *err)
 {
     (void)r, (void)err;
-    Skein__Token *const *tokens;
-    size_t n = tokens_all(state_tokens(c->state), &tokens);
     json_t *list = json_array();
-    for (size_t i = 0; i < n; i++)
-        json_array_append_new(list, token_json(c, tokens[i]));
+    FOR_EACH_OF (Skein__Token, token, tokens_all, state_tokens(c->state))
+        json_array_append_new(list, token_json(c, token));
     *ret = json_pack("{s:o}", "tokens", list);
     return 0;
 }

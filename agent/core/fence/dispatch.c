@@ -190,11 +190,9 @@ static bool is_available(const struct fence_context *c, const char *fencer, cons
 static bool is_ready(const struct fence_dispatch *d, const struct fence_context *c,
                      const char *fencer, const char *host)
 {
-    Skein__FenceDevice *const *devices;
-    size_t n = fence_report_devices(fence_dispatch_report_of(d, fencer), host, &devices);
-    for (size_t i = 0; i < n; i++)
-        if (devices[i]->message == NULL &&
-            state_fence_device(c->state, host, devices[i]->id) != NULL)
+    FOR_EACH_OF (Skein__FenceDevice, device, fence_report_devices,
+                 fence_dispatch_report_of(d, fencer), host)
+        if (device->message == NULL && state_fence_device(c->state, host, device->id) != NULL)
             return true;
     return false;
 }
@@ -275,18 +273,16 @@ static void expire_news(struct fence_dispatch *d, msec now)
 void fence_dispatch_tick(struct fence_dispatch *d, const struct fence_context *c)
 {
     const Skein__FenceDrill *drill = state_fence_drill(c->state);
-    Skein__HostRecord *const *hosts;
     struct moment now = c->step->now;
     if (!fence_leads(c) || now.mono < d->order_at)
         return;
     d->order_at = now.mono + ORDER_EVERY_MS;
     expire_news(d, now.mono);
-    size_t n = ha_hosts(state_ha(c->state), &hosts);
-    for (size_t i = 0; i < n; i++)
-        if (ha_is_lost(hosts[i]) && !ha_is_proven_lost(hosts[i]) &&
-            (state_fence_verified(c->state, hosts[i]->host) ||
-             state_fence_has_leases(c->state, hosts[i]->host)))
-            order_loss(d, c, hosts[i]);
+    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(c->state))
+        if (ha_is_lost(host) && !ha_is_proven_lost(host) &&
+            (state_fence_verified(c->state, host->host) ||
+             state_fence_has_leases(c->state, host->host)))
+            order_loss(d, c, host);
     if (fence_drill_is_open(drill, now.wall))
         order_drill(d, c, drill);
 }

@@ -65,7 +65,6 @@ static const struct fence_news *news_of(const struct fence_dispatch *d,
 json_t *fence_show(const struct fence *f, const struct fence_context *c)
 {
     json_t *fencers = json_array(), *devices = json_array(), *losses = json_array();
-    Skein__HostRecord *const *hosts;
     const char *fencer;
     for (size_t i = 0; (fencer = fence_fencer_at(c, i)) != NULL; i++) {
         const Skein__FenceReport *report = fence_dispatch_report_of(f->dispatch, fencer);
@@ -74,14 +73,13 @@ json_t *fence_show(const struct fence *f, const struct fence_context *c)
         for (size_t k = 0; report != NULL && k < report->n_devices; k++)
             json_array_append_new(devices, device_json(c, fencer, report->devices[k]));
     }
-    size_t n = ha_hosts(state_ha(c->state), &hosts);
-    for (size_t i = 0; i < n; i++) {
-        const struct fence_news *news = news_of(f->dispatch, hosts[i]);
+    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(c->state)) {
+        const struct fence_news *news = news_of(f->dispatch, host);
         if (news != NULL)
             json_array_append_new(losses,
-                                  json_pack("{s:s, s:s, s:s, s:b}", "host", hosts[i]->host,
-                                            "fencer", news->fencer, "message", news->note->message,
-                                            "blocked", news->note->blocked));
+                                  json_pack("{s:s, s:s, s:s, s:b}", "host", host->host, "fencer",
+                                            news->fencer, "message", news->note->message, "blocked",
+                                            news->note->blocked));
     }
     return json_pack("{s:o, s:o, s:o, s:o}", "fencers", fencers, "devices", devices, "losses",
                      losses, "drill", drill_json(f->dispatch, c));
@@ -169,7 +167,6 @@ static void check_host(const struct fence_dispatch *d, const struct fence_contex
 
 void fence_health(const struct fence *f, const struct fence_context *c, json_t *health)
 {
-    Skein__HostRecord *const *hosts;
     const char *fencer;
     for (size_t i = 0; (fencer = fence_fencer_at(c, i)) != NULL; i++) {
         const Skein__FenceReport *report = fence_dispatch_report_of(f->dispatch, fencer);
@@ -177,7 +174,6 @@ void fence_health(const struct fence *f, const struct fence_context *c, json_t *
             if (fence_is_reachable(c, fencer))
                 check_device(c, fencer, report->devices[k], health);
     }
-    size_t n = ha_hosts(state_ha(c->state), &hosts);
-    for (size_t i = 0; i < n; i++)
-        check_host(f->dispatch, c, hosts[i], health);
+    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(c->state))
+        check_host(f->dispatch, c, host, health);
 }

@@ -72,8 +72,7 @@ static struct definition *list_shut_off(const struct view *view, const struct ha
 {
     struct definition *list = NULL;
     size_t n = 0, cap = 0;
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *host = view_at(view, i);
+    FOR_EACH_VIEW_HOST (host, view) {
         for (size_t k = 0; k < host->n_vms; k++) {
             const Skein__VmDetail *vm = host->vms[k];
             if (!is_shut_off(vm) || !is_listed(host, vm) || is_superseded(ha, vm->uuid, host->name))

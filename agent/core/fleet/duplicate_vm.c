@@ -19,8 +19,7 @@ static struct copy *running(const struct view *view, size_t *ret_n)
 {
     struct copy *all = NULL;
     size_t n = 0, cap = 0;
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *host = view_at(view, i);
+    FOR_EACH_VIEW_HOST (host, view) {
         for (size_t k = 0; k < host->n_vms && !host->gone; k++) {
             if (host->runs_since[k] == 0)
                 continue;

@@ -116,8 +116,7 @@ static bool has_value(const json_t *values, const char *subject)
 static const char *find_without_value(enum external_scope scope, const json_t *values,
                                       const struct view *view)
 {
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view) {
         if (scope == EXTERNAL_HOST && !has_value(values, h->name))
             return h->name;
         for (size_t k = 0; scope == EXTERNAL_VM && k < h->n_vms; k++)

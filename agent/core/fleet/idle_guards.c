@@ -9,8 +9,8 @@
 
 static bool pattern_has_host(const char *pattern, const struct view *view)
 {
-    for (size_t i = 0; i < view_count(view); i++)
-        if (gate_pattern_matches(pattern, view_at(view, i)->name))
+    FOR_EACH_VIEW_HOST (host, view)
+        if (gate_pattern_matches(pattern, host->name))
             return true;
     return false;
 }
@@ -18,8 +18,8 @@ static bool pattern_has_host(const char *pattern, const struct view *view)
 static bool gate_has_tagged_host(const struct gate_rule *rule, const struct view *view,
                                  const struct settings *settings)
 {
-    for (size_t i = 0; i < view_count(view); i++)
-        if (tags_host_matches(settings, rule, view_at(view, i)->name, view_at(view, i)->capability))
+    FOR_EACH_VIEW_HOST (host, view)
+        if (tags_host_matches(settings, rule, host->name, host->capability))
             return true;
     return false;
 }
@@ -27,9 +27,9 @@ static bool gate_has_tagged_host(const struct gate_rule *rule, const struct view
 static bool gate_has_tagged_vm(const struct gate_rule *rule, const struct view *view,
                                const struct settings *settings)
 {
-    for (size_t i = 0; i < view_count(view); i++)
-        for (size_t k = 0; k < view_at(view, i)->n_vms; k++)
-            if (tags_vm_matches(settings, rule, view_at(view, i)->vms[k]))
+    FOR_EACH_VIEW_HOST (host, view)
+        for (size_t k = 0; k < host->n_vms; k++)
+            if (tags_vm_matches(settings, rule, host->vms[k]))
                 return true;
     return false;
 }
@@ -112,10 +112,9 @@ static bool selects(json_t *selector, const struct settings *settings, enum tag_
 static bool selects_a_host(json_t *selector, const struct view *view,
                            const struct settings *settings)
 {
-    for (size_t i = 0; i < view_count(view); i++) {
-        const Skein__HostCapability *c = view_at(view, i)->capability;
-        if (c != NULL &&
-            selects(selector, settings, TAG_HOST, view_at(view, i)->name, c->tags, c->n_tags))
+    FOR_EACH_VIEW_HOST (host, view) {
+        const Skein__HostCapability *c = host->capability;
+        if (c != NULL && selects(selector, settings, TAG_HOST, host->name, c->tags, c->n_tags))
             return true;
     }
     return false;
@@ -166,9 +165,9 @@ static bool is_in_a_group(const json_t *rule, const struct settings *settings,
 static bool any_vm(vm_test *test, const json_t *rule, const struct view *view,
                    const struct settings *settings)
 {
-    for (size_t i = 0; i < view_count(view); i++)
-        for (size_t k = 0; k < view_at(view, i)->n_vms; k++)
-            if (test(rule, settings, view_at(view, i)->vms[k]))
+    FOR_EACH_VIEW_HOST (host, view)
+        for (size_t k = 0; k < host->n_vms; k++)
+            if (test(rule, settings, host->vms[k]))
                 return true;
     return false;
 }

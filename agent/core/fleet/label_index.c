@@ -49,8 +49,7 @@ static char *without_domain(const char *name)
 json_t *label_index_of_hosts(const struct view *view)
 {
     json_t *index = json_object();
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view) {
         _cleanup_(freep) char *short_name = without_domain(h->name), *address = NULL;
         add(index, EXACT, h->name, h->name);
         add(index, ANY_CASE, h->name, h->name);
@@ -67,8 +66,7 @@ json_t *label_index_of_hosts(const struct view *view)
 json_t *label_index_of_vms(const struct view *view)
 {
     json_t *index = json_object();
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view) {
         for (size_t k = 0; k < h->n_vms; k++) {
             const Skein__VmDetail *vm = h->vms[k];
             if (vm->uuid == NULL || vm->name == NULL)

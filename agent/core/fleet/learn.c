@@ -187,12 +187,10 @@ static uint64_t setup_of(const struct lessons *l)
 
 void learn(const struct state *state, struct learnt *ret)
 {
-    struct plan *const *plans;
     struct lessons l = {0};
-    size_t n = state != NULL ? state_plans(state, &plans) : 0;
     *ret = (struct learnt){0};
-    for (size_t i = 0; i < n; i++)
-        add_plan(&l, plans[i]);
+    FOR_EACH_PLAN (p, state)
+        add_plan(&l, p);
     if (l.n > 0)
         qsort(l.items, l.n, sizeof *l.items, newest_first);
     for (size_t i = 0; i < l.n; i++) {

@@ -29,10 +29,8 @@ bool quorum_reports_loss(const struct view *view, const struct node_conf *conf, 
     for (size_t i = 0; i < conf->n_voters; i++)
         if (quorum_reaches(view, conf, conf->voters[i], now))
             return strcmp(conf->voters[i], conf->host) == 0;
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view)
         if (strcmp(h->name, conf->host) < 0 && quorum_reaches(view, conf, h->name, now))
             return false;
-    }
     return true;
 }

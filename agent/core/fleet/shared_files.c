@@ -13,9 +13,9 @@ static void note_shared_path(json_t *paths, const char *path, bool shared,
 json_t *shared_file_names(const struct view *view)
 {
     json_t *paths = json_object();
-    for (size_t h = 0; h < view_count(view); h++)
-        for (size_t v = 0; v < view_at(view, h)->n_vms; v++) {
-            const Skein__VmDetail *vm = view_at(view, h)->vms[v];
+    FOR_EACH_VIEW_HOST (host, view)
+        for (size_t v = 0; v < host->n_vms; v++) {
+            const Skein__VmDetail *vm = host->vms[v];
             for (size_t i = 0; i < vm->n_disks; i++) {
                 const Skein__DiskImage *disk = vm->disks[i];
                 note_shared_path(paths, disk->path, disk->shared, vm);

@@ -79,11 +79,10 @@ json_t *site_refusals(const struct settings *settings, const struct view *view, 
         xcalloc(view_count(view) + 1, sizeof(struct view_host *));
     struct survey s = {.settings = settings, .view = view, .destinations = destinations};
     json_t *all = json_object();
-    for (size_t i = 0; i < view_count(view); i++)
-        if (is_in_site(sites, view, view_at(view, i), to_site))
-            destinations[s.n_destinations++] = view_at(view, i);
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *from = view_at(view, i);
+    FOR_EACH_VIEW_HOST (host, view)
+        if (is_in_site(sites, view, host, to_site))
+            destinations[s.n_destinations++] = host;
+    FOR_EACH_VIEW_HOST (from, view) {
         if (!is_in_site(sites, view, from, site))
             continue;
         for (size_t k = 0; k < from->n_vms; k++)

@@ -264,8 +264,7 @@ json_t *sites_links(const struct settings *settings)
 void sites_add_round_trips(const json_t *sites, const struct view *view, const char *own_host,
                            json_t *links)
 {
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view) {
         const Skein__HostChecks *checks = h->capability != NULL ? h->capability->checks : NULL;
         bool is_current = strcmp(h->name, own_host) == 0 || view_reachable(h);
         if (checks == NULL || checks->n_round_trips == 0 || !is_current)
@@ -416,10 +415,7 @@ int sites_verify_waves(const json_t *drain, const struct state *state, const str
 {
     msec since = json_integer_value(json_object_get(drain, "since_ms"));
     const struct plan *last = NULL;
-    struct plan *const *plans;
-    size_t n = state_plans(state, &plans);
-    for (size_t i = 0; i < n; i++) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN (p, state) {
         if (!site_drain_is_wave(p->body) ||
             !json_lists(json_at(drain, "hosts"), p->body->moves[0].from))
             continue;

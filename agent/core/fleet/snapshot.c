@@ -300,9 +300,9 @@ static json_t *hosts_list(const struct view *view, const struct state *state, co
 {
     json_t *list = json_array(), *last = NULL;
     Skein__HostPower *const *powers;
-    for (size_t i = 0; i < view_count(view); i++)
-        if (view_at(view, i)->summary == NULL || !view_at(view, i)->summary->witness)
-            json_array_append_new(list, last = host_like(view_at(view, i), last, state, s));
+    FOR_EACH_VIEW_HOST (host, view)
+        if (host->summary == NULL || !host->summary->witness)
+            json_array_append_new(list, last = host_like(host, last, state, s));
     /* Those that sleep since before this agent knew anybody. */
     for (size_t i = state != NULL ? state_powers(state, &powers) : 0; i-- > 0;) {
         const struct view_host unseen = {.name = powers[i]->host};
@@ -345,12 +345,9 @@ static json_t *in_flight_list(const struct state *state, const json_t *hosts, co
 static json_t *waiting_list(const struct state *state)
 {
     json_t *list = json_array();
-    struct plan *const *plans;
-    size_t n = state != NULL ? state_plans(state, &plans) : 0;
-    for (size_t i = 0; i < n; i++) {
-        const struct plan_body *body = plans[i]->body;
-        if (plans[i]->state != SKEIN__PLAN_STATE__PLAN_PENDING_APPROVAL ||
-            body->policy[0] == '\0' ||
+    FOR_EACH_PLAN (p, state) {
+        const struct plan_body *body = p->body;
+        if (p->state != SKEIN__PLAN_STATE__PLAN_PENDING_APPROVAL || body->policy[0] == '\0' ||
             plan_body_switches_power(body)) /* its moves alone would not be that plan */
             continue;
         json_t *moves = json_array();

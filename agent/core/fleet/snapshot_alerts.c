@@ -28,9 +28,8 @@ static void put_alert(json_t *hosts, const Skein__Alert *alert, const struct mom
 void snapshot_put_alerts(json_t *snapshot, const struct state *state, const char *policy,
                          const struct moment *now)
 {
-    Skein__Alert *const *alerts;
-    for (size_t i = 0, n = state_alerts(state, &alerts); i < n; i++)
-        if (state_alert_fires(alerts[i], now->wall) &&
-            state_admits_alerts(state, alerts[i]->person, alerts[i]->host, policy, now->wall))
-            put_alert(json_object_get(snapshot, "hosts"), alerts[i], now);
+    FOR_EACH_OF (Skein__Alert, alert, state_alerts, state)
+        if (state_alert_fires(alert, now->wall) &&
+            state_admits_alerts(state, alert->person, alert->host, policy, now->wall))
+            put_alert(json_object_get(snapshot, "hosts"), alert, now);
 }

@@ -49,8 +49,7 @@ void snapshot_add_manager_rules(json_t *rules, const struct view *view, const js
 {
     _cleanup_json_ json_t *by_name = json_object();
     _cleanup_json_ json_t *carried = carried_set(vms);
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *host = view_at(view, i);
+    FOR_EACH_VIEW_HOST (host, view) {
         const Skein__Managed *m = host->capability != NULL ? host->capability->managed : NULL;
         for (size_t k = 0; m != NULL && m->manager != NULL && k < m->n_rules; k++)
             add_part(by_name, host, m->rules[k], carried);

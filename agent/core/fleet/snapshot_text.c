@@ -57,13 +57,12 @@ json_t *snapshot_put_vms(json_t *doc, const struct view *view, const struct stat
     _cleanup_(snapshot_files_done) struct snapshot_files files = {.view = view};
     struct vm_writer w = {view,         state,        s,     with_disk_sizes, as_text, planned,
                           json_array(), json_array(), &files};
-    struct plan *const *plans;
     /* Every batch reads all settings and all plans, which must not outweigh the batch itself. */
     size_t shared = state != NULL ? json_object_size(settings_values(state_settings(state))) : 0;
-    for (size_t i = state != NULL ? state_plans(state, &plans) : 0; i-- > 0;) {
-        shared += plans[i]->body->n_moves;
-        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves; k++)
-            json_object_set_new(planned, plans[i]->items[k].move->uuid, json_true());
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
+        shared += p->body->n_moves;
+        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
+            json_object_set_new(planned, p->items[k].move->uuid, json_true());
     }
     const struct vm_batches to = {.size = MAX(shared, (size_t)BATCH_VMS),
                                   .any_order = as_text,

@@ -142,10 +142,8 @@ static void history_add(struct history *h, const struct plan *plan, const struct
 
 static void history_make(struct history *h, const struct state *state, const struct moment *now)
 {
-    struct plan *const *plans;
-    size_t n = state != NULL ? state_plans(state, &plans) : 0;
-    for (size_t i = 0; i < n; i++)
-        history_add(h, plans[i], now);
+    FOR_EACH_PLAN (p, state)
+        history_add(h, p, now);
     if (h->n == 0)
         return;
     qsort(h->items, h->n, sizeof *h->items, by_uuid);
@@ -371,13 +369,12 @@ static bool is_outdated(const struct ha *ha, const struct view_host *host,
 static void recall_vms(const struct view *view, const struct ha *ha, const struct view_host *host,
                        struct recalled *r)
 {
-    Skein__VmRecord *const *records;
-    for (size_t i = 0, n = ha_vms_of(ha, host->name, &records); i < n; i++) {
-        if (strcmp(records[i]->host, host->name) != 0 ||
-            !is_outdated(ha, host, view_vm_on(view, host->name, records[i]->uuid)))
+    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, ha, host->name) {
+        if (strcmp(vm->host, host->name) != 0 ||
+            !is_outdated(ha, host, view_vm_on(view, host->name, vm->uuid)))
             continue;
         ARRAY_RESERVE(r->items, r->cap, r->n + 1);
-        r->items[r->n++] = remembered_detail(records[i]);
+        r->items[r->n++] = remembered_detail(vm);
     }
 }
 
@@ -388,8 +385,7 @@ static struct placed *place_vms(const struct view *view, const struct state *sta
 {
     struct placed *all = NULL;
     size_t n = 0, cap = 0;
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *host = view_at(view, i);
+    FOR_EACH_VIEW_HOST (host, view) {
         bool away = state != NULL && remembered_is_away(host);
         size_t first = recalled->n;
         if (away)

@@ -35,11 +35,9 @@ Skein__Sought *sought_gather(const struct view *view)
     skein__sought__init(sought);
     sought->paths = xcalloc(SOUGHT_MAX, sizeof *sought->paths);
     for (int pass = 0; pass < 2; pass++)
-        for (size_t h = 0; h < view_count(view); h++) {
-            const struct view_host *host = view_at(view, h);
+        FOR_EACH_VIEW_HOST (host, view)
             for (size_t v = 0; v < host->n_vms; v++)
                 take(sought, host->vms[v], pass == 1);
-        }
     qsort(sought->paths, sought->n_paths, sizeof *sought->paths, compare_texts);
     return sought;
 }

@@ -23,11 +23,9 @@ static void note_attempt(json_t *last, const struct plan_body *body, const struc
 void stopped_by_add_to_list(const struct state *state, json_t *vms)
 {
     _cleanup_json_ json_t *last = json_object();
-    struct plan *const *plans;
-    size_t n = state_plans(state, &plans);
-    for (size_t i = 0; i < n; i++)
-        for (size_t k = 0; k < plans[i]->body->n_moves; k++)
-            note_attempt(last, plans[i]->body, &plans[i]->items[k]);
+    FOR_EACH_PLAN (p, state)
+        for (size_t k = 0; k < p->body->n_moves; k++)
+            note_attempt(last, p->body, &p->items[k]);
     for (size_t i = 0; json_object_size(last) > 0 && i < json_array_size(vms); i++) {
         json_t *vm = json_array_get(vms, i);
         const char *uuid = json_string_value(json_object_get(vm, "uuid"));

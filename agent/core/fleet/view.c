@@ -661,13 +661,11 @@ bool view_voters_speak(const struct view *view, const struct node_conf *conf, un
 int view_check_all_speak(const struct view *view, const struct node_conf *conf, unsigned version,
                          const char *feature, const char *alternative, struct err *err)
 {
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view)
         if (view_reachable(h) && h->capability != NULL && h->capability->speaks < version)
             return err_set(err, ERR_UNAVAILABLE,
                            "the agent on %s does not support %s; upgrade the agent, or %s", h->name,
                            feature, alternative);
-    }
     if (!view_voters_speak(view, conf, version))
         return err_set(
             err, ERR_UNAVAILABLE,

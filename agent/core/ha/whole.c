@@ -88,12 +88,11 @@ static void mark_vm(struct ha *ha, const char *uuid, Skein__Parking mark, struct
 
 void ha_park_running(struct ha *ha, struct ha_time now)
 {
-    Skein__VmRecord *const *vms;
-    for (size_t i = 0, n = ha_vms(ha, &vms); i < n; i++) {
-        if (text_is(vms[i]->obstacle, HA_OBSTACLE_MANAGED)) /* its manager stops and starts it */
+    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, ha) {
+        if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* its manager stops and starts it */
             continue;
-        if (vms[i]->state == HA_RECORD(RUNNING) || vms[i]->parking == HA_PARKING(START))
-            mark_vm(ha, vms[i]->uuid, HA_PARKING(WAIT), now);
+        if (vm->state == HA_RECORD(RUNNING) || vm->parking == HA_PARKING(START))
+            mark_vm(ha, vm->uuid, HA_PARKING(WAIT), now);
     }
 }
 

@@ -63,11 +63,9 @@ static msec cooldown_time(const struct leader *d, const char *policy)
 static bool moved_lately(const struct leader *d, const struct step *s, const struct state *state,
                          const struct plan_body *body, const char **ret_vm)
 {
-    struct plan *const *plans;
-    size_t n = state_plans(state, &plans);
-    for (size_t i = 0; i < n; i++)
-        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
-            const struct plan_item *item = &plans[i]->items[k];
+    FOR_EACH_PLAN (p, state)
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
             if (item->permit == NULL || item->report == NULL ||
                 !leader_lately(s, (msec)item->report->ended_at_ms, cooldown_time(d, body->policy)))
                 continue;
@@ -199,11 +197,10 @@ static bool ordered_otherwise(const struct leader *d, const struct state *state,
                               const struct plan *waiting)
 {
     const struct admin *admin = state_admin(state);
-    Skein__HostAdmin *const *hosts;
     if (!leader_is_drain_policy(d, waiting->body->policy))
         return false;
-    for (size_t i = admin_hosts(admin, &hosts); i-- > 0;)
-        if ((msec)hosts[i]->since_ms > waiting->made_at)
+    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, admin)
+        if ((msec)host->since_ms > waiting->made_at)
             return true;
     for (size_t i = 0; i < waiting->body->n_moves; i++) {
         const struct plan_move *m = &waiting->body->moves[i];
@@ -237,16 +234,14 @@ static bool contradicted(const struct leader *d, struct evaluator *e, const stru
 static const struct plan *find_for_later(const struct state *state, const struct plan_body *body,
                                          msec wall, struct err *err)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        if (plans[i]->state != SKEIN__PLAN_STATE__PLAN_APPROVED ||
-            strcmp(plans[i]->body->policy, body->policy) != 0 ||
-            state_gate_when(state, plans[i], wall, err) == 0)
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
+        if (p->state != SKEIN__PLAN_STATE__PLAN_APPROVED ||
+            strcmp(p->body->policy, body->policy) != 0 || state_gate_when(state, p, wall, err) == 0)
             continue;
         for (size_t k = 0; k < body->n_moves; k++)
-            for (size_t j = 0; j < plans[i]->body->n_moves; j++)
-                if (plan_move_same_subject(&body->moves[k], &plans[i]->body->moves[j]))
-                    return plans[i];
+            for (size_t j = 0; j < p->body->n_moves; j++)
+                if (plan_move_same_subject(&body->moves[k], &p->body->moves[j]))
+                    return p;
     }
     return NULL;
 }

@@ -57,12 +57,10 @@ static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, s
 /* Counts also the VMs without a mark, such as those that a user has started meanwhile. */
 static bool any_vm_runs(const struct round *r)
 {
-    for (size_t i = 0; i < view_count(r->view); i++) {
-        const struct view_host *h = view_at(r->view, i);
+    FOR_EACH_VIEW_HOST (h, r->view)
         for (size_t k = 0; (h->own || view_reachable(h)) && k < h->n_vms; k++)
             if (h->vms[k]->state != SKEIN__VM_STATE__VM_STOPPED)
                 return true;
-    }
     return false;
 }
 
@@ -70,11 +68,9 @@ static void list_agents(struct round *r)
 {
     r->step.agents = xcalloc(view_count(r->view) + 1, sizeof *r->step.agents);
     r->step.agents[r->step.n_agents++] = r->s->conf->incarnation;
-    for (size_t i = 0; i < view_count(r->view); i++) {
-        const struct view_host *h = view_at(r->view, i);
+    FOR_EACH_VIEW_HOST (h, r->view)
         if (!h->own && view_reachable(h) && h->summary != NULL)
             r->step.agents[r->step.n_agents++] = h->summary->incarnation;
-    }
 }
 
 static void plan_shutdown(struct round *r)
@@ -113,11 +109,9 @@ static bool may_start(const struct round *r, const Skein__VmRecord *vm)
 
 static void plan_start(struct round *r)
 {
-    Skein__VmRecord *const *vms;
     msec idle = r->s->now.mono - r->d->cluster_power.progress_at;
     r->step.ends = true;
-    for (size_t i = 0, n = ha_vms(state_ha(r->state), &vms); i < n; i++) {
-        const Skein__VmRecord *vm = vms[i];
+    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, state_ha(r->state)) {
         if (vm->parking == HA_PARKING(NONE))
             continue;
         r->step.ends = false;

@@ -77,13 +77,12 @@ static const char *choose(const struct leader *d, const struct state *state)
 /* The previous drain policy is not evaluated any more, so nothing else would replace its plan. */
 static void supersede_others(struct leader *d, struct step *s, const struct state *state)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        if (!plan_state_waits(plans[i]->state))
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
+        if (!plan_state_waits(p->state))
             continue;
-        _cleanup_(freep) char *why = leader_drain_objection(d, state, plans[i]->body);
+        _cleanup_(freep) char *why = leader_drain_objection(d, state, p->body);
         if (why != NULL)
-            leader_change(d, s, plans[i], SKEIN__PLAN_STATE__PLAN_SUPERSEDED, why);
+            leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, why);
     }
 }
 

@@ -61,8 +61,7 @@ bool leader_data_fresh(const struct leader *d, const struct step *s, const struc
                        const struct state *state, size_t *ret_fresh, size_t *ret_all)
 {
     size_t fresh = 0, sleep = 0, absent = 0;
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view) {
         fresh += h->detail_mono != 0 && h->detail_mono >= d->trusted_since &&
                  view_fresh(h, s->now, d->conf->stale_after);
         bool sleeps = snapshot_sleeps(h, state, s);
@@ -86,12 +85,11 @@ void leader_outcome(struct question *q, const struct step *s, const char *text)
 /* A drain's own bound on moves at once, where it is the tighter. */
 static void limit_drain(json_t *doc, const struct state *state)
 {
-    Skein__HostAdmin *const *hosts;
     json_t *limits = json_object_get(doc, "limits");
-    for (size_t i = admin_hosts(state_admin(state), &hosts); i-- > 0;)
-        if (hosts[i]->has_concurrency && admin_drains(state_admin(state), hosts[i]->host) &&
-            hosts[i]->concurrency < json_integer_value(json_object_get(limits, "total")))
-            json_object_set_new(limits, "total", json_integer(hosts[i]->concurrency));
+    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, state_admin(state))
+        if (host->has_concurrency && admin_drains(state_admin(state), host->host) &&
+            host->concurrency < json_integer_value(json_object_get(limits, "total")))
+            json_object_set_new(limits, "total", json_integer(host->concurrency));
 }
 
 /* Who asks for a move by name knows that the last one failed. */
@@ -226,10 +224,9 @@ void leader_question_ask(struct question *q, struct step *s, struct evaluation *
 
 static bool sees_alerts(const struct state *state, const char *policy, msec wall)
 {
-    Skein__Alert *const *alerts;
-    for (size_t i = state_alerts(state, &alerts); i-- > 0;)
-        if (state_alert_fires(alerts[i], wall) &&
-            state_admits_alerts(state, alerts[i]->person, alerts[i]->host, policy, wall))
+    FOR_EACH_OF_REVERSED (Skein__Alert, alert, state_alerts, state)
+        if (state_alert_fires(alert, wall) &&
+            state_admits_alerts(state, alert->person, alert->host, policy, wall))
             return true;
     return false;
 }
@@ -276,9 +273,8 @@ static msec settle_time(const struct leader *d, const char *policy)
 
 static bool anything_drains(const struct state *state)
 {
-    Skein__HostAdmin *const *hosts;
-    for (size_t i = admin_hosts(state_admin(state), &hosts); i-- > 0;)
-        if (admin_drains(state_admin(state), hosts[i]->host))
+    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, state_admin(state))
+        if (admin_drains(state_admin(state), host->host))
             return true;
     return false;
 }
@@ -296,9 +292,7 @@ bool leader_lately(const struct step *s, msec wall, msec world_time)
 static const struct plan *settling(const struct leader *d, const struct step *s,
                                    const struct state *state, const char *policy)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
         bool carried_out = p->state == SKEIN__PLAN_STATE__PLAN_SUCCEEDED ||
                            p->state == SKEIN__PLAN_STATE__PLAN_PARTIAL ||
                            p->state == SKEIN__PLAN_STATE__PLAN_FAILED;
@@ -315,10 +309,9 @@ static const struct plan *settling(const struct leader *d, const struct step *s,
 static const struct plan_move *unseen(const struct step *s, const struct view *view,
                                       const struct state *state)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(state, &plans); i-- > 0;)
-        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
-            const struct plan_item *item = &plans[i]->items[k];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
             if (plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
                 item->move->type == PLAN_MIGRATE &&
                 sat_sub(s->now.wall, (msec)item->report->ended_at_ms) < LEADER_SEEN_MS &&
@@ -346,11 +339,9 @@ static const char *untold(const struct leader *d, const struct step *s, const st
 
 const struct plan *leader_find_waiting(const struct state *state, const char *policy)
 {
-    struct plan *const *plans;
-    size_t n = state_plans(state, &plans);
-    for (size_t i = n; i-- > 0;)
-        if (plan_state_waits(plans[i]->state) && strcmp(plans[i]->body->policy, policy) == 0)
-            return plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (plan_state_waits(p->state) && strcmp(p->body->policy, policy) == 0)
+            return p;
     return NULL;
 }
 

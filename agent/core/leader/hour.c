@@ -22,10 +22,8 @@ static unsigned moves_of(const struct plan *p)
 static unsigned moved(const struct leader *d, const struct step *s, const struct state *state,
                       const struct plan *p)
 {
-    struct plan *const *plans;
     unsigned n = 0;
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        const struct plan *o = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (o, state) {
         if (o == p || !counts_for(p, o))
             continue;
         if (o->state == SKEIN__PLAN_STATE__PLAN_APPROVED && leader_busy(d, o->body->id))
@@ -39,11 +37,9 @@ static unsigned moved(const struct leader *d, const struct step *s, const struct
 static unsigned running_vms(const struct view *view)
 {
     unsigned n = 0;
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view)
         for (size_t k = 0; k < h->n_vms; k++)
             n += h->vms[k]->state == SKEIN__VM_STATE__VM_RUNNING;
-    }
     return n;
 }
 

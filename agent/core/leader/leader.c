@@ -342,8 +342,8 @@ static void tend_all(struct leader *d, struct step *s, const struct view *view,
 static bool had_state_before(const struct leader *d, const struct view *view)
 {
     const Skein__HostDetail *own = d->conf->own;
-    for (size_t i = 0; i < view_count(view); i++)
-        if (view_at(view, i)->capability != NULL && view_at(view, i)->capability->was_member)
+    FOR_EACH_VIEW_HOST (host, view)
+        if (host->capability != NULL && host->capability->was_member)
             return true;
     return own != NULL && own->capability != NULL && own->capability->was_member;
 }

@@ -110,8 +110,7 @@ void leader_manual_moves(struct leader *d, struct step *s, const struct view *vi
         return;
     if (d->vm_hosts == NULL)
         d->vm_hosts = json_object();
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view) {
         bool current = !h->gone && (h->detail_mono >= d->trusted_since);
         n_vms += h->n_vms;
         for (size_t k = 0; current && k < h->n_vms; k++)

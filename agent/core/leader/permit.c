@@ -58,8 +58,7 @@ static bool start_is_due(const struct drive *v)
     const struct plan_move *m = v->i->move;
     if (m->definition_digest != NULL)
         return restart_is_due(v);
-    for (size_t i = 0; i < view_count(v->view); i++) {
-        const struct view_host *h = view_at(v->view, i);
+    FOR_EACH_VIEW_HOST (h, v->view) {
         const Skein__VmDetail *vm = view_vm_on(v->view, h->name, m->uuid);
         if (vm == NULL || !vm->has_state || vm->state == SKEIN__VM_STATE__VM_STOPPED || h->gone ||
             !view_fresh(h, v->s->now, v->d->conf->stale_after))
@@ -160,11 +159,9 @@ static struct places count_places(const struct drive *v)
 /* Has it had a permit in a plan that is carried out? Then its arrival is counted, or over. */
 static bool is_moved_by_plan(const struct drive *v, const char *uuid)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(v->state, &plans); i-- > 0;)
-        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves; k++)
-            if (plans[i]->items[k].permit != NULL &&
-                strcmp(plans[i]->items[k].move->uuid, uuid) == 0)
+    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state)
+        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
+            if (p->items[k].permit != NULL && strcmp(p->items[k].move->uuid, uuid) == 0)
                 return true;
     return false;
 }
@@ -192,9 +189,9 @@ static unsigned arrivals_by_hand(const struct drive *v)
 static unsigned departures_by_hand(const struct drive *v)
 {
     unsigned n = 0;
-    for (size_t i = 0; i < view_count(v->view); i++)
-        if (strcmp(view_at(v->view, i)->name, v->i->move->from) != 0)
-            n += moved_by_hand(v, view_at(v->view, i), v->i->move->from);
+    FOR_EACH_VIEW_HOST (host, v->view)
+        if (strcmp(host->name, v->i->move->from) != 0)
+            n += moved_by_hand(v, host, v->i->move->from);
     return n;
 }
 

@@ -78,16 +78,14 @@ static uint64_t shared_hash(const struct placement_model *pm, const struct place
                             bool *wanted)
 {
     uint64_t hash = PLACEMENT_HASH_START;
-    Skein__Rule *const *rules;
-    struct plan *const *plans;
-    for (size_t i = rulebook_rules(state_rulebook(from->state), &rules); i-- > 0;)
-        placement_hash_rule(&hash, rules[i], from->step->now.wall);
-    for (size_t i = state_plans(from->state, &plans); i-- > 0;) {
-        bool running = plan_state_running(plans[i]->state);
-        if (!running && sat_sub(from->step->now.wall, plans[i]->changed_at) > MOVED_MS)
+    FOR_EACH_OF_REVERSED (Skein__Rule, rule, rulebook_rules, state_rulebook(from->state))
+        placement_hash_rule(&hash, rule, from->step->now.wall);
+    FOR_EACH_PLAN_NEWEST_FIRST (p, from->state) {
+        bool running = plan_state_running(p->state);
+        if (!running && sat_sub(from->step->now.wall, p->changed_at) > MOVED_MS)
             continue;
-        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
-            const struct plan_item *item = &plans[i]->items[k];
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
             bool live = running && plan_item_live(item);
             bool moved = plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
                          sat_sub(from->step->now.wall, (msec)item->report->ended_at_ms) < MOVED_MS;
@@ -211,8 +209,7 @@ static void complete_manager_rules(json_t *doc, const struct view *view)
     _cleanup_json_ json_t *vms = json_array(), *complete = json_array(), *by_name = json_object();
     json_t *rule, *rules = json_array();
     const char *name;
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *host = view_at(view, i);
+    FOR_EACH_VIEW_HOST (host, view) {
         bool managed = host->capability != NULL && host->capability->managed != NULL;
         for (size_t k = 0; managed && k < host->n_vms; k++)
             if (host->vms[k]->carried && host->vms[k]->uuid != NULL)

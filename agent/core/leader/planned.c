@@ -42,10 +42,8 @@ static json_t *vm_json(const Skein__VmDetail *vm, const struct plan_move *move)
 /* Changes whenever the set of reserving migrations changes. */
 static uint64_t fingerprint(const struct state *state)
 {
-    struct plan *const *plans;
     uint64_t hash = 1;
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
         for (size_t k = 0; !plan_state_ended(p->state) && k < p->body->n_moves; k++)
             if (reserves(p, &p->items[k])) {
                 placement_hash(&hash, p->body->id, strlen(p->body->id));
@@ -62,13 +60,11 @@ void leader_reserve_planned(const struct leader *d, const struct view *view,
     uint64_t current = fingerprint(state);
     if (current == reservations_planned_version(d->reservations))
         return;
-    struct plan *const *plans;
-    size_t n = state_plans(state, &plans);
     json_t *by_uuid = json_object();
-    for (size_t i = 0; i < n; i++)
-        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
-            const struct plan_move *move = plans[i]->items[k].move;
-            if (!reserves(plans[i], &plans[i]->items[k]))
+    FOR_EACH_PLAN (p, state)
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const struct plan_move *move = p->items[k].move;
+            if (!reserves(p, &p->items[k]))
                 continue;
             const Skein__VmDetail *vm = find_vm(view, move);
             const struct view_host *source = view_find(view, move->from);
@@ -77,7 +73,7 @@ void leader_reserve_planned(const struct leader *d, const struct view *view,
             if (vm != NULL)
                 json_object_set_new(by_uuid, move->uuid,
                                     json_pack("{s:s, s:s, s:o}", "host", move->to, "plan",
-                                              plans[i]->body->id, "vm", vm_json(vm, move)));
+                                              p->body->id, "vm", vm_json(vm, move)));
         }
     reservations_set_planned(d->reservations, by_uuid, current);
 }
@@ -93,9 +89,8 @@ static bool binds_other_plans(const struct plan *p)
 
 bool leader_policy_reserves(const struct state *state, const char *policy)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(state, &plans); i-- > 0;)
-        if (binds_other_plans(plans[i]) && strcmp(plans[i]->body->policy, policy) == 0)
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (binds_other_plans(p) && strcmp(p->body->policy, policy) == 0)
             return true;
     return false;
 }
@@ -119,13 +114,11 @@ static bool is_subject(const struct state *state, const struct purpose *purpose,
 void leader_put_planned(const struct view *view, const struct state *state,
                         const struct purpose *purpose, json_t *snapshot)
 {
-    struct plan *const *plans;
     _cleanup_json_ json_t *list = json_array();
     if (purpose->request != NULL && purpose->request->kind == PLAN_KIND_RESTART)
         return; /* a restart after a failure overrides every plan */
     json_array_extend(list, json_object_get(snapshot, "reservations"));
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
         if (!binds_other_plans(p) ||
             (purpose->policy != NULL && strcmp(p->body->policy, purpose->policy) == 0))
             continue;

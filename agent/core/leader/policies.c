@@ -105,8 +105,7 @@ static void forget_broken(struct evaluator *e, const struct library *l)
 
 static void follow(struct leader *d, const struct library *l)
 {
-    Skein__PolicyRecord *const *records;
-    size_t n = library_records(l, &records), kept = 0;
+    size_t kept = 0;
     for (size_t i = 0; i < d->n_evaluators; i++) {
         if (wanted(d, &d->evaluators[i], l))
             d->evaluators[kept++] = d->evaluators[i];
@@ -116,11 +115,11 @@ static void follow(struct leader *d, const struct library *l)
     d->n_evaluators = kept;
     for (size_t i = 0; i < kept; i++)
         forget_broken(&d->evaluators[i], l);
-    for (size_t i = 0; i < n; i++) {
-        if (proposes(records[i]))
-            add(d, records[i]->name, false, is_drain(records[i]->name));
-        if (runs_in_shadow(records[i]))
-            add(d, records[i]->name, true, false);
+    FOR_EACH_OF (Skein__PolicyRecord, entry, library_records, l) {
+        if (proposes(entry))
+            add(d, entry->name, false, is_drain(entry->name));
+        if (runs_in_shadow(entry))
+            add(d, entry->name, true, false);
     }
 }
 

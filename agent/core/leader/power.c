@@ -54,9 +54,9 @@ const char *leader_waker(const struct drive *v)
         return before;
     if (can_wake(v, v->d->conf->host))
         return v->d->conf->host;
-    for (size_t i = 0; i < view_count(v->view); i++)
-        if (can_wake(v, view_at(v->view, i)->name))
-            return view_at(v->view, i)->name;
+    FOR_EACH_VIEW_HOST (host, v->view)
+        if (can_wake(v, host->name))
+            return host->name;
     return NULL;
 }
 

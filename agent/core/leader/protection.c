@@ -72,26 +72,25 @@ static json_t *medium_obstacle(const Skein__VmRecord *vm, const Skein__VmDefinit
 static void add_vms(const struct state *state, json_t *request, struct start_order *order,
                     json_t *orders)
 {
-    Skein__VmRecord *const *vms;
     json_t *uuids = json_array(), *host_cpu = json_array(), *obstacles = json_object();
-    for (size_t i = 0, n = ha_vms(state_ha(state), &vms); i < n; i++) {
+    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, state_ha(state)) {
         _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
         struct err err;
-        if (!vms[i]->protect ||
-            host_signed_peek(vms[i]->definition, &skein__vm_definition__descriptor, &m, &err) < 0)
+        if (!vm->protect ||
+            host_signed_peek(vm->definition, &skein__vm_definition__descriptor, &m, &err) < 0)
             continue;
         const Skein__VmDefinition *d = (const Skein__VmDefinition *)m;
         if (d->vm == NULL)
             continue;
         if (order != NULL)
-            json_object_set_new(orders, vms[i]->uuid, start_order_describe(order, state, d->vm));
-        if (!protection_covers(vms[i]) && !is_placed(request, vms[i]))
+            json_object_set_new(orders, vm->uuid, start_order_describe(order, state, d->vm));
+        if (!protection_covers(vm) && !is_placed(request, vm))
             continue;
-        json_array_append_new(uuids, json_string(vms[i]->uuid));
+        json_array_append_new(uuids, json_string(vm->uuid));
         if (restart_takes_host_cpu(d))
-            json_array_append_new(host_cpu, json_string(vms[i]->uuid));
+            json_array_append_new(host_cpu, json_string(vm->uuid));
         if (d->local_medium != NULL && d->local_medium_drive != NULL)
-            json_object_set_new(obstacles, vms[i]->uuid, medium_obstacle(vms[i], d));
+            json_object_set_new(obstacles, vm->uuid, medium_obstacle(vm, d));
     }
     json_object_set_new(request, "obstacles", obstacles);
     json_object_set_new(request, "vms", uuids);
@@ -167,10 +166,8 @@ void leader_protection_assume(json_t *snapshot, const struct plan_request *reque
 static uint64_t fingerprint_of(const struct view *view, const struct state *state)
 {
     uint64_t sum = state_index(state);
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view)
         sum = sum * 31 + (view_reachable(h) ? 1 + h->n_vms : 0);
-    }
     return sum;
 }
 

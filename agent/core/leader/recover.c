@@ -45,10 +45,8 @@ static void note_waiting(const struct recovery_round *r, const struct err *failu
 /* True if a VM is due that the last round has not found waiting. */
 static bool has_news(const struct recovery_round *r)
 {
-    Skein__VmRecord *const *down;
-    for (size_t i = ha_down_vms(state_ha(r->state), &down); i-- > 0;)
-        if (json_object_get(r->d->recovery.waiting, down[i]->uuid) == NULL &&
-            recovery_is_due(r, down[i]))
+    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_down_vms, state_ha(r->state))
+        if (json_object_get(r->d->recovery.waiting, vm->uuid) == NULL && recovery_is_due(r, vm))
             return true;
     return false;
 }

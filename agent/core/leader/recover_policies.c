@@ -20,8 +20,8 @@ static char *pairs_text(const struct view *view, const struct restart_vm *vms, s
 {
     _cleanup_json_ json_t *list = json_pack("[{s:b}]", "tag_rules", true);
     *ret_hosts = 0;
-    for (size_t k = 0; k < view_count(view); k++)
-        *ret_hosts += is_candidate(view_at(view, k));
+    FOR_EACH_VIEW_HOST (host, view)
+        *ret_hosts += is_candidate(host);
     for (size_t i = 0; i<n && * ret_hosts> 1 && json_array_size(list) < PAIRS_MAX; i++)
         for (size_t k = 0; vms[i].chosen && k < view_count(view); k++) {
             const char *uuid = vms[i].record->uuid, *host = view_at(view, k)->name;

@@ -37,11 +37,8 @@ void leader_close_request(struct leader *d, struct step *s, const char *nonce, c
 static const Skein__RequestRecord *next_request(struct leader *d, struct step *s,
                                                 const struct state *state)
 {
-    Skein__RequestRecord *const *requests;
-    size_t n = state_requests(state, &requests);
     const Skein__RequestRecord *next = NULL;
-    for (size_t i = 0; i < n; i++) {
-        const Skein__RequestRecord *r = requests[i];
+    FOR_EACH_OF (Skein__RequestRecord, r, state_requests, state) {
         char key[LEADER_KEY_SIZE];
         if (!state_request_open(r)) /* most: asked ten times a second */
             continue;
@@ -73,9 +70,7 @@ static bool touches(const struct plan *p, const char *host)
  * now, so that hosts have yet to tell where their VMs are? */
 static bool returning(const struct step *s, const struct state *state, const char *host)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
         bool ended = plan_state_ended(p->state);
         bool lately = ended && s->now.wall - p->changed_at < LEADER_SEEN_MS;
         bool waits = !ended && strcmp(p->body->class, "restore") == 0;

@@ -153,9 +153,7 @@ static bool is_there(const struct rolling *v, const struct view_host *host)
 /* A plan that has not ended, and takes a VM from this host or to it; or NULL. */
 static const struct plan *find_plan(const struct rolling *v, const char *host, bool running)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(v->state, &plans); i-- > 0;) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state) {
         bool counts = running ? plan_state_running(p->state) : plan_state_waits(p->state);
         for (size_t k = 0; counts && k < p->body->n_moves; k++)
             if (!plan_action_ended(plan_item_state(&p->items[k])) &&

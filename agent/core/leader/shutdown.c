@@ -11,8 +11,7 @@ void leader_shutdowns(struct leader *d, struct step *s, const struct view *view,
     if (s->now.mono < d->shutdowns_at)
         return;
     d->shutdowns_at = s->now.mono + LEADER_EXPLAIN_MS;
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view) {
         Skein__HostShutdown m = SKEIN__HOST_SHUTDOWN__INIT;
         Skein__Entry entry = SKEIN__ENTRY__INIT;
         char key[LEADER_KEY_SIZE];

@@ -49,15 +49,13 @@ static bool may_overlap(const struct drive *v, const struct crossing *c, const s
  * between the hosts. At most two of its migrations overlap, so that each can converge. */
 static bool link_is_busy(const struct drive *v, const struct crossing *c)
 {
-    struct plan *const *plans;
     unsigned running = 0;
-    for (size_t i = state_plans(v->state, &plans); i-- > 0;)
-        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves;
-             k++) {
-            const struct plan_item *o = &plans[i]->items[k];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state)
+        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++) {
+            const struct plan_item *o = &p->items[k];
             if (o != v->i && plan_item_live(o) && o->move->type == PLAN_MIGRATE &&
                 uses_link(v, c, o->move->from, o->move->to) &&
-                (++running > 1 || !may_overlap(v, c, plans[i], o)))
+                (++running > 1 || !may_overlap(v, c, p, o)))
                 return true;
         }
     for (size_t i = 0; i < v->d->n_proposals; i++) {

@@ -80,16 +80,15 @@ static int64_t timeout_s(const struct state *state, const Skein__VmDetail *vm, s
 
 static void index_names(struct start_order *o, const struct state *state)
 {
-    Skein__VmRecord *const *vms;
     if (o->names != NULL && o->names_index == state_index(state))
         return;
     json_decref(o->names);
     o->names = json_object();
     o->names_index = state_index(state);
-    for (size_t i = ha_vms(state_ha(state), &vms); i-- > 0;) {
-        if (json_object_get(o->names, vms[i]->name) == NULL)
-            json_object_set_new(o->names, vms[i]->name, json_array());
-        json_array_append_new(json_object_get(o->names, vms[i]->name), json_string(vms[i]->uuid));
+    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_vms, state_ha(state)) {
+        if (json_object_get(o->names, vm->name) == NULL)
+            json_object_set_new(o->names, vm->name, json_array());
+        json_array_append_new(json_object_get(o->names, vm->name), json_string(vm->uuid));
     }
 }
 

@@ -126,10 +126,9 @@ static int make_body(const struct model *m, const Skein__RequestRecord *request,
 static int check_not_pending(const struct state *state, const char *uuid, const char *name,
                              struct err *err)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        const struct plan_body *body = plans[i]->body;
-        for (size_t k = 0; !plan_state_ended(plans[i]->state) && k < body->n_moves; k++) {
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
+        const struct plan_body *body = p->body;
+        for (size_t k = 0; !plan_state_ended(p->state) && k < body->n_moves; k++) {
             const struct plan_move *m = &body->moves[k];
             if (m->type == PLAN_START &&
                 (strcmp(m->uuid, uuid) == 0 || (name != NULL && strcmp(m->vm, name) == 0)))

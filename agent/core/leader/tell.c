@@ -112,8 +112,7 @@ void leader_tell_others(struct leader *d, struct step *s, const struct view *vie
     d->bulletin_at = s->now.mono + TELL_LOOK_MS;
     bool changed = state_index(state) != d->told_index;
     d->told_index = state_index(state);
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view) {
         if (!view_reachable(h) || step_votes(d->conf, h->name))
             continue;
         struct leader_told *t = told_of(d, h->name);

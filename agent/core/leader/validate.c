@@ -133,11 +133,9 @@ static struct recheck_action *list_actions(const struct leader *d, const struct 
 {
     size_t n = p->body->n_moves, cap = n + 1;
     struct recheck_action *list = xcalloc(cap, sizeof *list);
-    struct plan *const *plans;
     for (size_t i = 0; i < n; i++)
         list[i] = action_of(d, p, &p->items[i]);
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        const struct plan *o = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (o, state) {
         for (size_t k = 0; o != p && plan_state_running(o->state) && k < o->body->n_moves; k++) {
             if (!is_under_way(d, o, &o->items[k]))
                 continue;
@@ -309,11 +307,9 @@ bool leader_knows_fleet(const struct leader *d, const struct step *s, const stru
         return false;
     if (s->now.mono - d->began >= 2 * LEADER_SEEN_MS)
         return true;
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view)
         if (view_reachable(h) && (h->detail_mono == 0 || h->detail_mono < d->trusted_since))
             return false;
-    }
     return true;
 }
 
@@ -322,11 +318,9 @@ bool leader_knows_fleet(const struct leader *d, const struct step *s, const stru
 /* A migration loads both hosts, so their measurements may recover when it has ended. */
 static bool destination_is_migrating(const struct drive *v)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(v->state, &plans); i-- > 0;)
-        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves;
-             k++) {
-            const struct plan_item *o = &plans[i]->items[k];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state)
+        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++) {
+            const struct plan_item *o = &p->items[k];
             if (plan_item_state(o) == SKEIN__ACTION_STATE__ACTION_RUNNING &&
                 (strcmp(o->move->to, v->i->move->to) == 0 ||
                  strcmp(o->move->from, v->i->move->to) == 0))

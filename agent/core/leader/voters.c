@@ -148,11 +148,9 @@ void leader_voters(struct leader *d, struct step *s, const struct view *view,
         return;
     struct voters_host *hosts = xcalloc(view_count(view) + g->n, sizeof *hosts);
     size_t n = 0;
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view)
         if (h->member || group_find(g, h->name) != NULL)
             hosts[n++] = describe(d, s, state, h, h->name);
-    }
     for (size_t i = 0; i < g->n; i++)
         if (view_find(view, g->voters[i].host) == NULL)
             hosts[n++] = describe(d, s, state, NULL, g->voters[i].host);

@@ -159,11 +159,9 @@ json_t *wanted_now(const json_t *health, const struct state *state, msec wall,
                    const char *const *ignored, size_t n_ignored)
 {
     json_t *wanted = json_object();
-    struct plan *const *plans;
     JSON_EACH (item, health)
         put(wanted, json_deep_copy(item), ignored, n_ignored);
-    for (size_t i = 0, n = state_plans(state, &plans); i < n; i++) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN (p, state) {
         msec end = (msec)p->put->expires_at_ms;
         if (plan_state_ended(p->state) && sat_sub(wall, p->changed_at) < EVENT_MS &&
             ran_automatically(p))

@@ -27,19 +27,16 @@ static int by_vm_and_time(const void *a, const void *b)
 static size_t collect(const struct state *st, msec wall, struct ending **ret)
 {
     size_t n = 0, cap = 0;
-    struct plan *const *plans;
-    size_t n_plans = state_plans(st, &plans);
     *ret = NULL;
-    for (size_t i = 0; i < n_plans; i++)
-        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
-            const Skein__ActionReport *r = plans[i]->items[k].report;
+    FOR_EACH_PLAN (p, st)
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const Skein__ActionReport *r = p->items[k].report;
             if (r == NULL || (r->state != FAILED && r->state != SUCCEEDED) ||
-                plan_move_is_power(plans[i]->items[k].move) ||
-                plans[i]->items[k].move->type == PLAN_START ||
+                plan_move_is_power(p->items[k].move) || p->items[k].move->type == PLAN_START ||
                 sat_sub(wall, (msec)r->ended_at_ms) >= BACKOFF_MEMORY_MS)
                 continue;
             ARRAY_RESERVE(*ret, cap, n + 1);
-            (*ret)[n++] = (struct ending){plans[i]->items[k].move, r};
+            (*ret)[n++] = (struct ending){p->items[k].move, r};
         }
     if (n > 0)
         qsort(*ret, n, sizeof **ret, by_vm_and_time);
@@ -101,14 +98,13 @@ static msec closes_at(msec *failed, unsigned n)
 
 void breaker_read(const struct state *st, msec wall, struct breaker *ret)
 {
-    struct plan *const *plans;
-    size_t n = state_plans(st, &plans), cap = 0;
+    size_t cap = 0;
     _cleanup_(freep) msec *failed = NULL;
     *ret = (struct breaker){0};
-    for (size_t i = 0; i < n; i++)
-        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
-            const Skein__ActionReport *r = plans[i]->items[k].report;
-            bool ended = r != NULL && plans[i]->items[k].move->type != PLAN_START && had_begun(r) &&
+    FOR_EACH_PLAN (p, st)
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const Skein__ActionReport *r = p->items[k].report;
+            bool ended = r != NULL && p->items[k].move->type != PLAN_START && had_begun(r) &&
                          plan_action_ended(r->state) &&
                          sat_sub(wall, (msec)r->ended_at_ms) < BREAKER_WINDOW_MS;
             if (!ended)

@@ -173,10 +173,9 @@ static int attach_request(struct state *st, struct plan *p, struct err *err)
 
 static bool has_interrupted_vm(const struct state *st)
 {
-    Skein__VmRecord *const *down;
     struct err err;
-    for (size_t i = ha_down_vms(st->ha, &down); i-- > 0;)
-        if (ha_check_restart(st->ha, down[i], &err) == 0)
+    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_down_vms, st->ha)
+        if (ha_check_restart(st->ha, vm, &err) == 0)
             return true;
     return false;
 }

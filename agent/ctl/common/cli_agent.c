@@ -9,6 +9,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/fd.h"
 #include "proto/base/file_read.h"
 #include "proto/canon.h"
 #include "tls/pki/identity.h"
@@ -90,11 +91,9 @@ static bool is_encrypted(const char *path)
 {
     char line[256];
     bool found = false;
-    FILE *f = fopen(path, "re");
+    _cleanup_(fclosep) FILE *f = fopen(path, "re");
     while (f != NULL && !found && fgets(line, sizeof line, f) != NULL)
         found = strstr(line, "ENCRYPTED") != NULL;
-    if (f != NULL)
-        fclose(f);
     return found;
 }
 

@@ -1,11 +1,11 @@
 /* skein policy test: run the tests beside a policy. */
-#include <dirent.h>
 #include <limits.h>
 #include <stdio.h>
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/worker/worker.h"
+#include "proto/base/fd.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "tls/pki/file.h"
@@ -93,14 +93,12 @@ static int add_policy(const char *dir, const char *file, const char *test, json_
 static int load_files(const char *policy, const char *test, json_t *all, struct err *err)
 {
     _cleanup_(freep) char *dir = path_beside(policy, test != NULL ? "." : "fixtures");
-    DIR *d = opendir(dir);
+    _cleanup_(closedirp) DIR *d = opendir(dir);
     int rc = 0;
     for (struct dirent *e; rc == 0 && d != NULL && (e = readdir(d)) != NULL;)
         if (json_object_size(all) < FIXTURES_MAX)
             rc = test != NULL ? add_policy(dir, e->d_name, test, all, err)
                               : add_fixture(dir, e->d_name, all, err);
-    if (d != NULL)
-        closedir(d);
     return rc;
 }
 

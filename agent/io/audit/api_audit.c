@@ -251,12 +251,9 @@ static void verify(struct api_audit *a, uint64_t token)
 
 static json_t *heads_json(const struct api_audit *a)
 {
-    Skein__AuditHead *const *heads;
-    size_t n = state_heads(a->conf.state, &heads);
     json_t *list = json_array();
-    for (size_t i = 0; i < n; i++) {
-        json_t *doc =
-            json_loadb((const char *)heads[i]->document.data, heads[i]->document.len, 0, NULL);
+    FOR_EACH_OF (Skein__AuditHead, head, state_heads, a->conf.state) {
+        json_t *doc = json_loadb((const char *)head->document.data, head->document.len, 0, NULL);
         if (doc != NULL)
             json_array_append_new(list, doc);
     }

@@ -11,12 +11,12 @@
  * and its upper non-critical and critical thresholds. agent/io/host/bmc.c reads them.
  *
  * Exit status: 0 all was read, 3 a part, 1 nothing. */
-#include <dirent.h>
 #include <freeipmi/freeipmi.h>
 #include <ipmi_monitoring.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include "proto/base/fd.h"
 #include "proto/base/util.h"
 
 #define SESSION_MS 6000    /* of silence: the BMC is gone */
@@ -61,14 +61,12 @@ static size_t last_way(const char *cache)
 {
     unsigned way = 0;
     _cleanup_(freep) char *path = cache[0] != '\0' ? xasprintf("%s/way", cache) : NULL;
-    FILE *f = path != NULL ? fopen(path, "re") : NULL;
+    _cleanup_(fclosep) FILE *f = path != NULL ? fopen(path, "re") : NULL;
     char line[16];
     if (f != NULL && fgets(line, sizeof line, f) != NULL)
         way = (unsigned)strtoul(line, NULL, 10);
     if (way >= ARRAY_SIZE(ways))
         way = 0;
-    if (f != NULL)
-        fclose(f);
     return way;
 }
 
@@ -275,22 +273,17 @@ static bool print_sensors(struct bmc *b, const char *cache, bool *some)
 
 static void remove_folder(const char *path)
 {
-    DIR *dir = opendir(path);
-    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;)
+    FOR_EACH_DIR_ENTRY (e, dir, path)
         unlinkat(dirfd(dir), e->d_name, 0);
-    if (dir != NULL)
-        closedir(dir);
     rmdir(path);
 }
 
 static int read_password(struct bmc *b, const char *path)
 {
-    FILE *f = fopen(path, "re");
+    _cleanup_(fclosep) FILE *f = fopen(path, "re");
     bool good = f != NULL && fgets(b->password, sizeof b->password, f) != NULL;
     if (!good)
         fprintf(stderr, "skein-bmc: cannot read a password from %s\n", path);
-    if (f != NULL)
-        fclose(f);
     b->password[strcspn(b->password, "\r\n")] = '\0';
     return good ? 0 : -1;
 }

@@ -1,6 +1,5 @@
 #include "agent/io/effects/roll_program.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -8,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/io/base/command_run.h"
+#include "proto/base/fd.h"
 #include "proto/base/util.h"
 #include "tls/pki/file.h"
 
@@ -108,15 +108,11 @@ static int check_program(const struct program *p, struct err *err)
 
 static void sweep(const char *folder)
 {
-    DIR *dir = opendir(folder);
     struct stat st;
-    if (dir == NULL)
-        return;
-    for (const struct dirent *e; (e = readdir(dir)) != NULL;)
+    FOR_EACH_DIR_ENTRY (e, dir, folder)
         if (fstatat(dirfd(dir), e->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISREG(st.st_mode) &&
             st.st_mtime < time(NULL) - KEEP_S)
             unlinkat(dirfd(dir), e->d_name, 0);
-    closedir(dir);
 }
 
 static int launch(const struct program *p, struct err *err)

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "proto/base/fd.h"
 #include "proto/base/hash.h"
 #include "proto/base/util.h"
 
@@ -10,11 +11,9 @@
 
 static void read_line(const char *path, char *ret, int size)
 {
-    FILE *file = fopen(path, "re");
+    _cleanup_(fclosep) FILE *file = fopen(path, "re");
     if (file == NULL || fgets(ret, size, file) == NULL)
         ret[0] = '\0';
-    if (file != NULL)
-        fclose(file);
 }
 
 uint64_t boot_identity(void)

@@ -1,7 +1,6 @@
 #include "agent/io/host/device.h"
 
 #include <ctype.h>
-#include <dirent.h>
 #include <glob.h>
 #include <inttypes.h>
 #include <limits.h>
@@ -12,6 +11,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "proto/base/fd.h"
 #include "proto/base/hash.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -31,11 +31,9 @@ __attribute__((format(printf, 3, 4))) static void read_line(char *ret, size_t si
     va_start(args, fmt);
     vsnprintf(path, sizeof path, fmt, args);
     va_end(args);
-    FILE *f = fopen(path, "re");
+    _cleanup_(fclosep) FILE *f = fopen(path, "re");
     if (f == NULL || fgets(ret, (int)size, f) == NULL)
         ret[0] = '\0';
-    if (f != NULL)
-        fclose(f);
     size_t n = strlen(ret), blank = strspn(ret, " \t");
     while (n > 0 && isspace((unsigned char)ret[n - 1]))
         ret[--n] = '\0';
@@ -169,8 +167,7 @@ static void slaves_done(struct slaves *s)
 static void slaves_read(const char *sysfs, const char *name, int depth, struct slaves *ret)
 {
     _cleanup_(freep) char *path = xasprintf("%s/block/%s/slaves", sysfs, name);
-    DIR *dir = opendir(path);
-    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;) {
+    FOR_EACH_DIR_ENTRY (e, dir, path) {
         char uuid[16];
         if (e->d_name[0] == '.' || ret->n == SLAVES_MAX)
             continue;
@@ -180,8 +177,6 @@ static void slaves_read(const char *sysfs, const char *name, int depth, struct s
         ret->shared = ret->shared || ret->last.shared;
         ret->ids[ret->n++] = xstrdup(ret->last.id);
     }
-    if (dir != NULL)
-        closedir(dir);
     qsort(ret->ids, ret->n, sizeof *ret->ids, compare_texts);
 }
 
@@ -341,12 +336,10 @@ bool device_find(const char *sysfs, const char *path, struct device *ret)
 static bool is_built_upon(const char *sysfs, const char *name)
 {
     _cleanup_(freep) char *path = xasprintf("%s/block/%s/holders", sysfs, name);
-    DIR *dir = opendir(path);
+    _cleanup_(closedirp) DIR *dir = opendir(path);
     bool found = false;
     for (const struct dirent *e; dir != NULL && !found && (e = readdir(dir)) != NULL;)
         found = e->d_name[0] != '.';
-    if (dir != NULL)
-        closedir(dir);
     return found;
 }
 
@@ -355,8 +348,7 @@ char **device_list(const char *sysfs, size_t *ret_n)
     char **ids = NULL;
     size_t n = 0, cap = 0, kept = 0;
     _cleanup_(freep) char *path = xasprintf("%s/block", sysfs);
-    DIR *dir = opendir(path);
-    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;) {
+    FOR_EACH_DIR_ENTRY (e, dir, path) {
         struct device d;
         if (e->d_name[0] == '.' || is_built_upon(sysfs, e->d_name))
             continue;
@@ -366,8 +358,6 @@ char **device_list(const char *sysfs, size_t *ret_n)
         ARRAY_RESERVE(ids, cap, n + 1);
         ids[n++] = xstrdup(d.id);
     }
-    if (dir != NULL)
-        closedir(dir);
     if (n > 1)
         qsort(ids, n, sizeof *ids, compare_texts);
     for (size_t i = 0; i < n; i++) {
@@ -384,14 +374,11 @@ uint64_t device_names(const char *sysfs)
 {
     uint64_t sum = 0;
     _cleanup_(freep) char *path = xasprintf("%s/block", sysfs);
-    DIR *dir = opendir(path);
-    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;) {
+    FOR_EACH_DIR_ENTRY (e, dir, path) {
         uint64_t hash = UINT64_C(14695981039346656037); /* FNV-1a; summed up, as the order varies */
         for (const char *c = e->d_name; *c != '\0'; c++)
             hash = (hash ^ (unsigned char)*c) * UINT64_C(1099511628211);
         sum += hash;
     }
-    if (dir != NULL)
-        closedir(dir);
     return sum;
 }

@@ -1,10 +1,10 @@
 /* Chips on a bus that libsensors does not know, such as ARM's SCMI: the kernel's own files say all
  * that is needed. */
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 
 #include "agent/io/host/hwmon.h"
+#include "proto/base/fd.h"
 #include "proto/base/util.h"
 
 #define CHANNELS 64 /* of one kind: firmware names a few dozen */
@@ -60,10 +60,7 @@ static void read_channels(const char *folder, const char *chip, enum sensor_kind
 
 void hwmon_read_others(const char *root, bool (*has)(const char *path), struct sensor_list *list)
 {
-    DIR *dir = opendir(root);
-    if (dir == NULL)
-        return;
-    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+    FOR_EACH_DIR_ENTRY (e, dir, root) {
         char name[64];
         _cleanup_(freep) char *folder = xasprintf("%s/%s", root, e->d_name);
         if (strncmp(e->d_name, "hwmon", 5) != 0 || has(folder) ||
@@ -73,5 +70,4 @@ void hwmon_read_others(const char *root, bool (*has)(const char *path), struct s
         read_channels(folder, chip, SENSOR_CELSIUS, list);
         read_channels(folder, chip, SENSOR_WATTS, list);
     }
-    closedir(dir);
 }

@@ -74,15 +74,14 @@ static bool is_of_interest(const struct plan *p)
 static const struct plan *next_plan(const struct state *state, const struct place *after,
                                     struct place *ret)
 {
-    struct plan *const *plans;
     const struct plan *next = NULL;
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        struct place at = {.at = plans[i]->changed_at};
-        snprintf(at.plan, sizeof at.plan, "%s", plans[i]->body->id);
-        if (!is_of_interest(plans[i]) || compare(&at, after) <= 0 ||
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
+        struct place at = {.at = p->changed_at};
+        snprintf(at.plan, sizeof at.plan, "%s", p->body->id);
+        if (!is_of_interest(p) || compare(&at, after) <= 0 ||
             (next != NULL && compare(&at, ret) >= 0))
             continue;
-        next = plans[i];
+        next = p;
         *ret = at;
     }
     return next;

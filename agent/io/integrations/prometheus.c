@@ -282,10 +282,8 @@ json_t *prometheus_results(const struct prometheus *p)
 static uint64_t fleet_size(const struct view *view, enum external_scope scope)
 {
     uint64_t size = 1;
-    for (size_t i = 0; i < view_count(view); i++) {
-        const struct view_host *h = view_at(view, i);
+    FOR_EACH_VIEW_HOST (h, view)
         size += scope == EXTERNAL_VM ? h->n_vms : 1u + (h->capability != NULL);
-    }
     return size;
 }
 

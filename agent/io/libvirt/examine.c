@@ -6,6 +6,7 @@
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/rbd.h"
+#include "proto/base/fd.h"
 #include "tls/pki/file.h"
 
 static void examine_pools(virConnectPtr conn, struct hv_findings *f)
@@ -92,10 +93,8 @@ static void examine_sensors(struct sensors *sensors, struct hv_findings *f)
 static void examine_postcopy(virConnectPtr conn, struct hv_findings *f)
 {
     unsigned long libvirt = 0, qemu = 0;
-    FILE *file = fopen("/proc/sys/vm/unprivileged_userfaultfd", "re");
+    _cleanup_(fclosep) FILE *file = fopen("/proc/sys/vm/unprivileged_userfaultfd", "re");
     bool allowed = file == NULL || fgetc(file) != '0';
-    if (file != NULL)
-        fclose(file);
     virConnectGetLibVersion(conn, &libvirt);
     virConnectGetVersion(conn, &qemu);
     bool device = libvirt >= UFFD_LIBVIRT && qemu >= UFFD_QEMU && file_exists("/dev/userfaultfd");

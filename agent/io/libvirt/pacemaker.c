@@ -1,12 +1,12 @@
 /* libvirt/pacemaker.c - which VMs of this host are resources of Pacemaker's. It leaves no trace in
  * their definitions. Its configuration is a file on each of its hosts, which this agent may not be
  * allowed to read; and for each VM that it runs here, its agent for them keeps a file. */
-#include <dirent.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/libvirt/host.h"
+#include "proto/base/fd.h"
 #include "proto/base/util.h"
 
 #define CIB "/var/lib/pacemaker/cib/cib.xml"
@@ -85,8 +85,7 @@ void pacemaker_done(struct pacemaker *p)
 static void read_states(struct pacemaker *p)
 {
     static const char start[] = "VirtualDomain-", end[] = "-emu.state";
-    DIR *dir = opendir(STATES);
-    for (const struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;) {
+    FOR_EACH_DIR_ENTRY (e, dir, STATES) {
         size_t n = strlen(e->d_name), around = sizeof start + sizeof end - 2;
         if (n <= around || strncmp(e->d_name, start, sizeof start - 1) != 0 ||
             strcmp(e->d_name + n - sizeof end + 1, end) != 0)
@@ -97,8 +96,6 @@ static void read_states(struct pacemaker *p)
         if (clean != NULL)
             strings_add(&p->vms, &p->n, clean);
     }
-    if (dir != NULL)
-        closedir(dir);
 }
 
 static int64_t changed_at(const char *path)

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "planner/core/model/arena.h"
+#include "proto/base/fd.h"
 #include "proto/base/util.h"
 
 #define DIRECTORY "/usr/share/zoneinfo"
@@ -132,11 +133,9 @@ static int by_name(const void *a, const void *b)
 
 static void read_version(void)
 {
-    FILE *file = fopen(INDEX, "re");
+    _cleanup_(fclosep) FILE *file = fopen(INDEX, "re");
     if (file == NULL || fscanf(file, "# version %15[0-9a-z]", db.version) != 1)
         snprintf(db.version, sizeof db.version, "unknown");
-    if (file != NULL)
-        fclose(file);
 }
 
 void tzdata_refresh(void)

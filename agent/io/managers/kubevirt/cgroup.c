@@ -1,12 +1,12 @@
 #include "agent/io/managers/kubevirt/cgroup.h"
 
 #include <ctype.h>
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #include "agent/io/host/probe.h"
+#include "proto/base/fd.h"
 #include "proto/base/util.h"
 
 #define TEXT_MAX 8192 /* memory.stat has 2 KB, and a launcher's pod a dozen processes */
@@ -113,7 +113,7 @@ static char **list_folders(struct tree *t, const char *folder)
     _cleanup_(freep) char *path = xasprintf("%s/%s", t->cpu, folder);
     char **folders = NULL;
     size_t n = 0, cap = 0;
-    DIR *dir = opendir(path);
+    _cleanup_(closedirp) DIR *dir = opendir(path);
     if (dir == NULL)
         note_errno(t);
     for (struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;)
@@ -121,8 +121,6 @@ static char **list_folders(struct tree *t, const char *folder)
             ARRAY_RESERVE(folders, cap, n + 1);
             folders[n++] = xasprintf("%s/%s", folder, e->d_name);
         }
-    if (dir != NULL)
-        closedir(dir);
     ARRAY_RESERVE(folders, cap, n + 1);
     folders[n] = NULL;
     return folders;
