@@ -163,8 +163,7 @@ static void do_audited(void *arg, const json_t *record)
         _cleanup_(freep) char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
         buf_addf(&line, " %s=%s", key, text != NULL ? text : "?");
     }
-    log_info("%s%s", json_string_value(json_object_get(record, "event")),
-             line.len > 0 ? line.data : "");
+    log_info("%s%s", text_at(record, "event"), line.len > 0 ? line.data : "");
 }
 
 static void open_recorder(struct agent *a)

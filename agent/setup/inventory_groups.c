@@ -6,6 +6,7 @@
 #include "proto/base/names.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define DEPTH_MAX 32
 #define MEMBERSHIPS_MAX 2000000 /* direct and indirect: 10,000 hosts in 200 groups each */
@@ -116,8 +117,7 @@ static struct group *find_group(const struct tree *t, const char *name)
 
 static long priority_of(const json_t *group)
 {
-    const char *text = json_string_value(
-        json_object_get(json_object_get(group, "vars"), "ansible_group_priority"));
+    const char *text = text_at(group, "vars.ansible_group_priority");
     return text != NULL ? strtol(text, NULL, 10) : 1;
 }
 
@@ -242,9 +242,7 @@ static json_t *list_hosts(const struct tree *t)
     json_t *hosts = json_object();
     for (size_t i = 0; i < t->n; i++)
         JSON_EACH_MEMBER (name, own, json_object_get(t->groups[i].members, "hosts")) {
-            if (json_object_get(hosts, name) == NULL)
-                json_object_set_new(hosts, name, json_object());
-            json_object_set_nocheck(json_object_get(hosts, name), t->groups[i].name, own);
+            json_object_set_nocheck(json_put_object(hosts, name), t->groups[i].name, own);
         }
     return hosts;
 }

@@ -87,8 +87,7 @@ static bool held(const struct checker *c, const json_t *vm)
 {
     msec until;
     const char *s = text(vm, "hold_until");
-    if (json_is_true(json_object_get(vm, "hold_after_move")) &&
-        strcmp(text(c->body, "class"), "thermal") == 0)
+    if (flag_at(vm, "hold_after_move") && strcmp(text(c->body, "class"), "thermal") == 0)
         return false;
     return s[0] != '\0' && !c->override && time_parse(s, &until, NULL) == 0 && until > c->now;
 }
@@ -96,7 +95,7 @@ static bool held(const struct checker *c, const json_t *vm)
 static bool has_fixed_device(const json_t *vm)
 {
     JSON_EACH (d, json_object_get(vm, "devices"))
-        if (!json_is_true(json_object_get(d, "migratable")))
+        if (!flag_at(d, "migratable"))
             return true;
     return false;
 }
@@ -113,8 +112,8 @@ static const char *why_fixed(const struct checker *c, int v, bool offline)
 {
     const struct w_vm *vm = &c->w.vms[v];
     const char *state = vm->at < 0 ? NULL : c->w.hosts[vm->at].state;
-    bool paused = strcmp(text(vm->json, "state"), "paused") == 0 &&
-                  json_is_true(json_object_get(vm->json, "paused_by_user"));
+    bool paused =
+        strcmp(text(vm->json, "state"), "paused") == 0 && flag_at(vm->json, "paused_by_user");
     if (strcmp(paused ? "running" : text(vm->json, "state"), offline ? "stopped" : "running") != 0)
         return offline ? "the VM is not shut off" : "the VM is not running";
     if (!offline && (vm->memory < 0 || vm->vcpus < 0))
@@ -170,7 +169,7 @@ static void check_site(struct checker *c, const char *id, int from, int to, bool
 
 static void check_migration(struct checker *c, const char *id, const json_t *a)
 {
-    const char *name = text(a, "vm"), *uuid = json_string_value(json_object_get(a, "uuid"));
+    const char *name = text(a, "vm"), *uuid = text_at(a, "uuid");
     int v = world_vm(&c->w, name, uuid);
     int from = world_host(&c->w, text(a, "from")), to = world_host(&c->w, text(a, "to"));
     const json_t *parameters = json_object_get(a, "parameters");
@@ -214,7 +213,7 @@ static void check_migration(struct checker *c, const char *id, const json_t *a)
  * leave. */
 static void check_start(struct checker *c, const char *id, const json_t *a)
 {
-    const char *name = text(a, "vm"), *uuid = json_string_value(json_object_get(a, "uuid"));
+    const char *name = text(a, "vm"), *uuid = text_at(a, "uuid");
     int v = world_vm(&c->w, name, uuid), to = world_host(&c->w, text(a, "to"));
     if (v < 0 || to < 0) {
         find(c, id, FIT_PLACE, "VM %s or host %s is not in the snapshot", name, text(a, "to"));
@@ -257,7 +256,7 @@ static bool policy_may_stop(const struct checker *c, const json_t *vm)
  * taking its room: nothing may rest on its being gone. */
 static void check_in_place(struct checker *c, const char *id, const json_t *a, const char *type)
 {
-    const char *name = text(a, "vm"), *uuid = json_string_value(json_object_get(a, "uuid"));
+    const char *name = text(a, "vm"), *uuid = text_at(a, "uuid");
     int v = world_vm(&c->w, name, uuid);
     int from = world_host(&c->w, text(a, "from")), to = world_host(&c->w, text(a, "to"));
     if (v < 0 || from < 0 || from != to || c->w.vms[v].at != from) {
@@ -286,7 +285,7 @@ static void check_in_place(struct checker *c, const char *id, const json_t *a, c
 /* A disk goes to another pool of its host: the VM stays, and only a person asks for that. */
 static void check_copy(struct checker *c, const char *id, const json_t *a)
 {
-    const char *name = text(a, "vm"), *uuid = json_string_value(json_object_get(a, "uuid"));
+    const char *name = text(a, "vm"), *uuid = text_at(a, "uuid");
     const json_t *parameters = json_object_get(a, "parameters");
     int v = world_vm(&c->w, name, uuid), at = world_host(&c->w, text(a, "from"));
     bool found = false;
@@ -332,7 +331,7 @@ static void check_power(struct checker *c, const char *id, const json_t *a, bool
     } else {
         if (!is_empty(c, h))
             find(c, id, FIT_ORDER, "%s is not empty before this step", c->w.hosts[h].name);
-        if (json_is_true(json_object_get(c->w.hosts[h].json, "voter")))
+        if (flag_at(c->w.hosts[h].json, "voter"))
             find(c, id, FIT_ORDER, "%s is a voter", c->w.hosts[h].name);
         c->standby[h] = true;
     }
@@ -425,8 +424,8 @@ static void check_physical(struct checker *c, int h)
 static void check_pages(struct checker *c, int h, const json_t *pool)
 {
     const struct world *w = &c->w;
-    int64_t size = json_integer_value(json_object_get(pool, "size_kib"));
-    int64_t left = json_integer_value(json_object_get(pool, "free"));
+    int64_t size = integer_of(pool, "size_kib");
+    int64_t left = integer_of(pool, "free");
     for (int v = 0; v < w->n_vms; v++) {
         const struct w_vm *vm = &w->vms[v];
         if (!vm->counts || vm->page_kib != size)

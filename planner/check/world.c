@@ -6,6 +6,7 @@
 #include "proto/base/failure_domain.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 static const char *text(const json_t *o, const char *key)
 {
@@ -212,9 +213,7 @@ static json_t *group_members(const struct world *w, const struct w_rule *r, cons
             tag != NULL ? text(json_object_get(vm, "tags"), tag) : text(vm, "owner");
         if (value == NULL)
             continue;
-        if (json_object_get(groups, value) == NULL)
-            json_object_set_new(groups, value, json_array());
-        json_array_append_new(json_object_get(groups, value), json_integer(r->vms[i]));
+        json_array_append_new(json_put_array(groups, value), json_integer(r->vms[i]));
     }
     return groups;
 }
@@ -256,8 +255,7 @@ static int look_up(const json_t *index, const char *name)
 static void enter(json_t *index, const char *name, int number)
 {
     if (name != NULL)
-        json_object_set_new(index, name,
-                            json_integer(json_object_get(index, name) == NULL ? number : -1));
+        json_put_integer(index, name, json_object_get(index, name) == NULL ? number : -1);
 }
 
 int world_host(const struct world *w, const char *name)

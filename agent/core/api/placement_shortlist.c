@@ -145,8 +145,7 @@ json_t *shortlist_context(const struct shortlist *s, const struct place_job *job
 static void keep_judged(json_t *ranking, const json_t *judged)
 {
     for (size_t i = json_array_size(ranking); i-- > 0;)
-        if (!json_lists(judged,
-                        json_string_value(json_object_get(json_array_get(ranking, i), "host"))))
+        if (!json_lists(judged, text_at(json_array_get(ranking, i), "host")))
             json_array_remove(ranking, i);
 }
 
@@ -170,11 +169,11 @@ enum shortlist_outcome shortlist_decide(struct shortlist *s, struct place_job *j
 {
     const json_t *terms = json_object_get(notes, "terms");
     const json_t *judged = json_object_get(terms, "hosts");
-    bool guarded = json_is_true(json_object_get(notes, "guarded"));
+    bool guarded = flag_at(notes, "guarded");
     /* A guard judges each VM of a group with the earlier ones in place. */
     if (!json_is_array(judged) || (guarded && s->n_vms > 1))
         return SHORTLIST_TOO_SHORT;
-    if (json_is_true(json_object_get(notes, "needs_racks")) && s->racks == NULL)
+    if (flag_at(notes, "needs_racks") && s->racks == NULL)
         return add_racks(s, job) ? SHORTLIST_EXTENDED : SHORTLIST_TOO_SHORT;
     if (!json_is_false(json_object_get(notes, "needs_cluster")))
         return SHORTLIST_TOO_SHORT;

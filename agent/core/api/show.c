@@ -13,6 +13,7 @@
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define PLANS_LIMIT 100 /* of a list, when the caller names no limit */
 
@@ -66,38 +67,35 @@ static json_t *host_json(const struct api_context *c, const struct view_host *ho
     const Skein__HostSummary *s = host->summary;
     msec silence = view_silence(host, c->step->now);
     bool own = strcmp(host->name, c->step->conf->host) == 0;
-    json_object_set_new(o, "linked", json_boolean(own || host->linked));
-    json_object_set_new(o, "alive", json_boolean(own || (host->member && !host->gone)));
+    json_put_flag(o, "linked", own || host->linked);
+    json_put_flag(o, "alive", own || (host->member && !host->gone));
     if (host->capability != NULL && host->capability->api_url != NULL)
-        json_object_set_new(o, "api_url", json_string(host->capability->api_url));
-    json_object_set_new(o, "suspected", json_boolean(host->suspected));
-    json_object_set_new(o, "planner", json_boolean(strcmp(host->name, c->leader) == 0));
+        json_put_string(o, "api_url", host->capability->api_url);
+    json_put_flag(o, "suspected", host->suspected);
+    json_put_flag(o, "planner", strcmp(host->name, c->leader) == 0);
     json_object_set_new(o, "age_seconds", silence < 0 ? json_null() : json_integer(silence / 1000));
     /* Only the leader receives changes of another host's pools, huge pages and tags. */
-    json_object_set_new(
-        o, "stale",
-        json_boolean(!own && (!api_leads(c) || host->detail_mono == 0 ||
-                              !view_fresh(host, c->step->now, c->step->conf->stale_after))));
+    json_put_flag(o, "stale",
+                  !own && (!api_leads(c) || host->detail_mono == 0 ||
+                           !view_fresh(host, c->step->now, c->step->conf->stale_after)));
     int64_t recorded =
         remembered_count(c->state != NULL ? state_ha(c->state) : NULL, host, c->step->conf);
     if (recorded >= 0)
-        json_object_set_new(o, "vms", json_integer(recorded));
+        json_put_integer(o, "vms", recorded);
     else if (s != NULL && s->has_vms)
-        json_object_set_new(o, "vms", json_integer(s->vms));
+        json_put_integer(o, "vms", s->vms);
     json_t *memory = json_object_get(o, "memory");
     if (s != NULL && s->has_memory_allocated_mib)
-        json_object_set_new(
-            memory, "allocated_mib",
-            json_integer((json_int_t)MIN(s->memory_allocated_mib, (uint64_t)INT64_MAX)));
+        json_put_integer(memory, "allocated_mib",
+                         (json_int_t)MIN(s->memory_allocated_mib, (uint64_t)INT64_MAX));
     if (s != NULL && s->has_memory_total_mib && host->capability != NULL)
-        json_object_set_new(memory, "capacity_mib",
-                            json_integer(memory_capacity_mib(s, host->capability)));
+        json_put_integer(memory, "capacity_mib", memory_capacity_mib(s, host->capability));
     if (s != NULL && s->has_in_flight)
-        json_object_set_new(o, "in_flight", json_integer(s->in_flight));
+        json_put_integer(o, "in_flight", s->in_flight);
     if (s != NULL && s->witness)
         json_object_set_new(o, "witness", json_true());
     if (s != NULL && s->has_hypervisor_ok)
-        json_object_set_new(o, "hypervisor_ok", json_boolean(s->hypervisor_ok));
+        json_put_flag(o, "hypervisor_ok", s->hypervisor_ok);
     if (s != NULL && s->has_trust)
         json_object_set_new(
             o, "trust",
@@ -173,18 +171,17 @@ static json_t *progress_json(const Skein__Progress *p)
 
     for (size_t i = 0; i < ARRAY_SIZE(numbers); i++)
         if (numbers[i].has && numbers[i].value <= INT64_MAX)
-            json_object_set_new(o, numbers[i].key, json_integer((json_int_t)numbers[i].value));
+            json_put_integer(o, numbers[i].key, numbers[i].value);
     if (p->has_dirty_milli_mib_s)
         json_object_set_new(o, "dirty_mib_s", canon_milli(p->dirty_milli_mib_s));
     if (p->has_bandwidth_milli_mib_s)
         json_object_set_new(o, "bandwidth_mib_s", canon_milli(p->bandwidth_milli_mib_s));
     if (p->phase != NULL)
-        json_object_set_new(o, "phase", json_string(p->phase));
+        json_put_string(o, "phase", p->phase);
     if (p->has_remaining_mib && p->has_bandwidth_milli_mib_s && p->bandwidth_milli_mib_s > 0 &&
         p->remaining_mib < INT64_MAX / 1000000)
-        json_object_set_new(
-            o, "eta_ms",
-            json_integer((json_int_t)(p->remaining_mib * 1000000 / p->bandwidth_milli_mib_s)));
+        json_put_integer(o, "eta_ms",
+                         (json_int_t)(p->remaining_mib * 1000000 / p->bandwidth_milli_mib_s));
     return o;
 }
 

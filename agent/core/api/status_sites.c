@@ -134,8 +134,7 @@ static void put_next_window(const struct api_context *c, json_t *drain)
     msec now = moment_world(&c->step->now);
     struct site_windows windows;
     struct err ignored;
-    if (site_windows_parse(json_string_value(json_object_get(link, "windows")), &windows,
-                           &ignored) < 0 ||
+    if (site_windows_parse(text_at(link, "windows"), &windows, &ignored) < 0 ||
         window_open(windows.items, windows.n, now))
         return;
     msec opens_at = site_windows_next(&windows, now, 1);

@@ -103,10 +103,9 @@ static void add(json_t *health, enum check check, const char *host, json_t *mess
     const char *code = health_check(check)->code;
     size_t n = 0;
     JSON_EACH (other, health) {
-        if (strcmp(json_string_value(json_object_get(other, "code")), code) != 0)
+        if (strcmp(text_at(other, "code"), code) != 0)
             continue;
-        if (++n == FINDINGS_MAX ||
-            strcmp(json_string_value(json_object_get(other, "about")), host) == 0) {
+        if (++n == FINDINGS_MAX || strcmp(text_at(other, "about"), host) == 0) {
             json_decref(message);
             return;
         }

@@ -6,6 +6,7 @@
 #include "proto/base/names.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define NAME_MAX_LEN 63
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
@@ -90,7 +91,7 @@ static int read_vector(enum external_scope scope, const json_t *result, json_t *
 
 int external_read(enum external_scope scope, const json_t *data, json_t **ret, struct err *err)
 {
-    const char *type = json_string_value(json_object_get(data, "resultType"));
+    const char *type = text_at(data, "resultType");
     const json_t *result = json_object_get(data, "result");
     _cleanup_json_ json_t *values = json_object();
     if (type != NULL && strcmp(type, "scalar") == 0 && scope == EXTERNAL_CLUSTER)
@@ -172,9 +173,7 @@ static void put_value(json_t *object, const char *name, const json_t *value)
 {
     if (!json_is_integer(value))
         return;
-    if (json_object_get(object, "external") == NULL)
-        json_object_set_new(object, "external", json_object());
-    json_object_set_new(json_object_get(object, "external"), name,
+    json_object_set_new(json_put_object(object, "external"), name,
                         canon_milli(json_integer_value(value)));
 }
 
@@ -198,7 +197,7 @@ void external_put(json_t *snapshot, json_t *results, msec mono)
         enum external_scope scope = EXTERNAL_CLUSTER;
         const char *name = external_name(key, &scope);
         const json_t *values = json_object_get(result, "values");
-        if (name == NULL || mono >= json_integer_value(json_object_get(result, "expires")))
+        if (name == NULL || mono >= integer_of(result, "expires"))
             continue;
         if (scope == EXTERNAL_CLUSTER)
             put_value(snapshot, name, json_object_get(values, ""));

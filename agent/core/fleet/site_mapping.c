@@ -60,11 +60,9 @@ static int make(const struct site_mapping_facts *facts, const struct site_map_mo
         sites_find_link(links, from, sites_of_host(sites, facts->view, move->to.name));
     if (link == NULL)
         return 0;
-    const struct site_rules rules = {json_string_value(json_object_get(link, "networks")),
-                                     json_string_value(json_object_get(link, "pools")),
-                                     json_string_value(json_object_get(link, "replicated")),
-                                     strcmp(json_string_value(json_object_get(link, "a")), from) !=
-                                         0};
+    const struct site_rules rules = {text_at(link, "networks"), text_at(link, "pools"),
+                                     text_at(link, "replicated"),
+                                     strcmp(text_at(link, "a"), from) != 0};
     return site_map_make(&rules, move, ret, err);
 }
 

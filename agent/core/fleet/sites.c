@@ -12,6 +12,7 @@
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 #define SITES_PREFIX "sites."
 #define LINKS_PREFIX "links."
@@ -210,7 +211,7 @@ void sites_add_to_hosts(const struct settings *settings, const struct state *sta
             continue;
         json_t *failover = json_object_get(json_object_get(sites, site), "failover");
         json_t *to_site = json_object_get(sites_drain_of(drains, name), "to_site");
-        json_object_set_new(host, "site", json_string(site));
+        json_put_string(host, "site", site);
         if (failover != NULL)
             json_object_set(host, "failover_site", failover);
         if (to_site != NULL)
@@ -248,13 +249,12 @@ json_t *sites_links(const struct settings *settings)
         }
         enum site_map_kind kind;
         _cleanup_(freep) char *list = NULL;
-        bool swap = strcmp(text_of(link, "a"), k.site) != 0;
+        bool swap = !has_text(link, "a", k.site);
         if (strcmp(k.field, "mbps") == 0)
-            json_object_set_new(link, "mbps",
-                                json_integer(parse_mbps(json_string_value(value), &err)));
+            json_put_integer(link, "mbps", parse_mbps(json_string_value(value), &err));
         else if (find_map_kind(k.field, &kind) &&
                  site_rules_normalise(kind, json_string_value(value), swap, &list, &err) == 0)
-            json_object_set_new(link, k.field, json_string(list));
+            json_put_string(link, k.field, list);
         else
             json_object_set(link, "windows", value);
     }
@@ -282,7 +282,7 @@ void sites_add_round_trips(const json_t *sites, const struct view *view, const c
             }
             const json_t *known = json_object_get(link, "round_trip_ms");
             if (known == NULL || json_integer_value(known) > trip->ms)
-                json_object_set_new(link, "round_trip_ms", json_integer(trip->ms));
+                json_put_integer(link, "round_trip_ms", trip->ms);
         }
     }
 }
@@ -302,9 +302,8 @@ void sites_add_disk_sizes(const struct view *view, json_t *vms)
         }
         if (n < 2)
             continue;
-        json_object_set_new(o, "local_disks", json_integer(n));
-        json_object_set_new(o, "largest_disk_mib",
-                            json_integer((json_int_t)MIN(largest, (uint64_t)INT32_MAX)));
+        json_put_integer(o, "local_disks", n);
+        json_put_integer(o, "largest_disk_mib", (json_int_t)MIN(largest, (uint64_t)INT32_MAX));
     }
 }
 
@@ -323,12 +322,12 @@ json_t *sites_drains(const struct state *state, msec wall)
             continue;
         _cleanup_json_ json_t *o =
             json_loadb((const char *)v->command.data, v->command.len, 0, NULL);
-        if (strcmp(text_of(o, "type"), SITE_DRAIN_TYPE) != 0)
+        if (!has_text(o, "type", SITE_DRAIN_TYPE))
             continue;
-        json_object_set_new(o, "digest", json_string(v->key));
-        json_object_set_new(o, "person", json_string(v->person));
-        json_object_set_new(o, "since_ms", json_integer((json_int_t)v->at_ms));
-        json_object_set_new(o, "expires_at_ms", json_integer((json_int_t)v->expires_at_ms));
+        json_put_string(o, "digest", v->key);
+        json_put_string(o, "person", v->person);
+        json_put_integer(o, "since_ms", v->at_ms);
+        json_put_integer(o, "expires_at_ms", v->expires_at_ms);
         json_object_set(drains, text_of(o, "site"), o);
     }
     return drains;

@@ -1,13 +1,14 @@
 /* snapshot_alerts.c - alerts in a snapshot: a policy sees those that a standing order lets in. */
 #include "agent/core/fleet/snapshot_priv.h"
 #include "agent/core/state/state.h"
+#include "proto/json_write.h"
 
 json_t *snapshot_alert(const Skein__Alert *alert, const struct moment *now)
 {
     json_t *o = json_object(), *labels = json_object();
     for (size_t i = 0; i < alert->n_labels; i++)
         put_text(labels, alert->labels[i]->key, alert->labels[i]->value);
-    const char *name = json_string_value(json_object_get(labels, "alertname"));
+    const char *name = text_at(labels, "alertname");
     put_text(o, "name", name != NULL ? name : "alert");
     put_time(o, "since", true, in_world(now, alert->since_ms));
     json_object_set_new(o, "labels", labels);
@@ -17,11 +18,9 @@ json_t *snapshot_alert(const Skein__Alert *alert, const struct moment *now)
 static void put_alert(json_t *hosts, const Skein__Alert *alert, const struct moment *now)
 {
     JSON_EACH (host, hosts) {
-        if (strcmp(json_string_value(json_object_get(host, "name")), alert->host) != 0)
+        if (strcmp(text_at(host, "name"), alert->host) != 0)
             continue;
-        if (json_object_get(host, "alerts") == NULL)
-            json_object_set_new(host, "alerts", json_array());
-        json_array_append_new(json_object_get(host, "alerts"), snapshot_alert(alert, now));
+        json_array_append_new(json_put_array(host, "alerts"), snapshot_alert(alert, now));
     }
 }
 

@@ -5,6 +5,7 @@
 #include "proto/base/sorted.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 /* The leader makes snapshots in its main loop. A host that has a file of the same name is checked
  * in this many cases. The destination itself refuses in all others, after the approval. */
@@ -33,9 +34,7 @@ static json_t *add_file(json_t *o, const char *disk, const char *path, const cha
     json_t *file =
         json_pack("{s:s*, s:s, s:s*, s:I, s:b}", "disk", disk, "path", path, "pool", pool, "mib",
                   (json_int_t)MIN(mib, (uint64_t)INT32_MAX), "deleted", is_deleted);
-    if (json_object_get(o, "files") == NULL)
-        json_object_set_new(o, "files", json_array());
-    json_array_append_new(json_object_get(o, "files"), file);
+    json_array_append_new(json_put_array(o, "files"), file);
     return file;
 }
 
@@ -152,9 +151,7 @@ struct subject {
 
 static void add_refusal(json_t *o, const char *host, const struct err *why)
 {
-    if (json_object_get(o, "copy_refusals") == NULL)
-        json_object_set_new(o, "copy_refusals", json_array());
-    json_array_append_new(json_object_get(o, "copy_refusals"),
+    json_array_append_new(json_put_array(o, "copy_refusals"),
                           json_sprintf("%s %s", host, why->msg));
 }
 
@@ -232,8 +229,8 @@ static bool may_have_files(const json_t *o)
 void snapshot_files_add(struct snapshot_files *files, json_t *vms)
 {
     JSON_EACH (o, vms) {
-        const char *host = json_string_value(json_object_get(o, "host"));
-        const char *uuid = json_string_value(json_object_get(o, "uuid"));
+        const char *host = text_at(o, "host");
+        const char *uuid = text_at(o, "uuid");
         if (!may_have_files(o) || host == NULL || uuid == NULL)
             continue;
         const Skein__VmDetail *vm = view_vm_on(files->view, host, uuid);

@@ -9,6 +9,7 @@
 #include "agent/core/state/state.h"
 #include "agent/core/state/timeline.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 #define DAY_MS ((msec)24 * 3600 * 1000)
 
@@ -309,9 +310,7 @@ static void exclude_host(json_t *object, const char *kind, const char *of, const
     _cleanup_(freep) char *label = xstrdup(of != NULL ? of : "?");
     for (char *colon = label; (colon = strchr(colon, ':')) != NULL;)
         *colon = '?'; /* a colon would end the field */
-    if (json_object_get(object, "needs") == NULL)
-        json_object_set_new(object, "needs", json_array());
-    json_array_append_new(json_object_get(object, "needs"),
+    json_array_append_new(json_put_array(object, "needs"),
                           json_sprintf("stale/%s@%s:%s", kind, label, host));
 }
 

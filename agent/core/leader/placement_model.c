@@ -171,8 +171,7 @@ static json_t *document(const struct placement_model *pm, const struct placement
     json_t *doc = leader_placement_document(from->leader, from->step, subset, from->state);
     json_t *hosts = json_object_get(doc, "hosts");
     for (size_t i = json_array_size(hosts); i-- > 0;) { /* a snapshot lists all hosts in standby */
-        const struct host_watch *w =
-            find(pm, json_string_value(json_object_get(json_array_get(hosts, i), "name")));
+        const struct host_watch *w = find(pm, text_at(json_array_get(hosts, i), "name"));
         if (w != NULL ? !wanted[w - pm->hosts] : !keep_unseen)
             json_array_remove(hosts, i);
     }
@@ -193,8 +192,7 @@ int placement_model_excerpt(const struct placement_model *pm, const struct place
         want(pm, json_string_value(name), wanted);
     host_watch_add_related(pm->hosts, pm->n_hosts, wanted);
     for (size_t i = json_array_size(reserved); i-- > 0;) {
-        const struct host_watch *w =
-            find(pm, json_string_value(json_object_get(json_array_get(reserved, i), "host")));
+        const struct host_watch *w = find(pm, text_at(json_array_get(reserved, i), "host"));
         if (w == NULL || !wanted[w - pm->hosts])
             json_array_remove(reserved, i);
     }
@@ -220,7 +218,7 @@ static void complete_manager_rules(json_t *doc, const struct view *view)
     snapshot_add_manager_rules(complete, view, vms);
     JSON_EACH (item, complete) { /* later rules replace earlier ones */
         rule = item;
-        json_object_set(by_name, json_string_value(json_object_get(rule, "name")), rule);
+        json_object_set(by_name, text_at(rule, "name"), rule);
     }
     json_object_foreach(by_name, name, rule) json_array_append(rules, rule);
     json_object_set_new(doc, "rules", rules);

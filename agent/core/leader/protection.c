@@ -6,6 +6,7 @@
 #include "planner/core/plan_request.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 #include "proto/refusals.h"
 
 /* Hosts report networks and files without a log entry, so the check is also repeated by time. */
@@ -121,7 +122,7 @@ void leader_protection_keep_new(const struct leader *d, const json_t *request, j
     json_t *shortfalls = json_object_get(outcome, "shortfalls");
     bool assumes_change = json_object_get(request, "placed") != NULL ||
                           json_object_get(request, "rule") != NULL ||
-                          strcmp(text_of(request, "kind"), "drain") == 0;
+                          has_text(request, "kind", "drain");
     if (d == NULL || d->protection == NULL || !assumes_change)
         return;
     for (size_t i = json_array_size(shortfalls); i-- > 0;) {
@@ -133,11 +134,9 @@ void leader_protection_keep_new(const struct leader *d, const json_t *request, j
 
 static void assume_rule(json_t *snapshot, const json_t *rule)
 {
-    if (json_object_get(snapshot, "rules") == NULL)
-        json_object_set_new(snapshot, "rules", json_array());
-    json_t *rules = json_object_get(snapshot, "rules");
+    json_t *rules = json_put_array(snapshot, "rules");
     for (size_t i = json_array_size(rules); i-- > 0;)
-        if (strcmp(text_of(json_array_get(rules, i), "name"), text_of(rule, "name")) == 0)
+        if (has_text(json_array_get(rules, i), "name", text_of(rule, "name")))
             json_array_remove(rules, i);
     json_array_append_new(rules, json_deep_copy(rule));
 }
@@ -149,7 +148,7 @@ static void assume_placed(json_t *snapshot, const json_t *placed)
     if (vm == NULL)
         json_array_append_new(vms, vm = json_deep_copy(placed));
     json_object_set(vm, "host", json_object_get(placed, "host"));
-    json_object_set_new(vm, "state", json_string("running"));
+    json_put_string(vm, "state", "running");
 }
 
 void leader_protection_assume(json_t *snapshot, const struct plan_request *request)

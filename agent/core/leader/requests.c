@@ -188,16 +188,14 @@ static void ask_wave(struct leader *d, struct step *s, const struct view *view,
         return;
     r->wave_at = s->now.mono + WAVE_RETRY_MS;
     json_t *reason =
-        json_sprintf(SITE_DRAIN_REASON, json_string_value(json_object_get(drain, "site")),
-                     json_string_value(json_object_get(drain, "to_site")));
+        json_sprintf(SITE_DRAIN_REASON, text_at(drain, "site"), text_at(drain, "to_site"));
     json_t *request = json_pack("{s:s, s:s, s:O, s:o}", "kind", "wave", "class", "drain", "order",
                                 drain, "reason", reason);
     struct evaluation *q = evaluation_for(d, s, view, state, request);
     if (q == NULL)
         return;
     r->nonce[0] = r->home[0] = '\0';
-    snprintf(r->wave_person, sizeof r->wave_person, "%s",
-             json_string_value(json_object_get(drain, "person")));
+    snprintf(r->wave_person, sizeof r->wave_person, "%s", text_at(drain, "person"));
     leader_question_ask(&r->q, s, q);
 }
 

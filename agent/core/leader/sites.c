@@ -115,7 +115,7 @@ int leader_check_link(const struct drive *v, struct err *err)
                        m->from, m->to, site_label(from), site_label(to));
     _cleanup_json_ json_t *links = measured_links(v, sites);
     const struct crossing c = {sites, links, sites_find_link(links, from, to)};
-    const char *times = json_string_value(json_object_get(c.link, "windows"));
+    const char *times = text_at(c.link, "windows");
     int64_t mbps = json_integer_value(json_object_get(c.link, "mbps"));
     struct site_windows windows;
     if (mbps > 0 && (m->how.link_mbps > mbps || m->how.bandwidth_mib_s == 0 ||
@@ -161,10 +161,9 @@ json_t *leader_next_site_drain(struct leader *d, const struct step *s, const str
         sites_verify_waves(drain, state, view, s->now.wall, &err) < 0)
         return NULL;
     json_object_set_new(drain, "refusals",
-                        site_refusals(state_settings(state), view,
-                                      json_string_value(json_object_get(drain, "site")),
-                                      json_string_value(json_object_get(drain, "to_site"))));
-    const char *digest = json_string_value(json_object_get(drain, "digest"));
+                        site_refusals(state_settings(state), view, text_at(drain, "site"),
+                                      text_at(drain, "to_site")));
+    const char *digest = text_at(drain, "digest");
     if (strcmp(r->wave_order, digest) != 0)
         r->wave_obstacle[0] = '\0';
     snprintf(r->wave_order, sizeof r->wave_order, "%s", digest);

@@ -10,6 +10,7 @@
 #include "planner/core/wake.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 /* placement describes a new VM, and is NULL for a defined VM. Returns the VM in the snapshot's
  * format, and the names of the hosts that must wake first or NULL, as new references. */
@@ -23,7 +24,7 @@ static int check_host(const struct leader *d, const struct step *s, const struct
     _cleanup_(model_base_freep) struct model_base *base = NULL;
     _cleanup_(place_job_done) struct place_job job = {0};
     int rc;
-    json_object_set_new(request, "host", json_string(host));
+    json_put_string(request, "host", host);
     json_object_del(request, "count");
     if ((rc = model_base_parse(snapshot, len, &base, err)) < 0 ||
         (rc = place_job_init(base, request, reserved, &job, err)) < 0)
@@ -38,8 +39,7 @@ static int check_host(const struct leader *d, const struct step *s, const struct
     const json_t *why = json_array_get(json_object_get(answer, "rejected"), 0);
     *ret_wake = json_incref(json_at(answer, "wake.hosts"));
     if (why != NULL && *ret_wake == NULL)
-        return err_set(err, ERR_CAPACITY, "%s: %s", json_string_value(json_object_get(why, "code")),
-                       json_string_value(json_object_get(why, "message")));
+        return err_set(err, ERR_CAPACITY, "%s: %s", text_at(why, "code"), text_at(why, "message"));
     *ret = json_incref(json_array_get(job.vms, 0));
     return 0;
 }
@@ -53,8 +53,8 @@ static int dump_snapshot(const json_t *doc, char **ret, size_t *ret_len, struct 
 static void add_shut_off(json_t *snapshot, json_t *vm, const char *host)
 {
     json_t *copy = json_copy(vm);
-    json_object_set_new(copy, "host", json_string(host));
-    json_object_set_new(copy, "state", json_string("stopped"));
+    json_put_string(copy, "host", host);
+    json_put_string(copy, "state", "stopped");
     json_array_append_new(json_object_get(snapshot, "vms"), copy);
 }
 
@@ -105,10 +105,8 @@ static int make_body(const struct model *m, const Skein__RequestRecord *request,
                                           .stopped_by = "",
                                           .before = none,
                                           .after = none};
-    const struct plan_origin origin = {.class = "user",
-                                       .reason =
-                                           json_string_value(json_object_get(e->request, "reason")),
-                                       .seed = e->seed};
+    const struct plan_origin origin = {
+        .class = "user", .reason = text_at(e->request, "reason"), .seed = e->seed};
     _cleanup_json_ json_t *body = NULL;
     int rc = plan_body_new(m, &result, &origin, &body, err);
     if (rc < 0)
@@ -156,7 +154,7 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
     if (rc < 0 || (rc = canon_parse(e->snapshot, e->snapshot_len, "snapshot", &doc, err)) < 0)
         return rc;
     const json_t *placement = json_object_get(signed_request.command, "placement");
-    const char *name = json_string_value(json_object_get(placement, "name"));
+    const char *name = text_at(placement, "name");
     if ((rc = check_not_pending(state, request->uuid, name, err)) < 0)
         return rc;
     json_object_del(doc, "reservations"); /* check_host() counts them, without the VM's own */

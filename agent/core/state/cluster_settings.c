@@ -24,7 +24,6 @@ int state_apply_settings(struct state *st, const struct trust_command *c,
     text_cut(about, sizeof st->last.about - 1);
     st->last.kind = STATE_SETTINGS;
     set_text(st->last.about, sizeof st->last.about, about);
-    set_text(st->last.reason, sizeof st->last.reason,
-             json_string_value(json_object_get(c->command, "reason")));
+    set_text(st->last.reason, sizeof st->last.reason, text_at(c->command, "reason"));
     return 0;
 }

@@ -45,12 +45,11 @@ static bool is_out(const struct args *a, const char *host)
 {
     bool revoked = false;
     JSON_EACH (one, a->issued) {
-        if (strcmp(text_or(one, "name", ""), host) != 0 ||
-            strcmp(text_or(one, "use", ""), "agent") != 0)
+        if (!has_text(one, "name", host) || !has_text(one, "use", "agent"))
             continue;
-        if (strcmp(text_or(one, "status", ""), "valid") == 0)
+        if (has_text(one, "status", "valid"))
             return false;
-        revoked = revoked || strcmp(text_or(one, "status", ""), "revoked") == 0;
+        revoked = revoked || has_text(one, "status", "revoked");
     }
     return revoked;
 }
@@ -113,12 +112,12 @@ static int look(const struct cli *cli, const struct args *args, int64_t number, 
         return rc;
     JSON_EACH (host, json_object_get(doc, "hosts")) {
         const char *name = text_or(host, "name", "?");
-        bool alive = json_is_true(json_object_get(host, "alive"));
+        bool alive = flag_at(host, "alive");
         const char *why = alive ? "" : " (unreachable)";
         if (is_without(args, name) || (!alive && (args->reachable_only || is_out(args, name))))
             continue;
         bool holds = number_at(host, "trust.number") >= number;
-        bool renewed = holds && json_is_true(json_at(host, "trust.renewed"));
+        bool renewed = holds && flag_at(host, "trust.renewed");
         s->hosts++;
         s->hold += holds;
         s->renewed += renewed;
@@ -182,7 +181,7 @@ static void check_signer(const struct signers *s, const json_t *vote, const char
     struct subject subject;
     struct err why;
     if (!is_without(s->args, name) &&
-        (chain_read(text_or(vote, "certificate", ""), &chain, &why) < 0 ||
+        (chain_read(text_of(vote, "certificate"), &chain, &why) < 0 ||
          anchor_verify(s->anchor, chain.crts, chain.n, s->a->cluster.name, USE_PERSON, args_now(),
                        &subject, &why) < 0))
         add(s->old, name, what);
@@ -203,7 +202,7 @@ static int check_plan(const struct signers *s, const char *id, struct err *err)
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", id);
     int rc = cli_call(s->cli, path, NULL, &doc, err);
     JSON_EACH (vote, json_object_get(doc, "approvals"))
-        if (strcmp(text_or(vote, "verdict", ""), "approve") == 0)
+        if (has_text(vote, "verdict", "approve"))
             check_signer(s, vote, id, " (plan)");
     return rc;
 }
@@ -215,7 +214,7 @@ static int check_plans(const struct signers *s, struct err *err)
     int rc = cli_call(s->cli, "/v1/plans", NULL, &doc, err);
     JSON_EACH (plan, json_object_get(doc, "plans"))
         for (size_t k = 0; rc == 0 && k < ARRAY_SIZE(lives); k++)
-            if (strcmp(text_or(plan, "state", ""), lives[k]) == 0)
+            if (has_text(plan, "state", lives[k]))
                 rc = check_plan(s, text_or(plan, "id", "?"), err);
     return rc;
 }
@@ -389,7 +388,7 @@ static bool lists_same_keys(const json_t *users, const struct roster *roster)
 {
     bool same = json_array_size(users) == roster->n_people;
     for (size_t i = 0; same && i < roster->n_people; i++)
-        same = strcmp(text_or(json_array_get(users, i), "key", ""), roster->people[i].key) == 0;
+        same = has_text(json_array_get(users, i), "key", roster->people[i].key);
     return same;
 }
 
@@ -401,7 +400,7 @@ int cert_check_directory(const struct cli *cli, const struct authority *a, bool 
     int rc = cli_call(cli, "/v1/status", NULL, &status, required ? err : &ignored);
     if (rc < 0)
         return required ? rc : 0;
-    if (strcmp(text_or(status, "cluster_uuid", ""), a->cluster.uuid) != 0)
+    if (!has_text(status, "cluster_uuid", a->cluster.uuid))
         return required ? err_set(err, ERR_CONFLICT,
                                   "%s is the identity directory of cluster %s, but this command is "
                                   "connected to another cluster; try: skein context list",

@@ -19,7 +19,7 @@
 static int compare_devices(const void *a, const void *b)
 {
     const json_t *const *const *x = a, *const *const *y = b;
-    int order = strverscmp(text_or(**x, "host", ""), text_or(**y, "host", ""));
+    int order = strverscmp(text_of(**x, "host"), text_of(**y, "host"));
     return order != 0 ? order : (*x > *y) - (*x < *y);
 }
 
@@ -28,8 +28,7 @@ static json_t *without_own_devices(const json_t *devices)
 {
     json_t *list = json_array();
     JSON_EACH (device, devices)
-        if (text_at(device, "id") == NULL ||
-            strcmp(text_or(device, "host", ""), text_or(device, "fencer", "")) != 0)
+        if (text_at(device, "id") == NULL || !has_text(device, "host", text_of(device, "fencer")))
             json_array_append(list, device);
     return list;
 }
@@ -98,7 +97,7 @@ static void warn_of_unknown_hosts(const struct cli *cli, const json_t *devices)
     if (json_array_size(devices) == 0 || cli_get(cli, "/v1/hosts", &answer, &err) < 0)
         return;
     JSON_EACH (item, json_object_get(answer, "hosts"))
-        json_object_set_new(known, text_or(item, "name", ""), json_true());
+        json_object_set_new(known, text_of(item, "name"), json_true());
     JSON_EACH (item, devices) {
         const char *host = text_at(item, "host");
         if (host == NULL || json_object_get(known, host) != NULL)
@@ -118,7 +117,7 @@ static void print_list(const json_t *answer)
     printf("Fencers:");
     JSON_EACH_AT (i, item, json_at(answer, "fencers"))
         printf("%s %s%s", i > 0 ? "," : "", text_or(item, "host", "?"),
-               json_is_true(json_at(item, "reachable")) ? "" : " (unreachable)");
+               flag_at(item, "reachable") ? "" : " (unreachable)");
     printf("\n\n");
     if (json_array_size(devices) == 0)
         printf("The fencers have no fence devices. To add one, see: skein fence add --help\n");
@@ -158,8 +157,7 @@ static CLI_PLAIN_COMMAND(
 static int check_fencers(const json_t *answer, const char *host, struct err *err)
 {
     JSON_EACH (fencer, json_at(answer, "fencers"))
-        if (json_is_true(json_at(fencer, "reachable")) &&
-            strcmp(text_or(fencer, "host", ""), host) != 0)
+        if (flag_at(fencer, "reachable") && !has_text(fencer, "host", host))
             return 0;
     return err_set(err, ERR_UNAVAILABLE,
                    "no fencer other than %s is reachable; try: skein fence list", host);
@@ -195,12 +193,12 @@ static int follow(const struct cli *cli, const char *host, int64_t before, json_
         }
         failures = 0;
         json_t *drill = json_object_get(answer, "drill");
-        const char *message = text_or(drill, "message", "");
+        const char *message = text_of(drill, "message");
         if (number_at(drill, "number") == before)
             continue;
-        if (strcmp(text_or(drill, "host", ""), host) != 0)
+        if (!has_text(drill, "host", host))
             return err_set(err, ERR_CONFLICT, "another drill has replaced the drill of %s", host);
-        if (strcmp(text_or(drill, "state", ""), "running") != 0) {
+        if (!has_text(drill, "state", "running")) {
             *ret = json_incref(drill);
             return 0;
         }
@@ -243,7 +241,7 @@ static CLI_COMMAND(
         return cli_failed(err);
     if (cli->format == CLI_JSON)
         cli_print_json(result);
-    if (strcmp(text_or(result, "state", ""), "passed") != 0) {
+    if (!has_text(result, "state", "passed")) {
         err_set(err, ERR_CONFLICT, "the drill of %s failed: %s", cli->operands[0],
                 text_or(result, "message", "no reason is known"));
         return cli_failed(err);

@@ -236,13 +236,12 @@ static void print_result(const struct change *c, const json_t *result)
     const char *fencer = text_at(result, "fencer"), *power = text_at(result, "power");
     const char *on = fencer != NULL ? " on " : "";
     if (text_at(result, "error") != NULL) {
-        fprintf(stderr, "error%s%s: %s\n", on, text_or(result, "fencer", ""),
-                text_at(result, "error"));
+        fprintf(stderr, "error%s%s: %s\n", on, text_of(result, "fencer"), text_at(result, "error"));
         return;
     }
     printf("%s fence device%s%s of %s%s%s.", c->device != NULL ? "Saved" : "Removed",
            c->name != NULL ? " " : "s", c->name != NULL ? c->name : "", c->host, on,
-           text_or(result, "fencer", ""));
+           text_of(result, "fencer"));
     if (power != NULL)
         printf(" The device reports that the power is %s.",
                strcmp(power, "on") == 0 ? "on" : "off");
@@ -258,11 +257,11 @@ static void warn_of_unusable_device(const struct cli *cli, const char *host)
     if (cli_call(cli, "/v1/status", NULL, &status, &err) < 0 ||
         cli_call(cli, "/v1/hosts", NULL, &answer, &err) < 0)
         return;
-    if (strcmp(text_or(status, "host", ""), host) == 0)
+    if (has_text(status, "host", host))
         fprintf(stderr, "warning: %s never fences itself; add the device on two other fencers\n",
                 host);
     JSON_EACH (h, json_object_get(answer, "hosts"))
-        if (strcmp(text_or(h, "name", ""), host) == 0)
+        if (has_text(h, "name", host))
             return;
     fprintf(stderr, "warning: the cluster has no host %s; if the name is wrong, run: %s\n", host,
             SHELL("skein fence remove %s", host));

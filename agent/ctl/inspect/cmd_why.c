@@ -61,7 +61,7 @@ void why_findings(struct why *w, const char *about)
 {
     size_t n = 0;
     JSON_EACH (finding, json_at(w->status, "health")) {
-        if (strcmp(text_of(finding, "about"), about) != 0 || n++ >= DETAILS_MAX)
+        if (!has_text(finding, "about", about) || n++ >= DETAILS_MAX)
             continue;
         why_say(w, "%s: %s", text_of(finding, "severity"), text_of(finding, "message"));
         suggest_from(w, text_of(finding, "remedy"));
@@ -117,8 +117,7 @@ json_t *why_last_event(const struct why *w, const char *key, const char *id, con
         return NULL;
     for (size_t i = json_array_size(json_at(doc, "records")); i-- > 0;) {
         json_t *record = json_array_get(json_at(doc, "records"), i);
-        if (strcmp(text_of(record, "event"), event) == 0 &&
-            strcmp(text_of(record, "state"), "SUCCEEDED") == 0)
+        if (has_text(record, "event", event) && has_text(record, "state", "SUCCEEDED"))
             return json_incref(record);
     }
     return NULL;
@@ -130,8 +129,8 @@ static void say_results(struct why *w, const json_t *plan)
 {
     size_t n = 0;
     JSON_EACH (result, json_at(plan, "results"))
-        if (strcmp(text_of(result, "state"), "SUCCEEDED") != 0 &&
-            text_of(result, "message")[0] != '\0' && n++ < DETAILS_MAX)
+        if (!has_text(result, "state", "SUCCEEDED") && text_of(result, "message")[0] != '\0' &&
+            n++ < DETAILS_MAX)
             why_say(w, "Action %s is %s: %s", text_of(result, "action"), text_of(result, "state"),
                     text_of(result, "message"));
 }
@@ -158,9 +157,9 @@ static int why_plan(struct why *w, const char *word, struct err *err)
     if (json_array_size(json_at(plan, "differs")) > 0)
         why_say(w, "Changed since it was made: %s",
                 json_string_value(json_array_get(json_at(plan, "differs"), 0)));
-    if (strcmp(text_of(plan, "state"), "PENDING_APPROVAL") == 0)
+    if (has_text(plan, "state", "PENDING_APPROVAL"))
         why_suggest(w, SHELL("skein plan approve %s", id));
-    if (strcmp(text_of(plan, "state"), "PAUSED") == 0)
+    if (has_text(plan, "state", "PAUSED"))
         why_suggest(w, SHELL("skein plan resume %s", id));
     say_results(w, plan);
     say_refusals(w, json_at(plan, "body.refused"));
@@ -196,7 +195,7 @@ static void why_policy(struct why *w, const json_t *policy)
     why_findings(w, name);
     if (!say_waiting_plan(w, name) && text_at(run, "outcome") != NULL)
         why_say(w, "Last evaluation: %s", text_at(run, "outcome"));
-    if (strcmp(text_of(policy, "state"), "resting") == 0)
+    if (has_text(policy, "state", "resting"))
         why_say(w, "It is evaluated only while it is needed, for example by a drain.");
     say_refusals(w, json_at(run, "refused"));
     why_suggest(w, SHELL("skein policy show %s", name));

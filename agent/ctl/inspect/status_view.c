@@ -31,7 +31,7 @@ static void print_voters(FILE *to, const json_t *status)
     _cleanup_(buf_done) struct buf names = {0};
     json_array_foreach(voters, i, voter)
     {
-        bool is_up = json_is_true(json_object_get(voter, "up"));
+        bool is_up = flag_at(voter, "up");
         up += is_up;
         buf_addf(&names, " %s%s", text_or(voter, "host", "?"), is_up ? "" : "(down)");
     }
@@ -69,10 +69,8 @@ static void print_head(FILE *to, const json_t *status)
     if (number_at(status, "hosts.draining") > 0)
         fputs("         to see the drain progress, run: skein drain --list\n", to);
     fprintf(to, "plans    %s%s\n", plans,
-            json_is_true(json_object_get(status, "one_person"))
-                ? ";  users may approve their own plans"
-                : "");
-    if (json_is_true(json_object_get(status, "stale")))
+            flag_at(status, "one_person") ? ";  users may approve their own plans" : "");
+    if (flag_at(status, "stale"))
         fputs("         without a leader, the plans and migrations shown may be out of date\n", to);
 }
 
@@ -83,7 +81,7 @@ static void print_roll(FILE *to, const json_t *roll)
     _cleanup_(buf_done) struct buf turn = {0};
     json_array_foreach(json_object_get(roll, "hosts"), i, host)
     {
-        const char *stage = text_or(host, "stage", "");
+        const char *stage = text_of(host, "stage");
         through += strcmp(stage, "done") == 0 || strcmp(stage, "skipped") == 0;
         if (turn.len == 0 && (strcmp(stage, "draining") == 0 || strcmp(stage, "working") == 0))
             buf_addf(&turn, ", %s is %s", text_or(host, "host", "?"), stage);
@@ -115,9 +113,7 @@ static void print_sites(FILE *to, const json_t *status)
         fprintf(to, "%s%s: hosts %lld, voters %lld%s\n", i == 0 ? "sites    " : "         ",
                 text_or(o, "name", "(no site)"), (long long)number_at(o, "hosts"),
                 (long long)number_at(o, "voters"),
-                json_is_true(json_object_get(o, "holds_quorum"))
-                    ? ";  losing this site would cost the quorum"
-                    : "");
+                flag_at(o, "holds_quorum") ? ";  losing this site would cost the quorum" : "");
     JSON_EACH (o, json_object_get(status, "site_links"))
         print_link(to, o);
     JSON_EACH (o, json_object_get(status, "site_warnings"))
@@ -132,12 +128,12 @@ static void print_sites(FILE *to, const json_t *status)
                     text_at(o, "next_window_at"));
         if (text_at(o, "obstacle") != NULL)
             fprintf(to, "         %s\n", text_at(o, "obstacle"));
-        if (strcmp(text_or(o, "state", ""), "paused") == 0)
+        if (has_text(o, "state", "paused"))
             fprintf(to, "         %s;  to resume: %s " SITE_DRAIN_OPTIONS_HINT "\n",
                     text_or(o, "reason", "the drain is paused"),
                     SHELL("skein drain --site %s --to-site %s", text_or(o, "site", "?"),
                           text_or(o, "to_site", "?")));
-        if (strcmp(text_or(o, "state", ""), "done") == 0)
+        if (has_text(o, "state", "done"))
             fprintf(to, "         the site takes no new VMs until you end the drain: %s\n",
                     SHELL("skein drain --site %s --pause", text_or(o, "site", "?")));
     }
@@ -159,7 +155,7 @@ static void print_health(FILE *to, const json_t *status)
             fprintf(to, "  %-7s  %s: %s\n", text_or(check, "severity", "?"),
                     text_or(check, "code", "?"), text_or(check, "message", "?"));
         if (i < HEALTH_LINES && text_at(check, "remedy") != NULL &&
-            strcmp(text_of(check, "severity"), "error") == 0)
+            has_text(check, "severity", "error"))
             fprintf(to, "           to fix it: %s\n", text_at(check, "remedy"));
     }
     print_more(to, i, HEALTH_LINES);
@@ -263,7 +259,7 @@ static void print_ha(FILE *to, const json_t *status)
     if (number_at(status, "ha.at_risk") > 0)
         snprintf(at_risk, sizeof at_risk, " (%lld at risk)",
                  (long long)number_at(status, "ha.at_risk"));
-    if (json_is_true(json_at(status, "ha.enabled")))
+    if (flag_at(status, "ha.enabled"))
         fprintf(
             to,
             "high availability: %lld VM%s protected%s, %lld unprotected, %lld down, %lld on lost "

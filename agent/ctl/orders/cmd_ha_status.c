@@ -10,6 +10,7 @@
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define SHORTFALL_LINES 10
 #define NAMED_HOSTS 10
@@ -52,7 +53,7 @@ char *ha_options_text(const json_t *ha)
     buf_addf(&text, "--fence-timeout %llds --fences-per-hour %lld%s",
              (long long)number_at(ha, "consent.fence_timeout_s"),
              (long long)number_at(ha, "consent.fences_per_hour"),
-             json_is_true(json_at(ha, "consent.power_on")) ? " --power-on" : "");
+             flag_at(ha, "consent.power_on") ? " --power-on" : "");
     add_option(&text, json_at(ha, "consent.fencers"), " --fencers ", ",");
     add_option(&text, json_at(ha, "consent.tags"), " --tag ", " --tag ");
     return buf_take(&text);
@@ -61,7 +62,7 @@ char *ha_options_text(const json_t *ha)
 static void print_consent(const json_t *ha)
 {
     const json_t *tags = json_at(ha, "consent.tags");
-    if (!json_is_true(json_object_get(ha, "enabled"))) {
+    if (!flag_at(ha, "enabled")) {
         puts("High availability is disabled. To enable it, run: skein ha enable");
         return;
     }
@@ -100,8 +101,7 @@ static void print_cluster(const json_t *ha)
 static bool holds_protected_vms(const json_t *ha, const char *host)
 {
     JSON_EACH (vm, json_object_get(ha, "vms"))
-        if (json_is_true(json_object_get(vm, "protected")) &&
-            strcmp(text_or(vm, "host", ""), host) == 0)
+        if (flag_at(vm, "protected") && has_text(vm, "host", host))
             return true;
     return false;
 }
@@ -116,7 +116,7 @@ char *ha_lost_since_text(const json_t *host)
 static void print_fencing(const json_t *ha)
 {
     _cleanup_json_ json_t *automatic = json_array(), *manual = json_array();
-    if (!json_is_true(json_object_get(ha, "enabled")))
+    if (!flag_at(ha, "enabled"))
         return;
     JSON_EACH (h, json_object_get(ha, "fencing"))
         json_array_append(json_array_size(json_object_get(h, "fencers")) > 0 ? automatic : manual,
@@ -145,10 +145,9 @@ static void print_losses(const json_t *ha)
             continue;
         _cleanup_(freep) char *since = ha_lost_since_text(h);
         printf("Host %s has been lost since %s. ", host, since);
-        if (json_is_true(json_object_get(h, "proven")))
+        if (flag_at(h, "proven"))
             printf("It is proven to be off (%s by %s).\n",
-                   strcmp(text_or(h, "last_proof.kind", ""), "fence") == 0 ? "fence device queried"
-                                                                           : "confirmed",
+                   has_text(h, "last_proof.kind", "fence") ? "fence device queried" : "confirmed",
                    text_or(h, "last_proof.by", "?"));
         else if (holds_protected_vms(ha, host))
             printf("If it is powered off, run: %s\n", SHELL("skein ha confirm %s", host));
@@ -186,8 +185,8 @@ static void print_capacity(const json_t *capacity)
 
 static int by_name(const void *a, const void *b)
 {
-    return strcmp(text_or(*(const json_t *const *)a, "name", ""),
-                  text_or(*(const json_t *const *)b, "name", ""));
+    return strcmp(text_of(*(const json_t *const *)a, "name"),
+                  text_of(*(const json_t *const *)b, "name"));
 }
 
 static void add_start_order(struct buf *detail, const json_t *order)
@@ -208,7 +207,7 @@ static const char *protection_word(const json_t *vm)
 /* Collects the remedies and storage delays into notes, so that each is printed once. */
 static void add_vm(struct table *t, const json_t *vm, json_t *notes)
 {
-    const char *code = text_or(vm, "obstacle.code", "");
+    const char *code = text_of(vm, "obstacle.code");
     const json_t *delays = json_object_get(vm, "storage_delays");
     _cleanup_(buf_done) struct buf detail = {0};
     bool eligible = strcmp(code, "HA_DISABLED") == 0;
@@ -216,22 +215,22 @@ static void add_vm(struct table *t, const json_t *vm, json_t *notes)
         buf_adds(&detail, "can be protected");
     else if (code[0] != '\0')
         buf_addf(&detail, "%s: %s", code, text_or(vm, "obstacle.reason", "?"));
-    else if (strcmp(text_or(vm, "availability", ""), "down") == 0)
+    else if (has_text(vm, "availability", "down"))
         buf_adds(&detail, text_or(vm, "waiting", "being restarted"));
     else if (text_at(vm, "shortfall.code") != NULL)
         buf_addf(&detail, "%s: no other host can take the VM", text_at(vm, "shortfall.code"));
     if (json_is_object(json_object_get(vm, "start_after")))
         add_start_order(&detail, json_object_get(vm, "start_after"));
     if (code[0] != '\0' && !eligible)
-        json_object_set_new(notes, code, json_string(text_or(vm, "obstacle.remedy", "?")));
-    if (code[0] != '\0' && strcmp(text_or(vm, "availability", ""), "down") == 0)
-        json_object_set_new(notes, "down",
-                            json_string("to accept that a VM stays down, run: skein ha "
-                                        "acknowledge VM"));
+        json_put_string(notes, code, text_or(vm, "obstacle.remedy", "?"));
+    if (code[0] != '\0' && has_text(vm, "availability", "down"))
+        json_put_string(notes, "down",
+                        "to accept that a VM stays down, run: skein ha "
+                        "acknowledge VM");
     JSON_EACH (delay, delays) {
         const char *type = text_or(delay, "type", "?");
         buf_addf(&detail, "%sstorage delay: %s", detail.len > 0 ? "; " : "", type);
-        json_object_set_new(notes, type, json_string(text_or(delay, "delay", "?")));
+        json_put_string(notes, type, text_or(delay, "delay", "?"));
     }
     table_line(t);
     table_set(t, 0, text_or(vm, "name", "?"));
@@ -288,7 +287,7 @@ static int add_capacity(const struct cli *cli, json_t *ha, struct err *err)
         return 0;
     json_t *uuids = json_array();
     JSON_EACH (vm, vms)
-        if (flag_at(vm, "protected") && strcmp(text_or(vm, "availability", ""), "stopped") != 0)
+        if (flag_at(vm, "protected") && !has_text(vm, "availability", "stopped"))
             json_array_append(uuids, json_object_get(vm, "uuid"));
     if (preview_ask(cli, json_pack("{s:s, s:o}", "kind", "restart", "vms", uuids), &capacity, err) <
         0)

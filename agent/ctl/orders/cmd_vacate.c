@@ -57,7 +57,7 @@ static int find(const struct cli *cli, const char *path, const char *member, con
     _cleanup_json_ json_t *doc = NULL;
     int rc = cli_get(cli, path, &doc, err);
     JSON_EACH (item, json_object_get(doc, "hosts"))
-        if (*ret == NULL && strcmp(text_or(item, member, ""), value) == 0)
+        if (*ret == NULL && has_text(item, member, value))
             *ret = json_incref(item);
     return rc;
 }
@@ -69,9 +69,8 @@ static bool nobody_approves(const struct cli *cli, const char *policy)
     struct err err;
     int rc = cli_get(cli, "/v1/orders", &doc, &err);
     JSON_EACH (order, json_object_get(doc, "orders"))
-        if (strcmp(text_or(order, "policy", ""), policy) == 0 &&
-            text_at(order, "policy_digest") != NULL && number_at(order, "moves_per_hour") > 0 &&
-            text_at(order, "problem") == NULL)
+        if (has_text(order, "policy", policy) && text_at(order, "policy_digest") != NULL &&
+            number_at(order, "moves_per_hour") > 0 && text_at(order, "problem") == NULL)
             return false;
     return rc == 0;
 }
@@ -83,9 +82,9 @@ static msec patience(const json_t *record)
     const json_t *one;
     json_array_foreach(json_object_get(record, "blocked"), i, one)
     {
-        if (strcmp(text_or(one, "code", ""), fit_code_name(FIT_BACK_OFF)) == 0)
+        if (has_text(one, "code", fit_code_name(FIT_BACK_OFF)))
             return INT64_MAX; /* its move has failed, and will be tried again */
-        if (strcmp(text_or(one, "code", ""), fit_code_name(FIT_BACKUP)) == 0)
+        if (has_text(one, "code", fit_code_name(FIT_BACKUP)))
             return INT64_MAX; /* the backup may end before the timeout */
     }
     return i >= json_array_size(json_object_get(record, "vms")) ? BLOCKED_MS : IDLE_MS;
@@ -100,7 +99,7 @@ static int follow(const struct cli *cli, const char *host, msec limit, struct er
         size_t left = json_array_size(json_object_get(record, "vms")) +
                       (size_t)MAX(number_at(record, "unlisted"), 0);
         msec now = args_now();
-        if (record == NULL || strcmp(text_or(record, "state", ""), "cordoned") == 0) {
+        if (record == NULL || has_text(record, "state", "cordoned")) {
             if (now - heard < SILENT_MS)
                 continue;
             return rc < 0 ? rc
@@ -130,7 +129,7 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
 {
     _cleanup_json_ json_t *status = NULL, *own = NULL;
     int rc = cli_get(cli, "/v1/status", &status, err);
-    const char *host = text_or(status, "host", "");
+    const char *host = text_of(status, "host");
     if (rc < 0)
         return rc;
     if (json_object_get(status, "roll") == NULL) /* the signal would end it */

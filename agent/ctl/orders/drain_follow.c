@@ -41,15 +41,14 @@ struct seen {
 /* Is the drain done without this VM, if it cannot move? */
 static bool may_stay(const json_t *record, const json_t *vm)
 {
-    const char *own =
-        drain_fallback_of(json_object_get(record, "fallbacks"), text_or(vm, "uuid", ""));
-    return strcmp(own != NULL ? own : text_or(record, "fallback", ""), "skip") == 0;
+    const char *own = drain_fallback_of(json_object_get(record, "fallbacks"), text_of(vm, "uuid"));
+    return strcmp(own != NULL ? own : text_of(record, "fallback"), "skip") == 0;
 }
 
 static void add_record(struct seen *s, json_t *record)
 {
     const json_t *plans = json_object_get(record, "plans");
-    const char *state = text_or(record, "state", "");
+    const char *state = text_of(record, "state");
     json_array_append(s->records, record);
     s->vms += json_array_size(json_object_get(record, "vms"));
     size_t unlisted = (size_t)MAX(number_at(record, "unlisted"), 0);
@@ -62,14 +61,14 @@ static void add_record(struct seen *s, json_t *record)
     JSON_EACH (vm, json_object_get(record, "vms"))
         s->bound += !may_stay(record, vm);
     JSON_EACH (vm, json_object_get(record, "blocked"))
-        if (strcmp(text_or(vm, "code", ""), "BACKUP") == 0)
+        if (has_text(vm, "code", "BACKUP"))
             s->backup = text_or(vm, "message", "a VM is being backed up");
     s->taken_back =
         s->taken_back || (strcmp(state, "draining") != 0 && strcmp(state, "maintenance") != 0);
     const json_t *plan = json_array_get(plans, json_array_size(plans) - 1);
     if (plan != NULL && s->plan == NULL) {
-        s->plan = text_or(plan, "id", "");
-        s->state = text_or(plan, "state", "");
+        s->plan = text_of(plan, "id");
+        s->state = text_of(plan, "state");
     }
 }
 
@@ -82,7 +81,7 @@ static int look(struct watch *w, struct seen *s, struct err *err)
         return rc;
     text_tidy_json(&doc);
     JSON_EACH (record, json_object_get(doc, "hosts"))
-        if (drain_names(w->hosts, text_or(record, "host", "")))
+        if (drain_names(w->hosts, text_of(record, "host")))
             add_record(s, record);
     s->taken_back = s->taken_back || json_array_size(s->records) < w->hosts->n;
     return 0;
@@ -291,7 +290,7 @@ static void add_moves(struct table *t, const json_t *report, size_t *moved, size
 {
     JSON_EACH (move, json_object_get(report, "moves")) {
         ++*all;
-        *moved += strcmp(text_of(move, "state"), "SUCCEEDED") == 0;
+        *moved += has_text(move, "state", "SUCCEEDED");
         table_add(t, move);
     }
 }

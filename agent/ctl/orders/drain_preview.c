@@ -46,9 +46,7 @@ static void print_moving(FILE *to, const json_t *preview)
     JSON_EACH (vm, json_object_get(preview, "moving"))
         fprintf(to, "  %s is migrating from %s to %s%s\n", text_or(vm, "vm", "?"),
                 text_or(vm, "from", "?"), text_or(vm, "to", "?"),
-                json_is_true(json_object_get(vm, "arrives"))
-                    ? ", and will then be migrated away again"
-                    : "");
+                flag_at(vm, "arrives") ? ", and will then be migrated away again" : "");
 }
 
 /* The plan can also move the VMs of other hosts: to make room, or because those hosts drain too. */
@@ -102,8 +100,8 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
     JSON_EACH (one, blocked)
         fprintf(to, "  %s on %s: %s: %s%s%s; fallback: %s\n", text_or(one, "vm", "?"),
                 text_or(one, "host", "?"), text_or(one, "code", "?"), text_or(one, "message", "?"),
-                text_at(one, "relax") != NULL ? "; it could move if: " : "",
-                text_or(one, "relax", ""), text_or(one, "fallback", "wait"));
+                text_at(one, "relax") != NULL ? "; it could move if: " : "", text_of(one, "relax"),
+                text_or(one, "fallback", "wait"));
     shut_off_print(to, json_object_get(preview, "shut_off"));
     shortfall_print(to, raw, "after this drain");
     fflush(to);

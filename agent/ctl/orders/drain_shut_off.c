@@ -8,6 +8,7 @@
 #include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 /* ---- which ---- */
 
@@ -15,13 +16,13 @@ json_t *shut_off_of_vms(const json_t *vms, const struct drain_hosts *hosts)
 {
     json_t *list = json_array();
     JSON_EACH (vm, vms) {
-        const char *state = text_or(vm, "state", ""), *uuid = text_or(vm, "uuid", "");
+        const char *state = text_of(vm, "state"), *uuid = text_of(vm, "uuid");
         if (drain_names(hosts, text_at(vm, "host")) &&
             (strcmp(state, "stopped") == 0 || strcmp(state, "crashed") == 0))
             json_array_append_new(list,
                                   json_pack("{s:s, s:s, s:s, s:b}", "vm", text_or(vm, "name", uuid),
                                             "uuid", uuid, "host", text_at(vm, "host"), "autostart",
-                                            json_is_true(json_object_get(vm, "autostart"))));
+                                            flag_at(vm, "autostart")));
     }
     return list;
 }
@@ -54,9 +55,7 @@ void shut_off_print(FILE *to, const json_t *list)
         }
         unplanned += message == NULL;
         fprintf(to, "  %s stays on %s%s%s%s\n", vm, host,
-                json_is_true(json_object_get(o, "autostart"))
-                    ? " (autostart: it starts when the host boots)"
-                    : "",
+                flag_at(o, "autostart") ? " (autostart: it starts when the host boots)" : "",
                 message != NULL ? ": " : "", message != NULL ? message : "");
     }
     if (unplanned > 0)
@@ -96,9 +95,9 @@ void shut_off_request(struct self_approval *approval, const struct drain_hosts *
         if (text_at(o, "to") == NULL)
             continue;
         int rc = request_one(approval, o, give_up_at, &answer, &err);
-        const char *plan = rc == 0 ? text_or(answer, "plan", "") : "";
+        const char *plan = rc == 0 ? text_of(answer, "plan") : "";
         if (rc == 0)
-            json_object_set_new(o, "plan", json_string(plan));
+            json_put_string(o, "plan", plan);
         if (rc == 0 && approval->enabled &&
             self_approve_for_hosts(approval, plan, "from", hosts->names, hosts->n))
             continue;
@@ -122,7 +121,7 @@ static int wait_for_one(const struct cli *cli, const char *plan, msec until, str
         int rc = cli_call(cli, path, NULL, &doc, err);
         if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
             return rc;
-        if (rc == 0 && plan_has_ended(text_or(doc, "state", "")))
+        if (rc == 0 && plan_has_ended(text_of(doc, "state")))
             return strcmp(text_at(doc, "state"), "SUCCEEDED") == 0;
         if (rc == 0)
             answered = clock_mono();

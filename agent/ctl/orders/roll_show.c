@@ -35,14 +35,14 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
             hosts, (long long)number_at(forecast, "vms"), (long long)number_at(forecast, "moves"),
             text_ms(number_at(forecast, "ms"), text), json_array_size(waves));
     JSON_EACH (one, json_object_get(forecast, "stopped")) {
-        bool is_saved = strcmp(text_or(one, "fallback", ""), "suspend") == 0;
+        bool is_saved = has_text(one, "fallback", "suspend");
         fprintf(to, "VM %s will be %s on %s, and is not started again: %s\n",
                 text_or(one, "vm", "?"), is_saved ? "saved" : "shut down",
                 text_or(one, "host", "?"), text_or(one, "message", "?"));
     }
     JSON_EACH (one, json_object_get(forecast, "blocked")) {
         const char *vm = text_at(one, "vm");
-        bool waits = strcmp(text_of(one, "code"), "BACKUP") == 0;
+        bool waits = has_text(one, "code", "BACKUP");
         fprintf(to, "%s %s: %s%s%s%s: %s\n", text_or(one, "host", "?"),
                 waits ? "is updated after a backup" : "cannot be drained", vm != NULL ? "VM " : "",
                 vm != NULL ? vm : "", vm != NULL ? ": " : "", text_or(one, "code", "?"),
@@ -55,7 +55,7 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
 
 static const char *stage_of(const json_t *host)
 {
-    return json_is_true(json_object_get(host, "failed")) ? "failed" : text_or(host, "stage", "?");
+    return flag_at(host, "failed") ? "failed" : text_or(host, "stage", "?");
 }
 
 /* A message stands behind the host's name and its stage, which need not be said twice. */
@@ -68,13 +68,12 @@ static const char *without(const char *message, const char *word)
 
 static const char *message_of(const json_t *host)
 {
-    return without(without(text_or(host, "message", ""), text_or(host, "host", "")),
-                   stage_of(host));
+    return without(without(text_of(host, "message"), text_of(host, "host")), stage_of(host));
 }
 
 static void print_head(FILE *to, const json_t *roll)
 {
-    const char *state = text_or(roll, "state", "?"), *all = text_or(roll, "message", ""),
+    const char *state = text_or(roll, "state", "?"), *all = text_of(roll, "message"),
                *message = without(all, state);
     fprintf(to, "roll %s is %s%s%s\n", text_or(roll, "id", "?"), state,
             message != all       ? " "
@@ -111,7 +110,7 @@ void roll_print(FILE *to, const json_t *roll)
             text_or(roll, "expires_at", "?"), windows[0] != '\0' ? ", within " : "", windows,
             (long long)number_at(roll, "moves"));
     table_show(to, host_columns, ARRAY_SIZE(host_columns), json_at(roll, "hosts"), false);
-    if (strcmp(text_or(roll, "state", ""), "stopped") == 0)
+    if (has_text(roll, "state", "stopped"))
         fputs("to retry: skein roll resume; to skip the host: skein roll resume --skip; to give "
               "up: skein roll cancel\n",
               to);
@@ -142,9 +141,9 @@ static int outcome(const struct cli *cli, const json_t *doc, struct err *err)
     const json_t *roll = json_object_get(doc, "roll");
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
-    if (strcmp(text_or(roll, "state", ""), "done") != 0)
+    if (!has_text(roll, "state", "done"))
         return err_set(err, ERR_CONFLICT, "the roll is %s: %s; try: skein roll show",
-                       text_or(roll, "state", "?"), text_or(roll, "message", ""));
+                       text_or(roll, "state", "?"), text_of(roll, "message"));
     if (cli->format != CLI_JSON)
         printf("%lld moves\n", (long long)number_at(roll, "moves"));
     return 0;
@@ -168,8 +167,7 @@ int roll_follow(const struct cli *cli, msec limit, struct err *err)
             return err_set(err, ERR_NOT_FOUND,
                            "no rolling update has been started; try: skein roll start --help");
         print_news(cli->format == CLI_JSON ? stderr : stdout, before, roll);
-        if (json_is_true(json_object_get(roll, "over")) ||
-            strcmp(text_or(roll, "state", ""), "stopped") == 0)
+        if (flag_at(roll, "over") || has_text(roll, "state", "stopped"))
             return outcome(cli, doc, err);
         json_decref(before);
         before = json_incref(roll);

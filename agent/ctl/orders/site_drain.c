@@ -34,7 +34,7 @@ static int put_hosts(const json_t *snapshot, const char *site, json_t *order, co
     const json_t *hosts = json_object_get(snapshot, "hosts");
     _cleanup_json_ json_t *names = json_array();
     JSON_EACH (host, hosts)
-        if (strcmp(text_or(host, "site", ""), site) == 0)
+        if (has_text(host, "site", site))
             json_array_append(names, json_object_get(host, "name"));
     if (site[0] == '\0' || json_array_size(names) == 0)
         return err_set(err, ERR_NOT_FOUND,
@@ -59,7 +59,7 @@ static int forecast(const struct cli *cli, json_t *order, bool with_shut_off, js
                     struct err *err)
 {
     _cleanup_json_ json_t *snapshot = NULL;
-    const char *site = text_or(order, "site", ""), *to_site = text_or(order, "to_site", "");
+    const char *site = text_of(order, "site"), *to_site = text_of(order, "to_site");
     bool checks_tag = text_at(order, "type") != NULL && text_at(order, "together") != NULL;
     const char *path = checks_tag ? "/v1/snapshot?fields=hosts,vms" : "/v1/snapshot?fields=hosts";
     if (cli_call(cli, path, NULL, &snapshot, err) < 0 ||
@@ -129,7 +129,7 @@ static int report(const struct cli *cli, const struct site_drain_args *a, struct
         return -(int)err->code;
     const json_t *drain = json_find(json_at(status, "site_drains"), "site", a->site);
     _cleanup_json_ json_t *named = json_pack("{s:s, s:s}", "site", a->site, "to_site", a->to_site);
-    if (named != NULL && strcmp(text_or(drain, "to_site", ""), a->to_site) != 0)
+    if (named != NULL && !has_text(drain, "to_site", a->to_site))
         drain = named;
     if (drain == NULL)
         return err_set(err, ERR_NOT_FOUND,
@@ -138,7 +138,7 @@ static int report(const struct cli *cli, const struct site_drain_args *a, struct
                        a->site);
     if (forecast_rest(cli, drain, &rest, err) < 0)
         return -(int)err->code;
-    if (strcmp(text_or(drain, "state", ""), "stopped") == 0) {
+    if (has_text(drain, "state", "stopped")) {
         _cleanup_(freep) char *reason = text_escape(text_or(drain, "reason", "?"));
         fprintf(progress_stream(cli), "The drain has stopped: %s\n", reason);
     }
@@ -150,7 +150,7 @@ static int report(const struct cli *cli, const struct site_drain_args *a, struct
 static bool can_progress(const json_t *rest)
 {
     JSON_EACH (item, json_object_get(rest, "blocked"))
-        if (json_is_true(json_object_get(item, "temporary")))
+        if (flag_at(item, "temporary"))
             return true;
     return json_array_size(json_object_get(rest, "waves")) > 0;
 }
@@ -194,18 +194,18 @@ static int look(const struct cli *cli, const char *site, struct follower *f, str
     json_decref(TAKE_PTR(f->status));
     if (cli_call(cli, "/v1/status", NULL, &f->status, err) < 0)
         return -(int)err->code;
-    if (json_is_true(json_object_get(f->status, "stale")))
+    if (flag_at(f->status, "stale"))
         return 0; /* an election, or an outage of the link */
     const json_t *drain = json_find(json_at(f->status, "site_drains"), "site", site);
     if (drain == NULL)
         return not_drained(site, err);
-    if (strcmp(text_or(drain, "state", ""), "paused") == 0)
+    if (has_text(drain, "state", "paused"))
         return err_set(
             err, ERR_NOT_FOUND,
             "the drain is paused%s%s; to resume, run: %s " SITE_DRAIN_OPTIONS_HINT,
-            text_at(drain, "reason") != NULL ? ", because " : "", text_or(drain, "reason", ""),
+            text_at(drain, "reason") != NULL ? ", because " : "", text_of(drain, "reason"),
             SHELL("skein drain --site %s --to-site %s", site, text_or(drain, "to_site", "SITE")));
-    bool is_running = strcmp(text_or(drain, "state", ""), "running") == 0;
+    bool is_running = has_text(drain, "state", "running");
     bool is_idle = text_at(drain, "reason") == NULL && clock_mono() >= f->forecast_at;
     if (!is_running || is_idle) {
         json_decref(TAKE_PTR(f->rest));
@@ -240,7 +240,7 @@ static int follow(const struct cli *cli, const struct site_drain_args *a, msec l
     const json_t *drain = json_find(json_at(f.status, "site_drains"), "site", a->site);
     if (show_report(cli, a, drain, f.rest, err) < 0)
         return -(int)err->code;
-    if (strcmp(text_or(drain, "state", ""), "stopped") == 0)
+    if (has_text(drain, "state", "stopped"))
         return err_set(err, ERR_CONFLICT, "the drain has stopped: %s",
                        text_or(drain, "reason", "?"));
     if (json_array_size(json_object_get(f.rest, "blocked")) > 0)
@@ -331,10 +331,10 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
         _cleanup_json_ json_t *answer = NULL;
         if (text_at(order, "site") == NULL || strcmp(text_at(order, "site"), a->site) != 0)
             continue;
-        if (sign_post(cli, signer,
-                      json_pack("{s:s, s:s}", "type", "order-remove", "order",
-                                text_or(order, "digest", "")),
-                      "/v1/orders", &answer, err) < 0)
+        if (sign_post(
+                cli, signer,
+                json_pack("{s:s, s:s}", "type", "order-remove", "order", text_of(order, "digest")),
+                "/v1/orders", &answer, err) < 0)
             return pause_failed(err);
         json_array_append(removed, json_object_get(order, "id"));
         newest = order;
@@ -345,9 +345,7 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
     _cleanup_(freep) char *resume = site_drain_command(newest);
     if (cli->format == CLI_JSON)
         cli_print_json(result);
-    else if (strcmp(
-                 text_or(json_find(json_at(status, "site_drains"), "site", a->site), "state", ""),
-                 "done") == 0)
+    else if (has_text(json_find(json_at(status, "site_drains"), "site", a->site), "state", "done"))
         printf("The drain of %s has ended, and the site accepts new VMs again.\n", a->site);
     else
         printf("The drain of %s is paused; a running migration finishes. To resume, run: %s\n",

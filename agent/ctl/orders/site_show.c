@@ -23,7 +23,7 @@ static const struct table_column blocked_columns[] = {{.name = "VM"},
 
 static bool is_report(const json_t *doc)
 {
-    return strcmp(text_or(doc, "kind", ""), "report") == 0;
+    return has_text(doc, "kind", "report");
 }
 
 /* ---- the content, which both forms share ---- */
@@ -47,16 +47,16 @@ static json_t *move_rows(const json_t *doc)
     JSON_EACH_AT (i, wave, waves) {
         JSON_EACH (m, json_object_get(wave, "moves")) {
             bool is_undone = text_at(m, "rolled_back_by") != NULL;
-            bool succeeded = strcmp(text_or(m, "state", ""), "SUCCEEDED") == 0;
-            const char *message = succeeded ? "" : text_or(m, "message", "");
+            bool succeeded = has_text(m, "state", "SUCCEEDED");
+            const char *message = succeeded ? "" : text_of(m, "message");
             json_t *result =
-                json_sprintf("%s%s%s%s", text_or(m, "state", ""), is_undone ? ", rolled back" : "",
+                json_sprintf("%s%s%s%s", text_of(m, "state"), is_undone ? ", rolled back" : "",
                              message[0] != '\0' ? ": " : "", message);
             json_array_append_new(
                 rows, json_pack("[o, s, s, s, o, o, o, s, o]", json_sprintf("%zu", i + 1),
                                 text_or(m, "vm", "?"), text_or(m, "from", "?"),
                                 text_or(m, "to", "?"), figure(m, "mib"), figure(m, "ms"),
-                                figure(m, "downtime_ms"), text_or(wave, "plan", ""), result));
+                                figure(m, "downtime_ms"), text_of(wave, "plan"), result));
         }
     }
     return rows;
@@ -67,12 +67,11 @@ static json_t *blocked_rows(const json_t *doc)
     const json_t *blocked = json_object_get(doc, "blocked");
     json_t *rows = json_array();
     JSON_EACH (b, blocked) {
-        if (is_report(doc) && strcmp(text_or(b, "code", ""), "IN_FLIGHT") == 0)
+        if (is_report(doc) && has_text(b, "code", "IN_FLIGHT"))
             continue; /* its wave lists it */
-        json_array_append_new(rows,
-                              json_pack("[s, s, s, s, s]", text_or(b, "vm", "?"),
-                                        text_or(b, "host", "?"), text_or(b, "code", "?"),
-                                        text_or(b, "message", "?"), text_or(b, "remedy", "")));
+        json_array_append_new(rows, json_pack("[s, s, s, s, s]", text_or(b, "vm", "?"),
+                                              text_or(b, "host", "?"), text_or(b, "code", "?"),
+                                              text_or(b, "message", "?"), text_of(b, "remedy")));
     }
     return rows;
 }
@@ -95,7 +94,7 @@ static json_t *link_sentence(const json_t *doc)
 
 static json_t *mapping_sentence(const json_t *m, const char *site)
 {
-    const char *kind = text_or(m, "kind", ""), *from = text_or(m, "from", "?");
+    const char *kind = text_of(m, "kind"), *from = text_or(m, "from", "?");
     int64_t vms = number_at(m, "vms");
     _cleanup_(freep) char *rule = strcmp(kind, "replicated") == 0
                                       ? xasprintf("Storage %s is replicated", from)
@@ -120,7 +119,7 @@ static void add_exceptions(const json_t *doc, json_t *sentences)
     JSON_EACH (wave, waves) {
         JSON_EACH (m, json_object_get(wave, "moves")) {
             undone += text_at(m, "rolled_back_by") != NULL;
-            unmeasured += strcmp(text_or(m, "state", ""), "SUCCEEDED") == 0 &&
+            unmeasured += has_text(m, "state", "SUCCEEDED") &&
                           number_at(m, "measured.mib") == QUANTITY_UNKNOWN;
         }
     }

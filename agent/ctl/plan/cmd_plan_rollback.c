@@ -30,8 +30,8 @@ static int moves_back(const json_t *doc, FILE *to, json_t **ret, struct err *err
     _cleanup_json_ json_t *moves = json_array();
     JSON_EACH (step, json_at(doc, "body.steps")) {
         JSON_EACH (action, json_object_get(step, "actions")) {
-            const char *uuid = text_or(action, "uuid", ""), *from = text_or(action, "from", "");
-            if (!text_is_move(action) || !has_succeeded(doc, text_or(action, "id", "")) ||
+            const char *uuid = text_of(action, "uuid"), *from = text_of(action, "from");
+            if (!text_is_move(action) || !has_succeeded(doc, text_of(action, "id")) ||
                 json_find(moves, "uuid", uuid) != NULL)
                 continue;
             json_array_append_new(moves, json_pack("{s:s, s:s}", "uuid", uuid, "to", from));
@@ -55,11 +55,9 @@ static bool leaves_drained_site(const json_t *doc, const json_t *order)
 {
     JSON_EACH (step, json_at(doc, "body.steps"))
         JSON_EACH (action, json_object_get(step, "actions"))
-            if (text_is_move(action) && has_succeeded(doc, text_or(action, "id", "")) &&
-                json_lists(json_at(order, "hosts"),
-                           json_string_value(json_object_get(action, "from"))) &&
-                !json_lists(json_at(order, "hosts"),
-                            json_string_value(json_object_get(action, "to"))))
+            if (text_is_move(action) && has_succeeded(doc, text_of(action, "id")) &&
+                json_lists(json_at(order, "hosts"), text_at(action, "from")) &&
+                !json_lists(json_at(order, "hosts"), text_at(action, "to")))
                 return true;
     return false;
 }
@@ -111,7 +109,7 @@ static int check_obstacles(const struct cli *cli, const json_t *moves, struct er
     if (cli_get(cli, "/v1/leftovers", &leftovers, &ignored) < 0)
         return 0;
     JSON_EACH (file, json_object_get(leftovers, "leftovers"))
-        if (json_is_true(json_object_get(file, "modified")) && is_at_destination(file, moves))
+        if (flag_at(file, "modified") && is_at_destination(file, moves))
             return err_set(err, ERR_CONFLICT,
                            "%s on %s was modified after the migration, and a rollback does not "
                            "overwrite that file; move the file away",
@@ -132,7 +130,7 @@ static int read_plan(const struct cli *cli, json_t **ret, char digest[HASH_HEX_S
     if (strncmp(digest, cli->operands[0], strlen(cli->operands[0])) != 0)
         return err_set(err, ERR_CONFLICT, "requested plan %.64s, but the agent returned plan %.12s",
                        cli->operands[0], digest);
-    if (!plan_has_ended(text_or(*ret, "state", "")))
+    if (!plan_has_ended(text_of(*ret, "state")))
         return err_set(err, ERR_CONFLICT,
                        "plan %.12s is %s and must end before a rollback; try: %s", digest,
                        text_or(*ret, "state", "?"), SHELL("skein plan cancel %.12s", digest));

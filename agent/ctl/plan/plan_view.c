@@ -22,8 +22,8 @@ char *plan_asks_of(const json_t *body, const char *action)
 {
     struct buf b = {0};
     JSON_EACH (one, json_object_get(body, "approvals_required")) {
-        const char *why = text_or(one, "reason", "");
-        if (strcmp(text_or(one, "action", ""), action) == 0)
+        const char *why = text_of(one, "reason");
+        if (has_text(one, "action", action))
             buf_addf(&b, "needs the approval of %s%s%s", text_or(one, "approvers", "?"),
                      why[0] != '\0' ? ": " : "", why);
     }
@@ -40,13 +40,12 @@ char *plan_files_text(const json_t *action)
     json_array_foreach(json_object_get(action, "files"), i, file)
     {
         mib = sat_add(mib, MAX(number_at(file, "mib"), 0));
-        if (json_is_true(json_object_get(file, "deleted")))
+        if (flag_at(file, "deleted"))
             buf_addf(&deleted, "%s%s", deleted.len > 0 ? ", " : "", text_or(file, "path", "?"));
     }
     if (i == 0)
         return xstrdup("");
-    bool is_incremental =
-        strcmp(text_or(action, "parameters.copy_storage", ""), "incremental") == 0;
+    bool is_incremental = has_text(action, "parameters.copy_storage", "incremental");
     return xasprintf("copies %s%s of disk data, then deletes %s on %s",
                      is_incremental ? "up to " : "", text_mib(mib, size),
                      deleted.len > 0 ? deleted.data : "no file", text_or(action, "from", "?"));
@@ -74,7 +73,7 @@ static void add_progress(struct buf *b, const json_t *progress)
 const char *plan_failure_code(const json_t *result)
 {
     const char *code = text_at(result, "code");
-    return code != NULL && strcmp(code, text_or(result, "state", "")) != 0 ? code : NULL;
+    return code != NULL && strcmp(code, text_of(result, "state")) != 0 ? code : NULL;
 }
 
 static void add_measured(struct buf *b, const json_t *result)
@@ -85,9 +84,9 @@ static void add_measured(struct buf *b, const json_t *result)
     if (number_at(result, "downtime_ms") != QUANTITY_UNKNOWN)
         buf_addf(b, "  downtime %s", text_ms(number_at(result, "downtime_ms"), text));
     if (plan_failure_code(result) != NULL)
-        buf_addf(b, "  %s: %s", plan_failure_code(result), text_or(result, "message", ""));
+        buf_addf(b, "  %s: %s", plan_failure_code(result), text_of(result, "message"));
     else if (text_at(result, "code") != NULL)
-        buf_addf(b, "  %s", text_or(result, "message", ""));
+        buf_addf(b, "  %s", text_of(result, "message"));
     if (text_at(result, "code") != NULL && text_at(result, "evidence") != NULL)
         buf_addf(b, "; evidence: %s", text_at(result, "evidence"));
 }
@@ -95,11 +94,11 @@ static void add_measured(struct buf *b, const json_t *result)
 const char *plan_action_text(const json_t *doc, const json_t *action,
                              char ret[PLAN_ACTION_TEXT_SIZE])
 {
-    const char *id = text_or(action, "id", "");
+    const char *id = text_of(action, "id");
     const json_t *result = json_find(json_at(doc, "results"), "action", id);
     const json_t *progress = json_object_get(json_object_get(doc, "progress"), id);
     _cleanup_(buf_done) struct buf b = {0};
-    buf_adds(&b, text_or(result, "state", ""));
+    buf_adds(&b, text_of(result, "state"));
     add_measured(&b, result);
     if (progress != NULL)
         add_progress(&b, progress);
@@ -174,17 +173,16 @@ static void add_action(struct table *t, const json_t *doc, const json_t *action,
     _cleanup_(freep) char *vm = xasprintf("  %s%s%s", migrate ? "" : type, migrate ? "" : " ",
                                           text_or(action, "vm", text_or(action, "host", "?")));
     _cleanup_(freep) char *way = text_route(text_or(action, "from", "?"), text_to(action, "?"));
-    const char *why = text_or(action, "reason", "");
+    const char *why = text_of(action, "reason");
     bool plain = json_is_false(json_at(action, "parameters.tls"));
-    _cleanup_(freep) char *asks =
-        plan_asks_of(json_object_get(doc, "body"), text_or(action, "id", ""));
+    _cleanup_(freep) char *asks = plan_asks_of(json_object_get(doc, "body"), text_of(action, "id"));
     _cleanup_(freep) char *losses = accepted_losses(action);
     _cleanup_(freep) char *reason = xasprintf(
         "%s%s%s%s%s%s%s", losses, plain ? "NOT ENCRYPTED " : "", why[0] != '\0' ? "(" : "", why,
         why[0] != '\0' ? ")" : "", asks[0] != '\0' ? " " : "", asks);
     table_line(t);
     table_set(t, MOVE_VM, vm);
-    table_set(t, MOVE_WAY, text_at(action, "to") != NULL ? way : text_or(action, "from", ""));
+    table_set(t, MOVE_WAY, text_at(action, "to") != NULL ? way : text_of(action, "from"));
     set_predictions(t, action);
     table_set(t, MOVE_STATE, plan_action_text(doc, action, state));
     table_set(t, MOVE_REASON, reason);
@@ -248,12 +246,12 @@ static bool is_of_whole(const json_t *refusal)
 
 bool plan_view_concerns(const json_t *refusal, const char *vm)
 {
-    return vm == NULL || is_of_whole(refusal) || strcmp(text_or(refusal, "vm", ""), vm) == 0;
+    return vm == NULL || is_of_whole(refusal) || has_text(refusal, "vm", vm);
 }
 
 static void add_refusal(struct table *t, const json_t *refusal)
 {
-    const char *relax = text_or(refusal, "relax.text", ""), *to = text_at(refusal, "host");
+    const char *relax = text_of(refusal, "relax.text"), *to = text_at(refusal, "host");
     const char *who = text_at(refusal, "vm");
     bool of_host = who == NULL && to != NULL; /* not of a move there */
     _cleanup_(freep) char *vm = xasprintf("  %s", who != NULL ? who : of_host ? to : "(more VMs)");
@@ -261,12 +259,12 @@ static void add_refusal(struct table *t, const json_t *refusal)
                                   : to != NULL ? xasprintf("-> %s", to)
                                                : xstrdup("any host");
     _cleanup_(freep) char *why =
-        xasprintf("%s%s%s%s", text_or(refusal, "message", ""),
+        xasprintf("%s%s%s%s", text_of(refusal, "message"),
                   relax[0] != '\0' ? " (possible if: " : "", relax, relax[0] != '\0' ? ")" : "");
     table_line(t);
     table_set(t, 0, vm);
     table_set(t, 1, host);
-    table_set(t, 2, text_or(refusal, "code", ""));
+    table_set(t, 2, text_of(refusal, "code"));
     table_set(t, 3, why);
 }
 
@@ -326,7 +324,7 @@ static void view_approvals(FILE *to, const json_t *doc)
     {
         fprintf(to, "%s%s by %s (%s) at %s%s%s\n", i == 0 ? "\n" : "", text_verdict(vote),
                 text_or(vote, "person", "?"), text_or(vote, "role", "?"), text_or(vote, "at", "?"),
-                text_at(vote, "reason") != NULL ? ": " : "", text_or(vote, "reason", ""));
+                text_at(vote, "reason") != NULL ? ": " : "", text_of(vote, "reason"));
     }
     int64_t needed = number_at(doc, "gate.needed"), given = number_at(doc, "gate.approvals");
     if (needed != QUANTITY_UNKNOWN && given < needed)
@@ -336,7 +334,7 @@ static void view_approvals(FILE *to, const json_t *doc)
     if (gate != NULL && (json_array_size(json_at(doc, "gate.rules")) > 0 ||
                          json_array_size(json_at(doc, "body.approvals_required")) > 0))
         fprintf(to, "gate: %s\n", gate);
-    else if (gate != NULL && json_is_true(json_at(doc, "gate.open")))
+    else if (gate != NULL && flag_at(doc, "gate.open"))
         fprintf(to, "waiting: %s\n", gate);
 }
 
@@ -396,7 +394,7 @@ void plan_view(FILE *to, const json_t *doc, bool full)
     size_t refused = view_some_refusals(to, doc, NULL, full ? SIZE_MAX : REFUSALS_SHOWN);
     if (!full && refused > REFUSALS_SHOWN)
         fprintf(to, "  and %zu more; try: %s\n", refused - REFUSALS_SHOWN,
-                SHELL("skein plan explain %s", text_or(doc, "id", "")));
+                SHELL("skein plan explain %s", text_of(doc, "id")));
     view_approvals(to, doc);
     view_differences(to, doc);
     view_sum(to, doc);

@@ -17,8 +17,8 @@ struct self_approval self_approval_open(const struct cli *cli, const struct sign
     _cleanup_json_ json_t *status = NULL;
     struct err ignored;
     bool terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) && cli->format != CLI_JSON;
-    bool possible = cli_call(cli, "/v1/status", NULL, &status, &ignored) == 0 &&
-                    json_is_true(json_object_get(status, "one_person"));
+    bool possible =
+        cli_call(cli, "/v1/status", NULL, &status, &ignored) == 0 && flag_at(status, "one_person");
     return (struct self_approval){.cli = cli,
                                   .signer = signer,
                                   .enabled = possible && (terminal || (sign->yes && wait->given)),
@@ -62,7 +62,7 @@ int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
     rc = plan_body_digest(body, ret_digest, err);
     if (rc < 0)
         return rc;
-    const char *stated = text_or(doc, "digest", "");
+    const char *stated = text_of(doc, "digest");
     if (strcmp(ret_digest, stated) != 0)
         return err_set(err, ERR_CONFLICT,
                        "plan %.12s was altered: its content has the digest %s, but the agent "
@@ -78,15 +78,14 @@ int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
 
 bool plan_awaits_approval(const json_t *doc)
 {
-    const char *state = text_or(doc, "state", "");
+    const char *state = text_of(doc, "state");
     return strcmp(state, "PENDING_APPROVAL") == 0 || strcmp(state, "RECOMMENDED") == 0;
 }
 
 bool plan_approved_by(const json_t *doc, const char *user)
 {
     JSON_EACH (vote, json_object_get(doc, "approvals"))
-        if (strcmp(text_or(vote, "verdict", ""), "approve") == 0 &&
-            strcmp(text_or(vote, "person", ""), user) == 0)
+        if (has_text(vote, "verdict", "approve") && has_text(vote, "person", user))
             return true;
     return false;
 }
@@ -134,15 +133,15 @@ static enum coverage coverage_of(const json_t *doc, const char *side, const char
                                  size_t n_hosts)
 {
     enum coverage coverage = COVERED;
-    const char *class = text_or(doc, "body.class", "");
+    const char *class = text_of(doc, "body.class");
     const json_t *steps = json_at(doc, "body.steps");
     if (strcmp(class, "drain") != 0 && strcmp(class, "restore") != 0 && strcmp(class, "user") != 0)
         return OTHER_ACTIONS;
     JSON_EACH (step, steps) {
         JSON_EACH (action, json_object_get(step, "actions")) {
-            if (texts_contain_n(hosts, n_hosts, text_or(action, side, text_or(action, "host", ""))))
+            if (texts_contain_n(hosts, n_hosts, text_or(action, side, text_of(action, "host"))))
                 continue;
-            if (!text_is_move(action) && strcmp(text_or(action, "type", ""), "wake") != 0)
+            if (!text_is_move(action) && !has_text(action, "type", "wake"))
                 return OTHER_ACTIONS;
             coverage = OTHER_MIGRATIONS;
         }
@@ -190,7 +189,7 @@ int self_approve_request(struct self_approval *a, const json_t *answer,
     _cleanup_json_ json_t *doc = NULL;
     char digest[HASH_HEX_SIZE];
     struct err err = {0};
-    const char *id = text_or(answer, "plan", "");
+    const char *id = text_of(answer, "plan");
     if (!a->enabled || id[0] == '\0' || id[strspn(id, "0123456789abcdef")] != '\0') {
         self_approval_hint(a);
         if (!a->possible && wait->given)

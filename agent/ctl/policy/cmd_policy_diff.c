@@ -48,8 +48,7 @@ static bool has_move(const json_t *moves, const json_t *m)
 {
     JSON_EACH (x, moves)
         if (json_equal(json_object_get(x, "uuid"), json_object_get(m, "uuid")) &&
-            strcmp(text_of(x, "vm"), text_of(m, "vm")) == 0 &&
-            strcmp(text_of(x, "to"), text_of(m, "to")) == 0)
+            has_text(x, "vm", text_of(m, "vm")) && has_text(x, "to", text_of(m, "to")))
             return true;
     return false;
 }

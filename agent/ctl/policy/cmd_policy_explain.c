@@ -61,7 +61,7 @@ static int add_held(const struct cli *cli, struct explain_vm *x, const char *nam
     int rc = cli_call(cli, path, NULL, &record, err);
     if (rc < 0)
         return rc;
-    const char *digest = text_or(record, "run.digest", text_or(record, "active.digest", ""));
+    const char *digest = text_or(record, "run.digest", text_of(record, "active.digest"));
     char *source = policy_held(record, digest, &len);
     if (source == NULL)
         return err_set(err, ERR_NOT_FOUND, "policy %s changed during the request; try again", name);
@@ -74,10 +74,9 @@ static int add_active(const struct cli *cli, struct explain_vm *x, const json_t 
                       struct err *err)
 {
     JSON_EACH (p, policies) {
-        const char *name = text_or(p, "name", "");
+        const char *name = text_of(p, "name");
         if (!json_is_object(json_object_get(p, "active")) ||
-            text_at(p, "switched.person") != NULL ||
-            strcmp(text_or(p, "state", ""), "resting") == 0 ||
+            text_at(p, "switched.person") != NULL || has_text(p, "state", "resting") ||
             name[strspn(name, POLICY_NAME_CHARS)] != '\0')
             continue;
         int rc = add_held(cli, x, name, err);
@@ -121,7 +120,7 @@ static bool brought(const json_t *plan, const json_t *doc)
                 continue;
             JSON_EACH (result, json_object_get(plan, "results"))
                 if (json_equal(json_object_get(result, "action"), json_object_get(action, "id")) &&
-                    strcmp(text_or(result, "state", ""), "SUCCEEDED") == 0)
+                    has_text(result, "state", "SUCCEEDED"))
                     return json_equal(json_object_get(action, "to"), json_object_get(doc, "host"));
         }
     }
@@ -140,14 +139,14 @@ static void add_plan(const struct cli *cli, json_t *doc)
         _cleanup_json_ json_t *plan = NULL;
         if (number_at(p, "succeeded") <= 0)
             continue;
-        _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", text_or(p, "id", ""));
+        _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", text_of(p, "id"));
         if (looked_at++ == PLANS_LOOKED_AT || cli_call(cli, path, NULL, &plan, &err) < 0)
             return;
         if (!brought(plan, doc))
             continue;
         json_object_set_new(doc, "plan",
                             json_pack("{s:s, s:s?, s:s}", "id", text_or(p, "id", "?"), "policy",
-                                      text_at(p, "policy"), "reason", text_or(p, "reason", "")));
+                                      text_at(p, "policy"), "reason", text_of(p, "reason")));
         return;
     }
 }
@@ -164,7 +163,7 @@ static void print_where(const json_t *doc)
     if (since != NULL)
         printf(" since %s", since);
     if (plan != NULL)
-        printf(", by plan %.12s: %s", plan, text_or(doc, "plan.reason", ""));
+        printf(", by plan %.12s: %s", plan, text_of(doc, "plan.reason"));
     printf("\n\n");
 }
 
@@ -196,7 +195,7 @@ static void print_answers(const json_t *doc)
         const char *host = text_or(a, "host", "?"), *code = text_at(a, "code");
         const char *relax = text_at(a, "relax");
         _cleanup_(freep) char *by = who(a), *why = NULL;
-        why = xasprintf("%s%s%s%s", text_or(a, code != NULL ? "message" : "reason", ""),
+        why = xasprintf("%s%s%s%s", text_of(a, code != NULL ? "message" : "reason"),
                         relax != NULL ? " (" : "", relax != NULL ? relax : "",
                         relax != NULL ? ")" : "");
         table_line(t);

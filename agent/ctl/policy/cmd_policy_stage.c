@@ -52,7 +52,7 @@ static void print_moves(const json_t *moves, const json_t *others, const char *o
         const char *sign = json_find_like(others, m, "uuid", "to") != NULL ? both : only;
         if (sign != NULL)
             printf("  %s %s: %s -> %s  %s\n", sign, text_or(m, "vm", "?"), text_or(m, "from", "?"),
-                   text_or(m, "to", "?"), text_or(m, "reason", ""));
+                   text_or(m, "to", "?"), text_of(m, "reason"));
     }
 }
 
@@ -76,7 +76,7 @@ static void print_params(const json_t *policy, const char *stage)
 static void print_shadow(const json_t *p)
 {
     const json_t *run = json_object_get(p, "shadow_run");
-    if (!json_is_object(json_object_get(p, "shadow")) || strcmp(text_of(p, "mode"), "off") == 0)
+    if (!json_is_object(json_object_get(p, "shadow")) || has_text(p, "mode", "off"))
         return;
     printf("\n%s, version %.12s in shadow since %s by %s", text_or(p, "name", "?"),
            text_or(p, "shadow.digest", "?"), text_or(p, "shadow.since", "?"),
@@ -208,8 +208,8 @@ static int check_version(const char *what, struct policy_version *v, struct err 
     int rc = worker_run(&req, &r, err);
     if (rc < 0)
         return rc;
-    v->name = xstrdup(text_or(r.manifest, "name", ""));
-    snprintf(v->class, sizeof v->class, "%s", text_or(r.manifest, "class", ""));
+    v->name = xstrdup(text_of(r.manifest, "name"));
+    snprintf(v->class, sizeof v->class, "%s", text_of(r.manifest, "class"));
     v->empties_draining_hosts = flag_at(r.manifest, "empties_draining_hosts");
     settings_digest(v->source, v->len, v->digest);
     return 0;
@@ -361,7 +361,7 @@ static int shadow_if_off(const struct cli *cli, const struct sign_args *sign, co
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *record = NULL;
     int rc = order_limits_record(cli, name, &record, err);
-    if (rc < 0 || strcmp(text_of(record, "state"), "off") != 0 ||
+    if (rc < 0 || !has_text(record, "state", "off") ||
         (rc = sign_open(cli, sign, &signer, err)) < 0)
         return rc;
     return policy_switch(cli, signer, name, "shadow", err);
@@ -419,8 +419,7 @@ static void warn_of_orders(const struct cli *cli, const struct policy_version *v
     if (cli_get(cli, "/v1/orders", &doc, &err) < 0)
         return;
     JSON_EACH (o, json_object_get(doc, "orders"))
-        if (strcmp(text_or(o, "policy", ""), v->name) == 0 &&
-            strcmp(text_or(o, "policy_digest", ""), v->digest) != 0)
+        if (has_text(o, "policy", v->name) && !has_text(o, "policy_digest", v->digest))
             printf("standing order %.12s is for version %.12s: plans of version %.12s wait for "
                    "approval until you add a standing order for it, or run: %s\n",
                    text_or(o, "id", "?"), text_or(o, "policy_digest", "?"), v->digest,

@@ -119,12 +119,12 @@ static void put_causes(FILE *to, const json_t *causes)
     JSON_EACH (c, causes) {
         _cleanup_(freep) char *last =
             xasprintf("%s, plan %s: %s", text_or(c, "last.vm", "?"), text_or(c, "last.plan", "?"),
-                      text_or(c, "last.message", ""));
+                      text_of(c, "last.message"));
         fputs("<tr>", to);
         page_cell(to, text_or(c, "kind", "?"));
         page_figure(to, text_number(number_at(c, "moves"), a), "");
-        page_cell(to, text_or(c, "cause", ""));
-        page_cell(to, text_or(c, "remedy", ""));
+        page_cell(to, text_of(c, "cause"));
+        page_cell(to, text_of(c, "remedy"));
         fputs("<td><small>", to);
         html_put(to, last);
         fputs("</small></td></tr>\n", to);
@@ -181,8 +181,7 @@ static void put_plot(FILE *to, const json_t *actions)
     for (size_t i = json_array_size(actions), n = 0; i-- > 0 && n < PLOT_MOVES;) {
         const json_t *a = json_array_get(actions, i);
         msec is = number_at(a, "duration_ms"), said = number_at(a, "predicted.duration_ms");
-        if (!text_is_move(a) || strcmp(text_or(a, "state", ""), "SUCCEEDED") != 0 || is < 0 ||
-            said <= 0)
+        if (!text_is_move(a) || !has_text(a, "state", "SUCCEEDED") || is < 0 || said <= 0)
             continue;
         fprintf(to, "<circle r=\"3\" cx=\"%.1f\" cy=\"%.1f\"><title>", PLOT_LEFT + along(said),
                 PLOT_TOP + PLOT - along(is));
@@ -304,8 +303,7 @@ static double begin_day(FILE *to, const struct sensor *s, const json_t *day)
     double celsius = (double)milli_at(day, s->key) / 1000;
     double heat = MIN(MAX((celsius - s->cool) / (s->hot - s->cool), 0), 1);
     fprintf(to, "<td%s style=\"background: hsl(%.0f 90%% %.0f%%)\">",
-            json_is_true(json_object_get(day, "at_limit")) ? " class=\"limit\"" : "",
-            55 - 50 * heat, 90 - 30 * heat);
+            flag_at(day, "at_limit") ? " class=\"limit\"" : "", 55 - 50 * heat, 90 - 30 * heat);
     return celsius;
 }
 

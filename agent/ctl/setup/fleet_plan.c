@@ -9,6 +9,7 @@
 #include "agent/setup/settings.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 #include "tls/pki/file.h"
 
 #define LASTS_MS (30 * 86400000LL) /* a certificate that ends sooner is made anew */
@@ -21,8 +22,7 @@ static int name_of(const struct fleet *f, struct fleet_host *h, struct err *err)
 {
     const json_t *member = json_object_get(h->facts, "member");
     const char *own = text_of(h->facts, "name");
-    if (json_is_object(member) &&
-        strcmp(text_of(member, "cluster"), f->authority.cluster.uuid) != 0)
+    if (json_is_object(member) && !has_text(member, "cluster", f->authority.cluster.uuid))
         return err_set(
             err, ERR_CONFLICT,
             "%s belongs to another cluster, %s. Specify that cluster's identity directory with "
@@ -106,8 +106,8 @@ static int check_unknown(const struct fleet *f, struct err *err)
         return -(int)err->code;
     JSON_EACH (one, issued) {
         const char *name = text_of(one, "name");
-        bool known = strcmp(text_of(one, "use"), use_name(USE_AGENT)) != 0 ||
-                     strcmp(text_of(one, "status"), "valid") != 0;
+        bool known =
+            !has_text(one, "use", use_name(USE_AGENT)) || !has_text(one, "status", "valid");
         for (size_t i = 0; i < f->n; i++)
             known = known || strcmp(f->hosts[i].name, name) == 0;
         if (!known)
@@ -156,7 +156,7 @@ int fleet_meet(struct fleet *f, struct err *err)
 {
     for (size_t i = 0; i < f->n; i++) {
         struct fleet_host *h = &f->hosts[i];
-        if (!json_is_true(json_object_get(h->facts, "libvirt")) && !fleet_is_witness(f, h))
+        if (!flag_at(h->facts, "libvirt") && !fleet_is_witness(f, h))
             return err_set(err, ERR_UNSUPPORTED,
                            "libvirt is not installed on %s; install libvirt, exclude the host with "
                            "--limit, or make the host a witness with --witness",
@@ -168,8 +168,7 @@ int fleet_meet(struct fleet *f, struct err *err)
         return -(int)err->code;
     fleet_choose_issuer(f);
     for (size_t i = 0; i < f->n; i++)
-        json_object_set_new(json_object_get(f->notes, "hosts"), f->hosts[i].name,
-                            json_string(f->hosts[i].address));
+        json_put_string(json_object_get(f->notes, "hosts"), f->hosts[i].name, f->hosts[i].address);
     return 0;
 }
 
@@ -183,7 +182,7 @@ char *fleet_with_port(const char *address, const char *port)
 
 static bool issues(const struct fleet *f, const struct fleet_host *h)
 {
-    return strcmp(text_of(f->notes, "issuer"), h->name) == 0;
+    return has_text(f->notes, "issuer", h->name);
 }
 
 static int issue(const struct fleet *f, const struct fleet_host *h, const char *folder,
@@ -234,8 +233,7 @@ static void add_others(const struct fleet *f, json_t *order)
             json_array_append_new(members, json_string(client));
     }
     json_object_set_new(order, "members", members);
-    json_object_set_new(order, "authorities",
-                        json_string(authorities.data != NULL ? authorities.data : ""));
+    json_put_string(order, "authorities", authorities.data != NULL ? authorities.data : "");
 }
 
 int fleet_order(const struct fleet *f, const struct fleet_host *h, bool certificates, json_t **ret,

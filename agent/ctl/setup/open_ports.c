@@ -58,7 +58,7 @@ static json_t *migration_ports(void)
 static json_t *cluster_ports(const json_t *order)
 {
     json_t *ports = json_pack("[s]", SETTINGS_MESH_PORT);
-    if (json_is_true(json_object_get(order, "issues")))
+    if (flag_at(order, "issues"))
         json_array_append_new(ports, json_string(SETTINGS_ISSUER_PORT));
     if (!witness_is_ordered(order)) {
         json_array_append_new(ports, json_string(LIBVIRT_TLS_PORT));
@@ -92,7 +92,7 @@ static int add_changes(const char *zone, const json_t *peers, const json_t *want
 
 int open_ports_find(const json_t *order, json_t *changes, struct err *err)
 {
-    const char *address = json_string_value(json_object_get(order, "address"));
+    const char *address = text_at(order, "address");
     if (!file_exists(FIREWALLD_RUNNING))
         return 0;
     _cleanup_(freep) char *interface = interface_with(address != NULL ? address : "");
@@ -115,15 +115,14 @@ int open_ports_find(const json_t *order, json_t *changes, struct err *err)
 
 static bool is_permanent(const json_t *change)
 {
-    return json_is_true(json_object_get(change, "permanent"));
+    return flag_at(change, "permanent");
 }
 
 void open_ports_show(const json_t *changes, const char *verb)
 {
     JSON_EACH (change, changes) {
         const json_t *ports = json_object_get(change, "ports");
-        printf("firewalld zone %s (%s): %s TCP ports",
-               json_string_value(json_object_get(change, "zone")),
+        printf("firewalld zone %s (%s): %s TCP ports", text_at(change, "zone"),
                is_permanent(change) ? "permanent" : "runtime", verb);
         JSON_EACH_AT (k, port, ports)
             printf("%s %s", k > 0 ? "," : "", json_string_value(port));

@@ -33,7 +33,7 @@ static const struct figure {
 
 static bool is_best(const json_t *doc, const json_t *way)
 {
-    return strcmp(text_or(doc, "best", ""), text_or(way, "way", "?")) == 0;
+    return has_text(doc, "best", text_or(way, "way", "?"));
 }
 
 /* To be freed. */
@@ -54,8 +54,7 @@ static char *ending(const json_t *doc)
     const char *stopped = text_at(doc, "stopped");
     return xasprintf("%s%s%s%s is %s %s.", stopped != NULL ? "Not all trials ran: " : "",
                      stopped != NULL ? stopped : "", stopped != NULL ? ". " : "",
-                     text_or(doc, "vm", "?"),
-                     json_is_true(json_at(doc, "at_home")) ? "back on" : "NOT back on",
+                     text_or(doc, "vm", "?"), flag_at(doc, "at_home") ? "back on" : "NOT back on",
                      text_or(doc, "home", "?"));
 }
 
@@ -84,7 +83,7 @@ void tune_text(FILE *to, const json_t *doc)
         table_set(t, column++, a);
         for (size_t k = 0; k < ARRAY_SIZE(figures); k++)
             table_set(t, column++, figures[k].text(number_at(way, figures[k].key), a));
-        table_set(t, column, is_best(doc, way) ? "the best" : text_or(way, "message", ""));
+        table_set(t, column, is_best(doc, way) ? "the best" : text_of(way, "message"));
     }
     table_print(t, to);
     fprintf(to, "\n%s\n%s\n", end, best);
@@ -167,7 +166,7 @@ static void put_trials(FILE *to, const json_t *trials)
         page_figure(to, text_mib(number_at(trial, "transferred_mib"), a), "");
         page_figure(to, text_percent(number_at(trial, "throttle_max_pct"), a), "");
         page_cell(to, text_or(trial, "plan", "-"));
-        page_cell(to, text_or(trial, "message", ""));
+        page_cell(to, text_of(trial, "message"));
         fputs("</tr>\n", to);
     }
     fputs("</tbody>\n</table></div>\n", to);

@@ -6,6 +6,7 @@
 #include "proto/base/sorted.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 #define VIRSH "virsh metadata %s https://skein.dev/domain/1 --key skein --live --config"
 
@@ -80,9 +81,7 @@ static json_t *ways_of(const json_t *trials)
         way = text_or(item, "way", "?");
         if (has_text(item, "state", "CANCELLED"))
             continue;
-        if (json_object_get(by_way, way) == NULL)
-            json_object_set_new(by_way, way, json_array());
-        json_array_append(json_object_get(by_way, way), item);
+        json_array_append(json_put_array(by_way, way), item);
     }
     json_object_foreach(by_way, way, item)
     {
@@ -122,7 +121,7 @@ void verdict_add(json_t *doc, const struct goal *goal)
 {
     json_t *ways = ways_of(json_object_get(doc, "trials"));
     const char *best = best_of(ways, goal->key);
-    json_object_set_new(doc, "goal", json_string(goal->word));
+    json_put_string(doc, "goal", goal->word);
     json_object_set_new(doc, "ways", ways);
     json_object_set_new(doc, "best", best != NULL ? json_string(best) : json_null());
     json_object_set_new(doc, "metadata",

@@ -68,8 +68,7 @@ static int check_params(const struct config *c, const char *path, struct err *er
         names[i] = c->policies_active[i];
     names[c->n_policies_active] = ADMIN_DRAIN_POLICY;
     JSON_EACH (item, c->policies_params) {
-        int rc = check_one_of("policies.params", json_string_value(json_object_get(item, "name")),
-                              names, path, err);
+        int rc = check_one_of("policies.params", text_at(item, "name"), names, path, err);
         if (rc < 0)
             return rc;
     }

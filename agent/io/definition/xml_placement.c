@@ -84,9 +84,7 @@ static int complete(const char *text, const char *uuid, char **ret, struct err *
 
 static void append(json_t *o, const char *key, const char *text)
 {
-    if (json_object_get(o, key) == NULL)
-        json_object_set_new(o, key, json_array());
-    json_array_append_new(json_object_get(o, key), json_string(text));
+    json_array_append_new(json_put_array(o, key), json_string(text));
 }
 
 static void put_disks(json_t *request, const struct domain_xml *d)
@@ -114,9 +112,9 @@ static json_t *request_of(const struct domain_xml *d, const struct vm_needs *nee
     json_put_text(o, "machine", vm->machine);
     json_put_text(o, "cpu_model", vm->cpu_model);
     if (vm->has_hugepages_kib)
-        json_object_set_new(o, "hugepages_kib", json_integer(vm->hugepages_kib));
+        json_put_integer(o, "hugepages_kib", vm->hugepages_kib);
     for (size_t i = 0; i < vm->n_tags; i++)
-        json_object_set_new(tags, vm->tags[i]->key, json_string(vm->tags[i]->value));
+        json_put_string(tags, vm->tags[i]->key, vm->tags[i]->value);
     for (size_t i = 0; i < vm->n_networks; i++)
         append(o, "networks", vm->networks[i]);
     for (size_t i = 0; i < vm->n_cpu_features; i++)

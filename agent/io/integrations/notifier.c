@@ -133,10 +133,9 @@ int notifier_try(const struct notifier_settings *s, const char *cluster, const c
     forget_proxy_variables(s, out);
     _cleanup_json_ json_t *results = notifier_test(s, cluster, host, NULL, PATIENCE_MS);
     JSON_EACH (one, results) {
-        const char *error = json_string_value(json_object_get(one, "error"));
+        const char *error = text_at(one, "error");
         failed += error != NULL;
-        fprintf(out, "%s (%s): %s\n", json_string_value(json_object_get(one, "receiver")),
-                json_string_value(json_object_get(one, "kind")),
+        fprintf(out, "%s (%s): %s\n", text_at(one, "receiver"), text_at(one, "kind"),
                 error != NULL ? error : "delivered");
     }
     return failed == 0 ? 0
@@ -270,14 +269,12 @@ static void put_absence(json_t *absence, const json_t *wanted, const json_t *sta
     if (notice == NULL)
         return;
     JSON_EACH (voter, json_object_get(status, "voters"))
-        if (!json_is_true(json_object_get(voter, "up")))
-            buf_addf(&names, "%s%s", names.len > 0 ? ", " : "; unreachable voters: ",
-                     json_string_value(json_object_get(voter, "host")));
+        if (!flag_at(voter, "up"))
+            buf_addf(&names, "%s%s",
+                     names.len > 0 ? ", " : "; unreachable voters: ", text_at(voter, "host"));
     if (names.len > 0)
         json_object_set_new(notice, "message",
-                            json_sprintf("%s%s",
-                                         json_string_value(json_object_get(notice, "message")),
-                                         names.data));
+                            json_sprintf("%s%s", text_at(notice, "message"), names.data));
     json_object_set(absence, WANTED_NO_PLANNER, notice);
 }
 

@@ -54,7 +54,7 @@ static bool voters_remain(const struct model *m, const json_t *hosts)
 
 static bool is_stopped(const json_t *vm)
 {
-    const char *fallback = json_string_value(json_object_get(vm, "fallback"));
+    const char *fallback = text_at(vm, "fallback");
     return strcmp(fallback, "shutdown") == 0 || strcmp(fallback, "suspend") == 0;
 }
 
@@ -187,8 +187,8 @@ static void shift_load(int64_t *from, int64_t *to, int64_t load)
 
 static int index_of_vm(const struct model *m, const json_t *move)
 {
-    const char *uuid = json_string_value(json_object_get(move, "uuid"));
-    return model_find_vm(m, uuid != NULL ? uuid : json_string_value(json_object_get(move, "vm")));
+    const char *uuid = text_at(move, "uuid");
+    return model_find_vm(m, uuid != NULL ? uuid : text_at(move, "vm"));
 }
 
 /* The model as the hosts will report it after the wave. It borrows only from `original`. */
@@ -199,8 +199,7 @@ static struct model *after_wave(const struct model *original, const struct model
     for (int v = 0; v < before->n_vms; v++)
         at[v] = before->vms[v].host;
     JSON_EACH (move, wave->moves)
-        at[index_of_vm(before, move)] =
-            model_find_host(before, json_string_value(json_object_get(move, "to")));
+        at[index_of_vm(before, move)] = model_find_host(before, text_at(move, "to"));
     struct model *m = applied_new(original, at);
     for (int h = 0; h < m->n_hosts; h++) {
         m->hosts[h].state = before->hosts[h].state;

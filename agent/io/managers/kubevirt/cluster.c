@@ -5,6 +5,7 @@
 #include "agent/io/managers/kubevirt/placement.h"
 #include "agent/io/managers/kubevirt/vmim.h"
 #include "proto/base/hash.h"
+#include "proto/json_write.h"
 
 /* The JSON objects serve as tables. */
 struct kube_cluster {
@@ -77,7 +78,7 @@ static json_t *rule_number(struct kube_cluster *c, const char *name, const char 
     hash_sha256(key, strlen(key), hash);
     hash_hex(hash, hex);
     _cleanup_(freep) char *unique = xasprintf("%.200s (%.8s)", name, hex);
-    json_object_set_new(c->rules, key, json_integer((json_int_t)c->facts->n_rules));
+    json_put_integer(c->rules, key, c->facts->n_rules);
     Skein__ManagerRule *rule = facts_add_rule(c->facts, unique, type, true);
     JSON_EACH (say, says)
         facts_add_text(&rule->hosts, &rule->n_hosts, "%s", json_string_value(say));
@@ -102,9 +103,7 @@ static json_t *rules_for(struct kube_cluster *c, const json_t *demands, const ch
             strcmp(name, spared) != 0 ? placement_unmet(demands, item) : NULL;
         if (why == NULL)
             continue;
-        if (json_object_get(unmet, why) == NULL)
-            json_object_set_new(unmet, why, json_array());
-        json_array_append_new(json_object_get(unmet, why), json_string(name));
+        json_array_append_new(json_put_array(unmet, why), json_string(name));
     }
     JSON_EACH_MEMBER (name, item, unmet)
         json_array_append(numbers, rule_number(c, name, "not-on", item));

@@ -8,6 +8,7 @@
 #include "agent/setup/yaml_json.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 #define BLANKS " \t"
 #define WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
@@ -45,9 +46,7 @@ static void read_assignment(char *line, json_t *clouds)
     line[n] = '\0';
     for (char *p = line; *p != '\0'; p++)
         *p = (char)tolower((unsigned char)*p);
-    if (json_object_get(clouds, "") == NULL)
-        json_object_set_new(clouds, "", json_object());
-    json_object_set_new(json_object_get(clouds, ""), line + 3, value);
+    json_object_set_new(json_put_object(clouds, ""), line + 3, value);
 }
 
 static void read_openrc(const char *text, json_t *clouds)
