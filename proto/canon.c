@@ -254,9 +254,7 @@ int canon_digest(const char *domain, const json_t *doc, char ret[HASH_HEX_SIZE],
     int rc = canon_dump(doc, &text, &len, err);
     if (rc < 0)
         return rc;
-    uint8_t hash[HASH_SIZE];
-    hash_domain(domain, text, len, hash);
-    hash_hex(hash, ret);
+    hash_domain_hex(domain, text, len, ret);
     return 0;
 }
 
@@ -283,9 +281,7 @@ int64_t canon_to_milli(const json_t *number)
 
 json_t *canon_time(uint64_t wall)
 {
-    char text[TIME_TEXT_SIZE];
     if (wall == 0 || wall > INT64_MAX)
         return json_null();
-    time_format((msec)wall, text);
-    return json_string(text);
+    return json_string(TIME_TEXT((msec)wall));
 }

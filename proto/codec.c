@@ -17,9 +17,8 @@ static void *capped_alloc(void *data, size_t size)
     return malloc(size);
 }
 
-static void capped_free(void *data, void *p)
+static void capped_free(void *data _unused_, void *p)
 {
-    (void)data;
     free(p);
 }
 
@@ -63,10 +62,8 @@ static void *arena_alloc(void *data, size_t size)
     return at;
 }
 
-static void arena_free(void *data, void *p)
+static void arena_free(void *data _unused_, void *p _unused_)
 {
-    (void)data;
-    (void)p;
 }
 
 static void chunks_free(struct chunk *c)

@@ -39,11 +39,9 @@ int token_parse(const char *typed, struct token *ret, struct err *err)
 
 static bool step(const char *domain, const char *from, char ret[HASH_HEX_SIZE])
 {
-    uint8_t hash[HASH_SIZE];
     if (!is_digest(from))
         return false;
-    hash_domain(domain, from, HASH_HEX_SIZE - 1, hash);
-    hash_hex(hash, ret);
+    hash_domain_hex(domain, from, HASH_HEX_SIZE - 1, ret);
     return true;
 }
 

@@ -20,8 +20,7 @@ static void complete_clock(const struct node *node, const struct step *s,
                            Skein__HostSummary *summary)
 {
     msec apart;
-    summary->has_told_at_ms = 1;
-    summary->told_at_ms = (uint64_t)s->now.wall;
+    CODEC_SET(summary, told_at_ms, (uint64_t)s->now.wall);
     summary->has_clock_offset_ms = skew_known(&node->skew, node->leader, &apart);
     if (summary->has_clock_offset_ms)
         summary->clock_offset_ms = (int32_t)MAX(MIN(apart, (msec)INT32_MAX), (msec)INT32_MIN);
@@ -30,28 +29,23 @@ static void complete_clock(const struct node *node, const struct step *s,
 static void complete_summary(struct node *node, struct step *s, Skein__HostSummary *summary)
 {
     complete_clock(node, s, summary);
-    summary->has_incarnation = 1;
-    summary->incarnation = membership_incarnation(node->membership, s->conf);
-    summary->has_sequence = 1;
-    summary->sequence = ++node->sequence;
-    summary->has_state = 1;
-    summary->state =
-        membership_cloned(node->membership, s->conf) ? SKEIN__HOST_STATE__HOST_QUARANTINE
-        : exec_is_sleeping(node->exec)               ? SKEIN__HOST_STATE__HOST_STANDBY
-                                       : admin_host_state(state_admin(node->state), s->conf->host);
+    CODEC_SET(summary, incarnation, membership_incarnation(node->membership, s->conf));
+    CODEC_SET(summary, sequence, ++node->sequence);
+    CODEC_SET(summary, state,
+              membership_cloned(node->membership, s->conf) ? SKEIN__HOST_STATE__HOST_QUARANTINE
+              : exec_is_sleeping(node->exec)
+                  ? SKEIN__HOST_STATE__HOST_STANDBY
+                  : admin_host_state(state_admin(node->state), s->conf->host));
     summary->has_shuts_down = summary->shuts_down = s->conf->shuts_down;
     if (summary->shuts_down && summary->state <= SKEIN__HOST_STATE__HOST_CORDONED)
         summary->state = SKEIN__HOST_STATE__HOST_DRAINING; /* which is told at once */
-    summary->has_in_flight = 1;
-    summary->in_flight = (uint32_t)(exec_active(node->exec) + reserve_count(node->reserve));
-    summary->has_hypervisor_ok = 1;
-    summary->hypervisor_ok = node->hypervisor_ok;
+    CODEC_SET(summary, in_flight,
+              (uint32_t)(exec_active(node->exec) + reserve_count(node->reserve)));
+    CODEC_SET(summary, hypervisor_ok, node->hypervisor_ok);
     free(summary->hung_mount);
     summary->hung_mount = node->hung_mount[0] != '\0' ? xstrdup(node->hung_mount) : NULL;
-    if (!summary->has_observed_at_ms) {
-        summary->has_observed_at_ms = 1;
-        summary->observed_at_ms = (uint64_t)s->now.wall;
-    }
+    if (!summary->has_observed_at_ms)
+        CODEC_SET(summary, observed_at_ms, (uint64_t)s->now.wall);
     summary->has_voters = s->conf->group.number != 0;
     summary->voters = s->conf->begins ? 0 : s->conf->group.number;
     summary->has_trust = s->conf->trust_number != 0;
@@ -60,8 +54,7 @@ static void complete_summary(struct node *node, struct step *s, Skein__HostSumma
     summary->renewed = s->conf->renewed;
     if (node->leader[0] != '\0' && summary->planner == NULL) {
         summary->planner = xstrdup(node->leader);
-        summary->has_term = 1;
-        summary->term = node->term;
+        CODEC_SET(summary, term, node->term);
     }
 }
 
@@ -206,7 +199,7 @@ void node_take_sought(struct node *node, const struct step *s, const Skein__Soug
         node->observe_at = s->now.mono;
     }
     sought_free(node->sought);
-    node->sought = any ? (Skein__Sought *)codec_copy(&sought->base) : NULL;
+    node->sought = any ? CODEC_COPY(sought) : NULL;
 }
 
 /* The planner tells all hosts when it has changed. */
@@ -252,8 +245,7 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
                           detail);
         if (!first && vms_changed(before, detail))
             node->detail_at = s->now.mono; /* until then, the leader has the VM on the wrong host */
-        detail->summary->has_capability_digest = 1;
-        detail->summary->capability_digest = capability_digest(detail->capability);
+        CODEC_SET(detail->summary, capability_digest, capability_digest(detail->capability));
         complete_summary(node, s, detail->summary);
         view_detail(node->view, detail, s->now, true);
         reporter_observed(node->reporter, s);
@@ -288,7 +280,7 @@ void node_observe_and_tell(struct node *node, struct step *s)
         if (strcmp(node->leader, s->conf->host) == 0)
             renew_sought(node, s);
         if (node->sought != NULL)
-            job.sought = (Skein__Sought *)codec_copy(&node->sought->base);
+            job.sought = CODEC_COPY(node->sought);
         node->seeking = node->to_seek;
         node->to_seek = false;
         reporter_observation_begins(node->reporter);

@@ -262,8 +262,7 @@ static int journal_each(void *arg, const char *key, const void *value, size_t le
         log_err(&err, "cannot read journal entry %s", key);
         return -ERR_INVALID;
     }
-    ARRAY_RESERVE(journal->items, journal->cap, journal->n + 1);
-    journal->items[journal->n++] = record;
+    ARRAY_APPEND(journal->items, journal->n, journal->cap, record);
     return 0;
 }
 
@@ -283,9 +282,7 @@ static int open_node(struct agent *a, struct err *err)
         node_week_take(a->node, week);
     if (rc >= 0)
         agent_recall_hosts(a);
-    for (size_t i = 0; i < journal.n; i++)
-        skein__journal_record__free_unpacked(journal.items[i], NULL);
-    free(journal.items);
+    codec_free_list(journal.items, journal.n);
     return rc;
 }
 
@@ -478,9 +475,8 @@ static void close_handle(void *handle)
 }
 
 /* The loop runs until all of them have closed: none needs to be waited for by name. */
-static void part_closed(void *arg)
+static void part_closed(void *arg _unused_)
 {
-    (void)arg;
 }
 
 /* The mesh and the stores outlive those that use them: consensus sends and writes to its end. */

@@ -43,8 +43,7 @@ static void propose_head(struct agent_audit *a, msec wall, const Skein__AuditHea
 {
     Skein__Entry entry = SKEIN__ENTRY__INIT;
     size_t len;
-    entry.has_at_ms = 1;
-    entry.at_ms = (uint64_t)wall;
+    CODEC_SET(&entry, at_ms, (uint64_t)wall);
     entry.proposer = a->conf.config->host;
     entry.kind_case = SKEIN__ENTRY__KIND_HEAD;
     entry.head = (Skein__AuditHead *)(uintptr_t)head;
@@ -114,7 +113,7 @@ void agent_audit_recorded(struct agent_audit *a, const json_t *record)
 static void head_received(struct agent_audit *a, struct moment now, const char *host,
                           const Skein__AuditHead *head)
 {
-    if (head->host != NULL && strcmp(head->host, host) == 0 && plans(a))
+    if (text_is(head->host, host) && plans(a))
         propose_head(a, now.wall, head);
 }
 
@@ -141,8 +140,7 @@ void agent_audit_peer(struct agent_audit *a, const char *host, bool up)
         }
     if (!up)
         return;
-    ARRAY_RESERVE(a->peers, a->cap_peers, a->n_peers + 1);
-    a->peers[a->n_peers++] = xstrdup(host);
+    ARRAY_APPEND(a->peers, a->n_peers, a->cap_peers, xstrdup(host));
 }
 
 void agent_audit_tick(struct agent_audit *a, struct moment now)
@@ -234,9 +232,7 @@ void agent_audit_free(struct agent_audit *a)
 {
     if (a == NULL)
         return;
-    for (size_t i = 0; i < a->n_peers; i++)
-        free(a->peers[i]);
-    free(a->peers);
+    texts_free(a->peers, a->n_peers);
     notary_free(a->notary); /* answers those who wait */
     api_audit_free(a->api);
     events_free(a->events);

@@ -15,6 +15,7 @@
 #include "agent/io/integrations/prometheus.h"
 #include "proto/base/clock.h"
 #include "proto/canon.h"
+#include "proto/codec.h"
 
 #define REPORT_MS 3000 /* as often as the host is observed */
 #define FILES_MS 60000 /* between two readings of the certificates */
@@ -52,8 +53,7 @@ static void report_users(const struct agent *a, Skein__HostChecks *checks)
     JSON_EACH_MEMBER (name, life, a->checks->users) {
         if (checks->n_users == USERS_MAX || roster_by_name(trust_roster(a->trust), name) == NULL)
             continue;
-        Skein__UserCertificate *u = xmalloc(sizeof *u);
-        skein__user_certificate__init(u);
+        Skein__UserCertificate *u = codec_new(&skein__user_certificate__descriptor);
         u->person = xstrdup(name);
         u->has_since_ms = u->has_expires_at_ms = 1;
         u->since_ms = (uint64_t)json_integer_value(json_array_get(life, 0));
@@ -183,8 +183,7 @@ static void report(struct agent *a)
     if (a->node != NULL)
         report_hosts(a, checks);
     agent_sites_report(a, own->checks, checks);
-    if (own->checks != NULL)
-        skein__host_checks__free_unpacked(own->checks, NULL);
+    skein__host_checks__free_unpacked(own->checks, NULL);
     own->checks = checks;
 }
 

@@ -63,9 +63,7 @@ static void draw(uint8_t ret[HASH_SIZE])
 
 static void id_digest(const char *id, char ret[HASH_HEX_SIZE])
 {
-    uint8_t hash[HASH_SIZE];
-    hash_sha256(id, strlen(id), hash);
-    hash_hex(hash, ret);
+    hash_sha256_hex(id, strlen(id), ret);
 }
 
 static bool is_named(const struct roster *roster, const struct session *s)

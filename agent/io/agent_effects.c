@@ -137,15 +137,13 @@ static void do_voters(void *arg, const struct effect *e)
     voter_history_free(said);
 }
 
-static void do_notice(void *arg, const char *line)
+static void do_notice(void *arg _unused_, const char *line)
 {
-    (void)arg;
     log_info("%s", line);
 }
 
-static void do_trace(void *arg, const char *line)
+static void do_trace(void *arg _unused_, const char *line)
 {
-    (void)arg;
     log_debug("%s", line);
 }
 

@@ -74,7 +74,6 @@ static void drop_frame(struct agent *a, const char *host, const char *why)
 /* What the planner decides from is kept by every voter, once it is what its digest says. */
 static void keep_snapshot(struct agent *a, const char *host, const Skein__SnapshotCopy *copy)
 {
-    uint8_t hash[HASH_SIZE];
     char digest[HASH_HEX_SIZE];
     struct err err = {0};
     if (copy->digest == NULL || !copy->has_data)
@@ -85,8 +84,7 @@ static void keep_snapshot(struct agent *a, const char *host, const Skein__Snapsh
     _cleanup_(freep) char *text = xmalloc((size_t)len);
     if (ZSTD_decompress(text, (size_t)len, copy->data.data, copy->data.len) != (size_t)len)
         return;
-    hash_domain(SNAPSHOT_SCHEMA, text, (size_t)len, hash);
-    hash_hex(hash, digest);
+    hash_domain_hex(SNAPSHOT_SCHEMA, text, (size_t)len, digest);
     if (strcmp(digest, copy->digest) != 0) {
         drop_frame(a, host, "the cluster snapshot does not match its digest");
         return;

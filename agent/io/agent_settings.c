@@ -221,16 +221,11 @@ void agent_settings_report(const struct agent *a, Skein__HostChecks *checks)
     const struct err *problems[] = {&s->rejected, &s->invalid, &s->unopened, &s->unsaved};
     json_t *compared = effective_compared(s->effective), *value;
     const char *key;
-    checks->has_settings_ms = 1;
-    checks->settings_ms = (uint64_t)settings_changed_at(s->held);
+    CODEC_SET(checks, settings_ms, (uint64_t)settings_changed_at(s->held));
     checks->settings = xcalloc(json_object_size(compared), sizeof(Skein__Tag *));
     json_object_foreach(compared, key, value)
     {
-        Skein__Tag *t = xmalloc(sizeof *t);
-        skein__tag__init(t);
-        t->key = xstrdup(key);
-        t->value = xstrdup(json_string_value(value));
-        checks->settings[checks->n_settings++] = t;
+        checks->settings[checks->n_settings++] = codec_tag(key, json_string_value(value));
     }
     for (size_t i = 0; i < ARRAY_SIZE(problems); i++)
         if (problems[i]->code != ERR_OK)

@@ -3,6 +3,7 @@
 #include "agent/io/agent_priv.h"
 #include "agent/io/mesh.h"
 #include "proto/canon.h"
+#include "proto/codec.h"
 
 /* Every change of a report is sent to other agents, so smaller changes are ignored. */
 #define CHANGE_PERCENT 20
@@ -57,11 +58,9 @@ void agent_sites_report(const struct agent *a, const Skein__HostChecks *previous
         const json_t *ms = json_object_get(shortest, name);
         if (ms == NULL)
             continue;
-        Skein__SiteRoundTrip *trip = xmalloc(sizeof *trip);
-        skein__site_round_trip__init(trip);
+        Skein__SiteRoundTrip *trip = codec_new(&skein__site_round_trip__descriptor);
         trip->site = xstrdup(name);
-        trip->has_ms = 1;
-        trip->ms = steady_ms(previous, name, json_integer_value(ms));
+        CODEC_SET(trip, ms, steady_ms(previous, name, json_integer_value(ms)));
         checks->round_trips[checks->n_round_trips++] = trip;
     }
 }

@@ -93,17 +93,15 @@ static void line_received(struct gate_caller *c)
     agent_step(g->agent, &(struct event){.kind = EVENT_API, .token = c->token, .call = &call});
 }
 
-static void give_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
+static void give_buffer(uv_handle_t *handle, size_t suggested _unused_, uv_buf_t *ret)
 {
     struct gate_caller *c = handle->data;
-    (void)suggested;
     *ret = uv_buf_init(c->line + c->len, (unsigned)(sizeof c->line - 1 - c->len));
 }
 
-static void bytes_received(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
+static void bytes_received(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer _unused_)
 {
     struct gate_caller *c = stream->data;
-    (void)buffer;
     if (n < 0) {
         hang_up(c);
         return;

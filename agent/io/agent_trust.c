@@ -29,8 +29,7 @@ void agent_watch_certificates(struct agent *a)
     Skein__HostCapability *own = a->node_conf->own->capability;
     msec end = 0;
     const char *whose = ending_find(a->config, clock_wall(), &end);
-    free(own->ending);
-    own->ending = whose != NULL ? xstrdup(whose) : NULL;
+    replace_copy(&own->ending, whose);
     own->has_ending_at_ms = whose != NULL;
     own->ending_at_ms = (uint64_t)end;
 }

@@ -68,10 +68,9 @@ static void role_changed(void *arg, uint64_t term, bool is_leader, const char *l
     agent_step(a, &(struct event){.kind = EVENT_ROLE, .term = term, .leader = name});
 }
 
-static int state_bytes(void *arg, void **ret, size_t *ret_len, struct err *err)
+static int state_bytes(void *arg, void **ret, size_t *ret_len, struct err *err _unused_)
 {
     struct agent *a = arg;
-    (void)err;
     *ret = node_image(a->node, ret_len);
     return 0;
 }

@@ -13,6 +13,7 @@
 #include "proto/base/log.h"
 #include "proto/base/sorted.h"
 #include "proto/base/util.h"
+#include "proto/codec.h"
 #include "tls/transport/transport.h"
 
 static const char **sorted_voters(const struct config *config)
@@ -35,8 +36,7 @@ static void set_power(Skein__HostCapability *c, const struct config *config)
     c->has_tokens = c->tokens = 1;
     c->has_four_eyes = c->four_eyes = 1;
     c->has_policy_approvals = c->policy_approvals = 1;
-    c->has_speaks = 1;
-    c->speaks = VIEW_SPEAKS;
+    CODEC_SET(c, speaks, VIEW_SPEAKS);
     c->has_can_wake = 1;
     c->can_wake =
         command || (suspend && config->power_mac[0] != '\0' && config->power_segment[0] != '\0');
@@ -74,25 +74,17 @@ static char *api_url(const struct config *config)
 
 static Skein__HostCapability *own_capability(const struct config *config, const char *address)
 {
-    Skein__HostCapability *c = xmalloc(sizeof *c);
-    skein__host_capability__init(c);
+    Skein__HostCapability *c = codec_new(&skein__host_capability__descriptor);
     c->host = xstrdup(config->host);
     if (config->failure_domain[0] != '\0')
         c->failure_domain = xstrdup(config->failure_domain);
     c->tags = xcalloc(config->n_tags, sizeof *c->tags);
-    for (size_t i = 0; i < config->n_tags; i++) {
-        Skein__Tag *tag = xmalloc(sizeof *tag);
-        skein__tag__init(tag);
-        tag->key = xstrdup(config->tags[i].key);
-        tag->value = xstrdup(config->tags[i].value);
-        c->tags[c->n_tags++] = tag;
-    }
+    for (size_t i = 0; i < config->n_tags; i++)
+        c->tags[c->n_tags++] = codec_tag(config->tags[i].key, config->tags[i].value);
     if (config->migration_mbps > 0) {
-        c->has_migration_mbps = 1;
-        c->migration_mbps = (uint32_t)config->migration_mbps;
+        CODEC_SET(c, migration_mbps, (uint32_t)config->migration_mbps);
     } else if (config->migration_bandwidth_mib_s > 0) {
-        c->has_migration_mbps = 1;
-        c->migration_mbps = (uint32_t)(config->migration_bandwidth_mib_s * 8.388608);
+        CODEC_SET(c, migration_mbps, (uint32_t)(config->migration_bandwidth_mib_s * 8.388608));
     }
     set_power(c, config);
     if (address[0] != '\0')
@@ -105,17 +97,13 @@ static Skein__HostCapability *own_capability(const struct config *config, const 
 
 static Skein__HostSummary *own_summary(const struct config *config, uint64_t incarnation)
 {
-    Skein__HostSummary *s = xmalloc(sizeof *s);
-    skein__host_summary__init(s);
+    Skein__HostSummary *s = codec_new(&skein__host_summary__descriptor);
     s->host = xstrdup(config->host);
-    s->has_incarnation = 1;
-    s->incarnation = incarnation;
-    s->has_memory_reserved_mib = 1;
-    s->memory_reserved_mib = (uint64_t)config->capacity_reserved_mib;
-    s->has_cpu_overcommit_milli = 1;
-    s->cpu_overcommit_milli = (uint32_t)lround(config->capacity_cpu_overcommit * 1000);
-    s->has_memory_overcommit_milli = 1;
-    s->memory_overcommit_milli = (uint32_t)lround(config->capacity_memory_overcommit * 1000);
+    CODEC_SET(s, incarnation, incarnation);
+    CODEC_SET(s, memory_reserved_mib, (uint64_t)config->capacity_reserved_mib);
+    CODEC_SET(s, cpu_overcommit_milli, (uint32_t)lround(config->capacity_cpu_overcommit * 1000));
+    CODEC_SET(s, memory_overcommit_milli,
+              (uint32_t)lround(config->capacity_memory_overcommit * 1000));
     return s;
 }
 

@@ -4,7 +4,7 @@
 
 #include "proto/base/hash.h"
 #include "proto/base/tidy.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 #define AGENT_DIRECTORY "/usr/sbin"
@@ -73,9 +73,7 @@ void fence_devices_done(struct fence_devices *devices)
 
 static size_t position_of(const struct fence_devices *devices, const char *name)
 {
-    size_t i = 0;
-    while (i < devices->n && strcmp(devices->items[i].name, name) != 0)
-        i++;
+    size_t i = INDEX_BY_TEXT(devices->items, devices->n, .name, name);
     return i;
 }
 
@@ -321,7 +319,6 @@ void fence_device_id(const struct fence_device *device, char *ret, size_t size)
                                           "delay", "retry", "debug", "verbose",  NULL};
     struct fence_option sorted[FENCE_OPTIONS_MAX];
     _cleanup_(buf_done) struct buf text = {0};
-    uint8_t hash[HASH_SIZE];
     char hex[HASH_HEX_SIZE];
     memcpy(sorted, device->options, device->n_options * sizeof *sorted);
     qsort(sorted, device->n_options, sizeof *sorted, compare_options);
@@ -329,8 +326,7 @@ void fence_device_id(const struct fence_device *device, char *ret, size_t size)
     for (size_t i = 0; i < device->n_options; i++)
         if (!fence_option_is_secret(sorted[i].key) && !contains_any(sorted[i].key, ignored))
             buf_addf(&text, "%s=%s\n", sorted[i].key, sorted[i].value);
-    hash_domain("skein.fence-device/1", text.data, text.len, hash);
-    hash_hex(hash, hex);
+    hash_domain_hex("skein.fence-device/1", text.data, text.len, hex);
     snprintf(ret, size, "%s", hex);
 }
 
@@ -342,7 +338,6 @@ static int compare_ids(const void *a, const void *b)
 void fence_group_id(const struct fence_group *group, char *ret, size_t size)
 {
     char ids[FENCE_SECTIONS_MAX][HASH_HEX_SIZE] = {0}, hex[HASH_HEX_SIZE];
-    uint8_t hash[HASH_SIZE];
     if (group->n_parts == 1) {
         fence_device_id(group->parts[0], ret, size);
         return;
@@ -350,8 +345,7 @@ void fence_group_id(const struct fence_group *group, char *ret, size_t size)
     for (size_t i = 0; i < group->n_parts; i++)
         fence_device_id(group->parts[i], ids[i], sizeof ids[i]);
     qsort(ids, group->n_parts, sizeof *ids, compare_ids);
-    hash_domain("skein.fence-parts/1", ids, group->n_parts * sizeof *ids, hash);
-    hash_hex(hash, hex);
+    hash_domain_hex("skein.fence-parts/1", ids, group->n_parts * sizeof *ids, hex);
     snprintf(ret, size, "%s", hex);
 }
 

@@ -40,9 +40,7 @@ static int check_word(const char *what, const char *word, struct err *err)
 /* Of "ssh://HOST" and libvirt's "qemu+ssh://HOST/system" the host alone. */
 static void strip_uri(char *name)
 {
-    size_t from = strncmp(name, "ssh://", 6) == 0         ? 6
-                  : strncmp(name, "qemu+ssh://", 11) == 0 ? 11
-                                                          : 0;
+    size_t from = starts_with(name, "ssh://") ? 6 : starts_with(name, "qemu+ssh://") ? 11 : 0;
     size_t len = strcspn(name + from, "/");
     const char *path = name + from + len;
     if (from == 0 || (path[0] != '\0' && strcmp(path, "/") != 0 && strcmp(path, "/system") != 0))
@@ -173,7 +171,7 @@ static int take_host(const char *name, const json_t *variables, struct inventory
         return -(int)err->code;
     }
     if (one != NULL || other != NULL)
-        h.options = xasprintf("%s %s", one != NULL ? one : "", other != NULL ? other : "");
+        h.options = xasprintf("%s %s", or_empty(one), or_empty(other));
     return add(to, seen, &h, err);
 }
 
@@ -235,8 +233,8 @@ static bool is_yaml(const char *text)
         while (n > blank && isspace((unsigned char)line[n - 1]))
             n--;
         if (n > blank && !isspace((unsigned char)line[blank]) && line[blank] != ';')
-            return strncmp(line, "---", 3) == 0 || line[blank] == '{' ||
-                   strncmp(line + blank, "- ", 2) == 0 ||
+            return starts_with(line, "---") || line[blank] == '{' ||
+                   starts_with(line + blank, "- ") ||
                    line[blank + strcspn(line + blank, " \t\r\n#") - 1] == ':';
         line = next + (*next == '\n');
     }

@@ -142,8 +142,7 @@ static void tree_init(struct tree *t, json_t *groups)
             struct group *child = find_group(t, name);
             if (child == NULL)
                 continue;
-            ARRAY_RESERVE(child->parents, child->cap_parents, child->n_parents + 1);
-            child->parents[child->n_parents++] = i;
+            ARRAY_APPEND(child->parents, child->n_parents, child->cap_parents, i);
             child->waiting++;
         }
 }

@@ -3,16 +3,13 @@
 #include <string.h>
 
 #include "agent/setup/virconf.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 /* ---- libvirt's and QEMU's ---- */
 
 static bool has_item(const struct virconf_entry *list, const char *item)
 {
-    for (size_t i = 0; i < list->n_items; i++)
-        if (strcmp(list->items[i], item) == 0)
-            return true;
-    return false;
+    return texts_contain_n(list->items, list->n_items, item);
 }
 
 /* [ "a", "b" ] and more, as it stands but for its end. */

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define DEPTH_MAX 8 /* of lists in lists, which no setting has */
 
@@ -90,9 +90,7 @@ static int read_value(struct reader *r, struct virconf_entry *e, unsigned depth)
 
 static void entry_done(struct virconf_entry *e)
 {
-    for (size_t i = 0; i < e->n_items; i++)
-        free(e->items[i]);
-    free(e->items);
+    texts_free(e->items, e->n_items);
     free(e->text);
     free(e->name);
 }
@@ -147,8 +145,7 @@ int virconf_parse(const char *text, struct virconf *ret, struct err *err)
             entry_done(&e);
             return -ERR_INVALID;
         }
-        ARRAY_RESERVE(ret->entries, ret->cap, ret->n + 1);
-        ret->entries[ret->n++] = e;
+        ARRAY_APPEND(ret->entries, ret->n, ret->cap, e);
         if (read_separator(&r) < 0)
             return -ERR_INVALID;
     }
@@ -165,10 +162,7 @@ void virconf_done(struct virconf *conf)
 
 const struct virconf_entry *virconf_find(const struct virconf *conf, const char *name)
 {
-    for (size_t i = 0; i < conf->n; i++)
-        if (strcmp(conf->entries[i].name, name) == 0)
-            return &conf->entries[i];
-    return NULL;
+    return FIND_BY_TEXT(conf->entries, conf->n, name, name);
 }
 
 char *virconf_set(const char *text, const char *name, const char *value)

@@ -2,14 +2,13 @@
 
 #include <stdio.h>
 
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
+#include "proto/codec.h"
 
 Skein__SimReply *answer_empty(uint64_t id, const struct err *err)
 {
-    Skein__SimReply *reply = xmalloc(sizeof *reply);
-    skein__sim_reply__init(reply);
-    reply->has_id = 1;
-    reply->id = id;
+    Skein__SimReply *reply = codec_new(&skein__sim_reply__descriptor);
+    CODEC_SET(reply, id, id);
     if (err != NULL && err->code != ERR_OK) {
         reply->code = xstrdup(err_name(err->code));
         reply->cause = err->cause[0] != '\0' ? xstrdup(err->cause) : NULL;
@@ -21,8 +20,7 @@ Skein__SimReply *answer_empty(uint64_t id, const struct err *err)
 Skein__SimReply *answer_moved(uint64_t id, const struct world_event *event)
 {
     Skein__SimReply *reply = answer_empty(id, &event->err);
-    Skein__SimStats *s = xmalloc(sizeof *s);
-    skein__sim_stats__init(s);
+    Skein__SimStats *s = codec_new(&skein__sim_stats__descriptor);
     s->has_downtime_ms = s->has_transferred_mib = s->has_elapsed_ms = 1;
     s->downtime_ms = event->stats.downtime_ms;
     s->transferred_mib = event->stats.transferred_mib;
@@ -38,7 +36,7 @@ static int read_uuid(const char *uuid, struct err *err)
 {
     if (uuid != NULL && uuid_is_valid(uuid))
         return 0;
-    return err_set(err, ERR_INVALID, "\"%.64s\" is not a valid VM UUID", uuid != NULL ? uuid : "");
+    return err_set(err, ERR_INVALID, "\"%.64s\" is not a valid VM UUID", or_empty(uuid));
 }
 
 static int read_move(const Skein__SimMove *from, struct hv_move *ret, struct err *err)
@@ -58,16 +56,14 @@ static int read_move(const Skein__SimMove *from, struct hv_move *ret, struct err
          !migrate_storage_find(from->copy_storage, &ret->how.storage)))
         return err_set(err, ERR_UNSUPPORTED, "the simulator does not know this migration mode");
     snprintf(ret->uuid, sizeof ret->uuid, "%s", from->uuid);
-    snprintf(ret->vm, sizeof ret->vm, "%s", from->vm != NULL ? from->vm : "");
-    snprintf(ret->to, sizeof ret->to, "%s", from->to != NULL ? from->to : "");
-    snprintf(ret->how.disks, sizeof ret->how.disks, "%s", from->disk != NULL ? from->disk : "");
-    snprintf(ret->how.pool, sizeof ret->how.pool, "%s", from->pool != NULL ? from->pool : "");
-    snprintf(ret->copy, sizeof ret->copy, "%s", from->copy != NULL ? from->copy : "");
-    snprintf(ret->left, sizeof ret->left, "%s", from->left != NULL ? from->left : "");
-    snprintf(ret->map.networks, sizeof ret->map.networks, "%s",
-             from->map_networks != NULL ? from->map_networks : "");
-    snprintf(ret->map.pools, sizeof ret->map.pools, "%s",
-             from->map_pools != NULL ? from->map_pools : "");
+    snprintf(ret->vm, sizeof ret->vm, "%s", or_empty(from->vm));
+    snprintf(ret->to, sizeof ret->to, "%s", or_empty(from->to));
+    snprintf(ret->how.disks, sizeof ret->how.disks, "%s", or_empty(from->disk));
+    snprintf(ret->how.pool, sizeof ret->how.pool, "%s", or_empty(from->pool));
+    snprintf(ret->copy, sizeof ret->copy, "%s", or_empty(from->copy));
+    snprintf(ret->left, sizeof ret->left, "%s", or_empty(from->left));
+    snprintf(ret->map.networks, sizeof ret->map.networks, "%s", or_empty(from->map_networks));
+    snprintf(ret->map.pools, sizeof ret->map.pools, "%s", or_empty(from->map_pools));
     return 0;
 }
 
@@ -75,8 +71,7 @@ static int read_move(const Skein__SimMove *from, struct hv_move *ret, struct err
 
 static void set_seen(Skein__SimReply *reply, const struct hv_seen *seen)
 {
-    Skein__SimSeen *s = xmalloc(sizeof *s);
-    skein__sim_seen__init(s);
+    Skein__SimSeen *s = codec_new(&skein__sim_seen__descriptor);
     s->has_present = s->has_state = s->has_persistent = s->has_job = 1;
     s->present = seen->present;
     s->state = seen->state;
@@ -91,8 +86,7 @@ static void set_seen(Skein__SimReply *reply, const struct hv_seen *seen)
 
 static void set_progress(Skein__SimReply *reply, const struct hv_progress *p)
 {
-    Skein__SimProgress *s = xmalloc(sizeof *s);
-    skein__sim_progress__init(s);
+    Skein__SimProgress *s = codec_new(&skein__sim_progress__descriptor);
     s->has_running = s->has_total_mib = s->has_remaining_mib = s->has_transferred_mib = 1;
     s->has_elapsed_ms = s->has_dirty_milli_mib_s = s->has_bandwidth_milli_mib_s = 1;
     s->has_iteration = s->has_postcopy = s->has_throttle_percent = 1;
@@ -150,8 +144,7 @@ static void disk(struct world *w, size_t host, const Skein__SimDiskRequest *requ
              world_disk(w, host, HV_DISK_LOOK + (enum hv_kind)request->verb, &move, &seen, err) ==
                  0 &&
              request->verb == SKEIN__SIM_DISK_VERB__DISK_LOOK) {
-        Skein__SimDisk *d = xmalloc(sizeof *d);
-        skein__sim_disk__init(d);
+        Skein__SimDisk *d = codec_new(&skein__sim_disk__descriptor);
         d->has_running = d->has_place = d->has_total_mib = d->has_done_mib = 1;
         d->running = seen.running;
         d->place = seen.place;
@@ -254,7 +247,7 @@ static enum answer answer_host(struct world *w, const Skein__SimRequest *r, Skei
                                uint64_t *ret_migration, struct err *err)
 {
     size_t host;
-    if (world_find_host(w, r->host != NULL ? r->host : "", &host, err) < 0)
+    if (world_find_host(w, or_empty(r->host), &host, err) < 0)
         return ANSWER_NOW;
     switch (world_answers(w, host)) {
     case WORLD_SILENT:

@@ -131,8 +131,7 @@ static int parse_fate(const char *word, Skein__SimInject *i, struct err *err)
     unsigned which = 0;
     if (read_choice(word, choices, &which, err) < 0)
         return -(int)err->code;
-    i->has_fate = 1;
-    i->fate = (Skein__SimFate)which;
+    CODEC_SET(i, fate, (Skein__SimFate)which);
     return 0;
 }
 
@@ -192,8 +191,7 @@ int ctl_parse(int n, char *const *words, Skein__SimInject *ret, struct err *err)
         return unknown_command(words[0], err);
     if (n < 3)
         return err_set(err, ERR_INVALID, "%s requires two arguments", command->name);
-    ret->has_kind = 1;
-    ret->kind = command->kind;
+    CODEC_SET(ret, kind, command->kind);
     ret->target = words[1];
     int rc = command->parse(words[2], ret, err);
     for (int i = 3; rc == 0 && i < n; i++)

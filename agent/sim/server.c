@@ -180,8 +180,7 @@ static bool serve(struct conn *c, Skein__SimRequest *request)
         conn_reply(c, reply);
         return true;
     }
-    ARRAY_RESERVE(s->pending, s->cap_pending, s->n_pending + 1);
-    s->pending[s->n_pending++] = p;
+    ARRAY_APPEND(s->pending, s->n_pending, s->cap_pending, p);
     return answer == ANSWER_MOVED;
 }
 
@@ -215,8 +214,7 @@ static void tell_changes(struct server *s)
             continue;
         Skein__SimReply *reply = answer_empty(c->watch_id, NULL);
         reply->kind_case = SKEIN__SIM_REPLY__KIND_CHANGED;
-        reply->changed = xmalloc(sizeof *reply->changed);
-        skein__sim_nothing__init(reply->changed);
+        reply->changed = codec_new(&skein__sim_nothing__descriptor);
         conn_reply(c, reply);
     }
     memset(s->changed, 0, world_hosts(s->world) * sizeof *s->changed);
@@ -266,10 +264,8 @@ static void due(uv_timer_t *timer)
 
 /* ---- reading ---- */
 
-static void give_room(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
+static void give_room(uv_handle_t *handle _unused_, size_t suggested _unused_, uv_buf_t *buf)
 {
-    (void)handle;
-    (void)suggested;
     *buf = uv_buf_init(xmalloc(READ_SIZE), READ_SIZE);
 }
 

@@ -34,8 +34,7 @@ static int read_numbers(FILE *f, const char *path, struct numbers *ret, struct e
                            number);
         if (ret->n == NUMBERS_MAX)
             return err_set(err, ERR_LIMIT, "%s: more than %d lines", path, NUMBERS_MAX);
-        ARRAY_RESERVE(ret->items, ret->cap, ret->n + 1);
-        ret->items[ret->n++] = (uint8_t)v;
+        ARRAY_APPEND(ret->items, ret->n, ret->cap, (uint8_t)v);
     }
     return ret->n > 0 ? 0 : err_set(err, ERR_INVALID, "%s: empty", path);
 }

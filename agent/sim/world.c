@@ -10,6 +10,7 @@
 
 #include "agent/sim/world_priv.h"
 #include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 
 /* ---- events ---- */
 
@@ -17,9 +18,8 @@ struct world_event *world_event_add(struct world *w, enum world_event_kind kind)
 {
     if (w->first_event > 0 && w->first_event == w->n_events)
         w->first_event = w->n_events = 0;
-    ARRAY_RESERVE(w->events, w->cap_events, w->n_events + 1);
-    struct world_event *e = &w->events[w->n_events++];
-    *e = (struct world_event){.kind = kind};
+    struct world_event *e =
+        ARRAY_APPEND(w->events, w->n_events, w->cap_events, (struct world_event){.kind = kind});
     return e;
 }
 
@@ -41,10 +41,7 @@ bool world_event(struct world *w, struct world_event *ret)
 
 struct domain *domain_find(const struct host *h, const char *uuid)
 {
-    for (size_t i = 0; i < h->n_domains; i++)
-        if (strcmp(h->domains[i]->guest->uuid, uuid) == 0)
-            return h->domains[i];
-    return NULL;
+    return FIND_POINTER_BY_TEXT(h->domains, h->n_domains, guest->uuid, uuid);
 }
 
 struct domain *domain_add(struct world *w, struct host *h, struct api_client *g,

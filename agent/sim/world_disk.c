@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/sim/world_priv.h"
+#include "proto/base/texts.h"
 
 #define DISK_MIB 4096.0  /* of a disk whose size nobody has said */
 #define COPY_MIB_S 400.0 /* of a pool that is ordinary */
@@ -20,10 +21,7 @@ static int find_disk(const struct api_client *g, const char *disk, size_t *ret, 
 
 static const Skein__Pool *find_pool(const struct host *h, const char *name)
 {
-    for (size_t i = 0; i < h->capability->n_storage; i++)
-        if (strcmp(h->capability->storage[i]->name, name) == 0)
-            return h->capability->storage[i];
-    return NULL;
+    return FIND_POINTER_BY_TEXT(h->capability->storage, h->capability->n_storage, name, name);
 }
 
 static bool is_local(const struct host *h, const char *pool)

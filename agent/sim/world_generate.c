@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/sim/world_priv.h"
+#include "proto/codec.h"
 
 #define RACK 10     /* hosts */
 #define FILLED 0.85 /* of a host's memory may be given to guests */
@@ -34,16 +35,12 @@ static const struct shape {
 static void set_tag(Skein__Tag ***tags, size_t *n, const char *key, const char *value)
 {
     *tags = xcalloc(1, sizeof **tags);
-    Skein__Tag *t = (*tags)[(*n)++] = xmalloc(sizeof *t);
-    skein__tag__init(t);
-    t->key = xstrdup(key);
-    t->value = xstrdup(value);
+    Skein__Tag *t = (*tags)[(*n)++] = codec_tag(key, value);
 }
 
 static void give_storage(Skein__HostCapability *c)
 {
-    Skein__Pool *p = xmalloc(sizeof *p);
-    skein__pool__init(p);
+    Skein__Pool *p = codec_new(&skein__pool__descriptor);
     p->name = xstrdup("ceph");
     p->has_shared = p->shared = p->has_free_mib = p->has_total_mib = 1;
     p->free_mib = 60u << 20;

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/sim/world_priv.h"
+#include "proto/codec.h"
 
 #define CELSIUS_LEAST (-60.0)
 #define CELSIUS_MOST 1000.0 /* sensors lie */
@@ -204,12 +205,9 @@ static void settings_status(const struct host *h, Skein__SimHostStatus *s)
     if (c->failure_domain != NULL)
         s->failure_domain = xstrdup(c->failure_domain);
     s->tags = xcalloc(c->n_tags, sizeof *s->tags);
-    for (; s->n_tags < c->n_tags; s->n_tags++) {
-        Skein__Tag *t = s->tags[s->n_tags] = xmalloc(sizeof *t);
-        skein__tag__init(t);
-        t->key = xstrdup(c->tags[s->n_tags]->key);
-        t->value = xstrdup(c->tags[s->n_tags]->value);
-    }
+    for (; s->n_tags < c->n_tags; s->n_tags++)
+        Skein__Tag *t = s->tags[s->n_tags] =
+            codec_tag(c->tags[s->n_tags]->key, c->tags[s->n_tags]->value);
     s->has_migration_mbps = s->has_cpu_overcommit_milli = s->has_memory_overcommit_milli = 1;
     s->has_memory_reserved_mib = 1;
     s->migration_mbps = (uint32_t)lround(h->link_mib_s / MIB_PER_MBIT);
@@ -220,8 +218,7 @@ static void settings_status(const struct host *h, Skein__SimHostStatus *s)
 
 static Skein__SimHostStatus *host_status(const struct host *h)
 {
-    Skein__SimHostStatus *s = xmalloc(sizeof *s);
-    skein__sim_host_status__init(s);
+    Skein__SimHostStatus *s = codec_new(&skein__sim_host_status__descriptor);
     s->name = xstrdup(h->name);
     s->power = xstrdup(power_text(h));
     s->trouble = trouble_text(h);
@@ -243,8 +240,7 @@ static Skein__SimHostStatus *host_status(const struct host *h)
 
 static Skein__SimGuestStatus *guest_status(const struct api_client *g)
 {
-    Skein__SimGuestStatus *s = xmalloc(sizeof *s);
-    skein__sim_guest_status__init(s);
+    Skein__SimGuestStatus *s = codec_new(&skein__sim_guest_status__descriptor);
     s->uuid = xstrdup(g->uuid);
     s->name = xstrdup(g->detail->name);
     s->has_running = s->has_starts = s->has_used_millicores = 1;
@@ -271,8 +267,7 @@ static Skein__SimGuestStatus *guest_status(const struct api_client *g)
 Skein__SimStatus *world_status(const struct world *w)
 {
     double joules = 0;
-    Skein__SimStatus *s = xmalloc(sizeof *s);
-    skein__sim_status__init(s);
+    Skein__SimStatus *s = codec_new(&skein__sim_status__descriptor);
     s->has_at_ms = s->has_kwh = 1;
     s->at_ms = (uint64_t)MAX(world_wall(w), 0);
     s->hosts = xcalloc(w->n_hosts, sizeof *s->hosts);

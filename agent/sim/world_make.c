@@ -52,8 +52,7 @@ struct host *make_host(struct world *w, const char *name)
     ARRAY_RESERVE(w->hosts, w->cap_hosts, w->n_hosts + 1);
     struct host *h = w->hosts[w->n_hosts] = xcalloc(1, sizeof *h);
     h->index = w->n_hosts++;
-    h->capability = xmalloc(sizeof *h->capability);
-    skein__host_capability__init(h->capability);
+    h->capability = codec_new(&skein__host_capability__descriptor);
     h->settings = xmalloc(sizeof *h->settings);
     skein__host_summary__init(h->settings);
     h->name = h->capability->host = xstrdup(name);
@@ -74,8 +73,7 @@ struct api_client *make_guest(struct world *w, struct host *h, const char *uuid,
     ARRAY_RESERVE(w->guests, w->cap_guests, w->n_guests + 1);
     struct api_client *g = w->guests[w->n_guests++] = xcalloc(1, sizeof *g);
     snprintf(g->uuid, sizeof g->uuid, "%s", uuid);
-    g->detail = xmalloc(sizeof *g->detail);
-    skein__vm_detail__init(g->detail);
+    g->detail = codec_new(&skein__vm_detail__descriptor);
     g->detail->uuid = xstrdup(uuid);
     g->detail->name = xstrdup(name);
     g->held = -1;
@@ -165,12 +163,8 @@ static void copy_strings(const struct model_strings *from, char ***list, size_t 
 static Skein__Tag **copy_tags(const struct model_tags *tags, size_t *n)
 {
     Skein__Tag **list = xcalloc((size_t)tags->n, sizeof *list);
-    for (*n = 0; *n < (size_t)tags->n; ++*n) {
-        Skein__Tag *t = list[*n] = xmalloc(sizeof *t);
-        skein__tag__init(t);
-        t->key = xstrdup(tags->items[*n].key);
-        t->value = xstrdup(tags->items[*n].value);
-    }
+    for (*n = 0; *n < (size_t)tags->n; ++*n)
+        Skein__Tag *t = list[*n] = codec_tag(tags->items[*n].key, tags->items[*n].value);
     return list;
 }
 
@@ -178,8 +172,7 @@ static void copy_storage(const struct model_host *from, Skein__HostCapability *t
 {
     to->storage = xcalloc((size_t)from->n_storage, sizeof *to->storage);
     for (int i = 0; i < from->n_storage; i++) {
-        Skein__Pool *p = xmalloc(sizeof *p);
-        skein__pool__init(p);
+        Skein__Pool *p = codec_new(&skein__pool__descriptor);
         p->name = xstrdup(from->storage[i].name);
         p->has_shared = from->storage[i].shared != TRI_UNKNOWN;
         p->shared = from->storage[i].shared == TRI_YES;
@@ -312,8 +305,7 @@ static void copy_definition(const struct model_vm *from, Skein__VmDetail *to)
 {
     to->owner = copy_or_null(from->owner);
     to->manager = copy_or_null(from->manager);
-    to->has_priority = 1;
-    to->priority = (uint32_t)MAX(MIN(from->priority, (int64_t)UINT32_MAX), 0);
+    CODEC_SET(to, priority, (uint32_t)MAX(MIN(from->priority, (int64_t)UINT32_MAX), 0));
     to->tags = copy_tags(&from->tags, &to->n_tags);
     to->has_persistent = to->has_autostart = to->has_vcpus = to->has_memory_mib = 1;
     to->persistent = from->persistent != TRI_NO;
@@ -338,11 +330,9 @@ static void copy_definition(const struct model_vm *from, Skein__VmDetail *to)
     to->hold_until_ms = to->has_hold_until_ms ? (uint64_t)from->hold_until : 0;
     to->devices = xcalloc((size_t)from->n_devices, sizeof *to->devices);
     for (int i = 0; i < from->n_devices; i++) {
-        Skein__Device *d = to->devices[to->n_devices++] = xmalloc(sizeof *d);
-        skein__device__init(d);
+        Skein__Device *d = to->devices[to->n_devices++] = codec_new(&skein__device__descriptor);
         d->type = copy_or_null(from->devices[i].type);
-        d->has_migratable = 1;
-        d->migratable = from->devices[i].migratable;
+        CODEC_SET(d, migratable, from->devices[i].migratable);
     }
 }
 

@@ -18,7 +18,7 @@ static int by_uuid(const void *a, const void *b)
 static Skein__VmDetail *observe_domain(const struct domain *d)
 {
     const struct api_client *g = d->guest;
-    Skein__VmDetail *vm = (Skein__VmDetail *)codec_copy(&g->detail->base);
+    Skein__VmDetail *vm = CODEC_COPY(g->detail);
     bool runs = d->state == SKEIN__VM_STATE__VM_RUNNING, active = domain_active(d);
     vm->has_state = vm->has_persistent = 1;
     vm->state = d->state;
@@ -100,7 +100,7 @@ static void take_pages(const struct host *h, Skein__HostCapability *c)
 
 static Skein__HostCapability *observe_capability(const struct host *h)
 {
-    Skein__HostCapability *c = (Skein__HostCapability *)codec_copy(&h->capability->base);
+    Skein__HostCapability *c = CODEC_COPY(h->capability);
     for (size_t i = 0; i < c->n_tags; i++)
         skein__tag__free_unpacked(c->tags[i], NULL);
     free(TAKE_PTR(c->tags));
@@ -116,8 +116,7 @@ static Skein__HostCapability *observe_capability(const struct host *h)
 Skein__HostDetail *world_observe(const struct world *w, size_t host)
 {
     const struct host *h = w->hosts[host];
-    Skein__HostDetail *detail = xmalloc(sizeof *detail);
-    skein__host_detail__init(detail);
+    Skein__HostDetail *detail = codec_new(&skein__host_detail__descriptor);
     detail->summary = observe_host(h);
     detail->capability = observe_capability(h);
     detail->vms = xcalloc(h->n_domains, sizeof *detail->vms);
@@ -221,7 +220,7 @@ static int admit_identity(const struct host *h, const struct hv_move *move, cons
 static int admit_places(const struct host *h, const struct hv_move *move, const Skein__VmDetail *vm,
                         struct err *err)
 {
-    Skein__VmDetail *mapped = (Skein__VmDetail *)codec_copy(&vm->base);
+    Skein__VmDetail *mapped = CODEC_COPY(vm);
     guest_apply_map(mapped, &move->map);
     int rc = hv_admit_places(h->capability, mapped, err);
     skein__vm_detail__free_unpacked(mapped, NULL);

@@ -9,10 +9,7 @@
 
 static struct api_client *find_guest(const struct world *w, const char *uuid)
 {
-    for (size_t i = 0; i < w->n_guests; i++)
-        if (strcmp(w->guests[i]->uuid, uuid) == 0)
-            return w->guests[i];
-    return NULL;
+    return FIND_POINTER_BY_TEXT(w->guests, w->n_guests, uuid, uuid);
 }
 
 /* The content of the first element with this name, or "". *ret_tag is where the element begins. */

@@ -90,8 +90,7 @@ static void finish(struct fleet *f, struct look *l, size_t i)
         rc = add_host(f, i, detail, &err);
     if (rc < 0)
         add_silent(f, i, err.msg);
-    if (detail != NULL)
-        skein__host_detail__free_unpacked(detail, NULL);
+    skein__host_detail__free_unpacked(detail, NULL);
     f->done++;
     if (f->how->progress != NULL)
         f->how->progress(f->done, f->how->n);

@@ -100,10 +100,7 @@ static void add_networks(const char *answer, Skein__HostDetail *detail)
 
 static bool has_feature(const Skein__HostCapability *c, const char *name)
 {
-    for (size_t i = 0; i < c->n_cpu_features; i++)
-        if (strcmp(c->cpu_features[i], name) == 0)
-            return true;
-    return false;
+    return texts_contain_n(c->cpu_features, c->n_cpu_features, name);
 }
 
 /* Who may only read hears of the processor itself, not of what QEMU adds to it ("hypervisor"): what

@@ -78,10 +78,7 @@ static bool is_type(const struct w_rule *r, const char *type)
 
 static bool has_member(const struct w_rule *r, int vm)
 {
-    for (int i = 0; i < r->n_vms; i++)
-        if (r->vms[i] == vm)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(r->vms, r->n_vms, vm);
 }
 
 /* Any VM can be a stranger on the hosts of an exclusive rule. */

@@ -88,8 +88,7 @@ static bool can_be_kept(const struct world *w, const struct w_rule *r, int64_t k
 
 static void append(struct rule_list *list, const struct w_rule *r)
 {
-    ARRAY_RESERVE(list->items, list->cap, list->n + 1);
-    list->items[list->n++] = r;
+    ARRAY_APPEND(list->items, list->n, list->cap, r);
 }
 
 struct restart_limits *restart_limits_new(const struct world *w, int64_t k, bool between_vms)

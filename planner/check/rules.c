@@ -55,10 +55,7 @@ static int64_t n_present(const struct world *w, const struct w_rule *r)
 
 static bool is_member(const struct w_rule *r, int vm)
 {
-    for (int i = 0; i < r->n_vms; i++)
-        if (r->vms[i] == vm)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(r->vms, r->n_vms, vm);
 }
 
 /* One host for each domain that the rule's VMs are in, at either end of their way. */

@@ -95,8 +95,7 @@ static void list_repairs(struct enforce *e, int vm)
         int64_t gain = cost != STATE_INFEASIBLE ? gain_of(e, vms, n, h) : 0;
         if (gain <= 0)
             continue;
-        ARRAY_RESERVE(e->repairs, e->cap_repairs, e->n_repairs + 1);
-        e->repairs[e->n_repairs++] = (struct repair){vm, h, gain, cost};
+        ARRAY_APPEND(e->repairs, e->n_repairs, e->cap_repairs, (struct repair){vm, h, gain, cost});
     }
     x->l->verdicts->deferred = false;
 }

@@ -3,6 +3,7 @@
 
 #include "planner/core/place_priv.h"
 #include "proto/json_read.h"
+#include "proto/base/texts.h"
 
 #define NAME_MAX_BYTES 200
 #define TAGS_MAX 64
@@ -119,9 +120,7 @@ int place_request_check(const json_t *request, struct err *err)
     if (!json_is_object(request))
         return err_set(err, ERR_INVALID, "the placement request must be a JSON object");
     JSON_EACH_MEMBER (key, value, request) {
-        size_t i = 0;
-        while (i < ARRAY_SIZE(request_fields) && strcmp(request_fields[i].name, key) != 0)
-            i++;
+        size_t i = INDEX_BY_TEXT(request_fields, ARRAY_SIZE(request_fields), .name, key);
         int rc = i == ARRAY_SIZE(request_fields) ? refuse_field(key, err)
                                                  : check_field(&request_fields[i], value, err);
         if (rc < 0)

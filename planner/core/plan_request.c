@@ -3,7 +3,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 #include "proto/json_read.h"
 
 #define NUMBER_MAX 1000000
@@ -72,10 +72,7 @@ static const struct member *find_member(const struct kind *kind, const char *nam
 {
     if (strcmp(name, "preview") != 0 && !has_word(kind->members, name))
         return NULL;
-    for (size_t i = 0; i < ARRAY_SIZE(members); i++)
-        if (strcmp(members[i].name, name) == 0)
-            return &members[i];
-    return NULL;
+    return FIND_BY_TEXT(members, ARRAY_SIZE(members), name, name);
 }
 
 static bool is_item(const struct member *member, const json_t *item)

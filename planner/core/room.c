@@ -53,8 +53,7 @@ static int64_t free_on(const struct room *r, int host, int resource)
 
 static void move(struct room *r, int vm, int host)
 {
-    ARRAY_RESERVE(r->log, r->cap_log, r->n_log + 1);
-    r->log[r->n_log++] = (struct change){vm, r->s->at[vm]};
+    ARRAY_APPEND(r->log, r->n_log, r->cap_log, (struct change){vm, r->s->at[vm]});
     roster_move(&r->roster, vm, host);
 }
 

@@ -60,15 +60,12 @@ const struct fit_refusal *site_waves_obstacle(const struct site_waves *w, int vm
 
 char *site_waves_explain(const struct site_waves *w, msec now, msec retry_at)
 {
-    char time[TIME_TEXT_SIZE];
     const struct fit_refusal *why = NULL;
-    if (retry_at != QUANTITY_UNKNOWN && retry_at > now) {
-        time_format(retry_at, time);
+    if (retry_at != QUANTITY_UNKNOWN && retry_at > now)
         return xasprintf(
             "the link's first time window that is long enough for the next VM or group "
             "opens at %.16s UTC",
-            time);
-    }
+            TIME_TEXT(retry_at));
     for (const struct group *g = w->groups; g < w->groups + w->n_groups; g++)
         for (int i = 0; i < g->n_vms && (why == NULL || why->code == FIT_GROUP_STAYS); i++)
             why = w->obstacles[g->vms[i]];

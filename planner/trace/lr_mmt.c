@@ -40,8 +40,7 @@ static double asked(const struct round *x, int vm)
 
 static void add(struct host *h, int vm)
 {
-    ARRAY_RESERVE(h->vms, h->cap, h->n + 1);
-    h->vms[h->n++] = vm;
+    ARRAY_APPEND(h->vms, h->n, h->cap, vm);
 }
 
 /* The VM at that place changes places with the one before it. */
@@ -130,8 +129,7 @@ static bool place(struct round *x, int vm)
     if (to < 0)
         return false;
     add(&x->hosts[to], vm);
-    ARRAY_RESERVE(x->moves, x->cap_moves, x->n_moves + 1);
-    x->moves[x->n_moves++] = (struct replay_move){.vm = vm, .to = to};
+    ARRAY_APPEND(x->moves, x->n_moves, x->cap_moves, (struct replay_move){.vm = vm, .to = to});
     return true;
 }
 

@@ -22,11 +22,9 @@ static json_t *real(double v)
 
 static json_t *time_of(msec wall)
 {
-    char text[TIME_TEXT_SIZE];
     if (wall == QUANTITY_UNKNOWN)
         return json_null();
-    time_format(wall, text);
-    return json_string(text);
+    return json_string(TIME_TEXT(wall));
 }
 
 /* As in a cluster, a host that is waking stays in standby until it is up. */

@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 struct reader {
     const char *at;
@@ -83,8 +83,7 @@ static struct token next(struct reader *r)
         t.kind = TOKEN_NAME;
         while (isalnum((unsigned char)t.at[t.len]) || t.at[t.len] == '_')
             t.len++;
-    } else if ((strchr("=~<>", *r->at) != NULL && r->at[1] == '=') ||
-               strncmp(r->at, "..", 2) == 0) {
+    } else if ((strchr("=~<>", *r->at) != NULL && r->at[1] == '=') || starts_with(r->at, "..")) {
         t.len = 2;
     }
     r->at += t.len;

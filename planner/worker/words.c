@@ -6,7 +6,7 @@
 #include "planner/worker/api/fields.h"
 #include "planner/worker/api/policy.h"
 #include "planner/worker/lexer.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 #define PARAMETERS_MAX 4 /* of a hook */
@@ -43,10 +43,7 @@ static const struct shape *const listed[] = {&shapes[1], &shapes[2], &shapes[3],
 
 static const struct shape *shape_named(const char *name)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(shapes); i++)
-        if (strcmp(shapes[i].name, name) == 0)
-            return &shapes[i];
-    return NULL;
+    return FIND_BY_TEXT(shapes, ARRAY_SIZE(shapes), name, name);
 }
 
 /* What that field holds, or gives when it is called; NULL: nothing with fields. */

@@ -410,11 +410,9 @@ bool authority_has_revoked(const struct authority *a, gnutls_x509_crt_t crt)
 static json_t *entry_json(const char *serial, const char *use, const char *name, const char *key,
                           msec not_before, msec not_after, const char *status)
 {
-    char from[TIME_TEXT_SIZE], to[TIME_TEXT_SIZE];
-    time_format(not_before, from);
-    time_format(not_after, to);
     return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "serial", serial, "use", use, "name",
-                     name, "key", key, "not_before", from, "not_after", to, "status", status);
+                     name, "key", key, "not_before", TIME_TEXT(not_before), "not_after",
+                     TIME_TEXT(not_after), "status", status);
 }
 
 static const char *status_of(msec not_after, bool revoked, msec now)

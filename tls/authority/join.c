@@ -182,7 +182,6 @@ int join_request_read(const char *bytes, size_t len, struct join_request *ret, s
     _cleanup_(join_request_done) struct join_request r = {.secret = ""};
     const char *schema, *host, *secret = NULL;
     json_t *requests, *present = NULL;
-    uint8_t hash[HASH_SIZE];
     if (len > JOIN_REQUEST_MAX)
         return err_set(err, ERR_LIMIT, "the join request is larger than %u bytes",
                        JOIN_REQUEST_MAX);
@@ -203,8 +202,7 @@ int join_request_read(const char *bytes, size_t len, struct join_request *ret, s
         return rc;
     snprintf(r.host, sizeof r.host, "%s", host);
     snprintf(r.secret, sizeof r.secret, "%s", secret != NULL ? secret : "");
-    hash_domain(REQUEST_SCHEMA, bytes, len, hash);
-    hash_hex(hash, r.digest);
+    hash_domain_hex(REQUEST_SCHEMA, bytes, len, r.digest);
     *ret = r;
     r = (struct join_request){.secret = ""};
     return 0;

@@ -217,9 +217,7 @@ int spki_digest(gnutls_x509_crt_t crt, char ret[HASH_HEX_SIZE], struct err *err)
     if ((rc = gnutls_pubkey_init(&key)) < 0 || (rc = gnutls_pubkey_import_x509(key, crt, 0)) < 0 ||
         (rc = gnutls_pubkey_export2(key, GNUTLS_X509_FMT_DER, &der)) < 0)
         return tls_error(err, rc, "cannot read the public key");
-    uint8_t hash[HASH_SIZE];
-    hash_sha256(der.data, der.size, hash);
-    hash_hex(hash, ret);
+    hash_sha256_hex(der.data, der.size, ret);
     return 0;
 }
 

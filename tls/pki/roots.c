@@ -5,9 +5,7 @@
 
 void roots_digest(const char *pem, char ret[HASH_HEX_SIZE])
 {
-    uint8_t hash[HASH_SIZE];
-    hash_domain("skein.roots/1", pem, strlen(pem), hash);
-    hash_hex(hash, ret);
+    hash_domain_hex("skein.roots/1", pem, strlen(pem), ret);
 }
 
 /* The length of the DER element that begins here, with its head; 0: not within n bytes. */

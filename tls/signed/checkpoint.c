@@ -11,11 +11,10 @@
 
 static json_t *body_json(const struct checkpoint *c, const struct cluster *cluster)
 {
-    char root[HASH_HEX_SIZE], at[TIME_TEXT_SIZE];
+    char root[HASH_HEX_SIZE];
     hash_hex(c->root, root);
-    time_format(c->at, at);
     return json_pack("{s:s, s:s, s:I, s:s, s:s}", "cluster", cluster->uuid, "host", c->host, "size",
-                     (json_int_t)c->size, "root", root, "at", at);
+                     (json_int_t)c->size, "root", root, "at", TIME_TEXT(c->at));
 }
 
 int host_signature_make(json_t *body, const char *schema, const struct identity *identity,
@@ -200,12 +199,12 @@ int cosignature_sign(const char *checkpoint, size_t len, const char *witness,
                      const struct identity *identity, msec now, char **ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL, *body = NULL, *cosignature = NULL;
-    char digest[HASH_HEX_SIZE], at[TIME_TEXT_SIZE];
+    char digest[HASH_HEX_SIZE];
     int rc;
     if ((rc = parse(checkpoint, len, &doc, err)) < 0 || (rc = body_digest(doc, digest, err)) < 0)
         return rc;
-    time_format(now, at);
-    body = json_pack("{s:s, s:s, s:s}", "checkpoint", digest, "witness", witness, "at", at);
+    body = json_pack("{s:s, s:s, s:s}", "checkpoint", digest, "witness", witness, "at",
+                     TIME_TEXT(now));
     rc = host_signature_make(body, COSIGNATURE_SCHEMA, identity, &cosignature, err);
     return rc < 0 ? rc : canon_dump(cosignature, ret, NULL, err);
 }
@@ -251,12 +250,11 @@ int export_seal(json_t *head, const struct identity *host, msec now, struct err 
 {
     _cleanup_json_ json_t *body = NULL;
     json_t *seal = NULL;
-    char digest[HASH_HEX_SIZE], at[TIME_TEXT_SIZE];
+    char digest[HASH_HEX_SIZE];
     int rc = export_digest(head, digest, err);
     if (rc < 0)
         return rc;
-    time_format(now, at);
-    body = json_pack("{s:s, s:s}", "export", digest, "at", at);
+    body = json_pack("{s:s, s:s}", "export", digest, "at", TIME_TEXT(now));
     if ((rc = host_signature_make(body, EXPORT_SCHEMA, host, &seal, err)) == 0)
         json_object_set_new(head, "seal", seal);
     return rc;

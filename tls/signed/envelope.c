@@ -141,12 +141,10 @@ static int canonical_copy(const json_t *payload, json_t **ret, char ret_digest[H
 {
     _cleanup_(freep) char *text = NULL;
     size_t len;
-    uint8_t hash[HASH_SIZE];
     int rc = canon_dump(payload, &text, &len, err);
     if (rc < 0 || (rc = canon_parse(text, len, "envelope", ret, err)) < 0)
         return rc;
-    hash_domain(ENVELOPE_SCHEMA, text, len, hash);
-    hash_hex(hash, ret_digest);
+    hash_domain_hex(ENVELOPE_SCHEMA, text, len, ret_digest);
     return 0;
 }
 

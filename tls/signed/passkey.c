@@ -69,7 +69,6 @@ static int open_key(const char *text, gnutls_pubkey_t *ret, gnutls_sign_algorith
                     char digest[HASH_HEX_SIZE], struct err *err)
 {
     _cleanup_(buf_done) struct buf der = {0};
-    uint8_t hash[HASH_SIZE];
     int rc = decode(text, PASSKEY_KEY_MAX, "key", &der, err);
     if (rc < 0)
         return rc;
@@ -83,8 +82,7 @@ static int open_key(const char *text, gnutls_pubkey_t *ret, gnutls_sign_algorith
         return err_set(err, ERR_INVALID,
                        "passkey: expected an ES256 or EdDSA (Ed25519) key, or an RS256 key of at "
                        "least 2048 bits");
-    hash_sha256(der.data, der.len, hash);
-    hash_hex(hash, digest);
+    hash_sha256_hex(der.data, der.len, digest);
     return 0;
 }
 

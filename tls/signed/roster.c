@@ -71,18 +71,12 @@ void roster_free(struct roster *roster)
 
 const struct roster_person *roster_by_key(const struct roster *roster, const char *key)
 {
-    for (size_t i = 0; i < roster->n_people; i++)
-        if (strcmp(roster->people[i].key, key) == 0)
-            return &roster->people[i];
-    return NULL;
+    return FIND_BY_TEXT(roster->people, roster->n_people, key, key);
 }
 
 const struct roster_person *roster_by_name(const struct roster *roster, const char *name)
 {
-    for (size_t i = 0; i < roster->n_people; i++)
-        if (strcmp(roster->people[i].name, name) == 0)
-            return &roster->people[i];
-    return NULL;
+    return FIND_BY_TEXT(roster->people, roster->n_people, name, name);
 }
 
 static size_t position_of(const struct roster *roster, const char *name)

@@ -8,12 +8,11 @@
 int voucher_sign(const uint8_t group[HASH_SIZE], const struct cluster *cluster, const char *host,
                  const struct identity *identity, msec now, char **ret, struct err *err)
 {
-    char digest[HASH_HEX_SIZE], at[TIME_TEXT_SIZE];
+    char digest[HASH_HEX_SIZE];
     hash_hex(group, digest);
-    time_format(now, at);
     _cleanup_json_ json_t *doc = NULL,
                           *body = json_pack("{s:s, s:s, s:s, s:s}", "cluster", cluster->uuid,
-                                            "group", digest, "host", host, "at", at);
+                                            "group", digest, "host", host, "at", TIME_TEXT(now));
     int rc = host_signature_make(body, VOUCHER_SCHEMA, identity, &doc, err);
     return rc < 0 ? rc : canon_dump(doc, ret, NULL, err);
 }

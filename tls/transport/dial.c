@@ -1,5 +1,6 @@
 #include <stdio.h>
 
+#include "proto/base/texts.h"
 #include "tls/transport/transport_parts.h"
 
 #define STEADY_MS 10000   /* a link that held so long was a success: back off anew after it */
@@ -9,10 +10,7 @@
 
 struct dial *dial_find(const struct transport *t, const char *address)
 {
-    for (size_t i = 0; i < t->n_dials; i++)
-        if (strcmp(t->dials[i]->address, address) == 0)
-            return t->dials[i];
-    return NULL;
+    return FIND_POINTER_BY_TEXT(t->dials, t->n_dials, address, address);
 }
 
 void dial_add(struct transport *t, const char *address)
@@ -20,8 +18,7 @@ void dial_add(struct transport *t, const char *address)
     struct dial *dial = xcalloc(1, sizeof *dial);
     snprintf(dial->address, sizeof dial->address, "%s", address);
     dial->at = t->now;
-    ARRAY_RESERVE(t->dials, t->cap_dials, t->n_dials + 1);
-    t->dials[t->n_dials++] = dial;
+    ARRAY_APPEND(t->dials, t->n_dials, t->cap_dials, dial);
     transport_want(t, t->now);
 }
 

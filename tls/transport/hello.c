@@ -8,8 +8,7 @@
 
 static void hello_freep(Skein__Hello **p)
 {
-    if (*p != NULL)
-        skein__hello__free_unpacked(*p, NULL);
+    skein__hello__free_unpacked(*p, NULL);
 }
 
 uint8_t *hello_pack(const struct hello *hello, size_t *ret_len)

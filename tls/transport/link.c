@@ -34,8 +34,7 @@ struct link *link_new(struct transport *t, bool dialled, uint32_t route, const c
                           .index = t->n_links};
     link->sequence = link->id;
     snprintf(link->address, sizeof link->address, "%s", address);
-    ARRAY_RESERVE(t->links, t->cap_links, t->n_links + 1);
-    t->links[t->n_links++] = link;
+    ARRAY_APPEND(t->links, t->n_links, t->cap_links, link);
     t->n_unjoined++;
     t->n_busy += dialled;
     route_add(t, route, link);

@@ -45,8 +45,7 @@ static void add_label(Skein__Alert *a, const char *key, const json_t *value)
     if (a->n_labels == STATE_ALERT_LABELS_MAX || !json_is_string(value) ||
         !codec_text_ok(key, CODEC_NAME_MAX) || key[0] == '\0' || json_string_length(value) == 0)
         return;
-    Skein__Tag *tag = xmalloc(sizeof *tag);
-    skein__tag__init(tag);
+    Skein__Tag *tag = codec_new(&skein__tag__descriptor);
     tag->key = xstrdup(key);
     tag->value = name_of(json_string_value(value));
     a->labels[a->n_labels++] = tag;
@@ -55,11 +54,8 @@ static void add_label(Skein__Alert *a, const char *key, const json_t *value)
 static Skein__Alert *alert_new(json_t *labels, const char *host, const char *person, bool resolved)
 {
     _cleanup_(freep) char *text = json_dumps(labels, JSON_COMPACT | JSON_SORT_KEYS);
-    uint8_t hash[HASH_SIZE];
-    Skein__Alert *a = xmalloc(sizeof *a);
-    skein__alert__init(a);
-    hash_domain("skein.alert/1", text, strlen(text), hash);
-    hash_hex(hash, a->id = xmalloc(HASH_HEX_SIZE));
+    Skein__Alert *a = codec_new(&skein__alert__descriptor);
+    hash_domain_hex("skein.alert/1", text, strlen(text), a->id = xmalloc(HASH_HEX_SIZE));
     a->host = xstrdup(host);
     a->person = xstrdup(person);
     a->has_resolved = a->resolved = resolved;
@@ -83,8 +79,7 @@ static const char *take(const struct api_context *c, const json_t *hosts, const 
                "of this cluster";
     if (!state_admits_alerts(c->state, person, host, NULL, c->step->now.wall))
         return "the standing order does not name the host of the alert";
-    put->alerts[put->n_alerts++] =
-        alert_new(labels, host, person, status != NULL && strcmp(status, "resolved") == 0);
+    put->alerts[put->n_alerts++] = alert_new(labels, host, person, text_is(status, "resolved"));
     return NULL;
 }
 
@@ -144,10 +139,8 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
         json_array_append_new(ignored,
                               json_pack("{s:I, s:s}", "index", (json_int_t)i, "reason", why));
     }
-    for (i = 0; i < put->n_alerts && expire_s > 0; i++) {
-        put->alerts[i]->has_expire_seconds = 1;
-        put->alerts[i]->expire_seconds = expire_s;
-    }
+    for (i = 0; i < put->n_alerts && expire_s > 0; i++)
+        CODEC_SET(put->alerts[i], expire_seconds, expire_s);
     if (truncated > 0)
         effect_notice(c->step,
                       "Alertmanager omitted %lld alerts from a request of %s, so their state is "
@@ -171,7 +164,7 @@ static char *person_of(const struct caller *caller, const struct api_request *r)
 {
     if (!caller->remote)
         return xstrdup(caller->guest);
-    const char *name = strncmp(r->query, FROM, strlen(FROM)) == 0 ? r->query + strlen(FROM) : "";
+    const char *name = starts_with(r->query, FROM) ? r->query + strlen(FROM) : "";
     return xasprintf("%.*s", (int)strcspn(name, "&"), name);
 }
 

@@ -28,8 +28,7 @@ struct api *api_new(void)
 
 static void call_done(struct call *call)
 {
-    if (call->call != NULL)
-        skein__api_call__free_unpacked(call->call, NULL);
+    skein__api_call__free_unpacked(call->call, NULL);
     json_decref(call->answer);
 }
 
@@ -57,8 +56,7 @@ struct call *api_find_call(struct api *api, enum call_stage stage, uint64_t key)
 
 void api_add_call(struct api *api, const struct call *call)
 {
-    ARRAY_RESERVE(api->calls, api->cap, api->n + 1);
-    api->calls[api->n++] = *call;
+    ARRAY_APPEND(api->calls, api->n, api->cap, *call);
 }
 
 /* Out of the list; the caller of this function owns what it holds. */
@@ -164,7 +162,7 @@ static Skein__ApiCall *copy_call(const struct api_request *r)
     call.has_takes_parts = call.takes_parts = 1;
     call.has_body = strcmp(r->method, "GET") != 0;
     call.body = (ProtobufCBinaryData){.data = (uint8_t *)r->body, .len = r->body_len};
-    return (Skein__ApiCall *)codec_copy(&call.base);
+    return CODEC_COPY(&call);
 }
 
 int api_hand_on(struct api *api, struct api_context *c, const struct caller *caller,

@@ -54,18 +54,17 @@ static void check_admin_certificate(const struct api_context *c, json_t *health)
 {
     const struct trust *trust = c->step->conf->trust;
     struct trust_signer s;
-    char at[TIME_TEXT_SIZE];
     if (trust->signer == NULL || !trust->signer(trust, &s))
         return;
     msec left = sat_sub(s.not_after, c->step->now.wall);
     if (left > MIN(CERTIFICATE_NOTICE_MS, sat_sub(s.not_after, s.not_before) / 3))
         return;
-    time_format(s.not_after, at);
     json_array_append_new(
         health,
         health_finding(CHECK_ADMIN_CERTIFICATE_EXPIRES, s.person,
                        json_sprintf("the certificate with which %s signed the roster %s at %s",
-                                    s.person, left > 0 ? "expires" : "expired", at)));
+                                    s.person, left > 0 ? "expires" : "expired",
+                                    TIME_TEXT(s.not_after))));
 }
 
 /* An upgrade does not replace a stored policy, so the admin is told about the new behaviour. */

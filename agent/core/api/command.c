@@ -51,8 +51,7 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
         return err_set(err, ERR_CONFLICT,
                        "VMs run on %s, and only an empty host can enter standby; try: %s", host,
                        SHELL("skein drain %s", host));
-    if (h != NULL && h->capability != NULL && h->capability->power != NULL &&
-        strcmp(h->capability->power, "off") == 0)
+    if (h != NULL && h->capability != NULL && text_is(h->capability->power, "off"))
         return err_set(err, ERR_UNSUPPORTED,
                        "%s cannot enter standby: set power.driver in its configuration", host);
     return 0;
@@ -232,10 +231,7 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
 
 static bool is_drained(const struct admin_command *order, const char *host)
 {
-    for (size_t i = 0; i < order->n_hosts; i++)
-        if (strcmp(order->hosts[i], host) == 0)
-            return true;
-    return false;
+    return texts_contain_n(order->hosts, order->n_hosts, host);
 }
 
 /* What a drain says of single VMs: they are where it drains. */
@@ -371,7 +367,6 @@ static int admit_admin(const struct api_context *c, const struct trust_command *
                        struct call *call, struct err *err)
 {
     _cleanup_(freep) struct admin_command *order = xcalloc(1, sizeof *order);
-    char until[TIME_TEXT_SIZE];
     if (admin_read(t, order, err) < 0)
         return -(int)err->code;
     json_t *hosts = json_array();
@@ -380,10 +375,8 @@ static int admit_admin(const struct api_context *c, const struct trust_command *
     call->answer = receipt(t, NULL, NULL);
     json_object_set_new(call->answer, "id", json_stringn(order->nonce, ADMIN_ID_SIZE - 1));
     json_object_set_new(call->answer, "hosts", hosts);
-    if (order->until != 0) {
-        time_format(order->until, until);
-        json_object_set_new(call->answer, "until", json_string(until));
-    }
+    if (order->until != 0)
+        json_object_set_new(call->answer, "until", json_string(TIME_TEXT(order->until)));
     return api_leads(c) ? check_order(c, order, err) : 0;
 }
 
@@ -499,7 +492,7 @@ static int admit(const struct api_context *c, const struct api_request *r, const
     if ((api_leads(c) && check_versions(c, t, err) < 0) ||
         admit_functions[family](c, t, call, err) < 0)
         return -(int)err->code;
-    if (strncmp(call->plan, r->id, strlen(r->id)) != 0)
+    if (!starts_with(call->plan, r->id))
         return err_set(err, ERR_INVALID, "the signed command is for plan %s, not %s", call->plan,
                        r->id);
     return 0;

@@ -106,10 +106,7 @@ static bool is_current_here(const char *key)
                                        "alive",       "suspected", "planner",     "age_seconds",
                                        "vms",         "in_flight", "observed_at", "incarnation",
                                        "temperature", "pressure",  "trust",       "hypervisor_ok"};
-    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        if (strcmp(keys[i], key) == 0)
-            return true;
-    return false;
+    return texts_contain_n(keys, ARRAY_SIZE(keys), key);
 }
 
 static void take_from_leader(json_t *own, json_t *leader)

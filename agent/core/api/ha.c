@@ -9,11 +9,9 @@
 
 static json_t *time_json(uint64_t wall)
 {
-    char text[TIME_TEXT_SIZE];
     if (wall == 0 || wall > (uint64_t)TIME_MAX)
         return json_null();
-    time_format((msec)wall, text);
-    return json_string(text);
+    return json_string(TIME_TEXT((msec)wall));
 }
 
 static bool is_old(const struct view_host *host)

@@ -187,17 +187,16 @@ static void check_users(const struct api_context *c, json_t *health)
 {
     _cleanup_json_ json_t *newest = newest_certificates(c);
     JSON_EACH_MEMBER (person, life, newest) {
-        char at[TIME_TEXT_SIZE];
         msec since = json_integer_value(json_array_get(life, 0));
         msec end = json_integer_value(json_array_get(life, 1)), left = end - c->step->now.wall;
         if (left > MIN(CERTIFICATE_NOTICE_MS, (end - since) / 3) || left < -EXPIRED_REPORTED_MS ||
             is_reported_as_admin(health, person) || !is_reported_now(c, person))
             continue;
-        time_format(end, at);
         json_array_append_new(
-            health, health_finding(CHECK_USER_CERTIFICATE_EXPIRES, person,
-                                   json_sprintf("the certificate with which %s connects %s at %s",
-                                                person, left > 0 ? "expires" : "expired", at)));
+            health,
+            health_finding(CHECK_USER_CERTIFICATE_EXPIRES, person,
+                           json_sprintf("the certificate with which %s connects %s at %s", person,
+                                        left > 0 ? "expires" : "expired", TIME_TEXT(end))));
     }
 }
 

@@ -73,14 +73,12 @@ static json_t *leftover_json(const char *host, const Skein__Leftover *l)
 }
 
 /* Only the leader has current reports from all hosts. */
-int api_show_leftovers(const struct api_context *c, const struct api_request *r, json_t **ret,
-                       struct err *err)
+int api_show_leftovers(const struct api_context *c, const struct api_request *r _unused_,
+                       json_t **ret, struct err *err _unused_)
 {
     _cleanup_json_ json_t *sites = sites_read(api_settings(c));
     _cleanup_json_ json_t *shared = shared_file_names(c->view);
     json_t *list = json_array();
-    (void)r;
-    (void)err;
     FOR_EACH_VIEW_HOST (host, c->view) {
         const Skein__HostCapability *cap = host->capability;
         const char *site = sites_of_host(sites, c->view, host->name);

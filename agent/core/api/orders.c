@@ -79,10 +79,7 @@ static json_t *away_json(const Skein__HostAdmin *r)
 
 static bool leaves(const struct plan *p, const char *host)
 {
-    for (size_t i = 0; i < p->body->n_moves; i++)
-        if (strcmp(p->body->moves[i].from, host) == 0)
-            return true;
-    return false;
+    return FIND_BY_TEXT(p->body->moves, p->body->n_moves, from, host) != NULL;
 }
 
 /* The refusals of one list that concern VMs of this host, each VM once. */
@@ -279,12 +276,10 @@ static json_t *standing_json(const Skein__Vote *v)
     return o;
 }
 
-int api_show_orders(const struct api_context *c, const struct api_request *r, json_t **ret,
-                    struct err *err)
+int api_show_orders(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
+                    struct err *err _unused_)
 {
     json_t *list = json_array();
-    (void)r;
-    (void)err;
     FOR_EACH_OF (Skein__Vote, order, state_orders, c->state)
         if ((msec)order->expires_at_ms > c->step->now.wall)
             json_array_append_new(list, standing_json(order));

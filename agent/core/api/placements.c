@@ -590,8 +590,7 @@ void api_placement(struct api *api, struct api_context *c, const struct caller *
     }
     if (p->model != NULL)
         placement_model_grew(p->model, r->body_len);
-    ARRAY_RESERVE(p->queue, p->cap, p->n + 1);
-    p->queue[p->n++] = w;
+    ARRAY_APPEND(p->queue, p->n, p->cap, w);
     api_placements_tick(api, c);
 }
 

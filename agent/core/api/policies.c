@@ -9,14 +9,12 @@
 
 static json_t *version_json(const Skein__PolicyVersion *v, bool with_source)
 {
-    char since[TIME_TEXT_SIZE];
     if (v == NULL)
         return json_null();
-    time_format((msec)v->since_ms, since);
-    json_t *o =
-        json_pack("{s:s, s:s, s:i, s:s?, s:s?}", "digest", v->digest, "since", since, "bytes",
-                  (int)v->source.len, "person", v->vote != NULL ? v->vote->person : NULL, "reason",
-                  v->vote != NULL ? v->vote->reason : NULL);
+    json_t *o = json_pack("{s:s, s:s, s:i, s:s?, s:s?}", "digest", v->digest, "since",
+                          TIME_TEXT((msec)v->since_ms), "bytes", (int)v->source.len, "person",
+                          v->vote != NULL ? v->vote->person : NULL, "reason",
+                          v->vote != NULL ? v->vote->reason : NULL);
     json_t *params = NULL;
     struct err err;
     if (settings_read((const char *)v->source.data, v->source.len, &params, NULL, &err) == 0 &&

@@ -66,8 +66,7 @@ static int read_filter(const struct api_context *c, const char *query, struct fi
 
 static bool is_either(const char *wanted, const char *a, const char *b)
 {
-    return wanted == NULL || (a != NULL && strcmp(a, wanted) == 0) ||
-           (b != NULL && strcmp(b, wanted) == 0);
+    return wanted == NULL || text_is(a, wanted) || text_is(b, wanted);
 }
 
 /* approvers: "anna, bert (standing order)" */

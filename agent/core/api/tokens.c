@@ -4,10 +4,8 @@
 
 static json_t *vote_json(const Skein__Vote *v)
 {
-    char at[TIME_TEXT_SIZE];
-    time_format((msec)v->at_ms, at);
-    return json_pack("{s:s, s:s, s:o}", "person", v->person, "at", at, "reason",
-                     api_text(v->reason != NULL ? v->reason : ""));
+    return json_pack("{s:s, s:s, s:o}", "person", v->person, "at", TIME_TEXT((msec)v->at_ms),
+                     "reason", api_text(v->reason != NULL ? v->reason : ""));
 }
 
 static int open_token(const struct api_context *c, const Skein__Token *token,
@@ -49,21 +47,17 @@ static void add_approvals(const struct api_context *c, const Skein__Token *token
 static json_t *token_json(const struct api_context *c, const Skein__Token *token)
 {
     msec wall = c->step->now.wall;
-    char until[TIME_TEXT_SIZE], used[TIME_TEXT_SIZE];
-    time_format((msec)token->vote->expires_at_ms, until);
-    json_t *o =
-        json_pack("{s:s%, s:s, s:s, s:s, s:s, s:o}", "id", token->hash,
-                  (size_t)(TOKENS_ID_SIZE - 1), "host", token->host, "role", token->role, "until",
-                  until, "status", tokens_status(token, wall), "created", vote_json(token->vote));
+    json_t *o = json_pack("{s:s%, s:s, s:s, s:s, s:s, s:o}", "id", token->hash,
+                          (size_t)(TOKENS_ID_SIZE - 1), "host", token->host, "role", token->role,
+                          "until", TIME_TEXT((msec)token->vote->expires_at_ms), "status",
+                          tokens_status(token, wall), "created", vote_json(token->vote));
     add_approvals(c, token, o);
     if (token->revoked != NULL)
         json_object_set_new(o, "revoked", vote_json(token->revoked));
-    if (token->has_used_at_ms) {
-        time_format((msec)token->used_at_ms, used);
+    if (token->has_used_at_ms)
         json_object_set_new(o, "used",
-                            json_pack("{s:s, s:s, s:s}", "at", used, "issuer", token->issuer,
-                                      "request", token->request));
-    }
+                            json_pack("{s:s, s:s, s:s}", "at", TIME_TEXT((msec)token->used_at_ms),
+                                      "issuer", token->issuer, "request", token->request));
     return o;
 }
 

@@ -16,9 +16,7 @@ void baseline_add(struct baseline *b, const char *kind, const char *subject, con
 
 void baseline_done(struct baseline *b)
 {
-    for (size_t i = 0; i < b->n; i++)
-        free(b->lines[i]);
-    free(b->lines);
+    texts_free(b->lines, b->n);
     *b = (struct baseline){0};
 }
 
@@ -71,8 +69,8 @@ void baseline_compare(char *const *before, size_t n_before, const struct baselin
         size_t key = strcspn(line, "=");
         const char *now = find(after, line, key);
         bool same = line[key] == '=' && now != NULL && strcmp(now, line + key + 1) == 0;
-        if (same || (now == NULL && strncmp(line, "run ", 4) == 0))
+        if (same || (now == NULL && starts_with(line, "run ")))
             continue;
-        add_difference(strncmp(line, "def ", 4) == 0 ? wrong : changed, line, key, now);
+        add_difference(starts_with(line, "def ") ? wrong : changed, line, key, now);
     }
 }

@@ -1,6 +1,6 @@
 #include "agent/core/base/health.h"
 
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 static const struct health_check checks[] = {
 
@@ -16,10 +16,7 @@ const struct health_check *health_check(enum check check)
 
 const struct health_check *health_named(const char *code)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(checks); i++)
-        if (strcmp(checks[i].code, code) == 0)
-            return &checks[i];
-    return NULL;
+    return FIND_BY_TEXT(checks, ARRAY_SIZE(checks), code, code);
 }
 
 /* People paste remedies into shells, and others choose the names of VMs. */

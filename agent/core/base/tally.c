@@ -39,8 +39,7 @@ static void count(struct tally *t, const char *event, const char *code)
     }
     if (t->n == LINES_MAX)
         return;
-    ARRAY_RESERVE(t->lines, t->cap, t->n + 1);
-    t->lines[t->n++] = (struct tally_line){xstrdup(event), xstrdup(code), 1};
+    ARRAY_APPEND(t->lines, t->n, t->cap, (struct tally_line){xstrdup(event), xstrdup(code), 1});
 }
 
 static void observe(struct histogram *h, const unsigned bounds[TALLY_BUCKETS], uint64_t ms)

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
+#include "proto/codec.h"
 
 #define LOOK_EVERY 1000
 #define COPY_DIGITS 12 /* of the permit's random id */
@@ -64,8 +65,7 @@ static void begin(struct exec *e, struct action *a, struct step *s, const char *
     a->outcome = (struct err){0};
     r->before = xcalloc(1, sizeof *r->before);
     r->before[r->n_before++] = xstrdup(path);
-    r->has_started_at_ms = 1;
-    r->started_at_ms = (uint64_t)s->now.wall;
+    CODEC_SET(r, started_at_ms, (uint64_t)s->now.wall);
     a->run_until_mono = a->deadline_mono = sat_add(s->now.mono, s->conf->action_timeout);
     action_goto(a, s, EXEC_RUNNING, "the disk can be copied");
     action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_STARTED);
@@ -144,8 +144,7 @@ static void tidied(struct action *a, struct step *s, const struct err *err)
 static void arrived(struct action *a, struct step *s, const struct hv_disk *d)
 {
     a->finished = true;
-    a->record->has_transferred_mib = 1;
-    a->record->transferred_mib = d->total_mib;
+    CODEC_SET(a->record, transferred_mib, d->total_mib);
     action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_FINISHED);
     tidy(a, s, "the VM uses the copy");
 }
@@ -238,9 +237,8 @@ static void seen_again(struct action *a, struct step *s, enum hv_disk_place plac
 
 /* ---- driven by exec.c ---- */
 
-static void disk_tick(struct exec *e, struct action *a, struct step *s)
+static void disk_tick(struct exec *e _unused_, struct action *a, struct step *s)
 {
-    (void)e;
     msec now = s->now.mono, since = now - a->round_mono;
     if (a->state == EXEC_TIDY) {
         if (now >= a->deadline_mono)

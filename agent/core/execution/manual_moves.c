@@ -19,16 +19,13 @@ void manual_moves_free(struct manual_moves *h)
 {
     if (h == NULL)
         return;
-    for (size_t i = 0; i < h->n; i++)
-        skein__journal_record__free_unpacked(h->records[i], NULL);
-    free(h->records);
+    codec_free_list(h->records, h->n);
     free(h);
 }
 
 static void add(struct manual_moves *h, const Skein__JournalRecord *record)
 {
-    ARRAY_RESERVE(h->records, h->cap, h->n + 1);
-    h->records[h->n++] = (Skein__JournalRecord *)codec_copy(&record->base);
+    ARRAY_APPEND(h->records, h->n, h->cap, CODEC_COPY(record));
 }
 
 void manual_moves_load(struct manual_moves *h, const Skein__JournalRecord *record)

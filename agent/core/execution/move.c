@@ -8,6 +8,7 @@
 #include "agent/core/permits/hook.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/sites.h"
+#include "proto/codec.h"
 
 #define CONFIRM_PATIENCE 15000  /* ms to get the voters' word; the planner asks again */
 #define SIDE_JOB_PATIENCE 10000 /* ms after which a progress or abort call is given up */
@@ -312,10 +313,8 @@ static void start(struct exec *e, struct action *a, struct step *s)
     convergence_init(&a->ladder, a->move.how.downtime_ms, &a->move.how, a->run_until_mono);
     a->move.first_downtime_ms = a->ladder.downtime_ms;
     a->outcome = (struct err){0};
-    a->record->has_started_at_ms = 1;
-    a->record->started_at_ms = (uint64_t)s->now.wall;
-    a->record->has_started_mono_ms = 1;
-    a->record->started_mono_ms = (uint64_t)s->now.mono;
+    CODEC_SET(a->record, started_at_ms, (uint64_t)s->now.wall);
+    CODEC_SET(a->record, started_mono_ms, (uint64_t)s->now.mono);
     action_goto(a, s, EXEC_RUNNING, "the destination has reserved capacity for the VM");
     action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_STARTED);
     budget_spend(e->budget, s, &a->order, a->record->plan, a->record->action);
@@ -352,8 +351,7 @@ bool move_keep_reservation(struct action *a, struct step *s, const Skein__Reply 
         return false;
     free(a->record->reservation);
     a->record->reservation = xstrdup(reply->reserved->id);
-    a->record->has_reserved_until_ms = 1;
-    a->record->reserved_until_ms = reply->reserved->expires_at_ms;
+    CODEC_SET(a->record, reserved_until_ms, reply->reserved->expires_at_ms);
     action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_RESERVED);
     return true;
 }

@@ -123,9 +123,8 @@ static void seen_again(struct action *a, struct step *s, const struct hv_seen *s
         action_resolved(a, s, false, "it runs on");
 }
 
-static void vm_tick(struct exec *e, struct action *a, struct step *s)
+static void vm_tick(struct exec *e _unused_, struct action *a, struct step *s)
 {
-    (void)e;
     msec since = s->now.mono - a->round_mono;
     if (a->state != EXEC_RUNNING && a->state != EXEC_SETTLE)
         return;

@@ -72,7 +72,7 @@ const Skein__FenceDevice *fence_report_find(const Skein__FenceReport *report, co
     Skein__FenceDevice *const *devices;
     size_t n = fence_report_devices(report, host, &devices);
     for (size_t i = 0; id != NULL && i < n; i++)
-        if (devices[i]->id != NULL && strcmp(devices[i]->id, id) == 0)
+        if (text_is(devices[i]->id, id))
             return devices[i];
     return NULL;
 }
@@ -99,10 +99,8 @@ static void send_report(struct fence_checks *k, const struct fence_context *c)
     for (size_t i = 0, messages = 0; i < copy->n_devices; i++) {
         Skein__FenceDevice *device = copy->devices[i];
         device->has_version = 0;
-        if (device->message != NULL && ++messages > MESSAGES_MAX) {
-            free(device->message);
-            device->message = xstrdup("see the fencer's log");
-        }
+        if (device->message != NULL && ++messages > MESSAGES_MAX)
+            replace_copy(&device->message, "see the fencer's log");
     }
     FENCE_SEND(c->step, c->leader, REPORT, report, copy);
     skein__fence_report__free_unpacked(copy, NULL);
@@ -150,7 +148,7 @@ static void keep_result(Skein__FenceDevice *device, const Skein__FenceDevice *ol
     device->miswired = old->miswired;
     device->has_checked_ms = old->has_checked_ms;
     device->checked_ms = old->checked_ms;
-    device->message = old->message != NULL ? xstrdup(old->message) : NULL;
+    device->message = copy_or_null(old->message);
 }
 
 static void cut_to_limit(Skein__FenceReport *report)

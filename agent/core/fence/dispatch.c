@@ -59,10 +59,7 @@ bool fence_is_reachable(const struct fence_context *c, const char *host)
 
 static struct fence_member *find_fencer(const struct fence_dispatch *d, const char *name)
 {
-    for (size_t i = 0; i < d->n_fencers; i++)
-        if (strcmp(d->fencers[i].name, name) == 0)
-            return &d->fencers[i];
-    return NULL;
+    return FIND_BY_TEXT(d->fencers, d->n_fencers, name, name);
 }
 
 const Skein__FenceReport *fence_dispatch_report_of(const struct fence_dispatch *d,
@@ -112,9 +109,7 @@ void fence_dispatch_report(struct fence_dispatch *d, const struct fence_context 
             (report->devices[i]->id != NULL && report->devices[i]->name == NULL))
             return;
     if (member == NULL) {
-        ARRAY_RESERVE(d->fencers, d->cap_fencers, d->n_fencers + 1);
-        member = &d->fencers[d->n_fencers++];
-        *member = (struct fence_member){0};
+        member = ARRAY_APPEND(d->fencers, d->n_fencers, d->cap_fencers, (struct fence_member){0});
         snprintf(member->name, sizeof member->name, "%s", from);
     }
     skein__fence_report__free_unpacked(member->report, NULL);
@@ -132,8 +127,7 @@ static void keep_news(struct fence_dispatch *d, const struct step *s, const char
     if (i == NEWS_MAX)
         return;
     if (i == d->n_news) {
-        ARRAY_RESERVE(d->news, d->cap_news, d->n_news + 1);
-        d->news[d->n_news++] = (struct fence_news){0};
+        ARRAY_APPEND(d->news, d->n_news, d->cap_news, (struct fence_news){0});
         snprintf(d->news[i].fencer, sizeof d->news[i].fencer, "%s", from);
     }
     kept.has_change = 0;

@@ -262,8 +262,7 @@ static void tell(struct fence_loss *l, const struct fence_context *c, const stru
     l->note_at = c->step->now.mono + FENCE_NOTE_EVERY_MS;
     note.about = l->poll.about;
     note.message = l->said;
-    note.has_blocked = 1;
-    note.blocked = news->blocked;
+    CODEC_SET(&note, blocked, news->blocked);
     fence_note(c, &note, news->verb, news->device != NULL ? news->device->id : NULL, l->said);
 }
 

@@ -5,7 +5,7 @@
 
 void fence_poll_init(struct fence_poll *p, const Skein__FenceCase *about)
 {
-    *p = (struct fence_poll){.about = (Skein__FenceCase *)codec_copy(&about->base)};
+    *p = (struct fence_poll){.about = CODEC_COPY(about)};
 }
 
 void fence_poll_done(struct fence_poll *p)
@@ -29,8 +29,7 @@ void fence_poll_tick(struct fence_poll *p, struct step *s)
     p->asked_at = s->now.mono;
     p->ask_at = s->now.mono + FENCE_ASK_EVERY_MS;
     ask.about = p->about;
-    ask.has_asked_at = 1;
-    ask.asked_at = (uint64_t)s->now.mono;
+    CODEC_SET(&ask, asked_at, (uint64_t)s->now.mono);
     for (size_t i = 0; i < s->conf->n_voters; i++)
         if (has_vote(p, s, s->conf->voters[i]))
             FENCE_SEND(s, s->conf->voters[i], ASK, ask, &ask);
@@ -50,14 +49,13 @@ void fence_poll_answer(struct fence_poll *p, const struct step *s, const char *f
     while (i < p->n && strcmp(p->votes[i].voter, from) != 0)
         i++;
     if (i == p->n) {
-        ARRAY_RESERVE(p->votes, p->cap, p->n + 1);
-        p->votes[p->n++] = (struct fence_vote){0};
+        ARRAY_APPEND(p->votes, p->n, p->cap, (struct fence_vote){0});
         snprintf(p->votes[i].voter, sizeof p->votes[i].voter, "%s", from);
     } else if (answer->asked_at < p->votes[i].answer->asked_at) {
         return;
     }
     skein__fence_answer__free_unpacked(p->votes[i].answer, NULL);
-    p->votes[i].answer = (Skein__FenceAnswer *)codec_copy(&answer->base);
+    p->votes[i].answer = CODEC_COPY(answer);
 }
 
 static bool counts(const struct fence_poll *p, const struct step *s, const struct fence_vote *vote)
@@ -91,8 +89,5 @@ bool fence_is_open(const Skein__FenceAnswer *answer, const void *arg _unused_)
 
 bool fence_is_verified(const Skein__FenceAnswer *answer, const void *arg)
 {
-    for (size_t i = 0; i < answer->n_verified; i++)
-        if (strcmp(answer->verified[i], arg) == 0)
-            return true;
-    return false;
+    return texts_contain_n(answer->verified, answer->n_verified, arg);
 }

@@ -57,8 +57,7 @@ static const struct fence_news *news_of(const struct fence_dispatch *d,
 {
     Skein__FenceCase about = SKEIN__FENCE_CASE__INIT;
     about.host = host->host;
-    about.has_loss = 1;
-    about.loss = host->loss;
+    CODEC_SET(&about, loss, host->loss);
     return ha_is_lost(host) && !ha_is_proven_lost(host) ? fence_dispatch_news(d, &about) : NULL;
 }
 

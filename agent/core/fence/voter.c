@@ -83,10 +83,7 @@ void fence_voter_tick(struct fence_voter *v, const struct step *s)
 
 static struct watch *find_watch(const struct fence_voter *v, const char *host)
 {
-    for (size_t i = 0; i < v->n; i++)
-        if (strcmp(v->watches[i].host, host) == 0)
-            return &v->watches[i];
-    return NULL;
+    return FIND_BY_TEXT(v->watches, v->n, host, host);
 }
 
 /* FNV-1a */
@@ -142,9 +139,8 @@ static struct watch *watch(struct fence_voter *v, const struct fence_context *c,
     fence_voter_tick(v, c->step);
     struct watch *w = find_watch(v, host);
     if (w == NULL) {
-        ARRAY_RESERVE(v->watches, v->cap, v->n + 1);
-        w = &v->watches[v->n++];
-        *w = (struct watch){.since = now, .silent_since = last_heard(v, host, now)};
+        w = ARRAY_APPEND(v->watches, v->n, v->cap,
+                         (struct watch){.since = now, .silent_since = last_heard(v, host, now)});
         snprintf(w->host, sizeof w->host, "%s", host);
         find_guests(w, state_ha(c->state));
         w->has_leases = state_fence_has_leases(c->state, host);

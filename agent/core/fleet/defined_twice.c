@@ -77,8 +77,7 @@ static struct definition *list_shut_off(const struct view *view, const struct ha
             const Skein__VmDetail *vm = host->vms[k];
             if (!is_shut_off(vm) || !is_listed(host, vm) || is_superseded(ha, vm->uuid, host->name))
                 continue;
-            ARRAY_RESERVE(list, cap, n + 1);
-            list[n++] = (struct definition){.uuid = vm->uuid, .host = host};
+            ARRAY_APPEND(list, n, cap, (struct definition){.uuid = vm->uuid, .host = host});
         }
     }
     if (n > 0)

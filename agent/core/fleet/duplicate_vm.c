@@ -23,8 +23,7 @@ static struct copy *running(const struct view *view, size_t *ret_n)
         for (size_t k = 0; k < host->n_vms && !host->gone; k++) {
             if (host->runs_since[k] == 0)
                 continue;
-            ARRAY_RESERVE(all, cap, n + 1);
-            all[n++] = (struct copy){host, host->vms[k], host->runs_since[k]};
+            ARRAY_APPEND(all, n, cap, (struct copy){host, host->vms[k], host->runs_since[k]});
         }
     }
     if (n > 0)
@@ -49,9 +48,8 @@ size_t duplicate_vm_find(const struct view *view, struct duplicate_vm **ret)
         bool told = found > 0 && strcmp((*ret)[found - 1].vm->uuid, all[i].vm->uuid) == 0;
         if (told || !at_once(&all[i - 1], &all[i]))
             continue;
-        ARRAY_RESERVE(*ret, cap, found + 1);
-        (*ret)[found++] =
-            (struct duplicate_vm){all[i].vm, {all[i - 1].host->name, all[i].host->name}};
+        ARRAY_APPEND(*ret, found, cap,
+                     (struct duplicate_vm){all[i].vm, {all[i - 1].host->name, all[i].host->name}});
     }
     return found;
 }

@@ -259,12 +259,11 @@ static json_t *table_json(struct table *t, int64_t until)
 json_t *history_json(struct history *h, msec wall)
 {
     int64_t until = minute_of(wall);
-    char text[TIME_TEXT_SIZE];
-    time_format(until * HISTORY_EVERY, text);
     table_forget(&h->hosts, wall);
     table_forget(&h->vms, wall);
-    return json_pack("{s:i, s:s, s:o, s:o}", "every_s", HISTORY_EVERY / 1000, "until", text,
-                     "hosts", table_json(&h->hosts, until), "vms", table_json(&h->vms, until));
+    return json_pack("{s:i, s:s, s:o, s:o}", "every_s", HISTORY_EVERY / 1000, "until",
+                     TIME_TEXT(until * HISTORY_EVERY), "hosts", table_json(&h->hosts, until), "vms",
+                     table_json(&h->vms, until));
 }
 
 /* ---- the same as text */
@@ -350,13 +349,11 @@ static void write_table(struct table *t, int64_t until, struct buf *out)
 void history_write(struct history *h, msec wall, const json_t *week, struct buf *out)
 {
     int64_t until = minute_of(wall);
-    char text[TIME_TEXT_SIZE];
-    time_format(until * HISTORY_EVERY, text);
     table_forget(&h->hosts, wall);
     table_forget(&h->vms, wall);
     buf_addf(out, "{\"every_s\":%d,\"hosts\":", HISTORY_EVERY / 1000);
     write_table(&h->hosts, until, out);
-    buf_addf(out, ",\"until\":\"%s\",\"vms\":", text);
+    buf_addf(out, ",\"until\":\"%s\",\"vms\":", TIME_TEXT(until * HISTORY_EVERY));
     write_table(&h->vms, until, out);
     if (week != NULL) {
         buf_adds(out, ",\"week\":");

@@ -38,12 +38,12 @@ static void add_plan(struct lessons *l, const struct plan *p)
         if (!measured || p->body->moves[i].how.mode == MIGRATE_OFFLINE ||
             p->body->moves[i].type != PLAN_MIGRATE)
             continue;
-        ARRAY_RESERVE(l->items, l->cap, l->n + 1);
-        l->items[l->n++] = (struct lesson){.move = &p->body->moves[i],
-                                           .ended = r->ended_at_ms,
-                                           .ms = r->ended_at_ms - r->started_at_ms,
-                                           .mib = r->transferred_mib,
-                                           .downtime_ms = r->downtime_ms};
+        ARRAY_APPEND(l->items, l->n, l->cap,
+                     (struct lesson){.move = &p->body->moves[i],
+                                     .ended = r->ended_at_ms,
+                                     .ms = r->ended_at_ms - r->started_at_ms,
+                                     .mib = r->transferred_mib,
+                                     .downtime_ms = r->downtime_ms});
     }
 }
 
@@ -72,9 +72,7 @@ static void teach_vm(struct learnt *l, const struct lesson *x)
     bool found;
     size_t at = vm_place(l, x->move->uuid, &found);
     if (!found) {
-        ARRAY_RESERVE(l->vms, l->cap_vms, l->n_vms + 1);
-        memmove(&l->vms[at + 1], &l->vms[at], (l->n_vms++ - at) * sizeof *l->vms);
-        l->vms[at] = (struct learnt_vm){.uuid = x->move->uuid};
+        ARRAY_INSERT(l->vms, l->n_vms, l->cap_vms, at, (struct learnt_vm){.uuid = x->move->uuid});
     }
     struct learnt_vm *vm = &l->vms[at];
     if (vm->n == LEARN_MOVES)
@@ -101,9 +99,7 @@ static struct learnt_link *link_of(struct learnt *l, const char *host)
     bool found;
     size_t at = link_place(l, host, &found);
     if (!found) {
-        ARRAY_RESERVE(l->links, l->cap_links, l->n_links + 1);
-        memmove(&l->links[at + 1], &l->links[at], (l->n_links++ - at) * sizeof *l->links);
-        l->links[at] = (struct learnt_link){.host = host};
+        ARRAY_INSERT(l->links, l->n_links, l->cap_links, at, (struct learnt_link){.host = host});
     }
     return &l->links[at];
 }

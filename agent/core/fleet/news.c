@@ -86,9 +86,8 @@ bool news_is_important(const struct news *n, const Skein__HostSummary *summary, 
 
 void news_told(struct news *n, const Skein__HostSummary *summary, bool urgent, msec now)
 {
-    if (n->told != NULL)
-        skein__host_summary__free_unpacked(n->told, NULL);
-    n->told = (Skein__HostSummary *)codec_copy(&summary->base);
+    skein__host_summary__free_unpacked(n->told, NULL);
+    n->told = CODEC_COPY(summary);
     if (urgent)
         n->urgent_at = now;
 }
@@ -156,10 +155,9 @@ bool news_detail_is_due(struct news *n, const Skein__HostDetail *detail, const c
                now - n->detail_at >= detail_every(members) || detail_differs(n->detail, detail);
     if (!due)
         return false;
-    if (n->detail != NULL)
-        skein__host_detail__free_unpacked(n->detail, NULL);
+    skein__host_detail__free_unpacked(n->detail, NULL);
     free(n->planner);
-    n->detail = (Skein__HostDetail *)codec_copy(&detail->base);
+    n->detail = CODEC_COPY(detail);
     n->planner = xstrdup(planner);
     n->detail_at = now;
     return true;
@@ -167,8 +165,7 @@ bool news_detail_is_due(struct news *n, const Skein__HostDetail *detail, const c
 
 void news_done(struct news *n)
 {
-    if (n->told != NULL)
-        skein__host_summary__free_unpacked(n->told, NULL);
+    skein__host_summary__free_unpacked(n->told, NULL);
     if (n->detail != NULL)
         skein__host_detail__free_unpacked(n->detail, NULL);
     free(n->planner);

@@ -42,11 +42,10 @@ Skein__VmDetail *remembered_detail(const Skein__VmRecord *record)
         vm = *((Skein__VmDefinition *)m)->vm;
     vm.uuid = record->uuid;
     vm.name = record->name;
-    vm.has_state = 1;
-    vm.state = state_of(record);
+    CODEC_SET(&vm, state, state_of(record));
     vm.has_vcpus = record->vcpus > 0;
     vm.vcpus = record->vcpus;
     vm.has_memory_mib = record->memory_mib > 0;
     vm.memory_mib = record->memory_mib;
-    return (Skein__VmDetail *)codec_copy(&vm.base);
+    return CODEC_COPY(&vm);
 }

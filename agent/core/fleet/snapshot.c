@@ -478,11 +478,9 @@ static json_t *rules_list(const struct state *state, msec now)
     size_t n = state != NULL ? setbacks(state, now, &items) : 0;
     for (size_t i = 0; i < n; i++) {
         const struct backoff *b = &items[i];
-        char until[TIME_TEXT_SIZE];
-        time_format(b->until, until);
         _cleanup_(freep) char *name =
             xasprintf(MODEL_BACK_OFF "policies skip %.60s until %s, after %u failed migration%s",
-                      b->vm, until, b->failures, b->failures == 1 ? "" : "s");
+                      b->vm, TIME_TEXT(b->until), b->failures, b->failures == 1 ? "" : "s");
         json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:[s]}", "name", name, "type",
                                               "keep", "enforcement", "must", "vms", b->uuid));
     }

@@ -95,8 +95,7 @@ static const char *name_of(const char *path)
 
 static void index_add(struct snapshot_files *f, const char *key, const struct view_host *host)
 {
-    ARRAY_RESERVE(f->items, f->cap, f->n + 1);
-    f->items[f->n++] = (struct snapshot_file){key, host};
+    ARRAY_APPEND(f->items, f->n, f->cap, (struct snapshot_file){key, host});
 }
 
 static int by_key(const void *a, const void *b)

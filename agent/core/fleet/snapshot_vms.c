@@ -8,6 +8,7 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
 #include "agent/core/state/timeline.h"
+#include "proto/codec.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
 
@@ -276,8 +277,7 @@ static void add_stale(struct obstacles *o, struct placed copy)
 {
     if (copy.vm->state != SKEIN__VM_STATE__VM_STOPPED)
         return;
-    ARRAY_RESERVE(o->stale, o->cap_stale, o->n_stale + 1);
-    o->stale[o->n_stale++] = copy;
+    ARRAY_APPEND(o->stale, o->n_stale, o->cap_stale, copy);
 }
 
 static int by_nvram_path(const void *a, const void *b)
@@ -349,9 +349,7 @@ struct recalled {
 
 static void recalled_done(struct recalled *r)
 {
-    for (size_t i = 0; i < r->n; i++)
-        skein__vm_detail__free_unpacked(r->items[i], NULL);
-    free(r->items);
+    codec_free_list(r->items, r->n);
 }
 
 /* True if the inventory knows more about this copy than the host's last detail does. */
@@ -372,8 +370,7 @@ static void recall_vms(const struct view *view, const struct ha *ha, const struc
         if (strcmp(vm->host, host->name) != 0 ||
             !is_outdated(ha, host, view_vm_on(view, host->name, vm->uuid)))
             continue;
-        ARRAY_RESERVE(r->items, r->cap, r->n + 1);
-        r->items[r->n++] = remembered_detail(vm);
+        ARRAY_APPEND(r->items, r->n, r->cap, remembered_detail(vm));
     }
 }
 
@@ -398,8 +395,7 @@ static struct placed *place_vms(const struct view *view, const struct state *sta
             if (vm->uuid == NULL || !uuid_is_valid(vm->uuid) || !view_counts(vm) ||
                 (away && is_outdated(state_ha(state), host, vm)))
                 continue;
-            ARRAY_RESERVE(all, cap, n + 1);
-            all[n++] = (struct placed){host, vm, sort_prefix(vm->uuid)};
+            ARRAY_APPEND(all, n, cap, (struct placed){host, vm, sort_prefix(vm->uuid)});
         }
     }
     if (n > 0)

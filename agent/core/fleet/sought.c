@@ -2,6 +2,7 @@
 
 #include "agent/core/base/hv_needs.h"
 #include "proto/base/sorted.h"
+#include "proto/codec.h"
 
 /* Of "present@kernel:/opt/vmlinuz" or "sought@sda:/data/a.iso"; NULL: it is another need.
  * "inspect@" asks for a checksum or for the state of a copy's target. It is optional, because the
@@ -31,8 +32,7 @@ static void take(Skein__Sought *sought, const Skein__VmDetail *vm, bool optional
 
 Skein__Sought *sought_gather(const struct view *view)
 {
-    Skein__Sought *sought = xmalloc(sizeof *sought);
-    skein__sought__init(sought);
+    Skein__Sought *sought = codec_new(&skein__sought__descriptor);
     sought->paths = xcalloc(SOUGHT_MAX, sizeof *sought->paths);
     for (int pass = 0; pass < 2; pass++)
         FOR_EACH_VIEW_HOST (host, view)
@@ -65,8 +65,7 @@ bool sought_has_more(const Skein__Sought *sought, const Skein__Sought *than)
 
 void sought_free(Skein__Sought *sought)
 {
-    if (sought != NULL)
-        skein__sought__free_unpacked(sought, NULL);
+    skein__sought__free_unpacked(sought, NULL);
 }
 
 void sought_send(struct step *s, const char *to, const Skein__Sought *sought)

@@ -111,12 +111,10 @@ struct view *view_subset(const struct view *view, const bool *wanted, bool with_
 
 static void entry_free(struct entry *e)
 {
-    if (e->summary != NULL)
-        skein__host_summary__free_unpacked(e->summary, NULL);
+    skein__host_summary__free_unpacked(e->summary, NULL);
     if (e->capability != NULL)
         skein__host_capability__free_unpacked(e->capability, NULL);
-    if (e->detail != NULL)
-        skein__host_detail__free_unpacked(e->detail, NULL);
+    skein__host_detail__free_unpacked(e->detail, NULL);
     free(e->name);
     free(e->domain);
     free(e->runs_since);
@@ -321,18 +319,15 @@ static void summary_take(struct view *view, struct entry *e, const Skein__HostSu
     e->host.own = e->host.own || own;
     if (!stamp_advance(&e->summary_stamp, summary->incarnation, summary->sequence, now, own))
         return;
-    Skein__HostSummary *copy = (Skein__HostSummary *)codec_copy(&summary->base);
+    Skein__HostSummary *copy = CODEC_COPY(summary);
     summary_sanitize(copy);
     trend_add(e, copy, now);
     history_host(view->history, copy, moment_world(&now));
     int64_t slope;
     if (!copy->has_trend_millicelsius_per_min && trend_slope(e, now, &slope) &&
-        slope >= -TREND_LIMIT && slope <= TREND_LIMIT) {
-        copy->has_trend_millicelsius_per_min = 1;
-        copy->trend_millicelsius_per_min = (int32_t)slope;
-    }
-    if (e->summary != NULL)
-        skein__host_summary__free_unpacked(e->summary, NULL);
+        slope >= -TREND_LIMIT && slope <= TREND_LIMIT)
+        CODEC_SET(copy, trend_millicelsius_per_min, (int32_t)slope);
+    skein__host_summary__free_unpacked(e->summary, NULL);
     e->host.summary = e->summary = copy;
     e->host.summary_mono = e->summary_stamp.mono;
     miss_silent(view, now);
@@ -342,9 +337,8 @@ static void summary_take(struct view *view, struct entry *e, const Skein__HostSu
 static void capability_take(struct entry *e, const Skein__HostCapability *capability,
                             struct moment now)
 {
-    Skein__HostCapability *copy = (Skein__HostCapability *)codec_copy(&capability->base);
-    if (e->capability != NULL)
-        skein__host_capability__free_unpacked(e->capability, NULL);
+    Skein__HostCapability *copy = CODEC_COPY(capability);
+    skein__host_capability__free_unpacked(e->capability, NULL);
     e->host.capability = e->capability = copy;
     e->host.capability_mono = MAX(now.mono, (msec)1);
 }
@@ -381,12 +375,11 @@ static msec runs_since(const struct view_host *before, size_t at, const char *uu
 
 static void take_vms(struct entry *e, const Skein__HostDetail *detail)
 {
-    Skein__HostDetail *copy = (Skein__HostDetail *)codec_copy(&detail->base);
+    Skein__HostDetail *copy = CODEC_COPY(detail);
     msec *since = xcalloc(copy->n_vms, sizeof *since), now = e->detail_stamp.mono;
     for (size_t i = 0; i < copy->n_vms; i++)
         since[i] = is_running(copy->vms[i]) ? runs_since(&e->host, i, copy->vms[i]->uuid, now) : 0;
-    if (e->detail != NULL)
-        skein__host_detail__free_unpacked(e->detail, NULL);
+    skein__host_detail__free_unpacked(e->detail, NULL);
     free(e->runs_since);
     e->detail = copy;
     e->host.vms = copy->vms;
@@ -636,7 +629,7 @@ const Skein__VmDetail *view_vm_on(const struct view *view, const char *host, con
 {
     const struct view_host *h = view_find(view, host);
     for (size_t i = 0; h != NULL && i < h->n_vms; i++)
-        if (h->vms[i]->uuid != NULL && strcmp(h->vms[i]->uuid, uuid) == 0)
+        if (text_is(h->vms[i]->uuid, uuid))
             return h->vms[i];
     return NULL;
 }
@@ -684,9 +677,8 @@ msec view_silence(const struct view_host *host, struct moment now)
 
 void view_set_way(struct hv_move *move, const char *address, const char *ports)
 {
-    snprintf(move->migration_address, sizeof move->migration_address, "%s",
-             address != NULL ? address : "");
-    snprintf(move->migration_ports, sizeof move->migration_ports, "%s", ports != NULL ? ports : "");
+    snprintf(move->migration_address, sizeof move->migration_address, "%s", or_empty(address));
+    snprintf(move->migration_ports, sizeof move->migration_ports, "%s", or_empty(ports));
 }
 
 void view_find_way(const struct view *view, struct hv_move *move)

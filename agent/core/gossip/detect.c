@@ -122,10 +122,7 @@ static void add_voter(struct suspicion *s, gossip_id voter)
 
 static bool has_voted(const struct suspicion *s, gossip_id voter)
 {
-    for (size_t i = 0; i < s->n_voters; i++)
-        if (s->voters[i] == voter)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(s->voters, s->n_voters, voter);
 }
 
 /* Can this one watch now? After a stall of our own we have not heard of anybody for a while: then
@@ -201,12 +198,11 @@ static struct suspicion *suspicion_get(struct gossip *g, const struct member *m)
     struct suspicion *s = suspicion_find(g, m->item->host);
     if (s != NULL)
         return s;
-    ARRAY_RESERVE(g->suspicions, g->cap_suspicions, g->n_suspicions + 1);
-    s = &g->suspicions[g->n_suspicions++];
-    *s = (struct suspicion){.host = m->item->host,
-                            .incarnation = m->item->incarnation,
-                            .epoch = m->item->epoch,
-                            .since = g->now};
+    s = ARRAY_APPEND(g->suspicions, g->n_suspicions, g->cap_suspicions,
+                     (struct suspicion){.host = m->item->host,
+                                        .incarnation = m->item->incarnation,
+                                        .epoch = m->item->epoch,
+                                        .since = g->now});
     members_tell(g, (size_t)(m - g->members));
     return s;
 }
@@ -281,8 +277,7 @@ void detect_suspect(struct gossip *g, struct gossip_link *from, struct gossip_it
 
 void detect_lost(struct gossip *g, gossip_id id)
 {
-    ARRAY_RESERVE(g->lost, g->cap_lost, g->n_lost + 1);
-    g->lost[g->n_lost++] = (struct lost){id, g->now};
+    ARRAY_APPEND(g->lost, g->n_lost, g->cap_lost, (struct lost){id, g->now});
     gossip_wake(g, g->now + patience(g, LOST_AFTER));
 }
 

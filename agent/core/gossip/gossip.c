@@ -20,9 +20,8 @@ void gossip_wake(struct gossip *g, msec at)
 
 struct gossip_effect *gossip_effect(struct gossip *g, enum gossip_effect_kind kind, gossip_id host)
 {
-    ARRAY_RESERVE(g->out->items, g->out->cap, g->out->n + 1);
-    struct gossip_effect *e = &g->out->items[g->out->n++];
-    *e = (struct gossip_effect){.kind = kind, .host = host};
+    struct gossip_effect *e = ARRAY_APPEND(g->out->items, g->out->n, g->out->cap,
+                                           (struct gossip_effect){.kind = kind, .host = host});
     return e;
 }
 

@@ -37,8 +37,7 @@ void gossip_item_unref(struct gossip_item *item)
     free(item->domain);
     free(item->voters);
     free(item->wire);
-    if (item->summary != NULL)
-        skein__host_summary__free_unpacked(item->summary, NULL);
+    skein__host_summary__free_unpacked(item->summary, NULL);
     free(item);
 }
 

@@ -33,8 +33,7 @@ void avoid_add(struct gossip *g, gossip_id id)
     while (i < g->n_avoids && g->avoids[i].id != id)
         i++;
     if (i == g->n_avoids) {
-        ARRAY_RESERVE(g->avoids, g->cap_avoids, g->n_avoids + 1);
-        g->avoids[g->n_avoids++] = (struct avoid){.id = id};
+        ARRAY_APPEND(g->avoids, g->n_avoids, g->cap_avoids, (struct avoid){.id = id});
     }
     g->avoids[i].until = g->now + AVOID_FOR;
     g->rings_changed = true;
@@ -125,8 +124,8 @@ void gossip_link_wake(struct gossip *g, struct gossip_link *l)
 void gossip_link_queue(struct gossip *g, struct gossip_link *l, struct gossip_item *item, msec born,
                        bool at_once)
 {
-    ARRAY_RESERVE(l->queue, l->cap_queue, l->n_queue + 1);
-    l->queue[l->n_queue++] = (struct gossip_carried){gossip_item_ref(item), born};
+    ARRAY_APPEND(l->queue, l->n_queue, l->cap_queue,
+                 (struct gossip_carried){gossip_item_ref(item), born});
     l->queue_bytes += item->wire_len;
     msec at = at_once ? g->now : MAX(g->now, l->sent_at + FLUSH_EVERY);
     if (l->flush_at == QUANTITY_UNKNOWN || at < l->flush_at)
@@ -179,11 +178,11 @@ static struct want *want_add(struct gossip *g, gossip_id id)
     if (w != NULL || place == NO_PLACE || id == g->id ||
         is_own_address(g, g->members[place].item->address))
         return w;
-    ARRAY_RESERVE(g->wants, g->cap_wants, g->n_wants + 1);
-    w = &g->wants[g->n_wants++];
-    *w = (struct want){.id = id,
-                       .address = xstrdup(g->members[place].item->address),
-                       .since = gossip_link_find(g, id) != NULL ? 0 : MAX(g->now, (msec)1)};
+    w = ARRAY_APPEND(
+        g->wants, g->n_wants, g->cap_wants,
+        (struct want){.id = id,
+                      .address = xstrdup(g->members[place].item->address),
+                      .since = gossip_link_find(g, id) != NULL ? 0 : MAX(g->now, (msec)1)});
     dial(g, GOSSIP_DIAL, id, w->address);
     gossip_wake(g, g->now + DIAL_AFTER);
     return w;
@@ -205,10 +204,7 @@ static void want_review(struct gossip *g, struct want *w)
 
 static bool is_in(const gossip_id *ids, size_t n, gossip_id id)
 {
-    for (size_t i = 0; i < n; i++)
-        if (ids[i] == id)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(ids, n, id);
 }
 
 static void keep_links(struct gossip *g)
@@ -344,8 +340,7 @@ void links_up(struct gossip *g, gossip_id id)
                               .sent_at = g->now,
                               .used_at = g->now,
                               .flush_at = g->now};
-    ARRAY_RESERVE(g->links, g->cap_links, g->n_links + 1);
-    g->links[g->n_links++] = l;
+    ARRAY_APPEND(g->links, g->n_links, g->cap_links, l);
     lost_drop(g, id);
     avoid_drop(g, id);
     struct want *w = want_find(g, id);

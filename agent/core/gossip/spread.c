@@ -53,9 +53,7 @@ static void note_raise(struct gossip *g, gossip_id id)
 {
     struct clone *c = clone_find(g, id);
     if (c == NULL) {
-        ARRAY_RESERVE(g->clones, g->cap_clones, g->n_clones + 1);
-        c = &g->clones[g->n_clones++];
-        *c = (struct clone){.id = id};
+        c = ARRAY_APPEND(g->clones, g->n_clones, g->cap_clones, (struct clone){.id = id});
     } else if (g->now - c->at > CLONE_FOR) {
         c->raises = 0;
     }
@@ -295,8 +293,8 @@ void spread_sync(struct gossip *g, struct gossip_link *l)
 
 static void list_member(struct gossip_message *m, const struct member *member)
 {
-    ARRAY_RESERVE(m->list, m->cap_list, m->n_list + 1);
-    m->list[m->n_list++] = (struct gossip_listed){member->item->host, member_version(member)};
+    ARRAY_APPEND(m->list, m->n_list, m->cap_list,
+                 (struct gossip_listed){member->item->host, member_version(member)});
 }
 
 static void answer_digest(struct gossip *g, struct gossip_link *l, const uint64_t *theirs)
@@ -317,8 +315,7 @@ static void answer_digest(struct gossip *g, struct gossip_link *l, const uint64_
 
 static void want(struct gossip_message *m, gossip_id id)
 {
-    ARRAY_RESERVE(m->want, m->cap_want, m->n_want + 1);
-    m->want[m->n_want++] = id;
+    ARRAY_APPEND(m->want, m->n_want, m->cap_want, id);
 }
 
 static void compare(struct gossip *g, struct gossip_link *l, const struct gossip_listed *listed,

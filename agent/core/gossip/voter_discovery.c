@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "proto/base/texts.h"
+
 #define ASK_EVERY_MS 1000
 #define BEGIN_EVERY_MS 200   /* nobody plans until they have begun */
 #define ALONE_MS 3000        /* a single first voter hears first whether the cluster is there */
@@ -233,9 +235,7 @@ void voter_discovery_reply(struct voter_discovery *e, struct step *s, const char
     const struct node_conf *conf = s->conf;
     const Skein__VotersSaid *m = reply->voters;
     struct err err;
-    size_t i = 0;
-    while (i < conf->group.n && strcmp(conf->group.voters[i].host, from) != 0)
-        i++;
+    size_t i = INDEX_BY_TEXT(conf->group.voters, conf->group.n, .host, from);
     bool votes = i < conf->group.n && e->said[i].token == reply->id;
     if (!votes && (e->teller_token != reply->id || strcmp(from, e->teller) != 0))
         return;

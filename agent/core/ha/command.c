@@ -120,8 +120,7 @@ static bool tag_matches(const char *selector, const Skein__Tag *tag)
     size_t len = strcspn(selector, "=");
     if (tag->key == NULL || strlen(tag->key) != len || strncmp(tag->key, selector, len) != 0)
         return false;
-    return selector[len] == '\0' ||
-           strcmp(selector + len + 1, tag->value != NULL ? tag->value : "") == 0;
+    return selector[len] == '\0' || strcmp(selector + len + 1, or_empty(tag->value)) == 0;
 }
 
 bool ha_consent_selects(const struct ha_consent *consent, const Skein__VmDetail *vm)

@@ -29,9 +29,7 @@ void dictionaries_share(struct dictionaries *all, Skein__VmRecord *vm)
     if (at < all->n && compare(&all->items[at].bytes, own) == 0) {
         free(own->data);
     } else {
-        ARRAY_RESERVE(all->items, all->cap, all->n + 1);
-        memmove(&all->items[at + 1], &all->items[at], (all->n++ - at) * sizeof *all->items);
-        all->items[at] = (struct dictionary){.bytes = *own};
+        ARRAY_INSERT(all->items, all->n, all->cap, at, (struct dictionary){.bytes = *own});
         all->bytes += own->len;
     }
     struct dictionary *shared = &all->items[at];

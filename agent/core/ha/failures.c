@@ -81,10 +81,7 @@ void ha_note_outage(struct ha *ha, struct ha_time now)
 
 static bool was_interrupted_on(const Skein__VmRecord *vm, const char *host)
 {
-    for (size_t i = 0; i < vm->n_interruptions; i++)
-        if (strcmp(vm->interruptions[i]->host, host) == 0)
-            return true;
-    return false;
+    return FIND_POINTER_BY_TEXT(vm->interruptions, vm->n_interruptions, host, host) != NULL;
 }
 
 /* The VM cannot be the cause if the quorum was lost then or later, or if a host failed at the same

@@ -19,14 +19,13 @@ static Skein__VmRecord *copy_without_dictionary(const Skein__VmRecord *vm)
     Skein__HostSigned definition = *vm->definition;
     definition.has_dictionary = 0;
     record.definition = &definition;
-    return (Skein__VmRecord *)codec_copy(&record.base);
+    return CODEC_COPY(&record);
 }
 
 static Skein__InventoryImage *save_vms(const struct ha *ha)
 {
     const struct dictionaries *all = &ha->dictionaries;
-    Skein__InventoryImage *m = xmalloc(sizeof *m);
-    skein__inventory_image__init(m);
+    Skein__InventoryImage *m = codec_new(&skein__inventory_image__descriptor);
     m->n_dictionaries = all->n;
     m->dictionaries = xcalloc(all->n + 1, sizeof *m->dictionaries);
     for (size_t i = 0; i < all->n; i++) {
@@ -39,8 +38,7 @@ static Skein__InventoryImage *save_vms(const struct ha *ha)
     for (size_t i = 0; i < ha->vms.n; i++) {
         const Skein__VmRecord *vm = ha->vms.items[i];
         m->dictionary_of_vm[i] = (uint32_t)dictionaries_number(all, vm);
-        m->vms[i] = m->dictionary_of_vm[i] != 0 ? copy_without_dictionary(vm)
-                                                : (Skein__VmRecord *)codec_copy(&vm->base);
+        m->vms[i] = m->dictionary_of_vm[i] != 0 ? copy_without_dictionary(vm) : CODEC_COPY(vm);
     }
     return m;
 }
@@ -60,7 +58,7 @@ static int restore_vms(struct ha *ha, const Skein__InventoryImage *m, struct err
             definition.dictionary = m->dictionaries[number - 1];
             record.definition = &definition;
         }
-        ha_insert_vm(ha, (Skein__VmRecord *)codec_copy(&record.base));
+        ha_insert_vm(ha, CODEC_COPY(&record));
     }
     return 0;
 }
@@ -149,9 +147,9 @@ Skein__InventoryImage *ha_image(const struct ha *ha)
     m->n_hosts = ha->n_hosts;
     m->hosts = xcalloc(ha->n_hosts + 1, sizeof(Skein__HostRecord *));
     for (size_t i = 0; i < ha->n_hosts; i++)
-        m->hosts[i] = (Skein__HostRecord *)codec_copy(&ha->hosts[i]->base);
+        m->hosts[i] = CODEC_COPY(ha->hosts[i]);
     if (ha->consent_vote != NULL)
-        m->consent = (Skein__Vote *)codec_copy(&ha->consent_vote->base);
+        m->consent = CODEC_COPY(ha->consent_vote);
     HA_SET(m, consent_revision, ha->consent_revision);
     HA_SET(m, protected_revision, ha->protected_revision);
     HA_SET(m, outage, ha->outage);
@@ -167,7 +165,7 @@ static int restore_consent(struct ha *ha, const Skein__Vote *vote, struct err *e
             0 ||
         ha_consent_read(command, &ha->consent, err) < 0)
         return err_wrap(err, "inventory");
-    ha->consent_vote = (Skein__Vote *)codec_copy(&vote->base);
+    ha->consent_vote = CODEC_COPY(vote);
     return 0;
 }
 

@@ -83,8 +83,7 @@ static Skein__VmHolder *add_holder(Skein__VmRecord *vm, const char *host, uint64
     if (holder == NULL && vm->n_holders >= HA_HOLDERS_MAX)
         return NULL;
     if (holder == NULL) {
-        holder = xmalloc(sizeof *holder);
-        skein__vm_holder__init(holder);
+        holder = codec_new(&skein__vm_holder__descriptor);
         holder->host = xstrdup(host);
         vm->holders = xrealloc(vm->holders, vm->n_holders + 1, sizeof(Skein__VmHolder *));
         vm->holders[vm->n_holders++] = holder;
@@ -141,7 +140,7 @@ static void take_definition(const struct ha *ha, Skein__VmRecord *vm, const Skei
         host_signed_free(TAKE_PTR(vm->definition));
         HA_SET(vm, fingerprint, r->fingerprint);
         if (r->definition != NULL)
-            vm->definition = (Skein__HostSigned *)codec_copy(&r->definition->base);
+            vm->definition = CODEC_COPY(r->definition);
     }
     size_t bytes = host_signed_size(vm->definition);
     if (bytes > HA_DEFINITION_BYTES_MAX || ha->definition_bytes + bytes > HA_DEFINITIONS_BYTES ||

@@ -16,9 +16,7 @@ static void set_include(struct vm_set *set, Skein__VmRecord *vm, bool included)
     bool found;
     size_t at = set_position(set, vm->uuid, &found);
     if (included && !found) {
-        ARRAY_RESERVE(set->items, set->cap, set->n + 1);
-        memmove(&set->items[at + 1], &set->items[at], (set->n++ - at) * sizeof(Skein__VmRecord *));
-        set->items[at] = vm;
+        ARRAY_INSERT(set->items, set->n, set->cap, at, vm);
     } else if (!included && found) {
         memmove(&set->items[at], &set->items[at + 1], (--set->n - at) * sizeof(Skein__VmRecord *));
     }
@@ -50,9 +48,7 @@ static struct ha_host *insert_host(struct ha *ha, ProtobufCMessage *record)
 {
     struct ha_host *host = host_of(record);
     size_t at = host_position(ha, host->record.host);
-    ARRAY_RESERVE(ha->hosts, ha->cap_hosts, ha->n_hosts + 1);
-    memmove(&ha->hosts[at + 1], &ha->hosts[at], (ha->n_hosts++ - at) * sizeof(Skein__HostRecord *));
-    ha->hosts[at] = &host->record;
+    ARRAY_INSERT(ha->hosts, ha->n_hosts, ha->cap_hosts, at, &host->record);
     return host;
 }
 
@@ -186,8 +182,7 @@ Skein__VmRecord *ha_edit(struct ha *ha, const char *uuid, const char *host, stru
         index_vm(ha, vm, false, now.index);
         return vm;
     }
-    vm = xmalloc(sizeof *vm);
-    skein__vm_record__init(vm);
+    vm = codec_new(&skein__vm_record__descriptor);
     vm->uuid = xstrdup(uuid);
     vm->name = xstrdup(uuid);
     vm->host = xstrdup(host);
@@ -343,10 +338,7 @@ bool ha_is_proven_lost(const Skein__HostRecord *host)
 
 const Skein__VmHolder *ha_holder(const Skein__VmRecord *vm, const char *host)
 {
-    for (size_t i = 0; i < vm->n_holders; i++)
-        if (strcmp(vm->holders[i]->host, host) == 0)
-            return vm->holders[i];
-    return NULL;
+    return FIND_POINTER_BY_TEXT(vm->holders, vm->n_holders, host, host);
 }
 
 Skein__VmFault ha_fault(const Skein__VmRecord *vm)
@@ -385,7 +377,7 @@ static void add_synced(Skein__InventorySynced *m, const Skein__VmRecord *vm)
         signer.host = vm->definition->host;
         brief.definition = &signer;
     }
-    m->vms[m->n_vms++] = (Skein__VmRecord *)codec_copy(&brief.base);
+    m->vms[m->n_vms++] = CODEC_COPY(&brief);
 }
 
 static void add_protected_uuids(Skein__InventorySynced *m, const struct ha *ha)
@@ -405,9 +397,9 @@ Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host,
         h = &none;
     ha_use_vms(ha);
     skein__inventory_synced__init(m);
-    m->host = (Skein__HostRecord *)codec_copy(&h->record.base);
+    m->host = CODEC_COPY(&h->record);
     if (ha->consent_vote != NULL)
-        m->consent = (Skein__Vote *)codec_copy(&ha->consent_vote->base);
+        m->consent = CODEC_COPY(ha->consent_vote);
     HA_SET(m, revision, ha_revision(ha, host));
     HA_SET(m, protected_revision, shared_list_revision(ha));
     if (m->has_protected_revision && sync->has_protected_revision &&

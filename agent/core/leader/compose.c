@@ -9,10 +9,7 @@
 static bool is_needed(const char *class)
 {
     static const char *const needed[] = {"safety", "drain", "thermal", "restore"};
-    for (size_t i = 0; i < ARRAY_SIZE(needed); i++)
-        if (strcmp(class, needed[i]) == 0)
-            return true;
-    return plan_class_is_asked_for(class);
+    return texts_contain_n(needed, ARRAY_SIZE(needed), class) || plan_class_is_asked_for(class);
 }
 
 static bool pull(const struct plan_move *a, const struct plan_move *b)

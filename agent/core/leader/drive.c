@@ -32,9 +32,8 @@ static struct run *run_get(struct leader *d, const struct step *s, const char *p
     struct run *r = leader_run(d, plan, action);
     if (r != NULL)
         return r;
-    ARRAY_RESERVE(d->runs, d->cap_runs, d->n_runs + 1);
-    r = &d->runs[d->n_runs++];
-    *r = (struct run){.answered = s->now.mono, .agreed = UNDECIDED};
+    r = ARRAY_APPEND(d->runs, d->n_runs, d->cap_runs,
+                     (struct run){.answered = s->now.mono, .agreed = UNDECIDED});
     snprintf(r->plan, sizeof r->plan, "%s", plan);
     snprintf(r->action, sizeof r->action, "%s", action);
     return r;
@@ -42,8 +41,7 @@ static struct run *run_get(struct leader *d, const struct step *s, const char *p
 
 static void run_done(struct run *r)
 {
-    if (r->progress != NULL)
-        skein__progress__free_unpacked(r->progress, NULL);
+    skein__progress__free_unpacked(r->progress, NULL);
 }
 
 void leader_runs_clear(struct leader *d)
@@ -104,8 +102,7 @@ void leader_found_cause(const struct drive *v, Skein__ActionState state, enum er
     Skein__ActionReport r = SKEIN__ACTION_REPORT__INIT;
     r.plan = v->p->body->id;
     r.action = v->i->move->id;
-    r.has_state = 1;
-    r.state = state;
+    CODEC_SET(&r, state, state);
     r.code = (char *)(code == ERR_OK ? "" : err_name(code));
     _cleanup_(freep) char *text = leader_text(message);
     r.message = text;
@@ -115,8 +112,7 @@ void leader_found_cause(const struct drive *v, Skein__ActionState state, enum er
     if (v->i->permit != NULL)
         r.permit = v->i->permit->id;
     if (plan_item_state(v->i) == NEEDS_OPERATOR) { /* what is put right is no new failure */
-        r.has_ended_at_ms = 1;
-        r.ended_at_ms = v->i->report->ended_at_ms;
+        CODEC_SET(&r, ended_at_ms, v->i->report->ended_at_ms);
     }
     leader_propose_report(v->d, v->s, &r);
 }
@@ -162,8 +158,7 @@ static void ask_source(const struct drive *v)
     const Skein__VmRecord *record = ha_vm(state_ha(v->state), v->i->move->uuid);
     if (start && is_restart(v) && record != NULL) {
         question.definition = record->definition;
-        question.has_fingerprint = 1;
-        question.fingerprint = record->fingerprint;
+        CODEC_SET(&question, fingerprint, record->fingerprint);
     }
     if (start) {
         request.kind_case = SKEIN__REQUEST__KIND_START;

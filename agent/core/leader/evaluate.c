@@ -131,9 +131,7 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
     }
     if (snapshot_text(doc, view, s->now, &e->snapshot, &e->snapshot_len, err) < 0)
         return err_wrap(err, "snapshot");
-    uint8_t hash[HASH_SIZE];
-    hash_domain(SNAPSHOT_DOMAIN, e->snapshot, e->snapshot_len, hash);
-    hash_hex(hash, e->snapshot_digest);
+    hash_domain_hex(SNAPSHOT_DOMAIN, e->snapshot, e->snapshot_len, e->snapshot_digest);
     return 0;
 }
 

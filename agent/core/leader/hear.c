@@ -299,9 +299,8 @@ void leader_progress(struct leader *d, struct step *s, const struct state *state
     if (item == NULL || !d->leads || !acts(item, host))
         return;
     r->answered = s->now.mono;
-    if (r->progress != NULL)
-        skein__progress__free_unpacked(r->progress, NULL);
-    r->progress = (Skein__Progress *)codec_copy(&progress->base);
+    skein__progress__free_unpacked(r->progress, NULL);
+    r->progress = CODEC_COPY(progress);
 }
 
 const Skein__Progress *leader_progress_of(const struct leader *d, const char *plan,

@@ -33,9 +33,8 @@ static struct inquiry *get(struct leader *d, const char *plan, const char *actio
     for (size_t i = 0; i < d->n_inquiries; i++)
         if (strcmp(d->inquiries[i].plan, plan) == 0 && strcmp(d->inquiries[i].action, action) == 0)
             return &d->inquiries[i];
-    ARRAY_RESERVE(d->inquiries, d->cap_inquiries, d->n_inquiries + 1);
-    struct inquiry *q = &d->inquiries[d->n_inquiries++];
-    *q = (struct inquiry){0};
+    struct inquiry *q =
+        ARRAY_APPEND(d->inquiries, d->n_inquiries, d->cap_inquiries, (struct inquiry){0});
     snprintf(q->plan, sizeof q->plan, "%s", plan);
     snprintf(q->action, sizeof q->action, "%s", action);
     return q;

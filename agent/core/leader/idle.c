@@ -24,7 +24,6 @@ static void add_policies(const struct leader *d, struct buf *text)
 
 static void add_freeze(const struct step *s, const struct state *state, struct buf *text)
 {
-    char until[TIME_TEXT_SIZE];
     const Skein__Freeze *f = admin_freeze(state_admin(state), s->now.wall);
     if (f == NULL)
         return;
@@ -32,8 +31,7 @@ static void add_freeze(const struct step *s, const struct state *state, struct b
         buf_addf(text, "shut down by %s", f->vote->person);
         return;
     }
-    time_format((msec)f->until_ms, until);
-    buf_addf(text, "frozen by %s until %s%s%s", f->vote->person, until,
+    buf_addf(text, "frozen by %s until %s%s%s", f->vote->person, TIME_TEXT((msec)f->until_ms),
              f->vote->reason[0] != '\0' ? ": " : "", f->vote->reason);
 }
 

@@ -93,18 +93,14 @@ void leader_role(struct leader *d, struct step *s, uint64_t term, const char *le
 
 bool leader_busy(const struct leader *d, const char *key)
 {
-    for (size_t i = 0; i < d->n_proposals; i++)
-        if (strcmp(d->proposals[i].key, key) == 0)
-            return true;
-    return false;
+    return FIND_BY_TEXT(d->proposals, d->n_proposals, key, key) != NULL;
 }
 
 struct proposal *leader_propose(struct leader *d, struct step *s, const char *key,
                                 Skein__Entry *entry)
 {
-    ARRAY_RESERVE(d->proposals, d->cap_proposals, d->n_proposals + 1);
-    struct proposal *p = &d->proposals[d->n_proposals++];
-    *p = (struct proposal){.until = s->now.mono + LEADER_PROPOSAL_MS};
+    struct proposal *p = ARRAY_APPEND(d->proposals, d->n_proposals, d->cap_proposals,
+                                      (struct proposal){.until = s->now.mono + LEADER_PROPOSAL_MS});
     snprintf(p->key, sizeof p->key, "%s", key);
     p->token = effect_propose(s, OWNER_LEADER, entry);
     return p;
@@ -142,8 +138,7 @@ void leader_change(struct leader *d, struct step *s, const struct plan *p, Skein
     Skein__PlanChange change = SKEIN__PLAN_CHANGE__INIT;
     Skein__Entry entry = SKEIN__ENTRY__INIT;
     change.plan = p->body->id;
-    change.has_state = 1;
-    change.state = to;
+    CODEC_SET(&change, state, to);
     _cleanup_(freep) char *text = leader_text(reason);
     change.reason = text;
     entry.kind_case = SKEIN__ENTRY__KIND_CHANGE;

@@ -17,8 +17,7 @@ static Skein__PlanOrigin *origin_new(const struct state *state, const Skein__Hos
 {
     const struct admin *admin = state_admin(state);
     const Skein__Roll *roll = state_roll(state);
-    Skein__PlanOrigin *o = xmalloc(sizeof *o);
-    skein__plan_origin__init(o);
+    Skein__PlanOrigin *o = codec_new(&skein__plan_origin__descriptor);
     o->host = xstrdup(order->host);
     if (admin_is_taken(admin, order->host, ADMIN_SHUTDOWN)) {
         o->cause = xstrdup("shutdown");
@@ -38,10 +37,7 @@ static Skein__PlanOrigin *origin_new(const struct state *state, const Skein__Hos
 
 static bool has_origin(const Skein__PlanPut *put, const char *host)
 {
-    for (size_t i = 0; i < put->n_origins; i++)
-        if (strcmp(put->origins[i]->host, host) == 0)
-            return true;
-    return false;
+    return FIND_POINTER_BY_TEXT(put->origins, put->n_origins, host, host) != NULL;
 }
 
 void leader_origins(const struct state *state, const struct plan_body *body, Skein__PlanPut *put)
@@ -77,8 +73,7 @@ static void propose_manual_move(struct leader *d, struct step *s, const Skein__V
     snprintf(key, sizeof key, "manual move %.40s", vm->uuid);
     if (leader_busy(d, key))
         return;
-    record.has_at_ms = 1;
-    record.at_ms = vm->manual_move_ms;
+    CODEC_SET(&record, at_ms, vm->manual_move_ms);
     record.vm = vm->name;
     record.uuid = vm->uuid;
     record.host = source != NULL && strcmp(source, destination) != 0 ? (char *)source : NULL;

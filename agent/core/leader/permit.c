@@ -199,7 +199,7 @@ static unsigned departures_by_hand(const struct drive *v)
 static bool same_drain(const struct drive *v, const char *host, const Skein__HostAdmin *drain)
 {
     const Skein__HostAdmin *r = admin_host(state_admin(v->state), host);
-    return r != NULL && r->drain != NULL && strcmp(r->drain, drain->drain) == 0;
+    return r != NULL && text_is(r->drain, drain->drain);
 }
 
 /* A drain's own bound on moves at once, over all of its hosts. */
@@ -317,8 +317,7 @@ static void stays_failed(const struct drive *v)
     const Skein__ActionReport *r = v->i->report;
     enum err_code code = r->code != NULL ? err_from_name(r->code) : ERR_OK;
     leader_found_cause(v, FAILED, code != ERR_OK ? code : ERR_UNKNOWN, cause_received(r->cause),
-                       r->message != NULL ? r->message : "",
-                       r->evidence != NULL ? r->evidence : "");
+                       or_empty(r->message), or_empty(r->evidence));
 }
 
 static void wait_for_hosts(const struct drive *v)
@@ -359,7 +358,7 @@ static const char *domain_of(const struct drive *v, const char *host)
 {
     const struct view_host *h = view_find(v->view, host);
     const char *domain = h != NULL && h->capability != NULL ? h->capability->failure_domain : NULL;
-    return domain != NULL && domain[0] != '\0' ? domain : host;
+    return is_nonempty(domain) ? domain : host;
 }
 
 /* May a move rest on one of an earlier step? A VM that stayed takes room and counts for the rules
@@ -438,8 +437,7 @@ static bool waits_for_manager(const struct drive *v)
     const Skein__VmDetail *vm = view_vm_on(v->view, v->i->move->from, v->i->move->uuid);
     const char *last =
         vm != NULL && vm->carried && vm->n_blockers > 0 ? vm->blockers[vm->n_blockers - 1] : "";
-    if (strncmp(last, MANAGER_BUSY_BLOCKER, strlen(MANAGER_BUSY_BLOCKER)) != 0 &&
-        strncmp(last, MANAGER_SILENT_BLOCKER, strlen(MANAGER_SILENT_BLOCKER)) != 0)
+    if (!starts_with(last, MANAGER_BUSY_BLOCKER) && !starts_with(last, MANAGER_SILENT_BLOCKER))
         return false;
     if (v->run->manager_since == 0)
         v->run->manager_since = MAX(v->s->now.mono, (msec)1);

@@ -46,10 +46,7 @@ static void add(struct leader *d, const char *policy, bool in_shadow, bool impli
 
 static bool configured(const struct leader *d, const char *policy)
 {
-    for (size_t i = 0; i < d->conf->n_policies; i++)
-        if (strcmp(d->conf->policies[i], policy) == 0)
-            return true;
-    return false;
+    return texts_contain_n(d->conf->policies, d->conf->n_policies, policy);
 }
 
 /* `skein drain` works whatever is configured, and whatever was reverted. */

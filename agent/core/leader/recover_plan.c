@@ -119,7 +119,6 @@ static int choose_hosts(struct recovery_round *r, struct question *q, struct res
                         struct err *err)
 {
     static const char *const sets[] = {"hosts", "vms", "rules", NULL};
-    uint8_t hash[HASH_SIZE];
     _cleanup_json_ json_t *snapshot = snapshot_make(r->view, r->state, r->s, q->seed);
     _cleanup_json_ json_t *unwakeable = recovery_unwakeable_hosts(r);
     _cleanup_json_ json_t *immobile = recovery_immobile_vms(r);
@@ -132,8 +131,7 @@ static int choose_hosts(struct recovery_round *r, struct question *q, struct res
     restart_plan_prepare(snapshot, r->vms, r->n_vms);
     if (canon_dump_sets(snapshot, sets, &q->snapshot, &q->snapshot_len, err) < 0)
         return -(int)err->code;
-    hash_domain(SNAPSHOT_SCHEMA, q->snapshot, q->snapshot_len, hash);
-    hash_hex(hash, q->snapshot_digest);
+    hash_domain_hex(SNAPSHOT_SCHEMA, q->snapshot, q->snapshot_len, q->snapshot_digest);
     return restart_plan_place(q->snapshot, q->snapshot_len, r->vms, r->n_vms, &terms, ret, err);
 }
 

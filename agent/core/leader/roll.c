@@ -69,8 +69,7 @@ static void advance(const struct rolling *v, Skein__RollHost *h, Skein__RollStag
     Skein__RollStep step = SKEIN__ROLL_STEP__INIT;
     step.hosts = &h->host;
     step.n_hosts = 1;
-    step.has_stage = 1;
-    step.stage = to;
+    CODEC_SET(&step, stage, to);
     propose(v, &step, reason);
 }
 
@@ -288,9 +287,8 @@ static void be_stuck(const struct rolling *v, const json_t *blocked, const char 
         vm = json_string_value(json_object_get(blocked, "vm"));
         message = json_string_value(json_object_get(blocked, "message"));
     }
-    _cleanup_(freep) char *why =
-        xasprintf("%s%s%s%s: %s", vm != NULL ? "VM " : "", vm != NULL ? vm : "",
-                  vm != NULL ? ": " : "", code, message != NULL ? message : "");
+    _cleanup_(freep) char *why = xasprintf("%s%s%s%s: %s", vm != NULL ? "VM " : "", or_empty(vm),
+                                           vm != NULL ? ": " : "", code, or_empty(message));
     snprintf(r->waits, sizeof r->waits, "%.64s cannot be emptied: %.300s", host, why);
     r->wave_at = v->s->now.mono + WAVE_AGAIN_MS;
     if (r->stuck_since == 0)
@@ -360,8 +358,7 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
         return;
     }
     step.hosts = names;
-    step.has_stage = 1;
-    step.stage = ROLL_STAGE(DRAINS);
+    CODEC_SET(&step, stage, ROLL_STAGE(DRAINS));
     propose(v, &step, "");
 }
 
@@ -465,7 +462,7 @@ void leader_roll_said(struct leader *d, struct step *s, const struct state *stat
         w->well_since = s->now.mono;
     w->heard = s->now.mono;
     w->answer = said->answer;
-    snprintf(w->message, sizeof w->message, "%s", said->message != NULL ? said->message : "");
+    snprintf(w->message, sizeof w->message, "%s", or_empty(said->message));
 }
 
 const char *leader_roll_news(const struct leader *d, const struct step *s,

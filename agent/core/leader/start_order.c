@@ -191,13 +191,9 @@ static void forget_unused(struct start_order *o, msec now)
 static struct entry *entry_of(const struct start_order_context *c, const Skein__VmRecord *record)
 {
     struct start_order *o = c->order;
-    size_t i = 0;
-    while (i < o->n && strcmp(o->entries[i]->uuid, record->uuid) != 0)
-        i++;
-    if (i == o->n) {
-        ARRAY_RESERVE(o->entries, o->cap, o->n + 1);
-        o->entries[o->n++] = xcalloc(1, sizeof(struct entry));
-    }
+    size_t i = INDEX_BY_TEXT(o->entries, o->n, ->uuid, record->uuid);
+    if (i == o->n)
+        ARRAY_APPEND(o->entries, o->n, o->cap, xcalloc(1, sizeof(struct entry)));
     struct entry *e = o->entries[i];
     if (e->outage != record->down_since_ms)
         *e = (struct entry){.outage = record->down_since_ms};

@@ -24,10 +24,7 @@ static struct leader_told *told_of(struct leader *d, const char *host)
     size_t at = 0;
     while (at < d->n_told && strcmp(d->told[at].host, host) < 0)
         at++;
-    ARRAY_RESERVE(d->told, d->cap_told, d->n_told + 1);
-    memmove(&d->told[at + 1], &d->told[at], (d->n_told - at) * sizeof *d->told);
-    d->n_told++;
-    d->told[at] = (struct leader_told){.host = xstrdup(host)};
+    ARRAY_INSERT(d->told, d->n_told, d->cap_told, at, (struct leader_told){.host = xstrdup(host)});
     return &d->told[at];
 }
 

@@ -43,10 +43,7 @@ struct validation {
 
 static struct validation *find_validation(const struct leader *d, const char *plan)
 {
-    for (size_t i = 0; i < d->n_validations; i++)
-        if (strcmp(d->validations[i].plan, plan) == 0)
-            return &d->validations[i];
-    return NULL;
+    return FIND_BY_TEXT(d->validations, d->n_validations, plan, plan);
 }
 
 static struct validation *validation_of(struct leader *d, const struct plan *p)
@@ -54,9 +51,7 @@ static struct validation *validation_of(struct leader *d, const struct plan *p)
     struct validation *x = find_validation(d, p->body->id);
     if (x != NULL)
         return x;
-    ARRAY_RESERVE(d->validations, d->cap_validations, d->n_validations + 1);
-    x = &d->validations[d->n_validations++];
-    *x = (struct validation){0};
+    x = ARRAY_APPEND(d->validations, d->n_validations, d->cap_validations, (struct validation){0});
     memcpy(x->plan, p->body->id, sizeof x->plan);
     return x;
 }

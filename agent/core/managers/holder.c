@@ -30,8 +30,7 @@ void holder_free(struct holder *h)
         return;
     carriages_free(h);
     budget_free(h->budget);
-    if (h->facts != NULL)
-        skein__manager_facts__free_unpacked(h->facts, NULL);
+    skein__manager_facts__free_unpacked(h->facts, NULL);
     free(h->closings);
     free(h);
 }
@@ -69,19 +68,15 @@ static void looked(struct holder *h, struct step *s, const struct hv_result *res
     h->err = result->err;
     if (!ok)
         return;
-    if (h->facts != NULL)
-        skein__manager_facts__free_unpacked(h->facts, NULL);
-    h->facts = (Skein__ManagerFacts *)codec_copy(&result->facts->base);
+    skein__manager_facts__free_unpacked(h->facts, NULL);
+    h->facts = CODEC_COPY(result->facts);
 }
 
 /* ---- closing and opening ---- */
 
 static struct closing *closing_of(struct holder *h, const char *host)
 {
-    for (size_t i = 0; i < h->n_closings; i++)
-        if (strcmp(h->closings[i].host, host) == 0)
-            return &h->closings[i];
-    return NULL;
+    return FIND_BY_TEXT(h->closings, h->n_closings, host, host);
 }
 
 /* Until the facts are as the host wants them. What others have closed is theirs. Returns why the
@@ -99,9 +94,7 @@ static const char *close_or_open(struct holder *h, struct step *s, const char *h
     }
     bool is_new = c == NULL;
     if (is_new) {
-        ARRAY_RESERVE(h->closings, h->cap_closings, h->n_closings + 1);
-        c = &h->closings[h->n_closings++];
-        *c = (struct closing){0};
+        c = ARRAY_APPEND(h->closings, h->n_closings, h->cap_closings, (struct closing){0});
         snprintf(c->host, sizeof c->host, "%s", host);
     }
     if (is_new || strncmp(c->reason, reason, sizeof c->reason - 1) != 0) {
@@ -158,8 +151,7 @@ void holder_asked(struct holder *h, struct step *s, const char *from, uint64_t i
     reply.kind_case = SKEIN__REPLY__KIND_MANAGER;
     reply.manager = &said;
     effect_reply(s, from, id, &reply, NULL);
-    if (said.facts != NULL)
-        skein__manager_facts__free_unpacked(said.facts, NULL);
+    skein__manager_facts__free_unpacked(said.facts, NULL);
 }
 
 void holder_hv(struct holder *h, struct step *s, const struct hv_result *result)

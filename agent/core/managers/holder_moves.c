@@ -39,7 +39,7 @@ static struct carriage *add(struct holder *h, const Skein__JournalRecord *record
 {
     ARRAY_RESERVE(h->carriages, h->cap, h->n + 1);
     struct carriage *c = h->carriages[h->n++] = xcalloc(1, sizeof *c);
-    c->record = (Skein__JournalRecord *)codec_copy(&record->base);
+    c->record = CODEC_COPY(record);
     return c;
 }
 
@@ -92,8 +92,7 @@ static uint64_t call(struct step *s, const struct carriage *c, enum manager_verb
     snprintf(q.move.from, sizeof q.move.from, "%s", r->carriage->from);
     snprintf(q.move.to, sizeof q.move.to, "%s", r->carriage->to);
     snprintf(q.move.key, sizeof q.move.key, "%s", r->permit->id);
-    snprintf(q.move.mark, sizeof q.move.mark, "%s",
-             r->carriage->mark != NULL ? r->carriage->mark : "");
+    snprintf(q.move.mark, sizeof q.move.mark, "%s", or_empty(r->carriage->mark));
     return holder_call(s, &q, verb == MANAGER_BEGIN ? s->now.mono + BEGIN_WITHIN : 0);
 }
 
@@ -106,8 +105,7 @@ static void end(struct holder *h, struct step *s, struct carriage *c, const stru
     r->code = err != NULL ? xstrdup(err_name(err->code)) : NULL;
     r->message = err != NULL ? xstrdup(err->msg) : NULL;
     r->has_job_over = r->job_over = c->stage < BEGIN;
-    r->has_ended_at_ms = 1;
-    r->ended_at_ms = (uint64_t)s->now.wall;
+    CODEC_SET(r, ended_at_ms, (uint64_t)s->now.wall);
     c->stage = ENDED;
     c->job = c->wish_job = 0;
     confirm_free(TAKE_PTR(c->confirm));
@@ -132,8 +130,7 @@ static void begin(struct holder *h, struct step *s, struct carriage *c)
     Skein__JournalRecord *r = c->record;
     c->stage = BEGIN;
     r->state = SKEIN__JOURNAL_STATE__JOURNAL_STARTED;
-    r->has_started_at_ms = 1;
-    r->started_at_ms = (uint64_t)s->now.wall;
+    CODEC_SET(r, started_at_ms, (uint64_t)s->now.wall);
     journal(s, c, r);
     budget_spend(h->budget, s, &c->order, r->plan, r->action);
     audit(s, c, "manager.asked");
@@ -248,10 +245,7 @@ static void followed(struct holder *h, struct step *s, struct carriage *c,
 
 static struct carriage *find(const struct holder *h, const char *permit)
 {
-    for (size_t i = 0; i < h->n; i++)
-        if (strcmp(h->carriages[i]->record->permit->id, permit) == 0)
-            return h->carriages[i];
-    return NULL;
+    return FIND_POINTER_BY_TEXT(h->carriages, h->n, record->permit->id, permit);
 }
 
 static void answer(struct step *s, const char *to, uint64_t id, Skein__Carried *carried)
@@ -314,7 +308,7 @@ static const Skein__VmDetail *known_vm(const struct holder *h, const Skein__VmDe
 {
     for (size_t i = 0; described != NULL && described->uuid != NULL && i < h->facts->n_vms; i++) {
         const Skein__VmDetail *vm = h->facts->vms[i]->vm;
-        if (vm != NULL && vm->uuid != NULL && strcmp(vm->uuid, described->uuid) == 0)
+        if (vm != NULL && text_is(vm->uuid, described->uuid))
             return vm;
     }
     return NULL;

@@ -36,8 +36,7 @@ void member_free(struct member *m)
 {
     if (m == NULL)
         return;
-    if (m->facts != NULL)
-        skein__manager_facts__free_unpacked(m->facts, NULL);
+    skein__manager_facts__free_unpacked(m->facts, NULL);
     free(m->problem);
     free(m);
 }
@@ -56,9 +55,9 @@ static void closed_why(const struct admin *orders, const char *host, struct err 
         return;
     const char *person = order->vote != NULL ? order->vote->person : NULL;
     const char *reason = order->vote != NULL ? order->vote->reason : NULL;
-    bool why = reason != NULL && reason[0] != '\0';
+    bool why = is_nonempty(reason);
     err_set(ret, ERR_UNKNOWN, "%s%s%.64s%s%.120s", admin_state_name(order->state),
-            person != NULL ? ", ordered by " : "", person != NULL ? person : "", why ? ": " : "",
+            person != NULL ? ", ordered by " : "", or_empty(person), why ? ": " : "",
             why ? reason : "");
 }
 
@@ -101,14 +100,13 @@ msec member_deadline(const struct member *m)
 /* True: it is another one. */
 static bool take_problem(struct member *m, struct step *s, const char *problem)
 {
-    if (strcmp(m->problem != NULL ? m->problem : "", problem != NULL ? problem : "") == 0)
+    if (strcmp(or_empty(m->problem), or_empty(problem)) == 0)
         return false;
     if (problem == NULL)
         effect_notice(s, "%s is responding again", s->conf->manager.name);
     else if (m->problem == NULL)
         effect_notice(s, "%s", problem);
-    free(m->problem);
-    m->problem = problem != NULL ? xstrdup(problem) : NULL;
+    replace_copy(&m->problem, problem);
     return true;
 }
 
@@ -116,10 +114,9 @@ static bool take_facts(struct member *m, struct step *s, const Skein__ManagerFac
 {
     if (facts == NULL || (m->facts != NULL && codec_equal(&m->facts->base, &facts->base)))
         return false;
-    if (m->facts != NULL)
-        skein__manager_facts__free_unpacked(m->facts, NULL);
-    m->facts = (Skein__ManagerFacts *)codec_copy(&facts->base);
-    struct hv_job job = {.kind = HV_TELL, .facts = (Skein__ManagerFacts *)codec_copy(&facts->base)};
+    skein__manager_facts__free_unpacked(m->facts, NULL);
+    m->facts = CODEC_COPY(facts);
+    struct hv_job job = {.kind = HV_TELL, .facts = CODEC_COPY(facts)};
     effect_job(s, OWNER_MANAGER, &job);
     return true;
 }
@@ -164,7 +161,7 @@ char *member_problem(const struct member *m, const struct node_manager *conf, ms
 {
     if (holders_are_silent(m, conf, mono))
         return nobody_answers(conf);
-    return m->problem != NULL ? xstrdup(m->problem) : NULL;
+    return copy_or_null(m->problem);
 }
 
 void member_lay_over(struct member *m, const struct step *s, Skein__HostDetail *detail)

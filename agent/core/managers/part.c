@@ -59,8 +59,7 @@ static void rename_host(char **name, const char *theirs, const char *ours)
 {
     if (!text_is(*name, theirs))
         return;
-    free(*name);
-    *name = xstrdup(ours);
+    replace_copy(name, ours);
 }
 
 static Skein__ManagerVm *cut_vm(const Skein__ManagerVm *whole, const char *theirs, const char *ours)
@@ -72,7 +71,7 @@ static Skein__ManagerVm *cut_vm(const Skein__ManagerVm *whole, const char *their
     for (size_t i = 0; i < whole->n_places; i++)
         if (text_is(whole->places[i]->key, theirs))
             places[here.n_places++] = whole->places[i];
-    Skein__ManagerVm *vm = (Skein__ManagerVm *)codec_copy(&here.base);
+    Skein__ManagerVm *vm = CODEC_COPY(&here);
     rename_host(&vm->host, theirs, ours);
     rename_host(&vm->to, theirs, ours);
     return vm;
@@ -92,19 +91,18 @@ static Skein__ManagerRule *cut_rule(const Skein__ManagerRule *whole,
             vms[here.n_vms++] = whole->vms[i];
     for (size_t i = 0; i < whole->n_hosts; i++)
         here.n_hosts |= text_is(whole->hosts[i], theirs);
-    return here.n_vms + here.n_hosts > 0 ? (Skein__ManagerRule *)codec_copy(&here.base) : NULL;
+    return here.n_vms + here.n_hosts > 0 ? CODEC_COPY(&here) : NULL;
 }
 
 Skein__ManagerFacts *part_cut(const struct node_manager *conf, const Skein__ManagerFacts *all,
                               const char *host)
 {
     const Skein__ManagerHost *theirs = part_host(conf, all, host);
-    Skein__ManagerFacts *part = xmalloc(sizeof *part);
-    skein__manager_facts__init(part);
+    Skein__ManagerFacts *part = codec_new(&skein__manager_facts__descriptor);
     if (theirs == NULL)
         return part;
     part->hosts = xcalloc(1, sizeof *part->hosts);
-    part->hosts[part->n_hosts++] = (Skein__ManagerHost *)codec_copy(&theirs->base);
+    part->hosts[part->n_hosts++] = CODEC_COPY(theirs);
     rename_host(&part->hosts[0]->name, theirs->name, host);
     part->vms = xcalloc(all->n_vms, sizeof *part->vms);
     for (size_t i = 0; i < all->n_vms; i++) {
@@ -171,17 +169,15 @@ static Skein__VmDetail *carried_vm(const Skein__VmDetail *seen, const Skein__VmD
                     "live-migrate; use the manager's cold migration";
     if (waits != NULL)
         blockers[vm.n_blockers++] = waits;
-    vm.name = known->name != NULL && known->name[0] != '\0' ? known->name : vm.name;
+    vm.name = is_nonempty(known->name) ? known->name : vm.name;
     vm.owner = known->owner != NULL ? known->owner : vm.owner;
     if (known->n_tags > 0) {
         vm.tags = known->tags;
         vm.n_tags = known->n_tags;
     }
-    if (known->has_postcopy_allowed) {
-        vm.has_postcopy_allowed = 1;
-        vm.postcopy_allowed = known->postcopy_allowed;
-    }
-    return (Skein__VmDetail *)codec_copy(&vm.base);
+    if (known->has_postcopy_allowed)
+        CODEC_SET(&vm, postcopy_allowed, known->postcopy_allowed);
+    return CODEC_COPY(&vm);
 }
 
 /* Why it has to wait, as a blocker; NULL: it need not. */
@@ -225,7 +221,7 @@ static Skein__Managed *managed_of(const struct node_conf *conf, const struct par
     managed.problem = problem;
     managed.rules = facts != NULL ? facts->rules : NULL;
     managed.n_rules = facts != NULL ? facts->n_rules : 0;
-    return (Skein__Managed *)codec_copy(&managed.base);
+    return CODEC_COPY(&managed);
 }
 
 bool part_lay_over(const struct node_conf *conf, const struct part *part, Skein__HostDetail *detail)
@@ -247,8 +243,7 @@ bool part_lay_over(const struct node_conf *conf, const struct part *part, Skein_
                                     waits, known != NULL && known->refuses_tpm);
         skein__vm_detail__free_unpacked(seen, NULL);
     }
-    if (detail->capability->managed != NULL)
-        skein__managed__free_unpacked(detail->capability->managed, NULL);
+    skein__managed__free_unpacked(detail->capability->managed, NULL);
     detail->capability->managed = managed_of(conf, part, has_vms);
     detail->summary->has_closed = detail->summary->closed =
         detail->capability->managed->closed != NULL;

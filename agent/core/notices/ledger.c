@@ -17,11 +17,9 @@ struct ledger {
 /* keys: an object's. */
 static Skein__Told *told_new(const char *receiver, uint64_t number, json_t *keys)
 {
-    Skein__Told *t = xmalloc(sizeof *t);
-    skein__told__init(t);
+    Skein__Told *t = codec_new(&skein__told__descriptor);
     t->receiver = xstrdup(receiver);
-    t->has_number = 1;
-    t->number = number;
+    CODEC_SET(t, number, number);
     t->keys = xcalloc(json_object_size(keys), sizeof *t->keys);
     for (void *at = json_object_iter(keys); at != NULL; at = json_object_iter_next(keys, at))
         t->keys[t->n_keys++] = xstrdup(json_object_iter_key(at));
@@ -143,12 +141,10 @@ json_t *ledger_due(struct ledger *l, const json_t *wanted, const struct state *s
     if (json_array_size(notices) == 0)
         return NULL; /* what ends unsaid goes with the next message */
     size_t len;
-    uint8_t hash[HASH_SIZE];
     char id[HASH_HEX_SIZE];
     l->next = told_new(l->told->receiver, l->told->number + 1, keys);
     _cleanup_(freep) uint8_t *bytes = codec_pack(&l->next->base, &len);
-    hash_domain("skein.notice/1", bytes, len, hash);
-    hash_hex(hash, id);
+    hash_domain_hex("skein.notice/1", bytes, len, id);
     return json_pack("{s:s%, s:O}", "id", id, (size_t)ID_DIGITS, "notices", notices);
 }
 

@@ -92,15 +92,14 @@ static void put(json_t *wanted, json_t *finding, const char *const *ignored, siz
 
 static json_t *plan_finding(const struct plan *p, const struct health_check *check)
 {
-    char until[TIME_TEXT_SIZE];
     const struct plan_body *b = p->body;
-    time_format((msec)p->put->expires_at_ms / 1000 * 1000, until);
     return health_finding_of(check, b->id,
                              json_sprintf("plan %s (%s, %zu action%s) %s %s: %s", b->id, b->class,
                                           b->n_moves, b->n_moves == 1 ? "" : "s",
                                           check == &waits ? "is waiting for approval until"
                                                           : "is not approved yet, and expires at",
-                                          until, b->reason));
+                                          TIME_TEXT((msec)p->put->expires_at_ms / 1000 * 1000),
+                                          b->reason));
 }
 
 /* A rolling update is a standing order too, but only its end is announced. */

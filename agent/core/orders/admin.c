@@ -158,9 +158,7 @@ Skein__Hold *admin_find_hold(const struct holds *l, const char *uuid)
 void admin_add_hold(struct holds *l, Skein__Hold *h)
 {
     size_t i = admin_hold_place(l, h->uuid);
-    ARRAY_RESERVE(l->items, l->cap, l->n + 1);
-    memmove(&l->items[i + 1], &l->items[i], (l->n++ - i) * sizeof *l->items);
-    l->items[i] = h;
+    ARRAY_INSERT(l->items, l->n, l->cap, i, h);
 }
 
 const Skein__Hold *admin_hold(const struct admin *a, const char *uuid, msec wall)
@@ -203,16 +201,14 @@ bool admin_excepts(const struct admin *a, const char *uuid, enum admin_without w
 static int check_hold(const struct admin *a, const struct plan_body *body,
                       const struct plan_move *m, msec made_at, msec wall, struct err *err)
 {
-    char until[TIME_TEXT_SIZE];
     const Skein__Hold *h = admin_hold(a, m->uuid, wall);
     if (h == NULL)
         return 0;
     bool newer = made_at != 0 && (msec)h->since_ms > made_at;
     if (plan_class_goes_over_holds(body->class) && !newer)
         return 0;
-    time_format((msec)h->until_ms, until);
     return err_set(err, ERR_CANCELLED, "VM %s is held by %s until %s", m->vm, h->vote->person,
-                   until);
+                   TIME_TEXT((msec)h->until_ms));
 }
 
 const char *admin_fallback_of(const Skein__HostAdmin *r, const char *uuid)

@@ -18,7 +18,7 @@ static Skein__Vote *vote_new(const struct admin_command *c, const ProtobufCBinar
                              msec at)
 {
     Skein__Vote r = command_vote(admin_verb_name(c->verb), COMMAND_BY(c), envelope, at);
-    return (Skein__Vote *)codec_copy(&r.base);
+    return CODEC_COPY(&r);
 }
 
 Skein__HostAdmin *admin_add_host(struct admin *a, const char *host)
@@ -28,7 +28,7 @@ Skein__HostAdmin *admin_add_host(struct admin *a, const char *host)
     memmove(&a->hosts[i + 1], &a->hosts[i], (a->n_hosts++ - i) * sizeof *a->hosts);
     Skein__HostAdmin r = SKEIN__HOST_ADMIN__INIT;
     r.host = (char *)host;
-    return a->hosts[i] = (Skein__HostAdmin *)codec_copy(&r.base);
+    return a->hosts[i] = CODEC_COPY(&r);
 }
 
 void admin_drop_host(struct admin *a, const char *host)
@@ -98,8 +98,7 @@ static void order_host(struct admin *a, const char *host, const struct admin_com
     }
     if (r == NULL)
         r = admin_add_host(a, host);
-    if (r->vote != NULL)
-        skein__vote__free_unpacked(r->vote, NULL);
+    skein__vote__free_unpacked(r->vote, NULL);
     r->vote = vote_new(c, envelope, at);
     r->has_state = r->has_since_ms = 1;
     r->state = to;
@@ -123,7 +122,7 @@ static int apply_freeze(struct admin *a, const struct admin_command *c,
     f.since_ms = (uint64_t)at;
     f.until_ms = (uint64_t)c->until;
     ARRAY_RESERVE(a->freezes, a->cap_freezes, a->n_freezes + 1);
-    Skein__Freeze *copy = (Skein__Freeze *)codec_copy(&f.base);
+    Skein__Freeze *copy = CODEC_COPY(&f);
     copy->vote = vote_new(c, envelope, at);
     a->freezes[a->n_freezes++] = copy;
     return 0;
@@ -180,7 +179,7 @@ static Skein__Hold *hold_new(const struct admin_command *c, const ProtobufCBinar
     for (unsigned w = 0; w < ADMIN_WITHOUT_COUNT; w++)
         if ((c->without & 1u << w) != 0)
             without[h.n_without++] = (char *)(uintptr_t)admin_without_name(w);
-    Skein__Hold *copy = (Skein__Hold *)codec_copy(&h.base);
+    Skein__Hold *copy = CODEC_COPY(&h);
     copy->vote = vote_new(c, envelope, at);
     return copy;
 }
@@ -273,9 +272,7 @@ int admin_apply(struct admin *a, const struct admin_command *c, const ProtobufCB
 
 static size_t find_departure(const Skein__HostAdmin *r, const char *uuid)
 {
-    size_t i = 0;
-    while (i < r->n_departures && strcmp(r->departures[i]->uuid, uuid) != 0)
-        i++;
+    size_t i = INDEX_BY_TEXT(r->departures, r->n_departures, ->uuid, uuid);
     return i;
 }
 
@@ -310,7 +307,7 @@ static void note_departure(struct admin *a, const struct plan *p, const struct p
     d.vm = m->vm;
     d.has_leaving = d.leaving = leaving;
     r->departures = xrealloc(r->departures, r->n_departures + 1, sizeof *r->departures);
-    r->departures[r->n_departures++] = (Skein__Departure *)codec_copy(&d.base);
+    r->departures[r->n_departures++] = CODEC_COPY(&d);
 }
 
 void admin_moved(struct admin *a, const struct plan *p, const struct plan_move *m)

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/orders/admin.h"
+#include "proto/base/texts.h"
 #include "proto/json_read.h"
 
 const char *admin_verb_name(enum admin_verb v)
@@ -18,10 +19,7 @@ bool admin_is_host_name(const char *name)
 
 static bool named_before(const struct admin_command *c, const char *host)
 {
-    for (size_t i = 0; i < c->n_hosts; i++)
-        if (strcmp(c->hosts[i], host) == 0)
-            return true;
-    return false;
+    return texts_contain_n(c->hosts, c->n_hosts, host);
 }
 
 static int read_hosts(const json_t *command, struct admin_command *c, struct err *err)

@@ -42,9 +42,7 @@ static int restore_host(struct admin *a, const Skein__HostAdmin *r, struct err *
         return err_set(err, ERR_INVALID, "the stored record of host %s is invalid",
                        r->host != NULL ? r->host : "without a name");
     size_t i = admin_host_place(a, r->host);
-    ARRAY_RESERVE(a->hosts, a->cap_hosts, a->n_hosts + 1);
-    memmove(&a->hosts[i + 1], &a->hosts[i], (a->n_hosts++ - i) * sizeof *a->hosts);
-    a->hosts[i] = (Skein__HostAdmin *)codec_copy(&r->base);
+    ARRAY_INSERT(a->hosts, a->n_hosts, a->cap_hosts, i, CODEC_COPY(r));
     return 0;
 }
 
@@ -53,8 +51,7 @@ static int restore_freeze(struct admin *a, const Skein__Freeze *f, struct err *e
     if (f->id == NULL || !f->has_since_ms || !f->has_until_ms || !vote_is_whole(f->vote) ||
         a->n_freezes > ADMIN_FREEZES_MAX) /* a cluster shutdown adds one more */
         return err_set(err, ERR_INVALID, "freezes[%zu]", a->n_freezes);
-    ARRAY_RESERVE(a->freezes, a->cap_freezes, a->n_freezes + 1);
-    a->freezes[a->n_freezes++] = (Skein__Freeze *)codec_copy(&f->base);
+    ARRAY_APPEND(a->freezes, a->n_freezes, a->cap_freezes, CODEC_COPY(f));
     return 0;
 }
 
@@ -64,7 +61,7 @@ static int restore_hold(struct holds *l, const Skein__Hold *h, struct err *err)
         !vote_is_whole(h->vote) || admin_find_hold(l, h->uuid) != NULL || l->n >= ADMIN_HOLDS_MAX)
         return err_set(err, ERR_INVALID,
                        "the stored record of a VM's hold or exception is invalid");
-    admin_add_hold(l, (Skein__Hold *)codec_copy(&h->base));
+    admin_add_hold(l, CODEC_COPY(h));
     return 0;
 }
 
@@ -93,10 +90,8 @@ int admin_restore(struct admin *a, const Skein__StateImage *m, struct err *err)
 
 Skein__Bulletin *admin_bulletin(const struct admin *a, const char *host, uint64_t index)
 {
-    Skein__Bulletin *b = xmalloc(sizeof *b);
-    skein__bulletin__init(b);
-    b->has_index = 1;
-    b->index = index;
+    Skein__Bulletin *b = codec_new(&skein__bulletin__descriptor);
+    CODEC_SET(b, index, index);
     size_t at = admin_host_place(a, host);
     copy_list(a->hosts + at, admin_find_host(a, host) != NULL, (ProtobufCMessage ***)&b->hosts,
               &b->n_hosts);
@@ -128,10 +123,7 @@ static bool verifies(const Skein__Vote *v, const struct trust *trust, const char
 
 static bool names(const struct admin_command *c, const char *host)
 {
-    for (size_t i = 0; i < c->n_hosts; i++)
-        if (strcmp(c->hosts[i], host) == 0)
-            return true;
-    return false;
+    return texts_contain_n(c->hosts, c->n_hosts, host);
 }
 
 /* Is that what the command says? */

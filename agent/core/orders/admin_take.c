@@ -6,8 +6,7 @@
 static void set_order(Skein__HostAdmin *r, Skein__HostState state, Skein__Vote *vote,
                       const char *why, msec at)
 {
-    if (r->vote != NULL)
-        skein__vote__free_unpacked(r->vote, NULL);
+    skein__vote__free_unpacked(r->vote, NULL);
     free(r->drain);
     r->vote = vote;
     r->drain = why != NULL ? xstrdup(why) : NULL;
@@ -25,7 +24,7 @@ void admin_take(struct admin *a, const char *host, const Skein__Vote *vote, cons
     r = admin_add_host(a, host);
     r->cordon = cordon;
     fallbacks_store(fallbacks, r);
-    set_order(r, DRAINING, (Skein__Vote *)codec_copy(&vote->base), why, at);
+    set_order(r, DRAINING, CODEC_COPY(vote), why, at);
 }
 
 bool admin_is_taken(const struct admin *a, const char *host, const char *why)

@@ -19,12 +19,12 @@ static bool has_role(const struct gate_vote *v)
 static int read_verb(const struct trust_command *c, struct gate_vote *v, struct err *err)
 {
     const char *type = command_type(c);
-    if (type != NULL && strcmp(type, ROLL_TYPE) == 0) { /* to plans it is a standing order */
+    if (text_is(type, ROLL_TYPE)) { /* to plans it is a standing order */
         v->verb = GATE_ORDER;
         return command_begin(c, FAMILY_ROLL, v->reason, err);
     }
     int verb = command_begin(c, FAMILY_GATE, v->reason, err);
-    if (verb == -ERR_DENIED && type != NULL && strcmp(type, SITE_DRAIN_TYPE) == 0)
+    if (verb == -ERR_DENIED && text_is(type, SITE_DRAIN_TYPE))
         return err_set(err, ERR_DENIED, "%s cannot drain a site, which requires the admin role",
                        v->person);
     if (verb >= 0)
@@ -156,9 +156,8 @@ void gate_how(const char *parameters, struct migration_choice *ret)
 {
     struct err err;
     *ret = (struct migration_choice){0};
-    _cleanup_json_ json_t *o = parameters != NULL && parameters[0] != '\0'
-                                   ? json_loads(parameters, JSON_REJECT_DUPLICATES, NULL)
-                                   : NULL;
+    _cleanup_json_ json_t *o =
+        is_nonempty(parameters) ? json_loads(parameters, JSON_REJECT_DUPLICATES, NULL) : NULL;
     if (o != NULL)
         migration_read(o, "parameters", ret, &err);
 }
@@ -401,8 +400,7 @@ static int not_met(const struct gate_rule *rule, const struct plan_body *body, u
                    "plan %s: %u of %u approvals that approval rule %s counts%s%s%s", body->id, n,
                    rule->approvers, rule->name,
                    rule->ticket != NULL ? "; each approval must name a ticket like " : "",
-                   rule->ticket != NULL ? rule->ticket : "",
-                   rule->orders ? "" : "; a standing order does not count");
+                   or_empty(rule->ticket), rule->orders ? "" : "; a standing order does not count");
 }
 
 /* One rule's demand: by people, or by the order where it allows that. */

@@ -93,18 +93,12 @@ int order_read(const json_t *command, struct order *ret, struct err *err)
 
 bool order_names_host(const struct order *o, const char *host)
 {
-    for (size_t i = 0; i < o->n_hosts; i++)
-        if (strcmp(o->hosts[i], host) == 0)
-            return true;
-    return o->n_hosts == 0;
+    return texts_contain_n(o->hosts, o->n_hosts, host) || o->n_hosts == 0;
 }
 
 static bool names_class(const struct order *o, const char *class)
 {
-    for (size_t i = 0; i < o->n_classes; i++)
-        if (strcmp(o->classes[i], class) == 0)
-            return true;
-    return o->n_classes == 0;
+    return texts_contain_n(o->classes, o->n_classes, class) || o->n_classes == 0;
 }
 
 /* Whichever version of the policy is active; it may wake hosts for room. */

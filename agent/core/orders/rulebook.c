@@ -124,9 +124,7 @@ void rulebook_free(struct rulebook *b)
 {
     if (b == NULL)
         return;
-    for (size_t i = 0; i < b->n; i++)
-        skein__rule__free_unpacked(b->items[i], NULL);
-    free(b->items);
+    codec_free_list(b->items, b->n);
     free(b);
 }
 
@@ -183,7 +181,7 @@ static Skein__Rule *rule_new(const struct rulebook_command *c, const ProtobufCBi
     r.suspended_to = c->suspend[0] != '\0' ? (char *)c->suspend : NULL;
     r.has_suspended_until_ms = c->until != 0;
     r.suspended_until_ms = (uint64_t)c->until;
-    return (Skein__Rule *)codec_copy(&r.base);
+    return CODEC_COPY(&r);
 }
 
 int rulebook_apply(struct rulebook *b, const struct rulebook_command *c,
@@ -211,9 +209,7 @@ int rulebook_apply(struct rulebook *b, const struct rulebook_command *c,
     if (b->n >= RULEBOOK_RULES_MAX)
         return err_set(err, ERR_LIMIT, "the limit of %d placement rules is reached",
                        RULEBOOK_RULES_MAX);
-    ARRAY_RESERVE(b->items, b->cap, b->n + 1);
-    memmove(&b->items[i + 1], &b->items[i], (b->n++ - i) * sizeof(*b->items));
-    b->items[i] = rule_new(c, envelope, at);
+    ARRAY_INSERT(b->items, b->n, b->cap, i, rule_new(c, envelope, at));
     return 0;
 }
 
@@ -223,7 +219,7 @@ void rulebook_image(const struct rulebook *b, Skein__StateImage *image)
 {
     image->rules = xcalloc(b->n, sizeof *image->rules);
     for (size_t i = 0; i < b->n; i++)
-        image->rules[image->n_rules++] = (Skein__Rule *)codec_copy(&b->items[i]->base);
+        image->rules[image->n_rules++] = CODEC_COPY(b->items[i]);
 }
 
 static bool is_whole(const Skein__Rule *r)
@@ -240,8 +236,7 @@ int rulebook_restore(struct rulebook *b, const Skein__StateImage *image, struct 
         if (!is_whole(r) || b->n >= RULEBOOK_RULES_MAX ||
             (b->n > 0 && strcmp(b->items[b->n - 1]->name, r->name) >= 0))
             return err_set(err, ERR_INVALID, "rules[%zu]", i);
-        ARRAY_RESERVE(b->items, b->cap, b->n + 1);
-        b->items[b->n++] = (Skein__Rule *)codec_copy(&r->base);
+        ARRAY_APPEND(b->items, b->n, b->cap, CODEC_COPY(r));
     }
     return 0;
 }

@@ -11,10 +11,8 @@ struct settings {
 
 static Skein__Settings *message_new(uint64_t changed_ms)
 {
-    Skein__Settings *m = xmalloc(sizeof *m);
-    skein__settings__init(m);
-    m->has_changed_ms = 1;
-    m->changed_ms = changed_ms;
+    Skein__Settings *m = codec_new(&skein__settings__descriptor);
+    CODEC_SET(m, changed_ms, changed_ms);
     return m;
 }
 
@@ -78,9 +76,8 @@ const Skein__Settings *settings_message(const struct settings *s)
 static Skein__SettingsCommand *add_command(struct settings *s, const Skein__Vote *vote)
 {
     Skein__Settings *m = s->message;
-    Skein__SettingsCommand *c = xmalloc(sizeof *c);
-    skein__settings_command__init(c);
-    c->vote = (Skein__Vote *)codec_copy(&vote->base);
+    Skein__SettingsCommand *c = codec_new(&skein__settings_command__descriptor);
+    c->vote = CODEC_COPY(vote);
     m->commands = xrealloc(m->commands, m->n_commands + 1, sizeof(Skein__SettingsCommand *));
     m->commands[m->n_commands++] = c;
     return c;
@@ -89,8 +86,7 @@ static Skein__SettingsCommand *add_command(struct settings *s, const Skein__Vote
 static void add_value(struct settings *s, Skein__SettingsCommand *c, const char *key,
                       const char *text)
 {
-    Skein__Setting *v = xmalloc(sizeof *v);
-    skein__setting__init(v);
+    Skein__Setting *v = codec_new(&skein__setting__descriptor);
     v->key = xstrdup(key);
     v->setting = xstrdup(text);
     c->values = xrealloc(c->values, c->n_values + 1, sizeof(Skein__Setting *));
@@ -196,7 +192,7 @@ json_t *settings_command_values(const struct trust_command *c)
 static int check_value(const struct trust_command *c, const char *key, const json_t *value,
                        struct err *err)
 {
-    bool is_tag = strncmp(key, SETTINGS_TAG_PREFIX, strlen(SETTINGS_TAG_PREFIX)) == 0;
+    bool is_tag = starts_with(key, SETTINGS_TAG_PREFIX);
     if (key[0] == '\0' || !codec_text_ok(key, SETTINGS_KEY_MAX))
         return err_set(err, ERR_INVALID,
                        "command: a key must have 1 to %d bytes and no control characters",
@@ -257,8 +253,7 @@ int settings_apply(struct settings *s, const struct trust_command *c,
     const char *reason = json_string_value(json_object_get(c->command, "reason"));
     if (settings_check(c, err) < 0 || check_limits(s, values, envelope->len, err) < 0)
         return -(int)err->code;
-    const struct command_by by = {c->person, c->key, reason != NULL ? reason : "", c->roles,
-                                  c->expires_at};
+    const struct command_by by = {c->person, c->key, or_empty(reason), c->roles, c->expires_at};
     const Skein__Vote vote = command_vote(SETTINGS_VERB, &by, envelope, at);
     Skein__SettingsCommand *added = NULL;
     remove_keys(s, values);

@@ -6,11 +6,9 @@
 
 static void write_parameters(const char *definition, char ret[START_PARAMETERS_SIZE])
 {
-    uint8_t hash[HASH_SIZE];
     char digest[HASH_HEX_SIZE] = "";
     if (definition != NULL) {
-        hash_sha256(definition, strlen(definition), hash);
-        hash_hex(hash, digest);
+        hash_sha256_hex(definition, strlen(definition), digest);
     }
     snprintf(ret, START_PARAMETERS_SIZE, PREFIX "\"%s\"}", digest);
 }

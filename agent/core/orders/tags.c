@@ -44,12 +44,10 @@ static void set_tag(Skein__VmDetail *vm, const char *key, const char *value)
         i++;
     if (i == vm->n_tags) {
         vm->tags = xrealloc(vm->tags, ++vm->n_tags, sizeof(Skein__Tag *));
-        vm->tags[i] = xmalloc(sizeof(Skein__Tag));
-        skein__tag__init(vm->tags[i]);
+        vm->tags[i] = codec_new(&skein__tag__descriptor);
         vm->tags[i]->key = xstrdup(key);
     }
-    free(vm->tags[i]->value);
-    vm->tags[i]->value = xstrdup(value);
+    replace_copy(&vm->tags[i]->value, value);
 }
 
 Skein__VmDetail *tags_add_to_vm(const struct settings *settings, const Skein__VmDetail *vm)
@@ -61,7 +59,7 @@ Skein__VmDetail *tags_add_to_vm(const struct settings *settings, const Skein__Vm
         if (strncmp(setting, prefix, n) != 0 || setting[n] == '\0')
             continue;
         if (copy == NULL)
-            copy = (Skein__VmDetail *)codec_copy(&vm->base);
+            copy = CODEC_COPY(vm);
         set_tag(copy, setting + n, json_string_value(value));
     }
     return copy;

@@ -190,9 +190,7 @@ void tokens_free(struct tokens *t)
 {
     if (t == NULL)
         return;
-    for (size_t i = 0; i < t->n; i++)
-        skein__token__free_unpacked(t->items[i], NULL);
-    free(t->items);
+    codec_free_list(t->items, t->n);
     free(t);
 }
 
@@ -266,7 +264,7 @@ static Skein__Vote *vote_new(const struct tokens_command *c, const ProtobufCBina
                              msec at)
 {
     Skein__Vote v = command_vote(tokens_verb_name(c->verb), COMMAND_BY(c), envelope, at);
-    return (Skein__Vote *)codec_copy(&v.base);
+    return CODEC_COPY(&v);
 }
 
 static Skein__Token *token_new(const struct tokens_command *c, const ProtobufCBinaryData *envelope,
@@ -379,8 +377,7 @@ int tokens_use(struct tokens *t, const Skein__TokenUse *use, msec at, const Skei
     if (rc < 0)
         return rc;
     Skein__Token *token = find(t, found->hash);
-    token->has_used_at_ms = 1;
-    token->used_at_ms = (uint64_t)at;
+    CODEC_SET(token, used_at_ms, (uint64_t)at);
     token->issuer = xstrdup(use->issuer != NULL ? use->issuer : "");
     token->request = xstrdup(use->request != NULL ? use->request : "");
     *ret = token;
@@ -393,7 +390,7 @@ void tokens_image(const struct tokens *t, Skein__StateImage *image)
 {
     image->tokens = xcalloc(t->n, sizeof *image->tokens);
     for (size_t i = 0; i < t->n; i++)
-        image->tokens[image->n_tokens++] = (Skein__Token *)codec_copy(&t->items[i]->base);
+        image->tokens[image->n_tokens++] = CODEC_COPY(t->items[i]);
 }
 
 static bool vote_is_whole(const Skein__Vote *v)
@@ -421,7 +418,7 @@ int tokens_restore(struct tokens *t, const Skein__StateImage *image, struct err 
         if (!is_whole(token) || t->n >= TOKENS_MAX ||
             (t->n > 0 && strcmp(t->items[t->n - 1]->hash, token->hash) >= 0))
             return err_set(err, ERR_INVALID, "tokens[%zu]", i);
-        insert(t, (Skein__Token *)codec_copy(&token->base));
+        insert(t, CODEC_COPY(token));
     }
     return 0;
 }

@@ -15,8 +15,7 @@ struct budget *budget_new(const char *side)
 {
     struct budget *b = xcalloc(1, sizeof *b);
     b->side = side;
-    b->record = xmalloc(sizeof *b->record);
-    skein__journal_record__init(b->record);
+    b->record = codec_new(&skein__journal_record__descriptor);
     b->record->budget = xstrdup(side);
     return b;
 }
@@ -34,7 +33,7 @@ void budget_load(struct budget *b, const Skein__JournalRecord *record)
     if (record->budget == NULL || strcmp(record->budget, b->side) != 0)
         return;
     skein__journal_record__free_unpacked(b->record, NULL);
-    b->record = (Skein__JournalRecord *)codec_copy(&record->base);
+    b->record = CODEC_COPY(record);
 }
 
 static bool is_of(const Skein__Spent *s, const char *plan, const char *action)
@@ -106,11 +105,10 @@ void budget_spend(struct budget *b, struct step *s, const struct budget_order *o
     spent.order = (char *)o->order;
     spent.plan = (char *)plan;
     spent.action = (char *)action;
-    spent.has_at_ms = 1;
-    spent.at_ms = (uint64_t)s->now.wall;
+    CODEC_SET(&spent, at_ms, (uint64_t)s->now.wall);
     size_t n = b->record->n_spent;
     b->record->spent = xrealloc(b->record->spent, n + 1, sizeof *b->record->spent);
-    b->record->spent[b->record->n_spent++] = (Skein__Spent *)codec_copy(&spent.base);
+    b->record->spent[b->record->n_spent++] = CODEC_COPY(&spent);
     snprintf(key, sizeof key, "budget:%s", b->side);
     effect_journal(s, key, b->record);
 }

@@ -204,7 +204,7 @@ bool confirm_reply(struct confirm *c, const struct step *s, const char *from,
         struct voter *v = &c->voters[i];
         if (v->token == 0 || v->token != reply->id || strcmp(v->host, from) != 0)
             continue;
-        if (reply->code != NULL && reply->code[0] != '\0')
+        if (is_nonempty(reply->code))
             take_not_yet(v, reply->message != NULL ? reply->message : reply->code);
         else if (reply->kind_case == SKEIN__REPLY__KIND_CONFIRMED &&
                  is_of_group(v, c, reply->confirmed))
@@ -258,10 +258,9 @@ int confirm_why(const struct confirm *c, enum confirm_outcome outcome, struct er
         if (v->said != SAID_YES)
             buf_addf(&who, "; %s: %s", v->host, v->said == SAID_NOTHING ? "no answer" : v->why.msg);
     }
-    int rc =
-        err_set(err, outcome == CONFIRM_REFUSED ? ERR_STALE : ERR_TIMEOUT,
-                "permit %s is confirmed by %zu of %zu voters, but %zu are needed%s", c->permit->id,
-                count(c, SAID_YES), c->n, c->n / 2 + 1, who.data != NULL ? who.data : "");
+    int rc = err_set(err, outcome == CONFIRM_REFUSED ? ERR_STALE : ERR_TIMEOUT,
+                     "permit %s is confirmed by %zu of %zu voters, but %zu are needed%s",
+                     c->permit->id, count(c, SAID_YES), c->n, c->n / 2 + 1, or_empty(who.data));
     buf_done(&who);
     return rc;
 }

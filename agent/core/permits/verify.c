@@ -99,7 +99,6 @@ static void add_tagged_rules(const struct step *s, struct gate_facts *facts, cha
 static int check_hold(const struct step *s, const struct admin *orders,
                       const struct plan_body *body, const Skein__VmDetail *vm, struct err *err)
 {
-    char until[TIME_TEXT_SIZE];
     if (vm == NULL || !vm->has_hold_until_ms || plan_class_goes_over_holds(body->class))
         return 0;
     /* A manual migration does not keep a VM on a hot host. */
@@ -109,9 +108,9 @@ static int check_hold(const struct step *s, const struct admin *orders,
         ends = MAX(ends, holds.moved_ms);
     if ((msec)MIN(ends, (uint64_t)INT64_MAX) <= moment_world(&s->now))
         return 0;
-    time_format((msec)MIN(ends, (uint64_t)TIME_MAX), until);
     return err_set(err, ERR_DENIED, "plan %s: VM %s is held until %s", body->id,
-                   vm->name != NULL ? vm->name : vm->uuid, until);
+                   vm->name != NULL ? vm->name : vm->uuid,
+                   TIME_TEXT((msec)MIN(ends, (uint64_t)TIME_MAX)));
 }
 
 /* The approvals without the standing orders that this host knows to be revoked; to be freed. */

@@ -130,7 +130,7 @@ static int read_names(const struct place *at, struct plan_move *m, struct err *e
                        same ? "the same host"
                             : "different hosts, but this action does not move the VM");
     const char *reason = json_string_value(json_object_get(at->object, "reason"));
-    m->reason = xstrdup(reason != NULL ? reason : "");
+    m->reason = xstrdup(or_empty(reason));
     return 0;
 }
 
@@ -143,7 +143,7 @@ static int read_host(const struct place *at, struct plan_move *m, struct err *er
     m->from = xstrdup(m->to);
     m->vm = xstrdup(m->to);
     m->uuid = xstrdup("");
-    m->reason = xstrdup(reason != NULL ? reason : "");
+    m->reason = xstrdup(or_empty(reason));
     return 0;
 }
 
@@ -224,9 +224,7 @@ static int read_step(struct plan_body *b, size_t *cap, const json_t *step, unsig
                            PLAN_MOVES_MAX);
         struct place here = {.object = action};
         snprintf(here.path, sizeof here.path, "plan: steps[%u].actions[%zu]", index, i);
-        ARRAY_RESERVE(b->moves, *cap, b->n_moves + 1);
-        struct plan_move *m = &b->moves[b->n_moves++];
-        *m = (struct plan_move){0};
+        struct plan_move *m = ARRAY_APPEND(b->moves, b->n_moves, *cap, (struct plan_move){0});
         if (read_move(&here, index, m, err) < 0 || check_unique(b, &here, err) < 0)
             return -(int)err->code;
     }
@@ -251,10 +249,7 @@ static int read_policy(const struct place *body, struct plan_body *b, struct err
 
 static bool asks_for(const struct plan_body *b, const char *approvers)
 {
-    for (size_t i = 0; i < b->n_asks; i++)
-        if (strcmp(b->asks[i].approvers, approvers) == 0)
-            return true;
-    return false;
+    return FIND_BY_TEXT(b->asks, b->n_asks, approvers, approvers) != NULL;
 }
 
 static int read_ask(const struct place *at, struct plan_body *b, struct err *err)
@@ -270,8 +265,7 @@ static int read_ask(const struct place *at, struct plan_body *b, struct err *err
         return 0;
     if (b->n_asks == PLAN_ASKS_MAX)
         return err_set(err, ERR_LIMIT, "%s: more than %d approvers", at->path, PLAN_ASKS_MAX);
-    b->asks[b->n_asks++] =
-        (struct plan_ask){TAKE_PTR(approvers), xstrdup(reason != NULL ? reason : "")};
+    b->asks[b->n_asks++] = (struct plan_ask){TAKE_PTR(approvers), xstrdup(or_empty(reason))};
     return 0;
 }
 
@@ -400,10 +394,7 @@ void plan_body_free(struct plan_body *b)
 
 const struct plan_move *plan_body_move(const struct plan_body *b, const char *action)
 {
-    for (size_t i = 0; i < b->n_moves; i++)
-        if (strcmp(b->moves[i].id, action) == 0)
-            return &b->moves[i];
-    return NULL;
+    return FIND_BY_TEXT(b->moves, b->n_moves, id, action);
 }
 
 bool plan_move_is_power(const struct plan_move *m)
@@ -455,7 +446,7 @@ bool plan_class_has_ha_consent(const char *class)
 
 bool plan_move_restarts_in_place(const struct plan_move *m)
 {
-    return m->definition_digest != NULL && m->previous != NULL && strcmp(m->previous, m->to) == 0;
+    return m->definition_digest != NULL && text_is(m->previous, m->to);
 }
 
 struct plan_class {

@@ -132,7 +132,7 @@ int plan_new(const Skein__PlanPut *put, struct plan **ret, struct err *err)
             err, ERR_INVALID,
             "plan %.12s: the digest does not match the digest of the plan's body (%.12s)",
             put->digest, p->body->digest);
-    p->put = (Skein__PlanPut *)codec_copy(&put->base);
+    p->put = CODEC_COPY(put);
     p->state = put->has_state ? put->state : SKEIN__PLAN_STATE__PLAN_DRAFT;
     p->reason = xstrdup("");
     p->items = xcalloc(p->body->n_moves, sizeof *p->items);
@@ -147,8 +147,7 @@ void plan_free(struct plan *p)
     if (p == NULL)
         return;
     for (size_t i = 0; p->items != NULL && i < p->body->n_moves; i++) {
-        if (p->items[i].permit != NULL)
-            skein__permit__free_unpacked(p->items[i].permit, NULL);
+        skein__permit__free_unpacked(p->items[i].permit, NULL);
         if (p->items[i].report != NULL)
             skein__action_report__free_unpacked(p->items[i].report, NULL);
     }
@@ -157,18 +156,14 @@ void plan_free(struct plan *p)
     free(p->items);
     free(p->votes);
     free(p->reason);
-    if (p->put != NULL)
-        skein__plan_put__free_unpacked(p->put, NULL);
+    skein__plan_put__free_unpacked(p->put, NULL);
     plan_body_free(p->body);
     free(p);
 }
 
 struct plan_item *plan_item(const struct plan *p, const char *action)
 {
-    for (size_t i = 0; i < p->body->n_moves; i++)
-        if (strcmp(p->items[i].move->id, action) == 0)
-            return &p->items[i];
-    return NULL;
+    return FIND_BY_TEXT(p->items, p->body->n_moves, move->id, action);
 }
 
 /* Only the votes of a rollback name another plan. */

@@ -74,9 +74,8 @@ int state_apply_permit(struct state *st, const Skein__Permit *t, struct err *err
         return -(int)err->code;
     if (plan_item_returned(i))
         skein__action_report__free_unpacked(TAKE_PTR(i->report), NULL);
-    if (i->permit != NULL)
-        skein__permit__free_unpacked(i->permit, NULL);
-    i->permit = (Skein__Permit *)codec_copy(&t->base);
+    skein__permit__free_unpacked(i->permit, NULL);
+    i->permit = CODEC_COPY(t);
     st->last.kind = STATE_PERMIT;
     set_text(st->last.plan, sizeof st->last.plan, p->body->id);
     set_text(st->last.action, sizeof st->last.action, i->move->id);
@@ -162,13 +161,11 @@ static int check_report(const struct state *st, const struct plan *p, const stru
 static Skein__ActionReport *keep_report(const struct state *st, const Skein__ActionReport *r,
                                         const struct plan_item *i)
 {
-    Skein__ActionReport *copy = (Skein__ActionReport *)codec_copy(&r->base);
+    Skein__ActionReport *copy = CODEC_COPY(r);
     if (copy->host != NULL) /* kept elsewhere */
         skein__host_detail__free_unpacked(TAKE_PTR(copy->host), NULL);
-    if (!copy->has_started_at_ms && i->report != NULL && i->report->has_started_at_ms) {
-        copy->has_started_at_ms = 1;
-        copy->started_at_ms = i->report->started_at_ms;
-    }
+    if (!copy->has_started_at_ms && i->report != NULL && i->report->has_started_at_ms)
+        CODEC_SET(copy, started_at_ms, i->report->started_at_ms);
     if (!copy->has_ended_at_ms || copy->ended_at_ms == 0) {
         copy->has_ended_at_ms = 1; /* until it ends: when it was last heard of */
         copy->ended_at_ms = (uint64_t)st->last.at;
@@ -196,8 +193,7 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
     if (check_report(st, p, i, r, err) < 0)
         return -(int)err->code;
     Skein__ActionReport *kept = keep_report(st, r, i);
-    if (i->report != NULL)
-        skein__action_report__free_unpacked(i->report, NULL);
+    skein__action_report__free_unpacked(i->report, NULL);
     i->report = kept;
     if (r->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED && i->move->type == PLAN_MIGRATE)
         admin_moved(st->admin, p, i->move);

@@ -35,8 +35,7 @@ static size_t collect(const struct state *st, msec wall, struct ending **ret)
                 plan_move_is_power(p->items[k].move) || p->items[k].move->type == PLAN_START ||
                 sat_sub(wall, (msec)r->ended_at_ms) >= BACKOFF_MEMORY_MS)
                 continue;
-            ARRAY_RESERVE(*ret, cap, n + 1);
-            (*ret)[n++] = (struct ending){p->items[k].move, r};
+            ARRAY_APPEND(*ret, n, cap, (struct ending){p->items[k].move, r});
         }
     if (n > 0)
         qsort(*ret, n, sizeof **ret, by_vm_and_time);
@@ -112,8 +111,7 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
             ret->ended++;
             if (r->state != FAILED && r->state != NEEDS_OPERATOR)
                 continue;
-            ARRAY_RESERVE(failed, cap, ret->failed + 1);
-            failed[ret->failed++] = (msec)r->ended_at_ms;
+            ARRAY_APPEND(failed, ret->failed, cap, (msec)r->ended_at_ms);
         }
     ret->open =
         ret->failed >= BREAKER_FAILURES && ret->failed * 100 >= ret->ended * BREAKER_PERCENT;
@@ -124,15 +122,13 @@ void breaker_read(const struct state *st, msec wall, struct breaker *ret)
 int breaker_check(const struct state *st, const char *class, msec wall, struct err *err)
 {
     struct breaker b;
-    char until[TIME_TEXT_SIZE];
     if (plan_class_is_asked_for(class) || plan_class_is_recovery(class))
         return 0; /* people look at what they ask for; failed migrations must not delay restarts */
     breaker_read(st, wall, &b);
     if (!b.open)
         return 0;
-    time_format(b.until, until);
     return err_set(err, ERR_UNAVAILABLE,
                    "the circuit breaker is open: %u of %u migrations failed within %d minutes; the "
                    "breaker closes at %s unless more migrations fail",
-                   b.failed, b.ended, BREAKER_WINDOW_MS / 60000, until);
+                   b.failed, b.ended, BREAKER_WINDOW_MS / 60000, TIME_TEXT(b.until));
 }

@@ -15,10 +15,8 @@ static const Skein__FenceState *fence_of(const struct state *st)
 
 static Skein__FenceState *writable(struct state *st)
 {
-    if (st->fence == NULL) {
-        st->fence = xmalloc(sizeof *st->fence);
-        skein__fence_state__init(st->fence);
-    }
+    if (st->fence == NULL)
+        st->fence = codec_new(&skein__fence_state__descriptor);
     return st->fence;
 }
 
@@ -27,10 +25,7 @@ bool fence_is_fencer(const struct ha_consent *consent, const struct node_conf *c
 {
     if (consent == NULL || consent->n_fencers == 0)
         return step_votes(conf, host);
-    for (size_t i = 0; i < consent->n_fencers; i++)
-        if (strcmp(consent->fencers[i], host) == 0)
-            return true;
-    return false;
+    return texts_contain_n(consent->fencers, consent->n_fencers, host);
 }
 
 /* ---- lists of changes ---- */
@@ -43,11 +38,10 @@ static void insert(const struct state *st, Skein__FenceChange ***list, size_t *n
     stored.about = change->about;
     stored.device = change->device;
     stored.fencer = (char *)fencer;
-    stored.has_at_ms = 1;
-    stored.at_ms = (uint64_t)st->last.at;
+    CODEC_SET(&stored, at_ms, (uint64_t)st->last.at);
     *list = xrealloc(*list, *n + 1, sizeof(Skein__FenceChange *));
     memmove(*list + at + 1, *list + at, (*n - at) * sizeof(Skein__FenceChange *));
-    (*list)[at] = (Skein__FenceChange *)codec_copy(&stored.base);
+    (*list)[at] = CODEC_COPY(&stored);
     (*n)++;
 }
 
@@ -138,7 +132,6 @@ static bool holds_protected_vm(const struct ha *ha, const char *host)
 static int check_limit(const struct state *st, unsigned per_hour, msec wall, struct err *err)
 {
     const Skein__FenceState *f = fence_of(st);
-    char until[TIME_TEXT_SIZE];
     if (per_hour == 0)
         return err_set(err, ERR_DENIED, "high availability was enabled with --fences-per-hour 0");
     if (f->n_grants < per_hour)
@@ -146,9 +139,8 @@ static int check_limit(const struct state *st, unsigned per_hour, msec wall, str
     msec free_at = (msec)f->grants[f->n_grants - per_hour]->at_ms + HOUR_MS;
     if (wall >= free_at)
         return 0;
-    time_format(free_at, until);
     return err_set(err, ERR_LIMIT, "the limit of %u power-off%s per hour is reached until %s",
-                   per_hour, per_hour == 1 ? "" : "s", until);
+                   per_hour, per_hour == 1 ? "" : "s", TIME_TEXT(free_at));
 }
 
 int state_fence_check(const struct state *st, const char *host, uint64_t loss, msec wall,
@@ -266,15 +258,14 @@ int state_begin_fence_drill(struct state *st, const struct ha_command *c,
                        "the fence drill of %s is still running; try: skein fence list",
                        old->about->host);
     about.host = (char *)c->host;
-    about.has_drill = 1;
-    about.drill = st->index;
+    CODEC_SET(&about, drill, st->index);
     drill.about = &about;
     drill.has_envelope = drill.has_at_ms = 1;
     drill.envelope = *envelope;
     drill.person = (char *)c->person;
     drill.at_ms = (uint64_t)st->last.at;
     skein__fence_drill__free_unpacked(writable(st)->drill, NULL);
-    st->fence->drill = (Skein__FenceDrill *)codec_copy(&drill.base);
+    st->fence->drill = CODEC_COPY(&drill);
     return 0;
 }
 

@@ -3,9 +3,8 @@
 
 static Skein__PlanRecord *plan_record(const struct plan *p)
 {
-    Skein__PlanRecord *r = xmalloc(sizeof *r);
-    skein__plan_record__init(r);
-    r->put = (Skein__PlanPut *)codec_copy(&p->put->base);
+    Skein__PlanRecord *r = codec_new(&skein__plan_record__descriptor);
+    r->put = CODEC_COPY(p->put);
     r->has_state = r->has_made_at_ms = r->has_made_in_term = r->has_changed_at_ms = 1;
     r->state = p->state;
     r->reason = xstrdup(p->reason);
@@ -16,21 +15,20 @@ static Skein__PlanRecord *plan_record(const struct plan *p)
     r->permits = xcalloc(p->body->n_moves, sizeof(Skein__Permit *));
     r->reports = xcalloc(p->body->n_moves, sizeof(Skein__ActionReport *));
     for (size_t i = 0; i < p->n_votes; i++)
-        r->votes[r->n_votes++] = (Skein__Vote *)codec_copy(&p->votes[i]->base);
+        r->votes[r->n_votes++] = CODEC_COPY(p->votes[i]);
     for (size_t i = 0; i < p->body->n_moves; i++) {
         const struct plan_item *item = &p->items[i];
         if (item->permit != NULL)
-            r->permits[r->n_permits++] = (Skein__Permit *)codec_copy(&item->permit->base);
+            r->permits[r->n_permits++] = CODEC_COPY(item->permit);
         if (item->report != NULL)
-            r->reports[r->n_reports++] = (Skein__ActionReport *)codec_copy(&item->report->base);
+            r->reports[r->n_reports++] = CODEC_COPY(item->report);
     }
     return r;
 }
 
 Skein__StateImage *state_image(const struct state *st)
 {
-    Skein__StateImage *m = xmalloc(sizeof *m);
-    skein__state_image__init(m);
+    Skein__StateImage *m = codec_new(&skein__state_image__descriptor);
     m->has_index = m->has_term = 1;
     m->index = st->index;
     m->term = st->term;
@@ -40,9 +38,9 @@ Skein__StateImage *state_image(const struct state *st)
     for (size_t i = 0; i < st->n_plans; i++)
         m->plans[m->n_plans++] = plan_record(st->plans[i]);
     for (size_t i = 0; i < st->n_used; i++)
-        m->used[m->n_used++] = (Skein__UsedCommand *)codec_copy(&st->used[i]->base);
+        m->used[m->n_used++] = CODEC_COPY(st->used[i]);
     for (size_t i = 0; i < st->n_requests; i++)
-        m->requests[m->n_requests++] = (Skein__RequestRecord *)codec_copy(&st->requests[i]->base);
+        m->requests[m->n_requests++] = CODEC_COPY(st->requests[i]);
     admin_image(st->admin, m);
     library_image(st->library, m);
     rulebook_image(st->rulebook, m);
@@ -53,21 +51,21 @@ Skein__StateImage *state_image(const struct state *st)
     timeline_image(st->timeline, m);
     m->orders = xcalloc(st->n_orders, sizeof(Skein__Vote *));
     for (size_t i = 0; i < st->n_orders; i++)
-        m->orders[m->n_orders++] = (Skein__Vote *)codec_copy(&st->orders[i]->base);
+        m->orders[m->n_orders++] = CODEC_COPY(st->orders[i]);
     if (st->agreed != NULL)
         m->roots = state_roots_message(st->agreed->roots(st->agreed));
     m->heads = xcalloc(st->n_heads, sizeof(Skein__AuditHead *));
     for (size_t i = 0; i < st->n_heads; i++)
-        m->heads[m->n_heads++] = (Skein__AuditHead *)codec_copy(&st->heads[i]->base);
+        m->heads[m->n_heads++] = CODEC_COPY(st->heads[i]);
     state_power_image(st, m);
     state_told_image(st, m);
     state_fence_image(st, m);
     state_alerts_image(st, m);
     state_reservations_image(st, m);
     if (st->cluster != NULL)
-        m->cluster = (Skein__ClusterRecord *)codec_copy(&st->cluster->base);
+        m->cluster = CODEC_COPY(st->cluster);
     if (st->roll != NULL)
-        m->roll = (Skein__Roll *)codec_copy(&st->roll->base);
+        m->roll = CODEC_COPY(st->roll);
     return m;
 }
 
@@ -85,14 +83,14 @@ static int restore_items(struct plan *p, const Skein__PlanRecord *r, struct err 
         if (item == NULL || item->permit != NULL || t->id == NULL || t->plan == NULL ||
             t->digest == NULL || t->source == NULL || t->destination == NULL)
             return err_set(err, ERR_INVALID, "plan %s: permits[%zu] is invalid", p->body->id, i);
-        item->permit = (Skein__Permit *)codec_copy(&t->base);
+        item->permit = CODEC_COPY(t);
     }
     for (size_t i = 0; i < r->n_reports; i++) {
         const Skein__ActionReport *a = r->reports[i];
         struct plan_item *item = a->action != NULL ? plan_item(p, a->action) : NULL;
         if (item == NULL || item->report != NULL || !a->has_state)
             return err_set(err, ERR_INVALID, "plan %s: reports[%zu] is invalid", p->body->id, i);
-        item->report = (Skein__ActionReport *)codec_copy(&a->base);
+        item->report = CODEC_COPY(a);
     }
     return 0;
 }
@@ -109,19 +107,17 @@ static int restore_plan(struct state *st, const Skein__PlanRecord *r, struct err
     p->made_at = (msec)r->made_at_ms;
     p->made_in_term = r->made_in_term;
     p->changed_at = (msec)r->changed_at_ms;
-    free(p->reason);
-    p->reason = xstrdup(r->reason != NULL ? r->reason : "");
+    replace_copy(&p->reason, or_empty(r->reason));
     if (r->n_votes > GATE_VOTES_MAX)
         return err_set(err, ERR_LIMIT, "plan %s has too many signed commands", p->body->id);
     for (size_t i = 0; i < r->n_votes; i++) {
         if (!vote_is_whole(r->votes[i]))
             return err_set(err, ERR_INVALID, "plan %s: votes[%zu] is invalid", p->body->id, i);
-        state_add_vote(p, (Skein__Vote *)codec_copy(&r->votes[i]->base));
+        state_add_vote(p, CODEC_COPY(r->votes[i]));
     }
     if (restore_items(p, r, err) < 0 || plan_invariant(p, err) < 0)
         return -(int)err->code;
-    ARRAY_RESERVE(st->plans, st->cap_plans, st->n_plans + 1);
-    st->plans[st->n_plans++] = TAKE_PTR(p);
+    ARRAY_APPEND(st->plans, st->n_plans, st->cap_plans, TAKE_PTR(p));
     return 0;
 }
 
@@ -132,19 +128,19 @@ static int restore_rest(struct state *st, const Skein__StateImage *m, struct err
     for (size_t i = 0; i < m->n_used; i++) {
         if (m->used[i]->digest == NULL)
             return err_set(err, ERR_INVALID, "used[%zu]", i);
-        st->used[st->n_used++] = (Skein__UsedCommand *)codec_copy(&m->used[i]->base);
+        st->used[st->n_used++] = CODEC_COPY(m->used[i]);
     }
     for (size_t i = 0; i < m->n_requests; i++) {
         const Skein__RequestRecord *r = m->requests[i];
         if (r->nonce == NULL || !vote_is_whole(r->vote) || r->uuid == NULL || r->to == NULL)
             return err_set(err, ERR_INVALID, "requests[%zu]", i);
-        st->requests[st->n_requests++] = (Skein__RequestRecord *)codec_copy(&r->base);
+        st->requests[st->n_requests++] = CODEC_COPY(r);
     }
     for (size_t i = 0; i < m->n_orders; i++) {
         struct order order;
         if (!vote_is_whole(m->orders[i]) || state_read_order(m->orders[i], &order, err) < 0)
             return err_set(err, ERR_INVALID, "orders[%zu]", i);
-        state_add_order(st, (Skein__Vote *)codec_copy(&m->orders[i]->base));
+        state_add_order(st, CODEC_COPY(m->orders[i]));
     }
     if (m->roots != NULL && state_restore_roots(st, m->roots, INT64_MAX / 2, err) < 0)
         return -(int)err->code;

@@ -95,8 +95,7 @@ static int find_order(const struct state *st, const char *id, size_t *ret, struc
 
 void state_add_order(struct state *st, Skein__Vote *vote)
 {
-    ARRAY_RESERVE(st->orders, st->cap_orders, st->n_orders + 1);
-    st->orders[st->n_orders++] = vote;
+    ARRAY_APPEND(st->orders, st->n_orders, st->cap_orders, vote);
 }
 
 int state_apply_order(struct state *st, const struct gate_vote *v, const json_t *command,
@@ -120,8 +119,7 @@ int state_apply_order(struct state *st, const struct gate_vote *v, const json_t 
         state_drop_order(st, replaced->key);
     forget_expired_of(st, &v->order);
     Skein__Vote *vote = state_vote_record(v, envelope, st->last.at);
-    free(vote->key);
-    vote->key = xstrdup(v->envelope_digest);
+    replace_copy(&vote->key, v->envelope_digest);
     vote->rollback = v->order.rollback;
     vote->has_command = 1;
     vote->command = (ProtobufCBinaryData){len, (uint8_t *)TAKE_PTR(text)};

@@ -7,8 +7,7 @@ void state_set(struct state *st, struct plan *p, Skein__PlanState to, const char
     REQUIRE(plan_transition_allowed(p->state, to));
     p->state = to;
     p->changed_at = st->last.at;
-    free(p->reason);
-    p->reason = xstrdup(reason != NULL ? reason : "");
+    replace_copy(&p->reason, or_empty(reason));
     st->last.to = to;
 }
 
@@ -211,8 +210,7 @@ int state_apply_put(struct state *st, const Skein__PlanPut *put, struct err *err
     set_text(st->last.plan, sizeof st->last.plan, p->body->id);
     st->last.from = SKEIN__PLAN_STATE__PLAN_DRAFT;
     st->last.to = p->state;
-    ARRAY_RESERVE(st->plans, st->cap_plans, st->n_plans + 1);
-    st->plans[st->n_plans++] = TAKE_PTR(p);
+    ARRAY_APPEND(st->plans, st->n_plans, st->cap_plans, TAKE_PTR(p));
     return 0;
 }
 

@@ -48,7 +48,7 @@ static Skein__HostPower *get(struct state *st, const char *host)
         return known;
     Skein__HostPower record = SKEIN__HOST_POWER__INIT;
     record.host = (char *)(uintptr_t)host;
-    return add(st, (Skein__HostPower *)codec_copy(&record.base));
+    return add(st, CODEC_COPY(&record));
 }
 
 static void set_asleep(Skein__HostPower *p, bool asleep, msec at)
@@ -61,8 +61,7 @@ static void set_asleep(Skein__HostPower *p, bool asleep, msec at)
 /* It speaks for itself, and has no VM then. */
 static bool detail_is_sound(const Skein__HostDetail *d, const char *host)
 {
-    return d->n_vms == 0 && d->summary != NULL && d->summary->host != NULL &&
-           strcmp(d->summary->host, host) == 0;
+    return d->n_vms == 0 && d->summary != NULL && text_is(d->summary->host, host);
 }
 
 void state_power_reported(struct state *st, const struct plan_move *m, const Skein__ActionReport *r)
@@ -73,36 +72,30 @@ void state_power_reported(struct state *st, const struct plan_move *m, const Ske
     if (p == NULL)
         return;
     if (told) {
-        if (p->detail != NULL)
-            skein__host_detail__free_unpacked(p->detail, NULL);
-        p->detail = (Skein__HostDetail *)codec_copy(&r->host->base);
+        skein__host_detail__free_unpacked(p->detail, NULL);
+        p->detail = CODEC_COPY(r->host);
     }
     if (!well)
         return;
     set_asleep(p, m->type == PLAN_STANDBY, st->last.at);
-    if (m->type == PLAN_WAKE) {
-        p->has_proof_ms = 1;
-        p->proof_ms = (uint64_t)st->last.at;
-    }
+    if (m->type == PLAN_WAKE)
+        CODEC_SET(p, proof_ms, (uint64_t)st->last.at);
     /* Both times are from the clock of the host that gave the wake command. */
-    if (m->type == PLAN_WAKE && r->started_at_ms != 0 && r->ended_at_ms > r->started_at_ms) {
-        p->has_wake_ms = 1;
-        p->wake_ms = (uint32_t)MIN(r->ended_at_ms - r->started_at_ms, (uint64_t)UINT32_MAX);
-    }
+    if (m->type == PLAN_WAKE && r->started_at_ms != 0 && r->ended_at_ms > r->started_at_ms)
+        CODEC_SET(p, wake_ms,
+                  (uint32_t)MIN(r->ended_at_ms - r->started_at_ms, (uint64_t)UINT32_MAX));
 }
 
 void state_power_clear(struct state *st)
 {
-    for (size_t i = 0; i < st->n_power; i++)
-        skein__host_power__free_unpacked(st->power[i], NULL);
-    free(st->power);
+    codec_free_list(st->power, st->n_power);
 }
 
 void state_power_image(const struct state *st, Skein__StateImage *m)
 {
     m->power = xcalloc(st->n_power, sizeof(Skein__HostPower *));
     for (size_t i = 0; i < st->n_power; i++)
-        m->power[m->n_power++] = (Skein__HostPower *)codec_copy(&st->power[i]->base);
+        m->power[m->n_power++] = CODEC_COPY(st->power[i]);
 }
 
 int state_power_restore(struct state *st, const Skein__StateImage *m, struct err *err)
@@ -110,8 +103,7 @@ int state_power_restore(struct state *st, const Skein__StateImage *m, struct err
     for (size_t i = 0; i < m->n_power; i++) {
         const Skein__HostPower *p = m->power[i];
         bool whole = p->host != NULL && (p->detail == NULL || detail_is_sound(p->detail, p->host));
-        if (!whole || find(st, p->host) != NULL ||
-            add(st, (Skein__HostPower *)codec_copy(&p->base)) == NULL)
+        if (!whole || find(st, p->host) != NULL || add(st, CODEC_COPY(p)) == NULL)
             return err_set(err, ERR_INVALID, "power[%zu]", i);
     }
     return 0;

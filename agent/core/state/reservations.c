@@ -47,8 +47,7 @@ int state_apply_reservations(struct state *st, const Skein__Reservations *m, str
     ARRAY_RESERVE(st->reservations, st->cap_reservations, st->n_reservations + m->n_added);
     for (size_t i = 0; i < m->n_added; i++) {
         drop_key(st, m->added[i]->key);
-        st->reservations[st->n_reservations++] =
-            (Skein__Reservation *)codec_copy(&m->added[i]->base);
+        st->reservations[st->n_reservations++] = CODEC_COPY(m->added[i]);
     }
     apply_limits(st);
     st->last.kind = STATE_RESERVATIONS;
@@ -74,5 +73,5 @@ void state_reservations_image(const struct state *st, Skein__StateImage *m)
     all.added = st->reservations;
     all.n_added = st->n_reservations;
     if (all.n_added > 0)
-        m->reservations = (Skein__Reservations *)codec_copy(&all.base);
+        m->reservations = CODEC_COPY(&all);
 }

@@ -98,7 +98,7 @@ static Skein__RollHost *host_new(const char *name, msec at)
     h.reason = (char *)"";
     h.has_stage = h.has_since_ms = h.has_failed = h.has_repeats = h.has_moves = 1;
     h.since_ms = (uint64_t)at;
-    return (Skein__RollHost *)codec_copy(&h.base);
+    return CODEC_COPY(&h);
 }
 
 static int start(struct state *st, const struct trust_command *t, const struct roll_command *c,
@@ -122,7 +122,7 @@ static int start(struct state *st, const struct trust_command *t, const struct r
     r.vote = &signed_;
     r.has_state = r.has_changed_ms = 1;
     state_roll_clear(st);
-    st->roll = (Skein__Roll *)codec_copy(&r.base);
+    st->roll = CODEC_COPY(&r);
     st->roll_terms = c->terms;
     st->roll->hosts = xcalloc(json_array_size(hosts), sizeof *st->roll->hosts);
     JSON_EACH (host, hosts)
@@ -146,9 +146,8 @@ static int resume(struct state *st, const struct roll_command *c, const Skein__V
     for (size_t i = 0; i < r->n_hosts; i++) {
         Skein__RollHost *h = r->hosts[i];
         if (h->repeats && !c->skip) {
-            if (h->again != NULL)
-                skein__vote__free_unpacked(h->again, NULL);
-            h->again = (Skein__Vote *)codec_copy(&vote->base);
+            skein__vote__free_unpacked(h->again, NULL);
+            h->again = CODEC_COPY(vote);
         }
         if (h->failed)
             set_stage(st, h, c->skip ? ROLL_STAGE(LEFT) : h->stage, c->skip ? h->reason : "");
@@ -286,6 +285,6 @@ int state_roll_restore(struct state *st, const Skein__Roll *r, struct err *err)
     if (canon_parse((const char *)v->command.data, v->command.len, "roll", &command, err) < 0 ||
         roll_read_terms(command, &st->roll_terms, err) < 0)
         return -(int)err->code;
-    st->roll = (Skein__Roll *)codec_copy(&r->base);
+    st->roll = CODEC_COPY(r);
     return 0;
 }

@@ -12,9 +12,7 @@ static void forget(struct state *st, size_t i)
 
 static size_t position_of(const struct state *st, const char *receiver)
 {
-    size_t i = 0;
-    while (i < st->n_told && strcmp(st->told[i]->receiver, receiver) != 0)
-        i++;
+    size_t i = INDEX_BY_TEXT(st->told, st->n_told, ->receiver, receiver);
     return i;
 }
 
@@ -39,8 +37,7 @@ int state_apply_told(struct state *st, const Skein__Told *told, struct err *err)
         forget(st, i);
     else if (st->n_told == RECEIVERS_MAX)
         forget(st, 0);
-    ARRAY_RESERVE(st->told, st->cap_told, st->n_told + 1);
-    st->told[st->n_told++] = (Skein__Told *)codec_copy(&told->base);
+    ARRAY_APPEND(st->told, st->n_told, st->cap_told, (Skein__Told *)codec_copy(&told->base));
     st->last.kind = STATE_TOLD;
     return 0;
 }

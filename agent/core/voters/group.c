@@ -42,10 +42,7 @@ int group_first(const char *const *hosts, size_t n, struct voter_group *ret, str
 
 const struct group_voter *group_find(const struct voter_group *g, const char *host)
 {
-    for (size_t i = 0; i < g->n; i++)
-        if (strcmp(g->voters[i].host, host) == 0)
-            return &g->voters[i];
-    return NULL;
+    return FIND_BY_TEXT(g->voters, g->n, host, host);
 }
 
 bool group_has(const struct voter_group *g, const char *host, uint64_t store, bool held)
@@ -60,8 +57,7 @@ Skein__VoterGroup *group_message(const struct voter_group *g)
 {
     Skein__VoterGroup *m = xcalloc(1, sizeof *m);
     skein__voter_group__init(m);
-    m->has_number = 1;
-    m->number = g->number;
+    CODEC_SET(m, number, g->number);
     if (g->number > 1) {
         m->has_previous = 1;
         m->previous.data = xmemdup(g->previous, sizeof g->previous);

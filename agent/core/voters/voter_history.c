@@ -19,8 +19,7 @@ Skein__VoterGroups *voter_history_new(const struct voter_group *g)
 
 void voter_history_free(Skein__VoterGroups *lineage)
 {
-    if (lineage != NULL)
-        skein__voter_groups__free_unpacked(lineage, NULL);
+    skein__voter_groups__free_unpacked(lineage, NULL);
 }
 
 uint8_t *voter_history_pack(const Skein__VoterGroups *lineage, size_t *ret_len)
@@ -148,10 +147,7 @@ void voter_history_drop(Skein__VoterGroups *lineage)
 
 static Skein__Voucher *voucher_of(const Skein__VoterGroup *g, const char *host)
 {
-    for (size_t i = 0; i < g->n_vouchers; i++)
-        if (strcmp(g->vouchers[i]->host, host) == 0)
-            return g->vouchers[i];
-    return NULL;
+    return FIND_POINTER_BY_TEXT(g->vouchers, g->n_vouchers, host, host);
 }
 
 bool voter_history_has_voucher(const Skein__VoterGroups *lineage, const char *host)

@@ -308,7 +308,7 @@ static int refusal(const json_t *doc, long status, struct err *err)
     if (message == NULL)
         return err_set(err, ERR_INTERNAL,
                        "the agent returned HTTP status %ld without an error message", status);
-    enum err_code known = err_from_name(code != NULL ? code : "");
+    enum err_code known = err_from_name(or_empty(code));
     return err_set(err, known > ERR_OK && known < ERR_COUNT ? known : ERR_UNKNOWN, "%s", message);
 }
 
@@ -321,8 +321,7 @@ int cli_call(const struct cli *cli, const char *path, const char *body, json_t *
     int rc = cli_exchange(cli, path, body, &answer, &status, err);
     if (rc < 0)
         return rc;
-    json_t *doc = json_loadb(answer.data != NULL ? answer.data : "", answer.len,
-                             JSON_REJECT_DUPLICATES, &where);
+    json_t *doc = json_loadb(or_empty(answer.data), answer.len, JSON_REJECT_DUPLICATES, &where);
     if (!json_is_object(doc)) {
         json_decref(doc);
         return err_set(

@@ -116,16 +116,14 @@ static void warn_of_expiry(const struct signer *s)
     _cleanup_(chain_done) struct chain chain = {.n = 0};
     struct subject subject;
     struct err err;
-    char at[TIME_TEXT_SIZE];
     if (chain_read(identity_certificate(s->identity), &chain, &err) < 0 ||
         subject_read(chain.crts[0], s->cluster.name, &subject, &err) < 0)
         return;
     msec left = subject.not_after - args_now();
     if (left <= 0 || left > MIN(EXPIRY_NOTICE_MS, (subject.not_after - subject.not_before) / 3))
         return;
-    time_format(subject.not_after, at);
-    fprintf(stderr, "warning: your certificate expires at %s; an admin can renew it with: %s\n", at,
-            SHELL("skein user renew %s", s->name));
+    fprintf(stderr, "warning: your certificate expires at %s; an admin can renew it with: %s\n",
+            TIME_TEXT(subject.not_after), SHELL("skein user renew %s", s->name));
 }
 
 /* Without a known cluster, the agent that cli names is asked. */

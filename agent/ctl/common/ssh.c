@@ -7,7 +7,7 @@
 
 #include "agent/ctl/common/run.h"
 #include "proto/base/shell.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define ARGUMENTS_MAX 64
 #define BEGINS "-- skein --" /* what a login prints before this line is no part of the answer */
@@ -144,9 +144,7 @@ void ssh_all(const struct ssh *ssh, const char *command, struct ssh_task *tasks,
 
 const char *ssh_complaint(struct ssh_task *task)
 {
-    char *text = task->errors != NULL && task->errors[0] != '\0' ? task->errors
-                 : task->out != NULL                             ? task->out
-                                                                 : NULL;
+    char *text = is_nonempty(task->errors) ? task->errors : task->out != NULL ? task->out : NULL;
     size_t n = text != NULL ? strlen(text) : 0;
     while (n > 0 && strchr("\r\n ", text[n - 1]) != NULL)
         text[--n] = '\0';
@@ -154,5 +152,5 @@ const char *ssh_complaint(struct ssh_task *task)
         return "the command failed without an error message";
     const char *line = strrchr(text, '\n');
     line = line != NULL ? line + 1 : text;
-    return strncmp(line, "error: ", 7) == 0 ? line + 7 : line; /* of a skein there */
+    return starts_with(line, "error: ") ? line + 7 : line; /* of a skein there */
 }

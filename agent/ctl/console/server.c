@@ -227,11 +227,10 @@ static enum MHD_Result change_user(struct console_server *s, struct MHD_Connecti
     return answer_json(c, 200, result);
 }
 
-static enum MHD_Result add_argument(void *arg, enum MHD_ValueKind kind, const char *name,
+static enum MHD_Result add_argument(void *arg, enum MHD_ValueKind kind _unused_, const char *name,
                                     const char *value)
 {
     struct buf *path = arg;
-    (void)kind;
     buf_addf(path, "%c%s=%s", memchr(path->data, '?', path->len) == NULL ? '?' : '&', name,
              value != NULL ? value : "");
     return MHD_YES;
@@ -296,11 +295,10 @@ static enum MHD_Result respond(struct console_server *s, struct MHD_Connection *
 }
 
 static enum MHD_Result handle(void *arg, struct MHD_Connection *c, const char *path,
-                              const char *method, const char *version, const char *data,
+                              const char *method, const char *version _unused_, const char *data,
                               size_t *len, void **state)
 {
     struct request *r = *state;
-    (void)version;
     if (r == NULL) {
         *state = xcalloc(1, sizeof *r);
         return MHD_YES;
@@ -314,13 +312,10 @@ static enum MHD_Result handle(void *arg, struct MHD_Connection *c, const char *p
     return MHD_YES;
 }
 
-static void completed(void *arg, struct MHD_Connection *c, void **state,
-                      enum MHD_RequestTerminationCode why)
+static void completed(void *arg _unused_, struct MHD_Connection *c _unused_, void **state,
+                      enum MHD_RequestTerminationCode why _unused_)
 {
     struct request *r = *state;
-    (void)arg;
-    (void)c;
-    (void)why;
     if (r != NULL)
         buf_done(&r->body);
     free(r);

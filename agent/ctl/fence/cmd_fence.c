@@ -205,8 +205,7 @@ static int follow(const struct cli *cli, const char *host, int64_t before, json_
         if (strcmp(message, said) == 0 || text_at(drill, "fencer") == NULL)
             continue;
         fprintf(stderr, "%s: %s (fencer %s)\n", host, message, text_at(drill, "fencer"));
-        free(said);
-        said = xstrdup(message);
+        replace_copy(&said, message);
     }
 }
 

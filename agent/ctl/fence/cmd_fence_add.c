@@ -240,8 +240,7 @@ static void print_result(const struct change *c, const json_t *result)
         return;
     }
     printf("%s fence device%s%s of %s%s%s.", c->device != NULL ? "Saved" : "Removed",
-           c->name != NULL ? " " : "s", c->name != NULL ? c->name : "", c->host, on,
-           text_of(result, "fencer"));
+           c->name != NULL ? " " : "s", or_empty(c->name), c->host, on, text_of(result, "fencer"));
     if (power != NULL)
         printf(" The device reports that the power is %s.",
                strcmp(power, "on") == 0 ? "on" : "off");
@@ -351,7 +350,7 @@ static int read_password(struct fence_device *device, const char *file, bool may
     for (size_t i = 0; i < device->n_options; i++)
         may_prompt = may_prompt && strstr(device->options[i].key, "passw") == NULL;
     const char *typed = may_prompt ? getpass("Password of the device (empty for none): ") : NULL;
-    return typed != NULL && typed[0] != '\0' ? fence_device_set(device, "password", typed, err) : 0;
+    return is_nonempty(typed) ? fence_device_set(device, "password", typed, err) : 0;
 }
 
 /* Fills devices with the one device that the arguments describe. */
@@ -365,7 +364,7 @@ static int read_device(const struct cli *cli, const char *name, const char *opti
         file_read_text(options_file, FENCE_FILE_MAX, &options, NULL, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *text =
-        xasprintf("[%s]\n%s\nagent=%s\n", name, options != NULL ? options : "", cli->operands[1]);
+        xasprintf("[%s]\n%s\nagent=%s\n", name, or_empty(options), cli->operands[1]);
     if (fence_devices_parse(text, devices, err) < 0) {
         const char *colon = strstr(err->msg, ": "); /* the line number is not the user's */
         _cleanup_(freep) char *cause = xstrdup(colon != NULL ? colon + 2 : err->msg);
@@ -383,7 +382,7 @@ static int read_device(const struct cli *cli, const char *name, const char *opti
 static const char *default_name(const char *agent)
 {
     const char *slash = strrchr(agent, '/'), *name = slash != NULL ? slash + 1 : agent;
-    if (strncmp(name, "fence_", strlen("fence_")) == 0)
+    if (starts_with(name, "fence_"))
         name += strlen("fence_");
     return fence_name_is_valid(name) ? name : "device";
 }

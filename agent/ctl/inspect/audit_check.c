@@ -228,8 +228,7 @@ static int know_doc(struct check *k, const json_t *doc, const char *where, bool 
                           c.host));
         return 0;
     }
-    ARRAY_RESERVE(k->known, k->cap_known, k->n_known + 1);
-    k->known[k->n_known++] = (struct known){c, xstrdup(where), anchored};
+    ARRAY_APPEND(k->known, k->n_known, k->cap_known, (struct known){c, xstrdup(where), anchored});
     return 0;
 }
 
@@ -247,11 +246,10 @@ static int know_head(struct check *k, const json_t *head, const char *where, str
 
 /* The tree has another node: is it the one that the export says? */
 static int see_node(void *arg, unsigned level, uint64_t index, const uint8_t hash[HASH_SIZE],
-                    struct err *err)
+                    struct err *err _unused_)
 {
     struct section *s = arg;
     char hex[HASH_HEX_SIZE];
-    (void)err;
     if (level != AUDIT_BLOCK_LEVEL || s->differs)
         return 0;
     hash_hex(hash, hex);
@@ -525,8 +523,7 @@ static int learn_line(struct check *k, const char *line, size_t len, struct err 
     if (memmem(line, len, SCHEMAS, strlen(SCHEMAS)) == NULL)
         return 0; /* a record: of no interest yet */
     doc = json_loadb(line, len, JSON_REJECT_DUPLICATES, NULL);
-    if (text_at(doc, "schema") == NULL ||
-        strncmp(text_at(doc, "schema"), SCHEMAS, strlen(SCHEMAS)) != 0)
+    if (text_at(doc, "schema") == NULL || !starts_with(text_at(doc, "schema"), SCHEMAS))
         return 0;
     if (learn_cluster(k, doc, err) < 0 ||
         (strcmp(text_at(doc, "schema"), EXPORT_SCHEMA) == 0 && check_seal(k, doc, err) < 0))

@@ -167,13 +167,11 @@ static void export_done(struct export_run *e)
     json_decref(e->blocks);
 }
 
-static int keep_block(void *arg, unsigned level, uint64_t index, const uint8_t hash[HASH_SIZE],
-                      struct err *err)
+static int keep_block(void *arg, unsigned level, uint64_t index _unused_,
+                      const uint8_t hash[HASH_SIZE], struct err *err _unused_)
 {
     struct export_run *e = arg;
     char hex[HASH_HEX_SIZE];
-    (void)index;
-    (void)err;
     hash_hex(hash, hex);
     if (level == AUDIT_BLOCK_LEVEL)
         json_array_append_new(e->blocks, json_string(hex));

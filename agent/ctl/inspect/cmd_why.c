@@ -25,17 +25,14 @@ void why_say(struct why *w, const char *format, ...)
 
 void why_load(const json_t *host, char ret[WHY_LOAD_SIZE])
 {
-    char used[TEXT_SIZE], cores[TEXT_SIZE], memory[TEXT_SIZE], capacity[TEXT_SIZE],
-        celsius[TEXT_SIZE];
     milli temperature = milli_at(host, "temperature.cpu_celsius");
     int n = snprintf(ret, WHY_LOAD_SIZE, "%s of %s cores in use, %s of %s memory allocated",
-                     text_milli(milli_at(host, "cpu.used_cores"), used),
-                     text_milli(milli_at(host, "cpu.cores"), cores),
-                     text_mib(number_at(host, "memory.allocated_mib"), memory),
-                     text_mib(number_at(host, "memory.capacity_mib"), capacity));
+                     MILLI_TEXT(milli_at(host, "cpu.used_cores")),
+                     MILLI_TEXT(milli_at(host, "cpu.cores")),
+                     MIB_TEXT(number_at(host, "memory.allocated_mib")),
+                     MIB_TEXT(number_at(host, "memory.capacity_mib")));
     if (temperature != QUANTITY_UNKNOWN)
-        snprintf(ret + n, WHY_LOAD_SIZE - (size_t)n, ", CPU at %s C",
-                 text_milli(temperature, celsius));
+        snprintf(ret + n, WHY_LOAD_SIZE - (size_t)n, ", CPU at %s C", MILLI_TEXT(temperature));
 }
 
 void why_suggest(struct why *w, const char *command)

@@ -34,9 +34,8 @@ static char *votes_cell(const json_t *host)
 
 static char *seen_cell(const json_t *host)
 {
-    char text[TEXT_SIZE];
     int64_t age = number_at(host, "age_seconds");
-    return xstrdup(age == QUANTITY_UNKNOWN ? "never" : text_age(sat_mul(age, 1000), text));
+    return xstrdup(age == QUANTITY_UNKNOWN ? "never" : AGE_TEXT(sat_mul(age, 1000)));
 }
 
 static const struct table_column host_columns[] = {

@@ -169,7 +169,6 @@ static void print_moves(FILE *to, const json_t *status)
         fputs("moving\n", to);
     json_array_foreach(moves, i, move)
     {
-        char eta[TEXT_SIZE];
         if (i >= MOVES_LINES)
             continue;
         _cleanup_(freep) char *route =
@@ -178,7 +177,7 @@ static void print_moves(FILE *to, const json_t *status)
         if (number_at(move, "percent") != QUANTITY_UNKNOWN)
             fprintf(to, "  %lld %%", (long long)number_at(move, "percent"));
         if (number_at(move, "eta_ms") != QUANTITY_UNKNOWN)
-            fprintf(to, "  ~%s", text_ms(number_at(move, "eta_ms"), eta));
+            fprintf(to, "  ~%s", MS_TEXT(number_at(move, "eta_ms")));
         fprintf(to, "  (plan %s)\n", text_or(move, "plan", "?"));
     }
     print_more(to, i, MOVES_LINES);
@@ -244,12 +243,11 @@ static void print_idle(FILE *to, const json_t *status)
 
 static void print_last(FILE *to, const json_t *status)
 {
-    char ago[TEXT_SIZE];
     const json_t *last = json_object_get(status, "last_plan");
     print_idle(to, status);
     if (json_is_object(last))
         fprintf(to, "last plan %s  %s  %s: %s\n", text_or(last, "id", "?"),
-                text_or(last, "state", "?"), text_ago(time_at(last, "changed_at"), args_now(), ago),
+                text_or(last, "state", "?"), AGO_TEXT(time_at(last, "changed_at"), args_now()),
                 text_or(last, "reason", "-"));
 }
 

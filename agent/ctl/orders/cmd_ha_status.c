@@ -24,7 +24,7 @@ int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *
     if (host != NULL && (host[0] == '\0' || host[strspn(host, allowed)] != '\0'))
         return err_set(err, ERR_INVALID, "\"%.64s\" is not a host name; try: skein hosts", host);
     _cleanup_(freep) char *path =
-        xasprintf("/v1/ha%s%s", host != NULL ? "?host=" : "", host != NULL ? host : "");
+        xasprintf("/v1/ha%s%s", host != NULL ? "?host=" : "", or_empty(host));
     int rc = cli_call(cli, path, NULL, ret, err);
     if (rc == -ERR_NOT_FOUND)
         return err_set(err, ERR_UNAVAILABLE,
@@ -257,8 +257,7 @@ static void print_vms(const json_t *list, const char *host)
     for (size_t i = 0; i < n; i++)
         add_vm(t, vms[i], notes);
     if (n == 0)
-        printf("The inventory has no VMs%s%s.", host != NULL ? " of " : "",
-               host != NULL ? host : "");
+        printf("The inventory has no VMs%s%s.", host != NULL ? " of " : "", or_empty(host));
     puts("");
     table_print(t, stdout);
     if (json_object_size(notes) > 0)

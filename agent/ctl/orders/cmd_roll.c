@@ -60,10 +60,7 @@ static int put_terms(const struct start_args *a, json_t *command, struct err *er
 
 static bool is_named(const struct cli *cli, const char *name)
 {
-    for (int i = 0; i < cli->n_operands; i++)
-        if (strcmp(cli->operands[i], name) == 0)
-            return true;
-    return false;
+    return texts_contain_n(cli->operands, cli->n_operands, name);
 }
 
 static int check_named(const struct cli *cli, const json_t *known, struct err *err)

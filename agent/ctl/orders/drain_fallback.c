@@ -8,10 +8,7 @@ static const char *const known[] = {"wait", "skip", "shutdown", "suspend"};
 
 static bool is_known(const char *what)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(known); i++)
-        if (strcmp(what, known[i]) == 0)
-            return true;
-    return false;
+    return texts_contain_n(known, ARRAY_SIZE(known), what);
 }
 
 int drain_fallbacks_check(const struct cli *cli, struct drain_fallbacks *f)

@@ -96,10 +96,9 @@ static void seen_done(struct seen *s)
 
 static void say(struct watch *w, const char *line)
 {
-    if (w->said != NULL && strcmp(w->said, line) == 0)
+    if (text_is(w->said, line))
         return;
-    free(w->said);
-    w->said = xstrdup(line);
+    replace_copy(&w->said, line);
     fprintf(w->to, "%s\n", line);
     fflush(w->to);
 }

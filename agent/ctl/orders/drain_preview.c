@@ -64,7 +64,6 @@ static size_t count_own_moves(const json_t *preview)
 
 static void print_sum(FILE *to, const json_t *preview)
 {
-    char text[TEXT_SIZE];
     const json_t *wakes = json_object_get(preview, "wakes");
     size_t moves = count_own_moves(preview),
            others = json_array_size(json_object_get(preview, "moves")) - moves,
@@ -76,7 +75,7 @@ static void print_sum(FILE *to, const json_t *preview)
                 others == 1 ? "" : "s");
     if (moves > 0)
         fprintf(to, "%zu can move, in about %s; %zu cannot%s\n", moves,
-                text_ms(number_at(preview, "ms"), text), blocked, blocked > 0 ? ":" : "");
+                MS_TEXT(number_at(preview, "ms")), blocked, blocked > 0 ? ":" : "");
     else if (blocked > 0)
         fprintf(to, "%zu cannot move:\n", blocked);
     else if (json_array_size(json_object_get(preview, "moving")) == 0)

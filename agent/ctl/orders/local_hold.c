@@ -89,10 +89,8 @@ static void add_attribute(struct buf *b, const char *name, const char *value)
 
 int local_hold_set(const char *vm, msec until, const char *reason, struct err *err)
 {
-    char time[TIME_TEXT_SIZE];
     _cleanup_(buf_done) struct buf element = {0};
-    time_format(until, time);
-    buf_addf(&element, "<hold until='%s'", time);
+    buf_addf(&element, "<hold until='%s'", TIME_TEXT(until));
     if (reason != NULL) {
         _cleanup_(freep) char *label = text_label(reason, REASON_MAX);
         add_attribute(&element, "reason", label);
@@ -121,15 +119,13 @@ static unsigned long last_image_index(const char *definition)
 
 int local_hold_ignore_overlays(const char *vm, msec until, struct err *err)
 {
-    char time[TIME_TEXT_SIZE];
     _cleanup_(freep) char *definition = NULL;
     if (read_definition(vm, &definition, err) < 0)
         return -(int)err->code;
     if (!is_running(definition))
         return err_set(err, ERR_CONFLICT,
                        "VM %s is shut off, so its overlays do not count as a backup", vm);
-    time_format(until, time);
-    _cleanup_(freep) char *element =
-        xasprintf("<ignore until='%s' last_index='%lu'/>", time, last_image_index(definition));
+    _cleanup_(freep) char *element = xasprintf("<ignore until='%s' last_index='%lu'/>",
+                                               TIME_TEXT(until), last_image_index(definition));
     return write_metadata(vm, LOCAL_OVERLAYS_URI, "--live", element, err);
 }

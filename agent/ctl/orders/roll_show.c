@@ -15,7 +15,6 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
                                                   {.name = "HOSTS", .wrap = true},
                                                   {.name = "MOVES", .right = true},
                                                   {.name = "DRAIN", .right = true}};
-    char text[TEXT_SIZE];
     size_t hosts = 0;
     const json_t *waves = json_object_get(forecast, "waves");
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
@@ -23,17 +22,17 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
         _cleanup_(freep) char *names = json_join(json_object_get(one, "hosts"), ", ");
         hosts += json_array_size(json_object_get(one, "hosts"));
         table_line(t);
-        table_set(t, 0, text_number((int64_t)i + 1, text));
+        table_set(t, 0, NUMBER_TEXT((int64_t)i + 1));
         table_set(t, 1, names);
-        table_set(t, 2, text_number(number_at(one, "moves"), text));
-        table_set(t, 3, text_ms(number_at(one, "ms"), text));
+        table_set(t, 2, NUMBER_TEXT(number_at(one, "moves")));
+        table_set(t, 3, MS_TEXT(number_at(one, "ms")));
     }
     table_print(t, to);
     fprintf(to,
             "%zu hosts, %lld VMs, %lld moves: about %s for the migrations, plus %zu times the "
             "program's run time\n",
             hosts, (long long)number_at(forecast, "vms"), (long long)number_at(forecast, "moves"),
-            text_ms(number_at(forecast, "ms"), text), json_array_size(waves));
+            MS_TEXT(number_at(forecast, "ms")), json_array_size(waves));
     JSON_EACH (one, json_object_get(forecast, "stopped")) {
         bool is_saved = has_text(one, "fallback", "suspend");
         fprintf(to, "VM %s will be %s on %s, and is not started again: %s\n",

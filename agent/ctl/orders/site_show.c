@@ -136,7 +136,6 @@ static void add_exceptions(const json_t *doc, json_t *sentences)
 
 static void add_report_sentences(const json_t *doc, json_t *sentences)
 {
-    char mib[TEXT_SIZE], duration[TEXT_SIZE];
     const json_t *f = json_object_get(doc, "signed_forecast");
     json_array_append_new(sentences, json_string("Predictions are in brackets."));
     add_exceptions(doc, sentences);
@@ -151,8 +150,8 @@ static void add_report_sentences(const json_t *doc, json_t *sentences)
             sentences,
             json_sprintf("The forecast at the time of signing was %lld VM%s and %s in %s.",
                          (long long)number_at(f, "vms"), number_at(f, "vms") == 1 ? "" : "s",
-                         text_mib(number_at(f, "mib"), mib),
-                         text_ms(sat_mul(number_at(f, "seconds"), 1000), duration)));
+                         MIB_TEXT(number_at(f, "mib")),
+                         MS_TEXT(sat_mul(number_at(f, "seconds"), 1000))));
     json_array_append_new(sentences,
                           json_sprintf("VMs still in %s: %lld.", text_or(doc, "site", "?"),
                                        (long long)number_at(doc, "vms_left")));
@@ -164,7 +163,6 @@ static void add_report_sentences(const json_t *doc, json_t *sentences)
 
 static json_t *summary(const json_t *doc)
 {
-    char duration[TEXT_SIZE];
     _cleanup_json_ json_t *mib = figure(doc, "mib"), *ms = figure(doc, "ms"),
                           *downtime = figure(doc, "downtime_ms");
     size_t waves = json_array_size(json_object_get(doc, "waves"));
@@ -181,7 +179,7 @@ static json_t *summary(const json_t *doc)
     else if (waves > 0)
         json_array_append_new(
             sentences, json_sprintf("If the drain starts now, it ends in about %s, at %.16s UTC.",
-                                    text_ms(time_at(doc, "ends_at") - time_at(doc, "at"), duration),
+                                    MS_TEXT(time_at(doc, "ends_at") - time_at(doc, "at")),
                                     text_or(doc, "ends_at", "?")));
     json_array_append_new(sentences, link_sentence(doc));
     JSON_EACH (mapping, json_object_get(doc, "mappings"))

@@ -148,9 +148,7 @@ static int read_query(struct place_args *a, struct arena *strings, struct err *e
         return err_set(err, ERR_INVALID, "--terraform: standard input is not a JSON object");
     json_object_foreach(query, key, value)
     {
-        size_t i = 0;
-        while (i < ARRAY_SIZE(keys) && strcmp(keys[i].key, key) != 0)
-            i++;
+        size_t i = INDEX_BY_TEXT(keys, ARRAY_SIZE(keys), .key, key);
         if (i == ARRAY_SIZE(keys))
             return err_set(err, ERR_INVALID,
                            "the query has an unknown key \"%.64s\"; use name, vcpus, memory_mib, "

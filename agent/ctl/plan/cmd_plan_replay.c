@@ -144,8 +144,7 @@ static int run_again(const struct run *r, char **ret_digest, enum likeness *ret,
         if (likeness < *ret)
             continue;
         *ret = likeness;
-        free(*ret_digest);
-        *ret_digest = xstrdup(text_or(doc, "digest", ""));
+        replace_copy(ret_digest, text_or(doc, "digest", ""));
     }
     return 0;
 }

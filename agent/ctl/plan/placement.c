@@ -145,9 +145,8 @@ void placement_print_hosts(const json_t *answer, bool all, FILE *to)
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
     for (size_t i = 0; i < MIN(json_array_size(ranking), most); i++, shown++) {
         const json_t *row = json_array_get(ranking, i);
-        char number[TEXT_SIZE];
         table_line(t);
-        table_set(t, COLUMN_RANK, text_number((int64_t)i + 1, number));
+        table_set(t, COLUMN_RANK, NUMBER_TEXT((int64_t)i + 1));
         table_set(t, COLUMN_HOST, text_or(row, "host", ""));
         set_percent(t, COLUMN_CPU, row, "cpu_percent");
         set_percent(t, COLUMN_MEMORY, row, "memory_percent");

@@ -4,7 +4,7 @@
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define RULE_VMS_SHOWN 5
 
@@ -66,9 +66,8 @@ static void print_refused(FILE *to, const json_t *r)
     const char *vm = text_at(r, "vm"), *host = text_at(r, "host");
     const char *relax = text_or(r, "relax.text", "");
     struct buf line = {0};
-    buf_addf(&line, "    %s%s%s%s%s: %s", vm != NULL ? vm : "",
-             vm != NULL && host != NULL ? " -> " : "", host != NULL ? host : "",
-             vm != NULL || host != NULL ? "  " : "", text_or(r, "code", "?"),
+    buf_addf(&line, "    %s%s%s%s%s: %s", or_empty(vm), vm != NULL && host != NULL ? " -> " : "",
+             or_empty(host), vm != NULL || host != NULL ? "  " : "", text_or(r, "code", "?"),
              text_or(r, "message", ""));
     if (relax[0] != '\0')
         buf_addf(&line, " (%s)", relax);

@@ -10,10 +10,7 @@ bool plan_has_ended(const char *state)
 {
     static const char *const ended[] = {"SUCCEEDED",   "PARTIAL",    "FAILED",  "CANCELLED",
                                         "ROLLED_BACK", "SUPERSEDED", "EXPIRED", "REJECTED"};
-    for (size_t i = 0; i < ARRAY_SIZE(ended); i++)
-        if (strcmp(state, ended[i]) == 0)
-            return true;
-    return false;
+    return texts_contain_n(ended, ARRAY_SIZE(ended), state);
 }
 
 /* ---- one action ---- */
@@ -34,7 +31,6 @@ char *plan_files_text(const json_t *action)
 {
     size_t i;
     const json_t *file;
-    char size[TEXT_SIZE];
     int64_t mib = 0;
     _cleanup_(buf_done) struct buf deleted = {0};
     json_array_foreach(json_object_get(action, "files"), i, file)
@@ -47,24 +43,23 @@ char *plan_files_text(const json_t *action)
         return xstrdup("");
     bool is_incremental = has_text(action, "parameters.copy_storage", "incremental");
     return xasprintf("copies %s%s of disk data, then deletes %s on %s",
-                     is_incremental ? "up to " : "", text_mib(mib, size),
+                     is_incremental ? "up to " : "", MIB_TEXT(mib),
                      deleted.len > 0 ? deleted.data : "no file", text_or(action, "from", "?"));
 }
 
 static void add_progress(struct buf *b, const json_t *progress)
 {
-    char size[TEXT_SIZE], eta[TEXT_SIZE];
     int64_t percent = number_at(progress, "percent");
     if (percent != QUANTITY_UNKNOWN)
         buf_addf(b, "  %lld %%", (long long)percent);
     if (number_at(progress, "remaining_mib") != QUANTITY_UNKNOWN)
-        buf_addf(b, "  %s", text_mib(number_at(progress, "remaining_mib"), size));
+        buf_addf(b, "  %s", MIB_TEXT(number_at(progress, "remaining_mib")));
     if (number_at(progress, "eta_ms") != QUANTITY_UNKNOWN)
-        buf_addf(b, ", ~%s", text_ms(number_at(progress, "eta_ms"), eta));
+        buf_addf(b, ", ~%s", MS_TEXT(number_at(progress, "eta_ms")));
     if (number_at(progress, "remaining_mib") != QUANTITY_UNKNOWN)
         buf_adds(b, " left");
     if (milli_at(progress, "dirty_mib_s") > 0)
-        buf_addf(b, "  dirty %s MiB/s", text_milli(milli_at(progress, "dirty_mib_s"), size));
+        buf_addf(b, "  dirty %s MiB/s", MILLI_TEXT(milli_at(progress, "dirty_mib_s")));
     if (text_at(progress, "phase") != NULL)
         buf_addf(b, "  %s", text_at(progress, "phase"));
 }
@@ -78,11 +73,10 @@ const char *plan_failure_code(const json_t *result)
 
 static void add_measured(struct buf *b, const json_t *result)
 {
-    char text[TEXT_SIZE];
     if (number_at(result, "duration_ms") != QUANTITY_UNKNOWN)
-        buf_addf(b, "  %s", text_ms(number_at(result, "duration_ms"), text));
+        buf_addf(b, "  %s", MS_TEXT(number_at(result, "duration_ms")));
     if (number_at(result, "downtime_ms") != QUANTITY_UNKNOWN)
-        buf_addf(b, "  downtime %s", text_ms(number_at(result, "downtime_ms"), text));
+        buf_addf(b, "  downtime %s", MS_TEXT(number_at(result, "downtime_ms")));
     if (plan_failure_code(result) != NULL)
         buf_addf(b, "  %s: %s", plan_failure_code(result), text_of(result, "message"));
     else if (text_at(result, "code") != NULL)
@@ -122,16 +116,16 @@ enum { MOVE_VM, MOVE_WAY, MOVE_SIZE, MOVE_TIME, MOVE_PAUSE, MOVE_STATE, MOVE_REA
 
 static void set_predictions(struct table *t, const json_t *action)
 {
-    char text[TEXT_SIZE], cell[TEXT_SPAN_SIZE + 16], span[TEXT_SPAN_SIZE];
+    char cell[TEXT_SPAN_SIZE + 16], span[TEXT_SPAN_SIZE];
     int64_t mib = number_at(action, "estimate.mib"), ms = number_at(action, "estimate.ms"),
             pause = number_at(action, "estimate.downtime_ms"),
             deadline = number_at(action, "parameters.deadline_s");
     if (mib > 0)
-        table_set(t, MOVE_SIZE, text_mib(mib, text));
+        table_set(t, MOVE_SIZE, MIB_TEXT(mib));
     snprintf(cell, sizeof cell, "%s%s", ms > 0 ? "~" : "", text_span(ms, deadline, span));
     if (ms > 0 || deadline > 0)
         table_set(t, MOVE_TIME, cell);
-    snprintf(cell, sizeof cell, "downtime ~%s", text_ms(pause, text));
+    snprintf(cell, sizeof cell, "downtime ~%s", MS_TEXT(pause));
     if (pause > 0)
         table_set(t, MOVE_PAUSE, cell);
 }
@@ -362,7 +356,6 @@ static void view_sum(FILE *to, const json_t *doc)
     const json_t *step;
     const char *word = "move";
     int64_t mib = 0;
-    char size[TEXT_SIZE], time[TEXT_SIZE];
     json_array_foreach(json_at(doc, "body.steps"), i, step)
     {
         JSON_EACH (action, json_object_get(step, "actions")) {
@@ -375,9 +368,9 @@ static void view_sum(FILE *to, const json_t *doc)
     fprintf(to, "\n%zu %s%s in %zu step%s", moves, word, moves == 1 ? "" : "s", i,
             i == 1 ? "" : "s");
     if (mib > 0)
-        fprintf(to, ", %s", text_mib(mib, size));
+        fprintf(to, ", %s", MIB_TEXT(mib));
     if (span > 0)
-        fprintf(to, ", ~%s", text_ms(span, time));
+        fprintf(to, ", ~%s", MS_TEXT(span));
     size_t refused = count_left_behind(doc);
     if (refused > 0)
         fprintf(to, "; %zu not moved", refused);

@@ -42,9 +42,7 @@ static void rewrite_done(struct rewrite *x)
 {
     for (int i = 0; i < N_LISTS; i++) {
         buf_done(&x->lists[i]);
-        for (size_t k = 0; k < x->names[i].n; k++)
-            free(x->names[i].items[k]);
-        free(x->names[i].items);
+        texts_free(x->names[i].items, x->names[i].n);
     }
     for (size_t i = 0; i < x->n_members; i++) {
         free(x->members[i].key);
@@ -71,16 +69,12 @@ static bool is_in(const struct plan_names *list, const char *name)
 
 static bool has_name(const struct names *x, const char *name)
 {
-    for (size_t i = 0; i < x->n; i++)
-        if (strcmp(x->items[i], name) == 0)
-            return true;
-    return false;
+    return texts_contain_n(x->items, x->n, name);
 }
 
 static void keep_name(struct names *x, const char *name)
 {
-    ARRAY_RESERVE(x->items, x->cap, x->n + 1);
-    x->items[x->n++] = xstrdup(name != NULL ? name : "");
+    ARRAY_APPEND(x->items, x->n, x->cap, xstrdup(or_empty(name)));
 }
 
 /* "no host "hv9"; did you mean "hv8"?" for the first of the list that is not there. */
@@ -173,8 +167,8 @@ static int keep_member(struct rewrite *x, const char *key, const struct jnode *v
     int rc = jnode_canon(v, &b, err);
     if (rc < 0)
         return rc;
-    ARRAY_RESERVE(x->members, x->cap_members, x->n_members + 1);
-    x->members[x->n_members++] = (struct member){.key = xstrdup(key), .text = buf_take(&b)};
+    ARRAY_APPEND(x->members, x->n_members, x->cap_members,
+                 (struct member){.key = xstrdup(key), .text = buf_take(&b)});
     return 0;
 }
 
@@ -275,9 +269,8 @@ static void compose(struct rewrite *x, struct buf *out)
         if (!x->ended[i])
             continue;
         buf_adds(&x->lists[i], x->lists[i].len == 0 ? "[]" : "]");
-        ARRAY_RESERVE(x->members, x->cap_members, x->n_members + 1);
-        x->members[x->n_members++] =
-            (struct member){.key = xstrdup(list_keys[i]), .text = buf_take(&x->lists[i])};
+        ARRAY_APPEND(x->members, x->n_members, x->cap_members,
+                     (struct member){.key = xstrdup(list_keys[i]), .text = buf_take(&x->lists[i])});
     }
     if (x->n_members > 0)
         qsort(x->members, x->n_members, sizeof *x->members, by_member);

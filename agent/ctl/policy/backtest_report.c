@@ -27,9 +27,7 @@ static const char *host_name(const struct replay *r, int host)
 
 static json_t *time_json(msec at)
 {
-    char text[TIME_TEXT_SIZE];
-    time_format(at, text);
-    return json_string(text);
+    return json_string(TIME_TEXT(at));
 }
 
 /* The highest CPU demand on any host, and the mean over time of the busiest host's demand. */

@@ -8,6 +8,7 @@
 #include "agent/ctl/policy/backtest.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 #include "tls/pki/file.h"
 
 #define SAMPLES_MAX ((size_t)64 << 10) /* of a PlanetLab file; the real ones have about 1 KiB */
@@ -26,9 +27,7 @@ struct names {
 
 static void names_done(struct names *names)
 {
-    for (size_t i = 0; i < names->n; i++)
-        free(names->items[i]);
-    free(names->items);
+    texts_free(names->items, names->n);
 }
 
 /* Files of the folder, those that end so, in the byte order of their names. */
@@ -150,7 +149,7 @@ static int backtest(const struct backtest_options *o, struct err *err)
 static int one_of(const struct cli *cli, const char *option, const char *text, const char *yes,
                   const char *no, bool *ret)
 {
-    *ret = text != NULL && strcmp(text, yes) == 0;
+    *ret = text_is(text, yes);
     return *ret || text == NULL || strcmp(text, no) == 0
                ? 0
                : cli_usage(cli, "%s \"%.20s\" is not known; use %s or %s", option, text, no, yes);

@@ -187,7 +187,6 @@ static void print_answers(const json_t *doc)
 {
     size_t i;
     const json_t *a;
-    char score[TEXT_SIZE];
     const char *before = "";
     struct table *t = table_new(answer_columns, ARRAY_SIZE(answer_columns), false);
     json_array_foreach(json_object_get(doc, "answers"), i, a)
@@ -196,12 +195,11 @@ static void print_answers(const json_t *doc)
         const char *relax = text_at(a, "relax");
         _cleanup_(freep) char *by = who(a), *why = NULL;
         why = xasprintf("%s%s%s%s", text_of(a, code != NULL ? "message" : "reason"),
-                        relax != NULL ? " (" : "", relax != NULL ? relax : "",
-                        relax != NULL ? ")" : "");
+                        relax != NULL ? " (" : "", or_empty(relax), relax != NULL ? ")" : "");
         table_line(t);
         table_set(t, 0, strcmp(host, before) != 0 ? host : "");
         table_set(t, 1, by);
-        table_set(t, 2, code != NULL ? code : text_milli(milli_at(a, "score"), score));
+        table_set(t, 2, code != NULL ? code : MILLI_TEXT(milli_at(a, "score")));
         table_set(t, 3, why);
         before = host;
     }

@@ -101,12 +101,10 @@ static int audit_part(struct bundle *b, const char *plan, struct err *err)
 
 static void form_move(FILE *f, const json_t *move)
 {
-    char took[TEXT_SIZE], pause[TEXT_SIZE], copied[TEXT_SIZE];
     fprintf(f, "- %s from %s to %s: %s, took %s, downtime %s, copied %s\n",
             text_or(move, "vm", "?"), text_or(move, "from", "?"), text_to(move, "?"),
-            text_or(move, "state", "?"), text_ms(number_at(move, "duration_ms"), took),
-            text_ms(number_at(move, "downtime_ms"), pause),
-            text_mib(number_at(move, "transferred_mib"), copied));
+            text_or(move, "state", "?"), MS_TEXT(number_at(move, "duration_ms")),
+            MS_TEXT(number_at(move, "downtime_ms")), MIB_TEXT(number_at(move, "transferred_mib")));
     if (text_at(move, "code") != NULL)
         fprintf(f, "  - error: %s: %s\n", text_at(move, "code"), text_or(move, "message", ""));
     if (text_at(move, "evidence") != NULL)
@@ -133,8 +131,7 @@ static void add_moment(struct moments *m, const json_t *o, const char *key, cons
     va_start(ap, fmt);
     vsnprintf(what, sizeof what, fmt, ap);
     va_end(ap);
-    ARRAY_RESERVE(m->items, m->cap, m->n + 1);
-    m->items[m->n++] = xasprintf("%s: %s", text_at(o, key), what);
+    ARRAY_APPEND(m->items, m->n, m->cap, xasprintf("%s: %s", text_at(o, key), what));
 }
 
 /* Times are written alike, so that their order is that of the lines. */

@@ -74,10 +74,10 @@ static struct host *host_of(struct month_hosts *m, const char *name)
     if (place != NULL)
         return &m->hosts[json_integer_value(place)];
     json_object_set_new(m->places, name, json_integer((json_int_t)m->n));
-    ARRAY_RESERVE(m->hosts, m->cap, m->n + 1);
-    struct host *h = &m->hosts[m->n++];
-    *h = (struct host){
-        .name = xstrdup(name), .curve_watts = QUANTITY_UNKNOWN, .least_watts = QUANTITY_UNKNOWN};
+    struct host *h = ARRAY_APPEND(m->hosts, m->n, m->cap,
+                                  (struct host){.name = xstrdup(name),
+                                                .curve_watts = QUANTITY_UNKNOWN,
+                                                .least_watts = QUANTITY_UNKNOWN});
     for (size_t i = 0; i < MONTH_DAYS_MAX; i++)
         h->days[i].cpu_celsius = h->days[i].inlet_celsius = QUANTITY_UNKNOWN;
     return h;
@@ -87,8 +87,7 @@ static void note(struct host *h, msec at, enum sign sign)
 {
     if (at < 0)
         return;
-    ARRAY_RESERVE(h->moments, h->cap, h->n + 1);
-    h->moments[h->n++] = (struct moment){at, sign};
+    ARRAY_APPEND(h->moments, h->n, h->cap, (struct moment){at, sign});
 }
 
 static void note_heat(struct day *day, milli *highest, milli celsius, milli limit)
@@ -137,8 +136,7 @@ void month_hosts_bound(struct month_hosts *m, msec at, int hosts)
 {
     if (!month_has(&m->month, at))
         return;
-    ARRAY_RESERVE(m->bounds, m->cap_bounds, m->n_bounds + 1);
-    m->bounds[m->n_bounds++] = (struct bound){at, hosts};
+    ARRAY_APPEND(m->bounds, m->n_bounds, m->cap_bounds, (struct bound){at, hosts});
 }
 
 void month_hosts_plan(struct month_hosts *m, const json_t *report)

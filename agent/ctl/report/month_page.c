@@ -84,7 +84,6 @@ static void put_sums(FILE *to, const json_t *doc)
 
 static void put_reasons(FILE *to, const json_t *reasons)
 {
-    char a[TEXT_SIZE];
     fputs("<h2>Moves by reason</h2>\n", to);
     if (json_array_size(reasons) == 0) {
         fputs("<p>No VM moved.</p>\n", to);
@@ -97,8 +96,8 @@ static void put_reasons(FILE *to, const json_t *reasons)
         fputs("<tr>", to);
         page_cell(to, text_or(r, "class", "?"));
         page_cell(to, text_or(r, "policy", "requested by a user"));
-        page_figure(to, text_number(number_at(r, "moves"), a), "");
-        page_figure(to, text_number(number_at(r, "moves") - number_at(r, "succeeded"), a), "");
+        page_figure(to, NUMBER_TEXT(number_at(r, "moves")), "");
+        page_figure(to, NUMBER_TEXT(number_at(r, "moves") - number_at(r, "succeeded")), "");
         put_bar(to, number_at(r, "moves"), number_at(json_array_get(reasons, 0), "moves"));
         fputs("</tr>\n", to);
     }
@@ -107,7 +106,6 @@ static void put_reasons(FILE *to, const json_t *reasons)
 
 static void put_causes(FILE *to, const json_t *causes)
 {
-    char a[TEXT_SIZE];
     fputs("<h2>Failures and their causes</h2>\n", to);
     if (json_array_size(causes) == 0) {
         fputs("<p>Nothing failed.</p>\n", to);
@@ -122,7 +120,7 @@ static void put_causes(FILE *to, const json_t *causes)
                       text_of(c, "last.message"));
         fputs("<tr>", to);
         page_cell(to, text_or(c, "kind", "?"));
-        page_figure(to, text_number(number_at(c, "moves"), a), "");
+        page_figure(to, NUMBER_TEXT(number_at(c, "moves")), "");
         page_cell(to, text_of(c, "cause"));
         page_cell(to, text_of(c, "remedy"));
         fputs("<td><small>", to);

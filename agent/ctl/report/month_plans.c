@@ -20,8 +20,7 @@ static void add(struct figures *f, int64_t value)
 {
     if (value == QUANTITY_UNKNOWN)
         return;
-    ARRAY_RESERVE(f->items, f->cap, f->n + 1);
-    f->items[f->n++] = value;
+    ARRAY_APPEND(f->items, f->n, f->cap, value);
 }
 
 static json_t *median(struct figures *f)

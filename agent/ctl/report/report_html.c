@@ -34,18 +34,17 @@ static const char *when(const json_t *o, const char *key, const char *none, char
 
 static void put_sums(FILE *to, const json_t *totals)
 {
-    char a[TEXT_SIZE], b[TEXT_SIZE];
     _cleanup_(freep) char *moved =
         xasprintf("%lld of %lld", (long long)MAX(number_at(totals, "succeeded"), 0),
                   (long long)MAX(number_at(totals, "actions"), 0));
     fputs("<dl class=\"sums\">\n", to);
     page_sum(to, "done", moved, "");
-    page_sum(to, "took", text_ms(number_at(totals, "duration_ms"), a),
-             text_ms(number_at(totals, "predicted.duration_ms"), b));
-    page_sum(to, "longest downtime", text_ms(number_at(totals, "downtime_max_ms"), a),
-             text_ms(number_at(totals, "predicted.downtime_max_ms"), b));
-    page_sum(to, "copied", text_mib(number_at(totals, "transferred_mib"), a),
-             text_mib(number_at(totals, "predicted.transferred_mib"), b));
+    page_sum(to, "took", MS_TEXT(number_at(totals, "duration_ms")),
+             MS_TEXT(number_at(totals, "predicted.duration_ms")));
+    page_sum(to, "longest downtime", MS_TEXT(number_at(totals, "downtime_max_ms")),
+             MS_TEXT(number_at(totals, "predicted.downtime_max_ms")));
+    page_sum(to, "copied", MIB_TEXT(number_at(totals, "transferred_mib")),
+             MIB_TEXT(number_at(totals, "predicted.transferred_mib")));
     fputs("</dl>\n<p><small>Predicted values are in parentheses.</small></p>\n", to);
 }
 
@@ -142,7 +141,7 @@ static void put_failure(FILE *to, const json_t *move)
 
 static void put_move(FILE *to, const json_t *report, const json_t *move)
 {
-    char a[TEXT_SIZE], b[TEXT_SIZE], span[TEXT_SPAN_SIZE];
+    char span[TEXT_SPAN_SIZE];
     bool told = text_at(move, "code") != NULL;
     fputs(told ? "<tr class=\"told\">" : "<tr>", to);
     page_cell(to, text_or(move, "vm", "?"));
@@ -151,12 +150,12 @@ static void put_move(FILE *to, const json_t *report, const json_t *move)
     page_state(to, "td", text_or(move, "state", "?"));
     put_bar(to, report, move);
     page_figure(
-        to, text_ms(number_at(move, "duration_ms"), a),
+        to, MS_TEXT(number_at(move, "duration_ms")),
         text_span(number_at(move, "predicted.duration_ms"), number_at(move, "deadline_s"), span));
-    page_figure(to, text_ms(number_at(move, "downtime_ms"), a),
-                text_ms(number_at(move, "predicted.downtime_ms"), b));
-    page_figure(to, text_mib(number_at(move, "transferred_mib"), a),
-                text_mib(number_at(move, "predicted.transferred_mib"), b));
+    page_figure(to, MS_TEXT(number_at(move, "downtime_ms")),
+                MS_TEXT(number_at(move, "predicted.downtime_ms")));
+    page_figure(to, MIB_TEXT(number_at(move, "transferred_mib")),
+                MIB_TEXT(number_at(move, "predicted.transferred_mib")));
     page_cell(to, text_or(move, "approvers", "-"));
     page_cell(to, text_or(move, "reason", ""));
     fputs("</tr>\n", to);

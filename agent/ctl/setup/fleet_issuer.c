@@ -28,10 +28,7 @@ static bool needs_new_certificates(const struct fleet *f, const struct fleet_hos
 
 static struct fleet_host *host_named(const struct fleet *f, const char *name)
 {
-    for (size_t i = 0; i < f->n; i++)
-        if (strcmp(f->hosts[i].name, name) == 0)
-            return &f->hosts[i];
-    return NULL;
+    return FIND_BY_TEXT(f->hosts, f->n, name, name);
 }
 
 /* The host that is an issuer already. Otherwise the first host, if all hosts are new or if the

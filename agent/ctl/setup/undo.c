@@ -142,13 +142,11 @@ int undo_ports(struct undo *u, json_t *change, struct err *err)
 static bool digest_of(const char *path, char ret[HASH_HEX_SIZE])
 {
     _cleanup_(freep) char *text = NULL;
-    uint8_t hash[HASH_SIZE];
     struct err err;
     size_t len;
     if (file_read(path, FILE_MAX, &text, &len, &err) < 0)
         return false;
-    hash_sha256(text, len, hash);
-    hash_hex(hash, ret);
+    hash_sha256_hex(text, len, ret);
     return true;
 }
 

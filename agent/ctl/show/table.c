@@ -87,7 +87,6 @@ void table_set_state(struct table *t, size_t column, const char *state)
 
 static char *format_value(const struct table_column *c, const json_t *row, const char *path)
 {
-    char text[TEXT_SIZE];
     struct timespec now;
     const json_t *value = json_at(row, path);
     const char *absent = c->absent != NULL ? c->absent : "-";
@@ -96,18 +95,17 @@ static char *format_value(const struct table_column *c, const json_t *row, const
         return json_array_size(value) > 0 ? json_join(value, ", ") : xstrdup(absent);
     case CELL_AGO:
         clock_gettime(CLOCK_REALTIME, &now);
-        return xstrdup(
-            text_ago(time_at(row, path), now.tv_sec * 1000 + now.tv_nsec / 1000000, text));
+        return xstrdup(AGO_TEXT(time_at(row, path), now.tv_sec * 1000 + now.tv_nsec / 1000000));
     case CELL_NUMBER:
-        return xstrdup(text_number(number_at(row, path), text));
+        return xstrdup(NUMBER_TEXT(number_at(row, path)));
     case CELL_COUNT:
         return xasprintf("%zu", json_array_size(value));
     case CELL_MILLI:
-        return xstrdup(text_milli(milli_at(row, path), text));
+        return xstrdup(MILLI_TEXT(milli_at(row, path)));
     case CELL_MIB:
-        return xstrdup(text_mib(number_at(row, path), text));
+        return xstrdup(MIB_TEXT(number_at(row, path)));
     case CELL_MS:
-        return xstrdup(text_ms(number_at(row, path), text));
+        return xstrdup(MS_TEXT(number_at(row, path)));
     case CELL_TEXT:
     case CELL_STATE:
         break;

@@ -192,11 +192,10 @@ const char *text_ms(int64_t ms, char ret[TEXT_SIZE])
 
 const char *text_span(int64_t ms, int64_t deadline_s, char ret[TEXT_SPAN_SIZE])
 {
-    char expected[TEXT_SIZE], most[TEXT_SIZE];
     bool limited = deadline_s != QUANTITY_UNKNOWN && deadline_s > 0;
-    snprintf(ret, TEXT_SPAN_SIZE, "%s%s%s%s", ms > 0 || !limited ? text_ms(ms, expected) : "",
+    snprintf(ret, TEXT_SPAN_SIZE, "%s%s%s%s", ms > 0 || !limited ? MS_TEXT(ms) : "",
              ms > 0 && limited ? ", " : "", limited ? "at most " : "",
-             limited ? text_ms(sat_mul(deadline_s, 1000), most) : "");
+             limited ? MS_TEXT(sat_mul(deadline_s, 1000)) : "");
     return ret;
 }
 
@@ -228,10 +227,9 @@ const char *text_age(msec age, char ret[TEXT_SIZE])
 
 const char *text_ago(msec at, msec now, char ret[TEXT_SIZE])
 {
-    char span[TEXT_SIZE];
     if (at == QUANTITY_UNKNOWN)
         return unknown(ret);
-    snprintf(ret, TEXT_SIZE, "%s ago", text_age(sat_sub(now, at), span));
+    snprintf(ret, TEXT_SIZE, "%s ago", AGE_TEXT(sat_sub(now, at)));
     return ret;
 }
 

@@ -78,7 +78,6 @@ static void put_move(FILE *to, const struct survey *s, const json_t *move)
 /* all: as in survey_policy.h. */
 static void put_moves(FILE *to, const struct survey *s, const json_t *all)
 {
-    char text[TEXT_SIZE];
     const json_t *moves = json_object_get(all, "moves");
     size_t n = json_array_size(moves);
     if (n == 0) {
@@ -93,7 +92,7 @@ static void put_moves(FILE *to, const struct survey *s, const json_t *all)
             "the next step.</p>\n"
             "<ol class=\"moves\">\n",
             n <= MOVES_UNFOLDED ? " open" : "", n, n == 1 ? "" : "s",
-            text_ms(number_at(all, "ms"), text));
+            MS_TEXT(number_at(all, "ms")));
     JSON_EACH (one, moves)
         put_move(to, s, one);
     fputs("</ol></details>\n", to);
@@ -106,7 +105,6 @@ static void put_balance(FILE *to, const struct survey *s)
 
 static void put_night(FILE *to, const struct survey *s)
 {
-    char text[TEXT_SIZE];
     const json_t *night = json_object_get(s->advice, "night"), *hosts = json_at(night, "hosts");
     if (json_array_size(hosts) == 0) {
         _cleanup_(freep) char *why = survey_no_standby(s->advice);
@@ -122,7 +120,7 @@ static void put_night(FILE *to, const struct survey *s)
             "night</strong>. "
             "The estimate assumes %d hours at the current load, and that a host in standby saves "
             "its idle power",
-            (long long)watts, text_milli(watts * SURVEY_NIGHT_HOURS, text), SURVEY_NIGHT_HOURS);
+            (long long)watts, MILLI_TEXT(watts * SURVEY_NIGHT_HOURS), SURVEY_NIGHT_HOURS);
     if (json_is_true(json_at(night, "assumed")))
         fprintf(to, " (%d&nbsp;W if not measured)", SURVEY_IDLE_WATTS);
     _cleanup_(freep) char *hours = survey_night_hours(night);

@@ -219,12 +219,11 @@ static void put_loss(FILE *to, const struct survey *s, const json_t *host)
 
 static void put_works(FILE *to, const json_t *host)
 {
-    char text[TEXT_SIZE];
     const json_t *stays = json_at(host, "works.stays");
     long long moves = number_at(host, "works.moves");
     if (moves > 0)
         fprintf(to, "%lld move%s, %s", moves, moves == 1 ? "" : "s",
-                text_ms(number_at(host, "works.ms"), text));
+                MS_TEXT(number_at(host, "works.ms")));
     else
         fputs("no moves", to);
     if (json_array_size(stays) > 0) {

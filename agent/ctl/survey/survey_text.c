@@ -59,7 +59,6 @@ const json_t *survey_stuck(const json_t *advice, const char *host, const char *v
 
 char *survey_loss(const json_t *advice, const json_t *host)
 {
-    char text[TEXT_SIZE];
     const json_t *vms = json_at(host, "loss.vms");
     size_t n = json_array_size(vms);
     if (n == 0)
@@ -73,8 +72,7 @@ char *survey_loss(const json_t *advice, const json_t *host)
     else if (number_at(host, "local_vms") > 0)
         why = "some disks are on the failed host";
     return xasprintf("%s (%s) cannot restart on another host: %s", names,
-                     text_mib(number_at(host, "loss.missing_mib"), text),
-                     text_or(stuck, "message", why));
+                     MIB_TEXT(number_at(host, "loss.missing_mib")), text_or(stuck, "message", why));
 }
 
 int64_t survey_percent(milli part, milli whole)
@@ -130,7 +128,6 @@ static void say_heat(const json_t *hosts, json_t *to)
 {
     const json_t *hottest = NULL;
     size_t silent = 0;
-    char text[TEXT_SIZE];
     JSON_EACH (host, hosts) {
         milli now = milli_at(host, "cpu_celsius");
         silent += now == QUANTITY_UNKNOWN;
@@ -143,10 +140,10 @@ static void say_heat(const json_t *hosts, json_t *to)
             hottest != NULL && milli_at(host, "cpu_celsius") == milli_at(hottest, "cpu_celsius");
     if (equal > 1 && equal == json_array_size(hosts))
         say(to, xasprintf("All hosts report a CPU temperature of %s °C.",
-                          text_milli(milli_at(hottest, "cpu_celsius"), text)));
+                          MILLI_TEXT(milli_at(hottest, "cpu_celsius"))));
     else if (hottest != NULL)
         say(to, xasprintf("Hottest: %s, %s °C.%s", text_or(hottest, "name", "?"),
-                          text_milli(milli_at(hottest, "cpu_celsius"), text),
+                          MILLI_TEXT(milli_at(hottest, "cpu_celsius")),
                           silent > 0 ? " Some hosts report no temperature." : ""));
     else
         say(to, xstrdup("No host reports its temperature."));
@@ -204,13 +201,13 @@ static const char *about(int64_t ms, char ret[TEXT_SIZE])
 
 static void say_storage(const json_t *storage, json_t *to)
 {
-    char size[TEXT_SIZE], time[TEXT_SIZE];
+    char time[TEXT_SIZE];
     int64_t copies = number_at(storage, "copies.vms"),
             unlocked = number_at(storage, "unlocked.vms");
     if (copies > 0)
         say(to, xasprintf("%lld %s with a disk copy of %s in about %s.", (long long)copies,
                           copies == 1 ? "VM moves" : "VMs move",
-                          text_mib(number_at(storage, "copies.mib"), size),
+                          MIB_TEXT(number_at(storage, "copies.mib")),
                           about(number_at(storage, "copies.ms"), time)));
     if (unlocked > 0)
         say(to, xasprintf("%lld %s on shared disks that no lock guards, such as Ceph RBD images.",
@@ -247,14 +244,12 @@ char *survey_no_standby(const json_t *advice)
 
 char *survey_night_hours(const json_t *night)
 {
-    char kwh[TEXT_SIZE];
     int64_t wakes = number_at(night, "wake_ups");
     return xasprintf("A night of %d hours saves %lld of at most %lld host hours and %s kWh, with "
                      "up to %lld wake-up%s.",
                      SURVEY_NIGHT_HOURS, (long long)number_at(night, "host_hours"),
                      (long long)MAX(number_at(night, "bound"), wakes) * SURVEY_NIGHT_HOURS,
-                     text_milli(milli_at(night, "kwh"), kwh), (long long)wakes,
-                     plural((size_t)wakes));
+                     MILLI_TEXT(milli_at(night, "kwh")), (long long)wakes, plural((size_t)wakes));
 }
 
 static void say_night(const json_t *advice, json_t *to)

@@ -166,16 +166,16 @@ static bool is_halved(const struct programme *p, size_t way)
 
 static void forecast(FILE *to, const struct programme *p, const json_t *vm)
 {
-    char words[WAY_SIZE], a[TEXT_SIZE], b[TEXT_SIZE];
+    char words[WAY_SIZE];
     _cleanup_(buf_done) struct buf line = {0};
     buf_addf(&line, "%s (%s) will migrate %zu time%s from %s to", text_or(vm, "name", "?"),
-             text_mib(number_at(vm, "memory_mib"), a), trials_of(p), trials_of(p) == 1 ? "" : "s",
+             MIB_TEXT(number_at(vm, "memory_mib")), trials_of(p), trials_of(p) == 1 ? "" : "s",
              text_or(vm, "host", "?"));
     for (size_t i = 0; i < p->n_hosts; i++)
         buf_addf(&line, "%s %s", i > 0 ? " or" : "", p->hosts[i]);
     text_tidy(line.data);
     fprintf(to, "%s and back, within %s; each trial is limited to %s:\n", line.data,
-            text_ms(p->for_s * 1000, a), text_ms(p->deadline_s * 1000, b));
+            MS_TEXT(p->for_s * 1000), MS_TEXT(p->deadline_s * 1000));
     for (size_t i = 0; i < p->n_ways; i++) {
         way_write(&p->ways[i], words);
         fprintf(to, "  %s\n", is_halved(p, i) ? "half the bandwidth of the first" : words);
@@ -215,16 +215,14 @@ static void catch_signals(void)
 
 static void say_trial(const json_t *raw)
 {
-    char a[TEXT_SIZE], b[TEXT_SIZE], c[TEXT_SIZE];
     _cleanup_json_ json_t *trial = json_deep_copy(raw);
     text_tidy_json(&trial);
     if (strcmp(text_or(trial, "state", ""), "SUCCEEDED") != 0)
         fprintf(stderr, "  %s: %s\n", text_or(trial, "state", "?"), text_or(trial, "message", ""));
     else
         fprintf(stderr, "  %s, downtime %s, copied %s; migrating back (%s)\n",
-                text_ms(number_at(trial, "duration_ms"), a),
-                text_ms(number_at(trial, "downtime_ms"), b),
-                text_mib(number_at(trial, "transferred_mib"), c),
+                MS_TEXT(number_at(trial, "duration_ms")), MS_TEXT(number_at(trial, "downtime_ms")),
+                MIB_TEXT(number_at(trial, "transferred_mib")),
                 SHELL("skein plan rollback %s", text_at(trial, "plan")));
 }
 

@@ -19,10 +19,7 @@ static const struct goal goals[] = {
 
 const struct goal *goal_find(const char *word)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(goals); i++)
-        if (strcmp(goals[i].word, word) == 0)
-            return &goals[i];
-    return NULL;
+    return FIND_BY_TEXT(goals, ARRAY_SIZE(goals), word, word);
 }
 
 static int64_t figure_of(const json_t *trial, const char *key)

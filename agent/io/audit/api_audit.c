@@ -242,8 +242,7 @@ static void on_verified(uv_async_t *async)
 
 static void verify(struct api_audit *a, uint64_t token)
 {
-    ARRAY_RESERVE(a->verifying, a->cap_verifying, a->n_verifying + 1);
-    a->verifying[a->n_verifying++] = token;
+    ARRAY_APPEND(a->verifying, a->n_verifying, a->cap_verifying, token);
     verify_next(a);
 }
 

@@ -5,7 +5,7 @@
 
 #include "agent/io/consensus/consensus.h"
 #include "proto/base/log.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 #include "tls/signed/voucher.h"
 
 #define ROUND_MS 4000  /* a round's patience with voters that do not answer */
@@ -14,7 +14,7 @@
 #define TRIES 4
 #define KEY_CHECKPOINT "checkpoint"
 
-static int load(struct notary *n, msec wall, struct err *err)
+static int load(struct notary *n, msec wall _unused_, struct err *err)
 {
     const char *dir = n->conf.tls_directory;
     _cleanup_(freep) char *crt = xasprintf("%s/host.pem", dir),
@@ -24,7 +24,6 @@ static int load(struct notary *n, msec wall, struct err *err)
     struct identity *identity = NULL;
     struct anchor *machines = NULL;
     int rc = identity_load(crt, key, NULL, NULL, &identity, err);
-    (void)wall;
     if (rc < 0)
         return rc;
     rc = anchor_load(root, crl, &machines, err);
@@ -121,8 +120,7 @@ void notary_voters(struct notary *n, const char *const *voters, size_t n_voters)
     n->cosigned = 0;
     if (!n->active)
         return;
-    free(n->text);
-    n->text = xstrdup(n->bare);
+    replace_copy(&n->text, n->bare);
 }
 
 int notary_vouch(const struct notary *n, const uint8_t group[HASH_SIZE], msec wall, uint8_t **ret,
@@ -334,8 +332,7 @@ void notary_fresh(struct notary *n, struct moment now, notary_done_cb cb, void *
         cb(arg, NULL, n->latest);
         return;
     }
-    ARRAY_RESERVE(n->waiters, n->cap_waiters, n->n_waiters + 1);
-    n->waiters[n->n_waiters++] = (struct waiter){cb, arg};
+    ARRAY_APPEND(n->waiters, n->n_waiters, n->cap_waiters, (struct waiter){cb, arg});
     notary_tick(n, now);
 }
 

@@ -4,7 +4,8 @@
 
 #include "agent/io/audit/notary_priv.h"
 #include "proto/base/log.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
+#include "proto/codec.h"
 
 #define HOSTS_MAX 10000
 #define VALUE_SIZE (8 + HASH_SIZE) /* size, big endian, and root */
@@ -17,9 +18,7 @@ void witness_done(struct witness *w)
 
 static struct seen *add_seen(struct witness *w, const char *host)
 {
-    ARRAY_RESERVE(w->items, w->cap, w->n + 1);
-    struct seen *seen = &w->items[w->n++];
-    *seen = (struct seen){0};
+    struct seen *seen = ARRAY_APPEND(w->items, w->n, w->cap, (struct seen){0});
     snprintf(seen->host, sizeof seen->host, "%s", host);
     return seen;
 }
@@ -62,14 +61,11 @@ static void refuse(struct notary *n, const char *to, uint64_t size, const struct
                    const struct err *err)
 {
     Skein__CosignAnswer a = SKEIN__COSIGN_ANSWER__INIT;
-    a.has_size = 1;
-    a.size = size;
+    CODEC_SET(&a, size, size);
     a.code = (char *)err_name(err->code);
     a.message = (char *)err->msg;
-    if (seen != NULL) {
-        a.has_known_size = 1;
-        a.known_size = seen->size;
-    }
+    if (seen != NULL)
+        CODEC_SET(&a, known_size, seen->size);
     answer(n, to, &a);
 }
 
@@ -168,10 +164,7 @@ static void remember(struct notary *n, struct moment now, struct seen *seen,
 
 static bool votes(const struct notary *n)
 {
-    for (size_t i = 0; i < n->conf.n_voters; i++)
-        if (strcmp(n->conf.voters[i], n->conf.host) == 0)
-            return true;
-    return false;
+    return texts_contain_n(n->conf.voters, n->conf.n_voters, n->conf.host);
 }
 
 void witness_ask(struct notary *n, struct moment now, const char *from, const Skein__CosignAsk *ask)

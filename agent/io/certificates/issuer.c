@@ -231,10 +231,8 @@ void issuer_join(struct issuer *s, struct moment now, uint64_t from, const char 
 static bool is_there(const struct issuer *s, const char *host)
 {
     const struct config *c = s->conf.config;
-    for (size_t i = 0; i < c->n_raft_voters; i++)
-        if (strcmp(c->raft_voters[i], host) == 0)
-            return true;
-    return s->conf.known(s->conf.arg, host);
+    return texts_contain_n(c->raft_voters, c->n_raft_voters, host) ||
+           s->conf.known(s->conf.arg, host);
 }
 
 /* A planner may say that a token was spent which was taken back, or used by others: where this

@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "proto/base/texts.h"
 #include "tls/authority/ask.h"
 #include "tls/pki/file.h"
 
@@ -24,8 +25,8 @@ const char *issuer_address(const struct config *c, size_t i)
     const char *from = c->issuer_from[i];
     size_t n = strlen(c->host);
     if (strncasecmp(from, c->host, n) != 0 || from[n] != ':' || c->issuer_listen == NULL ||
-        c->issuer_listen[0] == '\0' || strncmp(c->issuer_listen, "0.0.0.0:", 8) == 0 ||
-        strncmp(c->issuer_listen, "[::]:", 5) == 0)
+        c->issuer_listen[0] == '\0' || starts_with(c->issuer_listen, "0.0.0.0:") ||
+        starts_with(c->issuer_listen, "[::]:"))
         return from;
     return c->issuer_listen;
 }
@@ -65,9 +66,7 @@ static void work_run(void *arg)
 static void work_free(void *arg)
 {
     struct work *w = arg;
-    for (size_t i = 0; i < w->n; i++)
-        free(w->addresses[i]);
-    free(w->addresses);
+    texts_free(w->addresses, w->n);
     free(w->directory);
     free(w->cluster);
     free(w);

@@ -31,7 +31,7 @@ static int check_one_of(const char *key, const char *value, const char *const *c
     _cleanup_(buf_done) struct buf all = {0};
     for (const char *const *choice = choices; *choice != NULL; choice++) {
         buf_addf(&all, "%s%s", all.len > 0 ? ", " : "", *choice);
-        if (value[0] != '\0' && strncmp(*choice, value, strlen(value)) == 0)
+        if (value[0] != '\0' && starts_with(*choice, value))
             near = *choice;
     }
     if (near == NULL)
@@ -116,7 +116,7 @@ static int check_firewall(const struct config *c, const char *path, struct err *
 {
     if (strcmp(c->firewall, "off") == 0)
         return 0;
-    if (strncmp(c->hypervisor, "libvirt:", 8) != 0)
+    if (!starts_with(c->hypervisor, "libvirt:"))
         return err_set(err, ERR_INVALID,
                        "%s: firewall: must be \"off\" unless the hypervisor is libvirt", path);
     if (c->migration_address[0] != '\0' && !address_is_ip(c->migration_address))
@@ -131,8 +131,7 @@ static int check_firewall(const struct config *c, const char *path, struct err *
 static int check_mesh_listen(const struct config *c, const char *path, struct err *err)
 {
     int rc = check_address("mesh.listen", c->mesh_listen, path, err);
-    bool any =
-        strncmp(c->mesh_listen, "0.0.0.0:", 8) == 0 || strncmp(c->mesh_listen, "[::]:", 5) == 0;
+    bool any = starts_with(c->mesh_listen, "0.0.0.0:") || starts_with(c->mesh_listen, "[::]:");
     if (rc == 0 && any)
         return err_set(err, ERR_INVALID,
                        "%s: mesh.listen: \"%s\" is a wildcard address; specify the address at "
@@ -246,7 +245,7 @@ static int check_manager(const struct config *c, const char *path, struct err *e
     int rc;
     if (c->manager_kind[0] == '\0') {
         bool meant = c->manager_credentials[0] != '\0' || c->n_manager_holders > 0 ||
-                     strncmp(c->hypervisor, "kubevirt:", 9) == 0;
+                     starts_with(c->hypervisor, "kubevirt:");
         return meant ? err_set(err, ERR_INVALID, "%s: manager.kind is missing", path) : 0;
     }
     if (manager_kind_find(c->manager_kind, &kind, err) < 0)

@@ -189,8 +189,7 @@ static int unknown_key(const config_setting_t *s, const char *group, const char 
     names[n] = NULL;
     const char *near = nearest_word(name, names);
     return here(err, s, path, "%s%s%s: unknown key%s%s%s", group, group[0] != '\0' ? "." : "", name,
-                near != NULL ? "; did you mean \"" : "", near != NULL ? near : "",
-                near != NULL ? "\"?" : "");
+                near != NULL ? "; did you mean \"" : "", or_empty(near), near != NULL ? "\"?" : "");
 }
 
 static int read_strings(const struct key *key, const config_setting_t *s, const char *path,
@@ -430,19 +429,14 @@ static void forget_own_seed(struct config *c)
 
 static bool holds_credentials(const struct config *c)
 {
-    for (size_t i = 0; i < c->n_manager_holders; i++)
-        if (strcmp(c->manager_holders[i], c->host) == 0)
-            return true;
-    return false;
+    return texts_contain_n(c->manager_holders, c->n_manager_holders, c->host);
 }
 
 /* A holder that others ask never sleeps. Where none is named, each host is its own. */
 static void settle_holders(struct config *c)
 {
-    if (holds_credentials(c)) {
-        free(c->power_standby);
-        c->power_standby = xstrdup("never");
-    }
+    if (holds_credentials(c))
+        replace_copy(&c->power_standby, "never");
     if (c->manager_kind[0] == '\0' || c->n_manager_holders > 0)
         return;
     c->manager_holders = xrealloc(c->manager_holders, 1, sizeof *c->manager_holders);
@@ -515,7 +509,7 @@ void config_free(struct config *c)
 
 bool config_drives_libvirt(const struct config *c)
 {
-    return strncmp(c->hypervisor, "libvirt:", 8) == 0 && c->n_manager_holders == 0;
+    return starts_with(c->hypervisor, "libvirt:") && c->n_manager_holders == 0;
 }
 
 int config_open_manager(const struct config *c, struct manager_driver **ret, struct err *err)

@@ -72,8 +72,7 @@ struct effective {
 
 static void *own(struct effective *e, void *memory)
 {
-    ARRAY_RESERVE(e->owned, e->cap_owned, e->n_owned + 1);
-    e->owned[e->n_owned++] = memory;
+    ARRAY_APPEND(e->owned, e->n_owned, e->cap_owned, memory);
     return memory;
 }
 

@@ -503,8 +503,7 @@ static int hear_ended(struct voter_groups *c, const char *from, const uint8_t *b
     int rc = m != NULL && m->kind_case == SKEIN__RAFT_MESSAGE__KIND_ENDED
                  ? voter_history_unpack(m->ended.data, m->ended.len, &said, err)
                  : err_set(err, ERR_INVALID, "raft message does not belong to a known voter group");
-    if (m != NULL)
-        skein__raft_message__free_unpacked(m, NULL);
+    skein__raft_message__free_unpacked(m, NULL);
     if (rc < 0)
         return rc;
     if (said->groups[said->n_groups - 1]->number < c->group.number && may_say(c))

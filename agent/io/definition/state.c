@@ -4,14 +4,13 @@
 
 #include "agent/io/definition/xml_priv.h"
 #include "proto/base/hash.h"
+#include "proto/base/texts.h"
 
 #define FILTER_DEPTH_MAX 64 /* bounds the recursion; libvirt itself rejects cycles */
 
 void state_strings_done(struct state_strings *list)
 {
-    for (size_t i = 0; i < list->n; i++)
-        free(list->items[i]);
-    free(list->items);
+    texts_free(list->items, list->n);
     *list = (struct state_strings){0};
 }
 
@@ -77,7 +76,7 @@ int state_snapshot_files(const char *snapshot, struct state_strings *files, stru
 
 static void hash_text(struct hash_run *h, const char *text)
 {
-    hash_more(h, text != NULL ? text : "", text != NULL ? strlen(text) + 1 : 1);
+    hash_more(h, or_empty(text), text != NULL ? strlen(text) + 1 : 1);
 }
 
 /* Hashes an element without the white space between its children. */

@@ -28,7 +28,7 @@ static char *network_source(node_t source)
     if (protocol == NULL)
         return NULL;
     size_t first = name != NULL ? strcspn(name, "/") : 0;
-    return xasprintf("%s:%.*s", protocol, (int)first, name != NULL ? name : "");
+    return xasprintf("%s:%.*s", protocol, (int)first, or_empty(name));
 }
 
 static void read_disk_source(struct domain_disk *disk, node_t n)
@@ -235,7 +235,7 @@ static int read_identity(Skein__VmDetail *vm, node_t root, struct err *err)
 {
     vm->uuid = xml_clean_content(xml_child(root, "uuid"));
     _xml_text_ name = xml_content(xml_child(root, "name"));
-    vm->name = name != NULL && name[0] != '\0' ? text_label(name, CODEC_NAME_MAX) : NULL;
+    vm->name = is_nonempty(name) ? text_label(name, CODEC_NAME_MAX) : NULL;
     if (vm->uuid == NULL || !uuid_is_valid(vm->uuid))
         return err_set(err, ERR_INVALID, "domain: no valid <uuid>");
     if (vm->name == NULL)
@@ -318,20 +318,15 @@ int domain_xml_parse(const char *text, struct domain_xml *ret, struct err *err)
 
 void domain_xml_done(struct domain_xml *d)
 {
-    if (d->vm != NULL)
-        skein__vm_detail__free_unpacked(d->vm, NULL);
+    skein__vm_detail__free_unpacked(d->vm, NULL);
     for (size_t i = 0; i < d->n_disks; i++)
         disk_done(&d->disks[i]);
     free(d->disks);
-    for (size_t i = 0; i < d->n_answers; i++)
-        free(d->answers[i]);
-    free(d->answers);
+    texts_free(d->answers, d->n_answers);
     for (size_t i = 0; i < d->n_later; i++)
         free(d->later[i]);
     free(d->later);
-    for (size_t i = 0; i < d->n_doubted; i++)
-        free(d->doubted[i]);
-    free(d->doubted);
+    texts_free(d->doubted, d->n_doubted);
     for (size_t i = 0; i < d->n_folders; i++)
         free(d->folders[i]);
     free(d->folders);

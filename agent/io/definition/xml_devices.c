@@ -42,11 +42,9 @@ void xml_add_device(Skein__VmDetail *vm, bool migratable, const char *type, cons
     if (vm->n_devices >= XML_ITEMS_MAX)
         return;
     vm->devices = xrealloc(vm->devices, vm->n_devices + 1, sizeof *vm->devices);
-    Skein__Device *device = vm->devices[vm->n_devices++] = xmalloc(sizeof *device);
-    skein__device__init(device);
+    Skein__Device *device = vm->devices[vm->n_devices++] = codec_new(&skein__device__descriptor);
     device->type = what != NULL ? xasprintf("%s-%s", type, what) : xstrdup(type);
-    device->has_migratable = 1;
-    device->migratable = migratable;
+    CODEC_SET(device, migratable, migratable);
 }
 
 /* ---- devices of the host ---- */

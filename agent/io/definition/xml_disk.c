@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/io/definition/xml_priv.h"
+#include "proto/base/texts.h"
 
 /* The settings of <disk> describe the guest's device, and stay when the source is replaced. */
 static const char *const disk_attributes[] = {"type", "device",   "model", "rawio",
@@ -200,10 +201,7 @@ void disk_chains_done(struct disk_chains *chains)
 
 const struct disk_chain *disk_chains_find(const struct disk_chains *chains, const char *target)
 {
-    for (size_t i = 0; i < chains->n; i++)
-        if (strcmp(chains->items[i].target, target) == 0)
-            return &chains->items[i];
-    return NULL;
+    return FIND_BY_TEXT(chains->items, chains->n, target, target);
 }
 
 const struct disk_chain *disk_chains_find_other_use(const struct disk_chains *chains,

@@ -30,8 +30,7 @@ static void warn(struct domain_xml *d, const char *element, const char *why)
         snprintf(d->warning + used, left, "; %s", problem);
     else if (sizeof more <= left)
         memcpy(d->warning + used, more, sizeof more);
-    free(d->vm->metadata_warning);
-    d->vm->metadata_warning = xstrdup(d->warning);
+    replace_copy(&d->vm->metadata_warning, d->warning);
 }
 
 /* Without the white space around it, and fit for messages. NULL stays NULL. To be freed. */
@@ -61,8 +60,7 @@ static void metadata_tag(struct domain_xml *d, node_t n)
         return;
     }
     vm->tags = xrealloc(vm->tags, vm->n_tags + 1, sizeof *vm->tags);
-    Skein__Tag *tag = vm->tags[vm->n_tags++] = xmalloc(sizeof *tag);
-    skein__tag__init(tag);
+    Skein__Tag *tag = vm->tags[vm->n_tags++] = codec_new(&skein__tag__descriptor);
     tag->key = TAKE_PTR(name);
     tag->value = xstrdup(value);
 }
@@ -97,8 +95,7 @@ static bool read_milliseconds(const char *text, uint64_t *ret)
 /* The owner wanted the VM held, so a hold that cannot be understood does not end. */
 static void hold_indefinitely(struct domain_xml *d, const char *element, const char *why)
 {
-    d->vm->has_hold_until_ms = 1;
-    d->vm->hold_until_ms = (uint64_t)TIME_MAX / 1000 * 1000;
+    CODEC_SET(d->vm, hold_until_ms, (uint64_t)TIME_MAX / 1000 * 1000);
     warn(d, element, why);
 }
 
@@ -112,8 +109,7 @@ static void metadata_hold(struct domain_xml *d, const char *text)
                           "corrected");
         return;
     }
-    d->vm->has_hold_until_ms = 1;
-    d->vm->hold_until_ms = MAX(d->vm->hold_until_ms, (uint64_t)MIN(at, TIME_MAX));
+    CODEC_SET(d->vm, hold_until_ms, MAX(d->vm->hold_until_ms, (uint64_t)MIN(at, TIME_MAX)));
 }
 
 static bool is_hold(const xmlChar *name)
@@ -136,7 +132,7 @@ static void metadata_element(struct domain_xml *d, node_t n)
 {
     Skein__VmDetail *vm = d->vm;
     _xml_text_ content = xml_content(n);
-    _cleanup_(freep) char *text = trimmed(content != NULL ? content : "");
+    _cleanup_(freep) char *text = trimmed(or_empty(content));
     uint64_t value;
     if (xml_is(n, "tag")) {
         metadata_tag(d, n);
@@ -177,7 +173,7 @@ static void read_hold_attributes(struct domain_xml *d, node_t n)
     for (const xmlAttr *a = n->properties; a != NULL; a = a->next) {
         _xml_text_ value = xml_content((node_t)a);
         if (is_hold(a->name))
-            metadata_hold(d, value != NULL ? value : "");
+            metadata_hold(d, or_empty(value));
     }
 }
 
@@ -201,7 +197,7 @@ static bool is_meant_for_skein(node_t n)
         return strcasestr((const char *)n->ns->href, "skein.dev") != NULL ||
                strcasecmp((const char *)n->ns->href, "skein") == 0;
     return xml_is(n, "vm") || xml_is(n, "skein") || xml_is(n, "tag") || is_hold(n->name) ||
-           strncmp((const char *)n->name, "skein:", 6) == 0;
+           starts_with((const char *)n->name, "skein:");
 }
 
 /* Returns NULL if n has the documented form. The name of the outer element does not matter. */

@@ -44,9 +44,7 @@ void net_xml_done(struct host_net *net)
 {
     free(net->name);
     free(net->virtualport);
-    for (size_t i = 0; i < net->n_portgroups; i++)
-        free(net->portgroups[i]);
-    free(net->portgroups);
+    texts_free(net->portgroups, net->n_portgroups);
     *net = (struct host_net){0};
 }
 

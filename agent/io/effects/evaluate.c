@@ -117,10 +117,7 @@ static struct version *find_version(struct evaluator *ev, const struct evaluatio
                                     char digest[HASH_HEX_SIZE])
 {
     settings_digest(e->source, e->source_len, digest);
-    for (size_t i = 0; i < VERSIONS; i++)
-        if (strcmp(ev->versions[i].digest, digest) == 0)
-            return &ev->versions[i];
-    return NULL;
+    return FIND_BY_TEXT(ev->versions, VERSIONS, digest, digest);
 }
 
 /* What the version says of itself; one that cannot say it fails later, among the patient. */
@@ -182,8 +179,7 @@ static void enqueue(struct lane *l, struct pending p)
             l->queue[i] = p;
             return;
         }
-    ARRAY_RESERVE(l->queue, l->cap, l->n + 1);
-    l->queue[l->n++] = p;
+    ARRAY_APPEND(l->queue, l->n, l->cap, p);
 }
 
 static void wake_lane(struct lane *l);
@@ -263,11 +259,9 @@ static void end_worker(struct lane *l)
     uv_close((uv_handle_t *)&l->poll, poll_closed);
 }
 
-static void on_readable(uv_poll_t *poll, int status, int events)
+static void on_readable(uv_poll_t *poll, int status _unused_, int events _unused_)
 {
     struct lane *l = poll->data;
-    (void)status;
-    (void)events;
     if (!uv_is_closing((uv_handle_t *)poll) && worker_read(l->worker) == WORKER_ENDED)
         end_worker(l);
 }

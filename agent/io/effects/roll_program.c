@@ -8,7 +8,7 @@
 
 #include "agent/io/base/command_run.h"
 #include "proto/base/fd.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 #include "tls/pki/file.h"
 
 #define ANSWER(name) SKEIN__ROLL_ANSWER__ANSWER_##name
@@ -66,8 +66,7 @@ static struct progress progress_of(const struct program *p)
     struct err none;
     file_read(p->conf->boot_id, SMALL, &now, NULL, &none);
     return (struct progress){.begun = then != NULL,
-                             .rebooted = then != NULL && then[0] != '\0' && now != NULL &&
-                                         strcmp(then, now) != 0,
+                             .rebooted = is_nonempty(then) && now != NULL && strcmp(then, now) != 0,
                              .status = status != NULL ? (int)strtol(status, NULL, 10) : -1};
 }
 
@@ -199,8 +198,8 @@ static bool goes_down(const struct roll_program_conf *conf)
     return conf->systemd &&
            (file_exists("/run/systemd/shutdown/scheduled") ||
             command_run(argv, NULL, PATIENCE_MS, said, sizeof said, &status, &err) < 0 ||
-            (strncmp(said, "running", 7) != 0 && strncmp(said, "degraded", 8) != 0 &&
-             strncmp(said, "starting", 8) != 0));
+            (!starts_with(said, "running") && !starts_with(said, "degraded") &&
+             !starts_with(said, "starting")));
 }
 
 /* Of the whole roll: what a failed try has broken is not as it was before. */

@@ -355,8 +355,7 @@ char **device_list(const char *sysfs, size_t *ret_n)
         device_identify(sysfs, e->d_name, &d);
         if (!d.shared || d.id[0] == '\0')
             continue;
-        ARRAY_RESERVE(ids, cap, n + 1);
-        ids[n++] = xstrdup(d.id);
+        ARRAY_APPEND(ids, n, cap, xstrdup(d.id));
     }
     if (n > 1)
         qsort(ids, n, sizeof *ids, compare_texts);

@@ -10,7 +10,7 @@
 #include "planner/core/constraints/needs.h"
 #include "proto/base/clock.h"
 #include "proto/base/hash.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define BLOCK ((off_t)1 << 20)
 #define SMALL_FILE (16 * BLOCK) /* read in the caller's thread, in about 50 ms */
@@ -91,10 +91,7 @@ static bool is_pending(const struct entry *e)
 
 static struct entry *find_entry(const char *path)
 {
-    for (size_t i = 0; i < n_entries; i++)
-        if (strcmp(entries[i].path, path) == 0)
-            return &entries[i];
-    return NULL;
+    return FIND_BY_TEXT(entries, n_entries, path, path);
 }
 
 static struct entry *add_entry(const char *path)

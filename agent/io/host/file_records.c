@@ -184,10 +184,7 @@ static int save(struct err *err)
 
 static struct file_record *find_record(const char *path)
 {
-    for (size_t i = 0; i < n_records; i++)
-        if (strcmp(records[i].path, path) == 0)
-            return &records[i];
-    return NULL;
+    return FIND_BY_TEXT(records, n_records, path, path);
 }
 
 void file_records_open(const char *directory)

@@ -237,8 +237,7 @@ Skein__DiskFile *files_describe(const char *path)
     if (lstat(path, &st) < 0 && errno == ENOENT)
         return NULL;
     image_read(path, NULL, IMAGE_BLANK, &image);
-    Skein__DiskFile *file = xmalloc(sizeof *file);
-    skein__disk_file__init(file);
+    Skein__DiskFile *file = codec_new(&skein__disk_file__descriptor);
     file->path = xstrdup(path);
     file->format = xstrdup(image.format);
     file->has_capacity_bytes = file->has_allocated_mib = file->has_encrypted = file->has_blank = 1;

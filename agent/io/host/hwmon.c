@@ -23,9 +23,7 @@ static uint64_t signature;
 
 void sensor_list_add(struct sensor_list *list, const struct sensor *sensor)
 {
-    ARRAY_RESERVE(list->items, list->cap, list->n + 1);
-    struct sensor *s = &list->items[list->n++];
-    *s = *sensor;
+    struct sensor *s = ARRAY_APPEND(list->items, list->n, list->cap, *sensor);
     s->chip = xstrdup(sensor->chip);
     s->label = xstrdup(sensor->label);
 }

@@ -9,7 +9,7 @@
 #include "agent/io/host/probe.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define MOUNTS_MAX 64
 #define PROBE_INTERVAL 5000 /* ms between two probes of a healthy mount */
@@ -66,10 +66,7 @@ static bool is_hung(const struct mount *m)
 
 static struct mount *find_mount(const char *target)
 {
-    for (size_t i = 0; i < MOUNTS_MAX; i++)
-        if (strcmp(table[i].target, target) == 0)
-            return &table[i];
-    return NULL;
+    return FIND_BY_TEXT(table, MOUNTS_MAX, target, target);
 }
 
 static void poll_mount(struct mount *m)

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define FILE_MAX (256u << 10) /* /proc/self/mounts of a busy container host is far smaller */
 
@@ -132,10 +132,7 @@ static bool type_is_shared(const char *type)
         "fuse.quobyte",
         "acfs",
     };
-    for (size_t i = 0; i < ARRAY_SIZE(shared); i++)
-        if (strcmp(type, shared[i]) == 0)
-            return true;
-    return false;
+    return texts_contain_n(shared, ARRAY_SIZE(shared), type);
 }
 
 /* A field of a mounts line, its octal escapes undone, up to size; returns where it ends. */

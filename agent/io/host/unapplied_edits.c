@@ -53,10 +53,8 @@ static char *summarize(const struct unapplied_edit *edit)
 
 int unapplied_edits_store(const char *state_dir, const struct unapplied_edit *edit, struct err *err)
 {
-    uint8_t hash[HASH_SIZE];
     char hex[HASH_HEX_SIZE];
-    hash_domain("skein.edit/1", edit->edited, strlen(edit->edited), hash);
-    hash_hex(hash, hex);
+    hash_domain_hex("skein.edit/1", edit->edited, strlen(edit->edited), hex);
     _cleanup_(freep) char *directory = xasprintf("%s/" DIRECTORY, state_dir);
     _cleanup_(freep) char *path = xasprintf("%s/%.8s-%.8s.xml", directory, edit->uuid, hex);
     _cleanup_(freep) char *summary = summarize(edit);

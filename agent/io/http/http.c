@@ -139,20 +139,17 @@ static void on_timer(uv_timer_t *timer)
     run(timer->data);
 }
 
-static void on_poll(uv_poll_t *poll, int status, int events)
+static void on_poll(uv_poll_t *poll, int status _unused_, int events _unused_)
 {
-    (void)status;
-    (void)events;
     run(poll->data);
 }
 
 /* ---- a request comes in ---- */
 
-static enum MHD_Result add_argument(void *arg, enum MHD_ValueKind kind, const char *key,
+static enum MHD_Result add_argument(void *arg, enum MHD_ValueKind kind _unused_, const char *key,
                                     const char *value)
 {
     struct exchange *x = arg;
-    (void)kind;
     buf_addf(&x->query, "%s%s=%s", x->query.len > 0 ? "&" : "", key, value != NULL ? value : "");
     return MHD_YES;
 }
@@ -229,10 +226,9 @@ static void set_error(struct exchange *x, unsigned status, const char *code, con
 }
 
 /* MHD asks for more of a stream: what waits, or to be left alone until there is something. */
-static ssize_t give_more(void *arg, uint64_t at, char *to, size_t max)
+static ssize_t give_more(void *arg, uint64_t at _unused_, char *to, size_t max)
 {
     struct exchange *x = arg;
-    (void)at;
     if (x->answer.len > HTTP_BEHIND_MAX)
         return (ssize_t)MHD_CONTENT_READER_END_WITH_ERROR;
     if (x->answer.len == 0 && x->ended)
@@ -405,11 +401,9 @@ static enum MHD_Result handle(void *arg, struct MHD_Connection *connection, cons
     return x->answered && !x->suspended ? send_answer(x) : MHD_YES;
 }
 
-static void completed(void *arg, struct MHD_Connection *connection, void **state,
-                      enum MHD_RequestTerminationCode why)
+static void completed(void *arg _unused_, struct MHD_Connection *connection, void **state,
+                      enum MHD_RequestTerminationCode why _unused_)
 {
-    (void)arg;
-    (void)why;
     set_answers(connection, false);
     if (*state != NULL)
         exchange_free(*state);
@@ -515,10 +509,9 @@ void http_judge(struct http *http)
 
 /* ---- the doors ---- */
 
-static enum MHD_Result may_come(void *arg, const struct sockaddr *from, socklen_t len)
+static enum MHD_Result may_come(void *arg, const struct sockaddr *from, socklen_t len _unused_)
 {
     const struct door *door = arg;
-    (void)len;
     bool hosts = door == &door->http->doors[HTTP_HOSTS];
     return !hosts || connection_limit_admits(&door->crowd, from, HTTP_HOSTS_PER_NETWORK) ? MHD_YES
                                                                                          : MHD_NO;

@@ -3,6 +3,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include "proto/base/util.h"
+
 /* Headers that say where a request ends, and for whom it is. */
 struct framing {
     unsigned lengths, encodings, hosts;
@@ -10,11 +12,10 @@ struct framing {
     bool spaced;  /* "Transfer-Encoding :", which MHD takes for a header of another name */
 };
 
-static enum MHD_Result see_header(void *arg, enum MHD_ValueKind kind, const char *key,
+static enum MHD_Result see_header(void *arg, enum MHD_ValueKind kind _unused_, const char *key,
                                   const char *value)
 {
     struct framing *f = arg;
-    (void)kind;
     f->spaced = f->spaced || strpbrk(key, " \t") != NULL;
     f->lengths += strcasecmp(key, MHD_HTTP_HEADER_CONTENT_LENGTH) == 0;
     f->hosts += strcasecmp(key, MHD_HTTP_HEADER_HOST) == 0;
@@ -41,10 +42,8 @@ bool http_path_is_plain(const char *path)
     return path[n] == '\0' && n <= 1024;
 }
 
-size_t http_unescape(void *arg, struct MHD_Connection *connection, char *text)
+size_t http_unescape(void *arg _unused_, struct MHD_Connection *connection _unused_, char *text)
 {
-    (void)arg;
-    (void)connection;
     size_t len = MHD_http_unescape(text);
     for (size_t i = 0; i < len; i++)
         if (text[i] == '\0')

@@ -44,8 +44,7 @@ static Skein__FenceDevice *add_device(Skein__FenceReport *report, size_t *cap, c
     device->host = xstrdup(host);
     device->has_version = 1;
     device->version = version;
-    ARRAY_RESERVE(report->devices, *cap, report->n_devices + 1);
-    report->devices[report->n_devices++] = device;
+    ARRAY_APPEND(report->devices, report->n_devices, *cap, device);
     return device;
 }
 
@@ -85,8 +84,7 @@ static Skein__FenceReport *list(const char *directory)
         *suffix = '\0';
         if (!fence_name_is_valid(host))
             continue;
-        ARRAY_RESERVE(hosts, cap_hosts, n + 1);
-        hosts[n++] = TAKE_PTR(host);
+        ARRAY_APPEND(hosts, n, cap_hosts, TAKE_PTR(host));
     }
     closedir(dir);
     if (n > 0)

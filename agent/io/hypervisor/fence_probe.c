@@ -75,10 +75,7 @@ static void advance(struct targets *t, size_t i)
 
 static bool any_is(const struct targets *t, enum target_state state)
 {
-    for (size_t i = 0; i < t->n; i++)
-        if (t->states[i] == state)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(t->states, t->n, state);
 }
 
 static void wait_for_libvirt(struct targets *t, msec timeout)

@@ -63,8 +63,7 @@ static int call_host(const struct sim *sim, const char *host, msec patience,
     int fd = frame_connect(sim->socket, err);
     if (fd < 0)
         return err_wrap(err, "the simulated world");
-    request->has_id = 1;
-    request->id = 1;
+    CODEC_SET(request, id, 1);
     request->host = (char *)(uintptr_t)host;
     int rc = frame_send(fd, &request->base, err);
     if (rc == 0)
@@ -81,8 +80,7 @@ static int call(const struct sim *sim, Skein__SimRequest *request, Skein__SimRep
 
 static void reply_drop(Skein__SimReply **p)
 {
-    if (*p != NULL)
-        skein__sim_reply__free_unpacked(*p, NULL);
+    skein__sim_reply__free_unpacked(*p, NULL);
 }
 
 #define _cleanup_reply_ _cleanup_(reply_drop)
@@ -289,11 +287,9 @@ static int sim_progress(struct hypervisor *hv, const char *uuid, struct hv_progr
 }
 
 /* Its migrations begin with the longest pause that is allowed: nothing is left to be raised. */
-static int sim_tune(struct hypervisor *hv, const struct hv_move *move, struct err *err)
+static int sim_tune(struct hypervisor *hv _unused_, const struct hv_move *move _unused_,
+                    struct err *err _unused_)
 {
-    (void)hv;
-    (void)move;
-    (void)err;
     return 0;
 }
 
@@ -383,8 +379,7 @@ static int sim_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_mo
     Skein__SimDiskRequest disk = SKEIN__SIM_DISK_REQUEST__INIT;
     Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
     fill_move(move, &m);
-    disk.has_verb = 1;
-    disk.verb = (Skein__SimDiskVerb)(kind - HV_DISK_LOOK);
+    CODEC_SET(&disk, verb, (Skein__SimDiskVerb)(kind - HV_DISK_LOOK));
     disk.move = &m;
     request.kind_case = SKEIN__SIM_REQUEST__KIND_DISK;
     request.disk = &disk;
@@ -403,18 +398,15 @@ static int sim_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_mo
 }
 
 /* Its migrations leave nothing behind that could go on. */
-static int sim_no_repair(struct hypervisor *hv, const char *uuid, struct err *err)
+static int sim_no_repair(struct hypervisor *hv _unused_, const char *uuid, struct err *err)
 {
-    (void)hv;
     return err_set(err, ERR_UNSUPPORTED, "the simulator cannot repair VM %s", uuid);
 }
 
 /* Its guests keep their definition wherever they are. */
-static int sim_autostart(struct hypervisor *hv, const char *uuid, struct err *err)
+static int sim_autostart(struct hypervisor *hv _unused_, const char *uuid _unused_,
+                         struct err *err _unused_)
 {
-    (void)hv;
-    (void)uuid;
-    (void)err;
     return 0;
 }
 
@@ -495,14 +487,12 @@ static void *watcher_main(void *arg)
 }
 
 /* A simulated VM has no XML: its VmDetail is its whole definition. */
-static int sim_definition(struct hypervisor *hv, const char *uuid, Skein__VmDefinition **ret,
-                          const char **ret_obstacle, struct err *err)
+static int sim_definition(struct hypervisor *hv _unused_, const char *uuid,
+                          Skein__VmDefinition **ret, const char **ret_obstacle,
+                          struct err *err _unused_)
 {
-    (void)hv;
-    (void)err;
     *ret_obstacle = NULL;
-    *ret = xmalloc(sizeof **ret);
-    skein__vm_definition__init(*ret);
+    *ret = codec_new(&skein__vm_definition__descriptor);
     char *xml = xasprintf("<domain type='test'>\n  <uuid>%s</uuid>\n</domain>", uuid);
     (*ret)->has_xml = 1;
     (*ret)->xml = (ProtobufCBinaryData){strlen(xml), (uint8_t *)xml};

@@ -181,8 +181,7 @@ static void have_it_kept(const struct notifier *n, const struct channel *c)
         return;
     Skein__Entry entry = SKEIN__ENTRY__INIT;
     size_t len;
-    entry.has_at_ms = 1;
-    entry.at_ms = (uint64_t)clock_wall();
+    CODEC_SET(&entry, at_ms, (uint64_t)clock_wall());
     entry.proposer = (char *)(uintptr_t)n->conf.host->host;
     entry.kind_case = SKEIN__ENTRY__KIND_TOLD;
     entry.told = (Skein__Told *)(uintptr_t)told;
@@ -316,7 +315,6 @@ struct notifier *notifier_open(const struct notifier_conf *conf)
     for (size_t i = 0; i < 2 * n_to; i++) {
         struct channel *c = &n->channels[i];
         struct err err;
-        uint8_t hash[HASH_SIZE];
         c->name = name_of(conf->settings, i % n_to);
         REQUIRE(receiver_parse(conf->settings->to[i % n_to], &c->receiver, &err) == 0);
         /* What is told of the planner's absence is not kept: its ids are of this life. */
@@ -324,8 +322,7 @@ struct notifier *notifier_open(const struct notifier_conf *conf)
             xasprintf("%s %llu %s", conf->host->cluster_uuid,
                       i < n_to ? 0ULL : (unsigned long long)conf->host->incarnation,
                       conf->settings->to[i % n_to]);
-        hash_domain("skein.receiver/1", name, strlen(name), hash);
-        hash_hex(hash, c->digest);
+        hash_domain_hex("skein.receiver/1", name, strlen(name), c->digest);
         c->ledger = i < n_to ? NULL : ledger_for(n, c, NULL);
     }
     uv_timer_init(conf->loop, &n->timer);

@@ -72,12 +72,9 @@ static void set_files(CURL *easy, const struct rest_request *request)
 
 #if HAVE_CURL_PREREQ
 /* Called when the connection stands, right before the request goes out. */
-static int on_connected(void *arg, char *to, char *from, int to_port, int from_port)
+static int on_connected(void *arg, char *to _unused_, char *from _unused_, int to_port _unused_,
+                        int from_port _unused_)
 {
-    (void)to;
-    (void)from;
-    (void)to_port;
-    (void)from_port;
     *(bool *)arg = true;
     return CURL_PREREQFUNC_OK;
 }

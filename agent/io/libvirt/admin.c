@@ -106,9 +106,8 @@ static int reload(virAdmConnectPtr conn, const struct revoked *revoked, struct e
     return rc;
 }
 
-static void keep_quiet(void *arg, virErrorPtr error)
+static void keep_quiet(void *arg _unused_, virErrorPtr error)
 {
-    (void)arg;
     (void)error; /* each failing call reports its own */
 }
 

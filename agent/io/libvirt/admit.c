@@ -201,7 +201,6 @@ int libvirt_admit(struct hypervisor *hv, const struct hv_move *move, const Skein
         rc = host_capability(call.conn, &cap, err);
     if (rc == 0)
         rc = admit(lv, call.conn, cap, move, vm, err);
-    if (cap != NULL)
-        skein__host_capability__free_unpacked(cap, NULL);
+    skein__host_capability__free_unpacked(cap, NULL);
     return rc;
 }

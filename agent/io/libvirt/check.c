@@ -189,9 +189,7 @@ int libvirt_copied_disks(virDomainPtr dom, const struct hv_move *move, struct li
 
 void libvirt_disks_done(struct libvirt_disks *d)
 {
-    for (size_t i = 0; i < d->n; i++)
-        free(d->targets[i]);
-    free(d->targets);
+    texts_free(d->targets, d->n);
 }
 
 static const char *job_label(const struct hv_seen *seen)

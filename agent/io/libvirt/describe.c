@@ -280,10 +280,7 @@ static bool is_asked(const char *type)
 {
     static const char *const types[] = {"hostdev-pci", "hostdev-mdev", "interface-hostdev",
                                         "interface-vdpa"};
-    for (size_t i = 0; i < ARRAY_SIZE(types); i++)
-        if (strcmp(types[i], type) == 0)
-            return true;
-    return false;
+    return texts_contain_n(types, ARRAY_SIZE(types), type);
 }
 
 #define VIRTIOFS_MOVES 11000000 /* libvirt's version: it moves those whose daemon hands over */
@@ -450,8 +447,7 @@ void subject_done(struct subject *s)
 {
     domain_xml_done(&s->d);
     host_pools_done(&s->pools);
-    if (s->host != NULL)
-        skein__host_capability__free_unpacked(s->host, NULL);
+    skein__host_capability__free_unpacked(s->host, NULL);
     forget(&s->start, &s->n_start);
     free(s->text);
     *s = (struct subject){0};

@@ -6,6 +6,8 @@
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "proto/base/texts.h"
+#include "proto/codec.h"
 
 #define SYSFS "/sys"
 #define DEVICES_PERIOD 600000 /* a device that took another's name is found by then */
@@ -74,12 +76,11 @@ void host_tell_devices(const struct domain_xml *d, Skein__VmDetail *vm)
         const struct domain_disk *disk = &d->disks[i];
         if (disk->device == NULL || disk->device->id[0] == '\0' || disk->target == NULL)
             continue;
-        Skein__BlockDisk *b = xmalloc(sizeof *b);
-        skein__block_disk__init(b);
+        Skein__BlockDisk *b = codec_new(&skein__block_disk__descriptor);
         b->target = xstrdup(disk->target);
-        b->path = disk->path != NULL ? xstrdup(disk->path) : NULL;
-        b->pool = disk->pool != NULL ? xstrdup(disk->pool) : NULL;
-        b->volume = disk->volume != NULL ? xstrdup(disk->volume) : NULL;
+        b->path = copy_or_null(disk->path);
+        b->pool = copy_or_null(disk->pool);
+        b->volume = copy_or_null(disk->volume);
         b->device = xstrdup(disk->device->id);
         b->has_sectors = b->has_shared = b->has_locked = 1;
         b->sectors = disk->device->sectors;
@@ -94,9 +95,7 @@ void host_tell_devices(const struct domain_xml *d, Skein__VmDetail *vm)
 
 void host_devices_done(struct host_devices *d)
 {
-    for (size_t i = 0; i < d->n; i++)
-        free(d->ids[i]);
-    free(d->ids);
+    texts_free(d->ids, d->n);
     *d = (struct host_devices){0};
 }
 
@@ -122,8 +121,7 @@ void host_add_devices(const struct host_devices *d, Skein__HostCapability *cap)
         return;
     cap->storage = xrealloc(cap->storage, cap->n_storage + d->n, sizeof *cap->storage);
     for (size_t i = 0; i < d->n; i++) {
-        Skein__Pool *p = cap->storage[cap->n_storage++] = xmalloc(sizeof *p);
-        skein__pool__init(p);
+        Skein__Pool *p = cap->storage[cap->n_storage++] = codec_new(&skein__pool__descriptor);
         p->name = xstrdup(d->ids[i]);
         p->has_shared = p->shared = 1;
     }
@@ -140,7 +138,7 @@ static bool find_here(virConnectPtr conn, const Skein__BlockDisk *disk, struct d
         _cleanup_(freep) char *path = host_volume_path(conn, disk->pool, disk->volume);
         return path != NULL && device_find(SYSFS, path, ret);
     }
-    return disk->path != NULL && strncmp(disk->path, "/dev/", 5) == 0 &&
+    return disk->path != NULL && starts_with(disk->path, "/dev/") &&
            strstr(disk->path, "/../") == NULL && device_find(SYSFS, disk->path, ret);
 }
 
@@ -150,7 +148,7 @@ int host_check_device(const Skein__BlockDisk *disk, const struct device *here, s
     const char *path = disk->path != NULL     ? disk->path
                        : disk->volume != NULL ? disk->volume
                                               : "no name";
-    const char *there = disk->device != NULL ? disk->device : "";
+    const char *there = or_empty(disk->device);
     bool same = here != NULL && here->id[0] != '\0' && strcmp(here->id, there) == 0;
     if (!disk->shared)
         return !same ? 0

@@ -11,6 +11,7 @@
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "proto/base/clock.h"
+#include "proto/codec.h"
 
 /* ---- pools ---- */
 
@@ -22,14 +23,12 @@ struct places {
 static void places_done(struct places *p)
 {
     host_pools_done(&p->pools);
-    if (p->cap != NULL)
-        skein__host_capability__free_unpacked(p->cap, NULL);
+    skein__host_capability__free_unpacked(p->cap, NULL);
 }
 
 static int places_read(virConnectPtr conn, struct places *ret, struct err *err)
 {
-    ret->cap = xmalloc(sizeof *ret->cap);
-    skein__host_capability__init(ret->cap);
+    ret->cap = codec_new(&skein__host_capability__descriptor);
     return host_storage(conn, NULL, ret->cap, &ret->pools, err);
 }
 

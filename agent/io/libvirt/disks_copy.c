@@ -240,8 +240,7 @@ struct copy {
 
 static void file_drop(Skein__DiskFile **file)
 {
-    if (*file != NULL)
-        skein__disk_file__free_unpacked(*file, NULL);
+    skein__disk_file__free_unpacked(*file, NULL);
 }
 
 struct copies {

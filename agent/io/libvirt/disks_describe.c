@@ -39,7 +39,7 @@ static bool read_header(const char *mounts, const struct disk_layer *layer, unsi
 {
     struct image_request r = {.flags = flags | (layer->encrypted ? IMAGE_LUKS : 0)};
     bool responds = true;
-    snprintf(r.format, sizeof r.format, "%s", layer->format != NULL ? layer->format : "");
+    snprintf(r.format, sizeof r.format, "%s", or_empty(layer->format));
     if (layer->path != NULL && strlen(layer->path) < sizeof r.path) {
         snprintf(r.path, sizeof r.path, "%s", layer->path);
         responds = mounts_call(mounts, r.path, run_image_read, &r, sizeof r);
@@ -51,7 +51,7 @@ static bool read_header(const char *mounts, const struct disk_layer *layer, unsi
 static bool has_layer(const struct disk_chain *chain, const char *path)
 {
     for (size_t i = 0; i < chain->n_layers; i++)
-        if (chain->layers[i].path != NULL && strcmp(chain->layers[i].path, path) == 0)
+        if (text_is(chain->layers[i].path, path))
             return true;
     return false;
 }
@@ -103,7 +103,7 @@ static char *read_checkpoints(virDomainPtr dom)
     for (int i = 0; i < n; i++) {
         _cleanup_(freep) char *text =
             virDomainCheckpointGetXMLDesc(list[i], VIR_DOMAIN_CHECKPOINT_XML_NO_DOMAIN);
-        buf_adds(&all, text != NULL ? text : "");
+        buf_adds(&all, or_empty(text));
         virDomainCheckpointFree(list[i]);
     }
     free(list);
@@ -113,9 +113,8 @@ static char *read_checkpoints(virDomainPtr dom)
 /* bitmap NULL matches any bitmap of the disk. */
 static bool has_checkpoint(const struct context *c, const char *target, const char *bitmap)
 {
-    _cleanup_(freep) char *line =
-        xasprintf("<disk name='%s' checkpoint='bitmap' bitmap='%s%s", target,
-                  bitmap != NULL ? bitmap : "", bitmap != NULL ? "'" : "");
+    _cleanup_(freep) char *line = xasprintf("<disk name='%s' checkpoint='bitmap' bitmap='%s%s",
+                                            target, or_empty(bitmap), bitmap != NULL ? "'" : "");
     return strstr(c->checkpoints, line) != NULL;
 }
 
@@ -161,7 +160,7 @@ static void describe_top(const struct context *c, const struct disk_chain *chain
     disk->format = xstrdup(top->format);
     disk->pool = xml_clean(top->pool);
     disk->device = top->kind == DISK_BLOCK ||
-                   (top->path != NULL && !image->readable && strncmp(top->path, "/dev/", 5) == 0);
+                   (top->path != NULL && !image->readable && starts_with(top->path, "/dev/"));
     disk->encrypted = top->encrypted;
     disk->secret_uuid = xml_clean(chain->secret_uuid);
     disk->secret_usage = xml_clean(chain->secret_usage);
@@ -204,8 +203,7 @@ static void add_read(const struct context *c, const struct disk_layer *layer, bo
                      Skein__DiskImage *disk)
 {
     struct stat st;
-    Skein__DiskLayer *read = xmalloc(sizeof *read);
-    skein__disk_layer__init(read);
+    Skein__DiskLayer *read = codec_new(&skein__disk_layer__descriptor);
     read->path = xml_clean(layer->path);
     read->format = xml_clean(layer->format);
     read->has_shared = read->has_backing = 1;
@@ -213,10 +211,8 @@ static void add_read(const struct context *c, const struct disk_layer *layer, bo
     read->backing = backing;
     read->pool = xml_clean(layer->pool);
     if (c->d->active && !read->shared && read->path != NULL && stat(read->path, &st) == 0 &&
-        S_ISREG(st.st_mode)) {
-        read->has_size_bytes = 1;
-        read->size_bytes = (uint64_t)st.st_size;
-    }
+        S_ISREG(st.st_mode))
+        CODEC_SET(read, size_bytes, (uint64_t)st.st_size);
     disk->reads = xrealloc(disk->reads, disk->n_reads + 1, sizeof read);
     disk->reads[disk->n_reads++] = read;
     bool comparable = read->path != NULL && !(backing && layer->kind == DISK_BLOCK);
@@ -290,8 +286,7 @@ static void describe_logical_volume(const struct device *device, Skein__DiskImag
     if (device == NULL || device->volume_path[0] == '\0' || disk->path == NULL || disk->encrypted ||
         strcmp(disk->format, "raw") != 0)
         return;
-    if (strcmp(disk->path, device->volume_path) == 0 ||
-        strncmp(disk->path, "/dev/mapper/", 12) == 0)
+    if (strcmp(disk->path, device->volume_path) == 0 || starts_with(disk->path, "/dev/mapper/"))
         disk->logical_volume = xml_clean(device->volume_path);
 }
 
@@ -300,8 +295,7 @@ static Skein__DiskImage *describe_disk(const struct context *c, const struct dom
 {
     char storage[CODEC_NAME_MAX + 1];
     bool shared;
-    Skein__DiskImage *disk = xmalloc(sizeof *disk);
-    skein__disk_image__init(disk);
+    Skein__DiskImage *disk = codec_new(&skein__disk_image__descriptor);
     host_disk_place(c->pools, known, storage, sizeof storage, &shared);
     disk->target = xstrdup(chain->target);
     disk->has_shared = disk->has_read_only = disk->has_shareable = disk->has_flattens = 1;

@@ -10,6 +10,7 @@
 #include "agent/io/libvirt/state.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
+#include "proto/base/texts.h"
 #include "tls/pki/file.h"
 
 #define BEFORE "before"
@@ -82,11 +83,8 @@ static int report(const struct libvirt *lv, const char *uuid, const char *vm, co
 {
     _cleanup_(freep) char *before = record_read(lv, uuid, BEFORE);
     _cleanup_(freep) char *edited = record_read(lv, uuid, EDITED);
-    const struct unapplied_edit edit = {.uuid = uuid,
-                                        .vm = vm,
-                                        .why = why,
-                                        .before = before != NULL ? before : "",
-                                        .edited = edited};
+    const struct unapplied_edit edit = {
+        .uuid = uuid, .vm = vm, .why = why, .before = or_empty(before), .edited = edited};
     return edited != NULL ? unapplied_edits_store(lv->state_dir, &edit, err) : 0;
 }
 
@@ -178,7 +176,7 @@ void edits_observe(struct libvirt *lv, virConnectPtr conn)
 static bool uses_path(const struct disk_chains *chains, const char *path)
 {
     for (const struct disk_chain *c = chains->items; c < chains->items + chains->n; c++)
-        if (c->layers[0].path != NULL && strcmp(c->layers[0].path, path) == 0)
+        if (text_is(c->layers[0].path, path))
             return true;
     return false;
 }
@@ -233,7 +231,7 @@ static int apply(virConnectPtr here, virConnectPtr there, const struct hv_move *
     if (libvirt_domain(there, move->uuid, &dom, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *current = read_definition(dom);
-    if (current != NULL && strcmp(current, edited) == 0)
+    if (text_is(current, edited))
         return 0;
     if (current == NULL || before == NULL || !have_same_lines(current, before))
         return err_set(err, ERR_CONFLICT, "the definition on %s has other changes", move->to);

@@ -20,8 +20,7 @@
 
 static void skein_capability_drop(Skein__HostCapability **p)
 {
-    if (*p != NULL)
-        skein__host_capability__free_unpacked(*p, NULL);
+    skein__host_capability__free_unpacked(*p, NULL);
 }
 
 /* ---- what stays ---- */
@@ -188,11 +187,9 @@ static Skein__Pool *add_storage(Skein__HostCapability *cap, const char *name, bo
                                 const char *mount)
 {
     cap->storage = xrealloc(cap->storage, cap->n_storage + 1, sizeof *cap->storage);
-    Skein__Pool *p = cap->storage[cap->n_storage++] = xmalloc(sizeof *p);
-    skein__pool__init(p);
+    Skein__Pool *p = cap->storage[cap->n_storage++] = codec_new(&skein__pool__descriptor);
     p->name = xstrdup(name);
-    p->has_shared = 1;
-    p->shared = shared;
+    CODEC_SET(p, shared, shared);
     if (mount[0] != '\0' && codec_text_ok(mount, CODEC_NAME_MAX))
         p->mount = xstrdup(mount);
     return p;
@@ -362,10 +359,8 @@ static void read_cells(virConnectPtr conn, Skein__HostCapability *cap)
     bool believed = n == (int)cap->n_numa;
     for (int i = 0; believed && i < n; i++)
         believed = cap->numa[i]->has_memory_mib && free_bytes[i] >> 20 <= cap->numa[i]->memory_mib;
-    for (size_t i = 0; believed && i < cap->n_numa; i++) {
-        cap->numa[i]->has_free_mib = 1;
-        cap->numa[i]->free_mib = free_bytes[i] >> 20;
-    }
+    for (size_t i = 0; believed && i < cap->n_numa; i++)
+        CODEC_SET(cap->numa[i], free_mib, free_bytes[i] >> 20);
 }
 
 char *host_name(virConnectPtr conn)

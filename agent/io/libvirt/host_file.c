@@ -44,13 +44,11 @@ static char *escaped(const char *text)
 
 static virStoragePoolPtr open_pool(virConnectPtr conn, const char *directory)
 {
-    uint8_t hash[HASH_SIZE];
     char hex[HASH_HEX_SIZE];
     virStoragePoolPtr pool = virStoragePoolLookupByTargetPath(conn, directory);
     if (pool != NULL)
         return pool;
-    hash_sha256(directory, strlen(directory), hash);
-    hash_hex(hash, hex);
+    hash_sha256_hex(directory, strlen(directory), hex);
     _xml_text_ path = escaped(directory);
     _cleanup_(freep) char *xml = xasprintf("<pool type='dir'><name>" POOL_PREFIX
                                            "%.8s</name><target><path>%s</path></target></pool>",

@@ -349,10 +349,7 @@ static const Skein__VmDetail *find_owner(const struct observation *o, const stru
 {
     if (r->kind != FILE_KIND_NVRAM && r->kind != FILE_KIND_SAVED_STATE)
         return find_disk_user(o, r->path, r->uuid);
-    for (size_t i = 0; i < o->detail->n_vms; i++)
-        if (strcmp(o->detail->vms[i]->uuid, r->uuid) == 0)
-            return o->detail->vms[i];
-    return NULL;
+    return FIND_POINTER_BY_TEXT(o->detail->vms, o->detail->n_vms, uuid, r->uuid);
 }
 
 /* Has the VM settled on this host with the file? Then its definition proves the ownership. */
@@ -436,8 +433,7 @@ static void report_leftover(const struct observation *o, const struct file_recor
         (owner != NULL && !r->obsolete) || !codec_text_ok(r->path, CODEC_TEXT_MAX) ||
         (r->kind == FILE_KIND_BACKING && find_disk_user(o, r->path, NULL) != NULL))
         return;
-    Skein__Leftover *l = xmalloc(sizeof *l);
-    skein__leftover__init(l);
+    Skein__Leftover *l = codec_new(&skein__leftover__descriptor);
     l->path = xstrdup(r->path);
     l->uuid = xml_clean(r->uuid);
     l->vm = xml_clean(r->vm);
@@ -447,8 +443,7 @@ static void report_leftover(const struct observation *o, const struct file_recor
         l->copy = xml_clean(r->copy);
     l->has_size_mib = state != FILE_UNKNOWN;
     l->size_mib = (bytes + 0xfffff) >> 20;
-    l->has_since_ms = 1;
-    l->since_ms = (uint64_t)r->since;
+    CODEC_SET(l, since_ms, (uint64_t)r->since);
     files->leftovers = xrealloc(files->leftovers, files->n_leftovers + 1, sizeof l);
     files->leftovers[files->n_leftovers++] = l;
 }
@@ -527,7 +522,7 @@ void leftovers_observe(virConnectPtr conn, const struct host_pools *pools,
         cache->files->n_disk_files + cache->files->n_leftovers <= FILES_FEW ||
         clock_mono() - cache->scanned_at >= SCAN_PERIOD)
         scan(&o, cache);
-    Skein__HostCapability *copy = (Skein__HostCapability *)codec_copy(&cache->files->base);
+    Skein__HostCapability *copy = CODEC_COPY(cache->files);
     cap->disk_files = TAKE_PTR(copy->disk_files);
     cap->n_disk_files = copy->n_disk_files;
     cap->leftovers = TAKE_PTR(copy->leftovers);

@@ -73,17 +73,16 @@ int libvirt_error(struct err *err, const char *fmt, ...)
  * reconnect after that daemon restarts. The client sees an RPC error on a live connection. */
 static _Thread_local bool rpc_failed;
 
-static void keep_quiet(void *arg, virErrorPtr error) /* each failing call reports its own */
+static void keep_quiet(void *arg _unused_,
+                       virErrorPtr error) /* each failing call reports its own */
 {
-    (void)arg;
     rpc_failed = rpc_failed || error->domain == VIR_FROM_RPC;
 }
 
 /* ---- libvirt's event loop ---- */
 
-static void *event_main(void *arg)
+static void *event_main(void *arg _unused_)
 {
-    (void)arg;
     for (;;)
         if (virEventRunDefaultImpl() < 0)
             nanosleep(&(struct timespec){.tv_nsec = 100000000}, NULL);
@@ -177,9 +176,8 @@ static void domain_changed(struct libvirt *lv, virDomainPtr dom)
 }
 
 /* Of a migration that leaves, whoever began it. */
-static void on_iteration(virConnectPtr conn, virDomainPtr dom, int iteration, void *arg)
+static void on_iteration(virConnectPtr conn _unused_, virDomainPtr dom, int iteration, void *arg)
 {
-    (void)conn;
     if (iteration == 1)
         domain_news(arg, dom, true);
 }
@@ -196,77 +194,60 @@ static void note_pause(struct libvirt *lv, virDomainPtr dom)
     pthread_mutex_unlock(&lv->lock);
 }
 
-static int on_lifecycle(virConnectPtr conn, virDomainPtr dom, int event, int detail, void *arg)
+static int on_lifecycle(virConnectPtr conn _unused_, virDomainPtr dom, int event, int detail,
+                        void *arg)
 {
-    (void)conn;
     if (event == VIR_DOMAIN_EVENT_SUSPENDED && detail == VIR_DOMAIN_EVENT_SUSPENDED_MIGRATED)
         note_pause(arg, dom);
     domain_changed(arg, dom);
     return 0;
 }
 
-static void on_metadata(virConnectPtr conn, virDomainPtr dom, int type, const char *uri, void *arg)
+static void on_metadata(virConnectPtr conn _unused_, virDomainPtr dom, int type _unused_,
+                        const char *uri _unused_, void *arg)
 {
-    (void)conn;
-    (void)type;
-    (void)uri;
     domain_changed(arg, dom);
 }
 
-static void on_device(virConnectPtr conn, virDomainPtr dom, const char *device, void *arg)
+static void on_device(virConnectPtr conn _unused_, virDomainPtr dom, const char *device _unused_,
+                      void *arg)
 {
-    (void)conn;
-    (void)device;
     domain_changed(arg, dom);
 }
 
-static void on_block_job(virConnectPtr conn, virDomainPtr dom, const char *disk, int type,
-                         int status, void *arg)
+static void on_block_job(virConnectPtr conn _unused_, virDomainPtr dom, const char *disk _unused_,
+                         int type _unused_, int status _unused_, void *arg)
 {
-    (void)conn;
-    (void)disk;
-    (void)type;
-    (void)status;
     domain_changed(arg, dom);
 }
 
-static void on_disk(virConnectPtr conn, virDomainPtr dom, const char *before, const char *after,
-                    const char *device, int reason, void *arg)
+static void on_disk(virConnectPtr conn _unused_, virDomainPtr dom, const char *before _unused_,
+                    const char *after _unused_, const char *device _unused_, int reason _unused_,
+                    void *arg)
 {
-    (void)conn;
-    (void)before;
-    (void)after;
-    (void)device;
-    (void)reason;
     domain_changed(arg, dom);
 }
 
 /* The only sign that a medium is put in or ejected. */
-static void on_tray(virConnectPtr conn, virDomainPtr dom, const char *device, int reason, void *arg)
+static void on_tray(virConnectPtr conn _unused_, virDomainPtr dom, const char *device _unused_,
+                    int reason _unused_, void *arg)
 {
-    (void)conn;
-    (void)device;
-    (void)reason;
     domain_changed(arg, dom);
 }
 
 /* It was pinned anew. */
-static void on_tunable(virConnectPtr conn, virDomainPtr dom, virTypedParameterPtr params, int n,
-                       void *arg)
+static void on_tunable(virConnectPtr conn _unused_, virDomainPtr dom,
+                       virTypedParameterPtr params _unused_, int n _unused_, void *arg)
 {
-    (void)conn;
-    (void)params;
-    (void)n;
     domain_changed(arg, dom);
 }
 
-static void on_job_completed(virConnectPtr conn, virDomainPtr dom, virTypedParameterPtr params,
-                             int n, void *arg)
+static void on_job_completed(virConnectPtr conn _unused_, virDomainPtr dom,
+                             virTypedParameterPtr params, int n, void *arg)
 {
     struct libvirt *lv = arg;
     char uuid[VIR_UUID_STRING_BUFLEN];
     unsigned long long downtime = 0, bytes = 0, disk_bytes = 0, elapsed = 0;
-    (void)conn;
     if (virDomainGetUUIDString(dom, uuid) < 0)
         return;
     virTypedParamsGetULLong(params, n, VIR_DOMAIN_JOB_DOWNTIME, &downtime);
@@ -287,11 +268,9 @@ static void on_job_completed(virConnectPtr conn, virDomainPtr dom, virTypedParam
     pthread_mutex_unlock(&lv->lock);
 }
 
-static void on_closed(virConnectPtr conn, int reason, void *arg)
+static void on_closed(virConnectPtr conn _unused_, int reason _unused_, void *arg)
 {
     struct libvirt *lv = arg;
-    (void)conn;
-    (void)reason;
     pthread_mutex_lock(&lv->lock);
     lv->generation++; /* the others have lost the same libvirtd; the next call connects anew */
     pthread_mutex_unlock(&lv->lock);

@@ -183,10 +183,7 @@ static struct known *known_find(struct observer *o, const char *uuid, bool add)
         return &o->vms[low];
     if (!add)
         return NULL;
-    ARRAY_RESERVE(o->vms, o->cap_vms, o->n_vms + 1);
-    memmove(&o->vms[low + 1], &o->vms[low], (o->n_vms - low) * sizeof *o->vms);
-    o->n_vms++;
-    o->vms[low] = (struct known){.fetch = true};
+    ARRAY_INSERT(o->vms, o->n_vms, o->cap_vms, low, (struct known){.fetch = true});
     memcpy(o->vms[low].uuid, uuid, UUID_SIZE);
     return &o->vms[low];
 }
@@ -291,8 +288,7 @@ static int refresh_host(struct observer *o, virConnectPtr conn, const char *far_
     o->contents_stamp = stamp;
     if (o->current != NULL && o->resources_at != 0 && now - o->resources_at < RESOURCE_PERIOD)
         return 0;
-    _cleanup_(capability_drop) Skein__HostCapability *cap =
-        (Skein__HostCapability *)codec_copy(&o->capability->base);
+    _cleanup_(capability_drop) Skein__HostCapability *cap = CODEC_COPY(o->capability);
     struct host_pools pools = {0};
     if (host_resources(conn, far_mounts, cap, &pools, err) < 0)
         return -(int)err->code;
@@ -467,8 +463,7 @@ static void fill_disks(const struct observer *o, const struct known *k, Skein__V
     }
     host_tell_devices(&k->xml, vm);
     strings_sort(vm->storage, vm->n_storage);
-    vm->has_local_disk_mib = 1;
-    vm->local_disk_mib = local;
+    CODEC_SET(vm, local_disk_mib, local);
     disks_refresh(&o->pools, vm);
 }
 
@@ -502,16 +497,13 @@ static void fill_numbers(const struct known *k, const virDomainStatsRecord *r, S
         vm->has_memory_used_mib = 1; /* huge pages are reserved in full, and are not in the RSS */
         vm->memory_used_mib = vm->memory_mib;
     } else if (virTypedParamsGetULLong(r->params, r->nparams, "balloon.rss", &kib) == 1) {
-        vm->has_memory_used_mib = 1;
-        vm->memory_used_mib = MAX(kib >> 10, QEMU_OWN_MIB + 1) - QEMU_OWN_MIB;
+        CODEC_SET(vm, memory_used_mib, MAX(kib >> 10, QEMU_OWN_MIB + 1) - QEMU_OWN_MIB);
     }
     if (k->dirty_at != 0 &&
         virTypedParamsGetLLong(r->params, r->nparams, "dirtyrate.megabytes_per_second", &dirty) ==
             1 &&
-        dirty >= 0 && dirty < UINT32_MAX / 1000) {
-        vm->has_dirty_milli_mib_s = 1;
-        vm->dirty_milli_mib_s = (uint32_t)dirty * 1000;
-    }
+        dirty >= 0 && dirty < UINT32_MAX / 1000)
+        CODEC_SET(vm, dirty_milli_mib_s, (uint32_t)dirty * 1000);
     vm->has_cpu_used_millicores = k->cpu.known;
     vm->cpu_used_millicores = cpu_rate_millicores(&k->cpu);
     vm_load_fill(&k->load, vm);
@@ -520,8 +512,7 @@ static void fill_numbers(const struct known *k, const virDomainStatsRecord *r, S
 /* A definition that we cannot read still is a VM that is here. */
 static Skein__VmDetail *detail_unreadable(const struct known *k, virDomainPtr dom)
 {
-    Skein__VmDetail *vm = xmalloc(sizeof *vm);
-    skein__vm_detail__init(vm);
+    Skein__VmDetail *vm = codec_new(&skein__vm_detail__descriptor);
     const char *name = virDomainGetName(dom);
     _cleanup_(freep) char *why = text_label(k->unreadable, CODEC_NAME_MAX);
     vm->uuid = xstrdup(k->uuid);
@@ -553,7 +544,7 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
 {
     Skein__VmDetail *vm;
     if (k->xml.vm != NULL)
-        vm = (Skein__VmDetail *)codec_copy(&k->xml.vm->base);
+        vm = CODEC_COPY(k->xml.vm);
     else
         vm = detail_unreadable(k, r->dom);
     vm->has_state = state != VIR_DOMAIN_NOSTATE;
@@ -642,8 +633,7 @@ static void sum_up(Skein__HostDetail *detail)
         measured += vm->has_cpu_used_millicores != 0;
         used += vm->has_cpu_used_millicores ? vm->cpu_used_millicores : 0;
     }
-    s->has_vms = 1;
-    s->vms = (uint32_t)(active - arriving);
+    CODEC_SET(s, vms, (uint32_t)(active - arriving));
     s->has_used_millicores = measured > 0 || active == 0;
     s->used_millicores = s->has_used_millicores ? (uint32_t)MIN(used, UINT32_MAX) : 0;
 }
@@ -705,8 +695,7 @@ static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
 {
     _cleanup_(detail_drop) Skein__HostDetail *detail = xmalloc(sizeof *detail);
     skein__host_detail__init(detail);
-    detail->summary = xmalloc(sizeof *detail->summary);
-    skein__host_summary__init(detail->summary);
+    detail->summary = codec_new(&skein__host_summary__descriptor);
     o->local = libvirt_is_local(lv);
     o->state_dir = lv->state_dir;
     edits_observe(lv, conn);
@@ -721,7 +710,7 @@ static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
                        "the connection to libvirtd was lost while reading the host's state");
     for (size_t i = 0; i < detail->n_vms; i++)
         backup_abort_migration(lv, conn, detail->vms[i]);
-    detail->capability = (Skein__HostCapability *)codec_copy(&o->current->base);
+    detail->capability = CODEC_COPY(o->current);
     if (libvirt_is_local(lv))
         leftovers_observe(conn, &o->pools, &o->leftovers, detail);
     if (lv->sensors != NULL)
@@ -732,12 +721,11 @@ static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
     return 0;
 }
 
-int libvirt_observe(struct hypervisor *hv, Skein__HostDetail **ret, struct hv_clock *ret_clock,
-                    struct err *err)
+int libvirt_observe(struct hypervisor *hv, Skein__HostDetail **ret,
+                    struct hv_clock *ret_clock _unused_, struct err *err)
 {
     struct libvirt *lv = (struct libvirt *)hv;
     _cleanup_call_ struct libvirt_call call = {0};
-    (void)ret_clock;
     _cleanup_(freep) char *mounts = libvirt_is_local(lv) ? probe_mounts() : NULL;
     if (mounts != NULL)
         mounts_poll(mounts);

@@ -21,7 +21,7 @@
 
 static void offer(Skein__HostCapability *cap, const char *kind, const char *value)
 {
-    _cleanup_(freep) char *line = xasprintf("%s:%s", kind, value != NULL ? value : "");
+    _cleanup_(freep) char *line = xasprintf("%s:%s", kind, or_empty(value));
     if (codec_text_ok(line, CODEC_NAME_MAX))
         strings_add(&cap->offers, &cap->n_offers, line);
 }
@@ -149,8 +149,7 @@ static void offer_addresses(Skein__HostCapability *cap)
             : family == AF_INET6 ? (void *)&((struct sockaddr_in6 *)a->ifa_addr)->sin6_addr
                                  : NULL;
         if (address == NULL || inet_ntop(family, address, text, sizeof text) == NULL ||
-            strncmp(text, "127.", 4) == 0 || strcmp(text, "::1") == 0 ||
-            strncmp(text, "fe80:", 5) == 0)
+            starts_with(text, "127.") || strcmp(text, "::1") == 0 || starts_with(text, "fe80:"))
             continue;
         offer(cap, "address", text);
         n++;

@@ -7,7 +7,7 @@
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/libvirt/host.h"
 #include "proto/base/fd.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define CIB "/var/lib/pacemaker/cib/cib.xml"
 #define STATES "/run/resource-agents"
@@ -75,9 +75,7 @@ void pacemaker_parse(const char *cib, struct pacemaker *p)
 
 void pacemaker_done(struct pacemaker *p)
 {
-    for (size_t i = 0; i < p->n; i++)
-        free(p->vms[i]);
-    free(p->vms);
+    texts_free(p->vms, p->n);
     *p = (struct pacemaker){0};
 }
 

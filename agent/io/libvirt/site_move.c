@@ -228,14 +228,13 @@ void site_move_baseline(virDomainPtr dom, const struct hv_move *move, struct bas
         const char *line = b->lines[i], *source = strstr(line, SOURCE);
         if (source == NULL)
             continue;
-        _cleanup_(freep) char *network =
-            strncmp(line, "set card ", 9) == 0 ? network_of(source) : NULL;
+        _cleanup_(freep) char *network = starts_with(line, "set card ") ? network_of(source) : NULL;
         _cleanup_(freep) char *expected = NULL;
         if (network != NULL && is_destination)
             expected = network_line(line, source, network);
         else if (network != NULL && site_map_find(move->map.networks, false, network, mapped))
             expected = network_line(line, source, mapped);
-        else if (strncmp(line, "set disk ", 9) == 0 && is_copied(&copied, line, source))
+        else if (starts_with(line, "set disk ") && is_copied(&copied, line, source))
             expected = expected_disk(move, line, source);
         if (expected == NULL)
             continue;

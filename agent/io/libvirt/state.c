@@ -179,8 +179,7 @@ static Skein__VmDetail *read_start_needs(const char *text, const Skein__HostCapa
 {
     struct vm_needs needs;
     struct err err;
-    Skein__VmDetail *start = xmalloc(sizeof *start);
-    skein__vm_detail__init(start);
+    Skein__VmDetail *start = codec_new(&skein__vm_detail__descriptor);
     if (needs_xml_parse(text, &needs, &err) == 0) {
         needs_tell(&needs, home, libvirt_name_file, pools, start);
         needs_done(&needs);

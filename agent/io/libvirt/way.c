@@ -6,6 +6,7 @@
 
 #include "agent/io/host/reach.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "proto/base/texts.h"
 
 #define PATIENCE 3500 /* ms: TCP's third try is within it */
 #define ADDRESS_MAX 80
@@ -45,9 +46,7 @@ static int check_port(const char *name, unsigned port, const char *to, struct er
         err_set(err, ERR_UNAVAILABLE, "%s, the migration address of %s, %s", addresses[0], to,
                 came[0] == REACH_SILENT ? "is not responding (packets are dropped)"
                                         : "is closed by a firewall, or has no route");
-    for (size_t i = 0; i < n; i++)
-        free(addresses[i]);
-    free(addresses);
+    texts_free(addresses, n);
     return open ? 0 : -(int)err->code;
 }
 

@@ -83,8 +83,7 @@ Skein__ManagerRule *facts_add_rule(Skein__ManagerFacts *facts, const char *name,
     Skein__ManagerRule *rule = message_new(&skein__manager_rule__descriptor);
     rule->name = facts_text("%s", name);
     rule->type = xstrdup(type);
-    rule->has_must = 1;
-    rule->must = must;
+    CODEC_SET(rule, must, must);
     facts->rules = grown(facts->rules, facts->n_rules);
     return facts->rules[facts->n_rules++] = rule;
 }

@@ -25,9 +25,8 @@ void store_batch_free(struct store_batch *b)
 static struct store_op *add_op(struct store_batch *b, enum store_op_kind kind, const void *data,
                                size_t len)
 {
-    ARRAY_RESERVE(b->ops, b->cap, b->n + 1);
-    struct store_op *op = &b->ops[b->n++];
-    *op = (struct store_op){.kind = kind, .len = len};
+    struct store_op *op =
+        ARRAY_APPEND(b->ops, b->n, b->cap, (struct store_op){.kind = kind, .len = len});
     /* A text's terminating NUL is kept, beyond len. */
     op->data = xmalloc(len + 1);
     if (len > 0)

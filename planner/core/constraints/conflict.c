@@ -32,10 +32,7 @@ struct conflict {
 
 static bool names(const struct model_rule *r, int vm)
 {
-    for (int i = 0; i < r->n_vms; i++)
-        if (r->vms[i] == vm)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(r->vms, r->n_vms, vm);
 }
 
 static int index_of(const struct conflict *c, int vm)
@@ -67,10 +64,7 @@ static bool add_vm(struct conflict *c, int vm)
 
 static bool has_rule(const struct conflict *c, int rule)
 {
-    for (int i = 0; i < c->n_rules; i++)
-        if (c->rules[i] == rule)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(c->rules, c->n_rules, rule);
 }
 
 /* Everything that vm's rules reach; false: too much. */
@@ -97,10 +91,7 @@ static bool gather(struct conflict *c, int vm)
 
 static bool has_host(const struct conflict *c, int i, int host)
 {
-    for (int k = 0; k < c->n_hosts[i]; k++)
-        if (c->hosts[i][k] == host)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(c->hosts[i], c->n_hosts[i], host);
 }
 
 /* May it move, a rule that keeps it apart? */
@@ -144,10 +135,7 @@ static void find_hosts(struct conflict *c)
 
 static bool in_set(const struct conflict *c, int set, int vm)
 {
-    for (int k = 0; k < c->l->in.sets[set].n; k++)
-        if (c->l->in.sets[set].members[k] == vm)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(c->l->in.sets[set].members, c->l->in.sets[set].n, vm);
 }
 
 /* One of the rule's set, beside the others of the first n, which have hosts. */

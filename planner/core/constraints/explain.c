@@ -138,10 +138,7 @@ static int broken_rule(const struct state *s, int vm, int host)
 
 static bool is_source(const struct planner_problem *p, int host)
 {
-    for (int i = 0; i < p->n_sources; i++)
-        if (p->sources[i] == host)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(p->sources, p->n_sources, host);
 }
 
 static enum fit_code explain_closed(const struct lower *l, int host, struct fit_refusal *ret)

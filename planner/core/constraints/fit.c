@@ -290,10 +290,7 @@ enum fit_code fit_movable(const struct model *m, int v, msec now, msec cooldown_
 
 static bool contains(const struct model_strings *list, const char *interned)
 {
-    for (int i = 0; i < list->n; i++)
-        if (list->items[i] == interned)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(list->items, list->n, interned);
 }
 
 static enum fit_code check_host_state(const struct model_host *h, struct fit_refusal *ret)

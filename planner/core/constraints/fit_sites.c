@@ -1,6 +1,7 @@
 #include "planner/core/constraints/fit_sites.h"
 
 #include "planner/core/constraints/needs.h"
+#include "proto/base/texts.h"
 
 static const char *find_string(const struct model_strings *list, const char *text)
 {
@@ -12,10 +13,7 @@ static const char *find_string(const struct model_strings *list, const char *tex
 
 static const struct model_storage *find_pool(const struct model_host *h, const char *name)
 {
-    for (int i = 0; i < h->n_storage; i++)
-        if (strcmp(h->storage[i].name, name) == 0)
-            return &h->storage[i];
-    return NULL;
+    return FIND_BY_TEXT(h->storage, h->n_storage, name, name);
 }
 
 /* The persistent definition can name further networks. */

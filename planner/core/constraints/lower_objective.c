@@ -3,7 +3,7 @@
 
 #include "planner/core/constraints/lower.h"
 #include "planner/core/search/kinds.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 /* ---- limits ---- */
 
@@ -133,8 +133,7 @@ void lower_curves(struct lower *l)
 
 bool lower_rule_is_firm(const struct model_rule *r)
 {
-    return !r->must && r->weight >= 1000 &&
-           strncmp(r->name, PLANNER_ROLL_RULE, strlen(PLANNER_ROLL_RULE)) != 0;
+    return !r->must && r->weight >= 1000 && !starts_with(r->name, PLANNER_ROLL_RULE);
 }
 
 static bool is_unmet(const struct lower *l, int rule, int vm, int host)
@@ -222,7 +221,7 @@ static bool has_must_rule(const struct model *m, int vm)
 static bool roll_prefers(const struct model *m, int host)
 {
     for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++) {
-        if (strncmp(r->name, PLANNER_ROLL_RULE, strlen(PLANNER_ROLL_RULE)) != 0)
+        if (!starts_with(r->name, PLANNER_ROLL_RULE))
             continue;
         for (int k = 0; k < r->n_hosts; k++)
             if (r->hosts[k] == host)

@@ -122,10 +122,7 @@ int64_t lower_empty_worth(const struct lower *l, int host)
 
 static bool is_asked(const struct planner_problem *p, int host)
 {
-    for (int i = 0; i < p->n_sources; i++)
-        if (p->sources[i] == host)
-            return true;
-    return p->n_sources == 0;
+    return ARRAY_CONTAINS(p->sources, p->n_sources, host) || p->n_sources == 0;
 }
 
 bool lower_may_empty(const struct lower *l, int host, int64_t *ret_cost)

@@ -7,7 +7,7 @@
 #include "planner/core/constraints/physical_memory.h"
 #include "planner/core/model/blocker.h"
 #include "proto/base/shell.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 struct kind {
     const char *name;
@@ -86,10 +86,7 @@ static bool has_other_digest(const struct model_host *h, const char *offer)
 
 static bool has_or_unknown(const struct model_strings *list, const char *value)
 {
-    for (int i = 0; i < list->n; i++)
-        if (strcmp(list->items[i], value) == 0)
-            return true;
-    return list->n == 0;
+    return texts_contain_n(list->items, list->n, value) || list->n == 0;
 }
 
 static bool has_shared_storage(const struct model_host *h, const char *name)

@@ -3,13 +3,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 bool processor_is_hosts(const char *cpu_model)
 {
     static const char *const words[] = {"host-passthrough", "host-model", "maximum"};
     for (size_t i = 0; i < ARRAY_SIZE(words); i++)
-        if (cpu_model != NULL && strcmp(cpu_model, words[i]) == 0)
+        if (text_is(cpu_model, words[i]))
             return true;
     return false;
 }
@@ -37,8 +37,7 @@ static bool is_model(const char *have, const char *base, size_t *ret_len)
     const char *rest = have + n;
     while (*rest != '\0') {
         size_t i = 0;
-        while (i < sizeof suffixes / sizeof *suffixes &&
-               strncmp(rest, suffixes[i], strlen(suffixes[i])) != 0)
+        while (i < sizeof suffixes / sizeof *suffixes && !starts_with(rest, suffixes[i]))
             i++;
         if (i == sizeof suffixes / sizeof *suffixes)
             return false;
@@ -79,10 +78,7 @@ static bool is_common(const char *model)
 
 static bool contains(const struct model_strings *list, const char *interned)
 {
-    for (int i = 0; i < list->n; i++)
-        if (list->items[i] == interned)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(list->items, list->n, interned);
 }
 
 #define LACKS_NAMED 6 /* of a much older processor there are dozens */

@@ -504,8 +504,5 @@ const struct jnode *jnode_get(const struct jnode *object, const char *key)
 {
     if (object == NULL || object->type != J_OBJECT)
         return NULL;
-    for (size_t i = 0; i < object->n; i++)
-        if (strcmp(object->items[i]->key, key) == 0)
-            return object->items[i];
-    return NULL;
+    return FIND_POINTER_BY_TEXT(object->items, object->n, key, key);
 }

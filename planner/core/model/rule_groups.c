@@ -16,8 +16,7 @@ struct rule_list {
 
 static void append(struct rule_list *list, const struct model_rule *rule)
 {
-    ARRAY_RESERVE(list->items, list->cap, list->n + 1);
-    list->items[list->n++] = *rule;
+    ARRAY_APPEND(list->items, list->n, list->cap, *rule);
 }
 
 static int by_name(const void *a, const void *b)

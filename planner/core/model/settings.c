@@ -92,7 +92,5 @@ int settings_write(const char *text, size_t len, const json_t *params, char **re
 
 void settings_digest(const char *policy, size_t len, char ret[HASH_HEX_SIZE])
 {
-    uint8_t hash[HASH_SIZE];
-    hash_domain(HASH_DOMAIN_POLICY, policy, len, hash);
-    hash_hex(hash, ret);
+    hash_domain_hex(HASH_DOMAIN_POLICY, policy, len, ret);
 }

@@ -339,9 +339,8 @@ static void note_sets(struct step *t, int vm, int to)
         int set = s->vm_set[k];
         if (t->set_use[set]++ == 0)
             t->sets[t->n_sets++] = set;
-        ARRAY_RESERVE(t->entered, t->cap_entered, t->n_entered + 1);
-        t->entered[t->n_entered++] =
-            (struct step_entry){set, s->in->domain[s->in->sets[set].scope][to]};
+        ARRAY_APPEND(t->entered, t->n_entered, t->cap_entered,
+                     (struct step_entry){set, s->in->domain[s->in->sets[set].scope][to]});
     }
 }
 
@@ -364,7 +363,6 @@ void step_add(struct step *t, int b, int to)
         for (size_t r = 0; r < n; r++)
             t->arriving[(size_t)to * n + r] += in->demand[(size_t)vm * n + r];
         note_sets(t, vm, to);
-        ARRAY_RESERVE(t->moves, t->cap_moves, t->n_moves + 1);
-        t->moves[t->n_moves++] = (struct step_move){vm, from, to};
+        ARRAY_APPEND(t->moves, t->n_moves, t->cap_moves, (struct step_move){vm, from, to});
     }
 }

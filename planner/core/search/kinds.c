@@ -23,22 +23,20 @@ static int64_t distinct(const struct kind_member *m, int n)
 
 /* ---- apart ---- */
 
-static int64_t apart_count(const struct inst_rule *r, const struct kind_member *m, int n)
+static int64_t apart_count(const struct inst_rule *r _unused_, const struct kind_member *m, int n)
 {
-    (void)r;
     return n - distinct(m, n);
 }
 
-static int64_t apart_change(const struct state *s, int rule, bool as_other, int from, int to)
+static int64_t apart_change(const struct state *s, int rule, bool as_other _unused_, int from,
+                            int to)
 {
     const struct state_counts *c = &s->counts[s->in->rules[rule].set];
-    (void)as_other;
     return (counts_get(c, to) >= 1) - (counts_get(c, from) >= 2);
 }
 
-static int64_t apart_added(const struct state *s, int rule, bool as_other, int domain)
+static int64_t apart_added(const struct state *s, int rule, bool as_other _unused_, int domain)
 {
-    (void)as_other;
     return counts_get(&s->counts[s->in->rules[rule].set], domain) > 0;
 }
 
@@ -70,13 +68,13 @@ static int64_t together_count(const struct inst_rule *r, const struct kind_membe
     return outside(r, parts, n_parts);
 }
 
-static int64_t together_change(const struct state *s, int rule, bool as_other, int from, int to)
+static int64_t together_change(const struct state *s, int rule, bool as_other _unused_, int from,
+                               int to)
 {
     const struct inst_rule *r = &s->in->rules[rule];
     const struct state_counts *c = &s->counts[r->set];
     const struct inst_set *set = &s->in->sets[r->set];
     int after = c->distinct + (counts_get(c, to) == 0) - (counts_get(c, from) == 1), n = 0;
-    (void)as_other;
     if (after <= MAX(r->maximum, (int64_t)1))
         return -s->violations[rule];
     _cleanup_(freep) int *parts = xcalloc((size_t)after + 2, sizeof *parts);
@@ -91,14 +89,13 @@ static int64_t together_change(const struct state *s, int rule, bool as_other, i
     return outside(r, parts, n) - s->violations[rule];
 }
 
-static int64_t together_added(const struct state *s, int rule, bool as_other, int domain)
+static int64_t together_added(const struct state *s, int rule, bool as_other _unused_, int domain)
 {
     const struct inst_rule *r = &s->in->rules[rule];
     const struct state_counts *c = &s->counts[r->set];
     int slots = c->keys == NULL ? s->in->n_domains[s->in->sets[r->set].scope] : (int)c->mask + 1;
     int64_t most = MAX(r->maximum, (int64_t)1), there = counts_get(c, domain);
     int64_t larger = there == 0 ? c->distinct : 0; /* parts with more members than the domain */
-    (void)as_other;
     for (int i = 0; there > 0 && i < slots && larger < most; i++)
         larger += c->counts[i] > there;
     return larger >= most;
@@ -120,30 +117,28 @@ static int64_t spread_count(const struct inst_rule *r, const struct kind_member 
     return MAX(r->minimum - distinct(m, n), (int64_t)0);
 }
 
-static int64_t spread_change(const struct state *s, int rule, bool as_other, int from, int to)
+static int64_t spread_change(const struct state *s, int rule, bool as_other _unused_, int from,
+                             int to)
 {
     const struct inst_rule *r = &s->in->rules[rule];
     const struct state_counts *c = &s->counts[r->set];
     int after = c->distinct + (counts_get(c, to) == 0) - (counts_get(c, from) == 1);
     int64_t lack_now = r->minimum - c->distinct, lack = r->minimum - after;
-    (void)as_other;
     return MAX(lack, 0) - MAX(lack_now, 0);
 }
 
-static int64_t spread_added(const struct state *s, int rule, bool as_other, int domain)
+static int64_t spread_added(const struct state *s, int rule, bool as_other _unused_, int domain)
 {
     const struct inst_rule *r = &s->in->rules[rule];
     const struct state_counts *c = &s->counts[r->set];
-    (void)as_other;
     return counts_get(c, domain) == 0 && c->distinct < r->minimum ? -1 : 0;
 }
 
 /* ---- beside ---- */
 
-static int64_t beside_count(const struct inst_rule *r, const struct kind_member *m, int n)
+static int64_t beside_count(const struct inst_rule *r _unused_, const struct kind_member *m, int n)
 {
     int64_t without = 0;
-    (void)r;
     for (int i = 0; i < n; i++)
         without += m[i].beside == 0;
     return without;
@@ -169,10 +164,10 @@ static int64_t beside_added(const struct state *s, int rule, bool as_other, int 
 
 /* ---- separate ---- */
 
-static int64_t separate_count(const struct inst_rule *r, const struct kind_member *m, int n)
+static int64_t separate_count(const struct inst_rule *r _unused_, const struct kind_member *m,
+                              int n)
 {
     int64_t pairs = 0;
-    (void)r;
     for (int i = 0; i < n; i++)
         pairs += m[i].beside;
     return pairs;
@@ -209,27 +204,25 @@ static bool groups_meet(const struct state *s, const struct inst_rule *r, const 
 
 /* ---- alone ---- */
 
-static int64_t alone_count(const struct inst_rule *r, const struct kind_member *m, int n)
+static int64_t alone_count(const struct inst_rule *r _unused_, const struct kind_member *m, int n)
 {
     int64_t strangers = 0;
-    (void)r;
     for (int i = 0; i < n; i += run_length(m, i, n))
         strangers += m[i].on - run_length(m, i, n);
     return strangers;
 }
 
-static int64_t alone_change(const struct state *s, int rule, bool as_other, int from, int to)
+static int64_t alone_change(const struct state *s, int rule, bool as_other _unused_, int from,
+                            int to)
 {
     const struct state_counts *c = &s->counts[s->in->rules[rule].set];
     int64_t leaves = counts_get(c, from) == 1 ? s->n_on[from] - 1 : 0;
     int64_t joins = counts_get(c, to) == 0 ? s->n_on[to] : 0;
-    (void)as_other;
     return joins - leaves;
 }
 
-static int64_t alone_added(const struct state *s, int rule, bool as_other, int domain)
+static int64_t alone_added(const struct state *s, int rule, bool as_other _unused_, int domain)
 {
-    (void)as_other;
     return counts_get(&s->counts[s->in->rules[rule].set], domain) == 0 ? s->n_on[domain] : 0;
 }
 

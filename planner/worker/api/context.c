@@ -83,10 +83,8 @@ static int l_refuse(lua_State *L)
         if (a->refusals[i].vm == r.vm && a->refusals[i].host == r.host &&
             strcmp(a->refusals[i].code, r.code) == 0)
             return 0;
-    if (a->n_refusals < REFUSALS_MAX) {
-        ARRAY_RESERVE(a->refusals, a->cap_refusals, a->n_refusals + 1);
-        a->refusals[a->n_refusals++] = r;
-    }
+    if (a->n_refusals < REFUSALS_MAX)
+        ARRAY_APPEND(a->refusals, a->n_refusals, a->cap_refusals, r);
     return 0;
 }
 

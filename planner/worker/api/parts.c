@@ -3,6 +3,8 @@
 
 #include <lauxlib.h>
 
+#include "proto/base/texts.h"
+
 /* ---- the parts: what each field is, from the host as observed and its figures */
 
 struct field {
@@ -15,9 +17,8 @@ static milli curve_watts(const struct model_host *h, const struct figures *f)
     return f->used_cores != QUANTITY_UNKNOWN ? host_watts_at(h, f->used_cores) : QUANTITY_UNKNOWN;
 }
 
-static void push_pct(lua_State *L, struct seen x)
+static void push_pct(lua_State *L, struct seen x _unused_)
 {
-    (void)x;
     lua_pushcfunction(L, l_pct);
 }
 
@@ -145,10 +146,7 @@ void l_push_part(struct api *a, const struct part *part, struct seen x)
 
 const struct part *api_part_named(const char *name)
 {
-    for (size_t i = 0; i < N_PARTS; i++)
-        if (strcmp(parts[i].name, name) == 0)
-            return &parts[i];
-    return NULL;
+    return FIND_BY_TEXT(parts, N_PARTS, name, name);
 }
 
 /* ---- projections: host:after(vm), host:without(vm). They are made for every pair that is judged,

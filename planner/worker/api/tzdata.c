@@ -105,8 +105,7 @@ static void add_zone(const char *name, const uint8_t *data, size_t len)
             .at = (int64_t)big_endian(b.times + 8 * i, 8),
             .offset = (int32_t)big_endian(b.types + (size_t)TYPE_SIZE * b.type_of[i], 4)};
     z.transitions = store_transitions(&z);
-    ARRAY_RESERVE(db.zones, db.capacity, db.n + 1);
-    db.zones[db.n++] = z;
+    ARRAY_APPEND(db.zones, db.n, db.capacity, z);
 }
 
 /* Only names of the form AREA/PLACE are zones, because abbreviations such as EST are ambiguous. */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "planner/worker/api/figures.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 #include "proto/json_read.h"
 
 /* The item of an array whose "name" or "uuid" it is. */
@@ -12,8 +12,7 @@ static json_t *named(const json_t *array, const char *name)
     JSON_EACH (item, array) {
         const char *n = json_string_value(json_object_get(item, "name"));
         const char *u = json_string_value(json_object_get(item, "uuid"));
-        if (name != NULL &&
-            ((n != NULL && strcmp(n, name) == 0) || (u != NULL && strcmp(u, name) == 0)))
+        if (name != NULL && (text_is(n, name) || text_is(u, name)))
             return item;
     }
     return NULL;

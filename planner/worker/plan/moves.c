@@ -80,10 +80,7 @@ static int fixed_plan(const struct planning *p, const struct model *m,
 
 static bool has_pool(const struct model_host *h, const char *name)
 {
-    for (int i = 0; i < h->n_storage; i++)
-        if (strcmp(h->storage[i].name, name) == 0)
-            return true;
-    return false;
+    return FIND_BY_TEXT(h->storage, h->n_storage, name, name) != NULL;
 }
 
 /* Why the disk cannot move, or NULL; to be freed. Only the host knows the disk's size, so the host

@@ -87,10 +87,7 @@ static json_t *link_json(const struct model_link *link)
 
 static bool has_string(const struct model_strings *list, const char *text)
 {
-    for (int i = 0; i < list->n; i++)
-        if (strcmp(list->items[i], text) == 0)
-            return true;
-    return false;
+    return texts_contain_n(list->items, list->n, text);
 }
 
 /* The persistent definition can name further networks. */

@@ -181,9 +181,8 @@ static void tell_stuck(struct sandbox *sb)
 
 /* The time since the last tick counts as Lua's if it is Lua that was interrupted: search and hooks
  * alternate far faster than ticks come, and asking the clock for each pair would cost more. */
-static void on_tick(int signum)
+static void on_tick(int signum _unused_)
 {
-    (void)signum;
     int saved = errno;
     struct sandbox *sb = running;
     int64_t now = processor_ns(), since = now - last_tick_ns;
@@ -211,9 +210,8 @@ void sandbox_start_ticks(void)
     REQUIRE(sigaction(SIGPROF, &sa, NULL) == 0 && setitimer(ITIMER_PROF, &every, NULL) == 0);
 }
 
-static int panic(lua_State *L)
+static int panic(lua_State *L _unused_)
 {
-    (void)L;
     static const char text[] = "skein: a Lua error occurred outside a protected call\n";
     fputs(text, stderr);
     return 0; /* Lua then aborts */

@@ -163,9 +163,8 @@ static bool key_less(lua_State *L, int a, int b)
 /* May raise; the arguments are two stack positions. */
 typedef bool (*less_fn)(lua_State *L, int a, int b, int comparator);
 
-static bool l_less_key(lua_State *L, int a, int b, int comparator)
+static bool l_less_key(lua_State *L, int a, int b, int comparator _unused_)
 {
-    (void)comparator;
     return key_less(L, a, b);
 }
 

@@ -117,10 +117,8 @@ static char **list_folders(struct tree *t, const char *folder)
     if (dir == NULL)
         note_errno(t);
     for (struct dirent *e; dir != NULL && (e = readdir(dir)) != NULL;)
-        if ((e->d_type == DT_DIR || e->d_type == DT_UNKNOWN) && e->d_name[0] != '.') {
-            ARRAY_RESERVE(folders, cap, n + 1);
-            folders[n++] = xasprintf("%s/%s", folder, e->d_name);
-        }
+        if ((e->d_type == DT_DIR || e->d_type == DT_UNKNOWN) && e->d_name[0] != '.')
+            ARRAY_APPEND(folders, n, cap, xasprintf("%s/%s", folder, e->d_name));
     ARRAY_RESERVE(folders, cap, n + 1);
     folders[n] = NULL;
     return folders;
@@ -175,8 +173,7 @@ static void find_pods(struct tree *t, const char *folder, bool top, struct cgrou
                 find_pods(t, *each, false, node);
         } else if (runs_a_vm(t, *each)) {
             pod.use = read_use(t, *each);
-            ARRAY_RESERVE(node->pods, node->cap_pods, node->n_pods + 1);
-            node->pods[node->n_pods++] = pod;
+            ARRAY_APPEND(node->pods, node->n_pods, node->cap_pods, pod);
         }
     }
 }

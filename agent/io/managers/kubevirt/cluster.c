@@ -31,8 +31,7 @@ void kube_cluster_free(struct kube_cluster *c)
     json_t *tables[] = {c->nodes, c->open, c->queued, c->uuids, c->kinds, c->rules};
     for (size_t i = 0; i < ARRAY_SIZE(tables); i++)
         json_decref(tables[i]);
-    if (c->facts != NULL)
-        skein__manager_facts__free_unpacked(c->facts, NULL);
+    skein__manager_facts__free_unpacked(c->facts, NULL);
     free(c);
 }
 
@@ -71,12 +70,10 @@ static json_t *rule_number(struct kube_cluster *c, const char *name, const char 
 {
     _cleanup_(freep) char *text = json_dumps(says, JSON_COMPACT | JSON_SORT_KEYS);
     _cleanup_(freep) char *key = xasprintf("%s %s", name, text);
-    uint8_t hash[HASH_SIZE];
     char hex[HASH_HEX_SIZE];
     if (json_object_get(c->rules, key) != NULL)
         return json_object_get(c->rules, key);
-    hash_sha256(key, strlen(key), hash);
-    hash_hex(hash, hex);
+    hash_sha256_hex(key, strlen(key), hex);
     _cleanup_(freep) char *unique = xasprintf("%.200s (%.8s)", name, hex);
     json_put_integer(c->rules, key, c->facts->n_rules);
     Skein__ManagerRule *rule = facts_add_rule(c->facts, unique, type, true);

@@ -2,6 +2,7 @@
 
 #include "agent/io/managers/facts.h"
 #include "proto/base/hash.h"
+#include "proto/codec.h"
 
 #define TAGS_MAX 64 /* as of a definition's */
 #define PODS_MAX 64 /* ended ones stay listed until KubeVirt collects them */
@@ -133,8 +134,7 @@ static void describe_size(const json_t *vmi, Skein__VmDetail *vm)
                                         "spec.domain.resources.requests.memory",
                                         "spec.domain.resources.limits.memory", NULL};
     milli memory = first_quantity(vmi, sizes);
-    vm->has_vcpus = 1;
-    vm->vcpus = count_vcpus(vmi);
+    CODEC_SET(vm, vcpus, count_vcpus(vmi));
     vm->has_memory_mib = memory > 0;
     vm->memory_mib = memory > 0 ? (uint64_t)((memory - 1) / MILLI_MIB + 1) : 0;
 }
@@ -164,8 +164,7 @@ void instance_describe(const json_t *vmi, bool queued, Skein__ManagerVm *ret)
     bool paused = has_text(kube_condition(vmi, "Paused"), "status", "True");
     vm->owner = facts_text("%s", text_of(vmi, "metadata.namespace"));
     vm->name = facts_text("%s/%s", vm->owner, text_of(vmi, "metadata.name"));
-    vm->has_state = 1;
-    vm->state = paused ? SKEIN__VM_STATE__VM_PAUSED : SKEIN__VM_STATE__VM_RUNNING;
+    CODEC_SET(vm, state, paused ? SKEIN__VM_STATE__VM_PAUSED : SKEIN__VM_STATE__VM_RUNNING);
     vm->has_migrated = vm->migrated = has_text(last, "targetNode", text_of(vmi, "status.nodeName"));
     describe_size(vmi, vm);
     describe_tags(vmi, vm);

@@ -42,8 +42,7 @@ static int local_open(const struct hypervisor_conf *conf, const char *rest, stru
 static void local_close(struct hypervisor *hv)
 {
     struct local *l = (struct local *)hv;
-    if (l->facts != NULL)
-        skein__manager_facts__free_unpacked(l->facts, NULL);
+    skein__manager_facts__free_unpacked(l->facts, NULL);
     residents_done(&l->residents);
     cgroup_node_done(&l->node);
     sensors_close(l->sensors);
@@ -71,9 +70,8 @@ static void local_told(struct hypervisor *hv, const Skein__ManagerFacts *facts)
 {
     struct local *l = (struct local *)hv;
     pthread_mutex_lock(&l->told_lock);
-    if (l->facts != NULL)
-        skein__manager_facts__free_unpacked(l->facts, NULL);
-    l->facts = (Skein__ManagerFacts *)codec_copy(&facts->base);
+    skein__manager_facts__free_unpacked(l->facts, NULL);
+    l->facts = CODEC_COPY(facts);
     if (l->changed != NULL)
         l->changed(l->changed_arg);
     pthread_mutex_unlock(&l->told_lock);
@@ -137,20 +135,17 @@ static void tell_sensors(struct sensors *sensors, Skein__HostDetail *detail)
 
 static Skein__HostDetail *detail_new(void)
 {
-    Skein__HostDetail *detail = xmalloc(sizeof *detail);
-    skein__host_detail__init(detail);
+    Skein__HostDetail *detail = codec_new(&skein__host_detail__descriptor);
     detail->summary = xmalloc(sizeof *detail->summary);
     skein__host_summary__init(detail->summary);
-    detail->capability = xmalloc(sizeof *detail->capability);
-    skein__host_capability__init(detail->capability);
+    detail->capability = codec_new(&skein__host_capability__descriptor);
     return detail;
 }
 
-static int local_observe(struct hypervisor *hv, Skein__HostDetail **ret, struct hv_clock *ret_clock,
-                         struct err *err)
+static int local_observe(struct hypervisor *hv, Skein__HostDetail **ret,
+                         struct hv_clock *ret_clock _unused_, struct err *err)
 {
     struct local *l = (struct local *)hv;
-    (void)ret_clock;
     pthread_mutex_lock(&l->lock);
     int rc = refresh(l, err);
     if (rc == 0) {
@@ -176,12 +171,10 @@ static int local_look(struct hypervisor *hv, const char *uuid, struct hv_seen *r
 }
 
 /* What is in a VM's way KubeVirt says, as its blockers: a node can only fail to see. */
-static int local_examine(struct hypervisor *hv, const struct hv_move *move, struct hv_findings *ret,
-                         struct err *err)
+static int local_examine(struct hypervisor *hv, const struct hv_move *move _unused_,
+                         struct hv_findings *ret _unused_, struct err *err)
 {
     struct local *l = (struct local *)hv;
-    (void)move;
-    (void)ret;
     pthread_mutex_lock(&l->lock);
     int rc = refresh(l, err);
     pthread_mutex_unlock(&l->lock);

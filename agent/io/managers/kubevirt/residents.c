@@ -79,9 +79,8 @@ static const struct resident *find(const struct residents *r, const char *uuid)
 static Skein__VmDetail *describe(const struct resident *resident)
 {
     Skein__VmDetail *vm = (Skein__VmDetail *)codec_copy(&resident->vm->base);
-    free(vm->manager);
-    vm->manager = xstrdup(MANAGER_KUBEVIRT); /* also when the API no longer lists it here */
-    vm->has_persistent = vm->persistent = 1; /* the cluster keeps its definition */
+    replace_copy(&vm->manager, MANAGER_KUBEVIRT); /* also when the API no longer lists it here */
+    vm->has_persistent = vm->persistent = 1;      /* the cluster keeps its definition */
     vm->has_cpu_used_millicores = resident->rate.known;
     vm->cpu_used_millicores = cpu_rate_millicores(&resident->rate);
     vm->has_memory_used_mib = resident->pod.use.memory_mib >= 0;

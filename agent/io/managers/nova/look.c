@@ -56,9 +56,8 @@ static int read_servers(struct nova_talk *t, const char *filter, json_t *servers
 static int update_servers(struct nova_look *l, struct nova_talk *t, struct err *err)
 {
     if (l->date > OVERLAP_MS && t->began < l->all_due) {
-        char since[TIME_TEXT_SIZE];
-        time_format(l->date - OVERLAP_MS, since);
-        _cleanup_(freep) char *filter = xasprintf("&changes-since=%s", since);
+        _cleanup_(freep) char *filter =
+            xasprintf("&changes-since=%s", TIME_TEXT(l->date - OVERLAP_MS));
         return read_servers(t, filter, l->books.servers, err);
     }
     _cleanup_json_ json_t *all = json_object();

@@ -54,8 +54,7 @@ static void replace(char **value, const char *configured)
 {
     if (configured[0] == '\0')
         return;
-    free(*value);
-    *value = xstrdup(configured);
+    replace_copy(value, configured);
 }
 
 static int read_credentials(const struct nova_session *s, struct nova_credentials *c,
@@ -151,7 +150,7 @@ static int get_pass(struct nova_session *s, const char *refused, struct pass *re
         *ret = s->pass;
         ret->token = xstrdup(ret->token);
         ret->endpoint = xstrdup(ret->endpoint);
-        ret->ca = ret->ca != NULL ? xstrdup(ret->ca) : NULL;
+        ret->ca = copy_or_null(ret->ca);
     }
     pthread_mutex_unlock(&s->lock);
     return rc;

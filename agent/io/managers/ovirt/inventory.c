@@ -16,8 +16,7 @@ bool ovirt_host_is_ours(const json_t *host)
 {
     return (has_text(host, "status", "maintenance") ||
             has_text(host, "status", "preparing_for_maintenance")) &&
-           strncmp(text_of(host, "status_detail"), OVIRT_REASON_PREFIX,
-                   strlen(OVIRT_REASON_PREFIX)) == 0;
+           starts_with(text_of(host, "status_detail"), OVIRT_REASON_PREFIX);
 }
 
 const char *ovirt_vm_refusal(const json_t *vm)

@@ -275,8 +275,7 @@ static int host_action(const struct ovirt_operation *op, const json_t *host, con
 
 static bool is_out_of_service(const char *reason)
 {
-    return strncmp(reason, "maintenance", strlen("maintenance")) == 0 ||
-           strcmp(reason, "standby") == 0;
+    return starts_with(reason, "maintenance") || strcmp(reason, "standby") == 0;
 }
 
 /* oVirt cannot cordon a host. Its maintenance mode also migrates the host's VMs, without a plan or
