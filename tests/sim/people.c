@@ -26,7 +26,7 @@ static const struct person persons[] = {
 static int read_envelope(const uint8_t *bytes, size_t len, struct envelope_read *ret)
 {
     _cleanup_json_ json_t *e = json_loadb((const char *)bytes, len, 0, NULL);
-    const char *name = text_of(e, "person"), *nonce = text_of(e, "nonce");
+    const char *name = text_at(e, "person"), *nonce = text_at(e, "nonce");
     uint8_t hash[HASH_SIZE];
     if (name == NULL || nonce == NULL)
         return -1;

@@ -98,7 +98,7 @@ static void an_alert_counts_until_it_or_its_order_ends(void **state _unused_)
     assert_int_equal(seen_by(w, "balance"), 0);
     call(w, "GET", "/v1/alerts", NULL, NULL);
     _cleanup_json_ json_t *list = answered(w, 200);
-    assert_string_equal(text_at(list, "alerts.0.labels.note"), "two?lines");
+    assert_string_equal(text_in(list, "alerts.0.labels.note"), "two?lines");
     taken(w, "resolved", labels);
     assert_int_equal(seen_by(w, "alert_relief"), 0);
     taken(w, "firing", labels);

@@ -10,18 +10,18 @@ static void test_status(void **unused _unused_)
     add_plan(w, "safety", NULL, digest);
     call(w, "GET", "/v1/status", NULL, NULL);
     _cleanup_json_ json_t *o = answered(w, 200);
-    assert_string_equal(text_at(o, "cluster"), "dc1");
-    assert_string_equal(text_at(o, "cluster_uuid"), CLUSTER_UUID);
-    assert_string_equal(text_at(o, "planner.host"), "hv1");
-    assert_string_equal(text_at(o, "idle_reason"), "nothing is hot");
+    assert_string_equal(text_in(o, "cluster"), "dc1");
+    assert_string_equal(text_in(o, "cluster_uuid"), CLUSTER_UUID);
+    assert_string_equal(text_in(o, "planner.host"), "hv1");
+    assert_string_equal(text_in(o, "idle_reason"), "nothing is hot");
     assert_int_equal(json_integer_value(json_object_get(json_object_get(o, "hosts"), "up")), 2);
     assert_int_equal(json_integer_value(json_object_get(o, "vms")), 1);
-    assert_string_equal(text_at(o, "waiting.0.class"), "safety");
+    assert_string_equal(text_in(o, "waiting.0.class"), "safety");
     /* hv3 was never heard of, and a policy fails */
     const json_t *health = json_object_get(o, "health");
     assert_int_equal(json_array_size(health), 2);
-    assert_string_equal(text_at(health, "0.code"), "SKEIN_VOTER_DOWN");
-    assert_string_equal(text_at(health, "1.code"), "SKEIN_POLICY_FAILS");
+    assert_string_equal(text_in(health, "0.code"), "SKEIN_VOTER_DOWN");
+    assert_string_equal(text_in(health, "1.code"), "SKEIN_POLICY_FAILS");
     world_free(w);
 }
 
@@ -32,10 +32,10 @@ static void test_status_of_a_blocked_policy(void **unused _unused_)
     call(w, "GET", "/v1/status", NULL, NULL);
     policy_is_blocked = false;
     _cleanup_json_ json_t *o = answered(w, 200);
-    assert_string_equal(text_at(o, "health.1.code"), "SKEIN_POLICY_BLOCKED");
-    assert_string_equal(text_at(o, "health.1.about"), "thermal_relief");
-    assert_non_null(strstr(text_at(o, "health.1.message"), "cannot move any VM: hv1 is hot"));
-    assert_non_null(strstr(text_at(o, "health.1.remedy"), "skein policy explain"));
+    assert_string_equal(text_in(o, "health.1.code"), "SKEIN_POLICY_BLOCKED");
+    assert_string_equal(text_in(o, "health.1.about"), "thermal_relief");
+    assert_non_null(strstr(text_in(o, "health.1.message"), "cannot move any VM: hv1 is hot"));
+    assert_non_null(strstr(text_in(o, "health.1.remedy"), "skein policy explain"));
     world_free(w);
 }
 
@@ -46,13 +46,13 @@ static void test_status_of_few_files(void **unused _unused_)
     w->conf.links_max = 1;
     call(w, "GET", "/v1/status", NULL, NULL);
     _cleanup_json_ json_t *o = answered(w, 200);
-    assert_string_equal(text_at(o, "health.1.code"), "SKEIN_FEW_FILES");
-    assert_string_equal(text_at(o, "health.1.about"), "hv1");
-    assert_non_null(strstr(text_at(o, "health.1.message"), "with 1 of 2 hosts"));
+    assert_string_equal(text_in(o, "health.1.code"), "SKEIN_FEW_FILES");
+    assert_string_equal(text_in(o, "health.1.about"), "hv1");
+    assert_non_null(strstr(text_in(o, "health.1.message"), "with 1 of 2 hosts"));
     w->conf.links_max = 2;
     call(w, "GET", "/v1/status", NULL, NULL);
     _cleanup_json_ json_t *enough = answered(w, 200);
-    assert_string_equal(text_at(enough, "health.1.code"), "SKEIN_POLICY_FAILS");
+    assert_string_equal(text_in(enough, "health.1.code"), "SKEIN_POLICY_FAILS");
     world_free(w);
 }
 
@@ -62,9 +62,9 @@ static const char *said_of_silence(const json_t *status, const char *host)
     size_t i;
     json_array_foreach(json_object_get(status, "health"), i, check)
     {
-        if (strcmp(text_at(check, "about"), host) == 0 &&
-            strcmp(text_at(check, "code"), "SKEIN_HOST_SILENT") == 0)
-            return text_at(check, "message");
+        if (strcmp(text_in(check, "about"), host) == 0 &&
+            strcmp(text_in(check, "code"), "SKEIN_HOST_SILENT") == 0)
+            return text_in(check, "message");
     }
     return NULL;
 }
@@ -115,9 +115,9 @@ static void test_status_without_planner(void **unused _unused_)
     call(w, "GET", "/v1/status", NULL, NULL);
     _cleanup_json_ json_t *o = answered(w, 200);
     assert_true(json_is_null(json_object_get(o, "planner")));
-    assert_non_null(strstr(text_at(o, "idle_reason"), "hv1 reaches 2 of 3 voters, 2 are needed"));
-    assert_string_equal(text_at(o, "health.0.code"), "SKEIN_NO_PLANNER");
-    assert_string_equal(text_at(o, "health.0.severity"), "error");
+    assert_non_null(strstr(text_in(o, "idle_reason"), "hv1 reaches 2 of 3 voters, 2 are needed"));
+    assert_string_equal(text_in(o, "health.0.code"), "SKEIN_NO_PLANNER");
+    assert_string_equal(text_in(o, "health.0.severity"), "error");
     world_free(w);
 }
 
@@ -128,16 +128,16 @@ static void test_hosts_and_vms(void **unused _unused_)
     call(w, "GET", "/v1/hosts", NULL, NULL);
     _cleanup_json_ json_t *hosts = answered(w, 200);
     const json_t *first = json_array_get(json_object_get(hosts, "hosts"), 0);
-    assert_string_equal(text_at(first, "name"), "hv1");
+    assert_string_equal(text_in(first, "name"), "hv1");
     assert_int_equal(json_integer_value(json_object_get(first, "age_seconds")), 4);
     assert_true(json_is_true(json_object_get(first, "planner")));
     call(w, "GET", "/v1/vms", NULL, NULL);
     _cleanup_json_ json_t *vms = answered(w, 200);
-    assert_string_equal(text_at(vms, "vms.0.name"), "web1");
+    assert_string_equal(text_in(vms, "vms.0.name"), "web1");
     assert_false(json_is_true(json_object_get(vms, "partial")));
     call(w, "GET", "/v1/snapshot", NULL, NULL);
     _cleanup_json_ json_t *snapshot = answered(w, 200);
-    assert_string_equal(text_at(snapshot, "schema"), "skein.snapshot/1");
+    assert_string_equal(text_in(snapshot, "schema"), "skein.snapshot/1");
     world_free(w);
 }
 
@@ -148,16 +148,16 @@ static void test_plans(void **unused _unused_)
     add_plan(w, "safety", NULL, digest);
     call(w, "GET", "/v1/plans", "limit=5", NULL);
     _cleanup_json_ json_t *list = answered(w, 200);
-    assert_string_equal(text_at(list, "plans.0.state"), "PENDING_APPROVAL");
+    assert_string_equal(text_in(list, "plans.0.state"), "PENDING_APPROVAL");
     snprintf(path, sizeof path, "/v1/plans/%.6s", digest);
     call(w, "GET", path, NULL, NULL);
     _cleanup_json_ json_t *plan = answered(w, 200);
-    assert_string_equal(text_at(plan, "digest"), digest);
-    assert_non_null(strstr(text_at(plan, "gate.message"), "0 of 1 approvals"));
+    assert_string_equal(text_in(plan, "digest"), digest);
+    assert_non_null(strstr(text_in(plan, "gate.message"), "0 of 1 approvals"));
     snprintf(path, sizeof path, "/v1/plans/%.12s/report", digest);
     call(w, "GET", path, NULL, NULL);
     _cleanup_json_ json_t *report = answered(w, 200);
-    assert_string_equal(text_at(report, "moves.0.vm"), "web1");
+    assert_string_equal(text_in(report, "moves.0.vm"), "web1");
     world_free(w);
 }
 
@@ -177,7 +177,7 @@ static void test_what_differs(void **unused _unused_)
     add_host(w, "hv3", true); /* web1 is there now */
     call(w, "GET", path, NULL, NULL);
     _cleanup_json_ json_t *after = answered(w, 200);
-    assert_string_equal(text_at(after, "differs.0"), "VM web1 is on hv3, not on hv1");
+    assert_string_equal(text_in(after, "differs.0"), "VM web1 is on hv3, not on hv1");
     assert_int_equal(json_array_size(json_object_get(after, "differs")), 1);
     world_free(w);
 }
@@ -195,7 +195,7 @@ static void test_a_plan_is_shown_after_its_preview(void **unused _unused_)
     preview_is_pending = false;
     api_tick(w->api, &w->c);
     _cleanup_json_ json_t *plan = answered(w, 200);
-    assert_string_equal(text_at(plan, "digest"), digest);
+    assert_string_equal(text_in(plan, "digest"), digest);
     assert_false(api_waits(w->api));
     world_free(w);
 }
@@ -245,12 +245,12 @@ static void test_progress_of_a_running_move(void **unused _unused_)
     progress = (Skein__Progress)SKEIN__PROGRESS__INIT;
     _cleanup_json_ json_t *o = answered(w, 200);
     const json_t *flight = json_array_get(json_object_get(o, "in_flight"), 0);
-    assert_string_equal(text_at(flight, "vm"), "web1");
+    assert_string_equal(text_in(flight, "vm"), "web1");
     assert_int_equal(json_integer_value(json_object_get(flight, "percent")), 40);
     assert_int_equal(json_integer_value(json_object_get(flight, "eta_ms")), 8000);
     call(w, "GET", "/v1/report", NULL, NULL);
     _cleanup_json_ json_t *report = answered(w, 200);
-    assert_string_equal(text_at(report, "digest"), digest);
+    assert_string_equal(text_in(report, "digest"), digest);
     world_free(w);
 }
 
@@ -301,9 +301,9 @@ static void test_approve(void **unused _unused_)
     assert_null(find_effect(w, EFFECT_ANSWER)); /* not before it is committed */
     commit_proposal(w);
     _cleanup_json_ json_t *o = answered(w, 200);
-    assert_string_equal(text_at(o, "state"), "APPROVED");
-    assert_string_equal(text_at(o, "person"), "anna");
-    assert_string_equal(text_at(o, "verdict"), "approve");
+    assert_string_equal(text_in(o, "state"), "APPROVED");
+    assert_string_equal(text_in(o, "person"), "anna");
+    assert_string_equal(text_in(o, "verdict"), "approve");
     call(w, "POST", path, NULL, text); /* the same again */
     commit_proposal(w);
     assert_refused(w, 409, "EXISTS", "already submitted");
@@ -371,8 +371,8 @@ static void test_migrate(void **unused _unused_)
     add_plan(w, "user", NONCE, digest);
     api_tick(w->api, &w->c);
     _cleanup_json_ json_t *o = answered(w, 200);
-    assert_memory_equal(text_at(o, "plan"), digest, PLAN_ID_SIZE - 1);
-    assert_string_equal(text_at(o, "state"), "PENDING_APPROVAL");
+    assert_memory_equal(text_in(o, "plan"), digest, PLAN_ID_SIZE - 1);
+    assert_string_equal(text_in(o, "state"), "PENDING_APPROVAL");
     effects_clear(&w->out);
     w->step.now.mono += API_TIMEOUT_MS;
     api_tick(w->api, &w->c);
@@ -493,7 +493,7 @@ static void test_tokens(void **unused _unused_)
     call(w, "POST", "/v1/tokens/use", NULL, use); /* there is none yet: nothing is proposed */
     assert_null(find_effect(w, EFFECT_PROPOSE));
     assert_refused(w, 404, "NOT_FOUND", "no such token");
-    assert_string_equal(text_at(find_effect(w, EFFECT_AUDIT)->record, "event"), "token.refused");
+    assert_string_equal(text_in(find_effect(w, EFFECT_AUDIT)->record, "event"), "token.refused");
     call(w, "POST", "/v1/tokens/use", NULL, use); /* guesses fill no audit */
     assert_refused(w, 404, "NOT_FOUND", "no such token");
     assert_null(find_effect(w, EFFECT_AUDIT));
@@ -506,22 +506,22 @@ static void test_tokens(void **unused _unused_)
     call(w, "POST", "/v1/tokens", NULL, create);
     commit_proposal(w);
     _cleanup_json_ json_t *made = answered(w, 200);
-    assert_memory_equal(text_at(made, "token"), hash, 12);
+    assert_memory_equal(text_in(made, "token"), hash, 12);
     call(w, "POST", "/v1/tokens/use", NULL, "{\"proof\":\"x\"}");
     assert_refused(w, 400, "INVALID", "proof and request");
     call(w, "POST", "/v1/tokens/use", NULL, use);
     assert_null(find_effect(w, EFFECT_ANSWER)); /* not before it is committed */
     commit_proposal(w);
     _cleanup_json_ json_t *used = answered(w, 200);
-    assert_string_equal(text_at(used, "hash"), hash);
-    assert_string_equal(text_at(used, "envelope"), create);
+    assert_string_equal(text_in(used, "hash"), hash);
+    assert_string_equal(text_in(used, "envelope"), create);
     call(w, "POST", "/v1/tokens/use", NULL, use);
     assert_refused(w, 409, "CONFLICT", "used already");
     call(w, "GET", "/v1/tokens", NULL, NULL);
     _cleanup_json_ json_t *list = answered(w, 200);
-    assert_string_equal(text_at(list, "tokens.0.status"), "used");
-    assert_string_equal(text_at(list, "tokens.0.used.issuer"), "hv1");
-    assert_string_equal(text_at(list, "tokens.0.created.person"), "anna");
+    assert_string_equal(text_in(list, "tokens.0.status"), "used");
+    assert_string_equal(text_in(list, "tokens.0.used.issuer"), "hv1");
+    assert_string_equal(text_in(list, "tokens.0.created.person"), "anna");
     _cleanup_(freep) char *shown = json_dumps(list, 0);
     assert_null(strstr(shown, proof));
     world_free(w);

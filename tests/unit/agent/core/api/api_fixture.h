@@ -343,13 +343,26 @@ static inline json_t *answered(struct world *w, unsigned status)
     return body;
 }
 
+static inline const char *text_in(const json_t *o, const char *path)
+{
+    char part[64];
+    while (*path != '\0') {
+        size_t n = strcspn(path, ".");
+        snprintf(part, sizeof part, "%.*s", (int)n, path);
+        bool index = json_is_array(o);
+        o = index ? json_array_get(o, (size_t)strtoul(part, NULL, 10)) : json_object_get(o, part);
+        path += n + (path[n] == '.');
+    }
+    return json_string_value(o);
+}
+
 static inline void assert_refused(struct world *w, unsigned status, const char *code,
                                   const char *part)
 {
     _cleanup_json_ json_t *body = answered(w, status);
-    assert_string_equal(text_at(body, "error.code"), code);
-    if (strstr(text_at(body, "error.message"), part) == NULL)
-        fail_msg("\"%s\" lacks \"%s\"", text_at(body, "error.message"), part);
+    assert_string_equal(text_in(body, "error.code"), code);
+    if (strstr(text_in(body, "error.message"), part) == NULL)
+        fail_msg("\"%s\" lacks \"%s\"", text_in(body, "error.message"), part);
 }
 
 /* ---- plans ---- */
@@ -448,10 +461,10 @@ static inline void assert_refused_here(struct world *w, const char *path, const 
     assert_refused(w, status, code, part);
     struct effect *audit = find_effect(w, EFFECT_AUDIT);
     assert_non_null(audit);
-    assert_string_equal(text_at(audit->record, "event"), "approval.refused");
-    assert_string_equal(text_at(audit->record, "code"), code);
-    assert_string_equal(text_at(audit->record, "path"), path);
-    assert_string_equal(text_at(audit->record, "guest"), "gus");
+    assert_string_equal(text_in(audit->record, "event"), "approval.refused");
+    assert_string_equal(text_in(audit->record, "code"), code);
+    assert_string_equal(text_in(audit->record, "path"), path);
+    assert_string_equal(text_in(audit->record, "guest"), "gus");
 }
 
 static inline void set_speaks(struct world *w, const char *host, unsigned version)

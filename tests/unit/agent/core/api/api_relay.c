@@ -270,15 +270,15 @@ static void test_status_is_completed_by_the_planner(void **unused _unused_)
           "{\"code\":\"SKEIN_NEEDS_OPERATOR\",\"about\":\"abc\"}]}",
           NULL);
     _cleanup_json_ json_t *o = answered(w, 200);
-    assert_string_equal(text_at(o, "host"), "hv1"); /* its own */
-    assert_string_equal(text_at(o, "idle_reason"), "a plan waits");
+    assert_string_equal(text_in(o, "host"), "hv1"); /* its own */
+    assert_string_equal(text_in(o, "idle_reason"), "a plan waits");
     assert_int_equal(json_array_size(json_object_get(o, "health")), 2); /* hv3 said once */
     call(w, "GET", "/v1/status", NULL, NULL);
     effects_clear(&w->out);
     w->step.now.mono += 2000;
     api_tick(w->api, &w->c);
     _cleanup_json_ json_t *alone = answered(w, 200);
-    assert_string_equal(text_at(alone, "idle_reason"), "the leader hv2 is not responding");
+    assert_string_equal(text_in(alone, "idle_reason"), "the leader hv2 is not responding");
     world_free(w);
 }
 

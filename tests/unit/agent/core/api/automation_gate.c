@@ -78,9 +78,9 @@ static bool is_reported(struct world *w, msec left, const char *part)
     _cleanup_json_ json_t *status = api_status(&w->c);
     const json_t *health = json_object_get(status, "health");
     for (size_t i = 0; i < json_array_size(health); i++)
-        if (strcmp(text_at(json_array_get(health, i), "code"), "SKEIN_ADMIN_CERTIFICATE_EXPIRES") ==
+        if (strcmp(text_in(json_array_get(health, i), "code"), "SKEIN_ADMIN_CERTIFICATE_EXPIRES") ==
             0)
-            return strstr(text_at(json_array_get(health, i), "message"), part) != NULL;
+            return strstr(text_in(json_array_get(health, i), "message"), part) != NULL;
     return false;
 }
 

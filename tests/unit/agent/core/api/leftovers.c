@@ -54,8 +54,8 @@ static void the_disk_of_a_vm_on_the_leader_can_be_released(void **state _unused_
     report(w, "hv1", "/new/web.img", NULL);
     call(w, "GET", "/v1/leftovers", NULL, NULL);
     _cleanup_json_ json_t *body = answered(w, 200);
-    assert_null(text_at(body, "leftovers.0.release.obstacle"));
-    assert_string_equal(text_at(body, "leftovers.0.release.runs_on"), "hv1");
+    assert_null(text_in(body, "leftovers.0.release.obstacle"));
+    assert_string_equal(text_in(body, "leftovers.0.release.runs_on"), "hv1");
     world_free(w);
 }
 

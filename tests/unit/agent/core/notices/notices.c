@@ -22,9 +22,9 @@ static void expect(struct ledger *l, struct world *w, const json_t *health, msec
     struct buf b = {0};
     for (size_t i = 0; i < json_array_size(json_object_get(message, "notices")); i++) {
         const json_t *n = json_array_get(json_object_get(message, "notices"), i);
-        bool plan = strstr(text_at(n, "code"), "_PLAN_") != NULL;
-        buf_addf(&b, "%s%s %s %s", i > 0 ? "; " : "", text_at(n, "state"), text_at(n, "code"),
-                 plan ? "-" : text_at(n, "about"));
+        bool plan = strstr(text_in(n, "code"), "_PLAN_") != NULL;
+        buf_addf(&b, "%s%s %s %s", i > 0 ? "; " : "", text_in(n, "state"), text_in(n, "code"),
+                 plan ? "-" : text_in(n, "about"));
     }
     _cleanup_(freep) char *said = buf_take(&b);
     assert_string_equal(said, expected);
@@ -201,15 +201,15 @@ static void a_thousand_notices_fit_into_one_message(void **state _unused_)
         memcpy(name + 2 * i, "ä", sizeof "ä");
     _cleanup_(freep) char *text = render("ntfy:https://h/x", name, 1000);
     _cleanup_json_ json_t *doc = json_loads(text, 0, NULL);
-    assert_in_range(strlen(text_at(doc, "message")), 3000, 4096);
-    assert_string_equal(text_at(doc, "title"),
+    assert_in_range(strlen(text_in(doc, "message")), 3000, 4096);
+    assert_string_equal(text_in(doc, "title"),
                         "Skein dc1: a VM is running on two hosts, and 999 more");
-    assert_non_null(strstr(text_at(doc, "message"), "993 more notifications are not shown"));
+    assert_non_null(strstr(text_in(doc, "message"), "993 more notifications are not shown"));
 
     _cleanup_(freep) char *whole = render("https://h/x", "db", 1000);
     _cleanup_json_ json_t *all = json_loads(whole, 0, NULL);
     assert_int_equal(json_array_size(json_object_get(all, "notices")), 1000);
-    assert_string_equal(text_at(all, "notices.0.remedy"),
+    assert_string_equal(text_in(all, "notices.0.remedy"),
                         "on the host with the unwanted copy, run: virsh destroy 0db");
 }
 
