@@ -2,6 +2,8 @@
 
 #include <stdio.h>
 
+#include "proto/base/tidy.h"
+
 /* An allocator with a budget: unpacking fails when peer bytes ask for more. */
 struct capped {
     size_t left;
@@ -74,29 +76,12 @@ static void chunks_free(struct chunk *c)
     }
 }
 
-/* Length of the valid UTF-8 sequence at s (RFC 3629), 0 when there is none. */
-static size_t utf8_sequence(const unsigned char *s)
-{
-    if (s[0] < 0x80)
-        return 1;
-    size_t n = s[0] >= 0xf0 ? 4 : s[0] >= 0xe0 ? 3 : 2;
-    if (s[0] < 0xc2 || s[0] > 0xf4)
-        return 0;
-    for (size_t i = 1; i < n; i++)
-        if ((s[i] & 0xc0) != 0x80)
-            return 0;
-    bool overlong = (s[0] == 0xe0 && s[1] < 0xa0) || (s[0] == 0xf0 && s[1] < 0x90);
-    bool surrogate = s[0] == 0xed && s[1] >= 0xa0;
-    bool beyond = s[0] == 0xf4 && s[1] >= 0x90;
-    return overlong || surrogate || beyond ? 0 : n;
-}
-
 bool codec_text_ok(const char *text, size_t max)
 {
     const unsigned char *s = (const unsigned char *)text;
     size_t i = 0;
     for (size_t n; s[i] != '\0'; i += n) {
-        n = utf8_sequence(s + i);
+        n = utf8_length(s + i, SIZE_MAX);
         if (n == 0 || s[i] < 0x20 || s[i] == 0x7f || i + n > max)
             return false;
     }
@@ -124,7 +109,7 @@ static int check_text(const char *text, const ProtobufCFieldDescriptor *field, s
         return 0;
     size_t limit = text_limit(field);
     for (i = 0; s[i] != '\0'; i += n) {
-        n = utf8_sequence(s + i);
+        n = utf8_length(s + i, SIZE_MAX);
         if (n == 0)
             return err_set(err, ERR_INVALID, "%s: invalid UTF-8", field->name);
         if (s[i] < 0x20 || s[i] == 0x7f)

@@ -1,7 +1,7 @@
 #include "proto/token.h"
 
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
-#include "proto/base/util.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -15,11 +15,6 @@ void token_format(const struct token *token, char ret[TOKEN_TEXT_SIZE])
              token->people, token->secret);
 }
 
-static bool is_digest(const char *text)
-{
-    return strspn(text, "0123456789abcdef") == HASH_HEX_SIZE - 1 && strlen(text) < HASH_HEX_SIZE;
-}
-
 int token_parse(const char *typed, struct token *ret, struct err *err)
 {
     _cleanup_(freep) char *text = text_trim(xstrdup(typed + (strncmp(typed, BOM, 3) == 0 ? 3 : 0)));
@@ -29,8 +24,8 @@ int token_parse(const char *typed, struct token *ret, struct err *err)
     int end = 0;
     if (sscanf(text + strlen(BEGINNING), "%64[a-z0-9._-]:%64[0-9a-f]:%64[0-9a-f]:%64[0-9a-f]%n",
                t.cluster, t.machines, t.people, t.secret, &end) != 4 ||
-        text[strlen(BEGINNING) + (size_t)end] != '\0' || !is_digest(t.machines) ||
-        !is_digest(t.people) || !is_digest(t.secret))
+        text[strlen(BEGINNING) + (size_t)end] != '\0' || !is_hex(t.machines, HASH_HEX_SIZE - 1) ||
+        !is_hex(t.people, HASH_HEX_SIZE - 1) || !is_hex(t.secret, HASH_HEX_SIZE - 1))
         return err_set(err, ERR_INVALID,
                        "the join token is incomplete or damaged; copy the whole token again");
     *ret = t;
@@ -39,7 +34,7 @@ int token_parse(const char *typed, struct token *ret, struct err *err)
 
 static bool step(const char *domain, const char *from, char ret[HASH_HEX_SIZE])
 {
-    if (!is_digest(from))
+    if (!is_hex(from, HASH_HEX_SIZE - 1))
         return false;
     hash_domain_hex(domain, from, HASH_HEX_SIZE - 1, ret);
     return true;

@@ -304,9 +304,9 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
         break;
     case EVENT_ROLE:
         node_set_leader(node, s, event->term, event->leader);
-        FOR_EACH_VIEW_HOST (host, node->view)
-            if (host->linked)
-                node_announce_leader(node, s, host->name);
+        for (size_t i = 0; i < view_count(node->view); i++)
+            if (view_at(node->view, i)->linked)
+                node_announce_leader(node, s, view_at(node->view, i)->name);
         break;
     case EVENT_APPLIED:
         applied(node, s, event);

@@ -9,12 +9,6 @@
 
 #define TERM_FORGET_MS 20000 /* voters speak of the term that they are in every few seconds */
 
-/* A host speaks for itself only. */
-static bool speaks_for(const char *from, const char *host)
-{
-    return host != NULL && strcmp(from, host) == 0;
-}
-
 void node_set_leader(struct node *node, struct step *s, uint64_t term, const char *leader)
 {
     if (term < node->term || (term == node->term && strcmp(leader, node->leader) == 0))
@@ -69,7 +63,7 @@ static void hear_term(struct node *node, struct step *s, const Skein__HostSummar
 static void summary_received(struct node *node, struct step *s, const char *from,
                              const Skein__HostSummary *summary)
 {
-    if (!speaks_for(from, summary->host))
+    if (!text_is(summary->host, from))
         return;
     view_summary(node->view, summary, s->now, 0);
     voter_discovery_heard(node->electorate, from, summary->voters);
@@ -281,7 +275,7 @@ static void reply_received(struct node *node, struct step *s, const char *from,
 static void detail_received(struct node *node, struct step *s, const char *from,
                             const Skein__HostDetail *detail)
 {
-    if (detail->summary == NULL || !speaks_for(from, detail->summary->host))
+    if (detail->summary == NULL || !text_is(detail->summary->host, from))
         return;
     view_detail(node->view, detail, s->now, false);
     node_note_sought(node, s, detail);
@@ -310,7 +304,7 @@ void node_frame_received(struct node *node, struct step *s, const char *from,
             node_take_sought(node, s, frame->sought);
         break;
     case SKEIN__FRAME__KIND_CAPABILITY:
-        if (speaks_for(from, frame->capability->host))
+        if (text_is(frame->capability->host, from))
             view_capability(node->view, frame->capability, s->now);
         break;
     case SKEIN__FRAME__KIND_REQUEST:

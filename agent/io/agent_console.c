@@ -61,16 +61,11 @@ static void draw(uint8_t ret[HASH_SIZE])
 
 /* ---- who looks ---- */
 
-static void id_digest(const char *id, char ret[HASH_HEX_SIZE])
-{
-    hash_sha256_hex(id, strlen(id), ret);
-}
-
 static bool is_named(const struct roster *roster, const struct session *s)
 {
     char digest[HASH_HEX_SIZE];
     for (size_t i = 0; i < roster->n_passkeys; i++) {
-        id_digest(roster->passkeys[i].id, digest);
+        hash_sha256_hex(roster->passkeys[i].id, strlen(roster->passkeys[i].id), digest);
         if (strcmp(digest, s->passkey) == 0 && strcmp(roster->passkeys[i].person, s->person) == 0)
             return true;
     }
@@ -160,7 +155,8 @@ static void begin_session(struct console *c, struct http *http, uint64_t token, 
     }
     draw(random);
     hash_hex(random, s.cookie);
-    id_digest(json_string_value(json_object_get(assertion, "id")), s.passkey);
+    hash_sha256_hex(json_string_value(json_object_get(assertion, "id")),
+                    strlen(json_string_value(json_object_get(assertion, "id"))), s.passkey);
     if (c->n_sessions < SESSIONS_MAX)
         c->sessions = xrealloc(c->sessions, ++c->n_sessions, sizeof *c->sessions);
     c->sessions[c->next_session++ % SESSIONS_MAX] = s;

@@ -5,6 +5,7 @@
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 struct sensors_conf sensors_conf_of(const struct config *c)
 {
@@ -16,11 +17,6 @@ struct sensors_conf sensors_conf_of(const struct config *c)
                                  .bmc = {.bmc = c->sensors_bmc,
                                          .user = c->sensors_bmc_user,
                                          .password_file = c->sensors_bmc_password_file}};
-}
-
-static json_t *number(milli value)
-{
-    return value != QUANTITY_UNKNOWN ? canon_milli(value) : json_null();
 }
 
 /* People and firmware name sensors in any encoding. */
@@ -36,7 +32,7 @@ static json_t *sensor_json(const struct sensor *s)
     const char *place = sensor_place_name(s->place);
     return json_pack("{s:o, s:o, s:o, s:o, s:o, s:b, s:s}", "chip", name_json(s->chip), "label",
                      name_json(s->label), s->kind == SENSOR_WATTS ? "watts" : "celsius",
-                     number(s->value), "max", number(s->max), "of",
+                     json_milli(s->value), "max", json_milli(s->max), "of",
                      place != NULL ? json_string(place) : json_null(), "counts", (int)s->counts,
                      "why", s->why);
 }
@@ -60,10 +56,10 @@ int show_sensors(const struct config *config, FILE *to, struct err *err)
     for (size_t i = 0; i < list.n; i++)
         json_array_append_new(all, sensor_json(&list.items[i]));
     _cleanup_json_ json_t *doc =
-        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "cpu_celsius", number(r.cpu),
-                  "cpu_max_celsius", number(r.cpu_max), "inlet_celsius", number(r.inlet),
-                  "inlet_max_celsius", number(r.inlet_max), "outlet_celsius", number(r.outlet),
-                  "watts", number(r.watts), "sensors", all);
+        json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "cpu_celsius", json_milli(r.cpu),
+                  "cpu_max_celsius", json_milli(r.cpu_max), "inlet_celsius", json_milli(r.inlet),
+                  "inlet_max_celsius", json_milli(r.inlet_max), "outlet_celsius",
+                  json_milli(r.outlet), "watts", json_milli(r.watts), "sensors", all);
     sensor_list_done(&list);
     sensors_close(sensors);
     if (doc == NULL || json_dumpf(doc, to, JSON_COMPACT) < 0 || fputc('\n', to) < 0)

@@ -3,8 +3,8 @@
 #include <stdio.h>
 
 #include "proto/base/hash.h"
-#include "proto/base/tidy.h"
 #include "proto/base/texts.h"
+#include "proto/base/tidy.h"
 
 #define WORD_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 #define AGENT_DIRECTORY "/usr/sbin"
@@ -14,14 +14,6 @@ static bool contains_any(const char *text, const char *const *parts)
 {
     for (; *parts != NULL; parts++)
         if (strstr(text, *parts) != NULL)
-            return true;
-    return false;
-}
-
-static bool is_any(const char *text, const char *const *words)
-{
-    for (; *words != NULL; words++)
-        if (strcmp(text, *words) == 0)
             return true;
     return false;
 }
@@ -220,7 +212,7 @@ static bool starts_comment(const char *key, const char *value, size_t at)
         return false;
     if (fence_option_is_secret(key))
         return at > 1 && is_blank(value[at - 2]);
-    return is_any(key, single_words) || is_blank(value[at + 1]) || value[at + 1] == '\0';
+    return texts_contain(single_words, key) || is_blank(value[at + 1]) || value[at + 1] == '\0';
 }
 
 /* Removes a comment and one pair of quotes, in place. */
@@ -362,7 +354,7 @@ static bool runs_ipmitool(const struct fence_device *device)
     static const char *const agents[] = {
         "fence_ipmilan", "fence_ipmilanplus", "fence_idrac", "fence_ilo3",
         "fence_ilo4",    "fence_ilo5",        "fence_imm",   NULL};
-    return is_any(agent_name(device), agents);
+    return texts_contain(agents, agent_name(device));
 }
 
 /* alias: the option's older name, or NULL. */
@@ -456,7 +448,7 @@ struct fence_command fence_command_make(const struct fence_device *device, const
                  fence_device_get(device, "ipmitool_path") == NULL;
     for (size_t i = 0; i < device->n_options; i++) {
         const struct fence_option *option = &device->options[i];
-        if (wraps && command.password_variable == NULL && is_any(option->key, passwords)) {
+        if (wraps && command.password_variable == NULL && texts_contain(passwords, option->key)) {
             command.password_variable = xasprintf("IPMI_PASSWORD=%s", option->value);
             buf_addf(&input, "ipmitool_path=%s/fence-ipmitool\n", wrappers);
         } else {

@@ -7,11 +7,6 @@
 
 /* ---- libvirt's and QEMU's ---- */
 
-static bool has_item(const struct virconf_entry *list, const char *item)
-{
-    return texts_contain_n(list->items, list->n_items, item);
-}
-
 /* [ "a", "b" ] and more, as it stands but for its end. */
 static char *longer_list(const char *conf, const struct virconf_entry *list,
                          const struct settings_members *m)
@@ -26,7 +21,7 @@ static char *longer_list(const char *conf, const struct virconf_entry *list,
         end--;
     buf_add(&value, text, end);
     for (size_t i = 0; i < m->n_names; i++)
-        if (!has_item(list, m->names[i]))
+        if (!texts_contain_n(list->items, list->n_items, m->names[i]))
             buf_addf(&value, "%s \"%s\"", value.len > 1 ? "," : "", m->names[i]);
     buf_adds(&value, " ]");
     return buf_take(&value);
@@ -51,7 +46,7 @@ int settings_serve(const char *conf, const struct settings_members *members, cha
     const struct virconf_entry *list = virconf_find(&parsed, "tls_allowed_dn_list");
     bool missing = list == NULL && !members->others && members->n_names > 0;
     for (size_t i = 0; list != NULL && i < members->n_names; i++)
-        missing = missing || !has_item(list, members->names[i]);
+        missing = missing || !texts_contain_n(list->items, list->n_items, members->names[i]);
     if (!missing) {
         *ret = xstrdup(text);
         return 0;

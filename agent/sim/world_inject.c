@@ -206,8 +206,7 @@ static void settings_status(const struct host *h, Skein__SimHostStatus *s)
         s->failure_domain = xstrdup(c->failure_domain);
     s->tags = xcalloc(c->n_tags, sizeof *s->tags);
     for (; s->n_tags < c->n_tags; s->n_tags++)
-        Skein__Tag *t = s->tags[s->n_tags] =
-            codec_tag(c->tags[s->n_tags]->key, c->tags[s->n_tags]->value);
+        s->tags[s->n_tags] = codec_tag(c->tags[s->n_tags]->key, c->tags[s->n_tags]->value);
     s->has_migration_mbps = s->has_cpu_overcommit_milli = s->has_memory_overcommit_milli = 1;
     s->has_memory_reserved_mib = 1;
     s->migration_mbps = (uint32_t)lround(h->link_mib_s / MIB_PER_MBIT);

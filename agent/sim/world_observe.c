@@ -193,10 +193,10 @@ static int admit_processor(const struct host *h, const Skein__VmDetail *vm, stru
     const Skein__HostCapability *c = h->capability;
     bool named = vm->cpu_model != NULL && strcmp(vm->cpu_model, "host-passthrough") != 0 &&
                  strcmp(vm->cpu_model, "host-model") != 0;
-    if (vm->machine != NULL && !hv_has(c->machines, c->n_machines, vm->machine))
+    if (vm->machine != NULL && !texts_contain_n(c->machines, c->n_machines, vm->machine))
         return err_set(err, ERR_INCOMPATIBLE, "machine type %s is not supported on this host",
                        vm->machine);
-    if (named && !hv_has(c->usable_models, c->n_usable_models, vm->cpu_model) &&
+    if (named && !texts_contain_n(c->usable_models, c->n_usable_models, vm->cpu_model) &&
         (c->cpu_model == NULL || strcmp(c->cpu_model, vm->cpu_model) != 0))
         return err_set(err, ERR_INCOMPATIBLE, "this host's CPU cannot run CPU model %s",
                        vm->cpu_model);

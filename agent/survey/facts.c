@@ -98,18 +98,13 @@ static void add_networks(const char *answer, Skein__HostDetail *detail)
 
 /* ---- processors ---- */
 
-static bool has_feature(const Skein__HostCapability *c, const char *name)
-{
-    return texts_contain_n(c->cpu_features, c->n_cpu_features, name);
-}
-
 /* Who may only read hears of the processor itself, not of what QEMU adds to it ("hypervisor"): what
  * the VM has here without the processor, it has elsewhere, too. */
 static void drop_features_of_qemu(const Skein__HostCapability *c, Skein__VmDetail *vm)
 {
     size_t kept = 0;
     for (size_t i = 0; i < vm->n_cpu_features; i++)
-        if (has_feature(c, vm->cpu_features[i]))
+        if (texts_contain_n(c->cpu_features, c->n_cpu_features, vm->cpu_features[i]))
             vm->cpu_features[kept++] = vm->cpu_features[i];
         else
             free(vm->cpu_features[i]);

@@ -8,17 +8,11 @@ struct crossing {
     bool backward;
 };
 
-static const char *text(const json_t *o, const char *key)
-{
-    const char *value = json_string_value(json_object_get(o, key));
-    return value != NULL ? value : "";
-}
-
 /* The link's list "a=b,c=d" as an object from the source's names to the destination's. */
 static json_t *read_pairs(const struct crossing *x, const char *key)
 {
     json_t *pairs = json_object();
-    _cleanup_(freep) char *copy = xstrdup(text(x->link, key));
+    _cleanup_(freep) char *copy = xstrdup(text_of(x->link, key));
     char *rest = NULL;
     for (char *a = strtok_r(copy, ",", &rest); a != NULL; a = strtok_r(NULL, ",", &rest)) {
         char *b = strchr(a, '=');
@@ -81,14 +75,6 @@ static json_t *translate_needs(const json_t *needs, json_t *networks, json_t *po
     return list;
 }
 
-static const json_t *find_storage(const json_t *host, const char *name)
-{
-    JSON_EACH (item, json_object_get(host, "storage"))
-        if (strcmp(text(item, "name"), name) == 0)
-            return item;
-    return NULL;
-}
-
 /* side: a pool's name, or the directory of one of the host's pools. A new reference. */
 static json_t *pool_name(const json_t *host, const char *side)
 {
@@ -111,7 +97,8 @@ static json_t *read_pools(const struct crossing *x)
     JSON_EACH_MEMBER (from, to, sides) {
         json_t *name = pool_name(x->from, from);
         const char *pool = json_is_string(name) ? json_string_value(name) : "";
-        if (json_is_false(json_object_get(find_storage(x->from, pool), "shared")))
+        if (json_is_false(json_object_get(
+                json_find(json_object_get(x->from, "storage"), "name", pool), "shared")))
             json_object_set_new(pools, pool, pool_name(x->to, json_string_value(to)));
         json_decref(name);
     }
@@ -121,12 +108,13 @@ static json_t *read_pools(const struct crossing *x)
 
 static bool has_replica(const struct crossing *x, const json_t *replicated, const char *name)
 {
-    const char *here = strstr(text(find_storage(x->from, name), "mount"), " on /");
+    const char *here = strstr(
+        text_of(json_find(json_object_get(x->from, "storage"), "name", name), "mount"), " on /");
     const json_t *list = json_object_get(x->to, "storage");
     if (here == NULL || json_object_get(replicated, name) == NULL)
         return false;
     JSON_EACH (item, list) {
-        const char *there = strstr(text(item, "mount"), " on /");
+        const char *there = strstr(text_of(item, "mount"), " on /");
         if (there != NULL && strcmp(here, there) == 0)
             return true;
     }
@@ -138,7 +126,7 @@ static void translate_storage(const struct crossing *x, const json_t *pools, jso
     const json_t *storage = json_object_get(vm, "storage");
     json_t *replicated = read_pairs(x, "replicated"), *kept = json_array(), *mapped = json_array();
     JSON_EACH (item, storage) {
-        const char *name = json_is_string(item) ? json_string_value(item) : text(item, "name");
+        const char *name = json_is_string(item) ? json_string_value(item) : text_of(item, "name");
         if (!has_replica(x, replicated, name))
             json_array_append(kept, item);
         if (json_object_get(pools, name) != NULL)
@@ -155,12 +143,12 @@ static bool find_crossing(const struct world *w, int from, int to, struct crossi
     if (links == NULL || from < 0)
         return false;
     *ret = (struct crossing){.from = w->hosts[from].json, .to = w->hosts[to].json};
-    const char *here = text(ret->from, "site"), *there = text(ret->to, "site");
+    const char *here = text_of(ret->from, "site"), *there = text_of(ret->to, "site");
     JSON_EACH (item, links) {
         ret->link = item;
-        ret->backward = strcmp(text(ret->link, "b"), here) == 0;
-        if (strcmp(text(ret->link, ret->backward ? "b" : "a"), here) == 0 &&
-            strcmp(text(ret->link, ret->backward ? "a" : "b"), there) == 0)
+        ret->backward = strcmp(text_of(ret->link, "b"), here) == 0;
+        if (strcmp(text_of(ret->link, ret->backward ? "b" : "a"), here) == 0 &&
+            strcmp(text_of(ret->link, ret->backward ? "a" : "b"), there) == 0)
             return true;
     }
     return false;
@@ -180,7 +168,7 @@ bool site_pairs_allow_policy(const struct world *w, const char *policy, int from
 json_t *site_pairs_translate(const struct world *w, const json_t *vm, int from, int to)
 {
     struct crossing x;
-    if (!find_crossing(w, from, to, &x) || text(vm, "carrier")[0] != '\0')
+    if (!find_crossing(w, from, to, &x) || text_of(vm, "carrier")[0] != '\0')
         return NULL;
     json_t *networks = read_pairs(&x, "networks"), *pools = read_pools(&x);
     json_t *copy = json_copy((json_t *)vm);

@@ -8,11 +8,6 @@
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
-static const char *text(const json_t *o, const char *key)
-{
-    return json_string_value(json_object_get(o, key));
-}
-
 /* A whole amount, or -1. up: what is needed is rounded up, what there is down. */
 static int64_t amount(const json_t *o, const char *key, bool up)
 {
@@ -60,12 +55,12 @@ static void read_host(const json_t *o, struct w_host *h)
 {
     const json_t *cpu = json_object_get(o, "cpu"), *memory = json_object_get(o, "memory");
     bool known = true, plausible = true;
-    *h = (struct w_host){.name = text(o, "name"),
-                         .state = text(o, "state"),
+    *h = (struct w_host){.name = text_at(o, "name"),
+                         .state = text_at(o, "state"),
 
                          .json = o};
-    if (text(o, "failure_domain") != NULL)
-        h->domain = failure_domain_read(text(o, "failure_domain"));
+    if (text_at(o, "failure_domain") != NULL)
+        h->domain = failure_domain_read(text_at(o, "failure_domain"));
     double pools = pools_mib(o, &known, &plausible);
     plausible = plausible && !zero(cpu, "cores") && !exceeds(cpu, "used_cores", "cores") &&
                 !zero(memory, "total_mib") && !exceeds(memory, "used_mib", "total_mib") &&
@@ -90,10 +85,10 @@ static bool is_one_of(const char *s, const char *a, const char *b)
 
 static void read_vm(const struct world *w, const json_t *o, struct w_vm *v)
 {
-    *v = (struct w_vm){.name = text(o, "name"), .uuid = text(o, "uuid"), .json = o};
-    const char *host = text(o, "host");
+    *v = (struct w_vm){.name = text_at(o, "name"), .uuid = text_at(o, "uuid"), .json = o};
+    const char *host = text_at(o, "host");
     v->home = v->at = host == NULL ? -1 : world_host(w, host);
-    v->counts = v->at >= 0 && !is_one_of(text(o, "state"), "stopped", "crashed");
+    v->counts = v->at >= 0 && !is_one_of(text_at(o, "state"), "stopped", "crashed");
     v->memory = amount(o, "memory_mib", true);
     v->vcpus = amount(o, "vcpus", true);
     v->page_kib = MAX(amount(o, "hugepages_kib", false), 0);
@@ -141,10 +136,8 @@ static bool lacks_all(const json_t *tags, const json_t *keys)
 
 static void add_member(struct w_rule *r, int vm)
 {
-    for (int i = 0; i < r->n_vms; i++)
-        if (r->vms[i] == vm)
-            return;
-    r->vms[r->n_vms++] = vm;
+    if (!ARRAY_CONTAINS(r->vms, r->n_vms, vm))
+        r->vms[r->n_vms++] = vm;
 }
 
 static void read_members(const struct world *w, const json_t *o, struct w_rule *r)
@@ -153,7 +146,7 @@ static void read_members(const struct world *w, const json_t *o, struct w_rule *
     r->vms = xcalloc((size_t)w->n_vms + 1, sizeof *r->vms);
     const json_t *without = json_object_get(o, "without_tags");
     bool by_tags = select != NULL || json_array_size(without) > 0 ||
-                   (text(o, "each") != NULL && !json_is_array(names));
+                   (text_at(o, "each") != NULL && !json_is_array(names));
     for (int v = 0; by_tags && v < w->n_vms; v++) {
         const json_t *tags = json_object_get(w->vms[v].json, "tags");
         if (tags_fit(tags, select) && lacks_all(tags, without))
@@ -171,12 +164,12 @@ static void read_members(const struct world *w, const json_t *o, struct w_rule *
 
 static void read_rule(const struct world *w, const json_t *o, struct w_rule *r)
 {
-    const char *enforcement = text(o, "enforcement");
-    *r = (struct w_rule){.name = text(o, "name"), .type = text(o, "type")};
+    const char *enforcement = text_at(o, "enforcement");
+    *r = (struct w_rule){.name = text_at(o, "name"), .type = text_at(o, "type")};
     r->name = r->name == NULL ? "" : r->name;
     r->type = r->type == NULL ? "" : r->type;
     r->must = enforcement == NULL || strcmp(enforcement, "must") == 0;
-    r->scope = text(o, "scope");
+    r->scope = text_at(o, "scope");
     if (r->scope == NULL)
         r->scope = strcmp(r->type, "spread") == 0 ? "failure_domain" : "host";
     r->level = amount(o, "level", false);
@@ -210,7 +203,8 @@ static json_t *group_members(const struct world *w, const struct w_rule *r, cons
     for (int i = 0; i < r->n_vms; i++) {
         const json_t *vm = w->vms[r->vms[i]].json;
         const char *value =
-            tag != NULL ? text(json_object_get(vm, "tags"), tag) : text(vm, "owner");
+            tag != NULL ? json_string_value(json_object_get(json_object_get(vm, "tags"), tag))
+                        : text_at(vm, "owner");
         if (value == NULL)
             continue;
         json_array_append_new(json_put_array(groups, value), json_integer(r->vms[i]));
@@ -221,7 +215,7 @@ static json_t *group_members(const struct world *w, const struct w_rule *r, cons
 /* A rule with "each" becomes one rule for each group. */
 static void add_rules(struct world *w, const json_t *o, size_t *cap)
 {
-    const char *each = text(o, "each");
+    const char *each = text_at(o, "each");
     struct w_rule all;
     read_rule(w, o, &all);
     if (each == NULL) {

@@ -33,12 +33,7 @@ static void note(json_t *all, const char *kind, const char *what, const char *ho
 {
     char key[256];
     snprintf(key, sizeof key, "%s %s", kind, what);
-    json_t *list = json_object_get(all, key);
-    if (list == NULL) {
-        list = json_array();
-        json_object_set_new(all, key, list);
-    }
-    json_array_append_new(list, json_string(host));
+    json_array_append_new(json_put_array(all, key), json_string(host));
 }
 
 /* `on` names hosts in the model's order, perhaps more than once. */

@@ -2,8 +2,8 @@
 #include <inttypes.h>
 
 #include "planner/core/place_priv.h"
-#include "proto/json_read.h"
 #include "proto/base/texts.h"
+#include "proto/json_read.h"
 
 #define NAME_MAX_BYTES 200
 #define TAGS_MAX 64

@@ -56,21 +56,10 @@ static const struct member {
     MEMBER(reason, TEXT, NULL),
 };
 
-static bool has_word(const char *words, const char *word)
-{
-    while (*words != '\0') {
-        size_t len = strcspn(words, " ");
-        if (len == strlen(word) && strncmp(words, word, len) == 0)
-            return true;
-        words += len + strspn(words + len, " ");
-    }
-    return false;
-}
-
 /* NULL if a request of this kind has no such member. */
 static const struct member *find_member(const struct kind *kind, const char *name)
 {
-    if (strcmp(name, "preview") != 0 && !has_word(kind->members, name))
+    if (strcmp(name, "preview") != 0 && !list_has_word(kind->members, ' ', name))
         return NULL;
     return FIND_BY_TEXT(members, ARRAY_SIZE(members), name, name);
 }

@@ -17,6 +17,7 @@
 #include "planner/worker/confine.h"
 #include "planner/worker/fork_server.h"
 #include "planner/worker/request.h"
+#include "proto/base/fd.h"
 
 static _Noreturn void fail(const char *what)
 {
@@ -118,15 +119,9 @@ static void warm_up(void)
 static void send_answer(const char *text, size_t len)
 {
     uint64_t head = len;
-    const char *parts[] = {(const char *)&head, text};
-    size_t sizes[] = {sizeof head, len};
-    for (int i = 0; i < 2; i++)
-        for (size_t done = 0; done < sizes[i];) {
-            ssize_t n = write(WORKER_FD_REPLY, parts[i] + done, sizes[i] - done);
-            if (n < 0 && errno != EINTR)
-                _exit(3);
-            done += n > 0 ? (size_t)n : 0;
-        }
+    if (write_all(WORKER_FD_REPLY, &head, sizeof head) < 0 ||
+        write_all(WORKER_FD_REPLY, text, len) < 0)
+        _exit(3);
 }
 
 static _Noreturn void run(void)

@@ -58,20 +58,6 @@ void worker_limits_scale(struct worker_limits *l, size_t snapshot_len)
     l->lua_mib += (size_t)more * l->lua_mib / 8;
 }
 
-static int write_all(int fd, const void *data, size_t len)
-{
-    for (const char *p = data; len > 0;) {
-        ssize_t n = write(fd, p, len);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return -1;
-        p += n;
-        len -= (size_t)n;
-    }
-    return 0;
-}
-
 static int memory_file(const char *name)
 {
     return memfd_create(name, MFD_CLOEXEC | MFD_ALLOW_SEALING);

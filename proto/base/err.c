@@ -4,18 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Bytes of the UTF-8 sequence at s as far as it is valid; 0: none begins here or it is cut. */
-static size_t sequence(const unsigned char *s)
-{
-    size_t n = s[0] < 0x80 ? 1 : s[0] < 0xc2 ? 0 : s[0] < 0xe0 ? 2 : s[0] < 0xf0 ? 3 : 4;
-    if (s[0] > 0xf4 || (s[0] == 0xe0 && s[1] < 0xa0) || (s[0] == 0xed && s[1] >= 0xa0) ||
-        (s[0] == 0xf0 && s[1] < 0x90) || (s[0] == 0xf4 && s[1] >= 0x90)) /* RFC 3629 */
-        return 0;
-    for (size_t i = 1; i < n; i++)
-        if ((s[i] & 0xc0) != 0x80)
-            return 0;
-    return n;
-}
+#include "proto/base/tidy.h"
+#include "proto/base/util.h"
 
 /* One line of UTF-8, whatever the parts were (a hypervisor's message, a name that was cut): it will
  * travel in messages and JSON, whose readers refuse anything else. */
@@ -23,7 +13,7 @@ static void make_line(char *msg)
 {
     unsigned char *s = (unsigned char *)msg;
     for (size_t i = 0, n; s[i] != '\0'; i += n) {
-        n = sequence(s + i);
+        n = utf8_length(s + i, SIZE_MAX);
         if (n == 0)
             s[i] = '?';
         else if (s[i] < 0x20 || s[i] == 0x7f)

@@ -4,6 +4,7 @@
 #define SKEIN_PROTO_BASE_FD_H
 
 #include <dirent.h>
+#include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -13,6 +14,21 @@ static inline void closep(const int *fd)
 {
     if (*fd >= 0)
         close(*fd);
+}
+
+/* Repeats write() until all bytes are written. Returns 0, or -1 with errno set. */
+static inline int write_all(int fd, const void *data, size_t len)
+{
+    for (const char *rest = data; len > 0;) {
+        ssize_t n = write(fd, rest, len);
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n <= 0)
+            return -1;
+        rest += n;
+        len -= (size_t)n;
+    }
+    return 0;
 }
 
 DEFINE_CLEANUP(FILE, fclose)

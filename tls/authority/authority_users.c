@@ -135,11 +135,6 @@ int authority_adopt(const struct authority *a, const char *host, const char *pem
     return authority_record(a->directory, chain.crts[0], err);
 }
 
-static bool member_is(const json_t *entry, const char *member, const char *value)
-{
-    return strcmp(json_string_value(json_object_get(entry, member)), value) == 0;
-}
-
 int authority_revoke_named(struct authority *a, const char *name, bool user, msec now,
                            unsigned *ret_n, struct err *err)
 {
@@ -150,8 +145,8 @@ int authority_revoke_named(struct authority *a, const char *name, bool user, mse
     for (size_t i = 0; rc == 0 && i < json_array_size(list); i++) {
         const json_t *entry = json_array_get(list, i);
         char *crl = NULL;
-        if (!member_is(entry, "name", name) || !member_is(entry, "status", "valid") ||
-            member_is(entry, "use", "root") || member_is(entry, "use", "person") != user)
+        if (!has_text(entry, "name", name) || !has_text(entry, "status", "valid") ||
+            has_text(entry, "use", "root") || has_text(entry, "use", "person") != user)
             continue;
         rc = authority_revoke(a, json_string_value(json_object_get(entry, "serial")), now, err);
         if (rc < 0 || (rc = file_read(path, CRL_MAX, &crl, NULL, err)) < 0)

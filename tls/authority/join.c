@@ -171,11 +171,6 @@ static int read_present(const json_t *present, struct join_request *r, struct er
     return 0;
 }
 
-static bool is_secret(const char *text)
-{
-    return strlen(text) == HASH_HEX_SIZE - 1 && strspn(text, "0123456789abcdef") == strlen(text);
-}
-
 int join_request_read(const char *bytes, size_t len, struct join_request *ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
@@ -196,7 +191,7 @@ int join_request_read(const char *bytes, size_t len, struct join_request *ret, s
                        " and only the fields host, secret, requests and present");
     if ((rc = name_check("host", host, err)) < 0)
         return rc;
-    if (secret != NULL && !is_secret(secret))
+    if (secret != NULL && !is_hex(secret, HASH_HEX_SIZE - 1))
         return err_set(err, ERR_INVALID, "the token's secret must be 64 hexadecimal digits");
     if ((rc = read_requests(requests, &r, err)) < 0 || (rc = read_present(present, &r, err)) < 0)
         return rc;

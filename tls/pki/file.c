@@ -17,20 +17,6 @@ static int io_error(struct err *err, const char *path)
     return err_set(err, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", path, strerror(errno));
 }
 
-static int write_all(int fd, const char *data, size_t len)
-{
-    while (len > 0) {
-        ssize_t n = write(fd, data, len);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return -1;
-        data += n;
-        len -= (size_t)n;
-    }
-    return 0;
-}
-
 static int fill_and_sync(int fd, const void *data, size_t len, mode_t mode, gid_t group)
 {
     if (group != FILE_ANY_GROUP && fchown(fd, (uid_t)-1, group) < 0)

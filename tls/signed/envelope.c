@@ -99,12 +99,6 @@ static int parse_outer(const json_t *doc, struct parts *ret, struct err *err)
     return 0;
 }
 
-static bool is_nonce(const char *s)
-{
-    return strlen(s) == (size_t)2 * ENVELOPE_NONCE_SIZE &&
-           strspn(s, "0123456789abcdef") == (size_t)2 * ENVELOPE_NONCE_SIZE;
-}
-
 static int parse_time(const char *what, const char *text, msec *ret, struct err *err)
 {
     int rc = time_parse(text, ret, err);
@@ -165,7 +159,7 @@ static int parse_payload(const json_t *raw, const struct cluster *cluster, msec 
     if (strcmp(uuid, cluster->uuid) != 0)
         return err_set(err, ERR_UNAUTHENTICATED, "envelope: signed for another cluster (%.40s)",
                        uuid);
-    if (!is_nonce(nonce))
+    if (!is_hex(nonce, (size_t)2 * ENVELOPE_NONCE_SIZE))
         return err_set(err, ERR_INVALID, "envelope: the nonce must be %d hexadecimal digits",
                        2 * ENVELOPE_NONCE_SIZE);
     snprintf(e->nonce, sizeof e->nonce, "%s", nonce);

@@ -100,13 +100,6 @@ static bool is_domain(const char *s)
            strspn(s, "abcdefghijklmnopqrstuvwxyz0123456789.-") == len && strstr(s, "..") == NULL;
 }
 
-static bool is_id(const char *s)
-{
-    size_t len = strlen(s);
-    return len > 0 && len <= PASSKEY_ID_MAX &&
-           strspn(s, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_") == len;
-}
-
 int passkey_read(const json_t *doc, struct passkey *ret, struct err *err)
 {
     _cleanup_(pubkey_freep) gnutls_pubkey_t key = NULL;
@@ -120,7 +113,7 @@ int passkey_read(const json_t *doc, struct passkey *ret, struct err *err)
     int rc = name_check("person", person, err);
     if (rc < 0)
         return rc;
-    if (!is_id(id))
+    if (!consists_of(id, LETTERS DIGITS "-_", PASSKEY_ID_MAX))
         return err_set(err, ERR_INVALID,
                        "passkey: id must be base64url that encodes at most 1023 bytes");
     if (!is_domain(rp))

@@ -472,10 +472,8 @@ struct signers {
 
 static void add_signer(struct signers *signers, const char *key)
 {
-    for (size_t i = 0; i < signers->n; i++)
-        if (strcmp(signers->keys[i], key) == 0)
-            return;
-    memcpy(signers->keys[signers->n++], key, HASH_HEX_SIZE);
+    if (!texts_contain_n(signers->keys, signers->n, key))
+        memcpy(signers->keys[signers->n++], key, HASH_HEX_SIZE);
 }
 
 static int check_signature(json_t *entry, const json_t *body, const struct anchor *people,

@@ -229,11 +229,6 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
                                          : check_disks(c, vm, &how, from, to, err);
 }
 
-static bool is_drained(const struct admin_command *order, const char *host)
-{
-    return texts_contain_n(order->hosts, order->n_hosts, host);
-}
-
 /* What a drain says of single VMs: they are where it drains. */
 static int check_fallbacks(const struct api_context *c, const struct admin_command *order,
                            struct err *err)
@@ -244,7 +239,7 @@ static int check_fallbacks(const struct api_context *c, const struct admin_comma
         if (view_vm(c->view, f->uuid, &host) == NULL)
             return err_set(err, ERR_NOT_FOUND,
                            "VM %s (%s) is not on any known host; try: skein vms", f->vm, f->uuid);
-        if (!is_drained(order, host->name))
+        if (!texts_contain_n(order->hosts, order->n_hosts, host->name))
             return err_set(err, ERR_CONFLICT,
                            "VM %s is on %s, which is not one of the hosts to drain", f->vm,
                            host->name);

@@ -74,12 +74,6 @@ int api_show_tokens(const struct api_context *c, const struct api_request *r, js
 
 /* ---- spending one ---- */
 
-static bool is_digest(const char *text)
-{
-    return strlen(text) == HASH_HEX_SIZE - 1 &&
-           strspn(text, "0123456789abcdef") == HASH_HEX_SIZE - 1;
-}
-
 /* The texts of ret are doc's. */
 static int read_use(const struct api_request *r, json_t **ret_doc, Skein__TokenUse *ret,
                     struct err *err)
@@ -89,8 +83,8 @@ static int read_use(const struct api_request *r, json_t **ret_doc, Skein__TokenU
     const char *proof, *request, *host, *role;
     if (json_unpack(doc, "{s:s, s:s, s:s, s:s !}", "proof", &proof, "request", &request, "host",
                     &host, "role", &role) < 0 ||
-        !is_digest(proof) || !is_digest(request) || strlen(host) >= TOKENS_NAME_SIZE ||
-        strlen(role) >= TOKENS_NAME_SIZE)
+        !is_hex(proof, HASH_HEX_SIZE - 1) || !is_hex(request, HASH_HEX_SIZE - 1) ||
+        strlen(host) >= TOKENS_NAME_SIZE || strlen(role) >= TOKENS_NAME_SIZE)
         return err_set(err, ERR_INVALID,
                        "the request body needs the fields host, role, proof and request; proof and "
                        "request must be 64 hexadecimal digits each");

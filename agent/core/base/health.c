@@ -22,8 +22,7 @@ const struct health_check *health_named(const char *code)
 /* People paste remedies into shells, and others choose the names of VMs. */
 static bool is_one_word(const char *text)
 {
-    size_t n = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._");
-    return n > 0 && text[n] == '\0' && text[0] != '-';
+    return consists_of(text, LETTERS DIGITS "-._", SIZE_MAX) && text[0] != '-';
 }
 
 json_t *health_finding_of(const struct health_check *check, const char *about, json_t *message)

@@ -7,15 +7,8 @@
 #include <string.h>
 
 #include "proto/base/err.h"
+#include "proto/base/texts.h"
 #include "proto/skein.pb-c.h"
-
-static inline bool hv_has(char *const *items, size_t n, const char *text)
-{
-    for (size_t i = 0; i < n; i++)
-        if (strcmp(items[i], text) == 0)
-            return true;
-    return false;
-}
 
 /* Storage and networks. */
 static inline int hv_admit_places(const Skein__HostCapability *cap, const Skein__VmDetail *vm,
@@ -30,7 +23,7 @@ static inline int hv_admit_places(const Skein__HostCapability *cap, const Skein_
                            vm->storage[i]);
     }
     for (size_t i = 0; i < vm->n_networks; i++)
-        if (!hv_has(cap->networks, cap->n_networks, vm->networks[i]))
+        if (!texts_contain_n(cap->networks, cap->n_networks, vm->networks[i]))
             return err_set(err, ERR_INCOMPATIBLE, "network \"%s\" is not active on this host",
                            vm->networks[i]);
     return 0;

@@ -86,24 +86,15 @@ static struct watch *find_watch(const struct fence_voter *v, const char *host)
     return FIND_BY_TEXT(v->watches, v->n, host, host);
 }
 
-/* FNV-1a */
-static uint64_t hash_of(const char *name)
-{
-    uint64_t hash = UINT64_C(14695981039346656037);
-    for (; *name != '\0'; name++)
-        hash = (hash ^ (uint8_t)*name) * UINT64_C(1099511628211);
-    return hash;
-}
-
 void fence_voter_heard(struct fence_voter *v, const struct step *s, const char *host)
 {
-    uint64_t hash = hash_of(host);
+    uint64_t hash = hash_fnv(HASH_FNV_START, host, strlen(host));
     v->neighbours[hash % NEIGHBOURS] = (struct neighbour){hash, s->now.mono};
 }
 
 static msec last_heard(const struct fence_voter *v, const char *host, msec now)
 {
-    uint64_t hash = hash_of(host);
+    uint64_t hash = hash_fnv(HASH_FNV_START, host, strlen(host));
     const struct neighbour *n = &v->neighbours[hash % NEIGHBOURS];
     return n->hash == hash && now - n->heard_at <= DETECTION_MAX_MS ? n->heard_at
                                                                     : now - DETECTION_MIN_MS;

@@ -19,22 +19,13 @@ static bool equal(const char *a, const char *b)
     return strcmp(or_empty(a), or_empty(b)) == 0;
 }
 
-static bool is_named(const char *list, const char *target)
-{
-    size_t len = strlen(target);
-    for (const char *at = list; len > 0 && (at = strstr(at, target)) != NULL; at += len)
-        if ((at == list || at[-1] == ',') && (at[len] == ',' || at[len] == '\0'))
-            return true;
-    return false;
-}
-
 bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice *how)
 {
     if (how->mode == MIGRATE_STORAGE)
         return equal(how->disks, disk->target);
     return how->storage != MIGRATE_STORAGE_NONE && !disk->shared && !disk->read_only &&
            !disk->shareable &&
-           (how->disks[0] == '\0' || is_named(how->disks, or_empty(disk->target)));
+           (how->disks[0] == '\0' || list_has_word(how->disks, ',', or_empty(disk->target)));
 }
 
 /* The backing files of a disk that is copied are merged into it, or stay as they are. */
@@ -201,7 +192,8 @@ int disk_check_secrets(const struct disk_move *move, const Skein__HostCapability
             continue;
         _cleanup_(freep) char *of = xasprintf("%.*s", (int)(name - at - 1), at + 1);
         _cleanup_(freep) char *offer = xasprintf("private%s", name);
-        if (!trusts_secret(move, of) || (!on_source && !hv_has(to->offers, to->n_offers, offer)))
+        if (!trusts_secret(move, of) ||
+            (!on_source && !texts_contain_n(to->offers, to->n_offers, offer)))
             continue;
         return err_set_cause(err, ERR_INCOMPATIBLE, "SECRET",
                              "SECRET: secret %s (%s of VM %s) is private, so Skein cannot compare "
@@ -376,7 +368,7 @@ int disk_check_saving(const struct disk_move *move, const Skein__HostCapability 
                       struct err *err)
 {
     _cleanup_(freep) char *offer = xasprintf(DISK_SAVING_OFFER, or_empty(move->vm->uuid));
-    if (to == NULL || !hv_has(to->offers, to->n_offers, offer))
+    if (to == NULL || !texts_contain_n(to->offers, to->n_offers, offer))
         return 0;
     return err_set(err, ERR_UNAVAILABLE,
                    "VM %s waits until %s has saved the VM's kept disk under another name",
@@ -487,7 +479,7 @@ static const char *offered_digest(const Skein__HostCapability *host, const char 
 static bool is_absent(const Skein__HostCapability *host, const char *path)
 {
     _cleanup_(freep) char *absent = xasprintf("absent:%s", path);
-    return hv_has(host->offers, host->n_offers, absent);
+    return texts_contain_n(host->offers, host->n_offers, absent);
 }
 
 /* If the destination can neither create nor compare the file, the VM's needs decide whether the VM
@@ -499,7 +491,8 @@ int disk_check_sent_file(const struct disk_move *move, const Skein__DiskImage *d
 {
     const Skein__DiskFile *file = target->file;
     const char *directory = layer->pool != NULL ? pool_directory(to, layer->pool) : NULL;
-    bool creates = target->in_pool && hv_has(to->offers, to->n_offers, MIGRATION_ACCEPTS_FILES);
+    bool creates =
+        target->in_pool && texts_contain_n(to->offers, to->n_offers, MIGRATION_ACCEPTS_FILES);
     bool own = file != NULL && file->owner != NULL && equal(file->owner, move->vm->uuid) &&
                !file->kept_for_site;
     *ret = DISK_REUSE;
@@ -653,7 +646,7 @@ static int check_pool_move(const struct disk_move *move, const Skein__HostCapabi
                           needed, pool->name, pool->free_mib);
     }
     _cleanup_(freep) char *hung = xasprintf("hung:%s", move->how->pool);
-    if (hv_has(host->offers, host->n_offers, hung))
+    if (texts_contain_n(host->offers, host->n_offers, hung))
         return refuse(err, FIT_STORAGE_HUNG, move, disk,
                       "pool %s does not respond; check its file server", move->how->pool);
     return 0;

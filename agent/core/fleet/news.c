@@ -31,11 +31,6 @@ static bool differs(uint64_t a, uint64_t b, uint64_t by)
     return (a > b ? a - b : b - a) > by;
 }
 
-static bool text_differs(const char *a, const char *b)
-{
-    return (a == NULL) != (b == NULL) || (a != NULL && strcmp(a, b) != 0);
-}
-
 /* Past its limit on one side of the change alone, or far from where it was. */
 static bool heat_differs(bool has, int32_t was, int32_t is, bool has_max, int32_t max)
 {
@@ -60,7 +55,7 @@ static bool state_is_news(const Skein__HostSummary *a, const Skein__HostSummary 
     return a->state != b->state || a->hypervisor_ok != b->hypervisor_ok || a->term != b->term ||
            a->in_flight != b->in_flight || a->closed != b->closed ||
            a->incarnation != b->incarnation || a->has_used_millicores != b->has_used_millicores ||
-           text_differs(a->planner, b->planner) || text_differs(a->hung_mount, b->hung_mount);
+           !texts_equal(a->planner, b->planner) || !texts_equal(a->hung_mount, b->hung_mount);
 }
 
 static bool load_is_news(const Skein__HostSummary *a, const Skein__HostSummary *b)
@@ -151,7 +146,7 @@ static msec detail_every(size_t members)
 bool news_detail_is_due(struct news *n, const Skein__HostDetail *detail, const char *planner,
                         size_t members, msec now)
 {
-    bool due = n->detail == NULL || text_differs(n->planner, planner) ||
+    bool due = n->detail == NULL || !texts_equal(n->planner, planner) ||
                now - n->detail_at >= detail_every(members) || detail_differs(n->detail, detail);
     if (!due)
         return false;

@@ -130,10 +130,8 @@ static void search_done(struct search *x)
 
 static void add_source(struct search *x, int host)
 {
-    for (int i = 0; i < x->n_sources; i++)
-        if (x->sources[i] == host)
-            return;
-    x->sources[x->n_sources++] = host;
+    if (!ARRAY_CONTAINS(x->sources, x->n_sources, host))
+        x->sources[x->n_sources++] = host;
 }
 
 static void add_vms(struct search *x, struct restart_vm *vms, size_t n)

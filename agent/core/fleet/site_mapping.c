@@ -30,11 +30,11 @@ static bool vm_uses(const void *arg, enum site_map_kind kind, const char *name)
     if (kind == SITE_MAP_POOLS && name[0] == '/')
         return has_local_disk_in(vm, name);
     if (kind != SITE_MAP_NETWORKS)
-        return hv_has(vm->storage, vm->n_storage, name) &&
+        return texts_contain_n(vm->storage, vm->n_storage, name) &&
                is_local_pool(facts->from, name) == (kind == SITE_MAP_POOLS);
     _cleanup_(freep) char *at_next_start = xasprintf("network@+:%s", name);
-    return hv_has(vm->networks, vm->n_networks, name) ||
-           hv_has(vm->needs, vm->n_needs, at_next_start);
+    return texts_contain_n(vm->networks, vm->n_networks, name) ||
+           texts_contain_n(vm->needs, vm->n_needs, at_next_start);
 }
 
 static struct site_map_host host_of(const char *name, const Skein__HostCapability *cap)

@@ -41,7 +41,7 @@ static json_t *add_file(json_t *o, const char *disk, const char *path, const cha
 static void add_read_only(const Skein__VmDetail *vm, const Skein__HostCapability *home, json_t *o)
 {
     /* A migration transfers snapshots only if it copies nothing. */
-    if (hv_has(vm->state_items, vm->n_state_items, inventory_name(ITEM_SNAPSHOTS)) &&
+    if (texts_contain_n(vm->state_items, vm->n_state_items, inventory_name(ITEM_SNAPSHOTS)) &&
         vm->local_disk_mib == 0)
         return;
     for (size_t i = 0; i < vm->n_disks; i++) {

@@ -5,6 +5,7 @@
 #include "agent/core/fleet/snapshot.h"
 #include "planner/core/model/metrics.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 /* Numbers above this are nobody's quantity: left out, since one of them would spoil the whole. */
 #define QUANTITY_MAX 1000000000000000u /* 1e15, as the planner's reader has it */
@@ -27,11 +28,8 @@ static inline void put_metric(json_t *o, const char *group, const char *key, int
 {
     if (value == QUANTITY_UNKNOWN)
         return;
-    if (strcmp(group, "top") != 0) {
-        if (json_object_get(o, group) == NULL)
-            json_object_set_new(o, group, json_object());
-        o = json_object_get(o, group);
-    }
+    if (strcmp(group, "top") != 0)
+        o = json_put_object(o, group);
     json_object_set_new_nocheck(o, key, scale == 1 ? json_integer(value) : canon_milli(value));
 }
 

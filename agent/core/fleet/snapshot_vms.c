@@ -59,7 +59,8 @@ void snapshot_put_needs(json_t *o, const Skein__VmDetail *vm, const json_t *like
     share_texts(o, like, "networks", vm->networks, vm->n_networks);
     put_texts(o, "needs", vm->needs, vm->n_needs);
     put_bool(o, "managed_save",
-             hv_has(vm->state_items, vm->n_state_items, inventory_name(ITEM_MANAGED_SAVE)), true);
+             texts_contain_n(vm->state_items, vm->n_state_items, inventory_name(ITEM_MANAGED_SAVE)),
+             true);
     put_text(o, "machine", vm->machine);
     put_text(o, "cpu_model", vm->cpu_model);
     share_texts(o, like, "cpu_features", vm->cpu_features, vm->n_cpu_features);

@@ -25,7 +25,7 @@ static void take(Skein__Sought *sought, const Skein__VmDetail *vm, bool optional
 {
     for (size_t i = 0; i < needs_of(vm) && sought->n_paths < SOUGHT_MAX; i++) {
         const char *path = path_of(vm->needs[i], optional_too);
-        if (path != NULL && !hv_has(sought->paths, sought->n_paths, path))
+        if (path != NULL && !texts_contain_n(sought->paths, sought->n_paths, path))
             sought->paths[sought->n_paths++] = xstrdup(path);
     }
 }
@@ -49,7 +49,8 @@ bool sought_lacks(const Skein__Sought *sought, Skein__VmDetail *const *vms, size
     for (size_t v = 0; v < n_vms; v++)
         for (size_t i = 0; i < needs_of(vms[v]); i++) {
             const char *path = path_of(vms[v]->needs[i], true);
-            if (path != NULL && (sought == NULL || !hv_has(sought->paths, sought->n_paths, path)))
+            if (path != NULL &&
+                (sought == NULL || !texts_contain_n(sought->paths, sought->n_paths, path)))
                 return true;
         }
     return false;
@@ -58,7 +59,7 @@ bool sought_lacks(const Skein__Sought *sought, Skein__VmDetail *const *vms, size
 bool sought_has_more(const Skein__Sought *sought, const Skein__Sought *than)
 {
     for (size_t i = 0; i < sought->n_paths; i++)
-        if (than == NULL || !hv_has(than->paths, than->n_paths, sought->paths[i]))
+        if (than == NULL || !texts_contain_n(than->paths, than->n_paths, sought->paths[i]))
             return true;
     return false;
 }

@@ -113,10 +113,7 @@ void detect_heard(struct gossip *g, struct gossip_link *l)
 
 static void add_voter(struct suspicion *s, gossip_id voter)
 {
-    for (size_t i = 0; i < s->n_voters; i++)
-        if (s->voters[i] == voter)
-            return;
-    if (s->n_voters < GOSSIP_VOTERS_MAX)
+    if (!ARRAY_CONTAINS(s->voters, s->n_voters, voter) && s->n_voters < GOSSIP_VOTERS_MAX)
         s->voters[s->n_voters++] = voter;
 }
 

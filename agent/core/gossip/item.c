@@ -1,14 +1,10 @@
-#include "agent/core/gossip/gossip.h"
+#include "agent/core/gossip/gossip_priv.h"
+#include "proto/base/hash.h"
 
 /* FNV-1a of 64 bits, then mixed: names differ in their last letters alone. */
 gossip_id gossip_id_of(const char *host)
 {
-    uint64_t h = 14695981039346656037u;
-    for (const char *p = host; *p != '\0'; p++)
-        h = (h ^ (unsigned char)*p) * 1099511628211u;
-    h = (h ^ h >> 30) * 0xbf58476d1ce4e5b9u;
-    h = (h ^ h >> 27) * 0x94d049bb133111ebu;
-    h ^= h >> 31;
+    uint64_t h = gossip_mix(hash_fnv(HASH_FNV_START, host, strlen(host)));
     return h != 0 ? h : 1;
 }
 

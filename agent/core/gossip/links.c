@@ -202,11 +202,6 @@ static void want_review(struct gossip *g, struct want *w)
         want_remove(g, w);
 }
 
-static bool is_in(const gossip_id *ids, size_t n, gossip_id id)
-{
-    return ARRAY_CONTAINS(ids, n, id);
-}
-
 static void keep_links(struct gossip *g)
 {
     for (size_t i = 0; i < g->conf.n_keep; i++) {
@@ -229,7 +224,7 @@ void gossip_keep(struct gossip *g, const char *const *keep, size_t n)
 /* As long as nobody is known, whoever answers at a seed's address is a neighbour. */
 static bool is_mine(const gossip_id *targets, size_t n, gossip_id id)
 {
-    return n == 0 || is_in(targets, n, id);
+    return n == 0 || ARRAY_CONTAINS(targets, n, id);
 }
 
 /* A ring wants a neighbour with whom there is no link yet, and perhaps never will be. */
@@ -261,7 +256,7 @@ void links_choose(struct gossip *g)
         want_add(g, targets[i]);
     keep_links(g);
     for (size_t i = g->n_wants; i-- > 0;) {
-        g->wants[i].ring = is_in(targets, n, g->wants[i].id);
+        g->wants[i].ring = ARRAY_CONTAINS(targets, n, g->wants[i].id);
         want_review(g, &g->wants[i]);
     }
     bool awaits = awaits_neighbour(g);

@@ -153,10 +153,7 @@ static void rings_remove(struct gossip *g, size_t place)
 
 static void add_once(gossip_id *ids, size_t *n, size_t max, gossip_id id)
 {
-    for (size_t i = 0; i < *n; i++)
-        if (ids[i] == id)
-            return;
-    if (*n < max)
+    if (!ARRAY_CONTAINS(ids, *n, id) && *n < max)
         ids[(*n)++] = id;
 }
 

@@ -67,7 +67,6 @@ Skein__VmRecord *ha_edit(struct ha *ha, const char *uuid, const char *host, stru
 void ha_commit(struct ha *ha, Skein__VmRecord *vm, struct ha_time now);
 void ha_delete(struct ha *ha, Skein__VmRecord *vm, struct ha_time now);
 
-void ha_set_text(char **field, const char *text); /* text may be NULL */
 void ha_set_state(Skein__VmRecord *vm, Skein__RecordState state, msec at);
 void ha_drop_holder(Skein__VmRecord *vm, const char *host);
 /* The holder's copy has ended without a shutdown. */

@@ -152,7 +152,7 @@ static void take_definition(const struct ha *ha, Skein__VmRecord *vm, const Skei
 static void take_description(const struct ha *ha, Skein__VmRecord *vm, const Skein__VmReport *r)
 {
     if (r->name != NULL) {
-        ha_set_text(&vm->name, r->name);
+        replace_copy(&vm->name, r->name);
         HA_SET(vm, vcpus, r->vcpus);
         HA_SET(vm, memory_mib, r->memory_mib);
     }
@@ -161,7 +161,7 @@ static void take_description(const struct ha *ha, Skein__VmRecord *vm, const Ske
     take_definition(ha, vm, r);
     bool wanted = r->protect && ha->consent_vote != NULL && !ha_failed_unprotected(vm);
     HA_SET(vm, protect, wanted && vm->definition != NULL);
-    ha_set_text(&vm->obstacle, wanted && !vm->protect ? HA_OBSTACLE_NO_SPACE : r->obstacle);
+    replace_copy(&vm->obstacle, wanted && !vm->protect ? HA_OBSTACLE_NO_SPACE : r->obstacle);
 }
 
 static void report_active(Skein__VmRecord *vm, const char *host, uint64_t boot, bool runs, msec at)
@@ -175,7 +175,7 @@ static void report_active(Skein__VmRecord *vm, const char *host, uint64_t boot, 
     HA_SET(vm, unverified, 0);
     if (stray)
         return;
-    ha_set_text(&vm->host, host);
+    replace_copy(&vm->host, host);
     drop_former_host(vm, host);
     ha_set_state(vm, HA_RECORD(RUNNING), at);
 }
@@ -198,11 +198,11 @@ static void report_fault(Skein__VmRecord *vm, const char *host, Skein__VmFault f
 static void follow_migration(Skein__VmRecord *vm, const char *host, bool defined, bool has_run)
 {
     if (strcmp(vm->host, host) == 0 && !defined) {
-        ha_set_text(&vm->host, vm->holders[0]->host);
+        replace_copy(&vm->host, vm->holders[0]->host);
     } else if (strcmp(vm->host, host) != 0 && defined && !has_run) {
         /* The VM has arrived and stopped, or the migration has failed. In the second case, the
          * source reports again that the VM runs. */
-        ha_set_text(&vm->host, host);
+        replace_copy(&vm->host, host);
         for (size_t i = 0; i < vm->n_holders; i++)
             HA_SET(vm->holders[i], runs, 0);
     }
@@ -225,7 +225,7 @@ static void report_inactive(Skein__VmRecord *vm, const char *host, const Skein__
         return;
     }
     if (defined)
-        ha_set_text(&vm->host, host);
+        replace_copy(&vm->host, host);
     ha_set_state(vm, crashed ? HA_RECORD(CRASHED) : HA_RECORD(STOPPED), now.at);
 }
 

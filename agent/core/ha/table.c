@@ -206,13 +206,6 @@ void ha_delete(struct ha *ha, Skein__VmRecord *vm, struct ha_time now)
     skein__vm_record__free_unpacked(vm, NULL);
 }
 
-void ha_set_text(char **field, const char *text)
-{
-    char *copy = text != NULL ? xstrdup(text) : NULL;
-    free(*field);
-    *field = copy;
-}
-
 void ha_set_state(Skein__VmRecord *vm, Skein__RecordState state, msec at)
 {
     bool down = state == HA_RECORD(INTERRUPTED) || state == HA_RECORD(CRASHED);

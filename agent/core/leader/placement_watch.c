@@ -9,8 +9,7 @@
 
 void placement_hash(uint64_t *hash, const void *data, size_t len)
 {
-    for (const uint8_t *byte = data; len-- > 0; byte++)
-        *hash = (*hash ^ *byte) * 1099511628211U; /* FNV-1a */
+    *hash = hash_fnv(*hash, data, len);
 }
 
 void placement_hash_rule(uint64_t *hash, const Skein__Rule *rule, msec wall)

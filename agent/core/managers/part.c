@@ -5,6 +5,7 @@
 
 #include "planner/core/model/manager.h"
 #include "proto/base/texts.h"
+#include "proto/base/tidy.h"
 #include "proto/codec.h"
 
 /* ---- cutting it out ---- */
@@ -134,10 +135,7 @@ static const Skein__ManagerVm *find_vm(const Skein__ManagerFacts *facts, const c
 /* Takes text, and cuts it to what a message's names may have. */
 static char *fitted(char *text)
 {
-    size_t len = strnlen(text, CODEC_NAME_MAX);
-    while (len > 0 && ((unsigned char)text[len] & 0xc0) == 0x80) /* not within a character */
-        len--;
-    text[len] = '\0';
+    text_cut(text, CODEC_NAME_MAX);
     return text;
 }
 

@@ -12,14 +12,7 @@ const char *admin_verb_name(enum admin_verb v)
 
 bool admin_is_host_name(const char *name)
 {
-    size_t n = strlen(name);
-    return n > 0 && n < 256 && name[0] != '-' && name[0] != '.' &&
-           strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_") == n;
-}
-
-static bool named_before(const struct admin_command *c, const char *host)
-{
-    return texts_contain_n(c->hosts, c->n_hosts, host);
+    return consists_of(name, LETTERS DIGITS ".-_", 255) && name[0] != '-' && name[0] != '.';
 }
 
 static int read_hosts(const json_t *command, struct admin_command *c, struct err *err)
@@ -34,7 +27,7 @@ static int read_hosts(const json_t *command, struct admin_command *c, struct err
         const char *name = json_string_value(item);
         if (name == NULL || !admin_is_host_name(name))
             return err_set(err, ERR_INVALID, "command: hosts[%zu] is not a valid host name", i);
-        if (!named_before(c, name))
+        if (!texts_contain_n(c->hosts, c->n_hosts, name))
             snprintf(c->hosts[c->n_hosts++], sizeof c->hosts[0], "%s", name);
     }
     return 0;

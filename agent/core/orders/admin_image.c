@@ -121,11 +121,6 @@ static bool verifies(const Skein__Vote *v, const struct trust *trust, const char
            admin_read(&c, ret, &err) == 0 && strcmp(ret->person, v->person) == 0;
 }
 
-static bool names(const struct admin_command *c, const char *host)
-{
-    return texts_contain_n(c->hosts, c->n_hosts, host);
-}
-
 /* Is that what the command says? */
 static bool is_signed(const Skein__Hold *h, const struct admin_command *c)
 {
@@ -162,7 +157,7 @@ void admin_learn(struct admin *a, const Skein__Bulletin *b, const struct trust *
     admin_clear(a);
     for (size_t i = 0; i < b->n_hosts; i++)
         if (verifies(b->hosts[i]->vote, trust, cluster_uuid, wall, c) &&
-            b->hosts[i]->host != NULL && names(c, b->hosts[i]->host) &&
+            b->hosts[i]->host != NULL && texts_contain_n(c->hosts, c->n_hosts, b->hosts[i]->host) &&
             admin_state_after(c->verb) == b->hosts[i]->state &&
             restore_host(a, b->hosts[i], &err) == 0)
             /* Whether VMs may be stopped is in the command, not for the planner to say. */

@@ -1,6 +1,6 @@
 #include "agent/core/orders/command.h"
 
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 #include "proto/json_read.h"
 
 int command_open(const struct trust *trust, const char *cluster_uuid, const uint8_t *envelope,
@@ -82,21 +82,12 @@ int command_begin(const struct trust_command *c, enum command_family family,
 
 /* ---- members ---- */
 
-static bool has_word(const char *words, const char *word)
-{
-    size_t len = strlen(word);
-    for (const char *at = words; (at = strstr(at, word)) != NULL; at += len)
-        if ((at == words || at[-1] == ' ') && (at[len] == ' ' || at[len] == '\0'))
-            return true;
-    return false;
-}
-
 static int check_members(const json_t *object, const char *name, const char *common,
                          const char *members, struct err *err)
 {
     JSON_EACH_MEMBER (key, value, object)
         if (key[0] == '\0' || strchr(key, ' ') != NULL ||
-            (!has_word(common, key) && !has_word(members, key)))
+            (!list_has_word(common, ' ', key) && !list_has_word(members, ' ', key)))
             return err_set(err, ERR_UNSUPPORTED,
                            "command: the field \"%.40s\" does not belong to \"%.40s\", or is "
                            "unknown to this version",

@@ -20,9 +20,7 @@ const char *rulebook_verb_name(enum rulebook_verb v)
 /* Never like those of the planner's own rules ("back-off: ..."). */
 static bool name_ok(const char *name)
 {
-    static const char chars[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.";
-    size_t n = strlen(name);
-    return n > 0 && n < RULEBOOK_NAME_SIZE && strspn(name, chars) == n && name[0] != '-' &&
+    return consists_of(name, LETTERS DIGITS "_-.", RULEBOOK_NAME_SIZE - 1) && name[0] != '-' &&
            name[0] != '.';
 }
 

@@ -36,10 +36,8 @@ const char *tokens_event(enum tokens_verb v)
 /* As in certificates (tls/pki/names.h). */
 static bool name_ok(const char *name)
 {
-    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
-    static const char chars[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
-    size_t n = strlen(name);
-    return n > 0 && n < TOKENS_NAME_SIZE && strspn(name, chars) == n && strspn(name, letters) > 0;
+    return consists_of(name, LETTERS DIGITS "._-", TOKENS_NAME_SIZE - 1) &&
+           strspn(name, LETTERS DIGITS) > 0;
 }
 
 static bool role_ok(const char *role)
@@ -50,9 +48,7 @@ static bool role_ok(const char *role)
 /* What cannot stand in a certificate must not be signed: the token would be spent for nothing. */
 static bool is_dns(const char *text)
 {
-    static const char chars[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_";
-    size_t n = strlen(text);
-    return n > 0 && n <= 253 && strspn(text, chars) == n;
+    return consists_of(text, LETTERS DIGITS ".-_", 253);
 }
 
 static bool is_address(const char *text)

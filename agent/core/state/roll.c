@@ -37,13 +37,6 @@ int state_roll_goes(const struct state *st, msec wall, struct err *err)
     return 0;
 }
 
-static void replace_text(char **at, const char *text)
-{
-    char *copy = xstrdup(text != NULL ? text : "");
-    free(*at);
-    *at = copy;
-}
-
 static bool is_drained(Skein__RollStage stage)
 {
     return stage == ROLL_STAGE(DRAINS) || stage == ROLL_STAGE(WORKS);
@@ -61,7 +54,7 @@ static void set_stage(struct state *st, Skein__RollHost *h, Skein__RollStage to,
     h->stage = to;
     h->since_ms = MAX((uint64_t)st->last.at, h->since_ms + 1); /* answers are known by it */
     h->failed = h->repeats = 0;
-    replace_text(&h->reason, reason);
+    replace_copy(&h->reason, or_empty(reason));
 }
 
 static void set_state(struct state *st, Skein__RollState to, const char *reason)
@@ -69,7 +62,7 @@ static void set_state(struct state *st, Skein__RollState to, const char *reason)
     Skein__Roll *r = st->roll;
     r->state = to;
     r->changed_ms = (uint64_t)st->last.at;
-    replace_text(&r->reason, reason);
+    replace_copy(&r->reason, or_empty(reason));
     for (size_t i = 0; i < r->n_hosts && to != ROLL_STATE(RUNS); i++)
         if (r->hosts[i]->stage == ROLL_STAGE(DRAINS))
             set_stage(st, r->hosts[i], ROLL_STAGE(WAITS), "");

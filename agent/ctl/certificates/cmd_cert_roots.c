@@ -31,14 +31,6 @@ struct args {
     json_t *issued; /* owned by run(): the authority's list */
 };
 
-static bool is_without(const struct args *a, const char *name)
-{
-    for (size_t i = 0; a->without[i] != NULL; i++)
-        if (strcmp(a->without[i], name) == 0)
-            return true;
-    return false;
-}
-
 /* Nobody speaks with a host again whose certificates were all revoked: it will never say that it
  * holds anything. */
 static bool is_out(const struct args *a, const char *host)
@@ -114,7 +106,8 @@ static int look(const struct cli *cli, const struct args *args, int64_t number, 
         const char *name = text_or(host, "name", "?");
         bool alive = flag_at(host, "alive");
         const char *why = alive ? "" : " (unreachable)";
-        if (is_without(args, name) || (!alive && (args->reachable_only || is_out(args, name))))
+        if (texts_contain(args->without, name) ||
+            (!alive && (args->reachable_only || is_out(args, name))))
             continue;
         bool holds = number_at(host, "trust.number") >= number;
         bool renewed = holds && flag_at(host, "trust.renewed");
@@ -180,7 +173,7 @@ static void check_signer(const struct signers *s, const json_t *vote, const char
     _cleanup_(chain_done) struct chain chain = {.n = 0};
     struct subject subject;
     struct err why;
-    if (!is_without(s->args, name) &&
+    if (!texts_contain(s->args->without, name) &&
         (chain_read(text_of(vote, "certificate"), &chain, &why) < 0 ||
          anchor_verify(s->anchor, chain.crts, chain.n, s->a->cluster.name, USE_PERSON, args_now(),
                        &subject, &why) < 0))

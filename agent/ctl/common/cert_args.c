@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "proto/base/clock.h"
 #include "proto/base/util.h"
 #include "proto/json_read.h"
 #include "proto/plan_classes.h"
@@ -149,9 +150,7 @@ int args_quantity(const char *what, const char *text, enum quantity_unit unit, i
 
 msec args_now(void)
 {
-    struct timespec t;
-    clock_gettime(CLOCK_REALTIME, &t);
-    return (msec)t.tv_sec * 1000 + t.tv_nsec / 1000000;
+    return clock_wall();
 }
 
 int args_classes(const json_t *classes, const char *where, struct err *err)

@@ -15,16 +15,11 @@
 
 static char home[PATH_MAX];
 
-static const char *variable(const char *name)
-{
-    const char *value = getenv(name);
-    return value != NULL && value[0] != '\0' ? value : NULL;
-}
-
 void context_enable(void)
 {
-    const char *own = variable("SKEIN_CONFIG"), *xdg = variable("XDG_CONFIG_HOME");
-    const char *user = variable("HOME");
+    const char *own = null_if_empty(getenv("SKEIN_CONFIG")),
+               *xdg = null_if_empty(getenv("XDG_CONFIG_HOME"));
+    const char *user = null_if_empty(getenv("HOME"));
     home[0] = '\0';
     if (own != NULL)
         snprintf(home, sizeof home, "%s", strcmp(own, "/dev/null") != 0 ? own : "");

@@ -15,9 +15,14 @@ void finding_warn(const struct cli *cli, const char *code, const char *about)
     if (cli_call(cli, "/v1/status", NULL, &status, &err) < 0)
         return;
     text_tidy_json(&status);
-    JSON_EACH (f, json_object_get(status, "health"))
-        if (has_text(f, "code", code) && (about == NULL || has_text(f, "about", about)))
-            fprintf(stderr, "warning: %s; %s\n", text_of(f, "message"), text_of(f, "remedy"));
+    const json_t *health = json_object_get(status, "health");
+    for (size_t i = 0; i < json_array_size(health); i++) {
+        const json_t *f = json_array_get(health, i);
+        if (strcmp(text_or(f, "code", ""), code) == 0 &&
+            (about == NULL || strcmp(text_or(f, "about", ""), about) == 0))
+            fprintf(stderr, "warning: %s; %s\n", text_or(f, "message", ""),
+                    text_or(f, "remedy", ""));
+    }
 }
 
 /* Warns if the user has signed an entry of the list that the route returns. */
@@ -32,9 +37,11 @@ static void warn_signed(const struct cli *cli, const char *route, const char *li
         return;
     text_tidy_json(&doc);
     const json_t *entries = json_object_get(doc, list);
-    JSON_EACH (entry, entries)
-        if (has_text(entry, "person", user) && n++ < KEYS_SHOWN)
+    for (size_t i = 0; i < json_array_size(entries); i++) {
+        const json_t *entry = json_array_get(entries, i);
+        if (strcmp(text_or(entry, "person", ""), user) == 0 && n++ < KEYS_SHOWN)
             buf_addf(&keys, "%s%s", n > 1 ? ", " : "", text_or(entry, "key", "?"));
+    }
     if (n > KEYS_SHOWN)
         buf_addf(&keys, " and %zu more", n - KEYS_SHOWN);
     if (n > 0)
@@ -49,7 +56,7 @@ int finding_check_ha_signer(const struct cli *cli, const char *user, struct err 
     _cleanup_json_ json_t *ha = NULL;
     struct err unavailable;
     if (cli_call(cli, "/v1/ha", NULL, &ha, &unavailable) < 0 ||
-        !has_text(ha, "consent.person", user))
+        strcmp(text_of(ha, "consent.person"), user) != 0)
         return 0;
     fprintf(stderr,
             "warning: %s enabled high availability, so this change stops all fencing and restarts "

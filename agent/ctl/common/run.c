@@ -6,6 +6,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "proto/base/fd.h"
 #include "proto/base/process.h"
 #include "proto/base/util.h"
 
@@ -13,14 +14,10 @@
 static int memory_of(const char *bytes, size_t len)
 {
     int fd = memfd_create("skein", MFD_CLOEXEC);
-    for (size_t at = 0; fd >= 0 && at < len;) {
-        ssize_t n = write(fd, bytes + at, len - at);
-        if (n <= 0)
-            break;
-        at += (size_t)n;
-    }
-    if (fd >= 0)
+    if (fd >= 0) {
+        write_all(fd, bytes, len);
         lseek(fd, 0, SEEK_SET);
+    }
     return fd;
 }
 

@@ -28,8 +28,7 @@ struct signer {
 
 static const char *or_environment(const char *option, const char *variable)
 {
-    const char *value = option != NULL ? option : getenv(variable);
-    return value != NULL && value[0] != '\0' ? value : NULL;
+    return null_if_empty(option != NULL ? option : getenv(variable));
 }
 
 static int longest(const struct sign_args *args)

@@ -58,11 +58,6 @@ static int put_terms(const struct start_args *a, json_t *command, struct err *er
     return 0;
 }
 
-static bool is_named(const struct cli *cli, const char *name)
-{
-    return texts_contain_n(cli->operands, cli->n_operands, name);
-}
-
 static int check_named(const struct cli *cli, const json_t *known, struct err *err)
 {
     for (int k = 0; k < cli->n_operands; k++) {
@@ -86,7 +81,7 @@ static int choose_hosts(const struct cli *cli, const struct start_args *a, const
         return -(int)err->code;
     JSON_EACH (host, known) {
         const char *name = text_or(host, "name", ""), *state = text_or(host, "state", "unknown");
-        if ((cli->n_operands > 0 && !is_named(cli, name)) ||
+        if ((cli->n_operands > 0 && !texts_contain_n(cli->operands, cli->n_operands, name)) ||
             (a->domain != NULL &&
              !failure_domain_within(text_or(host, "failure_domain", ""), a->domain)))
             continue;

@@ -6,16 +6,11 @@
 
 static const char *const known[] = {"wait", "skip", "shutdown", "suspend"};
 
-static bool is_known(const char *what)
-{
-    return texts_contain_n(known, ARRAY_SIZE(known), what);
-}
-
 int drain_fallbacks_check(const struct cli *cli, struct drain_fallbacks *f)
 {
     for (const char **text = f->texts; *text != NULL; text++) {
         const char *equals = strrchr(*text, '='), *what = equals != NULL ? equals + 1 : *text;
-        if (!is_known(what) || equals == *text)
+        if (!texts_contain_n(known, ARRAY_SIZE(known), what) || equals == *text)
             return cli_usage(cli,
                              "--fallback %.64s: must be wait, skip, shutdown or suspend; for one "
                              "VM, use the form web1=shutdown",

@@ -10,10 +10,7 @@
 
 bool drain_names(const struct drain_hosts *hosts, const char *name)
 {
-    for (size_t i = 0; name != NULL && i < hosts->n; i++)
-        if (strcmp(hosts->names[i], name) == 0)
-            return true;
-    return false;
+    return name != NULL && texts_contain_n(hosts->names, hosts->n, name);
 }
 
 int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsigned concurrency,

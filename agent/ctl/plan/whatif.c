@@ -61,10 +61,7 @@ static const char *node_text(const struct jnode *object, const char *key)
 
 static bool is_in(const struct plan_names *list, const char *name)
 {
-    for (int i = 0; name != NULL && i < list->n; i++)
-        if (strcmp(list->items[i], name) == 0)
-            return true;
-    return false;
+    return name != NULL && texts_contain_n(list->items, list->n, name);
 }
 
 static bool has_name(const struct names *x, const char *name)

@@ -25,11 +25,6 @@ static const char *host_name(const struct replay *r, int host)
     return h.name;
 }
 
-static json_t *time_json(msec at)
-{
-    return json_string(TIME_TEXT(at));
-}
-
 /* The highest CPU demand on any host, and the mean over time of the busiest host's demand. */
 static json_t *busiest_host(const struct replay *r)
 {
@@ -41,8 +36,8 @@ static json_t *busiest_host(const struct replay *r)
         peak = rows[i].busiest_pct > rows[peak].busiest_pct ? i : peak;
     }
     return json_pack("{s:s?, s:f, s:o, s:f}", "name", host_name(r, rows[peak].busiest),
-                     "peak_cpu_pct", rows[peak].busiest_pct, "at", time_json(rows[peak].at),
-                     "mean_cpu_pct", sum / MAX(n, 1));
+                     "peak_cpu_pct", rows[peak].busiest_pct, "at",
+                     json_string(TIME_TEXT(rows[peak].at)), "mean_cpu_pct", sum / MAX(n, 1));
 }
 
 static json_t *moves_json(const struct replay *r)
@@ -52,10 +47,10 @@ static json_t *moves_json(const struct replay *r)
     json_t *list = json_array();
     for (int i = 0; i < n; i++)
         json_array_append_new(list, json_pack("{s:o, s:s, s:s?, s:s, s:s?, s:f}", "at",
-                                              time_json(moves[i].at), "vm", moves[i].vm_name,
-                                              "from", host_name(r, moves[i].from), "to",
-                                              host_name(r, moves[i].to), "policy", moves[i].policy,
-                                              "gib", moves[i].mib / 1024));
+                                              json_string(TIME_TEXT(moves[i].at)), "vm",
+                                              moves[i].vm_name, "from", host_name(r, moves[i].from),
+                                              "to", host_name(r, moves[i].to), "policy",
+                                              moves[i].policy, "gib", moves[i].mib / 1024));
     return list;
 }
 
@@ -111,7 +106,7 @@ static int add_standby_bound(const struct trace *t, const struct replay *r, json
     const struct replay_row *rows = replay_rows(r, &n);
     double hours = 0;
     _cleanup_json_ json_t *first = json_copy(t->base);
-    json_object_set_new(first, "taken_at", time_json(t->at[0]));
+    json_object_set_new(first, "taken_at", json_string(TIME_TEXT(t->at[0])));
     if (canon_dump(first, &text, &len, err) < 0 || model_parse(text, len, &m, err) < 0)
         return -(int)err->code;
     for (int i = 0; i < n; i++) {

@@ -138,11 +138,6 @@ static int run_tests(const char *policy, json_t **ret, struct err *err)
     return rc;
 }
 
-static long long number_of(const json_t *o, const char *key)
-{
-    return (long long)json_integer_value(json_object_get(o, key));
-}
-
 /* "3, 5-7" */
 static void print_lines(const json_t *lines)
 {
@@ -159,7 +154,7 @@ static void print_lines(const json_t *lines)
 
 static void print_coverage(const json_t *c)
 {
-    long long lines = number_of(c, "lines"), run = number_of(c, "run");
+    long long lines = (long long)integer_of(c, "lines"), run = (long long)integer_of(c, "run");
     if (lines == 0)
         return;
     printf(", coverage %lld %%", run * 100 / lines);
@@ -190,8 +185,8 @@ static void print_report(const char *policy, const json_t *r)
         printf("FAILED %s: not %s: %s\n", text_of(t, "test"), text_of(t, "property"),
                text_of(t, "message"));
     printf("%s: %zu tests, %lld runs, %lld built-in checks, %d failed", policy,
-           json_array_size(json_object_get(r, "tests")), number_of(r, "runs"),
-           number_of(r, "checks"), count_failed(r));
+           json_array_size(json_object_get(r, "tests")), (long long)integer_of(r, "runs"),
+           (long long)integer_of(r, "checks"), count_failed(r));
     print_coverage(json_object_get(r, "coverage"));
     printf("\n");
 }

@@ -2,6 +2,7 @@
 
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define READING_MS (15 * 60000) /* readings are kept every ten minutes, a little late at times */
 
@@ -215,11 +216,6 @@ static void find_sleep(const struct month *month, struct host *h)
 
 /* ---- sums ---- */
 
-static json_t *known(milli value)
-{
-    return value == QUANTITY_UNKNOWN ? json_null() : canon_milli(value);
-}
-
 static json_t *hours(msec time)
 {
     return canon_milli((time + 1800) / 3600);
@@ -246,12 +242,13 @@ static json_t *host_json(const struct month *month, const struct host *h, struct
     for (int i = 0; i < month->days; i++) {
         const struct day *d = &h->days[i];
         asleep += d->asleep;
-        json_array_append_new(days, json_pack("{s:o, s:o, s:o, s:b, s:o, s:o}", "day",
-                                              json_sprintf("%s-%02d", month->name, i + 1),
-                                              "cpu_celsius", known(d->cpu_celsius), "inlet_celsius",
-                                              known(d->inlet_celsius), "at_limit", d->at_limit,
-                                              "standby_hours", hours(d->asleep), "saved_kwh",
-                                              known(watt_hours(idle, d->asleep))));
+        json_array_append_new(days,
+                              json_pack("{s:o, s:o, s:o, s:b, s:o, s:o}", "day",
+                                        json_sprintf("%s-%02d", month->name, i + 1), "cpu_celsius",
+                                        json_milli(d->cpu_celsius), "inlet_celsius",
+                                        json_milli(d->inlet_celsius), "at_limit", d->at_limit,
+                                        "standby_hours", hours(d->asleep), "saved_kwh",
+                                        json_milli(watt_hours(idle, d->asleep))));
     }
     all->asleep += asleep;
     all->wake_ups += h->wake_ups;
@@ -260,8 +257,8 @@ static json_t *host_json(const struct month *month, const struct host *h, struct
     else
         all->watt_hours = sat_add(all->watt_hours, watt_hours(idle, asleep));
     return json_pack("{s:s, s:i, s:o, s:o, s:o, s:o}", "name", h->name, "wake_ups", h->wake_ups,
-                     "idle_watts", known(idle), "standby_hours", hours(asleep), "saved_kwh",
-                     known(watt_hours(idle, asleep)), "days", days);
+                     "idle_watts", json_milli(idle), "standby_hours", hours(asleep), "saved_kwh",
+                     json_milli(watt_hours(idle, asleep)), "days", days);
 }
 
 static json_t *saved_json(const struct savings *all, msec span)

@@ -1,7 +1,7 @@
 /* month_mail.c - a month as a message with attachments (RFC 2045, 2046). */
 #include "agent/ctl/report/month_show.h"
 #include "proto/base/err.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define BOUNDARY "=_skein" /* "=_" is in no quoted-printable text */
 #define LINE_MAX_BYTES 76
@@ -18,10 +18,8 @@ static const struct {
 
 bool month_mail_may_go_to(const char *addresses)
 {
-    size_t len = strlen(addresses);
-    return len <= ADDRESSES_MAX && strspn(addresses, ", ") < len &&
-           strspn(addresses, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
-                             "@.+-_=', ") == len;
+    return consists_of(addresses, LETTERS DIGITS "@.+-_=', ", ADDRESSES_MAX) &&
+           !consists_of(addresses, ", ", SIZE_MAX);
 }
 
 static void put_quoted(FILE *to, const char *text)

@@ -43,15 +43,6 @@ static void removal_done(struct removal *r)
     buf_done(&r->shut_off);
 }
 
-static const json_t *find(const json_t *doc, const char *list, const char *member, const char *name)
-{
-    const json_t *all = json_object_get(doc, list);
-    JSON_EACH (item, all)
-        if (has_text(item, member, name))
-            return item;
-    return NULL;
-}
-
 /* ---- what the host is ---- */
 
 static int look_at_vms(struct removal *r, struct err *err)
@@ -67,7 +58,8 @@ static int look_at_vms(struct removal *r, struct err *err)
         if (has_text(vm, "host", r->host))
             buf_addf(to, "%s%s", to->len > 0 ? ", " : "", text_or(vm, "name", "?"));
     }
-    int64_t counted = number_at(find(r->hosts, "hosts", "name", r->host), "vms");
+    int64_t counted =
+        number_at(json_find(json_object_get(r->hosts, "hosts"), "name", r->host), "vms");
     if (!r->alive && r->active.len + r->shut_off.len == 0 && counted > 0 &&
         counted != QUANTITY_UNKNOWN)
         buf_addf(&r->active, "%lld with unknown names", (long long)counted);
@@ -81,15 +73,15 @@ static int look_at_cluster(struct removal *r, struct err *err)
     if ((rc = cli_get(&r->cli, "/v1/status", &status, err)) < 0 ||
         (rc = cli_get(&r->cli, "/v1/hosts", &r->hosts, err)) < 0)
         return rc;
-    const json_t *own = find(r->hosts, "hosts", "name", r->host);
+    const json_t *own = json_find(json_object_get(r->hosts, "hosts"), "name", r->host);
     const json_t *hosts = json_object_get(r->hosts, "hosts");
     r->listed = own != NULL;
     r->alive = json_is_true(json_object_get(own, "alive"));
-    r->votes = find(status, "voters", "host", r->host) != NULL;
+    r->votes = json_find(json_object_get(status, "voters"), "host", r->host) != NULL;
     r->voters = json_array_size(json_object_get(status, "voters"));
     JSON_EACH (h, hosts)
         if (h != own && json_is_true(json_object_get(h, "alive")) && has_text(h, "state", "up") &&
-            find(status, "voters", "host", text_or(h, "name", "")) == NULL)
+            json_find(json_object_get(status, "voters"), "host", text_or(h, "name", "")) == NULL)
             r->replaceable = true;
     if (has_text(status, "host", r->host) && json_array_size(hosts) > 1) {
         return err_set(err, ERR_CONFLICT,
@@ -244,7 +236,8 @@ static int unset_issuer_setting(const struct removal *r, struct err *err)
     _cleanup_json_ json_t *doc = NULL, *answer = NULL;
     struct err ignored;
     if (cli_call(&r->cli, "/v1/config", NULL, &doc, &ignored) < 0 ||
-        !has_text(find(doc, "settings", "key", "issuer.from"), "source", "cluster"))
+        !has_text(json_find(json_object_get(doc, "settings"), "key", "issuer.from"), "source",
+                  "cluster"))
         return 0;
     puts("removing the cluster setting issuer.from, so that the hosts use the new issuer");
     json_t *command = json_pack("{s:s, s:{s:n}}", "type", "config-set", "values", "issuer.from");
@@ -290,7 +283,7 @@ static bool wait_until_gone(const struct removal *r, const char *path, const cha
         _cleanup_json_ json_t *doc = NULL;
         struct err err;
         if (cli_call(&r->cli, path, NULL, &doc, &err) == 0 &&
-            find(doc, list, member, r->host) == NULL)
+            json_find(json_object_get(doc, list), member, r->host) == NULL)
             return true;
         sleep(1);
     }

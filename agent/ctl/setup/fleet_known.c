@@ -5,12 +5,6 @@
 #include "agent/ctl/setup/fleet_priv.h"
 #include "proto/canon.h"
 
-static char *copy_of(const json_t *o, const char *key)
-{
-    const char *text = json_string_value(json_object_get(o, key));
-    return text != NULL ? xstrdup(text) : NULL;
-}
-
 void fleet_remember(struct fleet *f)
 {
     json_t *ways = json_object_get(f->notes, "ssh");
@@ -30,11 +24,11 @@ void fleet_remember(struct fleet *f)
 static struct inventory_host host_of(const json_t *way)
 {
     return (struct inventory_host){.name = xstrdup(text_of(way, "name")),
-                                   .address = copy_of(way, "address"),
-                                   .user = copy_of(way, "user"),
-                                   .port = copy_of(way, "port"),
-                                   .key = copy_of(way, "key"),
-                                   .options = copy_of(way, "options")};
+                                   .address = copy_or_null(text_at(way, "address")),
+                                   .user = copy_or_null(text_at(way, "user")),
+                                   .port = copy_or_null(text_at(way, "port")),
+                                   .key = copy_or_null(text_at(way, "key")),
+                                   .options = copy_or_null(text_at(way, "options"))};
 }
 
 void fleet_recall_ways(const json_t *notes, struct inventory *hosts)

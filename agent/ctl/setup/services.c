@@ -176,11 +176,6 @@ int services_start(const struct services *s, struct undo *undo, struct err *err)
     return rc == 0 && s->agent ? systemctl("restart", AGENT, NULL, err) : rc;
 }
 
-static bool was(const json_t *unit, const char *what)
-{
-    return json_is_true(json_object_get(unit, what));
-}
-
 /* A purge undoes the setup after the package's units are gone. */
 static bool is_installed(const char *unit)
 {
@@ -227,11 +222,11 @@ int services_restore(const struct undo *undo, struct err *err)
     JSON_EACH_MEMBER (unit, state, json_object_get(undo->doc, "units")) {
         bool enabled =
             run_succeeds((const char *const[]){"systemctl", "--quiet", "is-enabled", unit, NULL});
-        if (rc == 0 && enabled && !was(state, "enabled"))
+        if (rc == 0 && enabled && !flag_at(state, "enabled"))
             rc = disable(unit, err);
-        if (rc == 0 && is_active(unit) && !was(state, "runs") && !serves_guests(unit, modular))
+        if (rc == 0 && is_active(unit) && !flag_at(state, "runs") && !serves_guests(unit, modular))
             rc = systemctl("stop", unit, NULL, err);
-        if (rc == 0 && strcmp(unit, AGENT) == 0 && was(state, "runs") && is_installed(unit))
+        if (rc == 0 && strcmp(unit, AGENT) == 0 && flag_at(state, "runs") && is_installed(unit))
             rc = systemctl("start", unit, NULL, err);
     }
     const json_t *units = json_object_get(undo->doc, "units");

@@ -19,16 +19,6 @@ void survey_hosts_add(struct survey_hosts *to, const char *word)
     add(to, xstrdup(word), NULL);
 }
 
-/* A path as a parameter of a URI. */
-static void add_encoded(struct buf *to, const char *text)
-{
-    for (; *text != '\0'; text++)
-        if (isalnum((unsigned char)*text) || strchr("/._-~", *text) != NULL)
-            buf_add(to, text, 1);
-        else
-            buf_addf(to, "%%%02X", (unsigned)(unsigned char)*text);
-}
-
 static char *uri_of(const struct inventory_host *h)
 {
     struct buf uri = {0};
@@ -45,7 +35,7 @@ static char *uri_of(const struct inventory_host *h)
     buf_adds(&uri, "/system");
     if (h->key != NULL) {
         buf_adds(&uri, "?keyfile=");
-        add_encoded(&uri, h->key);
+        buf_add_url_encoded(&uri, h->key, "/._-~");
     }
     return buf_take(&uri);
 }

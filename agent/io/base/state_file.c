@@ -28,7 +28,7 @@ json_t *state_file_read(const char *directory, const char *name)
     return doc;
 }
 
-static int write_all(const char *path, const char *text, size_t len, struct err *err)
+static int write_file(const char *path, const char *text, size_t len, struct err *err)
 {
     int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     ssize_t n = fd >= 0 ? write(fd, text, len) : -1;
@@ -45,7 +45,7 @@ void state_file_write(const char *directory, const char *name, const json_t *doc
     size_t len;
     int rc = canon_dump(doc, &text, &len, &err);
     if (rc == 0)
-        rc = write_all(beside, text, len, &err);
+        rc = write_file(beside, text, len, &err);
     if (rc == 0 && rename(beside, path) < 0)
         rc = err_set(&err, ERR_IO, "%s: %m", path);
     if (rc < 0)

@@ -51,8 +51,7 @@ static int check_address(const char *key, const char *value, const char *path, s
 
 static int check_host(const char *key, const char *name, const char *path, struct err *err)
 {
-    size_t n = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._");
-    if (n > 0 && n <= 64 && name[n] == '\0')
+    if (consists_of(name, LETTERS DIGITS "-._", 64))
         return 0;
     return err_set(
         err, ERR_INVALID,

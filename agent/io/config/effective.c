@@ -72,7 +72,8 @@ struct effective {
 
 static void *own(struct effective *e, void *memory)
 {
-    ARRAY_APPEND(e->owned, e->n_owned, e->cap_owned, memory);
+    ARRAY_RESERVE(e->owned, e->cap_owned, e->n_owned + 1);
+    e->owned[e->n_owned++] = memory;
     return memory;
 }
 
@@ -310,7 +311,10 @@ static void describe(struct effective *e, const struct shared *s, const struct c
 /* These settings exist only in the cluster, and prometheus.c reads them from the store. */
 static void describe_prometheus(struct effective *e, json_t *values, struct err *problem)
 {
-    JSON_EACH_MEMBER (key, value, values) {
+    const char *key;
+    json_t *value;
+    json_object_foreach(values, key, value)
+    {
         const char *text = json_string_value(value);
         struct err err;
         if (text == NULL || !prometheus_is_setting(key))
@@ -328,7 +332,10 @@ static void describe_prometheus(struct effective *e, json_t *values, struct err 
 
 static void describe_sites(struct effective *e, json_t *values, struct err *problem)
 {
-    JSON_EACH_MEMBER (key, value, values) {
+    const char *key;
+    json_t *value;
+    json_object_foreach(values, key, value)
+    {
         struct err err;
         if (!json_is_string(value) || !sites_is_setting(key))
             continue;
@@ -398,8 +405,11 @@ struct effective *effective_new(const struct config *file, json_t *values, struc
 {
     struct effective *e = copy_of(file);
     _cleanup_json_ json_t *accepted = json_object();
+    const char *key;
+    json_t *value;
     problem->code = ERR_OK;
-    JSON_EACH_MEMBER (key, value, values) {
+    json_object_foreach(values, key, value)
+    {
         const struct shared *s = shared_of(key);
         struct err err;
         if (s == NULL || !json_is_string(value))
@@ -500,9 +510,13 @@ static int check_storage_tag(const char *key, const json_t *value, struct err *e
 
 int effective_check(const struct config *file, json_t *changes, struct err *err)
 {
-    JSON_EACH_MEMBER (key, value, changes)
+    const char *key;
+    json_t *value;
+    json_object_foreach(changes, key, value)
+    {
         if (check_key(key, err) < 0 || check_storage_tag(key, value, err) < 0)
             return -(int)err->code;
+    }
     effective_free(effective_new(file, changes, err));
     return -(int)err->code;
 }

@@ -9,7 +9,7 @@
 #include <sys/xattr.h>
 
 #include "proto/base/shell.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 #include "tls/pki/beside.h"
 #include "tls/pki/file.h"
 #include "tls/pki/pki.h"
@@ -33,10 +33,7 @@ static bool is_number(const struct virconf *conf, const char *name, long number)
 
 static bool has_item(const struct virconf_entry *e, const char *item)
 {
-    for (size_t i = 0; e != NULL && i < e->n_items; i++)
-        if (strcmp(e->items[i], item) == 0)
-            return true;
-    return false;
+    return e != NULL && texts_contain_n(e->items, e->n_items, item);
 }
 
 static void read_conf(const struct check *c, const char *file, const char *restart,

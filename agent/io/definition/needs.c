@@ -26,7 +26,7 @@ static void tell(Skein__VmDetail *vm, const char *kind, const char *of, const ch
 static bool lists(const Skein__HostCapability *home, const char *kind, const char *value)
 {
     _cleanup_(freep) char *line = xasprintf("%s:%s", kind, value);
-    return hv_has(home->offers, home->n_offers, line);
+    return texts_contain_n(home->offers, home->n_offers, line);
 }
 
 /* What home's list says behind "KIND:NAME "; NULL: nothing. */
@@ -128,7 +128,8 @@ void needs_drop_chosen(struct vm_needs *n, const struct vm_needs *travels)
 {
     size_t kept = 0;
     for (size_t i = 0; i < n->n_lines; i++)
-        if (!may_be_chosen(n->lines[i]) || hv_has(travels->lines, travels->n_lines, n->lines[i]))
+        if (!may_be_chosen(n->lines[i]) ||
+            texts_contain_n(travels->lines, travels->n_lines, n->lines[i]))
             n->lines[kept++] = n->lines[i];
         else
             free(n->lines[i]);
@@ -155,7 +156,7 @@ void needs_as_at_home(const Skein__HostCapability *home, struct domain_xml *d)
     if (vm->has_hugepages_kib && home->n_hugepages == 1)
         vm->hugepages_kib = home->hugepages[0]->size_kib;
     if (d->emulator != NULL && !lists(home, "emulator", d->emulator) && vm->machine != NULL &&
-        !hv_has(home->machines, home->n_machines, vm->machine))
+        !texts_contain_n(home->machines, home->n_machines, vm->machine))
         free(TAKE_PTR(vm->machine));
 }
 

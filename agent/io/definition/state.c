@@ -121,7 +121,7 @@ static const char *filter_digest(struct filter *all, size_t n, const char *name,
 {
     struct filter *f = NULL;
     for (size_t i = 0; i < n && f == NULL && name != NULL; i++)
-        if (xml_text_is(all[i].name, name))
+        if (text_is(all[i].name, name))
             f = &all[i];
     if (f == NULL || depth > FILTER_DEPTH_MAX)
         return "missing";

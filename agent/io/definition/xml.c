@@ -35,17 +35,17 @@ static void read_disk_source(struct domain_disk *disk, node_t n)
 {
     node_t source = xml_child(n, "source");
     _xml_text_ type = xml_attr(n, "type");
-    if (xml_text_is(type, "file")) {
+    if (text_is(type, "file")) {
         disk->kind = DISK_FILE;
         disk->path = xml_clean_attr(source, "file");
-    } else if (xml_text_is(type, "block")) {
+    } else if (text_is(type, "block")) {
         disk->kind = DISK_BLOCK;
         disk->path = xml_clean_attr(source, "dev");
-    } else if (xml_text_is(type, "volume")) {
+    } else if (text_is(type, "volume")) {
         disk->kind = DISK_VOLUME;
         disk->pool = xml_clean_attr(source, "pool");
         disk->volume = xml_clean_attr(source, "volume");
-    } else if (xml_text_is(type, "network")) {
+    } else if (text_is(type, "network")) {
         disk->kind = DISK_NETWORK;
         disk->source = network_source(source);
     } else {
@@ -65,7 +65,7 @@ static void check_format(struct domain_xml *d, const struct domain_disk *disk, n
 {
     static const char *const fixed[] = {"qcow", "vdi", "vmdk", "vpc", "vhd", "ploop", "fat", "dir"};
     _cleanup_(freep) char *type = xml_clean_attr(format, "type");
-    bool folder = xml_text_is(type, "fat") || xml_text_is(type, "dir"); /* shown as a disk */
+    bool folder = text_is(type, "fat") || text_is(type, "dir"); /* shown as a disk */
     for (size_t i = 0; type != NULL && i < ARRAY_SIZE(fixed); i++)
         if (strcmp(type, fixed[i]) == 0 && !(folder && disk->readonly))
             xml_add_blocker(
@@ -164,7 +164,7 @@ static void check_invariant_clock(struct domain_xml *d, node_t cpu)
             xml_add_blocker(d->vm, "BLOCKED", GIVE_FREQUENCY, "%s", said);
         return;
     }
-    if (xml_attr_is(cpu, "migratable", "off") && xml_text_is(d->type, "kvm") &&
+    if (xml_attr_is(cpu, "migratable", "off") && text_is(d->type, "kvm") &&
         caps_run("x86_64", d->vm->arch)) /* it gets all that the host has, and most have that */
         xml_add_doubted(d, "BLOCKED", GIVE_FREQUENCY, said);
 }

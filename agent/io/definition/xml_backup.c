@@ -2,6 +2,7 @@
 
 #include "agent/io/definition/xml_priv.h"
 #include "proto/base/quantity.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/local_hold.h"
 
@@ -13,8 +14,7 @@ static node_t find_metadata(node_t root, const char *uri)
     if (metadata == NULL)
         return NULL;
     for (node_t n = metadata->children; n != NULL; n = n->next)
-        if (n->type == XML_ELEMENT_NODE && n->ns != NULL &&
-            xml_text_is((const char *)n->ns->href, uri))
+        if (n->type == XML_ELEMENT_NODE && n->ns != NULL && text_is((const char *)n->ns->href, uri))
             return n;
     return NULL;
 }

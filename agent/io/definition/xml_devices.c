@@ -67,17 +67,17 @@ static bool may_be_missing(node_t n)
 static void read_hostdev(struct domain_xml *d, node_t n)
 {
     _cleanup_(freep) char *type = xml_clean_attr(n, "type");
-    bool pci = xml_text_is(type, "pci"), usb = xml_text_is(type, "usb");
+    bool pci = text_is(type, "pci"), usb = text_is(type, "usb");
     bool migratable = (pci && is_spare(n)) || (usb && may_be_missing(n));
     xml_add_device(d->vm, migratable, "hostdev", type);
-    d->ask_qemu = d->ask_qemu || (!migratable && (pci || xml_text_is(type, "mdev")));
+    d->ask_qemu = d->ask_qemu || (!migratable && (pci || text_is(type, "mdev")));
 }
 
 /* An interface that is a device of the host's. */
 static void read_interface(struct domain_xml *d, node_t n)
 {
     _cleanup_(freep) char *type = xml_clean_attr(n, "type");
-    if (xml_text_is(type, "hostdev") || xml_text_is(type, "vdpa")) {
+    if (text_is(type, "hostdev") || text_is(type, "vdpa")) {
         xml_add_device(d->vm, is_spare(n), "interface", type);
         d->ask_qemu = d->ask_qemu || !is_spare(n);
     }

@@ -210,7 +210,7 @@ const struct disk_chain *disk_chains_find_other_use(const struct disk_chains *ch
     for (const struct disk_chain *c = chains->items; c < chains->items + chains->n; c++) {
         size_t first = strcmp(c->target, target) == 0 ? 1 : 0;
         for (size_t i = first; i < c->n_layers; i++)
-            if (xml_text_is(c->layers[i].path, path))
+            if (text_is(c->layers[i].path, path))
                 return c;
     }
     return NULL;

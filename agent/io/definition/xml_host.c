@@ -29,7 +29,7 @@ static void read_guest(Skein__HostCapability *cap, struct caps_xml *c, node_t ro
     foreach (guest, root, "guest") {
         node_t arch = xml_child(guest, "arch");
         _xml_text_ os = xml_content(xml_child(guest, "os_type"));
-        if (!xml_attr_is(arch, "name", c->arch) || !xml_text_is(os, "hvm"))
+        if (!xml_attr_is(arch, "name", c->arch) || !text_is(os, "hvm"))
             continue;
         c->kvm = has_domain_type(arch, "kvm");
         free(c->emulator);

@@ -190,8 +190,8 @@ static void read_misplaced_holds(struct domain_xml *d, node_t n)
 /* libvirt drops an element without a namespace, but a file for a new VM can still have one. */
 static bool is_meant_for_skein(node_t n)
 {
-    if (n->ns != NULL && (xml_text_is((const char *)n->ns->href, LOCAL_HOLD_URI) ||
-                          xml_text_is((const char *)n->ns->href, LOCAL_OVERLAYS_URI)))
+    if (n->ns != NULL && (text_is((const char *)n->ns->href, LOCAL_HOLD_URI) ||
+                          text_is((const char *)n->ns->href, LOCAL_OVERLAYS_URI)))
         return false; /* xml_backup.c reads these */
     if (n->ns != NULL)
         return strcasestr((const char *)n->ns->href, "skein.dev") != NULL ||
@@ -235,7 +235,7 @@ static bool is_of_cloudstack(node_t root)
 {
     foreach (entry, xml_child(xml_child(root, "sysinfo"), "system"), "entry") {
         _xml_text_ text = xml_content(entry);
-        if (xml_text_is(text, "CloudStack KVM Hypervisor"))
+        if (text_is(text, "CloudStack KVM Hypervisor"))
             return true;
     }
     return false;

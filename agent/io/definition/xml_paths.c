@@ -216,7 +216,7 @@ static void read_options(struct vm_needs *n, node_t commandline)
             add_file(n, "file", "option", xstrdup(value), NULL);
         is_file = false;
         for (size_t i = 0; i < ARRAY_SIZE(of_files); i++)
-            is_file = is_file || xml_text_is(value, of_files[i]);
+            is_file = is_file || text_is(value, of_files[i]);
         read_option(n, value);
     }
 }

@@ -82,19 +82,14 @@ static int complete(const char *text, const char *uuid, char **ret, struct err *
     return *ret != NULL ? 0 : err_set(err, ERR_INVALID, "domain: the XML cannot be written");
 }
 
-static void append(json_t *o, const char *key, const char *text)
-{
-    json_array_append_new(json_put_array(o, key), json_string(text));
-}
-
 static void put_disks(json_t *request, const struct domain_xml *d)
 {
     for (size_t i = 0; i < d->n_disks; i++) {
         const struct domain_disk *disk = &d->disks[i];
         if (disk->kind == DISK_VOLUME && disk->pool != NULL)
-            append(request, "storage", disk->pool);
+            json_array_append_new(json_put_array(request, "storage"), json_string(disk->pool));
         else if (disk->path != NULL)
-            append(request, "disks", disk->path);
+            json_array_append_new(json_put_array(request, "disks"), json_string(disk->path));
     }
 }
 
@@ -116,11 +111,11 @@ static json_t *request_of(const struct domain_xml *d, const struct vm_needs *nee
     for (size_t i = 0; i < vm->n_tags; i++)
         json_put_string(tags, vm->tags[i]->key, vm->tags[i]->value);
     for (size_t i = 0; i < vm->n_networks; i++)
-        append(o, "networks", vm->networks[i]);
+        json_array_append_new(json_put_array(o, "networks"), json_string(vm->networks[i]));
     for (size_t i = 0; i < vm->n_cpu_features; i++)
-        append(o, "cpu_features", vm->cpu_features[i]);
+        json_array_append_new(json_put_array(o, "cpu_features"), json_string(vm->cpu_features[i]));
     for (size_t i = 0; i < needs->n_lines; i++)
-        append(o, "needs", needs->lines[i]);
+        json_array_append_new(json_put_array(o, "needs"), json_string(needs->lines[i]));
     put_disks(o, d);
     return o;
 }
@@ -141,6 +136,7 @@ int xml_placement_read(const char *text, const char *uuid, json_t **ret, struct 
     json_put_text(*ret, "warning", d.warning);
     for (size_t i = 0; i < d.vm->n_devices; i++)
         if (strncmp(d.vm->devices[i]->type, "hostdev", strlen("hostdev")) == 0)
-            append(*ret, "host_devices", d.vm->devices[i]->type);
+            json_array_append_new(json_put_array(*ret, "host_devices"),
+                                  json_string(d.vm->devices[i]->type));
     return 0;
 }

@@ -39,7 +39,6 @@ static inline void xml_text_freep(char **p)
     xmlFree(*p);
 }
 
-bool xml_text_is(const char *text, const char *want);
 bool xml_attr_is(node_t n, const char *name, const char *want);
 /* Reads an unsigned decimal number of at most limit. */
 bool xml_number(const char *text, uint64_t limit, uint64_t *ret);

@@ -124,15 +124,10 @@ char *xml_content(node_t n)
     return n != NULL ? (char *)xmlNodeGetContent(n) : NULL;
 }
 
-bool xml_text_is(const char *text, const char *want)
-{
-    return text != NULL && strcmp(text, want) == 0;
-}
-
 bool xml_attr_is(node_t n, const char *name, const char *want)
 {
     _xml_text_ value = xml_attr(n, name);
-    return xml_text_is(value, want);
+    return text_is(value, want);
 }
 
 bool xml_number(const char *text, uint64_t limit, uint64_t *ret)

@@ -371,13 +371,9 @@ char **device_list(const char *sysfs, size_t *ret_n)
 
 uint64_t device_names(const char *sysfs)
 {
-    uint64_t sum = 0;
+    uint64_t sum = 0; /* because the order varies */
     _cleanup_(freep) char *path = xasprintf("%s/block", sysfs);
-    FOR_EACH_DIR_ENTRY (e, dir, path) {
-        uint64_t hash = UINT64_C(14695981039346656037); /* FNV-1a; summed up, as the order varies */
-        for (const char *c = e->d_name; *c != '\0'; c++)
-            hash = (hash ^ (unsigned char)*c) * UINT64_C(1099511628211);
-        sum += hash;
-    }
+    FOR_EACH_DIR_ENTRY (e, dir, path)
+        sum += hash_fnv(HASH_FNV_START, e->d_name, strlen(e->d_name));
     return sum;
 }

@@ -201,7 +201,7 @@ char *files_answer(const char *mounts, const char *path)
 
 static void add_offer(Skein__HostCapability *cap, const char *line)
 {
-    if (!codec_text_ok(line, CODEC_NAME_MAX) || hv_has(cap->offers, cap->n_offers, line))
+    if (!codec_text_ok(line, CODEC_NAME_MAX) || texts_contain_n(cap->offers, cap->n_offers, line))
         return;
     cap->offers = xrealloc(cap->offers, cap->n_offers + 1, sizeof *cap->offers);
     cap->offers[cap->n_offers++] = xstrdup(line);

@@ -8,6 +8,8 @@
 #include <stdio.h>
 
 #include "proto/base/clock.h"
+#include "proto/base/fd.h"
+#include "proto/base/hash.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 
@@ -54,16 +56,8 @@ static void on_parse_error_file(const char *what, const char *file, int line)
 static uint64_t chips_signature(void)
 {
     uint64_t sum = 0;
-    DIR *dir = opendir(HWMON);
-    if (dir == NULL)
-        return 0;
-    for (struct dirent *e; (e = readdir(dir)) != NULL;) {
-        uint64_t h = 0xcbf29ce484222325u ^ e->d_ino; /* FNV-1a */
-        for (const char *c = e->d_name; *c != '\0'; c++)
-            h = (h ^ (unsigned char)*c) * 0x100000001b3u;
-        sum += h;
-    }
-    closedir(dir);
+    FOR_EACH_DIR_ENTRY (e, dir, HWMON)
+        sum += hash_fnv(HASH_FNV_START ^ e->d_ino, e->d_name, strlen(e->d_name));
     return sum;
 }
 

@@ -14,7 +14,7 @@
 #include "agent/io/managers/drivers.h"
 #include "agent/setup/fence_devices.h"
 #include "proto/base/hash.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define LIBVIRT_TLS_PORT "16514"
 #define REACH_TIMEOUT_MS 1000
@@ -201,7 +201,7 @@ static bool is_beyond(const struct hypervisor *hv, enum hv_kind kind)
 /* Only a hypervisor that lists this machine's files runs VMs with them. */
 static void answer_sought(const Skein__Sought *sought, Skein__HostCapability *cap)
 {
-    if (cap == NULL || !hv_has(cap->offers, cap->n_offers, "file:"))
+    if (cap == NULL || !texts_contain_n(cap->offers, cap->n_offers, "file:"))
         return;
     _cleanup_(freep) char *mounts = probe_mounts();
     for (size_t i = 0; mounts != NULL && i < sought->n_paths; i++)

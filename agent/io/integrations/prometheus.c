@@ -124,11 +124,7 @@ static char *query_url(const char *base, const char *query)
     while (len > 0 && base[len - 1] == '/')
         len--;
     buf_addf(&url, "%.*s/api/v1/query?query=", (int)len, base);
-    for (const unsigned char *c = (const unsigned char *)query; *c != '\0'; c++)
-        if (*c < 0x80 && isalnum(*c))
-            buf_add(&url, c, 1);
-        else
-            buf_addf(&url, "%%%02X", *c);
+    buf_add_url_encoded(&url, query, "");
     return buf_take(&url);
 }
 

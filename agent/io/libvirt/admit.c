@@ -78,7 +78,8 @@ static int admit_copies(const Skein__HostCapability *cap, const Skein__VmDetail 
     if (move->how.storage == MIGRATE_STORAGE_NONE || vm->n_disks > 0)
         return 0;
     for (size_t i = 0; i < cap->n_storage; i++)
-        if (!cap->storage[i]->shared && hv_has(vm->storage, vm->n_storage, cap->storage[i]->name))
+        if (!cap->storage[i]->shared &&
+            texts_contain_n(vm->storage, vm->n_storage, cap->storage[i]->name))
             free_mib = MAX(free_mib, cap->storage[i]->free_mib);
     if (vm->local_disk_mib > free_mib)
         return err_set_cause(
@@ -179,7 +180,7 @@ static void refresh_pools(virConnectPtr conn, const Skein__VmDetail *vm)
                                               VIR_CONNECT_LIST_STORAGE_POOLS_DIR |
                                               VIR_CONNECT_LIST_STORAGE_POOLS_FS);
     for (int i = 0; i < n; i++) {
-        if (hv_has(vm->storage, vm->n_storage, virStoragePoolGetName(list[i])))
+        if (texts_contain_n(vm->storage, vm->n_storage, virStoragePoolGetName(list[i])))
             virStoragePoolRefresh(list[i], 0);
         virStoragePoolFree(list[i]);
     }

@@ -19,7 +19,7 @@
 static bool is_backup(const struct backup_overlay *overlay, const struct state_strings *snapshots,
                       bool is_local)
 {
-    if (overlay->path == NULL || !hv_has(snapshots->items, snapshots->n, overlay->path))
+    if (overlay->path == NULL || !texts_contain_n(snapshots->items, snapshots->n, overlay->path))
         return true;
     return is_local && overlay->backing != NULL && readers_exist(overlay->backing);
 }

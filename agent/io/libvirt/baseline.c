@@ -68,7 +68,7 @@ static void add_answers(const char *text, const char *planned, struct baseline *
     _cleanup_(freep) char *copy = xstrdup(planned);
     char *rest = copy;
     for (char *word; d.n_answers < REACH_MAX && (word = strsep(&rest, " ")) != NULL;)
-        if (word[0] != '\0' && !hv_has(d.answers, d.n_answers, word))
+        if (word[0] != '\0' && !texts_contain_n(d.answers, d.n_answers, word))
             strings_add(&d.answers, &d.n_answers, word);
     reach_ask(d.answers, d.n_answers, ANSWER_PATIENCE, heard);
     for (size_t i = 0; i < d.n_answers; i++) {

@@ -76,21 +76,13 @@ static int check_blockers(const Skein__VmDetail *vm, const struct hv_move *move,
     return 0;
 }
 
-static bool is_named(const char *list, const char *target)
-{
-    size_t len = strlen(target);
-    for (const char *at = list; (at = strstr(at, target)) != NULL; at += len)
-        if ((at == list || at[-1] == ',') && (at[len] == ',' || at[len] == '\0'))
-            return true;
-    return false;
-}
-
 /* Does the move copy this disk, which is on this host only? */
 static bool is_copied(const struct hv_move *move, const struct domain_disk *disk)
 {
     const char *disks = move->how.disks;
     return move->how.storage != MIGRATE_STORAGE_NONE && disk->target != NULL && !disk->readonly &&
-           !disk->medium && !disk->shareable && (disks[0] == '\0' || is_named(disks, disk->target));
+           !disk->medium && !disk->shareable &&
+           (disks[0] == '\0' || list_has_word(disks, ',', disk->target));
 }
 
 static const char *disk_source(const struct domain_disk *disk, const char *place)

@@ -97,11 +97,11 @@ static void assume_untold(virConnectPtr here, const struct subject *s, Skein__Ho
     host_offers(here, told);
     for (size_t i = 0; i < vm->n_networks; i++)
         if (if_nametoindex(vm->networks[i]) != 0 &&
-            !hv_has(told->networks, told->n_networks, vm->networks[i]))
+            !texts_contain_n(told->networks, told->n_networks, vm->networks[i]))
             add_name(&cap->networks, &cap->n_networks, vm->networks[i]);
     for (size_t i = 0; i < has->n_offers; i++)
         if (strncmp(has->offers[i], "mtu:", 4) == 0 &&
-            !hv_has(told->offers, told->n_offers, has->offers[i]))
+            !texts_contain_n(told->offers, told->n_offers, has->offers[i]))
             strings_add(&cap->offers, &cap->n_offers, has->offers[i]);
     skein__host_capability__free_unpacked(told, NULL);
 }

@@ -309,7 +309,7 @@ static void mark_private(const Skein__HostCapability *home, const char *of, cons
 {
     _cleanup_(freep) char *offer = xasprintf("private:%s", name);
     _cleanup_(freep) char *need = xasprintf("unverified%s:%s", of, name);
-    if (hv_has(home->offers, home->n_offers, offer) && codec_text_ok(need, CODEC_NAME_MAX))
+    if (texts_contain_n(home->offers, home->n_offers, offer) && codec_text_ok(need, CODEC_NAME_MAX))
         strings_add(&vm->needs, &vm->n_needs, need);
 }
 

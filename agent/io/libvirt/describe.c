@@ -25,10 +25,7 @@
 
 static void forget(char ***items, size_t *n)
 {
-    for (size_t i = 0; i < *n; i++)
-        free((*items)[i]);
-    free(*items);
-    *items = NULL;
+    texts_free(TAKE_PTR(*items), *n);
     *n = 0;
 }
 
@@ -51,7 +48,7 @@ static void describe_processor(virConnectPtr conn, const struct domain_xml *d,
     const char *cpus[] = {d->cpu};
     struct err err;
     bool plain = vm->n_cpu_features == 0 && vm->cpu_model != NULL &&
-                 hv_has(home->usable_models, home->n_usable_models, vm->cpu_model);
+                 texts_contain_n(home->usable_models, home->n_usable_models, vm->cpu_model);
     if (d->cpu == NULL || d->type == NULL || home->n_cpu_features == 0 || plain)
         return;
     _cleanup_(freep) char *full =
@@ -61,7 +58,7 @@ static void describe_processor(virConnectPtr conn, const struct domain_xml *d,
     if (full == NULL || cpu_xml_parse(full, &sees, &err) < 0)
         return;
     for (size_t i = 0; i < home->n_cpu_features; i++)
-        if (!hv_has(sees.cpu_features, sees.n_cpu_features, home->cpu_features[i]))
+        if (!texts_contain_n(sees.cpu_features, sees.n_cpu_features, home->cpu_features[i]))
             strings_add(&vm->cpu_without, &vm->n_cpu_without, home->cpu_features[i]);
     vm->has_cpu_compared = vm->cpu_compared = 1;
     forget(&sees.cpu_features, &sees.n_cpu_features);
@@ -116,7 +113,7 @@ static void describe_link(const Skein__HostCapability *home, const struct host_p
     char *end = offer + strlen(offer);
     for (; end != NULL; end = strrchr(offer, '/')) {
         *end = '\0';
-        if (hv_has(home->offers, home->n_offers, offer) &&
+        if (texts_contain_n(home->offers, home->n_offers, offer) &&
             is_shared(pools, offer + strlen("link:"), &mount)) /* not the root of an automounter */
             break;
     }
@@ -303,7 +300,7 @@ static void drop_doubted(struct domain_xml *d)
     Skein__VmDetail *vm = d->vm;
     size_t kept = 0;
     for (size_t i = 0; i < vm->n_blockers; i++)
-        if (hv_has(d->doubted, d->n_doubted, vm->blockers[i]))
+        if (texts_contain_n(d->doubted, d->n_doubted, vm->blockers[i]))
             free(vm->blockers[i]);
         else
             vm->blockers[kept++] = vm->blockers[i];
@@ -434,7 +431,7 @@ int subject_read(virDomainPtr dom, struct subject *ret, struct err *err)
         describe_start(conn, &s);
     struct pacemaker p = {0};
     pacemaker_read(&p);
-    if (s.d.vm->manager == NULL && hv_has(p.vms, p.n, s.d.vm->name))
+    if (s.d.vm->manager == NULL && texts_contain_n(p.vms, p.n, s.d.vm->name))
         s.d.vm->manager = xstrdup("Pacemaker");
     pacemaker_done(&p);
     contents_require(s.host, s.d.vm);

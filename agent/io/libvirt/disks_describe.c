@@ -62,7 +62,7 @@ static void complete_chain(const char *mounts, struct disk_chain *chain)
     struct image image;
     while (!chain->terminated && chain->n_layers < DISK_LAYERS_MAX) {
         const struct disk_layer *last = &chain->layers[chain->n_layers - 1];
-        if (xml_text_is(last->format, "raw") || !read_header(mounts, last, 0, &image) ||
+        if (text_is(last->format, "raw") || !read_header(mounts, last, 0, &image) ||
             image.backing[0] == '\0' || has_layer(chain, image.backing))
             return;
         disk_chain_append(chain, image.backing, image.backing_format);
@@ -259,7 +259,7 @@ static void check_next_start(const struct context *c, const struct disk_chain *c
 {
     const struct disk_chain *next = disk_chains_find(c->persistent, chain->target);
     const char *path = chain->layers[0].path;
-    if (next != NULL && path != NULL && !xml_text_is(next->layers[0].path, path))
+    if (next != NULL && path != NULL && !text_is(next->layers[0].path, path))
         set_unsupported(&disk->unsupported_in_pool_move,
                         "another source in the persistent definition");
 }

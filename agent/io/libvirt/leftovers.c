@@ -47,14 +47,14 @@ void leftovers_unlock(void)
 
 static bool holds_files(const struct host_pool *pool)
 {
-    return xml_text_is(pool->xml.type, "dir") || xml_text_is(pool->xml.type, "fs") ||
-           xml_text_is(pool->xml.type, "netfs");
+    return text_is(pool->xml.type, "dir") || text_is(pool->xml.type, "fs") ||
+           text_is(pool->xml.type, "netfs");
 }
 
 /* Skein can create and delete the volumes of such a pool. */
 static bool holds_disks(const struct host_pool *pool)
 {
-    return holds_files(pool) || xml_text_is(pool->xml.type, "logical");
+    return holds_files(pool) || text_is(pool->xml.type, "logical");
 }
 
 const struct host_pool *leftovers_pool_of(const struct host_pools *pools, const char *path)
@@ -164,7 +164,7 @@ static int search_domains(struct search *s, const char *except, struct err *err)
     for (int i = 0; i < n; i++) {
         char uuid[VIR_UUID_STRING_BUFLEN] = "";
         virDomainGetUUIDString(list[i], uuid);
-        if (s->user == NULL && !xml_text_is(except, uuid) && domain_uses(s, list[i]))
+        if (s->user == NULL && !text_is(except, uuid) && domain_uses(s, list[i]))
             s->user = xasprintf("VM %s", virDomainGetName(list[i]));
         virDomainFree(list[i]);
     }

@@ -563,7 +563,7 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     vm->persistent = k->persistent;
     vm->autostart = k->autostart;
     vm->has_paused_by_user = vm->paused_by_user = libvirt_paused_by_user(state, reason);
-    if (vm->manager == NULL && hv_has(o->pacemaker.vms, o->pacemaker.n, vm->name))
+    if (vm->manager == NULL && texts_contain_n(o->pacemaker.vms, o->pacemaker.n, vm->name))
         vm->manager = xstrdup("Pacemaker");
     if (vm->manager != NULL) { /* so that older agents leave it alone, too */
         _cleanup_(freep) char *text = xasprintf("the VM is managed by %s", vm->manager);

@@ -7,6 +7,7 @@
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/libvirt/host.h"
 #include "proto/base/fd.h"
+#include "proto/base/file_read.h"
 #include "proto/base/texts.h"
 
 #define CIB "/var/lib/pacemaker/cib/cib.xml"
@@ -14,17 +15,10 @@
 
 static char *read_file(const char *path)
 {
-    struct stat st;
-    FILE *f = fopen(path, "re");
-    if (f == NULL || fstat(fileno(f), &st) < 0 || st.st_size <= 0 || st.st_size > LIBVIRT_XML_MAX) {
-        if (f != NULL)
-            fclose(f);
-        return NULL;
-    }
-    char *text = xmalloc((size_t)st.st_size + 1);
-    size_t n = fread(text, 1, (size_t)st.st_size, f);
-    text[n] = '\0';
-    fclose(f);
+    char *text = NULL;
+    size_t len = 0;
+    if (file_read(path, LIBVIRT_XML_MAX, &text, &len, &(struct err){0}) == 0 && len == 0)
+        free(TAKE_PTR(text));
     return text;
 }
 

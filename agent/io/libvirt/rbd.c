@@ -7,6 +7,7 @@
 #include "agent/io/base/command_run.h"
 #include "agent/io/definition/xml_rbd.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "proto/base/base64.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/tidy.h"
@@ -24,15 +25,9 @@
 
 static void add_base64(struct buf *to, const unsigned char *data, size_t len)
 {
-    static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    for (size_t i = 0; i < len; i += 3) {
-        size_t n = MIN(len - i, (size_t)3);
-        uint32_t group = 0;
-        for (size_t k = 0; k < n; k++)
-            group |= (uint32_t)data[i + k] << (16 - 8 * k);
-        for (size_t k = 0; k < 4; k++)
-            buf_add(to, k <= n ? &digits[(group >> (18 - 6 * k)) & 63] : "=", 1);
-    }
+    _cleanup_(freep) char *text = base64_encode(data, len);
+    buf_adds(to, text);
+    explicit_bzero(text, strlen(text));
 }
 
 /* The key goes into the environment. NULL if the disk has none, or libvirt keeps it private; the

@@ -94,7 +94,7 @@ static bool names_backing_files(virDomainPtr dom, unsigned flags,
     /* The persistent definition can have a copied disk under another target. */
     for (size_t i = 0; i < sent.n; i++)
         if (sent.items[i].n_layers > 1 &&
-            (flags != 0 || hv_has(copied->targets, copied->n, sent.items[i].target)))
+            (flags != 0 || texts_contain_n(copied->targets, copied->n, sent.items[i].target)))
             return true;
     return false;
 }
@@ -126,7 +126,7 @@ int site_move_add_definitions(struct libvirt *lv, virDomainPtr dom, const struct
                         .copied = tops,
                         .merges_layers = merges};
     for (size_t i = 0; i < chains.n; i++) {
-        if (!hv_has(copied->targets, copied->n, chains.items[i].target))
+        if (!texts_contain_n(copied->targets, copied->n, chains.items[i].target))
             continue;
         if (check_copied(move, &chains.items[i], err) < 0)
             return -(int)err->code;
@@ -213,7 +213,7 @@ static bool is_copied(const struct libvirt_disks *copied, const char *line, cons
     size_t start = strlen("set disk ");
     _cleanup_(freep) char *target =
         xasprintf("%.*s", (int)(source - line - (int)start), line + start);
-    return hv_has(copied->targets, copied->n, target);
+    return texts_contain_n(copied->targets, copied->n, target);
 }
 
 void site_move_baseline(virDomainPtr dom, const struct hv_move *move, struct baseline *b)

@@ -193,7 +193,7 @@ static bool has_need(const Skein__VmDetail *vm, const char *need)
 {
     size_t kind = strcspn(need, "@:");
     if (starts_with(need, "pool@"))
-        return hv_has(vm->needs, vm->n_needs, need);
+        return texts_contain_n(vm->needs, vm->n_needs, need);
     for (size_t i = 0; i < vm->n_needs; i++)
         if (strcspn(vm->needs[i], "@:") == kind && strncmp(vm->needs[i], need, kind) == 0 &&
             strcmp(strchrnul(vm->needs[i], ':'), strchrnul(need, ':')) == 0)
@@ -230,17 +230,12 @@ static bool matters_at_next_start(const char *need, const struct host_pools *poo
     return size == NULL || strcmp(size, " -") != 0;
 }
 
-static bool same_text(const char *a, const char *b)
-{
-    return a == b || (a != NULL && b != NULL && strcmp(a, b) == 0);
-}
-
 static bool has_disk(const struct domain_xml *d, const struct domain_disk *disk)
 {
     for (size_t i = 0; i < d->n_disks; i++) {
         const struct domain_disk *own = &d->disks[i];
-        if (same_text(own->path, disk->path) && same_text(own->pool, disk->pool) &&
-            same_text(own->volume, disk->volume) && same_text(own->source, disk->source))
+        if (texts_equal(own->path, disk->path) && texts_equal(own->pool, disk->pool) &&
+            texts_equal(own->volume, disk->volume) && texts_equal(own->source, disk->source))
             return true;
     }
     return false;
@@ -276,13 +271,13 @@ static void describe_next_hardware(const Skein__VmDetail *next, const Skein__Hos
                                    Skein__VmDetail *vm)
 {
     for (size_t i = 0; i < next->n_networks; i++)
-        if (!hv_has(vm->networks, vm->n_networks, next->networks[i]))
+        if (!texts_contain_n(vm->networks, vm->n_networks, next->networks[i]))
             add_next_value(vm, "network", "", next->networks[i]);
-    if (next->machine != NULL && !same_text(next->machine, vm->machine) &&
-        hv_has(home->machines, home->n_machines, next->machine))
+    if (next->machine != NULL && !texts_equal(next->machine, vm->machine) &&
+        texts_contain_n(home->machines, home->n_machines, next->machine))
         add_next_value(vm, "machine", "", next->machine);
-    if (next->cpu_model != NULL && !same_text(next->cpu_model, vm->cpu_model) &&
-        hv_has(home->usable_models, home->n_usable_models, next->cpu_model))
+    if (next->cpu_model != NULL && !texts_equal(next->cpu_model, vm->cpu_model) &&
+        texts_contain_n(home->usable_models, home->n_usable_models, next->cpu_model))
         add_next_value(vm, "model", "", next->cpu_model);
     for (size_t i = 0; i < next->n_devices; i++) {
         const char *type = next->devices[i]->type;

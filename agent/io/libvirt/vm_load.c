@@ -3,17 +3,10 @@
 #include <stdio.h>
 
 #include "agent/io/host/probe.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define BYTES_PER_MIB 1048576.0
 #define NS_PER_PERCENT 1e7 /* of one second */
-
-static bool has_ends(const char *text, const char *prefix, const char *suffix)
-{
-    size_t len = strlen(text);
-    return strncmp(text, prefix, strlen(prefix)) == 0 && len >= strlen(suffix) &&
-           strcmp(text + len - strlen(suffix), suffix) == 0;
-}
 
 /* The sum of the counters PREFIX<number>SUFFIX, or QUANTITY_UNKNOWN if there is none. */
 static int64_t sum_of(const virDomainStatsRecord *r, const char *prefix, const char *suffix,
@@ -22,7 +15,8 @@ static int64_t sum_of(const virDomainStatsRecord *r, const char *prefix, const c
     int64_t sum = 0;
     *ret_n = 0;
     for (const virTypedParameter *p = r->params; p < r->params + r->nparams; p++) {
-        if (p->type != VIR_TYPED_PARAM_ULLONG || !has_ends(p->field, prefix, suffix))
+        if (p->type != VIR_TYPED_PARAM_ULLONG ||
+            !(starts_with(p->field, prefix) && ends_with(p->field, suffix)))
             continue;
         sum = sat_add(sum, (int64_t)MIN(p->value.ul, (unsigned long long)INT64_MAX));
         (*ret_n)++;
@@ -64,7 +58,8 @@ char *vm_load_cgroup(const char *text)
         size_t len = strcspn(at + 1, "/\n");
         _cleanup_(freep) char *name = xasprintf("%.*s", (int)len, at + 1);
         at += len + 1;
-        if (has_ends(name, "machine-qemu", ".scope") || has_ends(name, "", ".libvirt-qemu"))
+        if ((starts_with(name, "machine-qemu") && ends_with(name, ".scope")) ||
+            ends_with(name, ".libvirt-qemu"))
             return xasprintf("%.*s", (int)(at - path), path);
     }
     return NULL;

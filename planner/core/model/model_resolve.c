@@ -237,10 +237,8 @@ static bool is_selected(const struct model_tags *have, const struct model_tags *
 
 static void add_unique(int *list, int *n, int value)
 {
-    for (int i = 0; i < *n; i++)
-        if (list[i] == value)
-            return;
-    list[(*n)++] = value;
+    if (!ARRAY_CONTAINS(list, *n, value))
+        list[(*n)++] = value;
 }
 
 static int resolve_named_vms(struct parser *p, const struct name_index *names,

@@ -1,8 +1,8 @@
 #include "planner/core/model/sites.h"
 
 #include "planner/core/model/site_map.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
-#include "proto/base/util.h"
 
 #define MINUTE ((msec)60000)
 #define WEEK (MINUTE * 60 * 24 * 7)
@@ -22,9 +22,7 @@
 
 bool site_is_name(const char *name)
 {
-    size_t n = strlen(name);
-    return n > 0 && n <= SITE_NAME_MAX &&
-           strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_") == n;
+    return consists_of(name, LETTERS DIGITS "-_", SITE_NAME_MAX);
 }
 
 const char *site_label(const char *site)

@@ -13,6 +13,7 @@
 
 #include "planner/worker/sandbox/pool.h"
 #include "planner/worker/sandbox/sandbox_lib.h"
+#include "proto/base/tidy.h"
 
 /* Between two looks at the clock. The kernel makes it its own tick, 4 to 10 ms, where that is more.
  */
@@ -447,26 +448,6 @@ int64_t sandbox_refund(struct sandbox *sb, int64_t earlier_ns)
 bool sandbox_is_spent(const struct sandbox *sb)
 {
     return sb->expired;
-}
-
-/* Length of the valid UTF-8 sequence at s, 0 when there is none. */
-static size_t utf8_length(const unsigned char *s, size_t len)
-{
-    size_t n = s[0] < 0x80   ? 1
-               : s[0] < 0xc2 ? 0
-               : s[0] < 0xe0 ? 2
-               : s[0] < 0xf0 ? 3
-               : s[0] < 0xf5 ? 4
-                             : 0;
-    if (n == 0 || n > len)
-        return 0;
-    for (size_t i = 1; i < n; i++)
-        if ((s[i] & 0xc0) != 0x80)
-            return 0;
-    if ((s[0] == 0xe0 && s[1] < 0xa0) || (s[0] == 0xed && s[1] > 0x9f) ||
-        (s[0] == 0xf0 && s[1] < 0x90) || (s[0] == 0xf4 && s[1] > 0x8f))
-        return 0;
-    return n;
 }
 
 /* A control that some terminals obey (C1), or one that turns the direction of writing or does not

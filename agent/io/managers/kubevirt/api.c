@@ -148,25 +148,19 @@ int kube_find(const struct kube_api *api, const char *path, json_t **ret, struct
     return err_set(err, own.code == ERR_NOT_FOUND ? ERR_UNAVAILABLE : own.code, "%s", own.msg);
 }
 
-static void add_escaped(struct buf *b, const char *text)
-{
-    for (const unsigned char *c = (const unsigned char *)text; *c != '\0'; c++)
-        buf_addf(b, isalnum(*c) ? "%c" : "%%%02X", *c);
-}
-
 static char *page_path(const struct kube_list *list, const char *next)
 {
     struct buf b = {0};
     buf_addf(&b, "%s?limit=%d", list->path, PAGE_ITEMS);
     if (list->label != NULL) {
         buf_adds(&b, "&labelSelector=");
-        add_escaped(&b, list->label);
-        add_escaped(&b, "=");
-        add_escaped(&b, list->value);
+        buf_add_url_encoded(&b, list->label, "");
+        buf_add_url_encoded(&b, "=", "");
+        buf_add_url_encoded(&b, list->value, "");
     }
     if (next[0] != '\0') {
         buf_adds(&b, "&continue=");
-        add_escaped(&b, next);
+        buf_add_url_encoded(&b, next, "");
     }
     return buf_take(&b);
 }

@@ -47,8 +47,7 @@ static const char *value_of(char *line, const char *key)
 static void add_form_field(struct buf *form, const char *name, const char *value)
 {
     buf_addf(form, "&%s=", name);
-    for (const unsigned char *c = (const unsigned char *)value; *c != '\0'; c++)
-        buf_addf(form, *c < 0x80 && isalnum(*c) ? "%c" : "%%%02X", *c);
+    buf_add_url_encoded(form, value, "");
 }
 
 int ovirt_login_form(const char *text, char **ret, struct err *err)

@@ -81,7 +81,7 @@ static void site_init(struct site *t, const char *const after[VMS], const char *
         definition.vm = &t->details[i];
         Skein__VmRecord *vm =
             ha_edit(inventory(t), t->uuids[i], "hv1", (struct ha_time){.index = 1, .at = 1});
-        ha_set_text(&vm->name, names[i]);
+        replace_copy(&vm->name, names[i]);
         ha_set_state(vm, HA_RECORD(INTERRUPTED), 1);
         vm->protect = true;
         assert_ok(host_signed_make(&trust, "hv1", &definition.base, 1, &vm->definition, &t->why),

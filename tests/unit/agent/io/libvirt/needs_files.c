@@ -59,8 +59,8 @@ static void ways_to_shared_storage_are_listed(void **state)
     size_t n;
     char **links = files_links_in(MOUNTS, folders, ARRAY_SIZE(folders), &n);
     assert_int_equal(n, 3);
-    assert_true(hv_has(links, n, store) && hv_has(links, n, again) &&
-                hv_has(links, n, "/nowhere/nfs"));
+    assert_true(texts_contain_n(links, n, store) && texts_contain_n(links, n, again) &&
+                texts_contain_n(links, n, "/nowhere/nfs"));
     while (n > 0)
         free(links[--n]);
     free(links);

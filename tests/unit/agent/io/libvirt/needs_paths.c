@@ -1,4 +1,5 @@
 /* What QEMU opens when it starts: the other host has to have it, too. */
+#include "proto/base/texts.h"
 #include "tests/unit/agent/io/libvirt/needs_fixture.h"
 
 static void what_qemu_is_started_with_must_be_there(void **state)
@@ -118,7 +119,7 @@ static void files_of_a_pool_are_asked_for(void **state)
         assert_ok(domain_xml_parse(text, &d, &err), &err);
         assert_ok(needs_xml_parse(text, &n, &err), &err);
         needs_tell(&n, home, name_file, NULL, d.vm);
-        assert_int_equal(hv_has(d.vm->needs, d.vm->n_needs, sought), i == 1);
+        assert_int_equal(texts_contain_n(d.vm->needs, d.vm->n_needs, sought), i == 1);
         needs_done(&n);
         domain_xml_done(&d);
     }
