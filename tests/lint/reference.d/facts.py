@@ -22,6 +22,7 @@ COMMANDS: dict[str, list[str]] = {
     "standby": ["host standby"], "wake": ["host wake"],
 }
 
+
 class Constants:
     """The macros of the C source. A name that several files define must be given as FILE:NAME."""
 
@@ -45,14 +46,17 @@ class Constants:
             raise SystemExit(f"reference: cannot evaluate {expression}")
         return float(eval(plain))
 
+
 def count(value: float) -> str:
     return f"{int(value):,}" if value.is_integer() else str(value)
+
 
 def size(value: float) -> str:
     for unit, shift in (("GiB", 30), ("MiB", 20), ("KiB", 10)):
         if value % (1 << shift) == 0:
             return f"{int(value) >> shift} {unit}"
     return f"{count(value)} bytes"
+
 
 def limits(template: str, constants: Constants) -> list[str]:
     """Fill in {NAME} as a number, {size NAME} in KiB or MiB, and {text NAME} as the length that fits a buffer."""
@@ -64,11 +68,13 @@ def limits(template: str, constants: Constants) -> list[str]:
 
     return [re.sub(r"\{(?:(size|text) )?([\w.:]+)\}", fill, template).rstrip("\n")]
 
+
 def check_described(key: str, default: str, description: str) -> None:
     """The manual page states each default in prose, which must name the number that the program uses."""
     section = re.search(rf"^### [^\n]*{re.escape(key)}.*?(?=^#|\Z)", description, re.M | re.S)
     if section is None or default.replace(",", "") not in re.findall(r"\d+(?:\.\d+)?", section[0].replace(",", "")):
         raise SystemExit(f"reference: skein-agent.conf.5 does not give the default {default} of {key}")
+
 
 def defaults(config: str, description: str, constants: Constants) -> list[str]:
     rows = []
@@ -88,6 +94,7 @@ def defaults(config: str, description: str, constants: Constants) -> list[str]:
     return ["## Defaults and ranges", "The table omits the keys that are empty by default.",
             table(["Key", "Default", "Range"], sorted(rows))]
 
+
 def roles(header: str) -> list[str]:
     found = re.findall(r'X\(\w+, "([a-z-]+)", "/[^"]+",[\s\\]+(\w+),', header)
     rows = [[f"`skein {command}`", *ROLES[signers]]
@@ -104,6 +111,7 @@ def roles(header: str) -> list[str]:
             "or for `storage.unlocked=allow`\n"
             "- `skein unfreeze` for another user's freeze\n"
             "- Changes of the roster with `skein user` and `skein roster`"]
+
 
 def classes(source: str) -> list[str]:
     found = re.findall(r'^    \{"([a-z-]+)", (\d), \w+, (true|false)\}, +/\* (.*) \*/$', source, re.M)
