@@ -1,6 +1,6 @@
 # Skein: one library a folder, arrows only downward (tests/arrows.sh checks them).
 cmake_minimum_required(VERSION 3.25)
-project(skein VERSION 0.3.0 LANGUAGES C)
+project(skein VERSION 0.4.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_EXTENSIONS ON)
@@ -47,6 +47,12 @@ endforeach()
 pkg_search_module(lua5_4 REQUIRED IMPORTED_TARGET lua5.4 lua>=5.4) # Debian's name, Fedora's name
 pkg_check_modules(yaml REQUIRED IMPORTED_TARGET yaml-0.1)
 find_library(SENSORS_LIBRARY sensors REQUIRED)
+
+# Every build checks the commit, which is part of the programs' version (proto/base/version.h).
+add_custom_target(version BYPRODUCTS version.c version.txt
+    COMMAND ${CMAKE_COMMAND} -DOUT=${CMAKE_BINARY_DIR} -P ${CMAKE_SOURCE_DIR}/deploy/version.cmake)
+add_library(skein_version OBJECT ${CMAKE_BINARY_DIR}/version.c)
+add_dependencies(skein_version version)
 
 enable_testing()
 foreach(room proto tls planner agent deploy)

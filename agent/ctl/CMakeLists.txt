@@ -7,4 +7,4 @@ target_link_libraries(skein_agent_ctl PUBLIC skein_proto skein_tls skein_agent_s
                                              skein_console skein_agent_survey PkgConfig::libmicrohttpd PkgConfig::libcurl PkgConfig::smartcols skein_agent_inventory)
 
 add_executable(skein main.c)
-target_link_libraries(skein PRIVATE skein_agent_ctl)
+target_link_libraries(skein PRIVATE skein_agent_ctl skein_version)

@@ -14,6 +14,7 @@
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "proto/base/util.h"
+#include "proto/base/version.h"
 
 #define EXIT_STATUS                                                                                \
     "Exit status: 0 success, 1 refused or failed, 2 usage error, 3 not supported on this "         \
@@ -48,9 +49,9 @@ static CLI_PLAIN_COMMAND(cmd_version, (.name = "version", .formats = CLI_JSON),
                          EXAMPLES("  skein version\n"))
 {
     if (cli->format == CLI_JSON)
-        printf("{\"version\": \"%s\"}\n", SKEIN_VERSION);
+        printf("{\"version\": \"%s\"}\n", skein_version);
     else
-        printf("skein %s\n", SKEIN_VERSION);
+        printf("skein %s\n", skein_version);
     return 0;
 }
 

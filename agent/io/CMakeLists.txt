@@ -45,7 +45,7 @@ set_target_properties(skein-libvirt skein-curl PROPERTIES
     PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/lib/skein)
 
 add_executable(skein-agent main.c)
-target_link_libraries(skein-agent PRIVATE skein_agent_io)
+target_link_libraries(skein-agent PRIVATE skein_agent_io skein_version)
 add_dependencies(skein-agent skein-libvirt skein-curl)
 
 # Parses disk images for host/image.h, in a confined process.

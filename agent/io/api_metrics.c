@@ -8,6 +8,7 @@
 #include "agent/core/api/metrics.h"
 #include "agent/core/fleet/sites.h"
 #include "agent/io/config/libvirt_conf.h"
+#include "proto/base/version.h"
 #include "proto/canon.h"
 #include "tls/pki/pki.h"
 
@@ -151,7 +152,8 @@ bool api_metrics_call(struct http *http, struct node *node, const struct mesh *m
     _cleanup_(freep) char *of_node = node_metrics(node, now);
     metrics_family(&text, "skein_build_info", "gauge",
                    "Always 1; the version label gives the agent's version.");
-    metrics_sample(&text, "skein_build_info", "version=\"" SKEIN_VERSION "\"", 1);
+    _cleanup_(freep) char *label = xasprintf("version=\"%s\"", skein_version);
+    metrics_sample(&text, "skein_build_info", label, 1);
     buf_adds(&text, of_node);
     certificates(&text, mesh, now.wall);
     round_trips(&text, mesh, settings);

@@ -16,6 +16,7 @@
 #include "planner/worker/worker.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
+#include "proto/base/version.h"
 
 static const char help[] =
     "skein-agent - run the Skein agent on this host\n\n"
@@ -162,7 +163,7 @@ static int take_option(struct args *a, int c)
         a->override = optarg;
         return -1;
     case 'V':
-        puts("skein-agent " SKEIN_VERSION);
+        printf("skein-agent %s\n", skein_version);
         return 0;
     case 'h':
         fputs(help, stdout);

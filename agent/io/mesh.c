@@ -1,6 +1,7 @@
 #include "agent/io/mesh.h"
 
 #include "proto/base/log.h"
+#include "proto/base/version.h"
 
 /* Messages taken in one turn of the loop: enough to keep up with any peer, few enough that timers
  * and other sockets are not kept waiting for more than some milliseconds. */
@@ -183,7 +184,7 @@ static int transport_open(struct mesh *mesh, struct err *err)
         .host = config->host,
         .listen = config->mesh_listen,
         .directory = config->tls_directory,
-        .version = SKEIN_VERSION,
+        .version = skein_version,
         .incarnation = mesh->conf.incarnation,
         .seed = mesh->conf.seed,
         .ping_ms = PING_MS,

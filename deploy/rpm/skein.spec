@@ -5,7 +5,7 @@
 %global units %{_prefix}/lib/systemd/system
 
 Name:           skein
-Version:        0.3.0
+Version:        0.4.0
 Release:        1%{?dist}
 Summary:        Placement and rebalancing of VMs on KVM hosts (commands)
 License:        Apache-2.0
@@ -136,5 +136,8 @@ fi
 %{_mandir}/man8/skein-agent.8*
 
 %changelog
+* Mon Dec 28 2026 Skein maintainers <maintainers@skein.invalid> - 0.4.0-1
+- See docs/reference/upgrade-notes.md
+
 * Sat Dec 26 2026 Skein maintainers <maintainers@skein.invalid> - 0.3.0-1
 - First RPM packages

@@ -16,6 +16,7 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/backoff.h"
 #include "planner/core/model/blocker.h"
+#include "proto/base/version.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -563,7 +564,7 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
     json_t *health = json_array();
     json_t *o =
         json_pack("{s:s, s:s, s:s, s:s, s:n}", "cluster", conf->cluster, "cluster_uuid",
-                  conf->cluster_uuid, "host", conf->host, "version", SKEIN_VERSION, "idle_reason");
+                  conf->cluster_uuid, "host", conf->host, "version", skein_version, "idle_reason");
     json_object_set_new(o, "planner",
                         c->leader[0] == '\0' ? json_null()
                                              : json_pack("{s:s, s:I}", "host", c->leader, "term",

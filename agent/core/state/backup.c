@@ -5,6 +5,7 @@
 #include "agent/core/state/fence.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/base64.h"
+#include "proto/base/version.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -100,7 +101,7 @@ int backup_make(const struct state *st, const json_t *hosts, msec wall, json_t *
     _cleanup_json_ json_t *header = json_pack(
         "{s:s, s:s, s:s, s:o, s:s, s:O, s:o, s:o, s:s}", "cluster", conf->cluster, "cluster_uuid",
         conf->cluster_uuid, "host", conf->host, "taken_at",
-        canon_time((uint64_t)wall / 1000 * 1000), "version", SKEIN_VERSION, "hosts", hosts,
+        canon_time((uint64_t)wall / 1000 * 1000), "version", skein_version, "hosts", hosts,
         "contents", describe_contents(st), "host_files", files, "state_sha256", digest);
     if (conf->trust->sign_as_host == NULL)
         return err_set(err, ERR_UNSUPPORTED, "%s has no key to sign with", conf->host);

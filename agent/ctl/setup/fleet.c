@@ -9,6 +9,7 @@
 #include "agent/ctl/setup/fleet_priv.h"
 #include "agent/ctl/setup/witness.h"
 #include "proto/base/shell.h"
+#include "proto/base/version.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -77,7 +78,7 @@ static int bring_packages(const struct ssh *ssh, struct fleet *f, struct ssh_tas
         if (lacks_agent(&f->hosts[i]))
             return err_set(err, ERR_UNSUPPORTED,
                            "%s: the installed skein has no setup command; upgrade it to version %s",
-                           f->hosts[i].to->name, SKEIN_VERSION);
+                           f->hosts[i].to->name, skein_version);
     return 0;
 }
 

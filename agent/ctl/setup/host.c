@@ -18,6 +18,7 @@
 #include "agent/ctl/setup/witness.h"
 #include "agent/setup/daemons.h"
 #include "agent/setup/virconf.h"
+#include "proto/base/version.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "tls/pki/beside.h"
@@ -347,7 +348,7 @@ json_t *host_facts(void)
         sscanf(reached, "%*s %*s %63s", to);
     json_t *facts = json_pack(
         "{s:s, s:s, s:s, s:s, s:o, s:o, s:b, s:b}", "schema", "skein.facts/1", "version",
-        SKEIN_VERSION, "name", name, "reached", to, "addresses", addresses(), "member",
+        skein_version, "name", name, "reached", to, "addresses", addresses(), "member",
         membership(), "libvirt", (int)file_exists("/etc/libvirt"), "agent",
         (int)run_succeeds((const char *const[]){"systemctl", "cat", "skein-agent.service", NULL}));
     json_object_set_new(facts, "voters", voters());

@@ -77,7 +77,6 @@ check "the cluster says so" wait_until 40 shown
 upgraded() { sh_on "$1" 'rm ./*.deb' && give "$1" && apt_install "$1"; }
 version=$(dpkg -f "$PACKAGES"/bookworm/skein_*.deb Version)
 answers() { on "$1" skein status -o json | jq -e --arg v "$version" '.version == $v and .planner != null'; }
-# A development build has the version number of the last release, so the test compares the programs.
 runs_new_agent() {
     dpkg-deb --fsys-tarfile "$PACKAGES"/bookworm/skein-agent_*.deb | tar -xO ./usr/sbin/skein-agent |
         sh_on "$1" 'cmp - "/proc/$(systemctl show --value -p MainPID skein-agent)/exe"'
