@@ -14,6 +14,7 @@ import json
 import pathlib
 import subprocess
 import sys
+from typing import Iterator
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
 TURNS = 8
@@ -41,29 +42,34 @@ def read_schedule() -> list[Row]:
     return [Row(words[0], int(words[1]), tuple(words[2:])) for words in lines if words]
 
 
-def long_tests(rows: list[Row], build: str, directory: str) -> list[LongTest]:
-    """Return the build's long tests. A test also covers its own script, and the paths in its labels "covers:PATH"."""
+def list_tests(directory: str) -> Iterator[tuple[str, list[str], list[str]]]:
+    """Yield the name, the labels and the command of each test in a build directory."""
     listing = subprocess.run(["ctest", "--test-dir", directory, "--show-only=json-v1"], check=True, capture_output=True)
-    found = []
     for test in json.loads(listing.stdout)["tests"]:
         properties = {item["name"]: item["value"] for item in test.get("properties", [])}
-        labels: list[str] = properties.get("LABELS", [])
+        yield test["name"], properties.get("LABELS", []), test.get("command", [])
+
+
+def long_tests(rows: list[Row], build: str, directory: str) -> list[LongTest]:
+    """Return the build's long tests. A test also covers its own script, and the paths in its labels "covers:PATH"."""
+    found = []
+    for name, labels, command in list_tests(directory):
         if "e2e" in labels:
             if ("sanitized" in labels) != (build == "asan"):
                 continue  # the other build runs this script
-            key = test["name"]
+            key = name
         elif build == "asan":
             if "slow" in labels:
                 continue  # only the release build runs this test
-            key = "asan:" + test["name"]
+            key = "asan:" + name
         else:
-            key = test["name"]
+            key = name
         row = next((row for row in rows if fnmatch.fnmatchcase(key, row.pattern)), None)
         if row is None or not row.paths:
             continue
-        own = [word.removeprefix(f"{TOP}/") for word in test.get("command", []) if word.startswith(f"{TOP}/tests/")]
+        own = [word.removeprefix(f"{TOP}/") for word in command if word.startswith(f"{TOP}/tests/")]
         labelled = [label.removeprefix("covers:") for label in labels if label.startswith("covers:")]
-        found.append(LongTest(build, test["name"], row.seconds, (*row.paths, *own, *labelled)))
+        found.append(LongTest(build, name, row.seconds, (*row.paths, *own, *labelled)))
     return found
 
 

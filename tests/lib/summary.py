@@ -4,7 +4,7 @@
 usage: summary.py DIRECTORY
 
 For each CTest run, the directory has the output in BUILD.STAGE.log and the JUnit report in BUILD.STAGE.xml.
-The optional file "omitted" has the output of schedule.py.
+The optional file "omitted" has the output of schedule.py or nightly.py.
 Exit status: 0 if at least one test passed and no test failed.
 """
 import dataclasses
@@ -17,6 +17,7 @@ from typing import Iterator
 from xml.etree import ElementTree
 
 FAILED_TRY = re.compile(r"^ *(?:\d+/\d+ +)?Test +#\d+: (\S+) \.* *\*\*\*(?!Skipped)", re.M)
+PASSED_TRY = re.compile(r"^ *(?:\d+/\d+ +)?Test +#\d+: (\S+) \.* +Passed +([\d.]+) sec", re.M)
 # A part of a passed test did not run: a cmocka case, or a TAP check.
 SKIPPED_PART = re.compile(r"^\[  SKIPPED \] (\w+)$|^ok \d+ - (.* # SKIP .*)$", re.M)
 
@@ -51,20 +52,38 @@ def read_case(case: ElementTree.Element, build: str, failed_tries: set[str]) -> 
     return result
 
 
-def read_results(directory: pathlib.Path) -> Iterator[Result]:
-    for log in sorted(directory.glob("*.log")):
-        build = log.name.split(".")[0]
-        report = log.with_suffix(".xml")
-        if not report.exists():
-            yield Result(f"stage {log.stem}", "failed")
-            continue
-        failed_tries = set(FAILED_TRY.findall(log.read_text(errors="replace")))
+def read_stage(log: pathlib.Path) -> Iterator[Result]:
+    build = log.name.split(".")[0]
+    text = log.read_text(errors="replace")
+    failed_tries = set(FAILED_TRY.findall(text))
+    report = log.with_suffix(".xml")
+    if report.exists():
         for case in ElementTree.fromstring(report.read_text(errors="replace")).iter("testcase"):
             yield read_case(case, build, failed_tries)
+        return
+    # CTest writes its report at the end, so only the log has the results of an interrupted stage.
+    for name in failed_tries:
+        yield Result(display_name(build, name), "failed")
+    for name, seconds in PASSED_TRY.findall(text):
+        yield Result(display_name(build, name), "passed", float(seconds))
+
+
+def read_results(directory: pathlib.Path) -> list[Result]:
+    """Return the latest result of each test. The subdirectories of "earlier" have the earlier invocations."""
+    results: dict[str, Result] = {}
+    logs = sorted(directory.glob("*.log"))
+    for log in sorted(directory.glob("earlier/*/*.log")) + logs:
+        for result in read_stage(log):
+            before = results.get(result.name)
+            if before and result.outcome == "passed" and (before.outcome == "failed" or before.flaky):
+                result.flaky = True
+            results[result.name] = result
+    unfinished = [Result(f"stage {log.stem}", "failed") for log in logs if not log.with_suffix(".xml").exists()]
     if (directory / "omitted").exists():
         for line in (directory / "omitted").read_text().splitlines():
             build, test, reason = line.split("\t")
-            yield Result(display_name(build, test), "skipped", reason=reason)
+            results.setdefault(display_name(build, test), Result(display_name(build, test), "skipped", reason=reason))
+    return [*results.values(), *unfinished]
 
 
 def print_section(title: str, lines: list[str]) -> None:
@@ -86,7 +105,7 @@ def skipped_by_reason(results: list[Result]) -> list[str]:
 
 
 def main(directory: str) -> int:
-    results = list(read_results(pathlib.Path(directory)))
+    results = read_results(pathlib.Path(directory))
     ran = [result for result in results if result.outcome != "skipped"]
     failed = sorted(result.name for result in ran if result.outcome == "failed")
     slowest = sorted(ran, key=lambda result: -result.seconds)[:10]

@@ -53,3 +53,21 @@ FAILED tests:
 3 passed, 5 failed, 2 skipped
 END
 )
+
+# ---- a nightly run in two parts, after an interrupted invocation in which "stable" passed and "broken" failed
+rm -r "$work/results"
+mkdir -p "$work/results/earlier/1"
+printf 'add_test(%s)\n' 'broken test -e fixed' 'other true' 'stable mkdir ran-once' 'third true' >"$work/CTestTestfile.cmake"
+ctest --test-dir "$work" -R 'broken|stable' >"$work/results/earlier/1/release.all.log" 2>&1 || :
+touch "$work/fixed"
+run_part() {
+    "$tests/lib/nightly.py" --part "$1" "$work/results" unlisted "release=$work" >"$work/results/omitted"
+    ctest --test-dir "$work" -E "^($(cut -f2 "$work/results/omitted" | paste -sd '|'))\$" \
+        --output-junit "$work/results/release.all.xml" >"$work/results/release.all.log"
+    "$tests/lib/summary.py" "$work/results" | sed -n '/^Skipped tests/,$p' | tr -s ' \n' ' '
+    mkdir "$work/results/earlier/part-${1%/*}"
+    mv "$work"/results/release.* "$work/results/earlier/part-${1%/*}"
+}
+flaky="FLAKY tests, which passed only on their second try. Find the cause in the output above: broken"
+diff <(run_part 1/2) <(printf %s "Skipped tests: part 2/2 has not run: other, third $flaky 2 passed, 0 failed, 2 skipped ")
+diff <(run_part 2/2) <(printf %s "Skipped tests: part 1/2 has not run: unlisted $flaky 4 passed, 0 failed, 1 skipped ")
