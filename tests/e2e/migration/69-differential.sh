@@ -8,6 +8,7 @@ set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"
 . "$E2E/lib/mesh.sh"
+. "$E2E/lib/ceph.sh"
 
 count=8
 [ "${SKEIN_TEST_FORM-}" != nightly ] || count=300
@@ -15,6 +16,13 @@ count=8
 [ $# -gt 0 ] || set -- $(seq "$count")
 
 agents_of_own 2
+if command -v ceph-mon ceph-osd rbd >/dev/null; then
+    ceph_start 'profile rbd' 'profile rbd pool=vms' hv1 hv2
+    export CEPH_MONITOR=$MONITOR CEPH_SECRET=$SECRET
+    check "VMs on RBD may migrate" wait_until 20 skein_on hv1 config set storage.unlocked allow --key "$PEOPLE/admin.key"
+else
+    check "cases with RBD disks # SKIP Ceph is not installed" true
+fi
 status=0
 python3 -B "$E2E/lib/differential/main.py" "$@" | sed -u 's/^/# /' || status=$?
 check "each VM is unchanged after its migration, or is refused before approval" test "$status" = 0

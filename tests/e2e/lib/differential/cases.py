@@ -1,9 +1,10 @@
 """Draw a VM, the leftovers on its destination and a migration mode from a seed, and create them on two hosts."""
 import dataclasses
+import os
 import random
 import uuid
 
-from hosts import LOCAL, SHARED, Host
+from hosts import CEPH, LOCAL, RBD, SHARED, Host
 
 DISK_MIB = 48  # Skein tolerates up to 32 MiB of zeros in a copy, so a smaller disk would not test thin provisioning
 PASSPHRASE = "differential-test"
@@ -113,6 +114,9 @@ def draw(seed: int) -> Case:
         disk.volume = rng.random() < (0.1 if mode == "pool" else 0.3)
         disk.names_base = bool(disk.base) and rng.random() < 0.5
     seed_image = rng.choices(list(SEED_IMAGES), list(SEED_IMAGES.values()))[0]
+    # libvirt has neither checkpoints nor internal snapshots for raw disks.
+    if rng.random() < 0.35 and CEPH and not {"checkpoint", "snapshot"} & set(features):
+        features.append("rbd")
     return Case(seed, mode, state, round_trip, features, leftovers, disks, seed_image)
 
 
@@ -144,6 +148,11 @@ def case_xml(case: Case, name: str) -> str:
     if case.seed_image != "none":
         devices += ("<disk type='file' device='cdrom'><driver name='qemu' type='raw'/>"
                     f"<source file='{case.seed_path}'/><target dev='hdd' bus='ide'/><readonly/></disk>")
+    if "rbd" in case.features:
+        devices += ("<disk type='network' device='disk'><driver name='qemu' type='raw' cache='none'/>"
+                    f"<auth username='libvirt'><secret type='ceph' uuid='{os.environ['CEPH_SECRET']}'/></auth>"
+                    f"<source protocol='rbd' name='vms/{case.name}'><host name='{CEPH}' port='6789'/></source>"
+                    "<target dev='vdd' bus='virtio'/></disk>")
     if "tpm" in case.features:
         devices += "<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>"
     # The firmware is a halt instruction, because OVMF would rewrite the variable store while the test compares it.
@@ -232,6 +241,7 @@ def begin_backup(case: Case, host: Host) -> None:
         host.run(f"skein hold --local --for 1h {case.name}")
     elif case.is_backed_up:
         others = " ".join(f"--diskspec {disk.target},snapshot=no" for disk in case.disks[1:])
+        others += " --diskspec vdd,snapshot=no" * ("rbd" in case.features)
         host.run(f"virsh snapshot-create-as {case.name} backup --disk-only --atomic --no-metadata "
                  f"--diskspec vda,file={overlay_path(case)} {others}")
 
@@ -246,6 +256,8 @@ def end_backup(case: Case, host: Host) -> None:
 def create(case: Case, source: Host, destination: Host) -> None:
     for disk in case.disks:
         create_disk(case, disk, source, destination)
+    if "rbd" in case.features:
+        source.run(f"{RBD} create -s 16M {case.name}")
     if case.seed_image != "none":
         source.run(f"yes {case.name} | head -c 368K >{case.seed_path}")
     if case.seed_image in ("equal", "different"):
@@ -281,9 +293,10 @@ def create(case: Case, source: Host, destination: Host) -> None:
 
 
 def write_as_guest(case: Case, host: Host, offset_mib: int) -> None:
-    for command in (f"write -P {offset_mib} {offset_mib}M 64k", "flush"):
-        host.run(f"virsh qemu-monitor-command {case.name} --hmp "
-                 f"'qemu-io -d /machine/peripheral/virtio-disk0/virtio-backend \"{command}\"'")
+    for disk in (0, 3) if "rbd" in case.features else (0,):
+        for command in (f"write -P {offset_mib} {offset_mib}M 64k", "flush"):
+            host.run(f"virsh qemu-monitor-command {case.name} --hmp "
+                     f"'qemu-io -d /machine/peripheral/virtio-disk{disk}/virtio-backend \"{command}\"'")
 
 
 def remove(case: Case, host: Host) -> None:

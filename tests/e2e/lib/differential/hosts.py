@@ -6,6 +6,9 @@ import subprocess
 REPO = pathlib.Path(__file__).resolve().parents[4]
 LOCAL = "/var/lib/libvirt/images"
 SHARED = "/srv/shared"
+# The test script starts a Ceph cluster with the pool "vms" (lib/ceph.sh), if Ceph is installed.
+CEPH = os.environ.get("CEPH_MONITOR", "")
+RBD = f"timeout 60 rbd -c {os.environ.get('CEPH_CONF')} -p vms"
 END = "--- exit status "
 
 

@@ -123,7 +123,8 @@ def main() -> int:
             outcome, output, faults = run_case(case, hosts)
             outcomes["wrong" if faults else outcome.split(",")[0]] += 1
             reason = " ".join(output.split())[:300] if "refused" in outcome else ""
-            print(f"seed {case.seed}: {'WRONG' if faults else 'ok'}: {case.mode}, {case.state}: {outcome} {reason}")
+            kind = f"{case.mode}, {case.state}" + ", RBD" * ("rbd" in case.features)
+            print(f"seed {case.seed}: {'WRONG' if faults else 'ok'}: {kind}: {outcome} {reason}")
             if faults:
                 print("\n".join(f"    {line}" for line in [*faults, repr(case), *output.splitlines()[-3:]]))
             sys.stdout.flush()

@@ -6,7 +6,7 @@ import xml.etree.ElementTree as ElementTree
 from typing import Any
 
 from cases import NVRAM, POOLS, SAVED, Case, image_options
-from hosts import LOCAL, SHARED, Host
+from hosts import LOCAL, RBD, SHARED, Host
 
 
 @dataclasses.dataclass
@@ -33,12 +33,18 @@ def source_path(disk: ElementTree.Element) -> str:
     source = disk.findall("source")[0].attrib
     if "file" in source:
         return source["file"]
+    if "protocol" in source:
+        return f"{source['protocol']}:{source['name']}"
     return next(f"{directory}/{source['volume']}" for directory, pool in POOLS.items() if pool == source["pool"])
 
 
 def observe_disk(case: Case, host: Host, element: ElementTree.Element, result: Observation) -> None:
     target, image_format = (element.findall(tag)[0].attrib[key] for tag, key in (("target", "dev"), ("driver", "type")))
     path = source_path(element)
+    if path.startswith("rbd:"):
+        export = f"{RBD} export --no-progress {case.name} -"
+        result.facts[f"{target} contents"] = host.run(f"(set -o pipefail; {export} | cksum)")
+        return
     result.files.add(path)
     status, output = host.attempt(f"qemu-img info -U --output json {path}")
     if status:
