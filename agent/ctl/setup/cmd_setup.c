@@ -24,7 +24,7 @@
 struct setup_args {
     const char *hosts, *inventory, *limit, *directory, *cluster, *admin, *passphrase_file,
         *packages, *network, *certificates, *peers, *voters, *address, *order, *witness,
-        *storage_local, *storage_unlocked;
+        *storage_local, *storage_unlocked, *repository, *repository_key;
     bool yes, dry_run, undo, facts, signed_settings;
 };
 
@@ -209,6 +209,8 @@ static int fleet(const struct cli *cli, const struct setup_args *a, struct err *
                                     .admin = a->admin != NULL ? a->admin : name,
                                     .passphrase_file = a->passphrase_file,
                                     .packages = a->packages,
+                                    .repository = a->repository,
+                                    .repository_key = a->repository_key,
                                     .network = a->network,
                                     .witness = witness.n > 0 ? witness.hosts[0].name : NULL,
                                     .storage_local = a->storage_local,
@@ -271,6 +273,11 @@ CLI_COMMAND(
            "the directory with the .deb or .rpm files (default: the current\n"
            "directory, or else the hosts' repositories); for a mixed cluster,\n"
            "use the subdirectories 12, 13, 24.04, el9 and el10"),
+    OPTION("--repository URL", a.repository,
+           "install from this apt repository, and add it to the apt sources of\n"
+           "the hosts that lack Skein"),
+    OPTION("--repository-key FILE", a.repository_key,
+           "the repository's public key in ASCII armor, such as skein.asc"),
     OPTION("--network PREFIX", a.network,
            "connect the hosts through addresses with this prefix, such as\n"
            "10.0.5."),
@@ -301,11 +308,13 @@ CLI_COMMAND(
               "needs passwordless sudo.\n"),
     OPTION("--facts", a.facts, NULL), OPTION("--order FILE", a.order, NULL),
     OPTION("--signed-settings", a.signed_settings, NULL),
-    EXAMPLES("  skein setup hv1 hv2 hv3\n"
-             "  skein setup --yes --storage-local drain --storage-unlocked allow hv1 hv2 hv3\n"
-             "  skein setup --witness w1 hv1 hv2\n"
-             "  skein setup --inventory /etc/ansible/hosts --limit hypervisors --dry-run\n"
-             "  skein setup --undo hv3\n"))
+    EXAMPLES(
+        "  skein setup hv1 hv2 hv3\n"
+        "  skein setup --yes --storage-local drain --storage-unlocked allow hv1 hv2 hv3\n"
+        "  skein setup --witness w1 hv1 hv2\n"
+        "  skein setup --repository https://apt.example.org/skein --repository-key skein.asc hv1\n"
+        "  skein setup --inventory /etc/ansible/hosts --limit hypervisors --dry-run\n"
+        "  skein setup --undo hv3\n"))
 {
     bool many = cli->n_operands > 0 || a.hosts != NULL || a.inventory != NULL ||
                 (a.witness != NULL && a.certificates == NULL && a.peers == NULL);
@@ -315,6 +324,10 @@ CLI_COMMAND(
         (a.certificates != NULL || a.peers != NULL || a.voters != NULL || a.address != NULL))
         return cli_usage(cli, "--certificates, --peers, --voters and --address can only be used "
                               "to set up the local host");
+    if ((a.repository == NULL) != (a.repository_key == NULL))
+        return cli_usage(cli, "--repository and --repository-key require each other");
+    if (a.repository != NULL && (!many || a.undo || a.packages != NULL))
+        return cli_usage(cli, "--repository requires hosts, and excludes --packages and --undo");
     if (a.limit != NULL && a.inventory == NULL && a.hosts == NULL)
         return cli_usage(cli, "--limit requires --inventory");
     if (check_storage_options(&a, many, err) < 0)

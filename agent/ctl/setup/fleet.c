@@ -58,18 +58,21 @@ static int bring_packages(const struct ssh *ssh, struct fleet *f, struct ssh_tas
             some[n++].host = f->hosts[i].to;
             buf_addf(&names, " %s", f->hosts[i].to->name);
         }
-    int rc = n > 0 ? fleet_read_packages(f->options->packages, &archive, err) : 0;
+    int rc = n > 0 ? fleet_read_packages(f->options, &archive, err) : 0;
     if (rc < 0 || n == 0)
         return rc;
-    printf(
-        "the packages skein and skein-agent (%s) will be installed on:%s\nInstalling them starts "
-        "no service. The remaining changes are shown after the installation.\n",
-        archive.len > 0 ? "from local files" : "from the hosts' repositories", names.data);
+    const char *source = archive.len > 0 ? "local files" : "the hosts' repositories";
+    if (f->options->repository != NULL)
+        source = f->options->repository;
+    printf("the packages skein and skein-agent (from %s) will be installed on:%s\n"
+           "Installing them starts no service. The remaining changes are shown after the "
+           "installation.\n",
+           source, names.data);
     fflush(stdout);
     if (f->options->consent == HOST_DRY_RUN)
         return 1;
     if ((rc = host_agree(f->options->consent, "Install them?", err)) == 0)
-        rc = fleet_install(ssh, &archive, some, n, err);
+        rc = fleet_install(ssh, f->options, &archive, some, n, err);
     for (size_t i = 0; i < n; i++)
         ssh_task_done(&some[i]);
     if (rc < 0 || (rc = ask_all(ssh, f, tasks, err)) < 0)

@@ -13,6 +13,8 @@ struct fleet_options {
     const char *cluster, *admin; /* of a new one; cluster NULL: any, or "skein" */
     const char *passphrase_file; /* of a new admin's key; NULL: not encrypted */
     const char *packages;        /* a folder with *.deb or *.rpm; NULL: the hosts' repositories */
+    const char *repository;      /* the URL of an apt repository, or NULL */
+    const char *repository_key;  /* the file with that repository's public key */
     const char *network; /* the beginning of the hosts' addresses; NULL: where ssh arrives */
     const char *witness; /* the name of one of the hosts; may be NULL */
     const char *storage_local, *storage_unlocked; /* NULL: ask, if the cluster is new */

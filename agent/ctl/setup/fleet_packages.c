@@ -1,10 +1,14 @@
 /* fleet_packages.c - Skein's packages for the hosts that lack them. */
 #include <glob.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "agent/ctl/common/run.h"
 #include "agent/ctl/setup/fleet_priv.h"
+#include "proto/base/file_read.h"
 #include "proto/base/util.h"
+
+#define KEY_FILE_MAX 65536 /* bytes */
 
 #define APT "DEBIAN_FRONTEND=noninteractive apt-get -qq -y -o DPkg::Lock::Timeout=120"
 #define APT_INSTALL(what)                                                                          \
@@ -40,6 +44,44 @@ static const char from_archive[] =
     "[ -e \"$1\" ] || { echo \"there are no packages for $PRETTY_NAME\" >&2; exit 1; }; " //
     INSTALL("\"$@\"");
 
+/* Standard input has the source without its suite. A source that does not work is removed again,
+ * because it would fail every later apt update on the host. */
+static const char from_new_repository[] = DETECT
+    "[ $format = deb ] || { echo \"$PRETTY_NAME does not use apt\" >&2; exit 1; }; "
+    "file=/etc/apt/sources.list.d/skein.sources; "
+    "[ ! -e $file ] || cp -p $file $file.bak; "
+    "{ echo \"Suites: $VERSION_CODENAME\"; cat; } >$file && chmod 644 $file && " APT
+    " update --error-on=any --no-list-cleanup -o Dir::Etc::SourceList=$file "
+    "-o Dir::Etc::SourceParts=- && rm -f $file.bak || "
+    "{ mv $file.bak $file 2>/dev/null || rm -f $file; exit 1; }; " APT_INSTALL("skein-agent");
+
+/* Writes a source in the deb822 format of sources.list(5). The key is part of the source, so apt
+ * trusts the key only for this repository. */
+static int read_repository(const struct fleet_options *o, struct buf *ret, struct err *err)
+{
+    _cleanup_(freep) char *key = NULL;
+    size_t len;
+    if (strstr(o->repository, ":/") == NULL || strpbrk(o->repository, " \t\r\n") != NULL)
+        return err_set(err, ERR_INVALID,
+                       "--repository must be a URL without spaces, such as "
+                       "https://apt.example.org/skein");
+    if (file_read_text(o->repository_key, KEY_FILE_MAX, &key, &len, err) < 0)
+        return err_wrap(err, "--repository-key must be the output of gpg --armor --export");
+    char *rest = strstr(key, "-----BEGIN PGP PUBLIC KEY BLOCK-----");
+    if (rest == NULL || strstr(key, "PRIVATE KEY BLOCK") != NULL)
+        return err_set(err, ERR_INVALID,
+                       "%s must contain only a public key, as gpg --armor --export prints it",
+                       o->repository_key);
+    buf_addf(ret, "Types: deb\nURIs: %s\nComponents: main\nSigned-By:\n", o->repository);
+    while (rest != NULL) {
+        char *line = strsep(&rest, "\n");
+        line += strspn(line, " \t");
+        line[strcspn(line, "\r")] = '\0';
+        buf_addf(ret, " %s\n", line[0] != '\0' ? line : "."); /* a dot is an empty line */
+    }
+    return 0;
+}
+
 /* Appends the names of both packages there, or of none. */
 static int find_at(const char *folder, const char *place, const char *const patterns[2],
                    struct buf *names, struct err *err)
@@ -62,8 +104,11 @@ static int find_at(const char *folder, const char *place, const char *const patt
     return 0;
 }
 
-int fleet_read_packages(const char *given, struct buf *ret, struct err *err)
+int fleet_read_packages(const struct fleet_options *o, struct buf *ret, struct err *err)
 {
+    if (o->repository != NULL)
+        return read_repository(o, ret, err);
+    const char *given = o->packages;
     const char *folder = given != NULL ? given : ".";
     const char *const tar[] = {"tar", "-C", folder, "-chf", "-", "-T", "-", NULL};
     _cleanup_(buf_done) struct buf names = {0};
@@ -89,16 +134,22 @@ int fleet_read_packages(const char *given, struct buf *ret, struct err *err)
     return 0;
 }
 
-int fleet_install(const struct ssh *ssh, const struct buf *archive, struct ssh_task *tasks,
-                  size_t n, struct err *err)
+int fleet_install(const struct ssh *ssh, const struct fleet_options *o, const struct buf *archive,
+                  struct ssh_task *tasks, size_t n, struct err *err)
 {
     for (size_t i = 0; i < n; i++) {
         tasks[i].input = archive->data;
         tasks[i].len = archive->len;
     }
-    ssh_all(ssh, archive->len > 0 ? from_archive : from_repositories, tasks, n);
+    const char *script = archive->len > 0 ? from_archive : from_repositories;
+    if (o->repository != NULL)
+        script = from_new_repository;
+    ssh_all(ssh, script, tasks, n);
     if (fleet_failures(tasks, n, err) == 0)
         return 0;
+    if (o->repository != NULL)
+        return err_wrap(err, "cannot install skein from %s with the key %s", o->repository,
+                        o->repository_key);
     return err_wrap(
         err,
         "cannot install skein (use --packages DIR to specify the directory with the "

@@ -75,11 +75,12 @@ void fleet_forget_host(json_t *notes, const char *name);
 
 /* ---- fleet_packages.c ---- */
 
-/* The packages of a folder (NULL: the working one, which need not have any) as one archive. */
-int fleet_read_packages(const char *folder, struct buf *ret, struct err *err);
+/* Reads the input of fleet_install(): the apt source of o->repository, or else an archive of the
+ * packages in o->packages. Without either option, the working directory's packages are optional. */
+int fleet_read_packages(const struct fleet_options *o, struct buf *ret, struct err *err);
 /* Without an archive apt may know them. */
-int fleet_install(const struct ssh *ssh, const struct buf *archive, struct ssh_task *tasks,
-                  size_t n, struct err *err);
+int fleet_install(const struct ssh *ssh, const struct fleet_options *o, const struct buf *archive,
+                  struct ssh_task *tasks, size_t n, struct err *err);
 
 /* ---- fleet_report.c ---- */
 
