@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # After one signed setting, a drain and a return move a VM on real Ceph RBD and a VM on a local file, whose guests write
-# throughout. A fault at the end of a migration never lets two copies write to RBD. The nightly form injects all six faults.
+# throughout. A fault at the end of a migration never lets two copies write to RBD. The nightly form injects all six faults,
+# and also runs a rolling update and automatic thermal relief.
 # shellcheck disable=SC2046,SC2034 # `as` reads PEOPLE and prints options
 set -eu
 command -v ceph-mon ceph-osd rbd >/dev/null || { echo "1..0 # SKIP Ceph is not installed" && exit 77; }
@@ -65,6 +66,32 @@ check "the old file is deleted" wait_until 10 lab exec hv1 test ! -e $FILE
 check "hv1 is restored" skein_on hv3 restore hv1 --yes $(as operator)
 check "both VMs return" wait_until 30 both_reach hv1
 check "their disks are intact again" intact db web
+
+# ---- the other jobs
+if [ "${SKEIN_TEST_FORM-}" = nightly ]; then
+    for host in hv1 hv2; do
+        lab exec $host sh -c 'mkdir -p /etc/skein/hooks/roll && cd /etc/skein/hooks/roll && cat >patch && chmod 755 patch' <<'END'
+#!/bin/sh
+virsh -q -c qemu:///system list --name | wc -w >>/run/patched
+END
+    done
+    check "a rolling update starts" wait_until 10 skein_on hv3 roll start --yes --program patch --settle 1s $(as admin)
+    check "and completes" skein_on hv3 roll show --follow
+    for host in hv1 hv2; do check "$host was updated without VMs" test "$(lab exec $host cat /run/patched)" = 0; done
+    check "the disks are intact after the update" intact db web
+
+    hot=$(host_of web) cool=hv1
+    [ "$hot" = hv2 ] || cool=hv2
+    check "thermal relief becomes automatic" skein_on hv3 policy auto --yes thermal_relief $(as admin)
+    for vm in db web; do skein_on hv3 vm release $vm $(as operator) >/dev/null 2>&1 || :; done # ends the cooldowns
+    lab heat $cool 25
+    lab heat "$hot" 99
+    for vm in db web; do check "$vm leaves the hot host without an approval" wait_until 100 guest_is $vm $cool; done
+    lab heat "$hot" 40
+    check "thermal relief is switched off" skein_on hv3 policy off thermal_relief $(as admin)
+    check "the plans end" wait_until 20 is_idle
+    check "the disks are intact after the relief" intact db web
+fi
 
 # ---- faults, while hv2's libvirtd is stopped just before it finishes the migration
 is_at_finish() { [ "$(lab exec hv2 sh -c 'cut -d" " -f3 "/proc/$(cat /run/libvirtd.pid)/stat"')" = T ]; }
