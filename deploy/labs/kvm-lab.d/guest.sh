@@ -31,15 +31,16 @@ guest_files() { # FILE
 }
 
 cmd_guest() {
-    local host=${1-} name=${2-} n=${3-} kind=${4:-tiny} disk mib=32 card=rtl8139 serial="" boot
+    local host=${1-} name=${2-} n=${3-} kind=${4:-tiny} disk mib=32 card=rtl8139 serial="" type=file source=file boot
     need_host "$host"
     [[ $name =~ ^[a-z][a-z0-9-]{0,30}$ && $n =~ ^[1-9]$ ]] || usage "guest expects a host, a name, and a number from 1 to 9"
     disk=/srv/vms/$name.raw
     case $kind in
-    tiny | local)
+    tiny | local | lvm)
         guest_files guest.elf
         boot="<kernel>/srv/vms/guest.elf</kernel> <cmdline>name=$name ip=$NET.11$n witness=1</cmdline>"
-        [ "$kind" = tiny ] || disk=/var/lib/libvirt/images/$name.raw
+        [ "$kind" != local ] || disk=/var/lib/libvirt/images/$name.raw
+        [ "$kind" != lvm ] || disk=/dev/vg0/$name type=block source=dev
         ;;
     linux)
         guest_files linux.kernel
@@ -48,10 +49,10 @@ cmd_guest() {
         boot="<kernel>/srv/vms/linux.kernel</kernel> <initrd>/srv/vms/linux.initrd</initrd>
     <cmdline>console=ttyS0 ${FAST_KERNEL[*]} address=$NET.11$n</cmdline>"
         ;;
-    *) usage "the kind of guest must be tiny, local or linux, not '$kind'" ;;
+    *) usage "the kind of guest must be tiny, local, lvm or linux, not '$kind'" ;;
     esac
     # shellcheck disable=SC2016 # the variables are expanded on the host
-    host_ssh "$host" sh -ec 'truncate -s 4M "$2" && virsh -q "define /dev/stdin; start $1"' - "$name" "$disk" <<END
+    host_ssh "$host" sh -ec '[ -b "$2" ] || truncate -s 4M "$2"; virsh -q "define /dev/stdin; start $1"' - "$name" "$disk" <<END
 <domain type='kvm'>
   <name>$name</name>
   <memory unit='MiB'>$mib</memory>
@@ -62,9 +63,9 @@ cmd_guest() {
   <features><acpi/></features>
   <cpu mode='host-model'/>
   <devices>
-    <disk type='file' device='disk'>
+    <disk type='$type' device='disk'>
       <driver name='qemu' type='raw' cache='none'/>
-      <source file='$disk'/>
+      <source $source='$disk'/>
       <target dev='vda' bus='virtio'/>
     </disk>
     <interface type='bridge'>

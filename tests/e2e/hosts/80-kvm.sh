@@ -18,7 +18,7 @@ set -eu
 . "$E2E/hosts/80-kvm.d/power.sh"
 . "$REPO/deploy/labs/shared.d/root.sh"
 
-STEPS=(repair setup migrate drain pressure standby fence ha thermal hugepages roll disk linux outage)
+STEPS=(repair setup migrate drain pressure standby fence ha thermal hugepages roll disk lvm linux outage)
 
 usage() {
     echo "80-kvm.sh: $*" >&2

@@ -145,6 +145,51 @@ step_disk() {
     check "the guest is removed" eval 'remove_guest hv1 local1; on hv1 rm "$LOCAL_DISK"'
 }
 
+# ---- a drain and a return on LVM ----
+
+VOLUME=/dev/vg0/lvm1
+
+create_volume_group() {
+    # shellcheck disable=SC2016 # expanded on the host
+    on "$1" sh -ec 'vgs vg0 || { truncate -s 128M /root/pv && vgcreate vg0 "$(losetup --find --show /root/pv)"; }
+        virsh -q pool-info vg0 || virsh -q "pool-define-as vg0 logical --source-name vg0 --target /dev/vg0; pool-start vg0"'
+}
+
+read_volume() { on "$1" dd if=$VOLUME iflag=direct bs=4K status=none "${@:2}"; }
+
+start_lvm1() {
+    on hv2 sh -ec "lvcreate -y -L 8M -n lvm1 vg0; dd if=/dev/urandom of=$VOLUME bs=1M seek=1 count=6 conv=fsync; virsh pool-refresh vg0"
+    kvm_lab guest hv2 lvm1 4 lvm
+    read_volume hv2 skip=1 | cksum >"$WORK/checksum"
+}
+
+lvm1_is_intact() { # HOST
+    # shellcheck disable=SC2317 # witness.sh calls it
+    witness_log() { read_volume "$host" count=1 | tr -d '\0'; }
+    local host=$1
+    runs "$host" lvm1
+    writes lvm1
+    booted 1 lvm1
+    throttle "$host" lvm1
+    read_volume "$host" skip=1 | cksum | diff "$WORK/checksum" -
+}
+
+has_no_volume() { on "$1" sh -c '[ -z "$(lvs --noheadings vg0)" ]'; }
+
+step_lvm() {
+    check "both hosts have a volume group" on_all create_volume_group
+    check "a guest writes to a logical volume on hv2" eval 'start_lvm1; lvm1_is_intact hv2'
+    check "the setup lets drains copy local disks" skein setup --yes --storage-local drain "${HOSTS[@]}"
+    check "the cluster knows the guest" eval 'on_all warm_up; eventually 300 all_up; eventually 300 is_known lvm1 hv2'
+    check "a drain empties hv2" skein drain --yes --wait=1200 hv2
+    check "the guest writes to an equal volume on hv1" lvm1_is_intact hv1
+    check "the old volume is removed" eventually 180 has_no_volume hv2
+    check "the guest returns" skein restore --yes --wait=1200 hv2
+    check "it writes to an equal volume on hv2" lvm1_is_intact hv2
+    check "the volume on hv1 is removed" eventually 180 has_no_volume hv1
+    check "the guest is removed" eval 'remove_guest hv2 lvm1; on hv2 lvremove -y $VOLUME'
+}
+
 # ---- a Linux guest ----
 
 # Sends 1, 2, ... over one connection until /root/stop exists, and logs each number that the guest has acknowledged.
