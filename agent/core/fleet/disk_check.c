@@ -266,6 +266,11 @@ static int check_supported(const struct disk_move *move, const Skein__DiskImage 
         feature = "a network backing store in an incremental copy";
     if (feature == NULL && disk->path == NULL)
         feature = "a source that is not a file or a block device";
+    /* The destination's libvirt looks for the target before it resolves the volume's path. */
+    if (feature == NULL && disk->pool != NULL && move->how->storage == MIGRATE_STORAGE_INCREMENTAL)
+        return refuse(err, FIT_DISK_UNSUPPORTED, move, disk,
+                      "libvirt cannot copy a disk with type='volume' incrementally; use "
+                      "--copy-storage=all");
     if (feature == NULL)
         return 0;
     return refuse(err, FIT_DISK_UNSUPPORTED, move, disk,

@@ -253,6 +253,16 @@ static void an_incremental_copy_needs_the_same_backing_file(void **state)
     }
 }
 
+static void a_volume_is_copied_only_in_full(void **state _unused_)
+{
+    struct fixture f;
+    init(&f);
+    f.disk.pool = (char *)"local";
+    assert_string_equal(check(&f), "");
+    f.how.storage = MIGRATE_STORAGE_INCREMENTAL;
+    assert_string_equal(check(&f), "DISK_UNSUPPORTED");
+}
+
 static void space_is_what_the_copy_occupies(void **state)
 {
     struct fixture f;
@@ -461,6 +471,7 @@ int main(void)
         cmocka_unit_test(unknown_destinations_are_refused),
         cmocka_unit_test(each_loss_must_be_accepted_by_name),
         cmocka_unit_test(an_incremental_copy_needs_the_same_backing_file),
+        cmocka_unit_test(a_volume_is_copied_only_in_full),
         cmocka_unit_test(space_is_what_the_copy_occupies),
         cmocka_unit_test(a_private_secret_must_be_accepted_where_nothing_tests_it),
         cmocka_unit_test(a_pointless_or_incomplete_choice_of_disks_is_refused),
