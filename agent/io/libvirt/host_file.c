@@ -25,6 +25,7 @@ struct host_file {
     unsigned long long size; /* FILE_UPLOAD */
     virStreamPtr stream; /* open after FILE_UPLOAD, and after FILE_DOWNLOAD if the file exists */
     FILE *local;
+    bool is_sparse; /* zeros are sent as holes */
 };
 
 static void host_file_close(struct host_file *f)
@@ -100,8 +101,9 @@ static int use_volume(virStorageVolPtr volume, enum file_action action, struct h
     if (empty <= 0)
         return empty;
     virStreamPtr stream = virStreamNew(virStorageVolGetConnect(volume), 0);
+    unsigned flags = f->is_sparse ? VIR_STORAGE_VOL_UPLOAD_SPARSE_STREAM : 0;
     if (stream != NULL &&
-        (action != FILE_DOWNLOAD ? virStorageVolUpload(volume, stream, 0, f->size, 0)
+        (action != FILE_DOWNLOAD ? virStorageVolUpload(volume, stream, 0, f->size, flags)
                                  : virStorageVolDownload(volume, stream, 0, 0, 0)) == 0) {
         f->stream = stream;
         return 0;
@@ -215,6 +217,20 @@ int host_file_compare(virConnectPtr conn, const char *path, enum host_file_state
     return finish_stream(&f, err);
 }
 
+static int send_chunk(const struct host_file *f, const char *chunk, size_t size)
+{
+    bool is_zero = chunk[0] == 0 && memcmp(chunk, chunk + 1, size - 1) == 0;
+    if (f->is_sparse && is_zero)
+        return virStreamSendHole(f->stream, (long long)size, 0);
+    for (size_t sent = 0; sent < size;) {
+        int accepted = virStreamSend(f->stream, chunk + sent, size - sent);
+        if (accepted <= 0)
+            return -1;
+        sent += (size_t)accepted;
+    }
+    return 0;
+}
+
 static int send_contents(struct libvirt *lv, const char *uuid, struct host_file *f, struct err *err)
 {
     _cleanup_(freep) char *chunk = xmalloc(CHUNK_BYTES);
@@ -224,12 +240,8 @@ static int send_contents(struct libvirt *lv, const char *uuid, struct host_file 
             return err_set(err, ERR_IO, "cannot read the whole file %s", f->path);
         if (libvirt_is_cancelled(lv, uuid))
             return err_set(err, ERR_CANCELLED, "the copy of %s was cancelled", f->path);
-        for (size_t sent = 0; sent < n;) {
-            int k = virStreamSend(f->stream, chunk + sent, n - sent);
-            if (k <= 0)
-                return libvirt_error(err, "cannot write %s", f->path);
-            sent += (size_t)k;
-        }
+        if (send_chunk(f, chunk, n) < 0)
+            return libvirt_error(err, "cannot write %s", f->path);
         left -= n;
     }
     return finish_stream(f, err);
@@ -249,7 +261,7 @@ int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, c
 int host_file_fill(struct libvirt *lv, const char *uuid, virConnectPtr conn, const char *path,
                    struct err *err)
 {
-    _cleanup_(host_file_close) struct host_file f = {.path = path};
+    _cleanup_(host_file_close) struct host_file f = {.path = path, .is_sparse = true};
     _cleanup_(freep) char *directory = directory_of(path);
     enum host_file_state state;
     virStoragePoolPtr pool = virStoragePoolLookupByTargetPath(conn, directory);

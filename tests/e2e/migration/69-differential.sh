@@ -2,7 +2,7 @@
 # Random VMs, destination leftovers and migration modes: each VM arrives unchanged or is refused before approval.
 # The test compares disk contents, the VM's inventory and all other files of both hosts.
 #
-# usage: 69-differential.sh [SEED...]    By default, the seeds are 1 to 8, or 1 to 300 in the nightly run.
+# usage: 69-differential.sh [SEED...]    By default, the seeds are 1 to 8 and 52, or 1 to 300 in the nightly run.
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"
@@ -10,10 +10,9 @@ set -eu
 . "$E2E/lib/mesh.sh"
 . "$E2E/lib/ceph.sh"
 
-count=8
-[ "${SKEIN_TEST_FORM-}" != nightly ] || count=300
-# shellcheck disable=SC2046 # one argument for each seed
-[ $# -gt 0 ] || set -- $(seq "$count")
+seeds=({1..8} 52) # case 52 has a sparse read-only disk
+[ "${SKEIN_TEST_FORM-}" != nightly ] || seeds=({1..300})
+[ $# -gt 0 ] || set -- "${seeds[@]}"
 
 agents_of_own 2
 if command -v ceph-mon ceph-osd rbd >/dev/null; then
