@@ -26,6 +26,10 @@
 #define ABORT_PATIENCE 5000      /* for a migration that was told to start but has not begun */
 #define ABORT_INTERVAL 100000000 /* ns */
 
+#ifndef VIR_MIGRATE_PARAM_COMPRESSION_ZSTD_LEVEL /* libvirt 9.4 */
+#define VIR_MIGRATE_PARAM_COMPRESSION_ZSTD_LEVEL "compression.zstd.level"
+#endif
+
 /* ---- look ---- */
 
 int libvirt_look_on(virConnectPtr conn, const char *uuid, struct hv_seen *ret, struct err *err)
@@ -195,6 +199,12 @@ static bool uses_postcopy(const struct hv_move *move, int state)
     return migrate_is_postcopy(move->how.mode) && (state != VIR_DOMAIN_PAUSED || move->recover);
 }
 
+/* QEMU compresses with zstd only on multifd connections, of which one is enough. */
+static bool uses_multifd(const struct migration_choice *how)
+{
+    return how->parallel > 1 || how->zstd_level > 0;
+}
+
 static int migrate_params(const struct hv_move *move, const struct libvirt_disks *disks, int state,
                           bool is_shaped, struct params *p, struct err *err)
 {
@@ -217,10 +227,17 @@ static int migrate_params(const struct hv_move *move, const struct libvirt_disks
     if (move->bandwidth_mib_s > 0 && uses_postcopy(move, state))
         rc |= virTypedParamsAddULLong(&p->items, &p->n, &p->max,
                                       VIR_MIGRATE_PARAM_BANDWIDTH_POSTCOPY, move->bandwidth_mib_s);
-    if (move->how.parallel > 1)
+    if (uses_multifd(&move->how))
         rc |=
             virTypedParamsAddInt(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_PARALLEL_CONNECTIONS,
-                                 (int)MIN(move->how.parallel, 255u));
+                                 (int)MIN(MAX(move->how.parallel, 1u), 255u));
+    if (move->how.zstd_level > 0) {
+        rc |= virTypedParamsAddString(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_COMPRESSION,
+                                      "zstd");
+        rc |= virTypedParamsAddInt(&p->items, &p->n, &p->max,
+                                   VIR_MIGRATE_PARAM_COMPRESSION_ZSTD_LEVEL,
+                                   (int)move->how.zstd_level);
+    }
     if (move->how.xbzrle)
         rc |= virTypedParamsAddString(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_COMPRESSION,
                                       "xbzrle");
@@ -251,9 +268,9 @@ static unsigned migrate_flags(const struct hv_move *move, const struct libvirt_d
         flags |= VIR_MIGRATE_TLS;
     if (move->how.auto_converge)
         flags |= VIR_MIGRATE_AUTO_CONVERGE;
-    if (move->how.parallel > 1)
+    if (uses_multifd(&move->how))
         flags |= VIR_MIGRATE_PARALLEL;
-    if (move->how.xbzrle)
+    if (move->how.xbzrle || move->how.zstd_level > 0)
         flags |= VIR_MIGRATE_COMPRESSED;
     if (uses_postcopy(move, state))
         flags |= VIR_MIGRATE_POSTCOPY;

@@ -73,6 +73,11 @@ static const struct {
     {MIGRATION_OFFLINE, MIGRATION_STORAGE_INCREMENTAL, "libvirt copies disks of running VMs only"},
     {MIGRATION_XBZRLE, MIGRATION_PARALLEL,
      "QEMU does not support xbzrle compression over parallel connections"},
+    {MIGRATION_ZSTD, MIGRATION_XBZRLE, "a migration can use only one compression method"},
+    {MIGRATION_ZSTD, MIGRATION_POSTCOPY, no_multifd},
+    {MIGRATION_ZSTD, MIGRATION_POSTCOPY_AFTER_PRECOPY, no_multifd},
+    {MIGRATION_ZSTD, MIGRATION_OFFLINE, no_memory},
+    {MIGRATION_ZSTD, MIGRATION_STORAGE, no_move},
     {MIGRATION_STORAGE_ALL, MIGRATION_STORAGE_INCREMENTAL,
      "a disk is copied either whole or incrementally"},
 };
@@ -145,6 +150,7 @@ static unsigned features_of(const struct migration_choice *c)
     set |= c->auto_converge ? 1u << MIGRATION_AUTO_CONVERGE : 0;
     set |= c->xbzrle ? 1u << MIGRATION_XBZRLE : 0;
     set |= c->parallel > 1 ? 1u << MIGRATION_PARALLEL : 0;
+    set |= c->zstd_level > 0 ? 1u << MIGRATION_ZSTD : 0;
     set |= c->storage == MIGRATE_STORAGE_ALL ? 1u << MIGRATION_STORAGE_ALL : 0;
     set |= c->storage == MIGRATE_STORAGE_INCREMENTAL ? 1u << MIGRATION_STORAGE_INCREMENTAL : 0;
     return set;
@@ -220,8 +226,9 @@ bool migration_keeps_to(const struct migration_choice *c, const struct migration
 {
     return c->mode == asked->mode && c->storage == asked->storage &&
            c->auto_converge == asked->auto_converge && c->xbzrle == asked->xbzrle &&
-           c->parallel == asked->parallel && c->plain == asked->plain &&
-           c->accepted == asked->accepted && within(c->bandwidth_mib_s, asked->bandwidth_mib_s) &&
+           c->parallel == asked->parallel && c->zstd_level == asked->zstd_level &&
+           c->plain == asked->plain && c->accepted == asked->accepted &&
+           within(c->bandwidth_mib_s, asked->bandwidth_mib_s) &&
            within(c->downtime_ms, asked->downtime_ms) && within(c->deadline_s, asked->deadline_s) &&
            strcmp(c->disks, asked->disks) == 0 && strcmp(c->pool, asked->pool) == 0;
 }
@@ -329,6 +336,8 @@ static int read_numbers(const json_t *o, const char *place, struct migration_cho
 {
     const json_t *throttle = json_object_get(o, "auto_converge");
     if (read_number(o, place, "parallel", 255, &c->parallel, err) < 0 ||
+        read_number(o, place, "zstd_level", MIGRATION_ZSTD_LEVEL_MAX, &c->zstd_level, err) < 0 ||
+        read_number(o, place, "concurrent", UINT32_MAX, &c->concurrent, err) < 0 ||
         read_number(o, place, "bandwidth_mib_s", UINT32_MAX, &c->bandwidth_mib_s, err) < 0 ||
         read_number(o, place, "link_mbps", UINT32_MAX, &c->link_mbps, err) < 0 ||
         read_number(o, place, "downtime_ms", UINT32_MAX, &c->downtime_ms, err) < 0 ||
@@ -426,6 +435,11 @@ void migration_write(const struct migration_choice *c, json_t *parameters)
 {
     if (c->xbzrle)
         put(parameters, "compression", json_string("xbzrle"));
+    /* Older agents refuse an unknown value of "compression", but they ignore an unknown key. */
+    if (c->zstd_level > 0)
+        put(parameters, "zstd_level", json_integer(c->zstd_level));
+    if (c->concurrent > 0)
+        put(parameters, "concurrent", json_integer(c->concurrent));
     if (c->storage != MIGRATE_STORAGE_NONE)
         put(parameters, "copy_storage", json_string(migrate_storage_name(c->storage)));
     if (c->deadline_s > 0)

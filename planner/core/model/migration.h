@@ -49,6 +49,10 @@ bool migrate_is_postcopy(enum migrate_mode mode); /* it may be switched to post-
 
 #define MIGRATION_PAUSE_MAX_MS 2000000 /* QEMU allows no longer one (MAX_MIGRATE_DOWNTIME) */
 #define MIGRATION_DEADLINE_MAX_S (7 * 86400)
+#define MIGRATION_ZSTD_LEVEL_MAX 20 /* QEMU's upper limit */
+/* The most migrations that a drain runs at once if no limit is configured. The time between two
+ * steps is then spread over enough migrations, and each one keeps a useful share of the link. */
+#define MIGRATION_CONCURRENT_MAX 8
 #define MIGRATION_DISKS_SIZE 128
 #define MIGRATION_POOL_SIZE 128
 #define MIGRATION_ANSWERS_SIZE 256
@@ -74,6 +78,10 @@ struct migration_choice {
      * applies to all disks together. Only the planner sets this. */
     bool between_sites;
     uint32_t link_mbps; /* the budget of the link between the sites; 0: none. Set by the planner. */
+    uint32_t zstd_level; /* compresses the memory on each multifd connection; 0: no zstd */
+    /* The number of migrations in this action's step, if that exceeds the default limits; otherwise
+     * 0. Set by the planner. */
+    uint32_t concurrent;
 };
 
 /* The table's rows and columns. */
@@ -86,6 +94,7 @@ struct migration_choice {
     X(AUTO_CONVERGE, "auto-converge")                                                              \
     X(XBZRLE, "xbzrle")                                                                            \
     X(PARALLEL, "multifd")                                                                         \
+    X(ZSTD, "zstd")                                                                                \
     X(STORAGE_ALL, "storage copy")                                                                 \
     X(STORAGE_INCREMENTAL, "incremental storage copy")
 
@@ -109,8 +118,8 @@ enum inventory_mode migration_inventory_mode(const struct migration_choice *c);
 int migration_add_answer(struct migration_choice *c, const char *endpoint, struct err *err);
 
 /* Reads mode, tls, auto_converge, compression, parallel, bandwidth_mib_s, downtime_ms, deadline_s,
- * copy_storage, disks, pool, answers and accept_loss of an action's parameters, and checks them.
- * What is absent is as in *ret. place is for messages. */
+ * copy_storage, disks, pool, answers, accept_loss, zstd_level and concurrent of an action's
+ * parameters, and checks them. What is absent is as in *ret. place is for messages. */
 int migration_read(const json_t *parameters, const char *place, struct migration_choice *ret,
                    struct err *err);
 /* Does a migration done like this keep to what was asked for? It may take less bandwidth, a shorter

@@ -249,7 +249,8 @@ struct model_vm {
     const char *drain_fallback; /* its host's drain says that of it alone; or NULL */
     int64_t moves_24h;
     int64_t moved_ms, moved_mib, moved_downtime_ms; /* its newest moves: means, and the longest */
-    int keep_rule;  /* the first must rule of type keep that names it, or MODEL_NONE */
+    int64_t moved_zstd_mib; /* the mean of its newest compressed moves, which moved_mib omits */
+    int keep_rule;          /* the first must rule of type keep that names it, or MODEL_NONE */
     bool in_flight; /* being moved right now: it stays out of any plan, and counts on both hosts */
     int in_flight_to; /* host or MODEL_NONE */
     enum site_reach reach;
@@ -294,6 +295,7 @@ struct model_link {
 
 struct model_limits {
     int64_t total, inflow_per_host, outflow_per_host; /* migrations in one step */
+    int64_t drain_concurrency; /* a drain may raise these three limits to this value; 0: never */
     int64_t n_plus;
     int64_t moves_per_hour; /* that no one waits for; QUANTITY_UNKNOWN: see allowance.h */
     milli min_gain;         /* what moves must save for what they cost */

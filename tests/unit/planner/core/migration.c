@@ -6,19 +6,20 @@
 #include "tests/lib/test.h"
 
 /* Row by row as the features are declared: '.' goes together, 'x' does not, '-' is itself.
- *                              Pre Post After Off Alone Auto Xb Par All Inc
+ *                              Pre Post After Off Alone Auto Xb Par Zstd All Inc
  */
 static const char *const cells[MIGRATION_FEATURE_COUNT] = {
-    [MIGRATION_PRECOPY] = "-xxxx.....",
-    [MIGRATION_POSTCOPY] = "x-xxx..xxx",
-    [MIGRATION_POSTCOPY_AFTER_PRECOPY] = "xx-xxxxxxx",
-    [MIGRATION_OFFLINE] = "xxx-xxxxxx",
-    [MIGRATION_STORAGE] = "xxxx-xxxxx",
-    [MIGRATION_AUTO_CONVERGE] = "..xxx-....",
-    [MIGRATION_XBZRLE] = "..xxx.-x..",
-    [MIGRATION_PARALLEL] = ".xxxx.x-..",
-    [MIGRATION_STORAGE_ALL] = ".xxxx...-x",
-    [MIGRATION_STORAGE_INCREMENTAL] = ".xxxx...x-",
+    [MIGRATION_PRECOPY] = "-xxxx......",
+    [MIGRATION_POSTCOPY] = "x-xxx..xxxx",
+    [MIGRATION_POSTCOPY_AFTER_PRECOPY] = "xx-xxxxxxxx",
+    [MIGRATION_OFFLINE] = "xxx-xxxxxxx",
+    [MIGRATION_STORAGE] = "xxxx-xxxxxx",
+    [MIGRATION_AUTO_CONVERGE] = "..xxx-.....",
+    [MIGRATION_XBZRLE] = "..xxx.-xx..",
+    [MIGRATION_PARALLEL] = ".xxxx.x-...",
+    [MIGRATION_ZSTD] = ".xxxx.x.-..",
+    [MIGRATION_STORAGE_ALL] = ".xxxx....-x",
+    [MIGRATION_STORAGE_INCREMENTAL] = ".xxxx....x-",
 };
 
 static void set(struct migration_choice *c, enum migration_feature f)
@@ -36,6 +37,7 @@ static void set(struct migration_choice *c, enum migration_feature f)
                                        .auto_converge = c->auto_converge,
                                        .xbzrle = c->xbzrle,
                                        .parallel = c->parallel,
+                                       .zstd_level = c->zstd_level,
                                        .disks = "vda",
                                        .pool = "fast"};
         break;
@@ -47,6 +49,9 @@ static void set(struct migration_choice *c, enum migration_feature f)
         break;
     case MIGRATION_PARALLEL:
         c->parallel = 4;
+        break;
+    case MIGRATION_ZSTD:
+        c->zstd_level = 3;
         break;
     case MIGRATION_STORAGE_ALL:
         c->storage = MIGRATE_STORAGE_ALL;
