@@ -78,6 +78,7 @@ END
   <os>
     <type arch='x86_64' machine='pc-i440fx-7.2'>hvm</type>
     <kernel>/srv/shared/kernel/guest.elf</kernel>
+$([ ! -e "$STATE/shared/kernel/$name.contents" ] || echo "    <initrd>/srv/shared/kernel/$name.contents</initrd>")
     <cmdline>$cmdline</cmdline>
   </os>
   <features><acpi/></features>
@@ -115,7 +116,7 @@ guest_serve() {
 }
 
 guest_add() {
-    local name=${1-} host="" memory="" dirty=0 wset="" vcpus=1 disk=shared transient="" metas=() port="" address="" witness="" cmdline own how
+    local name=${1-} host="" memory="" dirty=0 wset="" vcpus=1 disk=shared transient="" metas=() port="" address="" witness="" contents="" cmdline own how
     [[ $name =~ $GUEST_NAME ]] || usage "guest add expects a name of letters, digits, . _ -"
     shift
     while [ $# -gt 0 ]; do
@@ -130,12 +131,16 @@ guest_add() {
             shift
             continue
             ;;
-        --host | --memory | --dirty | --wset | --vcpus | --disk | --address | --tag | --meta) need $# "$1" ;;
+        --host | --memory | --dirty | --wset | --vcpus | --disk | --address | --tag | --meta | --contents) need $# "$1" ;;
         *) usage "guest add: unknown argument '$1'" ;;
         esac
         case $1 in
         --host) host=$2 ;;
         --disk) disk=$2 ;;
+        --contents)
+            [ -r "$2" ] || die "cannot read $2"
+            contents=$2
+            ;;
         --address)
             [[ $2 =~ ^10\.79\.0\.[0-9]{1,3}$ ]] || usage "--address must be in 10.79.0.0/24, not '$2'"
             address=$2
@@ -172,6 +177,7 @@ guest_add() {
     esac
     cmdline="name=$name dirty=$dirty${wset:+ wset=$wset}${address:+ ip=$address}$witness"
     : >"$STATE/shared/console/$name.log"
+    [ -z "$contents" ] || cp "$contents" "$STATE/shared/kernel/$name.contents"
     guest_xml "$name" "$(uuidgen)" "$memory" "$vcpus" "$cmdline" "$disk" "$port" "$address" "${metas[@]}" >"$own/xml"
     how="define /dev/stdin"
     [ -z "$transient" ] || how="create /dev/stdin"
@@ -181,13 +187,16 @@ guest_add() {
         guest_forget "$name"
         die "$host could not start guest '$name'"
     fi
+    # QEMU has read the file. The QEMU on a migration's destination would read it again, which a real guest does not cause.
+    [ -z "$contents" ] || truncate -s 4096 "$STATE/shared/kernel/$name.contents"
 }
 
 # Its disk, its server, its console and what is written of it here.
 guest_forget() {
     stop "$STATE/guests/$1/nbd"
     { grep -lsxZ -- "$1" "$STATE"/ports/* || :; } | xargs -0r rm -f
-    rm -rf "$STATE/shared/$1.raw" "$STATE/nbd/$1.raw" "$STATE/shared/console/$1.log" "$STATE/pulse/$1" "$STATE/guests/$1"
+    rm -rf "$STATE/shared/$1.raw" "$STATE/nbd/$1.raw" "$STATE/shared/console/$1.log" "$STATE/pulse/$1" "$STATE/guests/$1" \
+        "$STATE/shared/kernel/$1.contents"
 }
 
 guest_remove() {

@@ -56,7 +56,7 @@ start_lab() {
 }
 
 cmd_up() {
-    local count="" agents="" witness="" build="" extra="" disk="" all host programs
+    local count="" agents="" witness="" build="" extra="" disk="" debian13=${SKEIN_LAB_DEBIAN13-} all host programs
     while [ $# -gt 0 ]; do
         case $1 in
         --agents)
@@ -69,7 +69,7 @@ cmd_up() {
             shift
             continue
             ;;
-        --hosts | --build | --agent-config | --agent-disk) need $# "$1" ;;
+        --hosts | --build | --agent-config | --agent-disk | --debian13) need $# "$1" ;;
         *) usage "up: unknown argument '$1'" ;;
         esac
         case $1 in
@@ -77,6 +77,7 @@ cmd_up() {
         --build) build=$2 ;;
         --agent-config) extra=$2 ;;
         --agent-disk) disk=$2 ;;
+        --debian13) debian13=$2 ;;
         esac
         shift 2
     done
@@ -102,6 +103,10 @@ cmd_up() {
     each lab_pki "${all[@]}"
     lab_pki_names
     each host_files "${all[@]}"
+    [ "$debian13" != all ] || debian13=${all[*]}
+    for host in ${debian13//,/ }; do
+        debian13_host "$host"
+    done
     [ -z "$witness" ] || touch "$STATE/hosts/${all[-1]}/witness"
     wait "$programs"
     start_lab

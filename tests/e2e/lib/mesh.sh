@@ -73,6 +73,9 @@ planner_other_than() {
 # guests_seen N HOST: that agent knows N running VMs.
 guests_seen() { [ "$(skein_on "$2" vms -o json | jq '[.vms[] | select(.state == "running")] | length')" = "$1" ]; }
 
+# dirty_rates_known HOST: that agent knows how fast each VM writes to its memory.
+dirty_rates_known() { skein_on "$1" vms -o json | jq -e 'all(.vms[]; .dirty_mib_s != null)' >/dev/null; }
+
 # plans_in STATE HOST: ids
 plans_in() {
     skein_on "$2" plan list -o json | jq -r --arg s "$1" '.plans[] | select(.state == $s) | .id'

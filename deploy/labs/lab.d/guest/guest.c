@@ -7,6 +7,7 @@
  * Command line: name=NAME, wset=MIB (filled once with data that does not compress; default: all
  * memory when dirty is given, else nothing), dirty=MIB (of the working set, touched in turn, each
  * second), ip=ADDRESS (of its network card, at which it answers: net.c), witness=1 (witness.c).
+ * If a multiboot module is loaded, its contents are the working set, and dirty swaps whole pages.
  * Without dirty the processor halts between ticks. The ACPI power button switches the guest off. */
 #include "guest.h"
 
@@ -24,7 +25,7 @@
 #define PM_SLEEP_OFF 0x2000        /* SLP_EN with type 0: soft off on this chip set */
 
 struct multiboot {
-    uint32_t flags, mem_lower_kib, mem_upper_kib, boot_device, cmdline;
+    uint32_t flags, mem_lower_kib, mem_upper_kib, boot_device, cmdline, n_modules;
 };
 
 struct gate {
@@ -186,6 +187,28 @@ static void touch(uint32_t pages, uint32_t wset_pages)
     }
 }
 
+/* Replaces whole pages, as a page cache does, and keeps the contents as compressible as they were.
+ */
+static void swap(uint32_t pages, uint32_t wset_pages)
+{
+    static uint32_t x = 1;
+
+    for (; pages >= 2; pages -= 2) {
+        uint32_t *pair[2];
+
+        for (int i = 0; i < 2; i++) {
+            x ^= x << 13, x ^= x >> 17, x ^= x << 5;
+            pair[i] = (uint32_t *)(WSET_START + x % wset_pages * PAGE);
+        }
+        for (uint32_t i = 0; i < PAGE / 4; i++) {
+            const uint32_t word = pair[0][i];
+
+            pair[0][i] = pair[1][i];
+            pair[1][i] = word;
+        }
+    }
+}
+
 /* Halts until a tick later than `done` has come; "sti; hlt" is atomic, so none slips in between. */
 static void wait_after(uint32_t done)
 {
@@ -220,6 +243,7 @@ void guest_main(const struct multiboot *mb)
     const uint32_t dirty = number(cmdline, "dirty", 0);
     uint32_t wset = number(cmdline, "wset", dirty ? room : 0);
     const char *name = option(cmdline, "name");
+    const int has_contents = mb->flags & 8 && mb->n_modules > 0;
     uint32_t done, beats = 0, since_beat = 0, owed = 0;
 
     if (wset > room)
@@ -232,7 +256,8 @@ void guest_main(const struct multiboot *mb)
     const uint16_t power = find_power_port();
     if (power)
         outw((uint16_t)(power + 2), PM_BUTTON);
-    fill(wset * PAGES_PER_MIB);
+    if (!has_contents)
+        fill(wset * PAGES_PER_MIB);
     net_start(option(cmdline, "ip"));
     if (number(cmdline, "witness", 0))
         witness_start();
@@ -250,7 +275,10 @@ void guest_main(const struct multiboot *mb)
         }
         if (wset) {
             owed += dirty * PAGES_PER_MIB; /* in pages x ticks per second: no rounding loss */
-            touch(owed / TICKS_PER_SECOND, wset * PAGES_PER_MIB);
+            if (has_contents)
+                swap(owed / TICKS_PER_SECOND, wset * PAGES_PER_MIB);
+            else
+                touch(owed / TICKS_PER_SECOND, wset * PAGES_PER_MIB);
             owed %= TICKS_PER_SECOND;
         }
         if (power && inw(power) & PM_BUTTON)
