@@ -124,6 +124,24 @@ static int put_qemu_end(const struct layout *l, const char *folder, const char *
     return rc < 0 ? rc : put(l, certificate, chain, err);
 }
 
+/* Without this file, QEMU 7.2 and 10.0 generate Diffie-Hellman parameters for every incoming
+ * migration, which takes about a quarter of a second of CPU time. An existing file is kept. */
+static int put_dh_parameters(const struct layout *l, const char *folder, struct err *err)
+{
+    static const char ffdhe2048[] = /* RFC 7919, appendix A.1 */
+        "-----BEGIN DH PARAMETERS-----\n"
+        "MIIBCAKCAQEA//////////+t+FRYortKmq/cViAnPTzx2LnFg84tNpWp4TZBFGQz\n"
+        "+8yTnc4kmz75fS/jY2MMddj2gbICrsRhetPfHtXV/WVhJDP1H18GbtCFY2VVPe0a\n"
+        "87VXE15/V8k1mE8McODmi3fipona8+/och3xWKE2rec1MKzKT0g6eXq8CrGCsyT7\n"
+        "YdEIqUuyyOP7uWrat2DX9GgdT0Kj3jlN9K5W7edjcrsZCwenyO4KbXCeAvzhzffi\n"
+        "7MA0BM0oNC9hkXL+nOmFg/+OTxIy7vKBg8P+OxtMb61zO7X8vC7CIAXFjvGDfRaD\n"
+        "ssbzSibBsu/6iGtCOGEoXJf//////////wIBAg==\n"
+        "-----END DH PARAMETERS-----\n";
+    _cleanup_(freep) char *name = xasprintf("%s/dh-params.pem", folder);
+    _cleanup_(freep) char *path = xasprintf("%s/%s", l->out, name);
+    return file_exists(path) ? 0 : put(l, name, ffdhe2048, err);
+}
+
 static int put_qemu(const struct layout *l, const char *authorities, const char *chain,
                     gnutls_x509_privkey_t key, struct err *err)
 {
@@ -135,6 +153,7 @@ static int put_qemu(const struct layout *l, const char *authorities, const char 
     if ((strcmp(folder, "qemu") != 0 && (rc = layout_link_migration(l->out, false, err)) < 0) ||
         (rc = make_directory(l, folder, 0755, err)) < 0 ||
         (rc = put_authorities(l, list, authorities, err)) < 0 ||
+        (rc = put_dh_parameters(l, folder, err)) < 0 ||
         (rc = put_qemu_end(l, folder, "server", chain, key, err)) < 0 ||
         (rc = put_qemu_end(l, folder, "client", chain, key, err)) < 0)
         return rc;

@@ -65,6 +65,7 @@ void host_security_check_labels(const char *root, const char *directory, struct 
 {
     static const char *const names[] = {".",
                                         "ca-cert.pem",
+                                        "dh-params.pem",
                                         "server-cert.pem",
                                         "server-key.pem",
                                         "client-cert.pem",

@@ -114,10 +114,11 @@ static void host_gets_what_libvirt_and_qemu_look_for(void **state)
            "--out @/hv1",
            0, "host hv1");
     static const char *const public_files[] = {
-        "CA/cacert.pem",      "libvirt/servercert.pem", "libvirt/clientcert.pem",
-        "qemu/ca-cert.pem",   "qemu/server-cert.pem",   "qemu/client-cert.pem",
-        "skein/machines.pem", "skein/people.pem",       "skein/crl.pem",
-        "skein/host.pem",     "skein/roster.json",      "skein/cluster.json"};
+        "CA/cacert.pem",        "libvirt/servercert.pem", "libvirt/clientcert.pem",
+        "qemu/dh-params.pem",   "qemu/ca-cert.pem",       "qemu/server-cert.pem",
+        "qemu/client-cert.pem", "skein/machines.pem",     "skein/people.pem",
+        "skein/crl.pem",        "skein/host.pem",         "skein/roster.json",
+        "skein/cluster.json"};
     static const char *const keys[] = {"libvirt/private/serverkey.pem",
                                        "libvirt/private/clientkey.pem", "qemu/server-key.pem",
                                        "qemu/client-key.pem", "skein/host.key"};
