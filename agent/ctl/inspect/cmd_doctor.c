@@ -7,6 +7,7 @@
 #include "agent/ctl/inspect/doctor_planner.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/common_cpu.h"
 #include "proto/canon.h"
 
 /* The VM's UUID, and the API path that examines its migration on its host (to be freed). */
@@ -38,6 +39,26 @@ static void add_planners(const struct cli *cli, const char *uuid, const char *to
         fprintf(stderr, "skein doctor: skipped the checks that need the leader: %s\n", err.msg);
 }
 
+/* Mixed CPUs are no fault of one host, so this advice is not a finding. It needs the leader. */
+static void add_common_cpu(const struct cli *cli, json_t *answer)
+{
+    _cleanup_json_ json_t *snapshot = NULL;
+    _cleanup_(model_freep) struct model *m = NULL;
+    struct err ignored;
+    if (cli_get(cli, "/v1/snapshot", &snapshot, &ignored) < 0)
+        return;
+    _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
+    if (text != NULL && model_parse(text, strlen(text), &m, &ignored) == 0)
+        json_object_update_new(answer, json_pack("{s:o*}", "common_cpu", common_cpu_advice(m)));
+}
+
+static bool has_cpu_finding(const json_t *answer)
+{
+    const json_t *findings = json_at(answer, "findings");
+    return json_find(findings, "code", "CPU_MODEL") != NULL ||
+           json_find(findings, "code", "CPU_FEATURE") != NULL;
+}
+
 static char *remedy_cell(const json_t *finding)
 {
     return xasprintf("%s%s", flag_at(finding, "advice") ? "(advice) " : "",
@@ -56,6 +77,11 @@ static void print_findings(const json_t *answer, const char *none)
     if (json_array_size(findings) == 0)
         puts(none);
     table_show(stdout, columns, ARRAY_SIZE(columns), findings, false);
+    if (json_at(answer, "common_cpu") != NULL) {
+        _cleanup_(freep) char *advice = common_cpu_sentence(json_at(answer, "common_cpu"));
+        text_tidy(advice);
+        printf("\n%s\n", advice);
+    }
 }
 
 static int print_codes(const struct cli *cli)
@@ -115,6 +141,8 @@ CLI_COMMAND(
     doctor_rename(json_object_get(answer, "findings"));
     if (vm != NULL)
         add_planners(cli, uuid, to, answer);
+    if (vm == NULL || has_cpu_finding(answer))
+        add_common_cpu(cli, answer);
     _cleanup_(freep) char *none =
         vm != NULL ? xasprintf("nothing is in the way of moving %s to %s", vm, to)
                    : xasprintf("nothing is wrong with %s", text_or(answer, "host", "?"));

@@ -17,6 +17,7 @@
 #include "agent/ctl/survey/survey_text.h"
 #include "agent/survey/collect.h"
 #include "planner/core/advice.h"
+#include "planner/core/common_cpu.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
@@ -178,6 +179,8 @@ static int make_advice(const struct options *o, const struct survey_input *given
                      err) < 0)
         return -(int)err->code;
     json_object_set_new(*ret, "storage", survey_storage(given->model, *ret));
+    json_object_update_new(*ret,
+                           json_pack("{s:o*}", "common_cpu", common_cpu_advice(given->model)));
     return 0;
 }
 

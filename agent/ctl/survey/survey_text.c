@@ -2,6 +2,7 @@
 
 #include "agent/ctl/show/text.h"
 #include "agent/ctl/survey/survey_policy.h"
+#include "planner/core/common_cpu.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -320,6 +321,8 @@ json_t *survey_sentences(const json_t *advice)
     say_heat(hosts, out);
     say_losses(advice, out);
     say_stuck(json_object_get(advice, "stuck"), out);
+    if (json_object_get(advice, "common_cpu") != NULL)
+        say(out, common_cpu_sentence(json_object_get(advice, "common_cpu")));
     say_storage(json_object_get(advice, "storage"), out);
     say_balance(advice, out);
     say_night(advice, out);

@@ -74,6 +74,21 @@ static bool is_common(const char *model)
     return strcmp(model, "qemu64") == 0 || strcmp(model, "kvm64") == 0;
 }
 
+int processor_rank(const char *model)
+{
+    /* The year in which the first model of each line in cpu_lines appeared, less 2000. */
+    static const int first_years[ARRAY_SIZE(cpu_lines)] = {3, 11, 17, 6, 15};
+    int line = 0, place = cpu_place(model, &line);
+    const char *version = strstr(model, "-v");
+    if (place < 0)
+        return is_common(model) ? 1 + (strcmp(model, "qemu64") == 0) : 0;
+    /* Within a generation, later versions have more mitigations. */
+    int variant = strstr(model, "-IB") != NULL ? 2 : 0;
+    if (version != NULL)
+        variant = version[2] - '0';
+    return (first_years[line] + place + 1) * 100 + variant * 2 + (strstr(model, "noTSX") == NULL);
+}
+
 /* ---- features ---- */
 
 static bool contains(const struct model_strings *list, const char *interned)

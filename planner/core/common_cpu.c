@@ -1,0 +1,96 @@
+#include "planner/core/common_cpu.h"
+
+#include <string.h>
+
+#include "planner/core/constraints/processor.h"
+#include "proto/base/util.h"
+
+#define VMS_NAMED 10 /* in the sentence */
+
+/* Hosts with the same CPU model and features answer alike, so one of each class is enough. */
+static int distinct_hosts(const struct model *m, const struct model_host **ret)
+{
+    int n = 0;
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        int i = 0;
+        while (i < n && (h->cpu_class == MODEL_NONE || ret[i]->cpu_class != h->cpu_class))
+            i++;
+        if (i == n && h->usable_models.n > 0)
+            ret[n++] = h;
+    }
+    return n;
+}
+
+/* Different QEMU versions offer different models for the same CPU, so this asks every host. */
+static bool is_usable_everywhere(const struct model *m, const char *model)
+{
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
+        bool is_usable = h->usable_models.n == 0;
+        for (int i = 0; !is_usable && i < h->usable_models.n; i++)
+            is_usable = strcmp(h->usable_models.items[i], model) == 0;
+        if (!is_usable)
+            return false;
+    }
+    return true;
+}
+
+static const char *best_model(const struct model *m, const struct model_strings *candidates)
+{
+    const char *best = NULL;
+    int best_rank = 0;
+    for (int i = 0; i < candidates->n; i++) {
+        int rank = processor_rank(candidates->items[i]);
+        if (rank > best_rank && is_usable_everywhere(m, candidates->items[i])) {
+            best = candidates->items[i];
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
+static bool is_refused(const struct model *m, const struct model_vm *vm,
+                       const struct model_host *const *hosts, int n)
+{
+    for (int i = 0; i < n && vm->host != MODEL_NONE && vm_can_migrate_live(vm); i++) {
+        enum fit_code code = processor_check(m, vm, hosts[i], &m->hosts[vm->host], NULL);
+        if (hosts[i] != &m->hosts[vm->host] && (code == FIT_CPU_MODEL || code == FIT_CPU_FEATURE))
+            return true;
+    }
+    return false;
+}
+
+json_t *common_cpu_advice(const struct model *m)
+{
+    _cleanup_(freep) const struct model_host **hosts =
+        xcalloc((size_t)m->n_hosts + 1, sizeof *hosts);
+    int n = distinct_hosts(m, hosts);
+    const char *model = n > 1 ? best_model(m, &hosts[0]->usable_models) : NULL;
+    json_t *vms = json_array();
+    for (const struct model_vm *vm = m->vms; model != NULL && vm < m->vms + m->n_vms; vm++)
+        if (is_refused(m, vm, hosts, n))
+            json_array_append_new(vms, json_string(vm_label(vm)));
+    if (json_array_size(vms) == 0) {
+        json_decref(vms);
+        return NULL;
+    }
+    json_t *xml = json_sprintf(
+        "<cpu mode='custom' match='exact'><model fallback='forbid'>%s</model></cpu>", model);
+    return json_pack("{s:s, s:o, s:o}", "model", model, "xml", xml, "vms", vms);
+}
+
+char *common_cpu_sentence(const json_t *advice)
+{
+    const json_t *vms = json_object_get(advice, "vms");
+    size_t n = json_array_size(vms);
+    struct buf text = {0};
+    buf_addf(&text, "The best CPU model that all hosts support is %s. To let ",
+             json_string_value(json_object_get(advice, "model")));
+    for (size_t i = 0; i < MIN(n, (size_t)VMS_NAMED); i++)
+        buf_addf(&text, "%s%s", i > 0 ? ", " : "", json_string_value(json_array_get(vms, i)));
+    if (n > VMS_NAMED)
+        buf_addf(&text, " and %zu more", n - VMS_NAMED);
+    buf_addf(&text, " migrate to every host, use this element in %s, then stop and start %s: %s",
+             n == 1 ? "its definition" : "their definitions", n == 1 ? "the VM" : "the VMs",
+             json_string_value(json_object_get(advice, "xml")));
+    return buf_take(&text);
+}
