@@ -162,8 +162,30 @@ static struct node_manager manager_of(const struct config *config)
                                  .closes_hosts = kind->ops->close_host != NULL};
 }
 
+static bool is_configured(const struct config *config, const char *key)
+{
+    return json_object_get(config->keys_in_file, key) != NULL ||
+           json_object_get(config->keys_in_cluster, key) != NULL;
+}
+
+/* A configured limit always holds, even if it equals the default. */
+static uint32_t drain_concurrency(const struct config *config)
+{
+    unsigned first, last, most = MIGRATION_CONCURRENT_MAX;
+    if (is_configured(config, "limits.inflow_per_host") ||
+        is_configured(config, "limits.outflow_per_host"))
+        return 0;
+    if (is_configured(config, "limits.total"))
+        most = MIN(most, (unsigned)config->limits_total);
+    if (sscanf(config->migration_ports, "%5u-%5u", &first, &last) == 2)
+        most = MIN(most, (last - first + 1) / 2); /* a migration with disks needs two ports */
+    return most;
+}
+
 void node_conf_shared(struct node_conf *conf, const struct config *config)
 {
+    conf->own->capability->has_drain_concurrency = 1;
+    conf->own->capability->drain_concurrency = drain_concurrency(config);
     conf->limit_total = (unsigned)config->limits_total;
     conf->limit_inflow = (unsigned)config->limits_inflow_per_host;
     conf->limit_outflow = (unsigned)config->limits_outflow_per_host;

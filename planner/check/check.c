@@ -25,6 +25,7 @@ struct checker {
     int step;
     int *to;               /* [vm] where this step takes it, -1: nowhere */
     int *movers, n_movers; /* VMs of this step */
+    int n_concurrent;      /* those of them that claim a drain's higher concurrency */
     bool *copies;          /* [vm] with its disk */
     bool *standby, *woken; /* [host] */
 };
@@ -207,6 +208,7 @@ static void check_migration(struct checker *c, const char *id, const json_t *a)
         c->movers[c->n_movers++] = v;
     c->to[v] = to;
     c->copies[v] = copy[0] != '\0';
+    c->n_concurrent += json_integer_value(json_object_get(parameters, "concurrent")) > 0;
 }
 
 /* A VM that does not run starts on a host: it needs the host as a migration does, and nobody's
@@ -547,6 +549,10 @@ static void check_limits(struct checker *c)
     _cleanup_(freep) int64_t *out = xcalloc((size_t)w->n_hosts + 1, sizeof *out);
     _cleanup_(freep) int *group = xcalloc((size_t)w->n_vms + 1, sizeof *group);
     int64_t total = 0;
+    const json_t *limits = json_object_get(w->doc, "limits");
+    if (c->n_concurrent == c->n_movers &&
+        c->n_movers <= json_integer_value(json_object_get(limits, "drain_concurrency")))
+        return;
     find_groups(c, group);
     for (int i = 0; i < c->n_movers; i++) {
         int v = c->movers[i];
@@ -623,7 +629,7 @@ static void end_step(struct checker *c)
         c->to[v] = -1;
         c->copies[v] = false;
     }
-    c->n_movers = 0;
+    c->n_movers = c->n_concurrent = 0;
     for (int h = 0; h < c->w.n_hosts; h++)
         if (c->woken[h]) {
             c->w.hosts[h].state = "up";

@@ -7,6 +7,7 @@
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/plan/predict.h"
+#include "planner/core/plan/tuning.h"
 #include "planner/core/planner.h"
 #include "proto/base/util.h"
 
@@ -147,8 +148,8 @@ static int by_step(const void *a, const void *b)
     return x->step != y->step ? x->step - y->step : x->vm - y->vm;
 }
 
-static int64_t add_action(const struct lower *l, const struct sequence_move *move, int64_t out,
-                          int64_t in, struct planner_action *a)
+static void add_action(const struct lower *l, const struct sequence_move *move, int64_t out,
+                       int64_t in, struct planner_action *a)
 {
     bool copies =
         copy_rule_allows(l->p, move->vm) &&
@@ -163,7 +164,6 @@ static int64_t add_action(const struct lower *l, const struct sequence_move *mov
         predict_as_asked(l->m, move->vm, move->from, move->to, l->p->how, &a->how, &a->estimate);
     describe(l, move, a);
     note_overrides(l, a);
-    return a->estimate.ms;
 }
 
 void result_add_actions(const struct lower *l, const struct sequence *q, struct planner_result *r)
@@ -178,9 +178,11 @@ void result_add_actions(const struct lower *l, const struct sequence *q, struct 
         end = count_ends(q, first, out, in, 1);
         for (int i = first; i < end; i++) {
             const struct sequence_move *move = &q->moves[i];
-            int64_t ms = add_action(l, move, out[move->from], in[move->to], &r->actions[i]);
-            longest = MAX(longest, ms);
+            add_action(l, move, out[move->from], in[move->to], &r->actions[i]);
         }
+        tuning_choose(l->p, &r->actions[first], end - first);
+        for (int i = first; i < end; i++)
+            longest = MAX(longest, r->actions[i].estimate.ms);
         count_ends(q, first, out, in, -1);
         longest = MAX(longest, predict_links_ms(l->m, &r->actions[first], end - first));
         r->makespan_ms = sat_add(r->makespan_ms, longest);

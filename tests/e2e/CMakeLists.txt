@@ -63,7 +63,7 @@ set_tests_properties(e2e.75-incidents PROPERTIES TIMEOUT 2700) # all incidents a
 set_tests_properties(e2e.42-year e2e.43-breakages PROPERTIES TIMEOUT 1800) # every week and every breakage at night
 set_tests_properties(e2e.80-kvm e2e.81-kvm-debian13 PROPERTIES TIMEOUT 10800 RESOURCE_LOCK machines) # emulated hosts
 set_tests_properties(e2e.82-selinux PROPERTIES TIMEOUT 5400 RESOURCE_LOCK machines) # an emulated host, at night
-set_tests_properties(e2e.69-drills PROPERTIES TIMEOUT 1200)
+set_tests_properties(e2e.67-tuning e2e.69-drills PROPERTIES TIMEOUT 1200)
 set_tests_properties(e2e.42-nova e2e.43-nova-libvirt PROPERTIES TIMEOUT 1500) # may have to make OpenStack's databases
 set_tests_properties(e2e.39-pages e2e.40-console e2e.41-passkeys PROPERTIES TIMEOUT 1200) # Lighthouse at night
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
+#include "agent/core/fleet/concurrency.h"
 #include "agent/core/state/state.h"
 #include "proto/codec.h"
 
@@ -300,10 +301,11 @@ static int check_start(const struct exec *e, const struct step *s, const Skein__
         outflow += busy && a->type == PLAN_MIGRATE;
     }
     unsigned by_hand = exec_moved_by_hand(e, s);
-    if (move->type == PLAN_MIGRATE && outflow + by_hand >= s->conf->limit_outflow)
+    unsigned limit = concurrency_limit(s->conf, s->conf->limit_outflow, &move->how);
+    if (move->type == PLAN_MIGRATE && outflow + by_hand >= limit)
         return err_set(err, ERR_LIMIT, "%u VMs are leaving this host%s, and the limit is %u",
                        outflow + by_hand, by_hand > 0 ? " (including manual migrations)" : "",
-                       s->conf->limit_outflow);
+                       limit);
     return 0;
 }
 
@@ -385,6 +387,7 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     }
     struct action *a = find(e, permit->plan, permit->action);
     msec deadline = deadline_before(e, permit);
+    bool lacks_zstd = a != NULL && strstr(action_text(a->record->message), "zstd") != NULL;
     if (a != NULL) /* what became of the earlier attempt is told and audited */
         action_remove(e, s, a);
     a = action_add(e, record_new(body, move, start));
@@ -392,6 +395,8 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     a->record->deadline_mono_ms = (uint64_t)deadline;
     a->order = budget_order_of(&verdict);
     take_parameters(a, move);
+    if (lacks_zstd) /* libvirt does not report whether QEMU was built with it */
+        a->move.how.zstd_level = 0;
     a->move.privileged = verdict.has_threshold;
     if (definition != NULL)
         restart_take(a, definition, start->fingerprint);
@@ -406,6 +411,34 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
 
 /* ---- events ---- */
 
+/* Until the planner has committed it. */
+static void report_tick(const struct exec *e, struct action *a, struct step *s)
+{
+    if (a->record->reported || e->leader[0] == '\0' || s->now.mono < a->retry_mono)
+        return;
+    Skein__ActionReport report = action_report(a, s);
+    Skein__Request request = SKEIN__REQUEST__INIT;
+    request.kind_case = SKEIN__REQUEST__KIND_REPORT;
+    request.report = &report;
+    if (strcmp(a->request_to, e->leader) != 0)
+        a->request = 0;
+    snprintf(a->request_to, sizeof a->request_to, "%s", e->leader);
+    verify_ask(s, OWNER_EXEC, e->leader, &request, &a->request);
+    a->retry_mono = s->now.mono + MIN(REPORT_SLOWEST, REPORT_FIRST << MIN(a->tries, 5u));
+    a->tries++;
+}
+
+/* Takes the step that an answer has made possible. The link would idle until the next tick. */
+static void hurry(const struct exec *e, struct action *a, struct step *s)
+{
+    if (a->type != PLAN_MIGRATE || a->loaded)
+        return;
+    if (a->state == EXEC_SETTLE && a->round && a->here.done && a->there.done)
+        settle_tick(a, s);
+    if (action_is_terminal(a))
+        report_tick(e, a, s);
+}
+
 void exec_hv(struct exec *e, struct step *s, const struct hv_result *result)
 {
     for (size_t i = 0; i < e->n; i++) {
@@ -414,6 +447,8 @@ void exec_hv(struct exec *e, struct step *s, const struct hv_result *result)
         bool known = a->way != NULL ? a->way->hv(e, a, s, result)
                                     : settle_hv(a, s, result) || transfer_hv(a, s, result) ||
                                           move_hv(e, a, s, result);
+        if (known && i < e->n && e->actions[i] == a) /* the answer may have removed the action */
+            hurry(e, a, s);
         if (known)
             return;
     }
@@ -441,9 +476,12 @@ void exec_reply(struct exec *e, struct step *s, const char *from, const Skein__R
             move_tick(e, a, s);
             return;
         }
-        if (settle_reply(a, from, reply) || report_reply(a, s, from, reply) ||
-            power_reply(e, a, s, from, reply) || carry_reply(e, a, s, from, reply) ||
-            start_reply(e, a, s, from, reply))
+        if (settle_reply(a, from, reply)) {
+            hurry(e, a, s);
+            return;
+        }
+        if (report_reply(a, s, from, reply) || power_reply(e, a, s, from, reply) ||
+            carry_reply(e, a, s, from, reply) || start_reply(e, a, s, from, reply))
             return;
         if (a->state == EXEC_RESERVE && a->request != 0 && a->request == reply->id &&
             strcmp(from, a->record->to) == 0) {
@@ -451,23 +489,6 @@ void exec_reply(struct exec *e, struct step *s, const char *from, const Skein__R
             return;
         }
     }
-}
-
-/* Until the planner has committed it. */
-static void report_tick(const struct exec *e, struct action *a, struct step *s)
-{
-    if (a->record->reported || e->leader[0] == '\0' || s->now.mono < a->retry_mono)
-        return;
-    Skein__ActionReport report = action_report(a, s);
-    Skein__Request request = SKEIN__REQUEST__INIT;
-    request.kind_case = SKEIN__REQUEST__KIND_REPORT;
-    request.report = &report;
-    if (strcmp(a->request_to, e->leader) != 0)
-        a->request = 0;
-    snprintf(a->request_to, sizeof a->request_to, "%s", e->leader);
-    verify_ask(s, OWNER_EXEC, e->leader, &request, &a->request);
-    a->retry_mono = s->now.mono + MIN(REPORT_SLOWEST, REPORT_FIRST << MIN(a->tries, 5u));
-    a->tries++;
 }
 
 /* True: it was forgotten. */

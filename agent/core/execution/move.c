@@ -207,7 +207,7 @@ static bool prechecked(struct exec *e, struct action *a, struct step *s, const s
     if (err->code == ERR_OK) {
         action_goto(a, s, EXEC_RESERVE, "it may leave");
         action_progress(e, a, s, "reserve");
-        return false;
+        return move_tick(e, a, s);
     }
     if (may_pass(err->code)) {
         action_forget(e, s, a, err);

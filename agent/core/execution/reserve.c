@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/execution/reserve_priv.h"
+#include "agent/core/fleet/concurrency.h"
 #include "agent/core/fleet/site_mapping.h"
 #include "agent/core/state/state.h"
 #include "proto/codec.h"
@@ -298,10 +299,10 @@ static int check_others(const struct reserve *r, const struct step *s, const str
         inflow += !arrived && !is_start(record);
     }
     unsigned overlap = move->how.link_mbps > 0; /* see leader/sites.c */
-    if (move->type != PLAN_START && inflow >= s->conf->limit_inflow + overlap)
+    unsigned limit = concurrency_limit(s->conf, s->conf->limit_inflow, &move->how);
+    if (move->type != PLAN_START && inflow >= limit + overlap)
         return err_set(err, ERR_LIMIT, "%u VMs are arriving on this host%s, and the limit is %u",
-                       inflow, by_hand > 0 ? " (including manual migrations)" : "",
-                       s->conf->limit_inflow);
+                       inflow, by_hand > 0 ? " (including manual migrations)" : "", limit);
     return 0;
 }
 

@@ -75,8 +75,13 @@ static void teach_vm(struct learnt *l, const struct lesson *x)
         ARRAY_INSERT(l->vms, l->n_vms, l->cap_vms, at, (struct learnt_vm){.uuid = x->move->uuid});
     }
     struct learnt_vm *vm = &l->vms[at];
-    if (vm->n == LEARN_MOVES)
+    if (vm->n + vm->n_zstd == LEARN_MOVES)
         return;
+    if (x->move->how.zstd_level > 0) {
+        vm->n_zstd++;
+        vm->zstd_mib += MIN(x->mib, (uint64_t)INT32_MAX);
+        return;
+    }
     vm->n++;
     vm->ms += MIN(x->ms, (uint64_t)INT32_MAX);
     vm->mib += MIN(x->mib, (uint64_t)INT32_MAX);
@@ -127,6 +132,8 @@ static uint64_t rate_mbps(const struct lessons *l, size_t at, bool out, uint64_t
 {
     if (l->items[at].move->how.between_sites)
         setup = SITE_SETUP_MS;
+    else if (l->items[at].move->how.concurrent > 0) /* the others use the link meanwhile */
+        setup = 0;
     uint64_t took = l->items[at].ms, ms = MAX(took - MIN(took, setup), took / 2);
     return carried_mib(l, at, out) * 8389 / MAX(ms, (uint64_t)1); /* 2^20 * 8 / 1000 */
 }
@@ -191,14 +198,16 @@ void learn(const struct state *state, struct learnt *ret)
         qsort(l.items, l.n, sizeof *l.items, newest_first);
     for (size_t i = 0; i < l.n; i++) {
         const struct migration_choice *how = &l.items[i].move->how;
-        if (!how->between_sites || how->storage == MIGRATE_STORAGE_NONE) /* only memory is learnt */
+        bool is_only_memory = how->storage == MIGRATE_STORAGE_NONE;
+        if (is_only_memory || (!how->between_sites && how->zstd_level == 0))
             teach_vm(ret, &l.items[i]);
         link_of(ret, l.items[i].move->from);
         link_of(ret, l.items[i].move->to);
     }
     for (size_t i = 0; i < ret->n_vms; i++) {
-        ret->vms[i].ms /= ret->vms[i].n;
-        ret->vms[i].mib /= ret->vms[i].n;
+        ret->vms[i].ms /= MAX(ret->vms[i].n, 1u);
+        ret->vms[i].mib /= MAX(ret->vms[i].n, 1u);
+        ret->vms[i].zstd_mib /= MAX(ret->vms[i].n_zstd, 1u);
     }
     ret->setup_ms = setup_of(&l);
     uint64_t setup = ret->setup_ms > 0 ? ret->setup_ms : SETUP_MS;
@@ -242,7 +251,9 @@ static void put_learnt_vm(json_t *o, const struct learnt *l, const struct moment
 {
     const char *uuid = json_string_value(json_object_get(o, "uuid"));
     const struct learnt_vm *vm = uuid != NULL ? learnt_vm(l, uuid) : NULL;
-    if (vm == NULL)
+    if (vm != NULL && vm->n_zstd > 0)
+        put(o, "moved_zstd_mib", vm->zstd_mib);
+    if (vm == NULL || vm->n == 0)
         return;
     put(o, "moved_ms", (uint64_t)hv_clock_span(&now->clock, (msec)vm->ms));
     put(o, "moved_mib", vm->mib);

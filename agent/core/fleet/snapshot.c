@@ -1,6 +1,7 @@
 #include "agent/core/fleet/snapshot_priv.h"
 #include "agent/core/fleet/snapshot_text.h"
 
+#include "agent/core/fleet/concurrency.h"
 #include "agent/core/fleet/external.h"
 #include "agent/core/fleet/learn.h"
 #include "agent/core/fleet/sites.h"
@@ -444,11 +445,13 @@ static json_t *guards_list(const struct state *state)
     return list;
 }
 
-static json_t *limits_part(const struct node_conf *conf)
+static json_t *limits_part(const struct view *view, const struct node_conf *conf)
 {
     json_t *o = json_pack("{s:i, s:i, s:i, s:i}", "total", (int)conf->limit_total,
                           "inflow_per_host", (int)conf->limit_inflow, "outflow_per_host",
                           (int)conf->limit_outflow, "n_plus", 0);
+    unsigned concurrency = concurrency_of_fleet(view, conf);
+    put_number(o, "drain_concurrency", concurrency > 0, concurrency);
     put_number(o, "moves_per_hour", conf->limit_per_hour > 0, conf->limit_per_hour);
     put_milli(o, "min_gain", conf->limit_gain > 0, conf->limit_gain);
     put_number(o, "min_up_seconds",
@@ -524,7 +527,7 @@ static json_t *begin(const struct view *view, const struct state *state, const s
         sites_add_round_trips(sites, view, conf->host, links);
         json_object_set(o, "site_links", links);
     }
-    json_object_set_new(o, "limits", limits_part(conf));
+    json_object_set_new(o, "limits", limits_part(view, conf));
     if (state != NULL)
         put_text(o, "storage_local",
                  storage_local_name(storage_local_of(state_settings(state), NULL)));

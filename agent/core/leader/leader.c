@@ -334,6 +334,26 @@ static void tend_all(struct leader *d, struct step *s, const struct view *view,
         leader_revisit(d, s, view, state, plans[i]);
 }
 
+void leader_hurry(struct leader *d, struct step *s, const struct view *view,
+                  const struct state *state)
+{
+    struct plan *const *plans;
+    const struct plan *waiting = NULL;
+    size_t n_waiting = 0;
+    for (size_t i = d->leads ? state_plans(state, &plans) : 0; i-- > 0;)
+        if (plans[i]->state == SKEIN__PLAN_STATE__PLAN_APPROVED ||
+            plan_state_running(plans[i]->state)) {
+            waiting = plans[i];
+            n_waiting++;
+        }
+    /* Among several plans, the regular tick gives the free places to the most urgent one. */
+    if (n_waiting != 1 || plan_count(waiting, SKEIN__ACTION_STATE__ACTION_RUNNING) > 0 ||
+        !plan_body_only_moves(waiting->body))
+        return;
+    d->ticks++;
+    tend(d, s, view, state, waiting);
+}
+
 static bool had_state_before(const struct leader *d, const struct view *view)
 {
     const Skein__HostDetail *own = d->conf->own;

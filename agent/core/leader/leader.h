@@ -131,6 +131,11 @@ json_t *leader_objections(const struct leader *d, const struct step *s, const st
 int leader_held_back(const struct leader *d, const struct step *s, const struct view *view,
                      const struct state *state, const struct plan *p, struct err *err);
 
+/* Advances a plan of migrations without waiting for the next tick, if none of its migrations runs.
+ * Call it after an entry was committed or a worker has answered. */
+void leader_hurry(struct leader *d, struct step *s, const struct view *view,
+                  const struct state *state);
+
 /* True if the next step of a restart should not wait for the next tick. */
 bool leader_is_recovering(struct leader *d, const struct step *s, const struct state *state);
 /* Why no plan restarts this VM although the inventory allows it; NULL if nothing is in the way. */

@@ -2,6 +2,7 @@
  * and the gate rules, and the permit that lets it. */
 #include <stdio.h>
 
+#include "agent/core/fleet/concurrency.h"
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/orders/freeze.h"
@@ -248,9 +249,11 @@ static bool has_room(const struct drive *v)
         return true;
     if (!drain_has_room(v) || !leader_link_has_room(v))
         return false;
-    return n.total < c->limit_total && n.out < c->limit_outflow &&
-           n.in + arrivals_by_hand(v) < c->limit_inflow &&
-           n.out + departures_by_hand(v) < c->limit_outflow;
+    const struct migration_choice *how = &v->i->move->how;
+    unsigned outflow = concurrency_limit(c, c->limit_outflow, how);
+    return n.total < concurrency_limit(c, c->limit_total, how) && n.out < outflow &&
+           n.in + arrivals_by_hand(v) < concurrency_limit(c, c->limit_inflow, how) &&
+           n.out + departures_by_hand(v) < outflow;
 }
 
 static void propose_permit(const struct drive *v)

@@ -159,6 +159,21 @@ static char *accepted_losses(const json_t *action)
     return buf_take(&b);
 }
 
+/* Describes the compression, or returns "". The caller frees it. */
+static char *transfer_text(const json_t *action)
+{
+    struct buf b = {0};
+    int64_t level = number_at(action, "parameters.zstd_level");
+    int64_t connections = number_at(action, "parameters.parallel");
+    if (level > 0)
+        buf_addf(&b, "compresses memory with zstd level %lld", (long long)level);
+    if (level > 0 && connections > 1)
+        buf_addf(&b, " on %lld connections", (long long)connections);
+    if (text_at(action, "parameters.compression") != NULL)
+        buf_adds(&b, "compresses resent pages with xbzrle");
+    return buf_take(&b);
+}
+
 static void add_action(struct table *t, const json_t *doc, const json_t *action, bool full)
 {
     const char *type = text_or(action, "type", "?");
@@ -185,8 +200,13 @@ static void add_action(struct table *t, const json_t *doc, const json_t *action,
         table_line(t);
         table_set(t, MOVE_REASON, files);
     }
-    if (full)
+    _cleanup_(freep) char *transfer = transfer_text(action);
+    if (full) {
         add_parameters(t, action);
+    } else if (transfer[0] != '\0') {
+        table_line(t);
+        table_set(t, MOVE_REASON, transfer);
+    }
 }
 
 static void view_steps(FILE *to, const json_t *doc, bool full)

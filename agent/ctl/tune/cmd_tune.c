@@ -62,6 +62,10 @@ static int add_way(struct programme *p, const char *words, struct err *err)
     if (p->n_ways == WAYS_MAX)
         return err_set(err, ERR_LIMIT, "at most %d profiles can be tried", WAYS_MAX);
     int rc = way_read(words, &p->ways[p->n_ways], err);
+    if (rc == 0 && p->ways[p->n_ways].zstd_level > 0)
+        return err_set(
+            err, ERR_UNSUPPORTED,
+            "zstd cannot be tried; the planner chooses it, or set it in the tag " WAY_TAG);
     p->n_ways += rc == 0;
     return rc;
 }

@@ -86,7 +86,8 @@ struct config {
     int audit_checkpoint_s; /* between checkpoints, when there is something new */
     struct notifier_settings notices;
     char *log_level;
-    json_t *keys_in_file; /* an object with the keys "group.name" that the file sets */
+    json_t *keys_in_file;    /* an object with the keys "group.name" that the file sets */
+    json_t *keys_in_cluster; /* the same for the cluster settings; NULL for a file */
 };
 
 /* Read and check path. Errors name file and line: "agent.conf:7: mesh.seds: unknown key; did you

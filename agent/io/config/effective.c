@@ -404,7 +404,7 @@ static struct effective *copy_of(const struct config *file)
 struct effective *effective_new(const struct config *file, json_t *values, struct err *problem)
 {
     struct effective *e = copy_of(file);
-    _cleanup_json_ json_t *accepted = json_object();
+    json_t *accepted = e->config.keys_in_cluster = json_object();
     const char *key;
     json_t *value;
     problem->code = ERR_OK;
@@ -446,6 +446,7 @@ void effective_free(struct effective *e)
     for (size_t i = 0; i < e->n_owned; i++)
         free(e->owned[i]);
     free(e->owned);
+    json_decref(e->config.keys_in_cluster);
     json_decref(e->shown);
     json_decref(e->compared);
     free(e);

@@ -26,7 +26,11 @@ static int read_word(const char *word, struct migration_choice *c, bool *has_mod
         return read_amount(word, 255, &c->parallel, err);
     if (strncmp(word, "bandwidth=", strlen("bandwidth=")) == 0)
         return read_amount(word, WAY_BANDWIDTH_MAX, &c->bandwidth_mib_s, err);
-    if (strcmp(word, "xbzrle") == 0) {
+    if (strncmp(word, "zstd=", strlen("zstd=")) == 0)
+        return read_amount(word, MIGRATION_ZSTD_LEVEL_MAX, &c->zstd_level, err);
+    if (strcmp(word, "zstd") == 0) {
+        c->zstd_level = 1;
+    } else if (strcmp(word, "xbzrle") == 0) {
         c->xbzrle = true;
     } else if (strcmp(word, "no-auto-converge") == 0) {
         c->auto_converge = false;
@@ -40,7 +44,7 @@ static int read_word(const char *word, struct migration_choice *c, bool *has_mod
         return err_set(
             err, ERR_INVALID,
             "unknown migration option \"%s\": expected precopy, postcopy, postcopy-after-precopy, "
-            "no-auto-converge, xbzrle, parallel=N or bandwidth=MIB",
+            "no-auto-converge, xbzrle, zstd, zstd=LEVEL, parallel=N or bandwidth=MIB",
             word);
     }
     return 0;
@@ -81,6 +85,8 @@ void way_write(const struct migration_choice *way, char ret[WAY_SIZE])
         buf_adds(&words, ",no-auto-converge");
     if (way->xbzrle)
         buf_adds(&words, ",xbzrle");
+    if (way->zstd_level > 0)
+        buf_addf(&words, ",zstd=%u", way->zstd_level);
     if (way->parallel > 1)
         buf_addf(&words, ",parallel=%u", way->parallel);
     if (way->bandwidth_mib_s > 0)

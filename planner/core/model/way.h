@@ -2,7 +2,8 @@
  * a VM asks for itself by the tag WAY_TAG. Pure.
  *
  * The words: precopy (the default), postcopy, postcopy-after-precopy, no-auto-converge, xbzrle,
- * parallel=CONNECTIONS, bandwidth=MIB_S; in any case, between commas or blanks. */
+ * zstd, zstd=LEVEL, parallel=CONNECTIONS, bandwidth=MIB_S; in any case, between commas or blanks.
+ */
 #ifndef SKEIN_PLANNER_CORE_MODEL_WAY_H
 #define SKEIN_PLANNER_CORE_MODEL_WAY_H
 

@@ -1,7 +1,10 @@
 #include "planner/core/plan/predict.h"
 
+#include <string.h>
+
 #include "planner/core/model/sites.h"
 #include "planner/core/model/way.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 /* Connection, TLS handshake, device state and the pause at the end, on ordinary hosts: until moves
@@ -19,10 +22,29 @@
 /* From here one connection does not fill the link (QEMU copies about 1 GiB/s in one thread). */
 #define PARALLEL_FROM_MIB_S 1200
 
+/* What zstd leaves of memory that holds programs and text, in thousandths, and how much one core
+ * compresses per second. Levels above 1 are predicted as level 3. */
+#define ZSTD_RATIO 330
+#define ZSTD_HIGHER_LEVEL_PERCENT 92
+#define ZSTD_CORE_MIB_S 200
+#define ZSTD_HIGHER_LEVEL_CORE_MIB_S 120
+#define ZSTD_DECOMPRESSION_SPEEDUP 3
+/* The kernel gives QEMU's threads a share of the CPUs even on a host without idle cores. */
+#define SPARE_MILLICORES_LEAST 500
+
+static bool states_link(const struct model_host *h)
+{
+    return h->migration_mbps != QUANTITY_UNKNOWN && h->migration_mbps != 0;
+}
+
 static int64_t stated_mbps(const struct model_host *h)
 {
-    return h->migration_mbps == QUANTITY_UNKNOWN || h->migration_mbps == 0 ? UNKNOWN_LINK_MBPS
-                                                                           : h->migration_mbps;
+    return states_link(h) ? h->migration_mbps : UNKNOWN_LINK_MBPS;
+}
+
+bool predict_knows_link(const struct model *m, const struct planner_action *a)
+{
+    return states_link(&m->hosts[a->from]) || states_link(&m->hosts[a->to]) || a->how.between_sites;
 }
 
 static int64_t link_kib_s(const struct model_host *h)
@@ -30,12 +52,13 @@ static int64_t link_kib_s(const struct model_host *h)
     return sat_mul(stated_mbps(h), 1000000 / 8 * LINK_EFFICIENCY_PCT / 100) / 1024;
 }
 
-/* What moves measured is what TLS and framing left of it. */
-static int64_t measured_kib_s(int64_t said, int64_t measured_mbps)
+/* What moves measured is what TLS and framing left of it. It replaces an assumed speed. */
+static int64_t measured_kib_s(const struct model_host *h, int64_t measured_mbps)
 {
-    return measured_mbps == QUANTITY_UNKNOWN || measured_mbps == 0
-               ? said
-               : MIN(said, sat_mul(measured_mbps, 1000000 / 8) / 1024);
+    if (measured_mbps == QUANTITY_UNKNOWN || measured_mbps == 0)
+        return link_kib_s(h);
+    int64_t kib_s = sat_mul(measured_mbps, 1000000 / 8) / 1024;
+    return states_link(h) ? MIN(link_kib_s(h), kib_s) : kib_s;
 }
 
 /* What a move may take: all of the links as they are said to be. Those that are under way share
@@ -50,18 +73,33 @@ static int64_t allowed_mib_s(const struct model *m, int from, int to)
     return link != NULL ? MIN(mib_s, (int64_t)site_budget_mib_s(link->mbps)) : mib_s;
 }
 
-/* What it is expected to get. */
-static int64_t share_kib_s(const struct model *m, int from, int to, int64_t out, int64_t in)
+/* A migration, and how many migrations use its source and its destination on average while it runs.
+ * The numbers are thousandths and include the migration itself. */
+struct route {
+    const struct model *m;
+    int from, to;
+    milli out, in;
+};
+
+static struct route route_of(const struct model *m, int from, int to, int64_t out, int64_t in)
 {
+    return (struct route){m, from, to, MAX(out, 1) * 1000, MAX(in, 1) * 1000};
+}
+
+/* What it is expected to get. */
+static int64_t share_kib_s(struct route r)
+{
+    const struct model *m = r.m;
+    int from = r.from, to = r.to;
     const struct model_host *f = &m->hosts[from], *t = &m->hosts[to];
-    int64_t a = measured_kib_s(link_kib_s(f), f->measured_out_mbps);
-    int64_t b = measured_kib_s(link_kib_s(t), t->measured_in_mbps);
+    int64_t a = measured_kib_s(f, f->measured_out_mbps);
+    int64_t b = measured_kib_s(t, t->measured_in_mbps);
     const struct model_link *link = site_budgeted_link(m, from, to);
     if (link != NULL) { /* such a link carries one migration at a time */
         a = MIN(a, (int64_t)site_budget_mib_s(link->mbps) * 1024);
     } else {
-        a /= MAX(out, 1);
-        b /= MAX(in, 1);
+        a = sat_mul(a, 1000) / r.out;
+        b = sat_mul(b, 1000) / r.in;
     }
     return MAX(MIN(a, b), 1024);
 }
@@ -202,17 +240,42 @@ static uint32_t lower(uint32_t a, uint32_t b)
     return a == 0 || b == 0 ? MAX(a, b) : MIN(a, b);
 }
 
-/* The way that the VM's tag asks for, if it can be read and is allowed for this move. */
-static bool take_own_way(const struct model_vm *vm, struct migration_choice *how)
+/* libvirt offers zstd since 9.4. QEMU 9 can lose zero pages with it (fixed by commit cdc3970f8597).
+ */
+static bool host_supports_zstd(const struct model_host *h)
+{
+    return h->libvirt != NULL && strverscmp(h->libvirt, "9.4") >= 0 && h->qemu != NULL &&
+           !starts_with(h->qemu, "9.");
+}
+
+bool predict_supports_zstd(const struct model *m, int from, int to)
+{
+    return host_supports_zstd(&m->hosts[from]) && host_supports_zstd(&m->hosts[to]);
+}
+
+static bool read_own_way(const struct model_vm *vm, struct migration_choice *ret)
 {
     const char *text = model_tag(&vm->tags, WAY_TAG);
-    struct migration_choice own;
     struct err err;
-    if (text == NULL || way_read(text, &own, &err) < 0 ||
-        (migrate_is_postcopy(own.mode) &&
-         (vm->postcopy_allowed != TRI_YES || how->storage != MIGRATE_STORAGE_NONE ||
-          how->between_sites)))
+    return text != NULL && way_read(text, ret, &err) == 0;
+}
+
+bool predict_has_own_way(const struct model_vm *vm)
+{
+    struct migration_choice own;
+    return read_own_way(vm, &own);
+}
+
+/* The way that the VM's tag asks for, if it can be read and is allowed for this move. */
+static bool take_own_way(const struct model_vm *vm, struct route r, struct migration_choice *how)
+{
+    struct migration_choice own;
+    if (!read_own_way(vm, &own) || (migrate_is_postcopy(own.mode) &&
+                                    (vm->postcopy_allowed != TRI_YES ||
+                                     how->storage != MIGRATE_STORAGE_NONE || how->between_sites)))
         return false;
+    if (!predict_supports_zstd(r.m, r.from, r.to))
+        own.zstd_level = 0;
     own.storage = how->storage;
     own.between_sites = how->between_sites;
     own.link_mbps = how->link_mbps;
@@ -232,9 +295,9 @@ static bool converges(const struct model_vm *vm, int64_t kib_s, const struct mig
     return precopy(guest_of(vm, kib_s), kib_s, how->downtime_ms, false).converged;
 }
 
-/* Of a live move at that rate. */
-static void estimate(const struct model_vm *vm, int64_t kib_s, int64_t setup,
-                     const struct migration_choice *how, struct planner_estimate *ret)
+/* Of the memory of a live move at that rate. */
+static void estimate_memory(const struct model_vm *vm, int64_t kib_s, int64_t setup,
+                            const struct migration_choice *how, struct planner_estimate *ret)
 {
     struct api_client g = guest_of(vm, kib_s);
     struct course c = precopy(g, kib_s, how->downtime_ms, false);
@@ -253,6 +316,48 @@ static void estimate(const struct model_vm *vm, int64_t kib_s, int64_t setup,
         ret->downtime_ms = MAX(ret->downtime_ms, MIN(sat_add(ret->downtime_ms, SITE_SWITCH_MS),
                                                      (int64_t)how->downtime_ms));
     correct(ret, vm, learnt_factor(vm, g, allowed_downtime(vm), setup), setup);
+}
+
+static milli spare_cores(const struct model_host *h)
+{
+    if (h->cores == QUANTITY_UNKNOWN || h->used_cores == QUANTITY_UNKNOWN)
+        return SPARE_MILLICORES_LEAST;
+    return MAX(h->cores - h->used_cores, (milli)SPARE_MILLICORES_LEAST);
+}
+
+/* How much memory the hosts' spare CPUs compress for this migration. A connection uses one core. */
+static int64_t zstd_kib_s(struct route r, const struct migration_choice *how)
+{
+    milli source = sat_mul(spare_cores(&r.m->hosts[r.from]), 1000) / r.out;
+    milli destination =
+        sat_mul(spare_cores(&r.m->hosts[r.to]), 1000 * ZSTD_DECOMPRESSION_SPEEDUP) / r.in;
+    milli cores = MIN(MIN(source, destination), (milli)MAX(how->parallel, 1u) * 1000);
+    int64_t mib_s = how->zstd_level > 1 ? ZSTD_HIGHER_LEVEL_CORE_MIB_S : ZSTD_CORE_MIB_S;
+    return MAX(cores * mib_s * 1024 / 1000, (int64_t)1024);
+}
+
+/* The share of raw_mib that crosses the link, in thousandths. */
+static int64_t zstd_ratio(const struct model_vm *vm, int64_t raw_mib, uint32_t level)
+{
+    int64_t ratio = ZSTD_RATIO;
+    if (vm->moved_zstd_mib != QUANTITY_UNKNOWN && vm->moved_zstd_mib > 0)
+        ratio = MAX(sat_mul(vm->moved_zstd_mib, 1000) / MAX(raw_mib, 1), (int64_t)LEARN_LEAST);
+    if (ratio >= 10 * ZSTD_HIGHER_LEVEL_PERCENT) /* no level compresses this memory */
+        return 1000;
+    return level > 1 ? ratio * ZSTD_HIGHER_LEVEL_PERCENT / 100 : ratio;
+}
+
+/* Of a live move. zstd compresses the memory, but not the disks. */
+static void estimate(const struct model_vm *vm, struct route r, int64_t kib_s,
+                     const struct migration_choice *how, struct planner_estimate *ret)
+{
+    int64_t setup = setup_ms(r.m, r.from, r.to);
+    estimate_memory(vm, kib_s, setup, how, ret);
+    if (how->zstd_level > 0) {
+        int64_t ratio = zstd_ratio(vm, ret->mib, how->zstd_level);
+        estimate_memory(vm, MIN(sat_mul(kib_s, 1000) / ratio, zstd_kib_s(r, how)), setup, how, ret);
+        ret->mib = MAX(sat_mul(ret->mib, ratio) / 1000, 1);
+    }
     if (how->storage != MIGRATE_STORAGE_NONE)
         add_storage(vm, kib_s, how, ret);
 }
@@ -263,7 +368,8 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
 {
     const struct model_vm *vm = &m->vms[v];
     const struct model_link *link = site_budgeted_link(m, from, to);
-    int64_t kib_s = share_kib_s(m, from, to, out_count, in_count);
+    const struct route r = route_of(m, from, to, out_count, in_count);
+    int64_t kib_s = share_kib_s(r);
     *how = (struct migration_choice){
         .mode = MIGRATE_PRECOPY,
         .storage = copy_storage ? MIGRATE_STORAGE_ALL : MIGRATE_STORAGE_NONE,
@@ -274,7 +380,7 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
         .downtime_ms = (uint32_t)MIN(allowed_downtime(vm), (int64_t)UINT32_MAX)};
     if (how->bandwidth_mib_s >= PARALLEL_FROM_MIB_S)
         how->parallel = MIN(how->bandwidth_mib_s / 600, 8u);
-    if (take_own_way(vm, how)) {
+    if (take_own_way(vm, r, how)) {
         kib_s = capped(kib_s, how);
     } else if (how->between_sites) { /* no post-copy: an outage of the link would stop the VM */
         how->xbzrle = how->parallel == 0;
@@ -282,14 +388,37 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
         how->mode = MIGRATE_POSTCOPY; /* which does not go over several connections */
         how->parallel = 0;
     }
-    estimate(vm, kib_s, setup_ms(m, from, to), how, ret);
+    estimate(vm, r, kib_s, how, ret);
 }
 
-void predict_again(const struct model *m, int64_t out_count, int64_t in_count,
+void predict_shared(const struct model *m, int64_t sharing, struct planner_action *a)
+{
+    const struct route r = route_of(m, a->from, a->to, sharing, sharing);
+    estimate(&m->vms[a->vm], r, capped(share_kib_s(r), &a->how), &a->how, &a->estimate);
+}
+
+static int64_t data_kib(const struct model *m, const struct planner_action *a)
+{
+    const struct model_vm *vm = &m->vms[a->vm];
+    int64_t disks = a->how.storage != MIGRATE_STORAGE_NONE ? MAX(vm->local_disk_mib, 0) : 0;
+    return sat_add(guest_of(vm, 0).memory_kib, sat_mul(disks, 1024));
+}
+
+void predict_again(const struct model *m, const struct planner_action *step, int n,
                    struct planner_action *a)
 {
-    int64_t kib_s = capped(share_kib_s(m, a->from, a->to, out_count, in_count), &a->how);
-    estimate(&m->vms[a->vm], kib_s, setup_ms(m, a->from, a->to), &a->how, &a->estimate);
+    struct route r = {m, a->from, a->to, 0, 0};
+    for (const struct planner_action *other = step; other < step + n; other++) {
+        if (other->type != PLAN_MIGRATE)
+            continue;
+        /* The VMs of a wide step differ in size, and a smaller one leaves the link earlier. */
+        milli weight = 1000;
+        if (a->how.concurrent > 0)
+            weight = MIN(sat_mul(data_kib(m, other), 1000) / data_kib(m, a), weight);
+        r.out += other->from == a->from ? weight : 0;
+        r.in += other->to == a->to ? weight : 0;
+    }
+    estimate(&m->vms[a->vm], r, capped(share_kib_s(r), &a->how), &a->how, &a->estimate);
 }
 
 /* The time until the link is free for the next action. */
@@ -320,10 +449,16 @@ int64_t predict_links_ms(const struct model *m, const struct planner_action *ste
     return longest;
 }
 
-bool predict_converges(const struct model *m, const struct planner_action *a)
+bool predict_converges(const struct model *m, const struct planner_action *a, int64_t sharing)
 {
-    int64_t kib_s = capped(share_kib_s(m, a->from, a->to, 1, 1), &a->how);
-    return migrate_is_postcopy(a->how.mode) || converges(&m->vms[a->vm], kib_s, &a->how);
+    const struct model_vm *vm = &m->vms[a->vm];
+    const struct route r = route_of(m, a->from, a->to, sharing, sharing);
+    int64_t kib_s = capped(share_kib_s(r), &a->how);
+    if (a->how.zstd_level > 0) {
+        int64_t ratio = zstd_ratio(vm, guest_of(vm, 0).memory_kib / 1024, a->how.zstd_level);
+        kib_s = MIN(sat_mul(kib_s, 1000) / ratio, zstd_kib_s(r, &a->how));
+    }
+    return migrate_is_postcopy(a->how.mode) || converges(vm, kib_s, &a->how);
 }
 
 bool predict_hardly_converges(const struct model *m, int v)
@@ -333,7 +468,7 @@ bool predict_hardly_converges(const struct model *m, int v)
         vm->postcopy_allowed == TRI_YES)
         return false;
     const struct model_host *host = &m->hosts[vm->host];
-    int64_t kib_s = MAX(measured_kib_s(link_kib_s(host), host->measured_out_mbps), 1024);
+    int64_t kib_s = MAX(measured_kib_s(host, host->measured_out_mbps), 1024);
     struct api_client g = guest_of(vm, kib_s);
     if (g.dirty_kib_s < kib_s / 2)
         return false;
@@ -354,7 +489,7 @@ void predict_as_asked(const struct model *m, int v, int from, int to,
                              ? asked->downtime_ms
                              : lower(asked->downtime_ms, how->downtime_ms);
     *how = chosen;
-    int64_t kib_s = capped(share_kib_s(m, from, to, 1, 1), how);
+    int64_t kib_s = capped(share_kib_s(route_of(m, from, to, 1, 1)), how);
     struct api_client g = guest_of(vm, kib_s);
     struct course c = precopy(g, kib_s, how->downtime_ms, how->auto_converge);
     int64_t stop = ms_for(c.rest_kib, kib_s) + SWITCH_MS, setup = setup_ms(m, from, to);

@@ -16,15 +16,24 @@ void predict_move(const struct model *m, int vm, int from, int to, bool copy_sto
                   int64_t out_count, int64_t in_count, struct migration_choice *ret_how,
                   struct planner_estimate *ret);
 
-/* The estimate of a move whose way a policy has changed since. */
-void predict_again(const struct model *m, int64_t out_count, int64_t in_count,
+/* Updates the estimate of a migration whose settings have changed. It is one of the n actions of
+ * the step, or a copy of one. */
+void predict_again(const struct model *m, const struct planner_action *step, int n,
                    struct planner_action *a);
+
+/* The same, with so many migrations on each of its links. */
+void predict_shared(const struct model *m, int64_t sharing, struct planner_action *a);
+
+bool predict_supports_zstd(const struct model *m, int from, int to);
+bool predict_has_own_way(const struct model_vm *vm); /* in its tag (model/way.h) */
+/* False if the action's bandwidth limit is only the assumed speed of a link. */
+bool predict_knows_link(const struct model *m, const struct planner_action *a);
 
 /* How long the migrations of one step occupy the links with a budget, on which they take turns. */
 int64_t predict_links_ms(const struct model *m, const struct planner_action *step, int n);
 
-/* Alone on its links, would it end without slowing the guest down? */
-bool predict_converges(const struct model *m, const struct planner_action *a);
+/* With so many migrations on its links, would it end without slowing the guest down? */
+bool predict_converges(const struct model *m, const struct planner_action *a, int64_t sharing);
 
 /* Does the VM write so fast that a migration over its host's link would need throttling, or would
  * send its memory several times over? */

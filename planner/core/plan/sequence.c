@@ -6,6 +6,7 @@
 #include "planner/core/constraints/survive.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/plan/sequence_step.h"
+#include "planner/core/plan/tuning.h"
 #include "proto/base/util.h"
 
 struct worker {
@@ -67,7 +68,8 @@ static bool at_target(const struct worker *w, int b)
 
 static void fill_step(struct worker *w)
 {
-    for (int i = 0; i < w->n_pending && w->step.total - w->step.turns < w->limits->total; i++) {
+    int64_t most = MAX(w->limits->total, tuning_concurrency(w->l->p));
+    for (int i = 0; i < w->n_pending && w->step.total - w->step.turns < most; i++) {
         int b = w->pending[i], to = w->target[block_members(w->l, b)[0]];
         if (step_can_go(&w->step, b, to))
             add_block(w, b, to, false);

@@ -6,6 +6,7 @@
 #include "planner/core/model/sites.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/predict.h"
+#include "planner/core/plan/tuning.h"
 #include "planner/core/search/kinds.h"
 #include "planner/core/search/state_parts.h"
 #include "proto/base/util.h"
@@ -46,7 +47,7 @@ void step_clear(struct step *t, msec begins_ms)
         t->set_use[t->sets[i]] = 0;
     t->n_hosts = t->n_sets = t->total = t->turns = 0;
     t->n_moves = t->n_entered = 0;
-    t->alone = false;
+    t->alone = t->is_wide = false;
     t->begins_ms = begins_ms;
 }
 
@@ -74,6 +75,35 @@ static bool within_limits(const struct step *t, int from, int to)
     const struct model_limits *k = &t->l->m->limits;
     return t->total < k->total && t->inflow[to] < k->inflow_per_host &&
            t->outflow[from] < k->outflow_per_host;
+}
+
+static bool may_share(const struct step *t, struct step_move m, int from, int to, int more,
+                      bool is_extra)
+{
+    int out = t->vms_out[m.from] + (m.from == from ? more : 0);
+    int in = t->vms_in[m.to] + (m.to == to ? more : 0);
+    return tuning_may_share(t->l->p, m.vm, m.from, m.to, MAX(out, in), is_extra);
+}
+
+/* Without configured limits, a drain's predictions decide how many migrations share a step. */
+static bool allows_one_more(const struct step *t, int b, int from, int to)
+{
+    int64_t most = tuning_concurrency(t->l->p);
+    int size = block_size(t->l, b);
+    bool is_extra = !within_limits(t, from, to);
+    if (most == 0 || t->n_moves == 0)
+        return !is_extra;
+    if ((is_extra || t->is_wide) && (int64_t)t->n_moves + size > most)
+        return false;
+    for (int i = 0; i < size; i++)
+        if (!may_share(t, (struct step_move){block_members(t->l, b)[i], from, to}, from, to, size,
+                       is_extra))
+            return false;
+    for (size_t i = 0; i < t->n_moves; i++)
+        if ((is_extra || t->moves[i].from == from || t->moves[i].to == to) &&
+            !may_share(t, t->moves[i], from, to, size, is_extra))
+            return false;
+    return true;
 }
 
 static bool has_room(const struct step *t, int b, int to)
@@ -305,8 +335,8 @@ static bool all_in_time(const struct step *t, int b, int to)
 bool step_can_go(struct step *t, int b, int to)
 {
     int from = t->s->at[block_members(t->l, b)[0]];
-    bool has_place =
-        takes_turns(t, from, to) || (within_limits(t, from, to) && link_is_free(t, from, to));
+    bool has_place = (takes_turns(t, from, to) && !t->is_wide) ||
+                     (link_is_free(t, from, to) && allows_one_more(t, b, from, to));
     if (t->alone || !has_place || !has_room(t, b, to))
         return false;
     if (touches_alone(t, b, from, to) && t->total > 0)
@@ -349,6 +379,7 @@ void step_add(struct step *t, int b, int to)
     const struct instance *in = t->s->in;
     size_t n = (size_t)in->n_resources;
     int from = t->s->at[block_members(t->l, b)[0]], size = block_size(t->l, b);
+    t->is_wide = t->is_wide || (!within_limits(t, from, to) && !takes_turns(t, from, to));
     touch_host(t, from);
     t->outflow[from]++;
     touch_host(t, to);

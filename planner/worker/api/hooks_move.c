@@ -222,9 +222,9 @@ static void l_choose_mode(lua_State *L, struct migration_choice *p)
             L, "migration: mode must be \"precopy\", \"postcopy\" or \"postcopy-after-precopy\"");
     lua_pop(L, 1);
     if (migrate_is_postcopy(mode) && !migrate_is_postcopy(p->mode))
-        p->parallel = 0;
+        p->parallel = p->zstd_level = 0;
     if (mode == MIGRATE_POSTCOPY_AFTER_PRECOPY)
-        p->auto_converge = false;
+        p->auto_converge = p->xbzrle = false;
     p->mode = mode;
 }
 
@@ -272,15 +272,18 @@ static int l_migration(lua_State *L)
         p.auto_converge = lua_toboolean(L, -1);
     lua_pop(L, 1);
     l_choose_mode(L, &p);
-    if (lua_getfield(L, -1, "compression") != LUA_TNIL) {
+    bool names_compression = lua_getfield(L, -1, "compression") != LUA_TNIL;
+    if (names_compression) {
         if (strcmp(l_word(L, "compression"), "xbzrle") != 0)
             return luaL_error(L, "migration: compression must be \"xbzrle\" or omitted");
         p.xbzrle = true;
-        p.parallel = 0;
+        p.parallel = p.zstd_level = 0;
     }
     lua_pop(L, 1);
     if (lua_getfield(L, -1, "parallel") != LUA_TNIL)
         p.parallel = l_connections(L);
+    if (p.parallel > 1 && !names_compression) /* the planner's choice makes way */
+        p.xbzrle = false;
     lua_pop(L, 1);
     l_answers(L, &p);
     if (migrate_is_postcopy(p.mode) && c->k->model->vms[c->action->vm].postcopy_allowed != TRI_YES)

@@ -283,7 +283,7 @@ static void warn_of_endless(const struct evaluation *e, json_t *list)
     for (int i = 0; i < e->result->n_actions; i++) {
         const struct planner_action *a = &e->result->actions[i];
         char text[SANDBOX_TEXT_MAX];
-        if (!is_move(a) || predict_converges(e->model, a))
+        if (!is_move(a) || predict_converges(e->model, a, 1))
             continue;
         sandbox_text(
             text, sizeof text,

@@ -152,8 +152,11 @@ static bool may_make_room(const struct evaluation *e, int vm)
 static int take_objective(struct evaluation *e, struct err *err)
 {
     int rc = hook_objective(&e->hooks, &e->objective, err);
-    if (rc == 0 && e->objective.at_once > 0) /* a policy only tightens */
-        e->model->limits.total = MIN(e->model->limits.total, e->objective.at_once);
+    if (rc == 0 && e->objective.at_once > 0) { /* a policy only tightens */
+        struct model_limits *limits = &e->model->limits;
+        limits->total = MIN(limits->total, e->objective.at_once);
+        limits->drain_concurrency = MIN(limits->drain_concurrency, e->objective.at_once);
+    }
     for (int v = 0; rc == 0 && e->objective.make_room && v < e->model->n_vms; v++)
         e->candidate[v] = e->candidate[v] || may_make_room(e, v);
     for (int v = 0; rc == 0 && e->objective.among != NULL && v < e->model->n_vms; v++)

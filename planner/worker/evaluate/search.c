@@ -284,19 +284,6 @@ void evaluation_refuse(struct evaluation *e, const struct pair *p)
     e->refused_of[p->vm] = (int)e->n_refused++;
 }
 
-/* The hook's parameters for one of the step's n actions, and its estimate by them. */
-static void ask_way(struct evaluation *e, const struct planner_action *step, int n,
-                    struct planner_action *a)
-{
-    int out = 0, in = 0;
-    for (int i = 0; i < n; i++) {
-        out += is_move(&step[i]) && step[i].from == a->from;
-        in += is_move(&step[i]) && step[i].to == a->to;
-    }
-    hook_migration(&e->hooks, a);
-    predict_again(e->model, out, in, a);
-}
-
 static void refuse_late(struct evaluation *e, const struct planner_action *a)
 {
     char text[FIT_TEXT_MAX];
@@ -324,7 +311,8 @@ static int ask_migration(struct evaluation *e)
             if (!is_move(a))
                 continue;
             was = MAX(was, a->estimate.ms);
-            ask_way(e, &r->actions[first], end - first, a);
+            hook_migration(&e->hooks, a);
+            predict_again(e->model, &r->actions[first], end - first, a);
             if (deadline > 0 && sat_add(begins, a->estimate.ms) > deadline) {
                 refuse_late(e, a);
                 late++;

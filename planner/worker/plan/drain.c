@@ -29,8 +29,10 @@ static int assume_draining(struct model *m, const struct plan_request *request, 
         for (int k = 0; k < host->n_vms; k++)
             m->vms[host->vms[k]].drain_fallback = own_fallback(request, &m->vms[host->vms[k]]);
     }
-    if (request->concurrency > 0)
+    if (request->concurrency > 0) {
         m->limits.total = MIN(m->limits.total, request->concurrency);
+        m->limits.drain_concurrency = MIN(m->limits.drain_concurrency, request->concurrency);
+    }
     if (request->waiting != NULL)
         round_prefer_in_model(m, request);
     return 0;

@@ -12,6 +12,7 @@ static void words_are_read_as_people_type_them(void **state _unused_)
         {"precopy", "precopy"},
         {" Bandwidth=50, XBZRLE\r\n", "xbzrle,bandwidth=50"},
         {"parallel=1", "precopy"},
+        {"ZSTD parallel=2", "zstd=1,parallel=2"},
         {"parallel=4 no-auto-converge", "no-auto-converge,parallel=4"},
         {"postcopy-after-precopy", "postcopy-after-precopy"},
     };
@@ -29,7 +30,9 @@ static void what_is_no_way_is_named(void **state _unused_)
 {
     static const char *const cases[][2] = {
         {" , ", "no migration mode is given"},
-        {"zstd", "unknown migration option \"zstd\""},
+        {"zlib", "unknown migration option \"zlib\""},
+        {"zstd=21", "from 1 to 20"},
+        {"zstd,postcopy", "cannot be combined with"},
         {"offline", "unknown migration option"},
         {"parallel=256", "from 1 to 255"},
         {"bandwidth=", "from 1 to"},

@@ -1,0 +1,222 @@
+/* The planner chooses the compression and the concurrency of a drain's migrations. */
+#include "tests/lib/test.h"
+
+#include "planner/check/check.h"
+#include "planner/core/plan/plan_doc.h"
+#include "planner/core/planner.h"
+#include "proto/canon.h"
+
+#define DEBIAN_13 "{'libvirt':'11.3.0','qemu':'10.0.2'}"
+
+static json_t *parse(const char *text)
+{
+    _cleanup_(freep) char *copy = xstrdup(text);
+    for (char *c = strchr(copy, '\''); c != NULL; c = strchr(c, '\''))
+        *c = '"';
+    json_t *doc = json_loads(copy, 0, NULL);
+    assert_non_null(doc);
+    return doc;
+}
+
+static void update_all(json_t *doc, const char *list, const char *members)
+{
+    for (size_t i = 0; i < json_array_size(json_object_get(doc, list)); i++)
+        json_object_update_new(json_array_get(json_object_get(doc, list), i), parse(members));
+}
+
+/* Idle VMs of 256 MiB on hv0, and two empty hosts. All have Debian 12 and gigabit links. */
+static json_t *fleet(int n_vms)
+{
+    json_t *doc = parse("{'schema':'skein.snapshot/1','taken_at':'2026-11-23T12:00:00Z',"
+                        "'hosts':[],'vms':[],'limits':{'drain_concurrency':8}}");
+    for (int i = 0; i < 3; i++) {
+        json_t *host = parse("{'state':'up','cpu':{'cores':16,'used_cores':2},'qemu':'7.2.22',"
+                             "'libvirt':'9.0.0','migration_mbps':1000,"
+                             "'memory':{'total_mib':262144}}");
+        json_object_set_new(host, "name", json_sprintf("hv%d", i));
+        json_array_append_new(json_object_get(doc, "hosts"), host);
+    }
+    for (int i = 0; i < n_vms; i++) {
+        json_t *vm = parse("{'state':'running','host':'hv0','vcpus':1,'memory_mib':256,"
+                           "'cpu_used_cores':0.1,'dirty_mib_s':0}");
+        json_object_set_new(vm, "name", json_sprintf("vm%02d", i));
+        json_object_set_new(vm, "uuid", json_sprintf("00000000-0000-4000-8000-%012d", i));
+        json_array_append_new(json_object_get(doc, "vms"), vm);
+    }
+    return doc;
+}
+
+/* Returns true if the checker finds that the plan exceeds a limit. */
+static bool exceeds_limit(const json_t *doc, const json_t *body)
+{
+    struct err err = {0};
+    _cleanup_(check_report_freep) struct check_report *report = NULL;
+    _cleanup_(freep) char *snapshot = json_dumps(doc, 0), *plan = json_dumps(body, 0);
+    assert_ok(plan_check(snapshot, strlen(snapshot), plan, strlen(plan), NULL, &report, &err),
+              &err);
+    for (size_t i = 0; i < (size_t)report->n_findings; i++)
+        if (strcmp(report->findings[i].code, "LIMIT") == 0)
+            return true;
+    return false;
+}
+
+struct outcome {
+    int steps;
+    msec ms;
+    struct migration_choice how; /* of the first action */
+    bool needs_concurrency;      /* the checker refuses the plan without limits.drain_concurrency */
+};
+
+static struct outcome plan(const json_t *doc, enum planner_mode mode)
+{
+    static const int sources[] = {0};
+    static const int64_t load[] = {1000}, room[] = {0, 9000, 9000}, relief[] = {1000, 0, 0};
+    struct err err = {0};
+    _cleanup_(freep) char *text = json_dumps(doc, 0);
+    _cleanup_(model_freep) struct model *m = NULL;
+    _cleanup_(planner_result_freep) struct planner_result *r = NULL;
+    _cleanup_json_ json_t *body = NULL, *strict = json_deep_copy(doc);
+    assert_ok(model_parse(text, strlen(text), &m, &err), &err);
+    struct planner_problem p = {
+        .model = m, .mode = mode, .sources = sources, .n_sources = 1, .effort = 2000};
+    if (mode == PLANNER_RELIEVE) {
+        p.vm_load = load;
+        p.host_room = room;
+        p.host_relief = relief;
+        p.load_unit = "°C";
+    }
+    assert_ok(planner_run(&p, &r, &err), &err);
+    assert_int_equal(r->n_actions, m->n_vms);
+    const struct plan_origin origin = {.class = "drain", .reason = "test"};
+    assert_ok(plan_body_new(m, r, &origin, &body, &err), &err);
+    assert_false(exceeds_limit(doc, body));
+    json_object_del(strict, "limits");
+    return (struct outcome){r->n_steps, r->makespan_ms, r->actions[0].how,
+                            exceeds_limit(strict, body)};
+}
+
+static struct outcome drain(const json_t *doc)
+{
+    return plan(doc, PLANNER_DRAIN);
+}
+
+static void small_vms_move_together_unless_limits_are_configured(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(16);
+    struct outcome wide = drain(doc);
+    assert_int_equal(wide.steps, 2);
+    assert_int_equal(wide.how.concurrent, 8);
+    assert_true(wide.needs_concurrency);
+    json_object_del(doc, "limits");
+    struct outcome limited = drain(doc);
+    assert_true(limited.steps >= 8 && limited.ms > wide.ms);
+    assert_int_equal(limited.how.concurrent, 0);
+}
+
+static void large_vms_keep_the_default_limits(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(4);
+    update_all(doc, "vms", "{'memory_mib':8192}");
+    assert_false(drain(doc).needs_concurrency);
+}
+
+static void a_vm_that_needs_the_whole_link_moves_alone(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(4);
+    update_all(doc, "vms", "{'dirty_mib_s':70,'wset_mib':200}");
+    struct outcome busy = drain(doc);
+    assert_int_equal(busy.steps, 4);
+    assert_true(busy.how.xbzrle);
+}
+
+static void a_guessed_link_is_shared_only_by_quiet_vms(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(4);
+    update_all(doc, "vms", "{'memory_mib':64,'dirty_mib_s':6,'wset_mib':64}");
+    assert_int_equal(drain(doc).steps, 1);
+    update_all(doc, "hosts", "{'migration_mbps':null}");
+    assert_true(drain(doc).steps > 1);
+    update_all(doc, "vms", "{'dirty_mib_s':0}");
+    assert_int_equal(drain(doc).steps, 1);
+}
+
+static void a_wide_step_lasts_as_long_as_its_data_needs(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(8);
+    json_object_update_new(json_array_get(json_object_get(doc, "vms"), 0),
+                           parse("{'memory_mib':768}"));
+    struct outcome mixed = drain(doc);
+    assert_int_equal(mixed.steps, 1);
+    assert_in_range(mixed.ms, 24000, 25500); /* 2,560 MiB at 107 MiB/s, and the setup */
+}
+
+static void an_assumed_link_speed_is_no_limit(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(1);
+    assert_int_equal(drain(doc).how.bandwidth_mib_s, 120);
+    update_all(doc, "hosts", "{'migration_mbps':null}");
+    assert_int_equal(drain(doc).how.bandwidth_mib_s, 0);
+}
+
+static void zstd_needs_both_hosts_and_a_safe_qemu(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(1);
+    update_all(doc, "vms", "{'memory_mib':8192}");
+    struct outcome plain = drain(doc);
+    assert_int_equal(plain.how.zstd_level, 0);
+    update_all(doc, "hosts", DEBIAN_13);
+    struct outcome compressed = drain(doc);
+    assert_true(compressed.how.zstd_level > 0 && compressed.how.parallel > 1);
+    assert_true(compressed.ms < plain.ms / 2);
+    json_t *source = json_array_get(json_object_get(doc, "hosts"), 0);
+    json_object_update_new(source, parse("{'libvirt':'9.3.0'}"));
+    assert_int_equal(drain(doc).how.zstd_level, 0);
+    json_object_update_new(source, parse("{'libvirt':'10.10.0','qemu':'9.1.0'}"));
+    assert_int_equal(drain(doc).how.zstd_level, 0);
+}
+
+static void zstd_is_used_only_if_it_is_faster(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(1);
+    update_all(doc, "hosts", DEBIAN_13);
+    update_all(doc, "vms", "{'memory_mib':8192,'moved_zstd_mib':8190}");
+    assert_int_equal(drain(doc).how.zstd_level, 0); /* its memory did not shrink last time */
+    update_all(doc, "vms", "{'moved_zstd_mib':6000}");
+    assert_true(drain(doc).how.zstd_level > 0);
+    assert_int_equal(plan(doc, PLANNER_RELIEVE).how.zstd_level, 0); /* not clearly faster */
+    update_all(doc, "vms", "{'moved_zstd_mib':2000}");
+    assert_int_equal(plan(doc, PLANNER_RELIEVE).how.zstd_level, 1);
+    update_all(doc, "hosts", "{'migration_mbps':25000}");
+    assert_int_equal(drain(doc).how.zstd_level, 0);
+    update_all(doc, "hosts", "{'migration_mbps':1000}");
+    json_object_update_new(json_array_get(json_object_get(doc, "hosts"), 0),
+                           parse("{'cpu':{'cores':16,'used_cores':16}}"));
+    assert_int_equal(drain(doc).how.zstd_level, 0);
+}
+
+static void a_tag_overrides_the_choice(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(1);
+    update_all(doc, "vms", "{'tags':{'skein.migration':'zstd=7'}}");
+    assert_int_equal(drain(doc).how.zstd_level, 0); /* these hosts cannot */
+    update_all(doc, "hosts", DEBIAN_13);
+    assert_int_equal(drain(doc).how.zstd_level, 7);
+    update_all(doc, "vms", "{'tags':{'skein.migration':'precopy'}}");
+    assert_int_equal(drain(doc).how.zstd_level, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(small_vms_move_together_unless_limits_are_configured),
+        cmocka_unit_test(large_vms_keep_the_default_limits),
+        cmocka_unit_test(a_vm_that_needs_the_whole_link_moves_alone),
+        cmocka_unit_test(a_guessed_link_is_shared_only_by_quiet_vms),
+        cmocka_unit_test(a_wide_step_lasts_as_long_as_its_data_needs),
+        cmocka_unit_test(an_assumed_link_speed_is_no_limit),
+        cmocka_unit_test(zstd_needs_both_hosts_and_a_safe_qemu),
+        cmocka_unit_test(zstd_is_used_only_if_it_is_faster),
+        cmocka_unit_test(a_tag_overrides_the_choice),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
