@@ -56,7 +56,8 @@ set_tests_properties(e2e.44-kubevirt PROPERTIES TIMEOUT 1200) # every end at nig
 set_tests_properties(e2e.11-packages e2e.12-handbook e2e.13-setup e2e.15-from-released e2e.39-upgrade PROPERTIES TIMEOUT 1800)
 set_tests_properties(e2e.14-debian13 PROPERTIES TIMEOUT 3600) # two fleets
 set_tests_properties(e2e.17-modular e2e.18-rpm e2e.19-release PROPERTIES TIMEOUT 1800) # they compile, at night
-set_tests_properties(e2e.60-faults e2e.68-mixed e2e.69-differential PROPERTIES TIMEOUT 9000) # hundreds of moves at night
+set_tests_properties(e2e.60-faults e2e.60-faults-zstd e2e.68-mixed e2e.69-differential e2e.69-differential-zstd
+    PROPERTIES TIMEOUT 9000) # hundreds of moves at night
 set_tests_properties(e2e.16-roll e2e.39-roll PROPERTIES TIMEOUT 2400) # real reboots at night, and 120 guests
 set_tests_properties(e2e.79-sites-wan PROPERTIES TIMEOUT 3000) # 7 GiB at 100 Mbit/s, at night
 set_tests_properties(e2e.75-incidents PROPERTIES TIMEOUT 2700) # all incidents at night

@@ -4,15 +4,16 @@
 # full or its database held by a backup, certificates expired, an operator who does it himself. Nothing may be lost or
 # doubled or left over, and every move comes to a definite end.
 #
-# usage: 60-faults.sh [--moves N] [--seed S] [--minutes M] [--faults "FAULT..."] [--states "STATE..."]
+# usage: 60-faults.sh [--moves N] [--seed S] [--minutes M] [--faults "FAULT..."] [--states "STATE..."] [--zstd]
 # (7 moves of seed 1; 200 in the nightly form, of a seed that it prints; no move begins after M minutes)
+# With --zstd, the hosts have Debian 13's libvirt and QEMU, and every migration is compressed.
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
 . "$(dirname "$0")/../lib/mesh.sh"
 . "$(dirname "$0")/../lib/fault.sh"
 
-moves=7 seed=1 minutes=1000
+moves=7 seed=1 minutes=1000 zstd=
 STATES=(received reserved started running ending finished ended)
 FAULTS=(source-agent destination-agent source-libvirtd destination-libvirtd source-link destination-link
     source-link-mesh destination-link-migration destination-hang destination-power destination-power-silent
@@ -22,6 +23,7 @@ MORE=(both-{agent,libvirtd,daemons} destination-qemu source-power-silent {source
 [ "${SKEIN_TEST_FORM-}" != nightly ] || moves=200 seed=$(od -An -N2 -tu2 /dev/urandom | tr -d ' ')
 while [ $# -gt 0 ]; do
     case $1 in
+    --zstd) zstd=yes && shift && continue ;;
     --moves) moves=$2 ;;
     --seed) seed=$2 ;;
     --minutes) minutes=$2 ;;
@@ -32,12 +34,16 @@ while [ $# -gt 0 ]; do
     shift 2
 done
 ((moves <= ${#STATES[@]})) || FAULTS+=("${MORE[@]}")
-note "again: ${0##*/} --moves $moves --seed $seed"
+note "again: ${0##*/} --moves $moves --seed $seed${zstd:+ --zstd}"
 RANDOM=$seed
 
 END_WITHIN=60      # s after the fault's end ...
 END_WITHIN_DEAD=90 # ... or, where the destination never comes back, after its death
 WAYS=("" --xbzrle "--parallel 2" --no-auto-converge "--xbzrle --no-auto-converge") # one after the other
+if [ -n "$zstd" ]; then
+    export SKEIN_LAB_DEBIAN13=all
+    WAYS=("") # the guest's tag applies only to a request without options
+fi
 RESULTS=$WORK/results
 : >"$RESULTS"
 
@@ -67,6 +73,7 @@ ask() {
         ask_for "$guest" "$to" "$third" $1 >/dev/null 2>&1 || return 1
         wait_until 20 plan_waits "$third" || return 1
         plan=$(cat "$WORK/plan")
+        [ -z "$zstd" ] || skein_on "$third" plan show "$plan" | has "with zstd" || return 1
         skein_on "$third" plan approve "$plan" --yes $(as approver) >/dev/null 2>&1
     }
 }
@@ -191,7 +198,7 @@ hooked_agents
 export SKEIN_BUILD=$WORK/hooked
 AGENT_DISK=64 agents_of_own 3
 guest=nomad third=hv3
-lab guest add "$guest" --host hv1 --memory 96 --dirty 2 --wset 48
+lab guest add "$guest" --host hv1 --memory 96 --dirty 2 --wset 48 ${zstd:+--tag skein.migration=zstd,parallel=2}
 lab guest add settler --host hv3 --memory 64
 wait_until 30 guests_seen 2 hv3
 uuid=$(virsh_on hv1 domuuid "$guest" | tr -d '[:space:]')

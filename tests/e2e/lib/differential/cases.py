@@ -13,7 +13,9 @@ NVRAM = "/var/lib/libvirt/qemu/nvram"
 SAVED = "/var/lib/libvirt/qemu/save"
 TEMPLATES = f"{SHARED}/templates"
 MODES = {"live": "", "parallel": "--parallel 2", "copy": "--copy-storage", "offline": "--mode offline",
-         "incremental": "--copy-storage=incremental", "pool": ""}
+         "incremental": "--copy-storage=incremental", "pool": "", "zstd": ""}
+ZSTD_TAG = ("<metadata><skein:vm xmlns:skein='https://skein.dev/domain/1'>"
+            "<skein:tag name='skein.migration' value='zstd,parallel=2'/></skein:vm></metadata>")
 FEATURES = {"autostart": 0.4, "checkpoint": 0.35, "snapshot": 0.15, "uefi": 0.2, "tpm": 0.1, "pending-memory": 0.15,
             "pending-disk": 0.06}
 LEFTOVERS = {"foreign-disk": 0.08, "stray-file": 0.08, "old-base": 0.3, "old-nvram": 0.4, "old-save": 0.1,
@@ -96,17 +98,21 @@ def draw_activity(seed: int, state: str, features: list[str], disks: list[Disk])
     return [rng.choice(choices)] if rng.random() < 0.4 else []
 
 
-def draw(seed: int) -> Case:
+def draw(seed: int, zstd: bool = False) -> Case:
     rng = random.Random(seed)
     mode = rng.choice(["live", "live", "parallel", "copy", "copy", "incremental", "offline", "offline", "pool", "pool"])
+    if zstd:
+        mode = "zstd"
     state = rng.choice(["shut off", "shut off", "saved"] if mode == "offline" else ["running", "running", "paused"])
-    local_share = 0.85 if mode in ("copy", "incremental", "pool") else 0.05
+    local_share = 0.85 if mode in ("copy", "incremental", "pool", "zstd") else 0.05
     disks = [draw_disk(rng, target, local_share) for target in ("vda", "vdb")[:rng.choice([1, 1, 2])]]
     features = [name for name, share in FEATURES.items() if rng.random() < share]
     if any(disk.format != "qcow2" or disk.encrypted or disk.read_only for disk in disks):
         features = [name for name in features if name not in ("checkpoint", "snapshot")]
     if "snapshot" in features:  # libvirt allows internal snapshots neither with checkpoints nor with pflash
         features = [name for name in features if name not in ("checkpoint", "uefi")]
+    if zstd:  # the lab's Debian 13 has no swtpm
+        features = [name for name in features if name != "tpm"]
     features += draw_activity(seed, state, features, disks)
     leftovers = [name for name, share in LEFTOVERS.items() if rng.random() < share]
     round_trip = mode != "pool" and rng.random() < 0.3
@@ -158,7 +164,8 @@ def case_xml(case: Case, name: str) -> str:
     # The firmware is a halt instruction, because OVMF would rewrite the variable store while the test compares it.
     uefi = (f"<loader readonly='yes' type='pflash'>{TEMPLATES}/firmware</loader>"
             f"<nvram template='{TEMPLATES}/firmware'>{case.nvram}</nvram>")
-    return domain_xml(name, case.uuid, devices, uefi * ("uefi" in case.features))
+    xml = domain_xml(name, case.uuid, devices, uefi * ("uefi" in case.features))
+    return xml.replace("</uuid>", "</uuid>" + ZSTD_TAG * (case.mode == "zstd"))
 
 
 def image_options(path: str, image_format: str, encrypted: bool) -> str:

@@ -42,6 +42,8 @@ def request(case: Case, asked: Host, destination: Host) -> tuple[str, str]:
     if status:
         return "refused", output
     plan = re.findall(r"^[0-9a-f]{12,}$", output, re.M)[-1]
+    if case.mode == "zstd" and "with zstd" not in asked.run(f"skein plan show {plan}"):
+        return "failed", "the plan does not use zstd"
     status, output = asked.signed("approver", f"plan approve --wait=180 {plan}")
     if status:
         asked.signed("operator", f"plan cancel {plan}")
@@ -110,12 +112,14 @@ def run_case(case: Case, hosts: list[Host]) -> tuple[str, str, list[str]]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("seeds", type=int, nargs="+")
-    seeds = parser.parse_args().seeds
+    parser.add_argument("--zstd", action="store_true", help="compress every migration")
+    arguments = parser.parse_args()
+    seeds = arguments.seeds
     hosts = [Host("hv1"), Host("hv2")]
     cases.create_templates(hosts[0])
     outcomes: collections.Counter[str] = collections.Counter()
     for first in range(0, len(seeds), BATCH):
-        batch = [cases.draw(seed) for seed in seeds[first:first + BATCH]]
+        batch = [cases.draw(seed, arguments.zstd) for seed in seeds[first:first + BATCH]]
         for case in batch:
             cases.create(case, hosts[0], hosts[1])
         wait_until_listed(batch, hosts[0], hosts[0])
