@@ -25,7 +25,7 @@ struct checker {
     int step;
     int *to;               /* [vm] where this step takes it, -1: nowhere */
     int *movers, n_movers; /* VMs of this step */
-    int n_concurrent;      /* those of them that claim a drain's higher concurrency */
+    int n_concurrent;      /* those of them that take turns within a drain's concurrency */
     bool *copies;          /* [vm] with its disk */
     bool *standby, *woken; /* [host] */
 };
@@ -208,7 +208,9 @@ static void check_migration(struct checker *c, const char *id, const json_t *a)
         c->movers[c->n_movers++] = v;
     c->to[v] = to;
     c->copies[v] = copy[0] != '\0';
-    c->n_concurrent += json_integer_value(json_object_get(parameters, "concurrent")) > 0;
+    json_int_t concurrent = json_integer_value(json_object_get(parameters, "concurrent"));
+    const json_t *most = json_object_get(json_object_get(c->w.doc, "limits"), "drain_concurrency");
+    c->n_concurrent += concurrent > 0 && concurrent <= json_integer_value(most);
 }
 
 /* A VM that does not run starts on a host: it needs the host as a migration does, and nobody's
@@ -549,9 +551,7 @@ static void check_limits(struct checker *c)
     _cleanup_(freep) int64_t *out = xcalloc((size_t)w->n_hosts + 1, sizeof *out);
     _cleanup_(freep) int *group = xcalloc((size_t)w->n_vms + 1, sizeof *group);
     int64_t total = 0;
-    const json_t *limits = json_object_get(w->doc, "limits");
-    if (c->n_concurrent == c->n_movers &&
-        c->n_movers <= json_integer_value(json_object_get(limits, "drain_concurrency")))
+    if (c->n_concurrent == c->n_movers) /* the leader and the hosts limit a rolling step */
         return;
     find_groups(c, group);
     for (int i = 0; i < c->n_movers; i++) {

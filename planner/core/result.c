@@ -142,10 +142,10 @@ static int count_ends(const struct sequence *q, int first, int *out, int *in, in
     return i;
 }
 
-static int by_step(const void *a, const void *b)
+static int by_vm(const void *a, const void *b)
 {
     const struct planner_action *x = a, *y = b;
-    return x->step != y->step ? x->step - y->step : x->vm - y->vm;
+    return x->vm - y->vm;
 }
 
 static void add_action(const struct lower *l, const struct sequence_move *move, int64_t out,
@@ -174,21 +174,21 @@ void result_add_actions(const struct lower *l, const struct sequence *q, struct 
     r->n_actions = q->n_moves;
     r->n_steps = q->n_steps;
     for (int first = 0, end; first < q->n_moves; first = end) {
-        int64_t longest = 0;
         end = count_ends(q, first, out, in, 1);
         for (int i = first; i < end; i++) {
             const struct sequence_move *move = &q->moves[i];
-            add_action(l, move, out[move->from], in[move->to], &r->actions[i]);
+            if (move->is_rolling) /* tuning_choose() predicts its share of the links */
+                add_action(l, move, 1, 1, &r->actions[i]);
+            else
+                add_action(l, move, out[move->from], in[move->to], &r->actions[i]);
         }
-        tuning_choose(l->p, &r->actions[first], end - first);
-        for (int i = first; i < end; i++)
-            longest = MAX(longest, r->actions[i].estimate.ms);
         count_ends(q, first, out, in, -1);
-        longest = MAX(longest, predict_links_ms(l->m, &r->actions[first], end - first));
-        r->makespan_ms = sat_add(r->makespan_ms, longest);
+        struct planner_action *step = &r->actions[first];
+        tuning_choose(l->p, step, end - first, q->moves[first].is_rolling);
+        r->makespan_ms = sat_add(r->makespan_ms, predict_step_ms(l->m, step, end - first));
+        if (!q->moves[first].is_rolling) /* a rolling step starts with its most urgent VMs */
+            qsort(step, (size_t)(end - first), sizeof *step, by_vm);
     }
-    if (r->n_actions > 0)
-        qsort(r->actions, (size_t)r->n_actions, sizeof *r->actions, by_step);
 }
 
 void result_add_starts(const struct lower *l, const struct state *s, struct planner_result *r)

@@ -18,6 +18,7 @@ NAME         DEBIAN13 MBPS GUESTS MIB DIRTY DISK CONTENTS
 small-12     none     200  8      48  0     0    real
 small-13     all      200  8      48  0     0    real
 small-mixed  hv2,hv3  200  8      48  0     0    real
+many-12      none     200  20     24  0     0    real
 large-12     none     200  2      240 0     0    real
 large-13     all      200  2      240 0     0    real
 busy-12      none     200  4      64  6     0    real

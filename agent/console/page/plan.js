@@ -145,7 +145,7 @@ export async function planParts(plan, view) {
           ['Longest downtime', pauses.length > 0 ? duration(Math.max(...pauses)) : 'none']]),
         h('div', {}, differs.length > 0 && card('Changed since the plan was made', h('ul', { class: 'warning' }, differs.map((fact) => h('li', {}, sentence(fact)))))),
         card('Steps', body.steps.map((step, i) => h('div', { class: 'step' },
-          h('h3', {}, `Step ${i + 1}`, step.actions.length > 1 && h('span', { class: 'small' }, ' in parallel')),
+          h('h3', {}, `Step ${i + 1}`, step.actions.length > 1 && h('span', { class: 'small' }, step.actions[0]?.parameters?.concurrent ? ` at most ${step.actions[0].parameters.concurrent} at a time` : ' in parallel')),
           h('ul', { class: 'steps' }, step.actions.map((action) => move(plan, action)))))),
         beforeAndAfter(plan, view),
         body.refused.length > 0 && card('Refused migrations', refusals(body.refused))),

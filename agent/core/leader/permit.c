@@ -16,6 +16,8 @@
 #define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
 
 #define STARTS_PER_HOST 4
+/* Longer than the time from a permit to the migration's first data, also on busy hosts. */
+#define PREPARATION_MS 3000
 
 enum place leader_find_vm(const struct drive *v, const char **ret_host)
 {
@@ -130,7 +132,15 @@ static bool hosts_reachable(const struct drive *v)
  */
 struct places {
     unsigned total, out, in;
+    unsigned ending; /* those of `out` that will end before another migration is prepared */
 };
+
+static bool is_ending(const Skein__Progress *p)
+{
+    return p != NULL && p->remaining_mib < p->total_mib &&
+           (double)p->elapsed_ms * (double)p->remaining_mib <=
+               PREPARATION_MS * (double)(p->total_mib - p->remaining_mib);
+}
 
 static struct places count_places(const struct drive *v)
 {
@@ -145,7 +155,10 @@ static struct places count_places(const struct drive *v)
             if (!plan_item_live(item) || item->move->type != PLAN_MIGRATE)
                 continue;
             n.total++;
-            n.out += strcmp(item->move->from, m->from) == 0;
+            if (strcmp(item->move->from, m->from) == 0) {
+                n.out++;
+                n.ending += is_ending(leader_progress_of(v->d, plans[i]->body->id, item->move->id));
+            }
             n.in += strcmp(item->move->to, m->to) == 0 && !leader_shares_shaper(item->move, m);
         }
     for (size_t i = 0; i < v->d->n_proposals; i++) {
@@ -250,6 +263,9 @@ static bool has_room(const struct drive *v)
     if (!drain_has_room(v) || !leader_link_has_room(v))
         return false;
     const struct migration_choice *how = &v->i->move->how;
+    if (how->concurrent > 0 &&
+        (n.total >= how->concurrent || n.out - n.ending >= MIGRATION_COPYING(how->concurrent)))
+        return false;
     unsigned outflow = concurrency_limit(c, c->limit_outflow, how);
     return n.total < concurrency_limit(c, c->limit_total, how) && n.out < outflow &&
            n.in + arrivals_by_hand(v) < concurrency_limit(c, c->limit_inflow, how) &&

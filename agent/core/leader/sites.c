@@ -140,6 +140,7 @@ int leader_check_link(const struct drive *v, struct err *err)
 /* ---- drains ---- */
 
 #define WAVE_CHECK_MS 1000
+#define WAVE_WATCH_MS 200 /* while a wave runs, because the link idles from its end on */
 
 json_t *leader_next_site_drain(struct leader *d, const struct step *s, const struct view *view,
                                const struct state *state)
@@ -157,8 +158,10 @@ json_t *leader_next_site_drain(struct leader *d, const struct step *s, const str
         at = json_object_iter_next(drains, at);
     json_t *drain = json_object_iter_value(at);
     struct err err;
-    if (sites_vms_left(drain, view, state, d->conf) == 0 ||
-        sites_verify_waves(drain, state, view, s->now.wall, &err) < 0)
+    int rc = sites_verify_waves(drain, state, view, s->now.wall, &err);
+    if (rc == -ERR_UNAVAILABLE)
+        r->wave_at = s->now.mono + WAVE_WATCH_MS;
+    if (rc < 0 || sites_vms_left(drain, view, state, d->conf) == 0)
         return NULL;
     json_object_set_new(drain, "refusals",
                         site_refusals(state_settings(state), view, text_at(drain, "site"),

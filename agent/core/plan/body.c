@@ -337,7 +337,10 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
     if (check_restarts(b, err) < 0)
         return -(int)err->code;
     /* Not strict: voters of all versions must accept the same bodies. */
-    const json_t *reserve = json_object_get(json_object_get(json, "predicted"), "n_plus");
+    const json_t *predicted = json_object_get(json, "predicted");
+    const json_t *reserve = json_object_get(predicted, "n_plus");
+    b->makespan_ms =
+        MIN(MAX(json_integer_value(json_object_get(predicted, "makespan_ms")), 0), MS_MAX);
     b->n_plus = MIN(MAX(json_integer_value(json_object_get(reserve, "kept")), 0), N_PLUS_MAX);
     b->n_plus_asked =
         MIN(MAX(json_integer_value(json_object_get(reserve, "asked")), 0), N_PLUS_MAX);

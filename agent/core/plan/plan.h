@@ -67,6 +67,7 @@ struct plan_body {
     unsigned n_steps;
     struct plan_ask *asks; /* one of each approvers */
     size_t n_asks;
+    msec makespan_ms;     /* the predicted duration; 0: none */
     int64_t n_plus;       /* host failures that the fleet survives after each step, as planned */
     int64_t n_plus_asked; /* and those that the policy asked for */
     bool urgent;          /* it relieves a host that its policy calls urgent */

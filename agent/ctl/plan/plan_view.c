@@ -214,8 +214,13 @@ static void view_steps(FILE *to, const json_t *doc, bool full)
     bool begun = json_array_size(json_object_get(doc, "results")) > 0;
     JSON_EACH_AT (i, step, json_at(doc, "body.steps")) {
         struct table *t = table_new(move_columns, ARRAY_SIZE(move_columns), begun);
-        fprintf(to, "step %zu\n", i + 1);
-        JSON_EACH (action, json_object_get(step, "actions"))
+        const json_t *actions = json_object_get(step, "actions");
+        long long concurrent = number_at(json_array_get(actions, 0), "parameters.concurrent");
+        fprintf(to, "step %zu", i + 1);
+        if (concurrent > 0)
+            fprintf(to, " (at most %lld migrations at a time)", concurrent);
+        fputc('\n', to);
+        JSON_EACH (action, actions)
             add_action(t, doc, action, full);
         table_print(t, to);
     }

@@ -50,9 +50,11 @@ bool migrate_is_postcopy(enum migrate_mode mode); /* it may be switched to post-
 #define MIGRATION_PAUSE_MAX_MS 2000000 /* QEMU allows no longer one (MAX_MIGRATE_DOWNTIME) */
 #define MIGRATION_DEADLINE_MAX_S (7 * 86400)
 #define MIGRATION_ZSTD_LEVEL_MAX 20 /* QEMU's upper limit */
-/* The most migrations that a drain runs at once if no limit is configured. The time between two
- * steps is then spread over enough migrations, and each one keeps a useful share of the link. */
+/* The most migrations that a drain runs at once if no limit is configured. */
 #define MIGRATION_CONCURRENT_MAX 8
+/* So many of these copy from one host. The other places are for migrations that are about to end,
+ * so that their successors are prepared while the link is still busy. */
+#define MIGRATION_COPYING(concurrent) ((concurrent) > 4 ? (concurrent) / 2 : 2)
 #define MIGRATION_DISKS_SIZE 128
 #define MIGRATION_POOL_SIZE 128
 #define MIGRATION_ANSWERS_SIZE 256
@@ -79,8 +81,8 @@ struct migration_choice {
     bool between_sites;
     uint32_t link_mbps; /* the budget of the link between the sites; 0: none. Set by the planner. */
     uint32_t zstd_level; /* compresses the memory on each multifd connection; 0: no zstd */
-    /* The number of migrations in this action's step, if that exceeds the default limits; otherwise
-     * 0. Set by the planner. */
+    /* In a rolling step, which exceeds the default limits: the most migrations that run at once.
+     * Otherwise 0. Set by the planner. */
     uint32_t concurrent;
 };
 

@@ -240,17 +240,29 @@ static uint32_t lower(uint32_t a, uint32_t b)
     return a == 0 || b == 0 ? MAX(a, b) : MIN(a, b);
 }
 
-/* libvirt offers zstd since 9.4. QEMU 9 can lose zero pages with it (fixed by commit cdc3970f8597).
- */
+/* libvirt offers zstd since 9.4. With zstd, QEMU 9 does not send a packet that has only zero pages,
+ * which corrupts the memory (fixed by QEMU's commit cdc3970f8597). */
 static bool host_supports_zstd(const struct model_host *h)
 {
     return h->libvirt != NULL && strverscmp(h->libvirt, "9.4") >= 0 && h->qemu != NULL &&
            !starts_with(h->qemu, "9.");
 }
 
-bool predict_supports_zstd(const struct model *m, int from, int to)
+/* A VM keeps its QEMU when the host is upgraded. Older machine types send zero pages in another
+ * way (hw_compat_8_2), and QEMU 9 cannot run newer ones. */
+static bool has_machine_of_qemu_9(const struct model_vm *vm)
 {
-    return host_supports_zstd(&m->hosts[from]) && host_supports_zstd(&m->hosts[to]);
+    static const char *const marks[] = {"-9.", "-rhel9.6", "-rhel10.0", "-oracular", "-plucky"};
+    for (size_t i = 0; vm->machine != NULL && i < ARRAY_SIZE(marks); i++)
+        if (strstr(vm->machine, marks[i]) != NULL)
+            return true;
+    return false;
+}
+
+bool predict_supports_zstd(const struct model *m, const struct model_vm *vm, int from, int to)
+{
+    return host_supports_zstd(&m->hosts[from]) && host_supports_zstd(&m->hosts[to]) &&
+           !has_machine_of_qemu_9(vm);
 }
 
 static bool read_own_way(const struct model_vm *vm, struct migration_choice *ret)
@@ -274,7 +286,7 @@ static bool take_own_way(const struct model_vm *vm, struct route r, struct migra
                                     (vm->postcopy_allowed != TRI_YES ||
                                      how->storage != MIGRATE_STORAGE_NONE || how->between_sites)))
         return false;
-    if (!predict_supports_zstd(r.m, r.from, r.to))
+    if (!predict_supports_zstd(r.m, vm, r.from, r.to))
         own.zstd_level = 0;
     own.storage = how->storage;
     own.between_sites = how->between_sites;
@@ -404,21 +416,49 @@ static int64_t data_kib(const struct model *m, const struct planner_action *a)
     return sat_add(guest_of(vm, 0).memory_kib, sat_mul(disks, 1024));
 }
 
-void predict_again(const struct model *m, const struct planner_action *step, int n,
-                   struct planner_action *a)
+static struct route route_in_step(const struct model *m, const struct planner_action *step, int n,
+                                  const struct planner_action *a)
 {
     struct route r = {m, a->from, a->to, 0, 0};
     for (const struct planner_action *other = step; other < step + n; other++) {
         if (other->type != PLAN_MIGRATE)
             continue;
-        /* The VMs of a wide step differ in size, and a smaller one leaves the link earlier. */
+        /* The VMs of a rolling step differ in size, and a smaller one leaves the link earlier. */
         milli weight = 1000;
         if (a->how.concurrent > 0)
             weight = MIN(sat_mul(data_kib(m, other), 1000) / data_kib(m, a), weight);
         r.out += other->from == a->from ? weight : 0;
         r.in += other->to == a->to ? weight : 0;
     }
+    milli copying = (milli)MIGRATION_COPYING(a->how.concurrent) * 1000;
+    if (a->how.concurrent > 0 && r.out > copying) {
+        r.in = MIN(MAX(r.in * copying / r.out, (milli)1000), (milli)a->how.concurrent * 1000);
+        r.out = copying;
+    }
+    return r;
+}
+
+void predict_again(const struct model *m, const struct planner_action *step, int n,
+                   struct planner_action *a)
+{
+    const struct route r = route_in_step(m, step, n, a);
     estimate(&m->vms[a->vm], r, capped(share_kib_s(r), &a->how), &a->how, &a->estimate);
+}
+
+/* A rolling step lasts until its busiest source has sent everything, or until all migrations have
+ * had their turn in one of the step's places. */
+static int64_t rolling_ms(const struct model *m, const struct planner_action *step, int n)
+{
+    _cleanup_(freep) int64_t *sending = xcalloc((size_t)m->n_hosts + 1, sizeof *sending);
+    int64_t longest = 0, sum = 0;
+    for (const struct planner_action *a = step; a < step + n; a++) {
+        int64_t setup = setup_ms(m, a->from, a->to);
+        int64_t alone = sat_mul(a->estimate.ms - setup, 1000) / route_in_step(m, step, n, a).out;
+        sending[a->from] = sat_add(sending[a->from], alone);
+        longest = MAX(longest, sat_add(sending[a->from], setup));
+        sum = sat_add(sum, a->estimate.ms);
+    }
+    return MAX(longest, sum / step->how.concurrent);
 }
 
 /* The time until the link is free for the next action. */
@@ -432,9 +472,11 @@ static int64_t link_turn_ms(const struct model *m, const struct planner_action *
     return MAX(a->estimate.ms - site_setup_ms(round_trip), whole / 2); /* two overlap at most */
 }
 
-int64_t predict_links_ms(const struct model *m, const struct planner_action *step, int n)
+int64_t predict_step_ms(const struct model *m, const struct planner_action *step, int n)
 {
-    int64_t longest = 0;
+    int64_t longest = step->how.concurrent > 0 ? rolling_ms(m, step, n) : 0;
+    for (int i = 0; i < n; i++)
+        longest = MAX(longest, step[i].estimate.ms);
     for (const struct model_link *link = m->links; link < m->links + m->n_links; link++) {
         _cleanup_(freep) bool *is_followed = xcalloc((size_t)m->n_hosts + 1, sizeof(bool));
         int64_t sum = 0;

@@ -24,13 +24,14 @@ void predict_again(const struct model *m, const struct planner_action *step, int
 /* The same, with so many migrations on each of its links. */
 void predict_shared(const struct model *m, int64_t sharing, struct planner_action *a);
 
-bool predict_supports_zstd(const struct model *m, int from, int to);
+bool predict_supports_zstd(const struct model *m, const struct model_vm *vm, int from, int to);
 bool predict_has_own_way(const struct model_vm *vm); /* in its tag (model/way.h) */
 /* False if the action's bandwidth limit is only the assumed speed of a link. */
 bool predict_knows_link(const struct model *m, const struct planner_action *a);
 
-/* How long the migrations of one step occupy the links with a budget, on which they take turns. */
-int64_t predict_links_ms(const struct model *m, const struct planner_action *step, int n);
+/* The duration of a step of n > 0 migrations. They take turns in a rolling step, and on a link with
+ * a budget. */
+int64_t predict_step_ms(const struct model *m, const struct planner_action *step, int n);
 
 /* With so many migrations on its links, would it end without slowing the guest down? */
 bool predict_converges(const struct model *m, const struct planner_action *a, int64_t sharing);

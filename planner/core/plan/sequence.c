@@ -40,8 +40,10 @@ static void apply_step(struct worker *w)
 {
     struct sequence *q = w->out;
     q->elapsed_ms = sat_add(q->elapsed_ms, step_duration(&w->step));
-    for (size_t i = 0; i < w->step.n_moves; i++)
+    for (size_t i = 0; i < w->step.n_moves; i++) {
         state_move(w->s, w->step.moves[i].vm, w->step.moves[i].to);
+        q->moves[(size_t)q->n_moves - 1 - i].is_rolling = w->step.is_rolling;
+    }
     state_ratchet(w->s);
     q->n_steps++;
     step_clear(&w->step, q->elapsed_ms);
@@ -68,11 +70,15 @@ static bool at_target(const struct worker *w, int b)
 
 static void fill_step(struct worker *w)
 {
-    int64_t most = MAX(w->limits->total, tuning_concurrency(w->l->p));
+    int64_t most = w->limits->total, concurrency = tuning_concurrency(w->l->p);
+    if (concurrency > 0)
+        most = MAX(most, (int64_t)TUNING_STEP_MAX);
     for (int i = 0; i < w->n_pending && w->step.total - w->step.turns < most; i++) {
         int b = w->pending[i], to = w->target[block_members(w->l, b)[0]];
         if (step_can_go(&w->step, b, to))
             add_block(w, b, to, false);
+        else /* a more urgent block must not wait for a long step */
+            most = MAX(w->limits->total, concurrency);
     }
 }
 

@@ -11,7 +11,8 @@
 
 struct sequence_move {
     int vm, from, to, step;
-    bool parking; /* a stop on the way */
+    bool is_rolling; /* its step exceeds the limits, and the migrations take turns */
+    bool parking;    /* a stop on the way */
 };
 
 struct left_out {

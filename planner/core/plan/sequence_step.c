@@ -47,7 +47,7 @@ void step_clear(struct step *t, msec begins_ms)
         t->set_use[t->sets[i]] = 0;
     t->n_hosts = t->n_sets = t->total = t->turns = 0;
     t->n_moves = t->n_entered = 0;
-    t->alone = t->is_wide = false;
+    t->alone = t->is_rolling = false;
     t->begins_ms = begins_ms;
 }
 
@@ -77,31 +77,30 @@ static bool within_limits(const struct step *t, int from, int to)
            t->outflow[from] < k->outflow_per_host;
 }
 
-static bool may_share(const struct step *t, struct step_move m, int from, int to, int more,
-                      bool is_extra)
+/* Does the move allow `more` VMs from `from` to `to` beside it? */
+static bool may_share(const struct step *t, struct step_move m, int from, int to, int more)
 {
+    if (t->is_rolling || !within_limits(t, from, to))
+        return tuning_may_roll(t->l->p, m.vm, m.from, m.to);
     int out = t->vms_out[m.from] + (m.from == from ? more : 0);
     int in = t->vms_in[m.to] + (m.to == to ? more : 0);
-    return tuning_may_share(t->l->p, m.vm, m.from, m.to, MAX(out, in), is_extra);
+    return (m.from != from && m.to != to) ||
+           tuning_may_share(t->l->p, m.vm, m.from, m.to, MAX(out, in));
 }
 
-/* Without configured limits, a drain's predictions decide how many migrations share a step. */
+/* Without configured limits, a drain's predictions decide which migrations share a step. */
 static bool allows_one_more(const struct step *t, int b, int from, int to)
 {
-    int64_t most = tuning_concurrency(t->l->p);
     int size = block_size(t->l, b);
-    bool is_extra = !within_limits(t, from, to);
-    if (most == 0 || t->n_moves == 0)
-        return !is_extra;
-    if ((is_extra || t->is_wide) && (int64_t)t->n_moves + size > most)
+    if (tuning_concurrency(t->l->p) == 0 || t->n_moves == 0)
+        return within_limits(t, from, to);
+    if (t->is_rolling && t->n_moves >= TUNING_STEP_MAX)
         return false;
     for (int i = 0; i < size; i++)
-        if (!may_share(t, (struct step_move){block_members(t->l, b)[i], from, to}, from, to, size,
-                       is_extra))
+        if (!may_share(t, (struct step_move){block_members(t->l, b)[i], from, to}, from, to, size))
             return false;
-    for (size_t i = 0; i < t->n_moves; i++)
-        if ((is_extra || t->moves[i].from == from || t->moves[i].to == to) &&
-            !may_share(t, t->moves[i], from, to, size, is_extra))
+    for (size_t i = 0; i < t->n_moves && !t->is_rolling; i++)
+        if (!may_share(t, t->moves[i], from, to, size))
             return false;
     return true;
 }
@@ -335,7 +334,7 @@ static bool all_in_time(const struct step *t, int b, int to)
 bool step_can_go(struct step *t, int b, int to)
 {
     int from = t->s->at[block_members(t->l, b)[0]];
-    bool has_place = (takes_turns(t, from, to) && !t->is_wide) ||
+    bool has_place = (takes_turns(t, from, to) && !t->is_rolling) ||
                      (link_is_free(t, from, to) && allows_one_more(t, b, from, to));
     if (t->alone || !has_place || !has_room(t, b, to))
         return false;
@@ -379,7 +378,7 @@ void step_add(struct step *t, int b, int to)
     const struct instance *in = t->s->in;
     size_t n = (size_t)in->n_resources;
     int from = t->s->at[block_members(t->l, b)[0]], size = block_size(t->l, b);
-    t->is_wide = t->is_wide || (!within_limits(t, from, to) && !takes_turns(t, from, to));
+    t->is_rolling = t->is_rolling || (!within_limits(t, from, to) && !takes_turns(t, from, to));
     touch_host(t, from);
     t->outflow[from]++;
     touch_host(t, to);

@@ -32,8 +32,8 @@ struct step {
     int n_sets;
     struct step_entry *entered; /* domains that a set's VMs come to */
     size_t n_entered, cap_entered;
-    bool alone;   /* a move that touches a host kept for some VMs: it goes by itself */
-    bool is_wide; /* it exceeds the model's limits */
+    bool alone;      /* a move that touches a host kept for some VMs: it goes by itself */
+    bool is_rolling; /* it exceeds the model's limits, so its migrations take turns */
 };
 
 void step_init(struct step *t, struct lower *l, struct state *s, msec deadline_ms);

@@ -4,8 +4,8 @@
 #include "planner/core/plan/predict.h"
 #include "proto/base/util.h"
 
-/* The link idles for one or two seconds between steps, which a longer step hardly notices. */
-#define WIDE_STEP_MAX_MS 60000
+/* Longer migrations gain nothing from a higher concurrency, and each would have less bandwidth. */
+#define SHORT_MIGRATION_MS 60000
 /* A link that is neither configured nor measured may be this many times slower than assumed. */
 #define GUESSED_LINK_MARGIN 5
 /* A setting that costs CPU time must shorten the predicted time to this share. */
@@ -33,7 +33,7 @@ static struct planner_action predict_sharing(const struct planner_problem *p, in
     predict_move(m, vm, from, to, copy_rule_allows(p, vm), sharing, sharing, &plain.how,
                  &plain.estimate);
     plain.how.mode = MIGRATE_PRECOPY; /* sharing must not be the cause of post-copy */
-    if (!predict_supports_zstd(m, from, to) || predict_has_own_way(&m->vms[vm]))
+    if (!predict_supports_zstd(m, &m->vms[vm], from, to) || predict_has_own_way(&m->vms[vm]))
         return plain;
     struct planner_action compressed = plain;
     compressed.how.zstd_level = 1;
@@ -41,41 +41,51 @@ static struct planner_action predict_sharing(const struct planner_problem *p, in
     return compressed.estimate.ms < plain.estimate.ms ? compressed : plain;
 }
 
-bool tuning_may_share(const struct planner_problem *p, int vm, int from, int to, int64_t sharing,
-                      bool is_extra)
+/* Without a prediction of convergence, only the limits decide. */
+static bool is_predictable(const struct model *m, int vm, int from, int to)
 {
-    const struct model *m = p->model;
-    /* Without a prediction of convergence, only the limits decide. */
-    if (m->hosts[from].site != m->hosts[to].site || m->vms[vm].carried ||
-        m->vms[vm].dirty_mib_s == QUANTITY_UNKNOWN)
-        return !is_extra;
-    const struct planner_action shared = predict_sharing(p, vm, from, to, sharing);
-    if (is_extra && shared.estimate.ms > WIDE_STEP_MAX_MS)
-        return false;
-    const struct planner_action alone = predict_sharing(p, vm, from, to, 1);
-    if (!is_extra)
-        return predict_converges(m, &shared, sharing) || !predict_converges(m, &alone, 1);
-    bool is_guess = !predict_knows_link(m, &shared) && m->hosts[from].measured_out_mbps <= 0;
-    return predict_converges(m, &shared, sharing * (is_guess ? GUESSED_LINK_MARGIN : 1)) &&
-           shared.estimate.ms <= sat_mul(alone.estimate.ms, sharing);
+    return m->hosts[from].site == m->hosts[to].site && !m->vms[vm].carried &&
+           m->vms[vm].dirty_mib_s != QUANTITY_UNKNOWN;
 }
 
-/* Migrations between sites take turns on their link, so they never make a step wide. */
-static bool exceeds_limits(const struct model *m, const struct planner_action *step, int n)
+bool tuning_may_share(const struct planner_problem *p, int vm, int from, int to, int64_t sharing)
 {
+    if (!is_predictable(p->model, vm, from, to))
+        return true;
+    const struct planner_action shared = predict_sharing(p, vm, from, to, sharing);
+    const struct planner_action alone = predict_sharing(p, vm, from, to, 1);
+    return predict_converges(p->model, &shared, sharing) || !predict_converges(p->model, &alone, 1);
+}
+
+static bool converges_among(const struct planner_problem *p, int vm, int from, int to,
+                            int64_t sharing)
+{
+    const struct model *m = p->model;
+    const struct planner_action shared = predict_sharing(p, vm, from, to, sharing);
+    bool is_guess = !predict_knows_link(m, &shared) && m->hosts[from].measured_out_mbps <= 0;
+    return predict_converges(m, &shared, sharing * (is_guess ? GUESSED_LINK_MARGIN : 1));
+}
+
+/* A rolling step runs at least limits.total migrations in the cluster, as an ordinary step may. */
+bool tuning_may_roll(const struct planner_problem *p, int vm, int from, int to)
+{
+    int64_t lowest = p->model->limits.total;
+    return lowest <= tuning_concurrency(p) && lowest > MIGRATION_COPYING(lowest) &&
+           is_predictable(p->model, vm, from, to) && converges_among(p, vm, from, to, lowest);
+}
+
+/* Of a rolling step: the highest concurrency if its migrations are short and all converge. */
+static int64_t choose_concurrency(const struct planner_problem *p,
+                                  const struct planner_action *step, int n)
+{
+    int64_t most = tuning_concurrency(p), sum_ms = 0;
     for (const struct planner_action *a = step; a < step + n; a++) {
-        int64_t out = 0, in = 0;
-        if (a->how.between_sites)
-            continue;
-        for (int i = 0; i < n; i++) {
-            out += step[i].from == a->from;
-            in += step[i].to == a->to;
-        }
-        if (out > m->limits.outflow_per_host || in > m->limits.inflow_per_host ||
-            n > m->limits.total)
-            return true;
+        if (!converges_among(p, a->vm, a->from, a->to, MIN(most, (int64_t)n)))
+            return p->model->limits.total;
+        sum_ms = sat_add(
+            sum_ms, predict_sharing(p, a->vm, a->from, a->to, MIGRATION_COPYING(most)).estimate.ms);
     }
-    return false;
+    return sum_ms / n <= SHORT_MIGRATION_MS ? most : p->model->limits.total;
 }
 
 /* ---- compression ---- */
@@ -119,7 +129,7 @@ static void choose_compression(const struct planner_problem *p, const struct pla
     if (p->how != NULL || a->how.mode != MIGRATE_PRECOPY || a->how.between_sites ||
         m->vms[a->vm].carried || predict_has_own_way(&m->vms[a->vm]))
         return;
-    if (predict_supports_zstd(m, a->from, a->to))
+    if (predict_supports_zstd(m, &m->vms[a->vm], a->from, a->to))
         choose_zstd(p, step, n, a);
     else if (p->mode == PLANNER_DRAIN && a->how.bandwidth_mib_s <= XBZRLE_MAX_MIB_S)
         a->how.xbzrle = resends_pages(m, a);
@@ -127,14 +137,14 @@ static void choose_compression(const struct planner_problem *p, const struct pla
 
 /* ---- a step ---- */
 
-void tuning_choose(const struct planner_problem *p, struct planner_action *step, int n)
+void tuning_choose(const struct planner_problem *p, struct planner_action *step, int n,
+                   bool is_rolling)
 {
     const struct model *m = p->model;
     bool is_automatic = tuning_concurrency(p) > 0;
-    bool is_wide = n <= tuning_concurrency(p) && exceeds_limits(m, step, n);
+    uint32_t concurrent = is_rolling ? (uint32_t)choose_concurrency(p, step, n) : 0;
     for (struct planner_action *a = step; a < step + n; a++) {
-        if (is_wide)
-            a->how.concurrent = (uint32_t)n;
+        a->how.concurrent = concurrent;
         /* A link whose speed is only assumed does not limit a drain. */
         if (is_automatic && !predict_knows_link(m, a) && !predict_has_own_way(&m->vms[a->vm]))
             a->how.bandwidth_mib_s = 0;

@@ -307,6 +307,9 @@ static int ask_migration(struct evaluation *e)
         msec was = 0, is = 0;
         while (end < r->n_actions && r->actions[end].step == r->actions[first].step)
             end++;
+        bool is_rolling = r->actions[first].how.concurrent > 0;
+        if (is_rolling)
+            was = predict_step_ms(e->model, &r->actions[first], end - first);
         for (struct planner_action *a = &r->actions[first]; a < &r->actions[end]; a++) {
             if (!is_move(a))
                 continue;
@@ -320,6 +323,8 @@ static int ask_migration(struct evaluation *e)
                 is = MAX(is, a->estimate.ms);
             }
         }
+        if (is_rolling)
+            is = predict_step_ms(e->model, &r->actions[first], end - first);
         begins = sat_add(begins, is);
         r->makespan_ms = sat_add(r->makespan_ms, is - was);
     }

@@ -37,7 +37,7 @@ before=$(memory_digest g1)
 skein_on hv2 drain hv1 $(as operator) >/dev/null
 wait_until 20 plan_waits hv2
 plan=$(cat "$WORK/plan")
-check "the four guests move in one step" shown '[.body.steps[].actions[].parameters.concurrent] == [4, 4, 4, 4]'
+check "the four guests move in one step" shown '[.body.steps[].actions[].parameters.concurrent] == [8, 8, 8, 8]'
 check "the plan shows the compression" prints "compresses memory with zstd" skein_on hv2 plan show "$plan"
 skein_on hv2 plan approve "$plan" --yes $(as approver) >/dev/null
 check "the drain succeeds" wait_until 60 plan_is "$plan" SUCCEEDED hv2

@@ -61,7 +61,7 @@ static bool exceeds_limit(const json_t *doc, const json_t *body)
 }
 
 struct outcome {
-    int steps;
+    int steps, first_vm;
     msec ms;
     struct migration_choice how; /* of the first action */
     bool needs_concurrency;      /* the checker refuses the plan without limits.drain_concurrency */
@@ -91,7 +91,7 @@ static struct outcome plan(const json_t *doc, enum planner_mode mode)
     assert_ok(plan_body_new(m, r, &origin, &body, &err), &err);
     assert_false(exceeds_limit(doc, body));
     json_object_del(strict, "limits");
-    return (struct outcome){r->n_steps, r->makespan_ms, r->actions[0].how,
+    return (struct outcome){r->n_steps, r->actions[0].vm, r->makespan_ms, r->actions[0].how,
                             exceeds_limit(strict, body)};
 }
 
@@ -104,7 +104,8 @@ static void small_vms_move_together_unless_limits_are_configured(void **state _u
 {
     _cleanup_json_ json_t *doc = fleet(16);
     struct outcome wide = drain(doc);
-    assert_int_equal(wide.steps, 2);
+    assert_int_equal(wide.steps, 1);
+    assert_in_range(wide.ms, 38500, 39500); /* 4,096 MiB at 107 MiB/s, and one setup */
     assert_int_equal(wide.how.concurrent, 8);
     assert_true(wide.needs_concurrency);
     json_object_del(doc, "limits");
@@ -113,11 +114,38 @@ static void small_vms_move_together_unless_limits_are_configured(void **state _u
     assert_int_equal(limited.how.concurrent, 0);
 }
 
-static void large_vms_keep_the_default_limits(void **state _unused_)
+static void large_vms_take_turns_in_fewer_places(void **state _unused_)
 {
-    _cleanup_json_ json_t *doc = fleet(4);
+    _cleanup_json_ json_t *doc = fleet(6);
     update_all(doc, "vms", "{'memory_mib':8192}");
-    assert_false(drain(doc).needs_concurrency);
+    struct outcome large = drain(doc);
+    assert_int_equal(large.steps, 1);
+    assert_int_equal(large.how.concurrent, 5);
+    assert_in_range(large.ms, 458000, 461000); /* 49,152 MiB at 107 MiB/s */
+}
+
+static void a_rolling_step_starts_with_the_highest_priority(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(12);
+    json_object_update_new(json_array_get(json_object_get(doc, "vms"), 9),
+                           parse("{'priority':90}"));
+    assert_int_equal(drain(doc).first_vm, 9);
+}
+
+static void a_rolling_step_has_a_bounded_size(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(130);
+    update_all(doc, "hosts", "{'cpu':{'cores':256,'used_cores':20}}");
+    assert_int_equal(drain(doc).steps, 2);
+}
+
+static void a_low_concurrency_keeps_the_ordinary_steps(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(6);
+    json_object_set_new(doc, "limits", parse("{'total':2,'drain_concurrency':2}"));
+    assert_int_equal(drain(doc).how.concurrent, 0);
+    json_object_set_new(doc, "limits", parse("{'total':3,'drain_concurrency':3}"));
+    assert_int_equal(drain(doc).how.concurrent, 3);
 }
 
 static void a_vm_that_needs_the_whole_link_moves_alone(void **state _unused_)
@@ -140,7 +168,7 @@ static void a_guessed_link_is_shared_only_by_quiet_vms(void **state _unused_)
     assert_int_equal(drain(doc).steps, 1);
 }
 
-static void a_wide_step_lasts_as_long_as_its_data_needs(void **state _unused_)
+static void a_rolling_step_lasts_as_long_as_its_data_needs(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(8);
     json_object_update_new(json_array_get(json_object_get(doc, "vms"), 0),
@@ -168,6 +196,11 @@ static void zstd_needs_both_hosts_and_a_safe_qemu(void **state _unused_)
     struct outcome compressed = drain(doc);
     assert_true(compressed.how.zstd_level > 0 && compressed.how.parallel > 1);
     assert_true(compressed.ms < plain.ms / 2);
+    update_all(doc, "hosts", "{'machines':['pc-q35-9.2','pc-q35-10.0']}");
+    update_all(doc, "vms", "{'machine':'pc-q35-9.2'}"); /* it may still run in QEMU 9 */
+    assert_int_equal(drain(doc).how.zstd_level, 0);
+    update_all(doc, "vms", "{'machine':'pc-q35-10.0'}");
+    assert_true(drain(doc).how.zstd_level > 0);
     json_t *source = json_array_get(json_object_get(doc, "hosts"), 0);
     json_object_update_new(source, parse("{'libvirt':'9.3.0'}"));
     assert_int_equal(drain(doc).how.zstd_level, 0);
@@ -209,10 +242,13 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(small_vms_move_together_unless_limits_are_configured),
-        cmocka_unit_test(large_vms_keep_the_default_limits),
+        cmocka_unit_test(large_vms_take_turns_in_fewer_places),
+        cmocka_unit_test(a_rolling_step_starts_with_the_highest_priority),
+        cmocka_unit_test(a_rolling_step_has_a_bounded_size),
+        cmocka_unit_test(a_low_concurrency_keeps_the_ordinary_steps),
         cmocka_unit_test(a_vm_that_needs_the_whole_link_moves_alone),
         cmocka_unit_test(a_guessed_link_is_shared_only_by_quiet_vms),
-        cmocka_unit_test(a_wide_step_lasts_as_long_as_its_data_needs),
+        cmocka_unit_test(a_rolling_step_lasts_as_long_as_its_data_needs),
         cmocka_unit_test(an_assumed_link_speed_is_no_limit),
         cmocka_unit_test(zstd_needs_both_hosts_and_a_safe_qemu),
         cmocka_unit_test(zstd_is_used_only_if_it_is_faster),

@@ -18,6 +18,63 @@ static void limits_hold_and_steps_are_barriers(void **state)
     assert_string_equal(newest(&w)->reason, "4 of 4 moved");
 }
 
+static char *worker_wants_rolling(struct world *w, const struct evaluation *e, size_t *ret_len,
+                                  const char **ret_nothing)
+{
+    _cleanup_(freep) char *text = worker_wants(w, e, ret_len, ret_nothing);
+    if (text == NULL)
+        return NULL;
+    _cleanup_json_ json_t *body = json_loadb(text, *ret_len, 0, NULL);
+    json_t *actions = json_object_get(json_array_get(json_object_get(body, "steps"), 0), "actions");
+    for (size_t i = 0; i < json_array_size(actions); i++)
+        json_object_set_new(json_object_get(json_array_get(actions, i), "parameters"), "concurrent",
+                            json_integer(3));
+    char *rolling = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
+    *ret_len = strlen(rolling);
+    return rolling;
+}
+
+/* Reports the progress of every started migration after 10 s, and lets none of them end. */
+static void keep_copying(struct world *w, uint64_t remaining_percent)
+{
+    for (int tick = 0; tick < 20; tick++) {
+        for (struct journal *j = w->journals; j < w->journals + w->n_journals; j++) {
+            Skein__Progress p = SKEIN__PROGRESS__INIT;
+            p.plan = j->plan;
+            p.action = j->action;
+            p.has_total_mib = p.has_remaining_mib = p.has_elapsed_ms = 1;
+            p.total_mib = 100;
+            p.remaining_mib = remaining_percent;
+            p.elapsed_ms = 10000;
+            j->ends = w->now + 2000;
+            WITH_STEP(w, 0, leader_progress(me->d, s, me->st, "hv1", &p));
+        }
+        world_tick(w);
+    }
+}
+
+static void a_rolling_step_prepares_a_migration_while_another_ends(void **state _unused_)
+{
+    WITH_WORLD(10);
+    const struct test_move four[] = {
+        {0, 0, "hv1", "hv3"}, {0, 1, "hv1", "hv4"}, {0, 2, "hv1", "hv3"}, {0, 4, "hv1", "hv4"}};
+    for (int v = 0; v < VOTERS; v++) {
+        struct node_conf *conf = &w.voters[v].conf;
+        conf->limit_total = conf->limit_inflow = conf->limit_outflow = 8;
+    }
+    w.vm_at[1] = 0;
+    w.worker = worker_wants_rolling;
+    want(&w, 1, four, 4);
+    run_until(&w, S(PENDING_APPROVAL), 10000);
+    approve(&w);
+    keep_copying(&w, 50);
+    assert_int_equal(w.starts, 2);
+    keep_copying(&w, 10);
+    assert_int_equal(w.starts, 3);
+    run_until(&w, S(SUCCEEDED), MINUTE);
+    assert_int_equal(w.starts, 4);
+}
+
 /* The link into a host is shared with those who move VMs by virsh. */
 static void what_comes_by_hand_takes_a_place(void **state)
 {
@@ -639,6 +696,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(limits_hold_and_steps_are_barriers),
+        cmocka_unit_test(a_rolling_step_prepares_a_migration_while_another_ends),
         cmocka_unit_test(what_comes_by_hand_takes_a_place),
         cmocka_unit_test(what_leaves_by_hand_takes_a_place),
         cmocka_unit_test(a_busy_manager_is_waited_for),
