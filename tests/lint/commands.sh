@@ -13,7 +13,7 @@ PROGRAMS = "skein|skein-agent|virsh|qemu-img|rbd|kubectl|openstack|chmod|chown|c
 COMMAND = re.compile(r"(?<![\w/.-])(?:" + PROGRAMS + r")(?: [a-z][a-z+-]*){0,2}(?: -[\w-]+(?: [A-Z\d]+)?)* (?:\S*[.=/])?%[.\d*]*s")
 QUOTED = re.compile(r"(?:SHELL\(|shell_line\(|shell_addf\([^,]*,|#define \w+)\s*$")
 NOT_COMMANDS = ("\"skein %s", "see skein %s --help", "; skein %s lists", "try: skein %ss", "skein doctor reports", "inet skein",
-                "skein audit checkpoint host=", "\"virsh %s: ")
+                "skein audit checkpoint host=", "\"skein-agent %s\\n", "\"virsh %s: ")
 
 bad = False
 for path in filter(None, sys.stdin.read().split("\0")):

@@ -148,7 +148,7 @@ int fleet_install(const struct ssh *ssh, const struct fleet_options *o, const st
     if (fleet_failures(tasks, n, err) == 0)
         return 0;
     if (o->repository != NULL)
-        return err_wrap(err, "cannot install skein from %s with the key %s", o->repository,
+        return err_wrap(err, "cannot install Skein from %s with the key %s", o->repository,
                         o->repository_key);
     return err_wrap(
         err,

@@ -67,7 +67,7 @@ check "the program has the package's version" desk '[ "$(skein version)" = "skei
 
 refused() { terminal "! skein setup --yes --repository https://apt.example.org/skein --repository-key $1 $HOSTS 2>&1"; }
 check "a private key is refused" prints "only a public key" refused secret.asc
-check "another key installs nothing" prints "cannot install skein from" refused other.asc
+check "another key installs nothing" prints "cannot install Skein from" refused other.asc
 check "and leaves no apt source" on hv1 sh -c '[ -z "$(ls /etc/apt/sources.list.d)" ] && ! dpkg -s skein'
 desk 'sed -i "s/$/\r/" skein.asc' # as saved on Windows
 check "a guest runs on hv1" machines guest hv1 web1
