@@ -322,6 +322,7 @@ function P.objective(c)
         o.goal, o.resource = "relieve", relief(p)
         o.urgent = strained:where(function(h) return is_overloaded(p, h) end)
         table.remove(o.limits, 1) -- memory_target is for packing: a full host is better than one more that is awake
+        o.make_room = #asleep(c) > 0
         o.host_tier = function(host) return host.cpu.util end
         return o
     end

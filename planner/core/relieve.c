@@ -8,11 +8,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "planner/core/solve.h"
+#include "planner/core/room.h"
 #include "planner/core/tiers.h"
+#include "planner/core/wake.h"
 #include "proto/base/util.h"
 
 #define RELIEF_STEPS 400
+/* Hosts that room_make() may examine, for one VM and for one source. */
+#define ROOM_EACH 2000
+#define ROOM_ALL 10000
 
 struct offer {
     int vm; /* the block's first */
@@ -183,6 +187,25 @@ static int64_t placed_load(const struct relief *r)
     return sum;
 }
 
+/* Before a host wakes for a VM that fits nowhere, other VMs make room for it on the hosts that are
+ * awake. Returns the load that leaves in this way. */
+static int64_t place_by_making_room(struct relief *r, int64_t need)
+{
+    struct solve *x = r->x;
+    _cleanup_(freep) bool *takes = xcalloc((size_t)x->l->in.n_hosts + 1, sizeof *takes);
+    int64_t budget = ROOM_ALL, placed = 0;
+    for (int h = 0; h < x->l->in.n_hosts; h++)
+        takes[h] = !x->l->in.closed[h];
+    for (int i = 0; i < x->p->n_sources; i++)
+        takes[x->p->sources[i]] = false;
+    for (struct offer *o = r->offers; o < r->offers + r->n && placed < need; o++)
+        if (o->out && solve_may_move(x, o->vm) && room_make(x, takes, o->vm, ROOM_EACH, &budget)) {
+            o->out = false;
+            placed = sat_add(placed, o->load);
+        }
+    return placed;
+}
+
 /* Room helps only VMs that found none; for the rest of what is missing more VMs have to be free to
  * go. */
 static void advise(const struct relief *r, int64_t missing, const char *unit,
@@ -284,6 +307,8 @@ static void relieve_one(struct solve *x, int source, int64_t need)
         keep_to_limit(&r);
     } while (!place_chosen(&r));
     int64_t placed = placed_load(&r);
+    if (placed < need && wake_is_possible(x->l->m))
+        placed = sat_add(placed, place_by_making_room(&r, need - placed));
     if (placed < need)
         say_missing(&r, need - placed);
     free(r.offers);

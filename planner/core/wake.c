@@ -233,10 +233,10 @@ static void add_wakes(const struct model *m, const bool *wake, bool asked, struc
         r->makespan_ms = sat_add(r->makespan_ms, longest);
 }
 
-/* The relief and the VMs that found no host. What a limit holds back moves in a later plan. */
+/* The VMs that found no host. What a limit holds back moves in a later plan. */
 static int64_t missing(const struct planner_result *r)
 {
-    int64_t n = r->relief_missing;
+    int64_t n = 0;
     for (int i = 0; i < r->n_refusals; i++) {
         const struct planner_refusal *x = &r->refusals[i];
         n += x->vm != MODEL_NONE && x->host == MODEL_NONE &&
@@ -244,6 +244,21 @@ static int64_t missing(const struct planner_result *r)
              x->why.code != FIT_MOVES_PER_HOUR;
     }
     return n;
+}
+
+/* The load that still has to leave the sources. A VM that found no host does not count if other VMs
+ * bring the relief. */
+static int64_t missing_relief(const struct planner_problem *p, const struct planner_result *r)
+{
+    int64_t sum = 0;
+    for (int i = 0; i < p->n_sources && p->host_relief != NULL && p->vm_load != NULL; i++) {
+        int64_t need = p->host_relief[p->sources[i]];
+        for (const struct planner_action *a = r->actions; a < r->actions + r->n_actions; a++)
+            if (a->type == PLAN_MIGRATE && a->from == p->sources[i])
+                need = sat_sub(need, known_or_zero(p->vm_load[a->vm]));
+        sum = sat_add(sum, MAX(need, (int64_t)0));
+    }
+    return sum;
 }
 
 struct waking {
@@ -257,7 +272,7 @@ struct waking {
 /* A drain also lacks the VMs whose moves were left out to keep the reserve. */
 static int64_t plan_shortfall(const struct planner_problem *p, const struct planner_result *r)
 {
-    int64_t n = missing(r);
+    int64_t n = p->mode == PLANNER_RELIEVE ? missing_relief(p, r) : missing(r);
     bool for_reserve = false;
     for (int i = 0; i < r->n_refusals && p->mode == PLANNER_DRAIN; i++)
         for_reserve = for_reserve || r->refusals[i].why.code == FIT_N_PLUS;

@@ -188,6 +188,45 @@ static void a_drain_wakes_a_host_to_keep_the_reserve(void **state _unused_)
     assert_int_equal(vms_left(&f), 0);
 }
 
+/* v00 is the cheapest relief, but only the host in standby has the CPU headroom for it. */
+static void no_host_wakes_if_another_vm_brings_the_relief(void **state _unused_)
+{
+    const int64_t load[] = {4000, 1000}, relief[] = {1000, 0, 0}, room[] = {0, 2000, 64000};
+    FLEET(f);
+    add_host(&f, "old", "up", 64, 100);
+    add_host(&f, "up", "up", 64, 100);
+    add_host(&f, "zzz", "standby", 64, 100);
+    add_vms(&f, "old", 1, 1, "");
+    add_vms(&f, "old", 1, 32, "");
+    plan(&f,
+         (struct planner_problem){
+             .mode = PLANNER_RELIEVE, .vm_load = load, .host_relief = relief, .host_room = room});
+    assert_string_equal(subjects(&f, PLAN_WAKE), "");
+    assert_string_equal(subjects(&f, PLAN_MIGRATE), "v01");
+}
+
+/* v00 needs 32 GiB, and each of the two other hosts has 24 GiB free. */
+static void a_relief_makes_room_before_a_host_wakes(void **state _unused_)
+{
+    const int64_t load[] = {4000, 0, 0, 0}, relief[] = {4000, 0, 0, 0};
+    const bool candidate[] = {true, true, true, true};
+    FLEET(f);
+    add_host(&f, "old", "up", 64, 100);
+    add_host(&f, "up1", "up", 64, 100);
+    add_host(&f, "up2", "up", 64, 100);
+    add_host(&f, "zzz", "standby", 64, 100);
+    add_vms(&f, "old", 1, 32, "");
+    add_vms(&f, "up1", 1, 16, "");
+    add_vms(&f, "up1", 1, 24, "");
+    add_vms(&f, "up2", 1, 40, "");
+    plan(&f, (struct planner_problem){.mode = PLANNER_RELIEVE,
+                                      .vm_load = load,
+                                      .host_relief = relief,
+                                      .candidate = candidate});
+    assert_string_equal(subjects(&f, PLAN_WAKE), "");
+    assert_string_equal(subjects(&f, PLAN_MIGRATE), "v01 v00");
+}
+
 /* ---- staying up ---- */
 
 static void add_empty_hosts(struct fleet *f)
@@ -307,6 +346,8 @@ int main(void)
         cmocka_unit_test(no_host_wakes_for_a_vm_that_fits_on_none),
         cmocka_unit_test(a_lost_reserve_wakes_a_host),
         cmocka_unit_test(a_drain_wakes_a_host_to_keep_the_reserve),
+        cmocka_unit_test(no_host_wakes_if_another_vm_brings_the_relief),
+        cmocka_unit_test(a_relief_makes_room_before_a_host_wakes),
         cmocka_unit_test(woken_and_needed_hosts_stay_up),
         cmocka_unit_test(no_host_enters_standby_before_a_drain_has_run),
         cmocka_unit_test(resident_memory_adds_up_over_a_plan),
