@@ -516,19 +516,17 @@ bool world_link_has_budget(const struct world *w, int source, int host)
     return false;
 }
 
-static const char *pair_problem(const struct world *w, const struct w_vm *vm, int source, int h,
-                                bool copy)
+static bool is_stopped(const struct w_vm *vm)
+{
+    return same_text(text(vm->json, "state"), "stopped");
+}
+
+/* The problems that depend neither on the host's state nor on its load. */
+static const char *lasting_problem(const struct world *w, const struct w_vm *vm, int source, int h,
+                                   bool copy)
 {
     const struct w_host *host = &w->hosts[h];
     const json_t *o = vm->json, *there = host->json, *from = w->hosts[source].json;
-    if (host->state == NULL || strcmp(host->state, "up") != 0)
-        return "the destination host is not up";
-    if (!host->plausible)
-        return "the destination host reports implausible capacity or usage";
-    if (host->memory < 0 || host->vcpus < 0)
-        return "the destination's memory size or core count is not known";
-    if (h == source) /* it runs there */
-        return NULL;
     if (crosses_managers(o, there, from))
         return "the VM and the host do not belong to the same manager";
     const char *problem = version_problem(there, from);
@@ -541,8 +539,7 @@ static const char *pair_problem(const struct world *w, const struct w_vm *vm, in
     bool alike = text(o, "cpu_model") != NULL && host->processor == w->hosts[source].processor;
     if (!alike && !cpu_runs(o, there, from, vm->home >= 0 ? w->hosts[vm->home].json : from))
         return "the host's CPU cannot run the VM's CPU model";
-    const char *state = text(o, "state");
-    bool stopped = state != NULL && strcmp(state, "stopped") == 0;
+    bool stopped = is_stopped(vm);
     if (!stopped && !has_all(json_object_get(there, "networks"), json_object_get(o, "networks")))
         return "the destination lacks a network that the VM needs";
     const char *machine = text(o, "machine");
@@ -552,8 +549,34 @@ static const char *pair_problem(const struct world *w, const struct w_vm *vm, in
         return "the VM has more vCPUs than the host has cores";
     if (!needs_met(vm, there, copy))
         return "the destination lacks a file, device or other resource that the VM needs";
-    if (stopped) /* it takes no memory of any kind */
+    return NULL;
+}
+
+bool world_never_runs(const struct world *w, int v, int h)
+{
+    const struct w_vm *vm = &w->vms[v];
+    json_t *translated = site_pairs_translate(w, vm->json, vm->home, h);
+    bool is_mapped = translated != NULL;
+    json_decref(translated);
+    return !is_mapped && lasting_problem(w, vm, vm->home, h, true) != NULL;
+}
+
+static const char *pair_problem(const struct world *w, const struct w_vm *vm, int source, int h,
+                                bool copy)
+{
+    const struct w_host *host = &w->hosts[h];
+    const json_t *o = vm->json, *there = host->json;
+    if (host->state == NULL || strcmp(host->state, "up") != 0)
+        return "the destination host is not up";
+    if (!host->plausible)
+        return "the destination host reports implausible capacity or usage";
+    if (host->memory < 0 || host->vcpus < 0)
+        return "the destination's memory size or core count is not known";
+    if (h == source) /* it runs there */
         return NULL;
+    const char *problem = lasting_problem(w, vm, source, h, copy);
+    if (problem != NULL || is_stopped(vm)) /* a shut-off VM takes no memory of any kind */
+        return problem;
     const json_t *memory = json_object_get(there, "memory");
     if (vm->counts && vm->page_kib == 0 && number(memory, "overcommit") > 1 &&
         number(memory, "used_mib") >= 0 &&

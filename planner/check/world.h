@@ -68,6 +68,9 @@ int world_vm(const struct world *w, const char *name, const char *uuid); /* -1: 
  * disk is copied. */
 const char *world_incompatible(const struct world *w, int vm, int source, int host, bool copy);
 
+/* Is the VM incompatible with the host even if that host is up and empty? */
+bool world_never_runs(const struct world *w, int vm, int host);
+
 /* Are the two hosts in one site? restart: the first host's failover site counts too. */
 bool world_site_allows(const struct world *w, int source, int host, bool restart);
 
@@ -102,7 +105,8 @@ bool world_same_domain(const struct world *w, const struct w_rule *r, int a, int
 
 /* Would the VMs of any k occupied hosts fit on the others that are up? No, too, where there are too
  * many sets of k to look at each and it cannot be shown of all at once. with_rules: within the must
- * rules (restart_limits.h). */
+ * rules (restart_limits.h). If any host can enter standby, VMs that no other host could ever run
+ * are left out. */
 bool world_survives(struct world *w, int64_t k, bool with_rules);
 
 /* Does the VM have a blocker that its accepted losses do not lift? */
