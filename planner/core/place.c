@@ -561,8 +561,10 @@ static void offer_wake(struct place_job *job, const struct place_policies *polic
     for (int h = 0; h < m->n_hosts; h++)
         if (wake[h] || h == w.home)
             json_array_append_new(names, json_string(m->hosts[h].name));
-    json_object_set_new(answer, "wake",
-                        json_pack("{s:o, s:s}", "hosts", names, "host", m->hosts[w.host].name));
+    json_object_set_new(
+        answer, "wake",
+        json_pack("{s:o, s:s, s:o*}", "hosts", names, "host", m->hosts[w.host].name, "policies",
+                  json_deep_copy(json_object_get(policies->terms, "waking_policies"))));
 }
 
 json_t *place_run(struct place_job *job, const struct place_policies *policies)

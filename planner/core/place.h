@@ -69,7 +69,8 @@ bool place_same_vm(const json_t *a, const json_t *b);
  *
  * terms: {"n_plus", "warnings": [text], "rules": [{"tag", "value", "type", "scope", "weight"}],
  *         "objections": [{"host": index, "policy", "message"}],
- *         "limits": [{"policy", "of": "cpu"|"memory", "room": [thousandths]}]}
+ *         "limits": [{"policy", "of": "cpu"|"memory", "room": [thousandths]}],
+ *         "waking_policies": [name]}
  * An objection or an exceeded limit makes a host the last resort.
  *
  * Terms about only some of the hosts also have "hosts": [name], to which their indices refer, and

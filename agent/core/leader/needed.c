@@ -2,6 +2,7 @@
 
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/state/automation.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
@@ -230,12 +231,40 @@ static bool awaits_woken_host(const struct leader *d, const struct step *s, cons
     return awaits;
 }
 
+/* Would this standing order approve a plan of its policy that wakes the hosts now? */
+static bool approves_wake(const struct step *s, const struct state *state,
+                          const struct automation *a, const json_t *hosts)
+{
+    struct order o;
+    struct err ignored;
+    if (a->state < AUTOMATION_EXPIRING || a->moves_per_hour == 0 ||
+        library_check_plan(state_library(state), a->policy, "optimise", &ignored) < 0 ||
+        state_read_order(a->vote, &o, &ignored) < 0)
+        return false;
+    for (size_t i = 0; i < json_array_size(hosts); i++)
+        if (!order_names_host(&o, json_string_value(json_array_get(hosts, i)) ?: ""))
+            return false;
+    return window_open(o.windows, o.n_windows, s->now.wall);
+}
+
+/* The worker lists the policies that wake hosts for placements. */
+static bool wakes_automatically(const struct step *s, const struct state *state, const json_t *wake)
+{
+    _cleanup_(freep) struct automation *orders = NULL;
+    if (admin_freeze(state_admin(state), s->now.wall) != NULL)
+        return false;
+    for (size_t i = automation_list(state, s->now.wall, &orders); i-- > 0;)
+        if (json_lists(json_at(wake, "policies"), orders[i].policy) &&
+            approves_wake(s, state, &orders[i], json_at(wake, "hosts")))
+            return true;
+    return false;
+}
+
 void leader_wake_for_placement(const struct leader *d, const struct step *s,
                                const struct view *view, const struct state *state, json_t *wake)
 {
     bool awaits = awaits_woken_host(d, s, view, state);
     const json_t *hosts = json_object_get(wake, "hosts");
-    Skein__Vote *const *orders;
     for (size_t i = 0; i < json_array_size(hosts); i++) {
         const char *host = json_string_value(json_array_get(hosts, i));
         if (host == NULL || state_power(state, host) == NULL) /* the worker is not trusted */
@@ -247,5 +276,5 @@ void leader_wake_for_placement(const struct leader *d, const struct step *s,
             json_object_update_new(wake, json_pack("{s:s, s:s}", "plan", p->body->id, "plan_state",
                                                    plan_state_name(p->state)));
     }
-    json_object_set_new(wake, "automatic", json_boolean(state_orders(state, &orders) > 0));
+    json_object_set_new(wake, "automatic", json_boolean(wakes_automatically(s, state, wake)));
 }

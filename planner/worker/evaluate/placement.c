@@ -149,6 +149,8 @@ static int consult(struct consultation *c, struct consulted *p, struct err *err)
     int rc = evaluation_load(e, err);
     if (rc < 0)
         return rc;
+    if (e->policy.goal == PLANNER_CONSOLIDATE) /* see evaluation_wake_for_job() */
+        add_term(c, "waking_policies", clean_json(p->name));
     if (c->is_partial)
         api_set_partial(e->api, c->whole_racks);
     bool in_scope = policy_in_scope(&e->policy, &c->model.vms[c->job.first]);
@@ -324,8 +326,8 @@ int placement_run(const struct worker_request *req, struct sandbox_clock *clock,
                              json_object_get(task, "reserved"), &c.job, err)) < 0)
         return rc;
     const json_t *list = c.job.kind != PLACE_EXISTS ? json_object_get(task, "policies") : NULL;
-    c.terms = json_pack("{s:i, s:[], s:[], s:[], s:[]}", "n_plus", 0, "warnings", "rules",
-                        "objections", "limits");
+    c.terms = json_pack("{s:i, s:[], s:[], s:[], s:[], s:[]}", "n_plus", 0, "warnings", "rules",
+                        "objections", "limits", "waking_policies");
     c.policies = xcalloc(json_array_size(list) + 1, sizeof *c.policies);
     if (list != NULL)
         c.model = *c.job.model;

@@ -42,7 +42,7 @@ plans() { skein plan list -o json | jq -e ".plans | $1"; }
 check "standby requires a wake test" prints "skein drill hv4" exits 1 ask host standby hv4
 check "an awake host cannot be woken" prints "already awake" exits 1 ask host wake hv4
 check "wake tests are approved" on_each drill
-check "and pass" wait_until 60 plans 'all(.state == "SUCCEEDED")'
+check "and pass" wait_until 60 plans 'length == 4 and all(.state == "SUCCEEDED")'
 
 check "a migration to hv4 waits" wait_until 20 ask migrate web hv4
 check "so hv4 cannot enter standby" prints "a plan needs it" exits 1 skein host standby hv4 $(as operator)
@@ -50,17 +50,23 @@ check "the migration is cancelled" skein plan cancel --yes "$(cat "$WORK/plan")"
 check "standby is approved" on_each host standby
 check "and the hosts enter standby" wait_until 60 asleep "hv2 hv4 hv6 hv7"
 
-check "a start is accepted before the standby plans have ended" ask start report --host hv1
-check "the plan does not call hv2 unreachable" fails prints unreachable skein plan show "$(cat "$WORK/plan")"
-check "its plan wakes hv2, which has the definition" approve --wait=120
-check "and the VM runs" guest_on report hv1
-check "hv4 wakes on request" eval 'ask host wake hv4 && approve --wait=120'
+check "a start is accepted" ask start report --host hv1
+skein plan show "$(cat "$WORK/plan")" >"$WORK/shown"
+check "the plan does not call hv2 unreachable" lacks unreachable "$WORK/shown"
+check "the plan runs" approve --wait=120
+check "and has woken hv2, which has the definition" wait_until 10 asleep "hv4 hv6 hv7"
+check "the VM runs" guest_on report hv1
+check "a wake-up of hv4 is approved" eval 'ask host wake hv4 && approve --wait=120'
+check "and hv4 is awake" wait_until 10 asleep "hv6 hv7"
 
-check "a consolidation is automatic" skein policy auto --yes consolidation --param n_plus=0 $(as admin)
 large=(--vcpus 1 --memory-mib 12288)
+check "a policy that wakes no host for placements is automatic" skein policy auto --yes thermal_relief $(as admin)
+check "so a placement does not wait" prints "skein host wake hv6" exits 1 skein place "${large[@]}"
+check "and has not said that it would" lacks "Waiting for" "$WORK/.printed"
+check "a consolidation is automatic" skein policy auto --yes consolidation --param n_plus=0 $(as admin)
 check "a dry run names the only host that is large enough" prints "skein host wake hv6" exits 1 skein place --dry-run "${large[@]}"
 check "a placement has that host woken" eval '[ "$(skein place "${large[@]}" -o name)" = hv6 ]'
-check "no other host has woken, or entered standby again" asleep hv7
+check "no other host has woken" asleep hv7
 
 check "the forecast of a rolling update includes hv7" eval 'skein roll start --dry-run -o json |
     jq -e "(.waves | length) == 7 and .blocked == []"'
@@ -68,4 +74,6 @@ check "a rolling update of hv7 starts" skein roll start --program patch --settle
 roll() { skein roll show -o json | jq -e ".roll | $1"; }
 check "and ends" wait_until 90 roll '.over or .state == "stopped"'
 check "hv7 was woken and updated" roll '.state == "done"'
+evaluated_after() { skein policy show consolidation -o json | jq -e --arg at "$1" '.run.at > $at and (.run.outcome | test("plan") | not)'; }
+check "the policy is evaluated again" wait_until 60 evaluated_after "$(date -u +%FT%T.999Z)"
 check "the policy has left the woken hosts up" plans '[.[] | select(.policy == "consolidation") | .reason] == ["a placement needs hv6"]'
