@@ -225,6 +225,13 @@ void reservations_id_text(uint32_t id, char ret[RESERVATION_ID_SIZE])
     snprintf(ret, RESERVATION_ID_SIZE, "%08" PRIx32, id);
 }
 
+void reservations_end_plan(struct reservations *r, const char *plan)
+{
+    for (size_t i = r->n; i-- > 0;)
+        if (strcmp(r->items[i].plan, plan) == 0)
+            drop(r, i);
+}
+
 void reservations_unhold(struct reservations *r)
 {
     for (size_t i = 0; i < r->n; i++)

@@ -46,6 +46,8 @@ void reservations_id_text(uint32_t id, char ret[RESERVATION_ID_SIZE]);
 void reservations_unhold(struct reservations *r);
 void reservations_hold(struct reservations *r, const char *uuid, const char *host, const char *plan,
                        msec until);
+/* Ends the reservations that this plan still holds. Call it before reservations_unhold(). */
+void reservations_end_plan(struct reservations *r, const char *plan);
 /* The ID of the plan that holds the VM's reservation, or NULL. */
 const char *reservations_holder(const struct reservations *r, const json_t *vm);
 /* The migrations of open plans, as {UUID: {"host", "plan", "vm"}}; takes by_uuid. The lists below

@@ -11,13 +11,17 @@ struct reservations *leader_reservations(const struct leader *d)
 }
 
 /* Renews the reservations of requests that await their plans, and of the start plans and users'
- * plans that have not ended. */
+ * plans that have not ended. A plan that has ended without any success needs no capacity. */
 static void hold_reservations(struct reservations *r, const struct state *state, msec now)
 {
     Skein__RequestRecord *const *requests;
     struct plan *const *plans;
     if (reservations_count(r) == 0)
         return;
+    for (size_t i = state_plans(state, &plans); i-- > 0;)
+        if (plan_state_ended(plans[i]->state) &&
+            plan_count(plans[i], SKEIN__ACTION_STATE__ACTION_SUCCEEDED) == 0)
+            reservations_end_plan(r, plans[i]->body->id);
     reservations_unhold(r);
     for (size_t i = state_requests(state, &requests); i-- > 0;) {
         const Skein__RequestRecord *q = requests[i];

@@ -80,6 +80,8 @@ check "a second start of that VM is refused" prints "already starts VM twice" te
 check "the plan holds the reservation" prints "holds this reservation" terminal 'skein place --release twice 2>&1 || :'
 # shellcheck disable=SC2016 # expanded by the terminal
 check "until it is cancelled" terminal 'skein plan cancel --yes "$(cat pending)"'
+unreserved() { terminal "skein place --list >reserved && ! grep $1 reserved"; }
+check "which ends the reservation" within 5 unreserved twice
 check "a new VM is defined and started" step "skein vm start --xml"
 check "and runs" runs web2
 check "a migration waits for approval" terminal 'skein migrate web1 -o json | jq -er .plan >pending'
@@ -89,8 +91,10 @@ check "a second choice for that VM is refused" prints "has already chosen a host
 check "until the plan is cancelled" terminal 'skein plan cancel --yes "$(cat pending)"'
 check "a rule keeps two VMs together" terminal \
     "skein migrate web2 $(guest_host web1) --yes --wait || :; skein rule add --type affinity --vms web1,web2 pair"
+check "a viewer's request is refused after a host was chosen" prints DENIED exits 1 terminal "skein migrate web1 $(as viewer)"
+check "and keeps no reservation" unreserved web1
 check "a request with a list of disks is refused" fails terminal 'skein migrate --copy-storage --disks vda web1'
-check "and keeps no reservation" fails terminal 'skein place --list | grep web1'
+check "and keeps none either" unreserved web1
 check "a request for one of them takes the other along" prints "web2 must migrate too" terminal 'skein migrate web1 2>&1 >pending'
 # shellcheck disable=SC2016 # expanded by the terminal
 check "and its plan is cancelled" terminal 'skein plan cancel --yes "$(cat pending)"'
