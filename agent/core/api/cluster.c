@@ -59,13 +59,20 @@ int api_admit_cluster(const struct api_context *c, const struct trust_command *t
 
 static void check_shut_down(const struct api_context *c, json_t *health)
 {
-    const Skein__Vote *vote = state_cluster_power(c->state)->vote;
+    const Skein__ClusterPower *power = state_cluster_power(c->state);
+    const Skein__Vote *vote = power->vote;
+    _cleanup_(buf_done) struct buf still_on = {0};
+    for (size_t i = 0; power->stage == POWER_STAGE(DOWN) && i < view_count(c->view); i++)
+        if (view_fresh(view_at(c->view, i), c->step->now, c->step->conf->stale_after))
+            buf_addf(&still_on, "%s%s", still_on.len > 0 ? ", " : "; hosts that are powered on: ",
+                     view_at(c->view, i)->name);
     json_array_append_new(
-        health, health_finding_of(health_check(CHECK_CLUSTER_SHUT_DOWN), "",
-                                  json_sprintf("%s has shut the cluster down%s%s; no VM is "
-                                               "migrated or restarted, and no host is fenced",
-                                               vote->person, vote->reason[0] != '\0' ? ": " : "",
-                                               vote->reason)));
+        health,
+        health_finding_of(health_check(CHECK_CLUSTER_SHUT_DOWN), "",
+                          json_sprintf("%s has shut the cluster down%s%s; no VM is "
+                                       "migrated or restarted, and no host is fenced%s",
+                                       vote->person, vote->reason[0] != '\0' ? ": " : "",
+                                       vote->reason, still_on.len > 0 ? still_on.data : "")));
 }
 
 void api_check_cluster(const struct api_context *c, json_t *health)

@@ -109,7 +109,8 @@ bool parking_hv(struct parking *p, struct step *s, const struct hv_result *resul
         return false;
     p->job = 0;
     if (result->kind == HV_STANDBY && result->err.code != ERR_OK)
-        effect_notice(s, "cannot power this host off: %s", result->err.msg);
+        effect_audit(s, "cluster.power_off_failed", "{s:s, s:s}", "about", s->conf->host, "reason",
+                     result->err.msg);
     else if (result->kind != HV_STANDBY)
         effect_audit(s, result->kind == HV_START ? "cluster.vm_start" : "cluster.vm_shutdown",
                      "{s:s, s:s, s:s*}", "vm", p->vm.vm, "uuid", p->vm.uuid, "reason",
