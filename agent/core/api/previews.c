@@ -55,16 +55,14 @@ static bool asks_for_version(const json_t *request)
     return strcmp(text_of(request, "kind"), "version") == 0;
 }
 
-/* The active version, or else the one that a user would activate. NULL if there is none. */
+/* The version that ran last, which skein policy auto would activate. NULL if there is none. */
 static const Skein__PolicyVersion *current_version(const Skein__PolicyRecord *record)
 {
     if (record == NULL)
         return NULL;
-    if (record->active != NULL)
-        return record->active;
-    if (record->shadow != NULL)
+    if (record->shadow != NULL && (record->active == NULL || library_is_switched(record, "shadow")))
         return record->shadow;
-    return record->previous;
+    return record->active != NULL ? record->active : record->retired;
 }
 
 /* Starts from the shipped policy if the cluster stores no version. */

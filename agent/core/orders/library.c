@@ -228,12 +228,18 @@ static size_t version_size(const Skein__PolicyVersion *v)
     return v != NULL ? v->source.len : 0;
 }
 
-static int check_room(const struct library *l, bool is_new, size_t more, struct err *err)
+static size_t bytes_in_use(const struct library *l)
 {
-    size_t bytes = more;
+    size_t bytes = 0;
     for (size_t i = 0; i < l->n; i++)
         bytes += version_size(l->items[i]->active) + version_size(l->items[i]->previous) +
                  version_size(l->items[i]->shadow);
+    return bytes;
+}
+
+static int check_room(const struct library *l, bool is_new, size_t more, struct err *err)
+{
+    size_t bytes = bytes_in_use(l) + more;
     if (is_new && l->n >= LIBRARY_POLICIES_MAX)
         return err_set(err, ERR_LIMIT, "the cluster already stores %d policies, which is the limit",
                        LIBRARY_POLICIES_MAX);
@@ -242,6 +248,18 @@ static int check_room(const struct library *l, bool is_new, size_t more, struct 
                        "the stored policies would take %zu KiB, but the limit is %u KiB",
                        bytes >> 10, LIBRARY_BYTES_MAX >> 10);
     return 0;
+}
+
+/* Retired versions count towards the limit, but give way instead of causing a refusal. Older voters
+ * keep no retired versions, and must accept the same commands. */
+static void drop_retired_beyond_limit(struct library *l)
+{
+    size_t bytes = bytes_in_use(l);
+    for (size_t i = 0; i < l->n; i++) {
+        if (bytes + version_size(l->items[i]->retired) > LIBRARY_BYTES_MAX)
+            set_version(&l->items[i]->retired, NULL);
+        bytes += version_size(l->items[i]->retired);
+    }
 }
 
 static Skein__PolicyRecord *need(struct library *l, const char *name)
@@ -294,6 +312,7 @@ int library_put(struct library *l, const Skein__PolicyPut *put, msec at, struct 
         return -(int)err->code;
     library_digest((const char *)put->source.data, put->source.len, digest);
     need(l, put->name)->active = version_new(digest, put->source.data, put->source.len, at);
+    drop_retired_beyond_limit(l);
     l->generation++;
     return 0;
 }
@@ -425,6 +444,7 @@ int library_apply(struct library *l, const struct library_command *c,
 
     REQUIRE((size_t)c->verb < ARRAY_SIZE(apply));
     int rc = apply[c->verb](l, c, envelope, at, err);
+    drop_retired_beyond_limit(l);
     l->generation += rc == 0;
     return rc;
 }

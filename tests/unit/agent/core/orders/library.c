@@ -263,12 +263,16 @@ static void the_library_has_an_end(void **state)
     WITH_WORLD(6);
     _cleanup_(freep) char *text = xcalloc(LIBRARY_SOURCE_MAX + 1, 1);
     memset(text, 'x', LIBRARY_SOURCE_MAX);
+    say(&w, "anna", TRUST_ADMIN, command("policy-promote", "old", text, text));
+    say(&w, "anna", TRUST_ADMIN, command("policy-revert", "old", text, NULL));
     for (unsigned i = 0; i < LIBRARY_BYTES_MAX / LIBRARY_SOURCE_MAX - 1; i++) {
         char name[32];
+        assert_non_null(record(&w, "old")->retired);
         snprintf(name, sizeof name, "p%u", i);
         say(&w, "anna", TRUST_ADMIN, command("policy-shadow", name, text, text));
         assert_int_equal(state_last(leaders_state(&w))->kind, STATE_POLICY);
     }
+    assert_null(record(&w, "old")->retired); /* it has given way */
     refused(&w, TRUST_ADMIN, command("policy-shadow", "more", text, text), "KiB");
     say(&w, "anna", TRUST_ADMIN, command("policy-shadow", "more", "small", "small"));
     assert_int_equal(state_last(leaders_state(&w))->kind, STATE_POLICY);
