@@ -154,6 +154,9 @@ await run({
     await visit('policies')
     for (const mode of ['off', 'shadow', 'manual']) await switchTo('State of thermal_relief', mode)
     await switchTo('State of balance', 'shadow')
+    await switchTo('State of balance', 'off')
+    const balance = page.locator('section').filter({ has: page.getByRole('group', { name: 'State of balance' }) })
+    say(/In shadow/.test(await balance.innerText()) && !/Active/.test(await balance.innerText()), 'neither shadow mode nor off activates a policy')
     await check('policies')
     await act(button('Pause all policies'))
     await act(button('Resume the policies', page.locator('#health')))
@@ -181,6 +184,10 @@ await run({
     await act(button('Suspend'))
     await visit('rules')
     await shows(page, 'main tr', /db-apart.*until/)
+    await page.getByRole('link', { name: 'db-apart' }).click()
+    await page.fill('[name=vms]', 'db1, db2, web1')
+    await button('Save the rule').click()
+    await shows(page, 'main tr', /db-apart.*db1, db2, web1.*until/)
     await switchTo('Enforcement of db-apart', 'should')
     await act(button('Remove', row('db-apart')))
     await shows(page, 'main', 'There are no placement rules')
@@ -194,8 +201,11 @@ await run({
     await act(button('Hold'))
     await visit('work')
     await act(button('Release', row('benchmark')))
+    await row('benchmark').waitFor({ state: 'detached' })
+    await shows(page, 'main tr', /web2.*metadata.*2099/)
+    await act(button('Release', row('web2')))
     await shows(page, 'main', 'No VM is held')
-    say(true, 'a VM is held and released')
+    say(true, 'a VM is held, and that hold and the one in a VM’s metadata are released')
   },
   /** A cordoned host is refused as a destination, and the VM starts on the best host. */
   async start() {

@@ -9,8 +9,10 @@ import { ACCEPTED, actionButton, card, longTable, signed, submit, vmLink } from 
 /** @typedef {import('./types.js').View} View */
 /** An older leader lists only the holds of users, without a source. @typedef {{vm: string, uuid: string, source?: string, person: string | null, reason: string | null, until: string | null}} Hold */
 
+const RELEASE_MAX_S = 365 * 86400
+
 /** @returns {Promise<Hold[]>} */
-export const readHolds = () => callSeldom('/v1/holds').then(({ holds }) => holds)
+export const readHolds = () => callSeldom('/v1/holds').then(({ all, holds }) => all ?? holds)
 
 /** Only the VM's host can release the hold of a backup. @param {Hold} hold */
 export const isReleasable = (hold) => hold.source !== 'backup'
@@ -21,7 +23,10 @@ export async function release(view, holds, uuid) {
   const [first] = own
   if (!first) return
   const metadata = own.find((hold) => hold.source === 'metadata')
-  await submit(view, '/v1/holds', { type: first.source ? 'release-all' : 'release', vm: first.vm, uuid, metadata_until: metadata?.until ?? undefined })
+  // The release has to be remembered for as long as the cooldown would have lasted.
+  const cooldown = own.find((hold) => hold.source === 'cooldown')?.until
+  const seconds = cooldown ? Math.min(Math.max(Math.ceil((Date.parse(cooldown) - Date.now()) / 1000), 1), RELEASE_MAX_S) : undefined
+  await submit(view, '/v1/holds', { type: first.source ? 'release-all' : 'release', vm: first.vm, uuid, seconds, metadata_until: metadata?.until ?? undefined })
 }
 
 /** @param {Hold[]} holds @param {View} view */

@@ -21,7 +21,7 @@ import { setMode } from './policy.js'
  * @property {number} [differed] ... and how often not
  *
  * @typedef {{level: string, person?: string, moves_per_hour?: number, expires_at?: string | null, problem?: string | null}} Level
- * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, run: Run | null, shadow_run: Run | null, automation?: Level, mode?: string, switched?: object | null, shipped_differs?: boolean, configured_params?: Record<string, unknown>}} Policy
+ * @typedef {{name: string, state: string, active: Version | null, previous: Version | null, shadow: Version | null, retired?: Version | null, run: Run | null, shadow_run: Run | null, automation?: Level, mode?: string, switched?: object | null, shipped_differs?: boolean, configured_params?: Record<string, unknown>}} Policy
  */
 
 /** The values of the last evaluation; without one, the values that differ from the defaults. @param {Version} version @param {Run | null} run @param {Policy} policy */

@@ -38,21 +38,28 @@ async function automate(view, name, version) {
   await submit(view, '/v1/orders', { type: 'order', name, policy: name, policy_digest: version.digest, until_revoked: true, moves_per_hour: moves, rollback: false, ...limits })
 }
 
-/** @param {View} view @param {string} name @param {Version} version */
-const promote = (view, name, { digest, source }) => submit(view, '/v1/policies', { type: 'policy-promote', policy: name, digest, source })
+/** @param {View} view @param {string} type @param {string} name @param {Version} version */
+const store = (view, type, name, { digest, source }) => submit(view, '/v1/policies', { type, policy: name, digest, source })
 
 /** @param {View} view @param {string} name @param {string} mode off, shadow, manual or auto */
 export async function setMode(view, name, mode) {
   const policy = await readPolicy(name)
-  const runs = mode === 'manual' || mode === 'auto'
-  /** @type {Version | false} */
-  const version = (mode === 'auto' || !policy.active) && await call('/v1/previews', versionRequest(name, {}))
-  if (version && mode === 'auto' && !(policy.automation?.level === 'auto' && !policy.automation.expires_at)) await automate(view, name, version)
+  /** @param {string} to */
+  const switchTo = (to) => submit(view, '/v1/policies', { type: 'policy-switch', policy: name, to })
+  if (mode === 'off') return switchTo(mode).then(() => ACCEPTED)
+  /** @type {Version} */
+  const version = await call('/v1/previews', versionRequest(name, {}))
+  if (mode === 'shadow') {
+    if (!policy.active && !policy.shadow) await store(view, 'policy-shadow', name, version)
+    return switchTo(mode).then(() => ACCEPTED)
+  }
+  const isActive = version.digest === policy.active?.digest
+  if (mode === 'auto' && !(isActive && policy.automation?.level === 'auto' && !policy.automation.expires_at)) await automate(view, name, version)
   if (mode === 'manual') {
     for (const order of await ordersOf(name)) if (order.moves_per_hour > 0) await submit(view, '/v1/orders', { type: 'order-remove', order: order.digest })
   }
-  if (version && !policy.active) await promote(view, name, version)
-  if (!runs || policy.switched) await submit(view, '/v1/policies', { type: 'policy-switch', policy: name, to: runs ? 'on' : mode })
+  if (!isActive) await store(view, 'policy-promote', name, version)
+  if (policy.switched) await switchTo('on')
   return ACCEPTED
 }
 
@@ -60,10 +67,11 @@ export async function setMode(view, name, mode) {
 async function setParameters(view, name, params) {
   if (Object.keys(params).length === 0) return 'No value was changed.'
   /** @type {[Version, Partial<Policy>]} */
-  const [version, { automation }] = await Promise.all([call('/v1/previews', versionRequest(name, params)), readPolicy(name)])
+  const [version, { automation, mode, shadow }] = await Promise.all([call('/v1/previews', versionRequest(name, params)), readPolicy(name)])
+  if (mode === 'shadow' && shadow) return store(view, 'policy-shadow', name, version).then(() => ACCEPTED)
   const automatic = automation?.level === 'auto'
   if (automatic && !automation.expires_at) await automate(view, name, version) // first, so that a refusal changes nothing
-  await promote(view, name, version)
+  await store(view, 'policy-promote', name, version)
   return automatic && automation.expires_at ? `${ACCEPTED} The time-limited standing order does not cover the new version, so the plans need approval.` : ACCEPTED
 }
 
@@ -90,12 +98,13 @@ export async function policyPage(view) {
   const version = callBehind('/v1/previews', versionRequest(name, {}), view.redraw, 60_000)
   const policy = await readPolicy(name)
   if (version === undefined || version instanceof Error) return [title, unready(version)]
-  const set = { ...policy.configured_params, ...(policy.active ?? policy.shadow ?? policy.previous)?.params }
+  const last = (policy.mode === 'shadow' ? policy.shadow : null) ?? policy.active ?? policy.shadow ?? policy.retired // as the leader chooses it
+  const set = { ...policy.configured_params, ...last?.params }
   const all = Object.entries(version.parameters).sort(([a], [b]) => byName(a, b)).map(([key, declared]) => ({ key, declared, value: String(set[key] ?? declared.default) }))
   /** @param {import('./forms.js').Entered} entered */
   const changes = ({ text }) => Object.fromEntries(all.filter(({ key, value }) => text(key) !== value).map(({ key, declared }) => [key, typed(text(key), declared)]))
   return [title, card('Values', all.length === 0 ? h('p', {}, 'This policy has no parameters.') : [
-    h('p', { class: 'small' }, policy.active ? 'Saving creates a new version of the policy. An automatic policy stays automatic.' : 'Saving activates the policy. Its plans need approval.'),
-    form(`parameters ${policy.active?.digest}`, (entered) => setParameters(view, name, changes(entered)),
+    h('p', { class: 'small' }, policy.active || policy.shadow ? 'Saving creates a new version of the policy, which stays off, in shadow mode, manual or automatic.' : 'Saving activates the policy. Its plans need approval.'),
+    form(`parameters ${last?.digest}`, (entered) => setParameters(view, name, changes(entered)),
       all.map(({ key, declared, value }) => parameterField(key, declared, value)), h('button', { class: 'best' }, 'Save the parameters'))])]
 }

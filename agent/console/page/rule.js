@@ -46,13 +46,14 @@ async function uuidsOf(text, known) {
   })
 }
 
-/** Members that the form does not show keep their values. @param {Entered} entered @param {Terms | undefined} old */
+/** Members that the form does not show keep their values, unless they belong to another type. @param {Entered} entered @param {Terms | undefined} old */
 async function termsOf({ text, number }, old) {
   /** @param {string} name */
   const tags = (name) => (text(name) ? tagsIn(text(name)) : undefined)
   const selects = text('select') || text('each') || old?.without_tags
+  const kept = text('type') === old?.type ? old : { weight: old?.weight, without_tags: old?.without_tags }
   if (text('vms') ? text('select') : !selects) throw new Error('Enter either the names of the VMs or their tags.')
-  return { ...old, name: text('name'), type: text('type'), enforcement: text('enforcement'), scope: text('scope') || undefined, each: text('each') || undefined,
+  return { ...kept, ...(text('vms') && { without_tags: undefined }), name: text('name'), type: text('type'), enforcement: text('enforcement'), scope: text('scope') || undefined, each: text('each') || undefined,
     vms: text('vms') ? await uuidsOf(text('vms'), old?.vms ?? []) : undefined, select: tags('select'), apart_from: tags('apart_from'),
     hosts: text('hosts') ? listOf(text('hosts')) : undefined, select_hosts: tags('select_hosts'), minimum: number('minimum'), maximum: number('maximum') }
 }
@@ -68,6 +69,12 @@ function furtherFields(type, old) {
     scope: choice('A place is', 'scope', [['host', 'a host'], ['failure_domain', 'a failure domain']], old.scope ?? (type === 'spread' ? 'failure_domain' : 'host')),
   }
   return Object.entries(fields).filter(([name]) => TYPES[type]?.needs.includes(name)).map(([, part]) => part)
+}
+
+/** A change of the rule does not end its suspension. @param {Rule | undefined} old */
+function lastingSuspension(old) {
+  if (!old?.mode || old.mode === (old.rule.enforcement ?? 'must')) return {}
+  return { suspend: old.mode, seconds: old.until ? Math.max(Math.round((Date.parse(old.until) - Date.now()) / 1000), 1) : undefined }
 }
 
 /** @param {Rule} old @param {View} view */
@@ -92,7 +99,7 @@ export async function rulePage(view) {
   }
   /** @param {Entered} entered */
   const save = async (entered) => {
-    const done = await signed(view, '/v1/rules', { type: old ? 'rule-set' : 'rule-add', rule: await termsOf(entered, old?.rule) })
+    const done = await signed(view, '/v1/rules', { type: old ? 'rule-set' : 'rule-add', rule: await termsOf(entered, old?.rule), ...lastingSuspension(old) })
     draft = { name: '', type: '', vms: '' }
     location.hash = '#/rules'
     return done

@@ -8,7 +8,7 @@ import { taggedHosts, tagText } from './tags.js'
 
 /**
  * @typedef {import('./dom.js').Child} Child @typedef {import('./types.js').View} View
- * @typedef {{type: string, enforcement?: string, scope?: string, vms?: string[], hosts?: string[], select?: Record<string, string>, select_hosts?: Record<string, string>, without_tags?: string[], hosts_without_tags?: string[], apart_from?: Record<string, string>, each?: string, maximum?: number, minimum?: number}} Terms
+ * @typedef {{type: string, enforcement?: string, scope?: string, vms?: string[], hosts?: string[], select?: Record<string, string>, select_hosts?: Record<string, string>, without_tags?: string[], hosts_without_tags?: string[], apart_from?: Record<string, string>, each?: string, maximum?: number, minimum?: number, weight?: number}} Terms
  * @typedef {{name: string, rule: Terms, vms: (string | null)[], person: string, since: string, mode?: string, state?: string, message?: string | null, until?: string | null}} Rule
  */
 

@@ -15,7 +15,8 @@ jq -n '{schema: "skein.snapshot/1", cluster: "test", taken_at: (now | todate),
     vms: [["db1", 1], ["db2", 1], ["web1", 2], ["web2", 2], ["mail1", 3], ["mail2", 3], ["<img src=x onerror=alert(1)>", 4],
           ["z \"$(mine)\" <b>", 4], ["spare", 1, "stopped"]]
         | to_entries | map({name: .value[0], host: "hv\(.value[1])", state: (.value[2] // "running"), persistent: true, vcpus: 4,
-            uuid: "00000000-0000-4000-8000-00000000000\(.key)", memory_mib: 512, cpu_used_cores: 2})}' >"$SIM_FOLDER/fleet"
+            uuid: "00000000-0000-4000-8000-00000000000\(.key)", memory_mib: 512, cpu_used_cores: 2}
+            + if .value[0] == "web2" then {hold_until: "2099-01-01T00:00:00Z"} else {} end)}' >"$SIM_FOLDER/fleet"
 cat >"$SIM_FOLDER/power" <<END
 #!/bin/sh
 exec "$REPO/deploy/sim" power "\$2" "\$1"
