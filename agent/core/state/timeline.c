@@ -126,23 +126,37 @@ static void set_cause(Skein__TimelineRecord *r, const struct plan *p, const stru
     r->reason = label(why);
 }
 
+/* A policy's plans are superseded or expire all the time, which is no event. */
+static bool was_given_up(const struct plan *p)
+{
+    return plan_state_ended(p->state) && p->state != SKEIN__PLAN_STATE__PLAN_SUPERSEDED &&
+           p->state != SKEIN__PLAN_STATE__PLAN_EXPIRED && p->state != SKEIN__PLAN_STATE__PLAN_DRAFT;
+}
+
+static msec time_of(const struct plan *p, const struct plan_item *item)
+{
+    if (item->report != NULL && plan_action_ended(plan_item_state(item)) &&
+        item->report->ended_at_ms != 0)
+        return (msec)item->report->ended_at_ms;
+    return item->permit != NULL ? (msec)item->permit->issued_at_ms : p->changed_at;
+}
+
 Skein__TimelineRecord *timeline_record_of(const struct plan *p, const struct plan_item *item)
 {
     const struct plan_move *m = item->move;
     const Skein__ActionReport *report = item->report;
     Skein__ActionState state = plan_item_state(item);
-    if (item->permit == NULL)
+    if (item->permit == NULL && !was_given_up(p))
         return NULL;
-    bool ended = report != NULL && plan_action_ended(state) && report->ended_at_ms != 0;
-    Skein__TimelineRecord *r =
-        record_new(plan_action_type_name(m->type),
-                   (msec)(ended ? report->ended_at_ms : item->permit->issued_at_ms), NULL);
+    Skein__TimelineRecord *r = record_new(plan_action_type_name(m->type), time_of(p, item), NULL);
     _cleanup_(freep) char *approvers = plan_approvers(p);
     r->vm = plan_move_is_power(m) ? NULL : label(m->vm);
     r->uuid = label(m->uuid);
     r->host = label(m->from);
     r->to = m->type == PLAN_MIGRATE ? label(m->to) : NULL;
-    r->state = label(plan_action_name(state));
+    bool never_ran = item->permit == NULL && report == NULL;
+    r->state = label(never_ran ? plan_state_name(p->state) : plan_action_name(state));
+    r->message = never_ran ? label(p->reason) : NULL;
     r->approvers = label(approvers);
     r->plan = label(p->body->id);
     r->policy = label(p->body->policy);

@@ -16,7 +16,8 @@ struct timeline *timeline_new(void);
 void timeline_free(struct timeline *t);
 const struct timeline *state_timeline(const struct state *st); /* never NULL */
 
-/* The record of one action, new; NULL if the action was never started. */
+/* The record of one action, new; NULL if it has not started, unless its plan was cancelled, was
+ * rejected or has failed. */
 Skein__TimelineRecord *timeline_record_of(const struct plan *p, const struct plan_item *item);
 void timeline_keep_plan(struct timeline *t, const struct plan *p);
 void timeline_note_command(struct timeline *t, const struct admin_command *c, msec at);

@@ -18,8 +18,16 @@ static void warn_of_stale(const json_t *list)
                 n == 1 ? "" : "s");
 }
 
+static void keep_vms_of(json_t *vms, const char *host)
+{
+    for (size_t i = json_array_size(vms); i-- > 0;)
+        if (strcmp(text_of(json_array_get(vms, i), "host"), host) != 0)
+            json_array_remove(vms, i);
+}
+
+/* host NULL: the whole list. */
 static int show_list(const struct cli *cli, const char *key, const struct fleet_view *view,
-                     struct err *err)
+                     const char *host, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("/v1/%s", key);
     _cleanup_json_ json_t *doc = NULL;
@@ -28,9 +36,13 @@ static int show_list(const struct cli *cli, const char *key, const struct fleet_
             cli, "unexpected argument \"%.64s\"; try: %s, or %s", cli->operands[0],
             SHELL("skein %s show %s", view == &fleet_vms ? "vm" : "host", cli->operands[0]),
             SHELL("skein why %s", cli->operands[0]));
-    if (cli_get(cli, path, &doc, err) < 0)
+    _cleanup_json_ json_t *named = json_pack("[s*]", host);
+    if ((host != NULL && subject_check_hosts(cli, named, err) < 0) ||
+        cli_get(cli, path, &doc, err) < 0)
         return cli_failed(err);
-    const json_t *list = json_object_get(doc, key);
+    json_t *list = json_object_get(doc, key);
+    if (host != NULL)
+        keep_vms_of(list, host);
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else if (cli->format == CLI_NAME)
@@ -54,19 +66,25 @@ CLI_PLAIN_COMMAND(
     EXAMPLES("  skein hosts\n"
              "  skein hosts -o json | jq '.hosts[] | {name, inlet: .temperature.inlet_celsius}'\n"))
 {
-    return show_list(cli, "hosts", &fleet_hosts, err);
+    return show_list(cli, "hosts", &fleet_hosts, NULL, err);
 }
 
-CLI_PLAIN_COMMAND(
-    cmd_vms, (.name = "vms", .formats = CLI_JSON | CLI_WIDE | CLI_NAME, .max = 1),
-    "usage: skein vms [-o table|wide|name|json] [--socket PATH]\n\n"
+struct vms_args {
+    const char *host;
+};
+
+CLI_COMMAND(
+    cmd_vms, struct vms_args, a,
+    (.name = "vms", .formats = CLI_JSON | CLI_WIDE | CLI_NAME, .max = 1),
+    "usage: skein vms [--host HOST] [-o table|wide|name|json] [--socket PATH]\n\n"
     "List the VMs of all hosts. If no leader is available, only this host's VMs are listed.\n"
     "The state is \"unknown\" if the VM's host is unreachable, and \"down\" if the VM stopped\n"
-    "without a shutdown. \"-\" means that a value is unknown.\n",
+    "without a shutdown. \"-\" means that a value is unknown.\n\n",
+    OPTION("--host HOST", a.host, "list only the VMs of this host"),
     EXAMPLES("  skein vms\n"
-             "  skein vms -o json | jq -r '.vms[] | select(.host == \"hv1\") | .name'\n"))
+             "  skein vms --host hv1 -o name\n"))
 {
-    return show_list(cli, "vms", &fleet_vms, err);
+    return show_list(cli, "vms", &fleet_vms, a.host, err);
 }
 
 /* The host or VM of the first operand, as its list has it; a new reference. */
@@ -88,20 +106,15 @@ CLI_PLAIN_COMMAND(cmd_host_show, (.name = "host show", .formats = CLI_JSON, .min
                   "Show a host's state, load, temperatures, versions, tags and VMs.\n",
                   EXAMPLES("  skein host show hv1\n"))
 {
-    _cleanup_json_ json_t *host = NULL, *doc = NULL, *vms = json_array();
-    json_t *vm;
-    size_t i;
+    _cleanup_json_ json_t *host = NULL, *doc = NULL;
     if (find_item(cli, true, &host, err) < 0 || cli_get(cli, "/v1/vms", &doc, err) < 0)
         return cli_failed(err);
     if (cli->format == CLI_JSON) {
         cli_print_json(host);
         return 0;
     }
-    json_array_foreach(json_at(doc, "vms"), i, vm)
-    {
-        if (json_equal(json_at(vm, "host"), json_at(host, "name")))
-            json_array_append(vms, vm);
-    }
+    json_t *vms = json_at(doc, "vms");
+    keep_vms_of(vms, text_of(host, "name"));
     fleet_print_one(stdout, &fleet_hosts, host);
     if (json_array_size(vms) > 0)
         putchar('\n');

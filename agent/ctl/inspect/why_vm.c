@@ -55,7 +55,7 @@ static bool say_plan(struct why *w, const struct subject *s)
             if (action == NULL)
                 continue;
             why_say(w, "Plan %s (%s) moves it to %s: %s", id, text_of(plan, "state"),
-                    text_to(action, "?"), text_of(plan, "reason"));
+                    text_to(action, "?"), text_or(action, "reason", text_of(plan, "reason")));
             if (json_array_size(json_at(w->status, "freezes")) > 0)
                 why_brakes(w);
             if (strcmp(lists[k], "waiting") == 0)
@@ -164,7 +164,7 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
                 why_say(w, "Policy %s would move it to %s: %s", name, text_at(item, "to"), outcome);
             else
                 why_say(w, "Policy %s: %s", name, outcome);
-            if (strstr(outcome, "COOLDOWN") != NULL)
+            if (strstr(outcome, "COOLDOWN:") == outcome) /* otherwise it is about other VMs */
                 why_suggest(w, SHELL("skein vm release %s", s->argument));
         }
     }

@@ -65,9 +65,9 @@ static void release_capacity(const struct cli *cli, const json_t *placed)
         reservations_ask_release(cli, text_at(placed, "reservation"), &answer, &ignored);
 }
 
-/* Signs the tags of the VM that the command starts. With remove, takes them back. */
+/* Signs the tags of the VM that the command starts. A null value removes the tag. */
 static int sign_tags(const struct cli *cli, const struct signer *signer, const char *uuid,
-                     json_t *tags, bool remove, struct err *err)
+                     json_t *tags, struct err *err)
 {
     _cleanup_json_ json_t *values = json_object(), *answer = NULL;
     const char *key;
@@ -75,7 +75,7 @@ static int sign_tags(const struct cli *cli, const struct signer *signer, const c
     json_object_foreach(tags, key, value)
     {
         _cleanup_(freep) char *setting = tag_setting(TAG_VM, uuid, key);
-        json_object_set(values, setting, remove ? json_null() : value);
+        json_object_set(values, setting, value);
     }
     if (json_object_size(values) == 0)
         return 0;
@@ -83,18 +83,37 @@ static int sign_tags(const struct cli *cli, const struct signer *signer, const c
                      "/v1/config", &answer, err);
 }
 
+/* Fills ret with the present value of each of these tags, or null. An earlier start of the same VM
+ * may have signed them. */
+static int read_present_tags(const struct cli *cli, const char *uuid, json_t *tags, json_t *ret,
+                             struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    if (json_object_size(tags) > 0 && cli_call(cli, "/v1/tags", NULL, &doc, err) < 0)
+        return -(int)err->code;
+    JSON_EACH_MEMBER (key, value, tags)
+        json_object_set_new(ret, key, json_null());
+    JSON_EACH (item, json_at(doc, "tags")) {
+        if (strcmp(text_of(item, "id"), uuid) == 0 &&
+            json_object_get(ret, text_of(item, "key")) != NULL)
+            json_object_set(ret, text_of(item, "key"), json_at(item, "value"));
+    }
+    return 0;
+}
+
 /* Takes command. The tags come first, so that the VM never runs without its rules. */
 static int request_start(const struct cli *cli, const struct signer *signer, json_t *command,
                          json_t *tags, json_t **ret, struct err *err)
 {
-    _cleanup_json_ json_t *owned = command;
+    _cleanup_json_ json_t *owned = command, *before = json_object();
     struct err ignored; /* the tags then stay listed for a VM that does not exist */
     const char *uuid = text_of(command, "uuid");
-    if (sign_tags(cli, signer, uuid, tags, false, err) < 0)
+    if (read_present_tags(cli, uuid, tags, before, err) < 0 ||
+        sign_tags(cli, signer, uuid, tags, err) < 0)
         return -(int)err->code;
     int rc = sign_post(cli, signer, json_incref(command), "/v1/migrations", ret, err);
     if (rc < 0 && rc != -ERR_TIMEOUT && rc != -ERR_UNKNOWN)
-        sign_tags(cli, signer, uuid, tags, true, &ignored);
+        sign_tags(cli, signer, uuid, before, &ignored);
     return rc;
 }
 

@@ -75,6 +75,11 @@ static int compare_rows(const void *a, const void *b)
     return order;
 }
 
+static bool is_of_kind(const json_t *row, const char *kind)
+{
+    return strncmp(text_of(row, "kind"), kind, strcspn(kind, "/")) == 0;
+}
+
 /* subjects: [{"id", "name", "is_host"}]; an empty list selects every row. */
 static bool is_selected(const json_t *subjects, const json_t *row)
 {
@@ -106,7 +111,9 @@ static void print_table(json_t **list)
         puts("no tags; to set one: skein tag HOST|VM KEY=VALUE");
 }
 
-static int list_tags(const struct cli *cli, const json_t *subjects, struct err *err)
+/* kind is "vm/", "host/" or "". */
+static int list_tags(const struct cli *cli, const char *kind, const json_t *subjects,
+                     struct err *err)
 {
     _cleanup_json_ json_t *rows = json_object(), *list = json_array();
     if (fetch_tags(cli, rows, err) < 0)
@@ -117,7 +124,7 @@ static int list_tags(const struct cli *cli, const json_t *subjects, struct err *
     size_t n = 0;
     json_object_foreach(rows, setting, row)
     {
-        if (is_selected(subjects, row))
+        if (is_of_kind(row, kind) && is_selected(subjects, row))
             sorted[n++] = row;
     }
     qsort(sorted, n, sizeof(json_t *), compare_rows);
@@ -166,13 +173,13 @@ static int read_changes(const struct cli *cli, const char *const *removals, json
 }
 
 /* The tags of a deleted VM or a removed host can still be removed, by its UUID or name. */
-static bool find_gone(const json_t *rows, struct subject_ref *subject)
+static bool find_gone(const json_t *rows, const char *kind, struct subject_ref *subject)
 {
     const char *setting;
     json_t *row;
     json_object_foreach((json_t *)rows, setting, row)
     {
-        if (strcmp(text_or(row, "id", ""), subject->id) == 0) {
+        if (is_of_kind(row, kind) && strcmp(text_or(row, "id", ""), subject->id) == 0) {
             subject->is_host = strcmp(text_or(row, "kind", ""), "host") == 0;
             return true;
         }
@@ -191,7 +198,7 @@ static int find_subjects(const struct cli *cli, const char *kind, const json_t *
         bool has_kind = strncmp(cli->operands[i], kind, strlen(kind)) == 0;
         _cleanup_(freep) char *word = xasprintf("%s%s", has_kind ? "" : kind, cli->operands[i]);
         int rc = subject_find(cli, word, &subject, err);
-        if (rc == -ERR_NOT_FOUND && !find_gone(rows, &subject))
+        if (rc == -ERR_NOT_FOUND && !find_gone(rows, kind, &subject))
             return cli->n_operands > 1 ? err_wrap(err, "expected HOST|VM... KEY=VALUE...") : rc;
         if (rc < 0 && rc != -ERR_NOT_FOUND)
             return rc;
@@ -249,6 +256,8 @@ struct tag_args {
 static int run(struct cli *cli, struct tag_args *a, const char *kind, struct err *err)
 {
     _cleanup_json_ json_t *changes = json_object(), *rows = json_object(), *subjects = json_array();
+    if (cli->n_operands == 1 && strcmp(cli->operands[0], "list") == 0)
+        cli->n_operands = 0; /* as in skein rule list; a VM of that name is vm/list */
     if (read_changes(cli, a->removals, changes, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     bool changing = json_object_size(changes) > 0;
@@ -260,7 +269,7 @@ static int run(struct cli *cli, struct tag_args *a, const char *kind, struct err
     if (changing && json_array_size(subjects) == 0)
         return cli_usage(cli, "specify the hosts or VMs to tag");
     if ((changing && change_tags(cli, &a->sign, rows, subjects, changes, err) < 0) ||
-        list_tags(cli, subjects, err) < 0)
+        list_tags(cli, kind, subjects, err) < 0)
         return cli_failed(err);
     return 0;
 }
@@ -288,8 +297,6 @@ CLI_COMMAND(
              "  skein tag db1 db2 licence=oracle\n"
              "  skein tag hv3 --remove room\n"))
 {
-    if (cli->n_operands == 1 && strcmp(cli->operands[0], "list") == 0)
-        cli->n_operands = 0; /* as in skein rule list; a VM of that name is vm/list */
     return run(cli, &a, "", err);
 }
 

@@ -194,10 +194,19 @@ static bool names_file(const char *operand)
 
 /* The last step of auto and manual, for a policy that was off or in shadow mode. */
 static int switch_on(const struct cli *cli, const struct signer *signer, const json_t *record,
-                     struct err *err)
+                     const struct policy_version *v, struct err *err)
 {
-    _cleanup_json_ json_t *all = NULL;
+    _cleanup_json_ json_t *all = NULL, *answer = NULL;
     struct err ignored;
+    /* The new version replaces the shadow version, whose parameters would otherwise come back. */
+    const char *shadow = text_of(record, "shadow.digest");
+    if (v->name != NULL && strcmp(last_stage(record), "shadow") == 0 &&
+        strcmp(shadow, v->digest) != 0 &&
+        sign_post(cli, signer,
+                  json_pack("{s:s, s:s, s:s, s:b}", "type", "policy-revert", "policy", v->name,
+                            "digest", shadow, "shadow", true),
+                  "/v1/policies", &answer, err) < 0)
+        return -(int)err->code;
     if (text_at(record, "switched.person") != NULL &&
         policy_switch(cli, signer, text_of(record, "name"), "on", err) < 0)
         return -(int)err->code;
@@ -245,7 +254,7 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
                         "cannot activate version %.12s, so the automation of %s is suspended; "
                         "run this command again",
                         v.digest, name);
-    if ((rc = switch_on(cli, signer, record, err)) < 0)
+    if ((rc = switch_on(cli, signer, record, &v, err)) < 0)
         return rc;
     if (cli->format == CLI_JSON) {
         json_object_del(command, "type");
@@ -350,7 +359,7 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
     if (v->name != NULL && strcmp(text_of(record, "active.digest"), v->digest) != 0 &&
         (rc = promote(cli, signer, v, err)) < 0)
         return rc;
-    return switch_on(cli, signer, record, err);
+    return switch_on(cli, signer, record, v, err);
 }
 
 CLI_COMMAND(

@@ -79,14 +79,16 @@ static int begin(const struct explain_vm *x, json_t **ret, struct err *err)
 
 /* ---- what one policy says ---- */
 
-static bool is_about(const json_t *o, const char *vm)
+/* VMs on different hosts can have the same name. */
+static bool is_about(const json_t *o, const json_t *vm)
 {
-    return strcmp(text_or(o, "vm", ""), vm) == 0;
+    const char *key = text_at(o, "uuid") != NULL ? "uuid" : "vm";
+    return strcmp(text_of(o, key), text_of(vm, key)) == 0;
 }
 
 /* Where the plan leaves the VM; the last of its actions, which may go by another host. NULL: it is
  * not in it. */
-static const json_t *action_of(const json_t *body, const char *vm)
+static const json_t *action_of(const json_t *body, const json_t *vm)
 {
     const json_t *found = NULL;
     JSON_EACH (step, json_object_get(body, "steps"))
@@ -97,7 +99,7 @@ static const json_t *action_of(const json_t *body, const char *vm)
 }
 
 /* Why it stays, of all hosts; NULL: nobody asked. */
-static const json_t *refusal_of(const json_t *body, const char *vm)
+static const json_t *refusal_of(const json_t *body, const json_t *vm)
 {
     JSON_EACH (r, json_object_get(body, "refused"))
         if (is_about(r, vm) && !json_is_string(json_object_get(r, "host")))
@@ -105,7 +107,7 @@ static const json_t *refusal_of(const json_t *body, const char *vm)
     return NULL;
 }
 
-static void set_outcome(json_t *policy, const json_t *body, const char *vm)
+static void set_outcome(json_t *policy, const json_t *body, const json_t *vm)
 {
     const json_t *action = action_of(body, vm), *refusal = refusal_of(body, vm);
     const char *reason = text_or(body, "reason", "");
@@ -144,7 +146,7 @@ static int ask(const struct explain_vm *x, const struct explained_policy *p, con
     if (rc < 0)
         json_object_set_new(*ret_policy, "outcome", json_sprintf("fails: %s", err->msg));
     else
-        set_outcome(*ret_policy, r.body, text_or(doc, "vm", ""));
+        set_outcome(*ret_policy, r.body, doc);
     *ret_pairs = json_incref(r.pairs);
     return 0;
 }

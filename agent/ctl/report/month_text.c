@@ -52,9 +52,14 @@ void month_text(FILE *to, const json_t *o)
         long long wakes = number_at(o, "saved.wake_ups");
         fprintf(to, ", with %lld wake-up%s\n", wakes, wakes == 1 ? "" : "s");
     }
-    if (milli_at(o, "saved.bound_host_hours") > 0) {
-        fprintf(to, "bound     at most %s host hours",
-                text_milli(milli_at(o, "saved.bound_host_hours"), a));
+    bool has_saved = milli_at(o, "saved.host_hours") > 0;
+    milli bound = milli_at(o, "saved.bound_host_hours");
+    if (bound == QUANTITY_UNKNOWN && has_saved) {
+        fputs("bound     not known without readings; try: systemctl enable --now "
+              "skein-report-keep.timer\n",
+              to);
+    } else if (bound > 0 || has_saved) {
+        fprintf(to, "bound     at most %s host hours", text_milli(bound, a));
         fprintf(to, " in the %s hours with readings\n",
                 text_milli(milli_at(o, "saved.bound_covers_hours"), a));
     }

@@ -45,12 +45,23 @@ check "with its parameter and limit" policy_is thermal_relief '.mode == "auto" a
 check "a retired policy" admin policy revert thermal_relief
 check "also returns with its parameter" admin policy auto thermal_relief
 check "which is still set" policy_is thermal_relief '.mode == "auto" and .values.limit == 70'
+check "an unused policy is off already" prints '"mode": "off"' admin policy off balance -o json
+check "it is tried in shadow mode" admin policy shadow --param max_moves=7 --param threshold=40 balance
+check "and made automatic with another parameter" admin policy auto --param max_moves=3 balance
+check "which replaces the shadow version" policy_is balance '.shadow == null and .values.max_moves == 3 and .values.threshold == 40'
+check "and is switched off" admin policy off balance
 check "a power policy warns that no host can sleep" prints "no host can enter standby" admin policy auto night_consolidation
 check "why a host is awake" why "it is a voter" "skein host show hv1" hv1
 check "that policy is switched off" admin policy off night_consolidation
 
 # ---- rules, and the pause
 check "VMs are tagged" admin vm tag db1 db2 db3 role=db
+check "and so is a host" admin host tag hv1 room=a
+kinds() { [ "$(skein "$1" tag -o json | jq -r '[.tags[].kind] | unique | join(" ")')" = "$1" ]; }
+check "vm tag lists only VMs" kinds vm
+check "host tag lists only hosts" kinds host
+check "vm list selects a host" test "$(skein vm list --host hv2 -o name | paste -s)" = $'db3\tweb1'
+check "and refuses an unknown one" prints "no host" exits 1 skein vm list --host hv9
 check "a new rule is violated" prints "db1 runs on hv1, db2 runs on hv1" admin rule add --type anti-affinity --select role=db apart
 check "which is a finding" finding SKEIN_RULE_VIOLATED
 check "the plan names the rule" wait_until 20 prints "repairs apart" skein plan list
@@ -58,6 +69,8 @@ check "why offers the plan" why "violated" "skein plan approve" apart
 check "the policies are paused" admin policy pause
 check "so the plan is withdrawn" wait_until 10 fails plan_waits safety
 check "why names the pause" why "paused the policies" "skein policy resume" db1
+check "a migration is requested and cancelled" eval 'admin migrate web1 hv3 && wait_until 20 plan_waits user && admin plan cancel --yes "$(cat "$WORK/plan")"'
+check "which the VM's history shows" prints "hv2 -> hv3 CANCELLED" skein history web1
 check "a user can still migrate" admin migrate web1 hv1
 check "after an approval" approve user
 check "the policies are resumed" admin policy resume
@@ -68,6 +81,7 @@ check "but needs every host" finding SKEIN_RULE_BLOCKS_DRAINS
 # ---- holds
 check "the hold after a migration is listed" held web1 migration
 check "the hold in the metadata is listed" held db3 metadata
+check "with its end" prints 2099-01-01T00:00:00Z skein vm holds
 check "why names both the migration and the hold" why "It moved from hv2" "skein vm release web1" web1
 check "a hold in the metadata is released" admin vm release db3
 check "and is gone" fails held db3 metadata
@@ -86,11 +100,12 @@ check "the rule is a must rule again" prints "now must" admin rule set apart --o
 
 # ---- a new VM with its tags
 cat >"$SIM_FOLDER/db4.xml" <<'END'
-<domain type="kvm"><name>db4</name><memory unit="MiB">512</memory><vcpu>1</vcpu><os><type arch="x86_64">hvm</type></os></domain>
+<domain type="kvm"><name>db4</name><uuid>00000000-0000-4000-8000-000000000004</uuid><memory unit="MiB">512</memory><vcpu>1</vcpu><os><type arch="x86_64">hvm</type></os></domain>
 END
 chmod 644 "$SIM_FOLDER/db4.xml"
 check "the rule keeps a fourth database out" wait_until 10 prints "rule apart" eval 'admin vm start --xml "$SIM_FOLDER/db4.xml" --tag role=db || :'
 check "with another tag, the VM starts" admin vm start --xml "$SIM_FOLDER/db4.xml" --tag role=cache
+check "a second start is refused" prints "already" exits 1 admin vm start --xml "$SIM_FOLDER/db4.xml" --tag role=other
 check "after an approval" approve user
 check "and has its tag" wait_until 10 prints "role=cache" skein vm show db4
 
