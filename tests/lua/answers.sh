@@ -71,6 +71,11 @@ make part "$tmp/part.lua" "$tmp/two.snapshot"
 is part '.body.refused[-1].relax.text' "let more VMs of h1 move: the policy did not select vm1"
 says "leaves vm1 out" policy explain --snapshot "$tmp/two.snapshot" "$tmp/part.lua" vm1
 
+# The refusal of one VM is not the reason of another.
+fleet held 2 '.vms[1].hold_until = "2099-01-01T00:00:00Z"'
+says "HOLD: vm2 is held" policy explain --snapshot "$tmp/held.snapshot" "$tmp/part.lua" vm2
+says "other VMs cannot move: always" policy explain --snapshot "$tmp/held.snapshot" "$tmp/part.lua" vm3
+
 # A trigger is enough, where the goal needs nothing.
 write mend 'goal = "enforce"' </dev/null
 says "there are no rules; \`skein rule add\`" plan make --policy "$tmp/mend.lua" --snapshot "$tmp/two.snapshot"

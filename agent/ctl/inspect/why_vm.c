@@ -9,6 +9,7 @@ struct subject {
     const char *name, *uuid;
     const char *argument;    /* for commands */
     const char *destination; /* or NULL */
+    const json_t *holds;     /* of all VMs */
 };
 
 static void say_place(struct why *w, const struct subject *s)
@@ -45,11 +46,8 @@ static json_t *action_in(const struct why *w, const char *id, const char *uuid)
 static bool say_plan(struct why *w, const struct subject *s)
 {
     static const char *const lists[] = {"running", "waiting"};
-    const json_t *plan;
-    size_t i;
     for (size_t k = 0; k < ARRAY_SIZE(lists); k++) {
-        json_array_foreach(json_at(w->status, lists[k]), i, plan)
-        {
+        JSON_EACH (plan, json_at(w->status, lists[k])) {
             const char *id = text_of(plan, "id");
             _cleanup_json_ json_t *action = action_in(w, id, s->uuid);
             if (action == NULL)
@@ -68,13 +66,10 @@ static bool say_plan(struct why *w, const struct subject *s)
 }
 
 /* A cooldown belongs to one policy, which names it if the cooldown matters. */
-static bool say_holds(struct why *w, const struct subject *s, const json_t *holds)
+static bool say_holds(struct why *w, const struct subject *s)
 {
-    const json_t *hold;
     bool held = false;
-    size_t i;
-    json_array_foreach(json_at(holds, "all"), i, hold)
-    {
+    JSON_EACH (hold, s->holds) {
         const char *source = text_of(hold, "source"), *reason = text_of(hold, "reason");
         if (strcmp(text_of(hold, "uuid"), s->uuid) != 0 || strcmp(source, "cooldown") == 0)
             continue;
@@ -98,13 +93,10 @@ static int say_hosts(struct why *w, const struct subject *s, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("/v1/vms/%s/places", s->uuid);
     _cleanup_json_ json_t *doc = NULL, *refusals = json_array();
-    json_t *place;
     int possible = 0, asked = 0;
-    size_t i;
     if (cli_call(w->cli, path, NULL, &doc, err) < 0)
         return -(int)err->code;
-    json_array_foreach(json_at(doc, "places"), i, place)
-    {
+    JSON_EACH (place, json_at(doc, "places")) {
         if (s->destination != NULL && strcmp(text_of(place, "host"), s->destination) != 0)
             continue;
         asked++;
@@ -118,8 +110,9 @@ static int say_hosts(struct why *w, const struct subject *s, struct err *err)
                        s->destination);
     if (possible == 0 && s->destination == NULL)
         why_say(w, "It cannot move, because none of the %d other hosts can take it.", asked);
-    for (i = 0; possible == 0 && i < MIN(json_array_size(refusals), (size_t)HOSTS_NAMED); i++) {
-        place = json_array_get(refusals, i);
+    for (size_t i = 0; possible == 0 && i < MIN(json_array_size(refusals), (size_t)HOSTS_NAMED);
+         i++) {
+        const json_t *place = json_array_get(refusals, i);
         _cleanup_(freep) char *subject = xasprintf("Not to %s", text_of(place, "host"));
         why_refusal(w, subject, place);
     }
@@ -134,12 +127,22 @@ static bool is_idle(const char *outcome)
            strstr(outcome, "there are no rules") != NULL;
 }
 
+/* A policy's outcome can also be about the cooldowns of other VMs. */
+static void say_cooldown(struct why *w, const struct subject *s)
+{
+    JSON_EACH (hold, s->holds) {
+        if (!has_text(hold, "uuid", s->uuid) || !has_text(hold, "source", "cooldown"))
+            continue;
+        why_say(w, "Its own cooldown ends by %.19sZ.", text_of(hold, "until"));
+        why_suggest(w, SHELL("skein vm release %s", s->argument));
+    }
+}
+
 /* What each policy does with the VM. Idle policies come last. */
 static int say_policies(struct why *w, const struct subject *s, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    const json_t *item;
-    size_t i;
+    bool names_cooldown = false;
     if (json_array_size(json_at(w->status, "policies")) == 0) {
         why_say(w, "It does not move, because no policy is on.");
         why_suggest(w, "skein policy list");
@@ -147,14 +150,12 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
     }
     if (policy_explain_vm(w->cli, s->uuid, s->destination, &doc, err) < 0)
         return -(int)err->code;
-    json_array_foreach(json_at(doc, "answers"), i, item)
-    {
+    JSON_EACH (item, json_at(doc, "answers")) {
         if (s->destination != NULL && text_at(item, "code") != NULL)
             why_refusal(w, text_of(item, "by"), item);
     }
     for (int idle = 0, said = 0; idle < 2; idle++) {
-        json_array_foreach(json_at(doc, "policies"), i, item)
-        {
+        JSON_EACH (item, json_at(doc, "policies")) {
             const char *outcome = text_of(item, "outcome"), *name = text_of(item, "name");
             if (is_idle(outcome) != idle)
                 continue;
@@ -164,10 +165,12 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
                 why_say(w, "Policy %s would move it to %s: %s", name, text_at(item, "to"), outcome);
             else
                 why_say(w, "Policy %s: %s", name, outcome);
-            if (strstr(outcome, "COOLDOWN:") == outcome) /* otherwise it is about other VMs */
-                why_suggest(w, SHELL("skein vm release %s", s->argument));
+            if (text_at(item, "to") == NULL && strcasestr(outcome, "cooldown") != NULL)
+                names_cooldown = true;
         }
     }
+    if (names_cooldown)
+        say_cooldown(w, s);
     return 0;
 }
 
@@ -179,7 +182,8 @@ int why_vm(struct why *w, const char *uuid, const char *destination, struct err 
         return -(int)err->code;
     const json_t *vm = json_find(json_at(vms, "vms"), "uuid", uuid);
     const char *name = text_or(vm, "name", uuid);
-    const struct subject s = {vm, name, uuid, shell_vm(name, uuid), destination};
+    const struct subject s = {
+        vm, name, uuid, shell_vm(name, uuid), destination, json_at(holds, "all")};
     say_place(w, &s);
     if (say_plan(w, &s))
         return 0;
@@ -197,7 +201,7 @@ int why_vm(struct why *w, const char *uuid, const char *destination, struct err 
     int possible = say_hosts(w, &s, err);
     if (possible < 0)
         return possible;
-    bool stopped = say_holds(w, &s, holds);
+    bool stopped = say_holds(w, &s);
     stopped = why_brakes(w) || stopped;
     if (possible == 0)
         why_suggest(w, SHELL("skein doctor %s", s.argument));

@@ -107,6 +107,18 @@ static const json_t *refusal_of(const json_t *body, const json_t *vm)
     return NULL;
 }
 
+/* Does the plan refuse VMs, but not this one? Its reason is then about those VMs. */
+static bool refuses_only_others(const json_t *body, const json_t *vm)
+{
+    bool others = false;
+    JSON_EACH (r, json_object_get(body, "refused")) {
+        if (is_about(r, vm))
+            return false;
+        others = others || text_at(r, "vm") != NULL;
+    }
+    return others;
+}
+
 static void set_outcome(json_t *policy, const json_t *body, const json_t *vm)
 {
     const json_t *action = action_of(body, vm), *refusal = refusal_of(body, vm);
@@ -119,6 +131,8 @@ static void set_outcome(json_t *policy, const json_t *body, const json_t *vm)
             json_sprintf("%s: %s", text_or(refusal, "code", "?"), text_or(refusal, "message", ""));
     else if (json_array_size(json_object_get(body, "steps")) > 0)
         outcome = json_sprintf("other VMs move: %s", reason);
+    else if (refuses_only_others(body, vm))
+        outcome = json_sprintf("other VMs cannot move: %s", reason);
     else
         outcome = json_string(reason);
     json_object_set_new(policy, "outcome", outcome);

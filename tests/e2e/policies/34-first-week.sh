@@ -95,6 +95,18 @@ check "the host is restored" admin restore hv1
 check "the VMs return" approve restore
 check "including the held VM" guest_on web1 hv1
 check "whose hold and cooldown are released" wait_until 10 prints "migration, cooldown" admin vm release web1
+cat >"$SIM_FOLDER/even.lua" <<'END'
+local P = policy { name = "even", api = 1, goal = "balance", cooldown = "6h" }
+function P.trigger(c) return true, "always" end
+function P.select(c, host) return host.vms:where{ name = "none" } end
+return P
+END
+chmod 644 "$SIM_FOLDER/even.lua"
+cooling=$(skein vm list --host hv1 -o name | grep db)
+check "a policy has a cooldown" admin policy manual "$SIM_FOLDER/even.lua"
+check "why offers to end a VM's own cooldown" wait_until 10 why "Its own cooldown" "skein vm release $cooling" "$cooling"
+check "but not that of another VM" why "the cooldown holds back" "skein migrate web1" web1
+check "that policy is switched off" admin policy off even
 check "so it has none" prints "no hold or cooldown" eval 'admin vm release web1 || :'
 check "the rule is a must rule again" prints "now must" admin rule set apart --on
 
