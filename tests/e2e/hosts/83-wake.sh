@@ -50,6 +50,9 @@ check "the migration is cancelled" skein plan cancel --yes "$(cat "$WORK/plan")"
 check "standby is approved" on_each host standby
 check "and the hosts enter standby" wait_until 60 asleep "hv2 hv4 hv6 hv7"
 
+mkdir -m 777 "$SIM_FOLDER/kept"
+check "a reading is kept for the monthly report" skein report --keep --kept "$SIM_FOLDER/kept"
+
 check "a start is accepted" ask start report --host hv1
 skein plan show "$(cat "$WORK/plan")" >"$WORK/shown"
 check "the plan does not call hv2 unreachable" lacks unreachable "$WORK/shown"
@@ -77,3 +80,8 @@ check "hv7 was woken and updated" roll '.state == "done"'
 evaluated_after() { skein policy show consolidation -o json | jq -e --arg at "$1" '.run.at > $at and (.run.outcome | test("plan") | not)'; }
 check "the policy is evaluated again" wait_until 60 evaluated_after "$(date -u +%FT%T.999Z)"
 check "the policy has left the woken hosts up" plans '[.[] | select(.policy == "consolidation") | .reason] == ["a placement needs hv6"]'
+
+check "a second reading is kept" skein report --keep --kept "$SIM_FOLDER/kept"
+check "the monthly report has the saving beside its bound" eval 'skein report --month --kept "$SIM_FOLDER/kept" -o json |
+    jq -e ".saved | .wake_ups >= 4 and .host_hours > 0 and .bound_host_hours > 0"'
+check "and says how to get the bound without readings" prints "skein-report-keep.timer" skein report --month
