@@ -13,7 +13,8 @@ seen_as() { skein_on hv1 hosts -o json | jq -e --arg s "$1" '.hosts[] | select(.
 drill_asked() { skein_on hv1 drill $(as operator) hv4 >"$WORK/plan"; }
 # shellcheck disable=SC2046
 automatic() { skein_on hv1 policy auto $(as admin) --param "windows=$1" --param last_start=0s night_consolidation; }
-left_hv4() { guest_is web hv1 || guest_is web hv2 || guest_is web hv3; }
+# hv4 is not asked, because its standby would also freeze the virsh that asks.
+left_hv4() { for host in hv1 hv2 hv3; do virsh_on "$host" list --name; done | has '^web$'; }
 hours_from_now() { date -u -d "$1 hours" +%H:%M; }
 
 # Every host has the machine's processors, and vCPUs for two guests.
