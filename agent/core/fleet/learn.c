@@ -15,6 +15,8 @@
 #define NEIGHBOURS 64       /* newer moves that are looked at for what ran beside one */
 #define LEAST_MS 3000       /* shorter moves are mostly that */
 #define AS_ALLOWED 80       /* per cent of the bandwidth it was given: the link is not to blame */
+/* From this rate on one connection, the CPU that compresses for it may have been the limit. */
+#define ZSTD_CPU_BOUND_MBPS 250
 
 /* One move that succeeded and was measured. */
 struct lesson {
@@ -144,6 +146,13 @@ static bool as_allowed(const struct lesson *x, uint64_t mbps)
     return allowed > 0 && mbps * 100 >= allowed * AS_ALLOWED;
 }
 
+static bool may_be_cpu_bound(const struct lesson *x)
+{
+    uint64_t mbps = MIN(x->mib, (uint64_t)INT32_MAX) * 8389 / x->ms;
+    return x->move->how.zstd_level > 0 &&
+           mbps / MAX(x->move->how.parallel, 1u) >= ZSTD_CPU_BOUND_MBPS;
+}
+
 /* The fastest of the newest in this direction; 0: one was as fast as it might be, or none counts.
  */
 static uint64_t fastest(const struct lessons *l, const char *host, bool out, uint64_t setup)
@@ -157,6 +166,8 @@ static uint64_t fastest(const struct lessons *l, const char *host, bool out, uin
         uint64_t mbps = rate_mbps(l, i, out, setup);
         if (as_allowed(x, mbps))
             return 0;
+        if (may_be_cpu_bound(x)) /* otherwise compression would confirm its own benefit forever */
+            mbps *= 2;
         best = MAX(best, mbps);
         n++;
     }

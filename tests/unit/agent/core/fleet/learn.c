@@ -13,6 +13,7 @@ struct fixture {
     uint64_t index, seed;
     msec now;
     int nonce;
+    int zstd_level; /* of the next moves */
 };
 
 static void apply(struct fixture *f, Skein__Entry *e)
@@ -30,6 +31,16 @@ static void moved(struct fixture *f, int vm, const char *from, const char *to, m
     struct plan *const *plans;
     size_t len;
     _cleanup_(freep) char *body = test_body("p", "optimise", ++f->seed, NULL, &m, 1, &len);
+    if (f->zstd_level > 0) {
+        _cleanup_json_ json_t *doc = json_loadb(body, len, 0, NULL);
+        json_t *step = json_array_get(json_object_get(doc, "steps"), 0);
+        json_t *action = json_array_get(json_object_get(step, "actions"), 0);
+        json_object_set_new(json_object_get(action, "parameters"), "zstd_level",
+                            json_integer(f->zstd_level));
+        free(body);
+        body = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);
+        len = strlen(body);
+    }
     apply(f, test_put(f->now, body, len, NULL, NULL));
     const struct plan *p = (state_plans(f->st, &plans), plans[state_plans(f->st, &plans) - 1]);
     apply(f,
@@ -135,12 +146,29 @@ static void moves_at_once_share_a_link(void **state)
     state_free(f.st);
 }
 
+static void a_fast_compressed_move_does_not_show_the_limit_of_its_link(void **state _unused_)
+{
+    struct fixture f = {.st = state_new(&conf), .now = NOW, .zstd_level = 1};
+    struct learnt l;
+    char uuid[UUID_SIZE];
+    moved(&f, 1, "hv1", "hv2", 11500, 800); /* 671 Mbit/s */
+    moved(&f, 2, "hv3", "hv4", 11500, 100); /* 84 Mbit/s */
+    learn(f.st, &l);
+    assert_in_range(learnt_link(&l, "hv1")->out_mbps, 1336, 1346);
+    assert_in_range(learnt_link(&l, "hv3")->out_mbps, 82, 85);
+    assert_int_equal(learnt_vm(&l, test_uuid(1, uuid))->zstd_mib, 800);
+    assert_int_equal(learnt_vm(&l, test_uuid(1, uuid))->n, 0);
+    learnt_done(&l);
+    state_free(f.st);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_measured_is_learnt),
         cmocka_unit_test(what_moves_take_besides_copying_is_told_apart),
         cmocka_unit_test(moves_at_once_share_a_link),
+        cmocka_unit_test(a_fast_compressed_move_does_not_show_the_limit_of_its_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
