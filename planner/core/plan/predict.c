@@ -17,6 +17,9 @@
 /* A link nobody stated: gigabit, the least that is sold. */
 #define UNKNOWN_LINK_MBPS 1000
 #define DEFAULT_DOWNTIME_MS 500
+/* QEMU counts data as sent that still waits in a socket or a queue, and the paused VM waits for it.
+ * Measured with one to eight migrations on links of 50 and 200 Mbit/s. */
+#define QUEUED_KIB 1024
 #define MAX_ROUNDS 30
 #define HARDLY_CONVERGES_COPIES 3 /* of the memory; a quiet VM sends it about once */
 /* From here one connection does not fill the link (QEMU copies about 1 GiB/s in one thread). */
@@ -496,6 +499,8 @@ bool predict_converges(const struct model *m, const struct planner_action *a, in
     const struct model_vm *vm = &m->vms[a->vm];
     const struct route r = route_of(m, a->from, a->to, sharing, sharing);
     int64_t kib_s = capped(share_kib_s(r), &a->how);
+    if (sharing > 1 && ms_for(QUEUED_KIB, kib_s) + SWITCH_MS > a->how.downtime_ms)
+        return false;
     if (a->how.zstd_level > 0) {
         int64_t ratio = zstd_ratio(vm, guest_of(vm, 0).memory_kib / 1024, a->how.zstd_level);
         kib_s = MIN(sat_mul(kib_s, 1000) / ratio, zstd_kib_s(r, &a->how));

@@ -33,7 +33,8 @@ bool predict_knows_link(const struct model *m, const struct planner_action *a);
  * a budget. */
 int64_t predict_step_ms(const struct model *m, const struct planner_action *step, int n);
 
-/* With so many migrations on its links, would it end without slowing the guest down? */
+/* With so many migrations on its links, would it end within its downtime limit, and without slowing
+ * the guest down? */
 bool predict_converges(const struct model *m, const struct planner_action *a, int64_t sharing);
 
 /* Does the VM write so fast that a migration over its host's link would need throttling, or would

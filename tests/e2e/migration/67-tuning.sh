@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # On Debian 13, a drain compresses with zstd and moves small guests together. A killed agent does no harm.
-# The guests' memory arrives unchanged, and a configured limit restores the smaller steps.
+# The guests' memory and a local disk arrive unchanged, and a configured limit restores the smaller steps.
 # shellcheck disable=SC2046 # `as` prints several words
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
@@ -16,8 +16,14 @@ lab link hv1 40mbit --net migration
 { seq 2500000 && head -c ${MIB}M /dev/zero; } >"$WORK/contents"
 truncate -s ${MIB}M "$WORK/contents"
 for guest in "${GUESTS[@]}"; do
-    lab guest add "$guest" --host hv1 --memory 48 --contents "$WORK/contents"
+    lab guest add "$guest" --host hv1 --memory 48 --meta max_downtime_ms=2000 --contents "$WORK/contents"
 done
+DISK=/var/lib/libvirt/images/g4.raw
+lab exec hv1 dd if=/dev/urandom of=$DISK bs=1M count=2 status=none
+virsh_on hv1 attach-disk g4 $DISK vdb --subdriver raw --cache none --persistent >/dev/null
+virsh_on hv1 pool-refresh local >/dev/null
+disk_digest=$(lab exec hv1 sha256sum $DISK)
+skein_on hv2 config set storage.local drain $(as admin) >/dev/null
 wait_until 20 guests_seen ${#GUESTS[@]} hv2
 wait_until 20 dirty_rates_known hv2
 
@@ -38,6 +44,7 @@ skein_on hv2 drain hv1 $(as operator) >/dev/null
 wait_until 20 plan_waits hv2
 plan=$(cat "$WORK/plan")
 check "the four guests move in one step" shown '[.body.steps[].actions[].parameters.concurrent] == [8, 8, 8, 8]'
+check "all four are compressed" shown 'all(.body.steps[].actions[]; .parameters.zstd_level > 0)'
 check "the plan shows the compression" prints "compresses memory with zstd" skein_on hv2 plan show "$plan"
 skein_on hv2 plan approve "$plan" --yes $(as approver) >/dev/null
 check "the drain succeeds" wait_until 60 plan_is "$plan" SUCCEEDED hv2
@@ -48,6 +55,7 @@ for guest in "${GUESTS[@]}"; do
     check "$guest kept running" beats_on "$guest"
     check "$guest has the same memory" test "$(memory_digest "$guest")" = "$before"
 done
+check "the local disk has the same data" test "$(lab exec "$(host_of g4)" sha256sum $DISK)" = "$disk_digest"
 
 # The guests return, and leave again under a limit that equals the default.
 skein_on hv2 restore hv1 $(as operator) >/dev/null

@@ -157,6 +157,17 @@ static void a_vm_that_needs_the_whole_link_moves_alone(void **state _unused_)
     assert_true(busy.how.xbzrle);
 }
 
+static void sharing_a_link_does_not_exceed_the_downtime_limit(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(8);
+    update_all(doc, "hosts", "{'migration_mbps':200}");
+    assert_int_equal(drain(doc).how.concurrent, 8);
+    update_all(doc, "vms", "{'max_downtime_ms':300}");
+    assert_int_equal(drain(doc).how.concurrent, 5);
+    update_all(doc, "hosts", "{'migration_mbps':50}");
+    assert_int_equal(drain(doc).steps, 8);
+}
+
 static void a_guessed_link_is_shared_only_by_quiet_vms(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(4);
@@ -247,6 +258,7 @@ int main(void)
         cmocka_unit_test(a_rolling_step_has_a_bounded_size),
         cmocka_unit_test(a_low_concurrency_keeps_the_ordinary_steps),
         cmocka_unit_test(a_vm_that_needs_the_whole_link_moves_alone),
+        cmocka_unit_test(sharing_a_link_does_not_exceed_the_downtime_limit),
         cmocka_unit_test(a_guessed_link_is_shared_only_by_quiet_vms),
         cmocka_unit_test(a_rolling_step_lasts_as_long_as_its_data_needs),
         cmocka_unit_test(an_assumed_link_speed_is_no_limit),
