@@ -22,8 +22,8 @@ seeds=({1..8} 52) # case 52 has a sparse read-only disk
 [ $# -gt 0 ] || set -- "${seeds[@]}"
 
 agents_of_own 2
-if [ -n "$zstd" ]; then # the lab's Debian 13 has no RBD driver
-    check "local disks may be copied" wait_until 20 skein_on hv1 config set storage.local copy --key "$PEOPLE/admin.key"
+if [ -n "$zstd" ]; then
+    note "the cases have no RBD disks, because the lab's Debian 13 has no driver for them"
 elif command -v ceph-mon ceph-osd rbd >/dev/null; then
     ceph_start 'profile rbd' 'profile rbd pool=vms' hv1 hv2
     export CEPH_MONITOR=$MONITOR CEPH_SECRET=$SECRET

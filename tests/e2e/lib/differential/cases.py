@@ -104,7 +104,7 @@ def draw(seed: int, zstd: bool = False) -> Case:
     if zstd:
         mode = "zstd"
     state = rng.choice(["shut off", "shut off", "saved"] if mode == "offline" else ["running", "running", "paused"])
-    local_share = 0.85 if mode in ("copy", "incremental", "pool", "zstd") else 0.05
+    local_share = 0.85 if mode in ("copy", "incremental", "pool") else 0.05
     disks = [draw_disk(rng, target, local_share) for target in ("vda", "vdb")[:rng.choice([1, 1, 2])]]
     features = [name for name, share in FEATURES.items() if rng.random() < share]
     if any(disk.format != "qcow2" or disk.encrypted or disk.read_only for disk in disks):

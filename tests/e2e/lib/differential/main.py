@@ -136,7 +136,7 @@ def main() -> int:
             for host in hosts:
                 cases.remove(case, host)
     print(f"{outcomes['moved']} moved and equal, {outcomes['refused']} refused, {outcomes['wrong']} wrong")
-    if len(seeds) >= 40 and outcomes["moved"] < len(seeds) / 4:
+    if (len(seeds) >= 40 or arguments.zstd) and outcomes["moved"] < len(seeds) / 4:
         print("Fewer than 25 % of the VMs moved, so Skein refuses too much.")
         return 1
     return 1 if outcomes["wrong"] else 0
