@@ -2,10 +2,11 @@
 # Empties a host with a plain virsh loop, with the best virsh options of a grid, and with skein drain and its defaults.
 # All three run on the same three lab hosts, with new guests for each measurement. Run it as root.
 #
-# usage: drain.sh [--rounds N] [--only loop|best|skein]... [--grid "AT_ONCE:OPTION ..."] [--list] [SCENARIO...]
+# usage: drain.sh [--rounds N] [--only loop|best|skein]... [--grid "AT_ONCE:OPTION ..."] [--mbps N] [--list] [SCENARIO...]
 #
 # The grid runs once, and then each round (default: 3) measures the three contestants in turn. The summary has the medians.
-# A scenario takes two to five minutes. Without arguments, all scenarios run.
+# --mbps replaces the speed of the link. A slower link keeps a busy machine's CPUs from deciding the result.
+# A scenario takes five to ten minutes. Without arguments, all scenarios run.
 # shellcheck disable=SC2046,SC2207,SC2034,SC2016 # `as` prints several words; lib/mesh.sh reads PEOPLE; hosts expand their commands
 set -eu
 . "$(dirname "$0")/../e2e/lib/lib.sh"
@@ -27,7 +28,7 @@ disks-13     all      200  4      48  0     48   real
 random-13    all      200  8      48  0     0    random
 unshaped-12  none     0    8      48  0     0    real
 unshaped-13  all      0    8      48  0     0    real"
-GUEST_OWN_MIB=16
+GUEST_OWN_MIB=4
 DOWNTIME_LIMIT_MS=500 # Skein's default
 
 declare -A OPTIONS=(
@@ -38,12 +39,13 @@ declare -A OPTIONS=(
     [zstd3]="--parallel --parallel-connections 1 --compressed --comp-methods zstd --comp-zstd-level 3"
 )
 
-rounds=3 contestants=() chosen_grid="" names=()
+rounds=3 contestants=() chosen_grid="" chosen_mbps="" names=()
 while (($# > 0)); do
     case $1 in
     --rounds) rounds=$2 && shift ;;
     --only) contestants+=("$2") && shift ;;
     --grid) chosen_grid=$2 && shift ;;
+    --mbps) chosen_mbps=$2 && shift ;;
     --list) echo "$SCENARIOS" && exit ;;
     *) names+=("$1") ;;
     esac
@@ -241,7 +243,7 @@ run_scenario() {
     echo 'policies = { active = [ ]; }; capacity = { cpu_overcommit = 8.0; };' >"$WORK/settings"
     lab up --hosts 3 --agents --agent-config "$WORK/settings" --debian13 "${debian13#none}"
     wait_until 20 has_planner hv1
-    ((disk == 0)) || skein_on hv1 config set storage.local copy $(as admin) >/dev/null
+    ((disk == 0)) || skein_on hv1 config set storage.local drain $(as admin) >/dev/null
     for host in hv1 hv2 hv3; do
         ((mbps == 0)) || lab link $host "${mbps}mbit" --net migration
     done
@@ -276,5 +278,6 @@ at_exit lab down
 for name in "${names[@]}"; do
     read -r _ debian13 mbps guests mib dirty disk contents < <(awk -v name="$name" '$1 == name' <<<"$SCENARIOS") ||
         { echo "unknown scenario '$name'; see --list" >&2 && exit 2; }
+    mbps=${chosen_mbps:-$mbps}
     run_scenario
 done
