@@ -396,11 +396,21 @@ static void require_n_plus(struct search *q)
     if (q->n_plus <= 0)
         return;
     keep_reserve(q, asked);
-    if (q->n_plus < asked)
+    if (q->n_plus < asked) {
+        _cleanup_(freep) char *kept = q->n_plus > 0
+                                          ? xasprintf("preserves only N+%" PRId64, q->n_plus)
+                                          : xstrdup("does not preserve it");
         json_array_append_new(x->job->warnings,
                               json_sprintf("the cluster already lacks its N+%" PRId64
-                                           " reserve, so the placement does not preserve it",
+                                           " reserve, so the placement %s",
+                                           asked, kept));
+    } else if (x->n_hosts <= SMALL_CLUSTER && survive_may_leave_out(x->m) &&
+               survive_leaves_out(x->l, x->s, (int)q->n_plus)) {
+        json_array_append_new(x->job->warnings,
+                              json_sprintf("the N+%" PRId64 " reserve leaves out the VMs that no "
+                                           "other host could run",
                                            asked));
+    }
 }
 
 /* Held capacity is unavailable to the placement, but the N+k check may use it. Otherwise, that

@@ -111,6 +111,11 @@ fits=$("$skein" plan fit --snapshot "$tmp/s.json" --like a -o json | jq -c '[.fi
 fits=$("$skein" plan fit --snapshot "$tmp/s.json" --like a --add-host "$tmp/h4.json" --n-plus 1 -o json | jq .fits)
 [ "$fits" = 7 ] || fail "$fits fit with another host, 7 wanted"
 "$skein" plan fit --snapshot "$tmp/s.json" --like a --n-plus 1 | grep -q "^3 more VMs" || fail "fit as text"
+# Plans keep a reserve that leaves out a VM which no other host could run. That reserve is not N+1.
+jq '.hosts[] += {networks: [], power: {can_wake: true}} | .hosts[0].networks = ["dmz"] | .vms[0].networks = ["dmz"]' \
+    "$tmp/s.json" >"$tmp/tied.json"
+fits=$("$skein" plan fit --snapshot "$tmp/tied.json" --like b --n-plus 1 -o json | jq -c '[.n_plus_holds, .fits]')
+[ "$fits" = '[false,0]' ] || fail "a VM that cannot restart gives $fits"
 refuses 'the size is missing' plan fit --snapshot "$tmp/s.json"
 refuses 'no VM "z"' plan fit --snapshot "$tmp/s.json" --like z
 

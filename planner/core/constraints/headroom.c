@@ -105,9 +105,7 @@ static int64_t spread(struct counting *c, int64_t n, bool *ret_kept)
         m->vms[v].host = m->vms[v].home = h;
         c->answer->on[h]++;
     }
-    struct survive *x = c->ask->n_plus > 0 ? survive_new(l, s, (int)c->ask->n_plus) : NULL;
-    *ret_kept = c->ask->n_plus == 0 || x != NULL;
-    survive_free(x);
+    *ret_kept = c->ask->n_plus == 0 || survive_is_whole(l, s, (int)c->ask->n_plus);
     for (int h = 0; h < m->n_hosts; h++) {
         int r = -1;
         c->answer->full[h] = !c->suits[h] ? "the host cannot run VMs of this kind"

@@ -33,6 +33,9 @@ int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t 
 bool survive_may_leave_out(const struct model *m);
 bool survive_leaves_out(struct lower *l, const struct state *s, int k);
 
+/* Is the loss of k survivable for every VM, also for the tied ones, and within the must rules? */
+bool survive_is_whole(struct lower *l, const struct state *s, int k);
+
 /* Is it still? Every simple way of packing that sufficed at the beginning must suffice, too:
  * whoever judges by one of them alone agrees. */
 bool survive_step(struct survive *x);

@@ -1,4 +1,5 @@
-/* survive_parts.h - the state that survive.c shares with its two shortcuts. */
+/* survive_parts.h - the state that survive.c shares with the choice of hosts and with its two
+ * shortcuts. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_PARTS_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_PARTS_H
 
@@ -7,6 +8,18 @@
 
 #define MARGIN_HOSTS 16
 #define PACKING_HOSTS 40 /* of a margin that is one packing */
+
+/* Each VM, the largest first, goes to the host that has most left, least, or that comes first. TURN
+ * is the first of them, and where it gets stuck, turning back to try the next best host: what it
+ * finds is what counts, for the checker too, which does the same. The others are asked of steps
+ * where they sufficed at the beginning, so that whoever judges by one of them alone agrees. */
+enum way { MOST_LEFT, LEAST_LEFT, FIRST, WAYS, TURN = WAYS };
+
+/* What is known of the VM and each host; from two sources, and what the second is. */
+struct answers {
+    int source;            /* of what is in `there`; -1: nothing is */
+    uint8_t *home, *there; /* [host] 0: not asked; else 1 + could_come() */
+};
 
 struct survive {
     struct lower *l;
@@ -56,6 +69,8 @@ static inline int64_t memory_left(const struct survive *x, int host)
     return x->left[(size_t)host * (size_t)x->s->in->n_resources + LOWER_MEMORY];
 }
 
+/* ---- survive_hosts.c ---- */
+
 /* Is the VM compatible with the host, and do run-on and not-on allow it there? */
 bool survive_may_run(const struct survive *x, int vm, int host);
 
@@ -69,6 +84,21 @@ bool survive_would_take(const struct survive *x, int vm, int host);
 
 /* Restart the VM on the host (sign 1), or take that back (sign -1). */
 void survive_take(struct survive *x, int vm, int host, int sign);
+
+/* Orders for qsort_r(), with the struct survive as ctx: hosts and VMs, each the largest first. */
+int survive_by_memory_left(const void *a, const void *b, void *ctx);
+int survive_by_size(const void *a, const void *b, void *ctx);
+void survive_sort_hosts(struct survive *x);
+
+/* Fills x->vms with the VMs of these hosts that the reserve covers. */
+void survive_list_lost(struct survive *x, const int *lost, int n_lost);
+/* Returns the bits of the ways in `asked` that find hosts for x->vms. For a step, it stops at the
+ * first way that fails. */
+unsigned survive_ways_out(struct survive *x, unsigned asked);
+/* The capacity that is missing if the first `depth` hosts of x->chosen are lost. */
+int64_t survive_lack_of_lost(struct survive *x, int depth);
+
+/* ---- the shortcuts ---- */
 
 /* survive_plenty.c: is there so much room that no set of k hosts has to be examined? */
 bool survive_is_plenty(const struct survive *x);
