@@ -168,6 +168,16 @@ static void explain_whole(struct solve *x, int vm, int n_hosts, int nearest)
                  "none of %d hosts is suitable; closest match: %.180s", n_hosts, why.message);
 }
 
+static bool has_failed(const struct solve *x, int host)
+{
+    if (x->p->mode != PLANNER_RESTART)
+        return false;
+    for (int i = 0; i < x->p->n_sources; i++)
+        if (x->p->sources[i] == host)
+            return true;
+    return x->l->m->hosts[host].state == HOST_OFFLINE;
+}
+
 void solve_explain_vm(struct solve *x, int vm)
 {
     const struct model *m = x->l->m;
@@ -185,7 +195,7 @@ void solve_explain_vm(struct solve *x, int vm)
     for (int h = 0; h < m->n_hosts; h += stride) {
         char code[64];
         x->hosts_explained++;
-        if (h == x->s->at[vm] || h == m->vms[vm].host)
+        if (h == x->s->at[vm] || h == m->vms[vm].host || has_failed(x, h))
             continue;
         enum fit_code c = lower_explain(x->l, x->s, vm, h, code, &why);
         bool state_only = c == FIT_HOST_STATE || c == FIT_NOT_DESTINATION || c == FIT_SITE;

@@ -170,10 +170,13 @@ static int find_starts(const struct search *x, struct recovery *ret, struct err 
     return run(x, &problem, ret, err);
 }
 
+/* A forecast counts only on a host that is known to wake. A real restart also tries a host of which
+ * that is unknown. */
 static bool can_be_woken(const struct search *x, int host)
 {
-    return x->m->hosts[host].state == HOST_STANDBY && x->p->may_wake != NULL &&
-           x->p->may_wake[host];
+    const struct model_host *h = &x->m->hosts[host];
+    bool wakes = x->p->is_forecast ? h->can_wake == TRI_YES : h->can_wake != TRI_NO;
+    return h->state == HOST_STANDBY && wakes && x->p->may_wake != NULL && x->p->may_wake[host];
 }
 
 /* Wakes one host after the other, and keeps each one that lets more VMs restart. */

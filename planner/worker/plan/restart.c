@@ -69,13 +69,14 @@ static void check_init(struct check *c, const struct plan_request *request, stru
 
 /* ---- one host ---- */
 
-/* NULL if no host other than the failed one is out of service by an operator's command. */
+/* NULL if no host other than the failed one is out of service until an operator acts. */
 static const struct model_host *find_closed_host(const struct model *m, int failed)
 {
     for (int h = 0; h < m->n_hosts; h++) {
         enum host_state state = m->hosts[h].state;
-        if (h != failed &&
-            (state == HOST_CORDONED || state == HOST_DRAINING || state == HOST_MAINTENANCE))
+        bool stays_in_standby = state == HOST_STANDBY && m->hosts[h].can_wake != TRI_YES;
+        if (h != failed && (stays_in_standby || state == HOST_CORDONED || state == HOST_DRAINING ||
+                            state == HOST_MAINTENANCE))
             return &m->hosts[h];
     }
     return NULL;
@@ -103,6 +104,9 @@ static json_t *remedy_for(const struct model *m, int failed, const struct fit_re
         return advice_for_restart(why->relax);
     if (closed == NULL)
         return json_string("add a host, or shut down or shrink other VMs");
+    if (closed->state == HOST_STANDBY)
+        return json_sprintf("add a host, or wake %s manually, because Skein cannot wake it",
+                            closed->name);
     if (closed->state == HOST_CORDONED)
         return json_sprintf("add a host, or run: %s", SHELL("skein uncordon %s", closed->name));
     return json_sprintf("add a host, or return %s to service: %s", closed->name,

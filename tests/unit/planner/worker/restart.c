@@ -82,8 +82,9 @@ static void wakes_and_migrations_count(void **state _unused_)
 #define SCATTERED(members)                                                                         \
     VM("db", "hv3", 40000, "") "," VM("a", "hv1", 30000, members) "," VM("b", "hv2", 30000, members)
     static const char of_hv3[] = "{\"kind\": \"restart\", \"hosts\": [\"hv3\"]}";
-    assert_shortfalls(shortfalls(TWO_HOSTS "," HOST("hv3", "standby", ""), TWO_VMS, "", CHECK_ALL),
-                      0, NULL, NULL);
+#define SPARE(wakes) TWO_HOSTS "," HOST("hv3", "standby", ", \"power\": {\"can_wake\": " wakes "}")
+    assert_shortfalls(shortfalls(SPARE("true"), TWO_VMS, "", CHECK_ALL), 0, NULL, NULL);
+    assert_shortfalls(shortfalls(SPARE("false"), TWO_VMS, "", CHECK_ALL), 2, "MEMORY", "wake hv3");
     assert_shortfalls(shortfalls(THREE_HOSTS, SCATTERED(""), "", of_hv3), 0, NULL, NULL);
     assert_shortfalls(shortfalls(THREE_HOSTS,
                                  SCATTERED(", \"hold_until\": \"2030-01-01T00:00:00Z\""), "",

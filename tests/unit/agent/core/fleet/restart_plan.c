@@ -210,6 +210,28 @@ static void a_host_that_is_given_up_is_not_woken_again(void **state _unused_)
     assert_string_equal(f.vms[0].why.msg, "host hv3 is being woken for the VM");
 }
 
+static void a_host_that_cannot_be_woken_is_left_out(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    fleet_init(&f);
+    place(&f,
+          HOST("hv1", "up") "," IN_SITE(
+              "hv2", "standby", "\"power\": {\"can_wake\": false}") "," HOST("hv3", "standby"),
+          "");
+    assert_int_equal(json_array_size(f.needs.wake), 1);
+    assert_string_equal(json_string_value(json_array_get(f.needs.wake, 0)), "hv3");
+}
+
+static void failed_hosts_do_not_count_as_candidates(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    fleet_init(&f);
+    f.details[0].memory_mib = 20000;
+    f.records[1].host = (char *)"hv8";
+    place(&f, HOST("hv1", "up") "," HOST("hv2", "up") "," HOST("hv9", "offline"), "");
+    assert_non_null(strstr(f.vms[0].why.msg, "none of 2 hosts"));
+}
+
 /* ---- priority decides who runs ---- */
 
 #define TWO_HOSTS HOST("hv1", "up") "," HOST("hv2", "up")
@@ -449,6 +471,8 @@ int main(void)
         cmocka_unit_test(tag_rules_steer_restarts),
         cmocka_unit_test(tag_rules_block_no_restart),
         cmocka_unit_test(the_checker_holds_back_only_the_start_that_breaks_a_rule),
+        cmocka_unit_test(a_host_that_cannot_be_woken_is_left_out),
+        cmocka_unit_test(failed_hosts_do_not_count_as_candidates),
         cmocka_unit_test(a_host_that_is_given_up_is_not_woken_again),
         cmocka_unit_test(running_vms_make_room_and_lesser_vms_do_not_take_it),
         cmocka_unit_test(a_vm_that_must_stay_is_not_migrated_to_make_room),
