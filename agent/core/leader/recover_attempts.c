@@ -14,6 +14,16 @@ static int by_uuid_and_time(const void *a, const void *b)
     return order != 0 ? order : (x->ended > y->ended) - (x->ended < y->ended);
 }
 
+/* A report has the time of the destination's clock. If that clock is wrong, the time at which the
+ * plan last changed its state is the better estimate. */
+static msec end_of(const struct recovery_round *r, const struct plan *p,
+                   const struct plan_item *item)
+{
+    msec reported = item->report != NULL ? (msec)item->report->ended_at_ms : 0;
+    msec latest = plan_state_ended(p->state) ? p->changed_at : r->s->now.wall;
+    return reported >= p->made_at && reported <= latest ? reported : p->changed_at;
+}
+
 void recovery_collect_attempts(struct recovery_round *r)
 {
     struct plan *const *plans;
@@ -25,7 +35,7 @@ void recovery_collect_attempts(struct recovery_round *r)
             r->attempts[r->n_attempts++] = (struct recovery_attempt){
                 .item = item,
                 .open = !plan_state_ended(p->state) && !plan_action_ended(plan_item_state(item)),
-                .ended = item->report != NULL ? (msec)item->report->ended_at_ms : p->changed_at};
+                .ended = end_of(r, p, item)};
         }
     }
     if (r->n_attempts > 0)
@@ -64,8 +74,7 @@ static bool counts_as_failure(const struct recovery_round *r, const struct recov
     return a->item->move->down_since == (msec)vm->down_since_ms && (!is_stale || is_of_this_term);
 }
 
-/* A time in the future comes from a clock that was ahead, and must not delay a restart. */
-static bool is_recent(const struct recovery_round *r, msec at, msec period)
+bool recovery_is_recent(const struct recovery_round *r, msec at, msec period)
 {
     return at <= r->s->now.wall && r->s->now.wall - at < period;
 }
@@ -77,7 +86,7 @@ json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmR
     /* If no other host takes a VM that keeps crashing, its own host gets another chance. */
     if (ha_is_down_by_crash(vm) &&
         vm->n_crashes_ms > ha_rules_read(state_settings(r->state)).crash_restarts &&
-        is_recent(r, (msec)vm->down_since_ms, (msec)AVOID_FIRST_MS << AVOID_DOUBLINGS))
+        recovery_is_recent(r, (msec)vm->down_since_ms, (msec)AVOID_FIRST_MS << AVOID_DOUBLINGS))
         json_object_set_new(hosts, vm->host,
                             json_sprintf("the VM has crashed %zu times within an hour, last on %s",
                                          vm->n_crashes_ms, vm->host));
@@ -93,7 +102,7 @@ json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmR
             before =
                 MAX(before, (json_int_t)AVOID_DOUBLINGS - 1); /* only an operator can fix that */
         json_object_set_new(failures, host, json_integer(before + 1));
-        if (is_recent(r, a->ended, (msec)AVOID_FIRST_MS << MIN(before, AVOID_DOUBLINGS)))
+        if (recovery_is_recent(r, a->ended, (msec)AVOID_FIRST_MS << MIN(before, AVOID_DOUBLINGS)))
             json_object_set_new(hosts, host,
                                 json_sprintf("the last start on %s failed: %s", host,
                                              report != NULL && report->message != NULL

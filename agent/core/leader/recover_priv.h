@@ -32,6 +32,9 @@ struct recovery_round {
 void recovery_collect_attempts(struct recovery_round *r);
 /* The attempts with this UUID are those from *ret to the returned index. */
 size_t recovery_find_attempts(const struct recovery_round *r, const char *uuid, size_t *ret);
+/* A time in the future comes from a clock that was ahead. It is not recent, because it would delay
+ * a restart by the clock's error. */
+bool recovery_is_recent(const struct recovery_round *r, msec at, msec period);
 bool recovery_is_due(const struct recovery_round *r, const Skein__VmRecord *vm);
 /* {host: reason} of the hosts on which the VM has recently failed to start. */
 json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmRecord *vm);

@@ -32,7 +32,7 @@ json_t *recovery_unwakeable_hosts(const struct recovery_round *r)
         const struct recovery_attempt *a = &r->attempts[i];
         const char *host = a->item->move->to;
         bool is_given_up = plan_item_state(a->item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
-                           r->s->now.wall - a->ended < AVOID_MS;
+                           recovery_is_recent(r, a->ended, AVOID_MS);
         if (a->open) {
             const json_t *known = json_object_get(r->d->recovery.waking, host);
             msec since = known != NULL ? json_integer_value(known) : r->s->now.mono;
@@ -72,7 +72,7 @@ json_t *recovery_immobile_vms(const struct recovery_round *r)
     for (size_t i = state_plans(r->state, &plans); i-- > 0;) {
         const struct plan *p = plans[i];
         bool has_ended_lately = makes_room(p) && plan_state_ended(p->state) &&
-                                r->s->now.wall - p->changed_at < AVOID_MS;
+                                recovery_is_recent(r, p->changed_at, AVOID_MS);
         for (size_t k = 0; k < p->body->n_moves; k++) {
             bool has_moved = plan_item_state(&p->items[k]) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
             if (plan_state_running(p->state) || (has_ended_lately && !has_moved))
@@ -120,9 +120,8 @@ static const struct plan *find_open_plan(const struct recovery_round *r)
 {
     struct plan *const *plans;
     for (size_t i = state_plans(r->state, &plans); i-- > 0;) {
-        msec age = r->s->now.wall - plans[i]->changed_at;
-        if (makes_room(plans[i]) &&
-            (!plan_state_ended(plans[i]->state) || (age >= 0 && age < LEADER_SEEN_MS)))
+        if (makes_room(plans[i]) && (!plan_state_ended(plans[i]->state) ||
+                                     recovery_is_recent(r, plans[i]->changed_at, LEADER_SEEN_MS)))
             return plans[i];
     }
     return NULL;

@@ -73,7 +73,7 @@ static bool must_fit(const struct recovery_round *r, const json_t *filled,
 {
     const json_t *at = json_object_get(filled, vm->host);
     return (at != NULL && json_integer_value(at) >= (msec)vm->down_since_ms) ||
-           r->s->now.wall - (msec)vm->down_since_ms >= HOME_KEPT_MS;
+           !recovery_is_recent(r, (msec)vm->down_since_ms, HOME_KEPT_MS);
 }
 
 void recovery_add_due_vms(struct recovery_round *r)
@@ -111,7 +111,7 @@ void recovery_add_starting_vms(struct recovery_round *r)
         const struct plan_move *m = a->item->move;
         const Skein__VmRecord *record = ha_vm(state_ha(r->state), m->uuid);
         bool is_new = plan_item_state(a->item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
-                      r->s->now.wall - a->ended < UNREPORTED_MS && record != NULL &&
+                      recovery_is_recent(r, a->ended, UNREPORTED_MS) && record != NULL &&
                       ha_holder(record, m->to) != NULL;
         struct restart_vm *vm =
             (a->open || is_new) && strcmp(m->uuid, last) != 0 && view_find(r->view, m->to) != NULL
