@@ -96,12 +96,24 @@ static void void_statements(Skein__HostRecord *h, struct ha_time now)
     HA_SET(h, revision, now.index);
 }
 
+/* A proof or a confirmation names a loss by this number, so the number must never be used again.
+ * The index alone would repeat after a restore or skein recover, which continue from an earlier
+ * point of the log. The time in the number repeats after 11 days, long after a confirmation has
+ * expired. A signed command holds numbers of up to 12 digits. */
+static uint64_t loss_number(struct ha_time now)
+{
+    const uint64_t million = 1000000;
+    if (now.rules == NULL)
+        return now.index;
+    return (uint64_t)now.at / 1000 % million * million + now.index % million + 1;
+}
+
 bool ha_open_loss(struct ha *ha, const char *host, struct ha_time now)
 {
     Skein__HostRecord *h = (Skein__HostRecord *)ha_host(ha, host);
     if (ha->consent_vote == NULL || h == NULL || ha_is_lost(h))
         return false;
-    HA_SET(h, loss, now.index);
+    HA_SET(h, loss, loss_number(now));
     HA_SET(h, lost_at_ms, (uint64_t)now.at);
     ha_note_failure(h, now);
     ha_note_outage(ha, now);

@@ -162,7 +162,17 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
     leader_propose(d, s, "losses", &entry);
 }
 
-void leader_inventory_audit(struct step *s, const struct state_change *change)
+/* The hosts of one entry share the number of their loss. */
+static uint64_t newest_loss(const struct state *state)
+{
+    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(state))
+        if (host->revision == state_index(state))
+            return host->loss;
+    return 0;
+}
+
+void leader_inventory_audit(struct step *s, const struct state *state,
+                            const struct state_change *change)
 {
     static const char *const events[] = {
         [HA_ENABLE] = "ha.enabled",           [HA_DISABLE] = "ha.disabled",
@@ -175,7 +185,7 @@ void leader_inventory_audit(struct step *s, const struct state_change *change)
                      change->about, "reason", change->reason);
     else if (change->kind == STATE_LOST)
         effect_audit(s, "ha.host_lost", "{s:s, s:I}", "about", change->about, "loss",
-                     (json_int_t)change->index);
+                     (json_int_t)newest_loss(state));
     else if (!change->repeated)
         effect_audit(s, "ha.host_returned", "{s:s}", "about", change->about);
 }

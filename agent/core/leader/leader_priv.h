@@ -527,7 +527,8 @@ void leader_inventory_committed(struct step *s, const struct state *state, const
 void leader_note_outage(struct leader *d, const struct step *s, const char *leader);
 void leader_open_losses(struct leader *d, struct step *s, const struct view *view,
                         const struct state *state);
-void leader_inventory_audit(struct step *s, const struct state_change *change);
+void leader_inventory_audit(struct step *s, const struct state *state,
+                            const struct state_change *change);
 
 /* A new leader does not know the VMs of a host until that host has reported to it. */
 bool leader_knows_fleet(const struct leader *d, const struct step *s, const struct view *view);

@@ -238,7 +238,7 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
     case STATE_INVENTORY:
     case STATE_LOST:
     case STATE_HA:
-        leader_inventory_audit(s, change);
+        leader_inventory_audit(s, state, change);
         break;
     case STATE_CLUSTER:
         if (change->stage != NULL)

@@ -7,6 +7,7 @@
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/protection.h"
 #include "agent/core/ha/whole.h"
+#include "proto/canon.h"
 #include "proto/codec.h"
 #include "tests/lib/shell_run.h"
 
@@ -136,7 +137,7 @@ static uint64_t lose(struct fixture *f, const char *host)
 {
     struct ha_time now = next_entry(f);
     assert_true(ha_open_loss(f->ha, host, now));
-    return now.index;
+    return ha_host(f->ha, host)->loss;
 }
 
 static int prove(struct fixture *f, const char *host, uint64_t loss, Skein__ProofKind kind)
@@ -657,6 +658,20 @@ static void lose_and_restore(struct fixture *f)
     json_decref(hosts);
 }
 
+static void a_confirmation_does_not_fit_a_loss_of_the_next_log(void **arg)
+{
+    struct fixture *f = *arg;
+    use_rules(f);
+    uint64_t index = f->now.index, old = lose(f, "hv1");
+    lose_and_restore(f);
+    f->now.index = index;
+    f->now.at += MINUTE;
+    uint64_t current = lose(f, "hv1");
+    assert_err(prove(f, "hv1", old, HA_PROOF(OPERATOR)), &f->err, ERR_STALE, "has returned");
+    assert_true(current <= (uint64_t)CANON_NUMBER_MAX);
+    assert_ok(prove(f, "hv1", current, HA_PROOF(OPERATOR)), &f->err);
+}
+
 static void report_nothing(struct fixture *f, const char *host)
 {
     assert_ok(state(f, host, &(Skein__HostStatement)SKEIN__HOST_STATEMENT__INIT), &f->err);
@@ -741,6 +756,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(time_alone_removes_no_holder),
+        TEST(a_confirmation_does_not_fit_a_loss_of_the_next_log),
         TEST(a_restored_vm_waits_for_every_host),
         TEST(a_vm_that_has_moved_since_the_backup_is_not_started_again),
         TEST(a_reported_vm_does_not_wait_for_unheard_hosts),
