@@ -1,4 +1,5 @@
 /* state/votes.c - people's commands: verified, counted, never taken twice. */
+#include "agent/core/ha/failures.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/shell.h"
@@ -409,6 +410,12 @@ static int apply_vote(struct state *st, const struct gate_vote *v,
                       v->person, v->reason[0] != '\0' ? ": " : "", v->reason);
         state_set(st, p, to, reason);
     }
+    /* A voter of version 0.3.0 would keep the VMs on record. No such voter remains once the rules
+     * are in use. */
+    if (to == SKEIN__PLAN_STATE__PLAN_REJECTED && strcmp(p->body->class, "restore") == 0 &&
+        ha_rules_are_in_use(st->ha))
+        for (size_t i = 0; i < p->body->n_moves; i++)
+            admin_moved(st->admin, p, &p->body->moves[i]); /* the VM is no longer due to return */
     return 0;
 }
 

@@ -64,7 +64,11 @@ wait "$live" || :
 has_bars() { grep -aqE 'vm[0-9] .*\[#+\.*\].* MiB.* left' "$WORK/live" || { grep -a 'vm[0-9] ' "$WORK/live" | sed -n 1,20p; false; }; }
 check "the live view had a bar for each move, with what is left" has_bars
 check "the deadline was missed, and status says so" eval 'skein status -o json | jq -e "any(.. | strings; contains(\"SKEIN_DRAIN_OVERDUE\"))"'
-check "the rack is given back without its VMs" skein restore --no-return hv1 hv2 $(as operator)
+check "one host is given back" skein restore hv2 $(as operator)
+check "a plan would return its VMs" wait_until 30 plan_waits restore
+check "that plan is rejected" skein plan reject "$(cat "$WORK/plan")" --yes $(as approver)
+check "no VM is due to return any more" eval 'skein drain --list -o json | jq -e "map(.host) == [\"hv1\"]"'
+check "the other host is given back without its VMs" skein restore --no-return hv1 $(as operator)
 sleep 5
 check "nothing comes home" eval 'left 1 && ! plan_waits restore'
 check "both hosts are up" eval 'skein hosts -o json | jq -e "all(.hosts[]; .state == \"up\")"'
