@@ -96,7 +96,7 @@ static int apply_verb(struct state *st, const struct trust_command *t,
     case CLUSTER_ACCEPT_LOSS:
         if (state_lost_at(st) == 0)
             return err_set(err, ERR_CONFLICT, "the cluster has not lost its state");
-        state_set_lost_at(st, 0);
+        state_end_loss(st, t->issued_at);
         break;
     case CLUSTER_SHUTDOWN:
     case CLUSTER_START:

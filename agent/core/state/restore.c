@@ -2,7 +2,8 @@
  *
  * The backup supplies the configuration. Everything that grants a single action, or that says who
  * may sign, stays as the running cluster has it: the roster, the revocations, the plans with their
- * approvals, the tokens and the exceptions. */
+ * approvals, the tokens and the exceptions. What the cluster knows about its hosts and VMs is newer
+ * than the backup, and stays too. */
 #include "agent/core/ha/whole.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/state/backup.h"
@@ -12,6 +13,11 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+
+/* An upload begins with the time of its last part, as a decimal number of this many digits. */
+#define UPLOAD_TIME_DIGITS 19
+/* A client sends the next part within seconds. */
+#define UPLOAD_KEPT_MS 300000
 
 static void image_free(Skein__StateImage *image)
 {
@@ -40,16 +46,22 @@ bool state_order_outlasts_restore(const Skein__Vote *vote, struct order *ret)
 int state_check_signed_after_restore(const struct state *st, const struct trust_command *c,
                                      struct err *err)
 {
-    msec signed_at = c->issued_at;
-    /* A confirmation is valid equally long before and after it was signed, for wrong clocks. */
+    /* A confirmation is backdated for wrong clocks. It names a loss that no earlier log had. */
     if (strcmp(command_type(c), ha_verb_name(HA_CONFIRM)) == 0)
-        signed_at += (c->expires_at - c->issued_at) / 2;
-    if (st->cluster == NULL || signed_at >= (msec)st->cluster->not_before_ms ||
+        return 0;
+    if (st->cluster == NULL || c->issued_at >= (msec)st->cluster->not_before_ms ||
         st->last.at < (msec)st->cluster->not_before_ms) /* the clocks were ahead at the restore */
         return 0;
     return err_set(err, ERR_EXPIRED,
                    "%s signed this command before the cluster was restored; sign it again",
                    c->person);
+}
+
+/* The record of the commands that were used before the loss is gone. */
+void state_end_loss(struct state *st, msec issued_at)
+{
+    state_set_lost_at(st, 0);
+    CODEC_SET(st->cluster, not_before_ms, (uint64_t)MIN(issued_at, st->last.at));
 }
 
 /* ---- what the backup may not bring back ---- */
@@ -88,20 +100,92 @@ static void drop_ended_orders(const struct state *st, Skein__StateImage *m)
     m->n_orders = kept;
 }
 
-static uint64_t newest_record(const Skein__StateImage *m)
+/* ---- what stays as the running cluster has it ---- */
+
+static void digest_record(const Skein__TimelineRecord *r, char ret[HASH_HEX_SIZE])
 {
-    uint64_t newest = 0;
-    for (size_t i = 0; i < m->n_timeline; i++)
-        newest = MAX(newest, m->timeline[i]->at_ms);
-    return newest;
+    uint8_t hash[HASH_SIZE];
+    size_t len;
+    _cleanup_(freep) uint8_t *bytes = codec_pack(&r->base, &len);
+    hash_sha256(bytes, len, hash);
+    hash_hex(hash, ret);
 }
 
-/* Moves into the backup's image what stays as the running cluster has it. */
+/* True if the running state has developed from the state in the backup, and so knows what has ended
+ * since. Its history then has the backup's last command or event, unless that history is full. */
+static bool continues_backup(const Skein__StateImage *m, const Skein__StateImage *now)
+{
+    size_t end = m->n_timeline;
+    while (end > 0 && m->timeline[end - 1]->plan != NULL)
+        end--;
+    for (size_t i = 0; i < now->n_timeline && end > 0; i++)
+        if (codec_equal(&now->timeline[i]->base, &m->timeline[end - 1]->base))
+            return true;
+    return now->n_timeline == TIMELINE_MAX;
+}
+
+/* Both histories can have records in common, for example after an earlier restore. */
+static void merge_history(const struct state *st, Skein__StateImage *m, Skein__StateImage *now)
+{
+    _cleanup_json_ json_t *known = json_object();
+    char digest[HASH_HEX_SIZE];
+    size_t kept = 0;
+    for (size_t i = 0; i < now->n_timeline; i++) {
+        digest_record(now->timeline[i], digest);
+        json_object_set_new(known, digest, json_true());
+    }
+    for (size_t i = 0; i < m->n_timeline; i++) {
+        Skein__TimelineRecord *r = m->timeline[i];
+        digest_record(r, digest);
+        if (json_object_get(known, digest) == NULL && state_find_plan(st, r->plan) == NULL)
+            m->timeline[kept++] = r;
+        else
+            skein__timeline_record__free_unpacked(r, NULL);
+    }
+    m->timeline = xrealloc(m->timeline, kept + now->n_timeline + 1, sizeof(void *));
+    for (size_t i = 0; i < now->n_timeline; i++)
+        m->timeline[kept++] = now->timeline[i];
+    m->n_timeline = kept;
+    now->n_timeline = 0;
+}
+
+/* Moves the entries of now's list into m's list, in which they replace those with the same key. */
+#define OVERLAY(m, now, member, key)                                                               \
+    while ((now)->n_##member > 0) {                                                                \
+        __typeof__(*(now)->member) entry = (now)->member[--(now)->n_##member];                     \
+        size_t at = 0;                                                                             \
+        while (at < (m)->n_##member && strcmp((m)->member[at]->key, entry->key) != 0)              \
+            at++;                                                                                  \
+        if (at < (m)->n_##member)                                                                  \
+            protobuf_c_message_free_unpacked(&(m)->member[at]->base, NULL);                        \
+        else                                                                                       \
+            (m)->member = xrealloc((m)->member, ++(m)->n_##member, sizeof(void *));                \
+        (m)->member[at] = entry;                                                                   \
+    }
+
+/* After a loss, the backup supplies what the new state has not recorded yet. */
+static void keep_current_records(const struct state *st, Skein__StateImage *m,
+                                 Skein__StateImage *now, bool continues)
+{
+    if (continues) {
+        EXCHANGE_LIST(m, now, hosts);
+        EXCHANGE_LIST(m, now, holds);
+        EXCHANGE_LIST(m, now, power);
+        EXCHANGE_LIST(m, now, timeline);
+        return;
+    }
+    OVERLAY(m, now, hosts, host)
+    OVERLAY(m, now, holds, uuid)
+    OVERLAY(m, now, power, host)
+    merge_history(st, m, now);
+}
+
+/* Moves the current parts into the backup's image m. */
 static void keep_current(const struct state *st, Skein__StateImage *m)
 {
     _cleanup_(image_freep) Skein__StateImage *now = state_image(st);
+    bool continues = continues_backup(m, now);
     Skein__FenceChange *const *devices;
-    uint64_t newest = newest_record(m);
     EXCHANGE(m, now, index);
     EXCHANGE(m, now, term);
     EXCHANGE(m, now, roots);
@@ -114,35 +198,39 @@ static void keep_current(const struct state *st, Skein__StateImage *m)
     EXCHANGE_LIST(m, now, used);
     EXCHANGE_LIST(m, now, tokens);
     EXCHANGE_LIST(m, now, exceptions);
+    EXCHANGE_LIST(m, now, releases);
     EXCHANGE_LIST(m, now, heads);
     EXCHANGE_LIST(m, now, told);
     EXCHANGE_LIST(m, now, alerts);
-    /* A state that is older than the backup knows which orders were removed since. */
-    if (state_lost_at(st) == 0 && now->n_timeline > 0 && now->timeline[0]->at_ms <= newest)
+    keep_current_records(st, m, now, continues);
+    if (continues || now->n_orders > 0)
         EXCHANGE_LIST(m, now, orders);
-    if (now->n_freezes > 0 || (m->n_freezes > 0 && m->freezes[0]->shutdown))
+    if (continues || now->n_freezes > 0 || (m->n_freezes > 0 && m->freezes[0]->shutdown))
         EXCHANGE_LIST(m, now, freezes);
+    if (continues || now->policies_paused != NULL)
+        EXCHANGE(m, now, policies_paused);
     if (state_fence_devices(st, NULL, &devices) > 0) {
         EXCHANGE(m, now, has_fence);
         EXCHANGE(m, now, fence);
     }
-    m->timeline =
-        xrealloc(m->timeline, m->n_timeline + now->n_timeline + 1, sizeof(Skein__TimelineRecord *));
-    for (size_t i = 0; i < now->n_timeline; i++)
-        if (now->timeline[i]->at_ms > newest)
-            m->timeline[m->n_timeline++] =
-                (Skein__TimelineRecord *)codec_copy(&now->timeline[i]->base);
 }
 
-/* Hosts take only settings that are newer than their copy. */
+/* Hosts take only settings that are newer than their copy. The settings also list the revoked
+ * standing orders, and a revocation never ends. */
 static void renew_settings(const struct state *st, Skein__StateImage *m)
 {
+    const Skein__Settings *current = settings_message(st->settings);
     if (m->settings == NULL) {
         m->settings = xmalloc(sizeof *m->settings);
         skein__settings__init(m->settings);
     }
-    m->settings->has_changed_ms = 1;
-    m->settings->changed_ms = (uint64_t)MAX(st->last.at, settings_changed_at(st->settings) + 1);
+    Skein__Settings *next = m->settings;
+    next->has_changed_ms = 1;
+    next->changed_ms = (uint64_t)MAX(st->last.at, settings_changed_at(st->settings) + 1);
+    next->revoked =
+        xrealloc(next->revoked, next->n_revoked + current->n_revoked + 1, sizeof *next->revoked);
+    for (size_t i = 0; i < current->n_revoked; i++)
+        next->revoked[next->n_revoked++] = current->revoked[i];
 }
 
 /* ---- the restore ---- */
@@ -202,38 +290,56 @@ static int restore_file(struct state *st, const json_t *file, const struct clust
     return 0;
 }
 
-static void set_upload(struct state *st, struct buf *text)
+/* ---- the upload ---- */
+
+static void drop_upload(struct state *st)
 {
-    Skein__ClusterRecord *record = state_cluster_record(st);
-    free(record->upload.data);
-    record->has_upload = text->len > 0;
-    record->upload = (ProtobufCBinaryData){text->len, (uint8_t *)text->data};
-    *text = (struct buf){0};
+    if (st->cluster == NULL)
+        return;
+    free(TAKE_PTR(st->cluster->upload.data));
+    st->cluster->upload.len = 0;
+    st->cluster->has_upload = 0;
 }
 
+void state_expire_upload(struct state *st)
+{
+    char digits[UPLOAD_TIME_DIGITS + 1] = "";
+    if (st->cluster == NULL || st->cluster->upload.len < UPLOAD_TIME_DIGITS)
+        return;
+    memcpy(digits, st->cluster->upload.data, UPLOAD_TIME_DIGITS);
+    if (llabs(sat_sub(st->last.at, strtoll(digits, NULL, 10))) >= UPLOAD_KEPT_MS)
+        drop_upload(st);
+}
+
+/* Every part replaces the stored upload, so a part that is refused leaves none behind. */
 int state_apply_restore(struct state *st, const struct cluster_command *c, msec issued_at,
                         struct err *err)
 {
     _cleanup_(buf_done) struct buf text = {0};
     _cleanup_json_ json_t *file = NULL;
+    if (c->offset > 0 &&
+        (st->cluster == NULL || st->cluster->upload.len != UPLOAD_TIME_DIGITS + c->offset))
+        return err_set(err, ERR_CONFLICT,
+                       "the earlier parts of the backup have expired, or another restore has "
+                       "replaced them; try again");
+    buf_addf(&text, "%0*lld", UPLOAD_TIME_DIGITS, (long long)st->last.at);
+    if (c->offset > 0)
+        buf_add(&text, st->cluster->upload.data + UPLOAD_TIME_DIGITS, c->offset);
+    buf_adds(&text, c->part);
+    drop_upload(st);
     if (check_can_restore(st, c->replace, err) < 0)
         return -(int)err->code;
-    if (c->offset > 0 && (st->cluster == NULL || st->cluster->upload.len != c->offset))
-        return err_set(err, ERR_CONFLICT, "another restore has interrupted this one; try again");
-    if (c->offset > 0)
-        buf_add(&text, st->cluster->upload.data, c->offset);
-    buf_adds(&text, c->part);
     if (!cluster_command_is_final(c)) {
-        set_upload(st, &text);
+        Skein__ClusterRecord *record = state_cluster_record(st);
+        record->has_upload = 1;
+        record->upload.len = text.len;
+        record->upload.data = (uint8_t *)buf_take(&text);
         return 0;
     }
-    if (canon_parse(text.data, text.len, "the backup", &file, err) < 0 ||
+    if (canon_parse(text.data + UPLOAD_TIME_DIGITS, text.len - UPLOAD_TIME_DIGITS, "the backup",
+                    &file, err) < 0 ||
         restore_file(st, file, c, err) < 0)
         return -(int)err->code;
-    set_upload(st, &(struct buf){0});
-    state_set_lost_at(st, 0);
-    /* The record of the commands that were used since the backup is lost. */
-    st->cluster->has_not_before_ms = 1;
-    st->cluster->not_before_ms = (uint64_t)MIN(issued_at, st->last.at);
+    state_end_loss(st, issued_at);
     return 0;
 }

@@ -186,6 +186,9 @@ int state_cluster_restore(struct state *st, const Skein__ClusterRecord *record, 
 struct cluster_command;
 int state_apply_restore(struct state *st, const struct cluster_command *c, msec issued_at,
                         struct err *err);
+void state_expire_upload(struct state *st); /* of a restore whose client has given up */
+/* After a restore or its waiver, which an admin signed at this time. */
+void state_end_loss(struct state *st, msec issued_at);
 int state_check_signed_after_restore(const struct state *st, const struct trust_command *c,
                                      struct err *err);
 /* False for the order of a rolling update or a site drain, which approves only that one job. */

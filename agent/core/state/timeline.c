@@ -296,6 +296,8 @@ void timeline_note_signed(struct state *st, const struct trust_command *c)
     if (st->last.kind == STATE_ADMIN || st->last.kind == STATE_ROLL ||
         text_is(command_type(c), "migrate") || text_is(command_type(c), "approve"))
         return;
+    if (st->last.kind == STATE_CLUSTER && st->last.stage == NULL) /* only a part of a backup */
+        return;
     const json_t *uuids = json_object_get(c->command, "uuids");
     const char *host = text_at(c->command, "host");
     if (json_array_size(uuids) == 0 && note_tags(st, c) == 0)

@@ -4,6 +4,7 @@
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/backup.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/timeline.h"
 #include "proto/json_read.h"
 
 #define RULE                                                                                       \
@@ -168,6 +169,143 @@ static void a_working_cluster_does_not_regain_a_removed_order(void **arg _unused
     assert_int_equal(state_orders(f.st, &orders), 1);
 }
 
+#define HOLD(n)                                                                                    \
+    "{'type':'hold', 'uuid':'0000000" #n "-0000-4000-8000-000000000000', 'seconds':6000}"
+
+static bool is_held(const struct fixture *f, int n)
+{
+    _cleanup_(freep) char *uuid = xasprintf("%08d-0000-4000-8000-000000000000", n);
+    return admin_hold(state_admin(f->st), uuid, f->now) != NULL;
+}
+
+static size_t count_events(const struct fixture *f, const char *event)
+{
+    Skein__TimelineRecord *const *records;
+    size_t n = 0;
+    for (size_t i = timeline_records(state_timeline(f->st), &records); i-- > 0;)
+        n += strcmp(records[i]->event, event) == 0;
+    return n;
+}
+
+/* Gives the state a record that hv5 is in standby, or is awake. */
+static void set_asleep(struct fixture *f, bool asleep)
+{
+    Skein__HostPower power = SKEIN__HOST_POWER__INIT, *list[] = {&power};
+    Skein__StateImage *image = state_image(f->st), changed = *image;
+    power.host = (char *)"hv5";
+    power.has_asleep = 1;
+    power.asleep = asleep;
+    changed.power = list;
+    changed.n_power = 1;
+    assert_ok(state_restore(f->st, &changed, &f->err), &f->err);
+    skein__state_image__free_unpacked(image, NULL);
+}
+
+static void a_working_cluster_keeps_its_hosts_holds_and_history(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    assert_ok(command(&f, "{'type':'cordon', 'hosts':['hv2']}"), &f.err);
+    assert_ok(command(&f, HOLD(1)), &f.err);
+    assert_ok(command(&f, "{'type':'freeze', 'seconds':6000}"), &f.err);
+    set_asleep(&f, true);
+    _cleanup_json_ json_t *file = back_up(&f);
+    f.now += MINUTE;
+    assert_ok(command(&f, "{'type':'uncordon', 'hosts':['hv2']}"), &f.err);
+    assert_ok(command(&f, "{'type':'drain', 'hosts':['hv3']}"), &f.err);
+    assert_ok(command(&f, "{'type':'release', 'uuid':'00000001-0000-4000-8000-000000000000'}"),
+              &f.err);
+    assert_ok(command(&f, HOLD(2)), &f.err);
+    assert_ok(command(&f, "{'type':'unfreeze'}"), &f.err);
+    set_asleep(&f, false);
+    assert_ok(restore(&f, file, "replace"), &f.err);
+    assert_int_equal(admin_host_state(state_admin(f.st), "hv2"), SKEIN__HOST_STATE__HOST_UP);
+    assert_true(admin_drains(state_admin(f.st), "hv3"));
+    assert_false(is_held(&f, 1));
+    assert_true(is_held(&f, 2));
+    assert_false(state_power(f.st, "hv5")->asleep);
+    assert_null(admin_freeze(state_admin(f.st), f.now));
+    assert_int_equal(count_events(&f, "cordon"), 1);
+    assert_int_equal(count_events(&f, "cluster-restore"), 1);
+}
+
+static void after_a_loss_the_backup_supplies_only_what_is_unknown(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    assert_ok(command(&f, "{'type':'cordon', 'hosts':['hv2', 'hv3']}"), &f.err);
+    assert_ok(command(&f, HOLD(1)), &f.err);
+    set_asleep(&f, true);
+    _cleanup_json_ json_t *older = back_up(&f);
+    assert_ok(command(&f, "{'type':'cordon', 'hosts':['hv4']}"), &f.err);
+    _cleanup_json_ json_t *newer = back_up(&f);
+    begin_empty(&f);
+    assert_ok(command(&f, "{'type':'drain', 'hosts':['hv3']}"), &f.err);
+    assert_ok(command(&f, HOLD(2)), &f.err);
+    set_asleep(&f, false);
+    assert_ok(restore(&f, older, NULL), &f.err);
+    assert_ok(restore(&f, newer, NULL), &f.err);
+    assert_int_equal(admin_host_state(state_admin(f.st), "hv4"), SKEIN__HOST_STATE__HOST_CORDONED);
+    assert_true(admin_drains(state_admin(f.st), "hv3"));
+    assert_true(is_held(&f, 1) && is_held(&f, 2));
+    assert_false(state_power(f.st, "hv5")->asleep);
+    assert_int_equal(count_events(&f, "cordon"), 3);
+    assert_int_equal(count_events(&f, "drain"), 1);
+}
+
+static void the_actions_of_a_plan_stay_in_the_history_once(void **arg _unused_)
+{
+    WITH_EMPTY_STATE;
+    put_the_plan(&f);
+    assert_ok(approve(&f), &f.err);
+    assert_ok(change(&f, SKEIN__PLAN_STATE__PLAN_ONGOING), &f.err);
+    assert_ok(permit(&f, "s1-1", 1), &f.err);
+    assert_ok(report(&f, "s1-1", SKEIN__ACTION_STATE__ACTION_FAILED), &f.err);
+    assert_ok(report(&f, "s1-0", SKEIN__ACTION_STATE__ACTION_SKIPPED), &f.err);
+    assert_ok(report(&f, "s2-2", SKEIN__ACTION_STATE__ACTION_SKIPPED), &f.err);
+    assert_ok(change(&f, SKEIN__PLAN_STATE__PLAN_FAILED), &f.err);
+    _cleanup_json_ json_t *file = back_up(&f);
+    assert_ok(restore(&f, file, NULL), &f.err);
+    assert_int_equal(count_events(&f, "migrate"), 0); /* readers take the record from the plan */
+    begin_empty(&f);
+    assert_ok(restore(&f, file, NULL), &f.err);
+    assert_int_equal(count_events(&f, "migrate"), ARRAY_SIZE(moves));
+}
+
+static void a_revocation_outlasts_a_restore(void **arg _unused_)
+{
+    static const char digest[] = "0123456789abcdef";
+    WITH_EMPTY_STATE;
+    _cleanup_json_ json_t *file = back_up(&f);
+    settings_revoke((struct settings *)state_settings(f.st), digest, f.now);
+    assert_ok(restore(&f, file, NULL), &f.err);
+    assert_true(settings_is_revoked(state_settings(f.st), digest));
+}
+
+static bool has_upload(const struct fixture *f)
+{
+    Skein__StateImage *image = state_image(f->st);
+    bool has = image->cluster != NULL && image->cluster->upload.len > 0;
+    skein__state_image__free_unpacked(image, NULL);
+    return has;
+}
+
+static void a_refused_or_interrupted_restore_leaves_no_upload(void **arg _unused_)
+{
+    static const char first[] = "{'type':'cluster-restore', 'source':'abc', 'offset':0, 'size':6}";
+    static const char last[] = "{'type':'cluster-restore', 'source':'def', 'offset':3, 'size':6}";
+    WITH_EMPTY_STATE;
+    assert_ok(command(&f, first), &f.err);
+    assert_err(command(&f, last), &f.err, ERR_INVALID, "the backup");
+    assert_false(has_upload(&f));
+    assert_ok(command(&f, first), &f.err);
+    f.now += 4 * MINUTE;
+    assert_ok(command(&f, HOLD(1)), &f.err);
+    assert_true(has_upload(&f));
+    f.now += MINUTE;
+    assert_ok(command(&f, HOLD(2)), &f.err);
+    assert_false(has_upload(&f));
+    assert_err(command(&f, last), &f.err, ERR_CONFLICT, "try again");
+}
+
 static void a_freeze_can_leave_ha_working(void **arg _unused_)
 {
     WITH_EMPTY_STATE;
@@ -202,6 +340,11 @@ int main(void)
         cmocka_unit_test(a_command_from_before_the_restore_is_refused),
         cmocka_unit_test(a_changed_or_foreign_backup_is_refused),
         cmocka_unit_test(a_working_cluster_does_not_regain_a_removed_order),
+        cmocka_unit_test(a_working_cluster_keeps_its_hosts_holds_and_history),
+        cmocka_unit_test(after_a_loss_the_backup_supplies_only_what_is_unknown),
+        cmocka_unit_test(the_actions_of_a_plan_stay_in_the_history_once),
+        cmocka_unit_test(a_revocation_outlasts_a_restore),
+        cmocka_unit_test(a_refused_or_interrupted_restore_leaves_no_upload),
         cmocka_unit_test(a_freeze_can_leave_ha_working),
         cmocka_unit_test(only_the_start_ends_a_shutdown),
     };
