@@ -46,6 +46,8 @@ static int wait_for(const struct cli *cli, poll_function *poll, const json_t *vm
         size_t n = json_array_size(pending);
         if (rc > 0)
             return 0;
+        if (rc == -ERR_CANCELLED)
+            return rc;
         while (json_array_size(pending) > NAMES_SHOWN)
             json_array_remove(pending, NAMES_SHOWN);
         _cleanup_(freep) char *names = json_join(pending, ", ");
@@ -67,6 +69,12 @@ static bool runs(const json_t *vm)
     return strcmp(state, "running") == 0 || strcmp(state, "paused") == 0;
 }
 
+static bool is_shut_down(const json_t *cluster)
+{
+    const char *stage = text_of(cluster, "stage");
+    return strcmp(stage, "stopping") == 0 || strcmp(stage, "down") == 0;
+}
+
 static int poll_stopped(const struct cli *cli, const json_t *unused _unused_, json_t *pending,
                         struct err *err)
 {
@@ -75,8 +83,9 @@ static int poll_stopped(const struct cli *cli, const json_t *unused _unused_, js
         return -(int)err->code;
     if (strcmp(text_of(cluster, "stage"), "down") == 0)
         return 1;
-    if (strcmp(text_of(cluster, "stage"), "stopping") != 0)
-        return err_set(err, ERR_CANCELLED, "a user has started the cluster again");
+    if (!is_shut_down(cluster))
+        return err_set(err, ERR_CANCELLED,
+                       "a user has cancelled the shutdown with skein cluster start");
     if (cli_call(cli, "/v1/vms", NULL, &doc, err) < 0)
         return -(int)err->code;
     const json_t *vms = json_at(doc, "vms");
@@ -102,16 +111,23 @@ static int poll_hosts(const struct cli *cli, const json_t *vms, json_t *pending,
     return json_array_size(pending) == 0;
 }
 
+/* After a cancelled shutdown, a running guest may still obey the request to shut down. The leader
+ * lists such a VM until it has stopped and started, or until the shutdown's timeout has passed. */
 static int poll_started(const struct cli *cli, const json_t *vms, json_t *pending, struct err *err)
 {
-    _cleanup_json_ json_t *doc = NULL, *running = json_object();
-    if (cli_call(cli, "/v1/vms", NULL, &doc, err) < 0)
+    _cleanup_json_ json_t *cluster = NULL, *doc = NULL, *running = json_object();
+    if (cli_call(cli, CLUSTER_ROUTE, NULL, &cluster, err) < 0 ||
+        cli_call(cli, "/v1/vms", NULL, &doc, err) < 0)
         return -(int)err->code;
+    if (is_shut_down(cluster))
+        return err_set(err, ERR_CANCELLED, "a user has shut the cluster down again");
     for (size_t i = 0; i < json_array_size(json_at(doc, "vms")); i++) {
         const json_t *vm = json_array_get(json_at(doc, "vms"), i);
         if (runs(vm))
             json_object_set_new(running, text_of(vm, "uuid"), json_true());
     }
+    for (size_t i = 0; i < json_array_size(json_at(cluster, "vms")); i++)
+        json_object_del(running, text_of(json_array_get(json_at(cluster, "vms"), i), "uuid"));
     for (size_t i = 0; i < json_array_size(vms); i++)
         if (json_object_get(running, text_of(json_array_get(vms, i), "uuid")) == NULL)
             json_array_append(pending, json_at(json_array_get(vms, i), "name"));
@@ -155,6 +171,8 @@ static CLI_COMMAND(
         return cluster_report(cli, answer, "The cluster is shutting down.");
     msec deadline = args_now() + seconds * 1000 + (a.force ? GRACE_MS : 0);
     if (wait_for(cli, poll_stopped, NULL, "VMs that are still running", deadline, err) < 0) {
+        if (err->code == ERR_CANCELLED)
+            return cli_failed(err);
         cli_failed(err);
         fputs("The shutdown continues when these VMs have stopped. Stop them yourself, repeat the "
               "command with --force, or end the shutdown with: skein cluster start\n",
@@ -204,9 +222,8 @@ static CLI_COMMAND(
     if (wait_for(cli, poll_leader, NULL, "waiting for a leader", deadline, err) < 0 ||
         cli_call(cli, CLUSTER_ROUTE, NULL, &cluster, err) < 0)
         return cli_failed(err);
-    const char *stage = text_of(cluster, "stage");
     const json_t *vms = json_at(cluster, "vms");
-    if (strcmp(stage, "stopping") != 0 && strcmp(stage, "down") != 0)
+    if (!is_shut_down(cluster))
         return cluster_report(cli, cluster, "The cluster is not shut down.");
     if (wait_for(cli, poll_hosts, vms, "hosts that are not up", deadline, err) < 0 && !a.force) {
         cli_failed(err);
@@ -220,7 +237,9 @@ static CLI_COMMAND(
     if (a.no_wait)
         return cluster_report(cli, answer, "The cluster is starting.");
     deadline = args_now() + MAX(seconds * 1000, (msec)GRACE_MS);
-    if (wait_for(cli, poll_started, vms, "VMs that are not running yet", deadline, err) < 0) {
+    if (wait_for(cli, poll_started, vms, "VMs that have not started yet", deadline, err) < 0) {
+        if (err->code == ERR_CANCELLED)
+            return cli_failed(err);
         cli_failed(err);
         fputs("The shutdown has ended. For the reasons, see skein ha status and skein events.\n",
               stderr);
