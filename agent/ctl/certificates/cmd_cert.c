@@ -206,7 +206,7 @@ static int revoke_named(struct authority *a, const struct options *o, struct err
                        "%s signed the current roster, which would become invalid; another admin "
                        "must first run: %s",
                        name, SHELL("skein user remove %s", name));
-    if (o->person != NULL && finding_check_ha_signer(o->cli, name, err) < 0)
+    if (o->person != NULL && finding_check_ha_signer(o->cli, name, false, err) < 0)
         return -(int)err->code;
     int rc = authority_revoke_named(a, name, o->person != NULL, args_now(), &n, err);
     if (rc < 0)
@@ -218,6 +218,19 @@ static int revoke_named(struct authority *a, const struct options *o, struct err
     return 0;
 }
 
+/* A serial number or an unreadable file names no user. */
+static int check_ha_signer_of(const struct cli *cli, const char *path, struct err *err)
+{
+    char dn[512];
+    struct err unreadable;
+    char *name =
+        pki_certificate_dn(path, dn, sizeof dn, &unreadable) == 0 ? strstr(dn, "CN=") : NULL;
+    if (name == NULL)
+        return 0;
+    name[strcspn(name, ",")] = '\0';
+    return finding_check_ha_signer(cli, name + strlen("CN="), false, err);
+}
+
 /* One that is on the list already does not hold the others up. */
 static int run_revoke(struct authority *a, const struct options *o, struct err *err)
 {
@@ -225,8 +238,8 @@ static int run_revoke(struct authority *a, const struct options *o, struct err *
     if (o->n_files == 0 && revoke_named(a, o, err) < 0)
         return -(int)err->code;
     for (int i = 0; i < o->n_files; i++) {
-        int rc = 0;
-        if (i > 0) { /* with the list as it is now */
+        int rc = check_ha_signer_of(o->cli, o->files[i], err);
+        if (rc == 0 && i > 0) { /* with the list as it is now */
             authority_done(a);
             rc = authority_open(o->directory, &keys, args_now(), a, err);
         }

@@ -51,21 +51,26 @@ static void warn_signed(const struct cli *cli, const char *route, const char *li
             list, user, keys.data, command);
 }
 
-int finding_check_ha_signer(const struct cli *cli, const char *user, struct err *err)
+int finding_check_ha_signer(const struct cli *cli, const char *user, bool is_unattended,
+                            struct err *err)
 {
     _cleanup_json_ json_t *ha = NULL;
     struct err unavailable;
     if (cli_call(cli, "/v1/ha", NULL, &ha, &unavailable) < 0 ||
-        strcmp(text_of(ha, "consent.person"), user) != 0)
+        strcmp(text_of(ha, "consent.person"), user) != 0 || text_at(ha, "consent.problem") != NULL)
         return 0;
-    fprintf(stderr,
-            "warning: %s enabled high availability, so this change stops all fencing and restarts "
-            "until an admin runs skein ha enable again (skein ha status shows the options)\n",
+    err_set(err, ERR_CONFLICT,
+            "%s enabled high availability, so this change stops all fencing and restarts until an "
+            "admin runs skein ha enable again (skein ha status shows the options)",
             user);
+    if (is_unattended)
+        return err_wrap(err, "enable high availability yourself first, or use skein user");
+    fprintf(stderr, "warning: %s\n", err->msg);
     /* A script that withdraws a stolen key must not be held up. */
     bool asks = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
     if (asks && sign_ask(cli, &(struct sign_args){0}, "Continue?") != 0)
         return err_set(err, ERR_CANCELLED, "first run skein ha enable as another admin");
+    *err = (struct err){0};
     return 0;
 }
 

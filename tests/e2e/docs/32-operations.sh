@@ -144,6 +144,8 @@ check "freeze: a host fails" sim power hv4 off
 check "freeze: its loss is confirmed" wait_until 60 terminal 'skein ha confirm --yes hv4'
 check "freeze: its VM restarts" wait_until 30 runs db1 db2 web1
 check "users: another admin is added" terminal "skein user add --directory '$cluster/pki' --roles admin --out ada ada"
+check "users: revoking the certificate file of the admin who enabled HA warns" prints "admin enabled high availability" \
+    terminal "cp -r '$cluster/pki' pki-copy; skein cert revoke --directory pki-copy '$PEOPLE/admin.pem' 2>&1"
 check "users: removing the admin who enabled HA warns" prints "admin enabled high availability" \
     terminal "skein user remove --directory '$cluster/pki' --key ada/ada.key admin 2>&1"
 
