@@ -108,7 +108,9 @@ void node_news_arrived(void *arg, struct step *s, const Skein__HostSummary *summ
 {
     struct node *node = arg;
     view_summary(node->view, summary, s->now, age);
-    voter_discovery_heard(node->electorate, NULL, summary->voters);
+    /* If all voters have lost their state, only a host that does not vote knows the last group. */
+    voter_discovery_heard(node->electorate, s->conf->begins ? summary->host : NULL,
+                          summary->voters);
     hear_clock(node, s, summary, age);
     hear_term(node, s, summary, age);
     repeat_announcement(node, s, summary);

@@ -94,6 +94,13 @@ void api_no_planner(const struct api_context *c, struct err *err)
                 lost, n);
         return;
     }
+    if (enough && up < n && c->step->conf->begins) {
+        err_set(err, ERR_UNAVAILABLE,
+                "no leader is elected: %s has no state and reaches %zu of %zu voters; an empty "
+                "state begins only when all hosts in raft.voters are running",
+                c->step->conf->host, up, n);
+        return;
+    }
     err_set(err, ERR_UNAVAILABLE,
             "no leader is elected: %s reaches %zu of %zu voters, %zu are needed%s",
             c->step->conf->host, up, n, n / 2 + 1,
@@ -107,7 +114,8 @@ void api_no_planner(const struct api_context *c, struct err *err)
 /* A host that is not a voter remembers the last leader, because no voter announces its loss. */
 static bool has_no_leader(const struct api_context *c)
 {
-    return c->leader[0] == '\0' || quorum_is_lost(c->view, c->step->conf, c->leader, c->step->now);
+    return c->leader[0] == '\0' || votes_lost(c) > c->step->conf->n_voters / 2 ||
+           quorum_is_lost(c->view, c->step->conf, c->leader, c->step->now);
 }
 
 /* Its turn in a roll that watches it: it may be away. */

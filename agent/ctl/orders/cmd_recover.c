@@ -58,8 +58,8 @@ CLI_COMMAND(
         "  6. On every other new voter:  skein recover --from log.db --yes --reason \"...\"\n"
         "  7. Start all agents, and check the interrupted plans with skein plan list.\n\n"
         "If no voter survives, start the agents and use skein cluster restore. If the voters then\n"
-        "elect no leader, do steps 1, 2 and 4 with at least one host that was not a voter "
-        "before.\n"),
+        "report that they cannot vote, stop all agents, delete consensus.db in the state\n"
+        "directory of every host, and start the agents again.\n"),
     OPTION_OR("-c, --config FILE", a.config, "/etc/skein/agent.conf", NULL),
     EXAMPLES("  skein recover\n"
              "  skein recover --out log.db --yes --reason \"fire in rack 7\"\n"))

@@ -125,7 +125,13 @@ lose_state_of() {
 check "restore: one voter starts with an empty state directory" lose_state_of hv2
 check "restore: the cluster is healthy again" wait_until 60 healthy
 check "restore: and has kept its rules" eval 'EYE=hv2 wait_until 20 prints db-apart skein rule list'
-check "restore: all hosts lose their state" lose_state_of hv1 hv2 hv3 hv4
+# The leader has added hv2 to the voters again, and hv4 remembers that change.
+check "restore: all voters lose their state" lose_state_of hv1 hv2 hv3
+cannot_vote() { EYE=$1 skein status | has "3 of 3 voters have lost their state and cannot vote"; }
+check "restore: a voter names the cause" wait_until 20 cannot_vote hv1
+check "restore: so does the surviving host" wait_until 20 cannot_vote hv4
+forget_voters() { sim agent stop hv{1..4} && as_user rm "$cluster"/hosts/hv{1..4}/state/consensus.db* && sim agent start hv{1..4}; }
+check "restore: all hosts forget the old voters" forget_voters
 check "restore: the status reports the loss" wait_until 60 finds SKEIN_STATE_LOST
 check "restore: the rules are lost" fails prints db-apart skein rule list
 check "restore: the users have survived" prints approver skein user list
