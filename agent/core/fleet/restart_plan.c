@@ -328,56 +328,82 @@ static int find_best(struct search *x, struct attempt *ret, struct err *err)
     return 0;
 }
 
-/* Returns true if there is an expected VM. */
-static bool set_expected(struct search *x, enum vm_state state)
+/* Enters or leaves the near future, in which the expected VMs are down and the VMs that are being
+ * started can migrate. Returns true if that future can give a host to a VM that best lacks. */
+static bool look_ahead(struct search *x, const struct attempt *best, bool enters)
 {
-    bool any = false;
+    bool differs = false;
     for (int v = 0; v < x->m->n_vms; v++) {
-        if (x->of[v] == NULL || !x->of[v]->expected)
-            continue;
-        x->m->vms[v].state = state;
-        any = true;
+        if (x->of[v] != NULL && x->of[v]->expected) {
+            x->m->vms[v].state = enters ? VM_RUNNING : VM_CRASHED;
+            differs = true;
+        } else if (x->of[v] != NULL && x->of[v]->planned && x->may_migrate != NULL) {
+            x->may_migrate[v] = enters;
+            differs = differs || best->r.n_missing > 0;
+        }
     }
-    return any;
+    return differs;
 }
 
-/* The least important of the expected VMs that get a host and outrank v, or NULL. */
-static const struct restart_vm *find_rival(const struct search *x, const struct attempt *a, int v)
+/* The least important of the VMs that outrank v and get a host only later, or NULL. */
+static const struct restart_vm *find_rival(const struct search *x, const struct attempt *best,
+                                           const struct attempt *later, int v)
 {
     const struct model_vm *vms = x->m->vms;
     int rival = MODEL_NONE;
     for (int w = 0; w < x->m->n_vms; w++)
-        if (x->of[w] != NULL && x->of[w]->expected && a->r.to[w] != MODEL_NONE &&
+        if (x->of[w] != NULL && best->r.to[w] == MODEL_NONE && later->r.to[w] != MODEL_NONE &&
             vms[w].priority > vms[v].priority &&
             (rival == MODEL_NONE || vms[w].priority < vms[rival].priority))
             rival = w;
     return rival != MODEL_NONE ? x->of[rival] : NULL;
 }
 
-/* No VM is stopped to make room. A VM therefore waits if an expected VM would need its capacity. */
-static int yield_to_expected(struct search *x, struct attempt *best, struct err *err)
+/* True if the later attempt has a place for an additional VM only by giving up a VM or its home. */
+static bool is_tight(const struct search *x, const struct attempt *best,
+                     const struct attempt *later)
 {
-    _cleanup_(attempt_done) struct attempt all = {0};
-    bool yields = false;
-    if (!set_expected(x, VM_RUNNING))
-        return 0;
-    int rc = find_best(x, &all, err);
-    set_expected(x, VM_CRASHED);
-    for (int v = 0; rc == 0 && v < x->m->n_vms; v++) {
-        if (best->r.to[v] == MODEL_NONE || all.r.to[v] != MODEL_NONE)
+    bool gains = false, loses = false;
+    for (int v = 0; v < x->m->n_vms; v++) {
+        gains = gains || (best->r.to[v] == MODEL_NONE && later->r.to[v] != MODEL_NONE);
+        loses = loses || (best->r.to[v] != MODEL_NONE && later->r.to[v] == MODEL_NONE) ||
+                (home_of(x, v) != MODEL_NONE && later->r.to[v] != home_of(x, v));
+    }
+    return gains && loses;
+}
+
+/* The VM takes the host as its own. */
+static void adopt_host(struct restart_vm *vm, const char *host)
+{
+    vm->chosen = vm->chosen || !text_is(vm->host, host);
+    free(vm->host);
+    vm->host = xstrdup(host);
+}
+
+/* No VM is stopped to make room, and full hosts cannot exchange running VMs. A VM therefore waits,
+ * or starts on another host, if a more important VM will soon need its capacity. */
+static int yield_to_rivals(struct search *x, struct attempt *best, struct err *err)
+{
+    _cleanup_(attempt_done) struct attempt later = {0};
+    bool differs = look_ahead(x, best, true);
+    int rc = differs ? find_best(x, &later, err) : 0;
+    look_ahead(x, best, false);
+    if (!differs || rc < 0 || !is_tight(x, best, &later))
+        return rc;
+    for (int v = 0; v < x->m->n_vms; v++) {
+        if (best->r.to[v] == MODEL_NONE)
             continue;
-        const struct restart_vm *rival = find_rival(x, &all, v);
+        if (starts_at_once(&later, v))
+            adopt_host(x->of[v], x->m->hosts[later.r.to[v]].name);
+        const struct restart_vm *rival =
+            later.r.to[v] == MODEL_NONE ? find_rival(x, best, &later, v) : NULL;
         if (rival == NULL)
             continue;
         x->m->vms[v].state = VM_CRASHED;
         err_set(&x->of[v]->why, ERR_CAPACITY,
-                "the capacity is kept for VM %s, which has a higher priority and whose host %s is "
-                "unreachable",
+                "the capacity is kept for VM %s of host %s, which has a higher priority",
                 rival->record->name, rival->record->host);
-        yields = true;
     }
-    if (!yields)
-        return rc;
     attempt_done(best);
     return find_best(x, best, err);
 }
@@ -422,6 +448,8 @@ static void take_host(const struct search *x, const struct attempt *best, int v)
     struct restart_vm *vm = x->of[v];
     _cleanup_(freep) char *home = TAKE_PTR(vm->host);
     struct fit_refusal why;
+    bool is_adopted = vm->chosen;
+    vm->chosen = false;
     if (x->m->vms[v].state != VM_RUNNING)
         return;
     if (best->r.to[v] == MODEL_NONE) {
@@ -437,7 +465,7 @@ static void take_host(const struct search *x, const struct attempt *best, int v)
         err_set(&vm->why, ERR_CAPACITY, "other VMs must be migrated to make room on %s", host);
     } else {
         vm->host = xstrdup(host);
-        vm->chosen = home == NULL || strcmp(home, host) != 0;
+        vm->chosen = is_adopted || !text_is(home, host);
     }
 }
 
@@ -476,7 +504,7 @@ int restart_plan_place(const char *snapshot, size_t len, struct restart_vm *vms,
     if (x.n_sources == 0)
         return 0;
     add_tag_rules(x.m, terms->tag_rules);
-    if (find_best(&x, &best, err) < 0 || yield_to_expected(&x, &best, err) < 0)
+    if (find_best(&x, &best, err) < 0 || yield_to_rivals(&x, &best, err) < 0)
         return -(int)err->code;
     follow_policies(&x, &best);
     for (int v = 0; v < x.m->n_vms; v++)

@@ -23,7 +23,7 @@ struct restart_vm {
     bool must_fit;    /* its own host may have been filled since, so that host is only preferred */
     bool planned;     /* an earlier plan starts it on host */
     bool postponed;   /* it takes no part in this search */
-    bool expected;    /* its host is unreachable; less important VMs leave capacity for it */
+    bool expected;    /* it may soon be due, so less important VMs leave capacity for it */
     bool awaits_room; /* it can start when other VMs have been migrated */
     bool chosen;      /* the search has chosen host */
     const json_t *unwanted; /* {host: reason}, by the policies; or NULL */

@@ -83,15 +83,17 @@ static void close_old_hosts(const struct recovery_round *r, json_t *snapshot)
     }
 }
 
-/* An expected VM is not down, so it must not be reported as waiting. */
+/* An expected VM is not due yet, so it must not be reported as waiting. */
 static void drop_expected(struct recovery_round *r)
 {
     size_t kept = 0;
     for (size_t i = 0; i < r->n_vms; i++) {
-        if (r->vms[i].expected)
-            skein__vm_definition__free_unpacked(r->vms[i].definition, NULL);
-        else
+        if (!r->vms[i].expected) {
             r->vms[kept++] = r->vms[i];
+            continue;
+        }
+        skein__vm_definition__free_unpacked(r->vms[i].definition, NULL);
+        json_decref(r->vms[i].excluded);
     }
     r->n_vms = kept;
 }
@@ -139,6 +141,13 @@ int recovery_make_plan(struct recovery_round *r, struct err *err)
 {
     _cleanup_(leader_question_done) struct question q = {.seed = step_random(r->s) % UINT32_MAX};
     _cleanup_(restart_needs_done) struct restart_needs needs = {0};
+    size_t n_due = 0;
+    for (size_t i = 0; i < r->n_vms; i++)
+        n_due += !r->vms[i].planned && !r->vms[i].expected;
+    if (n_due == 0) {
+        drop_expected(r);
+        return 0;
+    }
     recovery_await_room(r);
     recovery_add_expected_vms(r);
     qsort(r->vms, r->n_vms, sizeof *r->vms, by_priority);

@@ -47,7 +47,7 @@ void recovery_add_due_vms(struct recovery_round *r);
 /* The VMs that earlier plans are starting take capacity, and count for the rules. */
 void recovery_add_starting_vms(struct recovery_round *r);
 
-/* The more important VMs of the hosts that have just become unreachable. Call it last. */
+/* The more important VMs of the hosts that have just failed or rebooted. Call it last. */
 void recovery_add_expected_vms(struct recovery_round *r);
 uint32_t recovery_priority(const struct restart_vm *vm);
 

@@ -4,6 +4,7 @@
 
 #define RETURNING_MS 8000    /* a VM waits this long for its own host */
 #define UNREPORTED_MS 10000  /* a host may not have reported a VM that it has just started */
+#define UNRECORDED_MS 30000  /* a rebooted host can get VMs before its own are recorded as down */
 #define EXPECTED_MS 300000   /* how long capacity is kept for the VMs of an unreachable host */
 #define HOME_KEPT_MS 3600000 /* a host may have been filled in any way after this time */
 #define PRIORITY_DEFAULT 50  /* as in the planner's model */
@@ -72,7 +73,7 @@ static bool must_fit(const struct recovery_round *r, const json_t *filled,
                      const Skein__VmRecord *vm)
 {
     const json_t *at = json_object_get(filled, vm->host);
-    return (at != NULL && json_integer_value(at) >= (msec)vm->down_since_ms) ||
+    return (at != NULL && json_integer_value(at) + UNRECORDED_MS >= (msec)vm->down_since_ms) ||
            !recovery_is_recent(r, (msec)vm->down_since_ms, HOME_KEPT_MS);
 }
 
@@ -95,11 +96,7 @@ void recovery_add_due_vms(struct recovery_round *r)
         if (!home_is_returning(r, vm))
             continue;
         r->d->recovery.returning_since = since;
-        if (r->s->now.mono - since < RETURNING_MS) { /* a later round takes the VM */
-            skein__vm_definition__free_unpacked(vm->definition, NULL);
-            json_decref(vm->excluded);
-            r->n_vms--;
-        }
+        vm->expected = r->s->now.mono - since < RETURNING_MS; /* a later round starts the VM */
     }
 }
 
@@ -131,14 +128,20 @@ uint32_t recovery_priority(const struct restart_vm *vm)
     return detail->has_priority ? detail->priority : PRIORITY_DEFAULT;
 }
 
-/* After a power cut, the time counts from the return of the quorum. */
-static bool may_have_failed(const struct recovery_round *r, const char *name)
+/* A host that has rebooted shows its VMs as stopped before the voters have recorded that. After a
+ * power cut, the time counts from the return of the quorum. */
+static bool may_be_down(const struct recovery_round *r, const Skein__VmRecord *vm)
 {
-    const struct view_host *h = view_find(r->view, name);
-    if (!remembered_host(h, r->d->conf) || (h != NULL && h->left))
-        return false;
-    msec silence = h != NULL ? view_silence(h, r->s->now) : -1;
-    return r->s->now.mono - r->d->began < EXPECTED_MS || (silence >= 0 && silence < EXPECTED_MS);
+    const struct view_host *h = view_find(r->view, vm->host);
+    bool is_new_leader = r->s->now.mono - r->d->began < EXPECTED_MS;
+    if (!remembered_host(h, r->d->conf)) {
+        const Skein__VmDetail *seen = view_vm_on(r->view, vm->host, vm->uuid);
+        return seen != NULL ? seen->state == SKEIN__VM_STATE__VM_STOPPED : is_new_leader;
+    }
+    if (h == NULL)
+        return is_new_leader;
+    msec silence = view_silence(h, r->s->now);
+    return !h->left && (is_new_leader || (silence >= 0 && silence < EXPECTED_MS));
 }
 
 static void add_expected_of_host(struct recovery_round *r, const char *host, uint32_t above)
@@ -146,7 +149,7 @@ static void add_expected_of_host(struct recovery_round *r, const char *host, uin
     Skein__VmRecord *const *vms;
     for (size_t i = 0, n = ha_vms_of(state_ha(r->state), host, &vms); i < n; i++) {
         if (!vms[i]->protect || vms[i]->state != HA_RECORD(RUNNING) || vms[i]->n_holders != 1 ||
-            strcmp(vms[i]->host, host) != 0)
+            strcmp(vms[i]->host, host) != 0 || !may_be_down(r, vms[i]))
             continue;
         size_t first, end = recovery_find_attempts(r, vms[i]->uuid, &first);
         bool is_listed = false; /* as a VM that is being started */
@@ -165,12 +168,10 @@ static void add_expected_of_host(struct recovery_round *r, const char *host, uin
 
 void recovery_add_expected_vms(struct recovery_round *r)
 {
-    Skein__HostRecord *const *hosts;
     uint32_t lowest = UINT32_MAX;
     for (size_t i = 0; i < r->n_vms; i++)
-        if (!r->vms[i].planned)
+        if (!r->vms[i].planned && !r->vms[i].expected)
             lowest = MIN(lowest, recovery_priority(&r->vms[i]));
-    for (size_t i = 0, n = ha_hosts(state_ha(r->state), &hosts); i < n; i++)
-        if (may_have_failed(r, hosts[i]->host))
-            add_expected_of_host(r, hosts[i]->host, lowest);
+    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(r->state))
+        add_expected_of_host(r, host->host, lowest);
 }

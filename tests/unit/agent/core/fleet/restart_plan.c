@@ -384,19 +384,39 @@ static void a_vm_with_a_device_of_its_host_stays_there(void **state _unused_)
 
 static void capacity_is_kept_for_an_important_vm_that_lacks_its_proof(void **state _unused_)
 {
-    _cleanup_(fleet_done) struct fleet fits, yields;
+    _cleanup_(fleet_done) struct fleet fits, yields, enough;
+    cut_power(&enough, 1000);
     cut_power(&fits, 4000);
     cut_power(&yields, 6000);
-    fits.vms[1].expected = yields.vms[1].expected = true;
+    fits.vms[1].expected = yields.vms[1].expected = enough.vms[1].expected = true;
+    place(&enough, TWO_HOSTS, "");
     place(&fits, TWO_HOSTS, "");
     place(&yields, TWO_HOSTS, "");
-    assert_string_equal(fits.vms[0].host, "hv1");
-    assert_string_equal(fits.vms[2].host, "hv2");
+    assert_string_equal(fits.vms[0].host, fits.vms[2].host); /* so the other host stays empty */
     assert_null(fits.needs.room);
+    assert_string_equal(enough.vms[0].host, "hv1");
+    assert_string_equal(enough.vms[2].host, "hv2");
     assert_null(yields.vms[0].host);
     assert_non_null(strstr(yields.vms[0].why.msg, "kept for VM high"));
     assert_null(yields.vms[1].host);
     assert_string_equal(yields.vms[2].host, "hv2");
+}
+
+/* The important VM fits only after a migration of the VM that is still starting. */
+static void capacity_is_kept_while_a_vm_that_could_make_room_is_starting(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    fleet_init(&f);
+    f.running = "{\"name\": \"fixed\", \"uuid\": \"00000000-0000-4000-8000-000000000009\", "
+                "\"host\": \"hv2\", \"state\": \"running\", \"vcpus\": 1, \"memory_mib\": 5000}";
+    json_object_set_new(f.immobile, "00000000-0000-4000-8000-000000000009", json_true());
+    f.details[0].memory_mib = 5000;
+    f.details[1].memory_mib = 9000;
+    f.vms[2].host = xstrdup("hv1");
+    f.vms[2].planned = true;
+    place(&f, TWO_HOSTS, "");
+    assert_null(f.vms[0].host);
+    assert_non_null(strstr(f.vms[0].why.msg, "kept for VM high"));
 }
 
 /* ---- the contents of plans ---- */
@@ -481,6 +501,7 @@ int main(void)
         cmocka_unit_test(a_vm_does_not_return_to_a_host_that_was_given_away),
         cmocka_unit_test(a_vm_with_a_device_of_its_host_stays_there),
         cmocka_unit_test(a_vm_that_must_fit_still_prefers_its_own_host),
+        cmocka_unit_test(capacity_is_kept_while_a_vm_that_could_make_room_is_starting),
         cmocka_unit_test(capacity_is_kept_for_an_important_vm_that_lacks_its_proof),
         cmocka_unit_test(a_plan_that_makes_room_has_only_plain_migrations),
         cmocka_unit_test(a_recovery_plan_runs_without_votes),
