@@ -1,4 +1,5 @@
 /* loss.c - lost hosts, their proofs, and the operators' commands. */
+#include "agent/core/ha/failures.h"
 #include "agent/core/ha/ha_priv.h"
 #include "agent/core/orders/order.h"
 #include "proto/base/shell.h"
@@ -128,6 +129,13 @@ void ha_remove_holder(struct ha *ha, const char *uuid, const char *host, Skein__
     const Skein__HostRecord *h = ha_host(ha, host);
     if (known == NULL || ha_holder(known, host) == NULL)
         return;
+    /* The source of a migration may have signed that the VM runs, before the VM left. That report
+     * would end the interruption, and the VM would then count as undefined by a user. */
+    for (size_t i = 0; i < known->n_holders; i++) {
+        const Skein__HostRecord *other = ha_host(ha, known->holders[i]->host);
+        if (other != NULL && other != h && ha_rules_are_in_use(ha))
+            void_statements((Skein__HostRecord *)other, now);
+    }
     Skein__VmRecord *vm = ha_edit(ha, uuid, host, now);
     bool was_interrupted = vm->state == HA_RECORD(INTERRUPTED);
     ha_interrupt(vm, h, proof, now.at);

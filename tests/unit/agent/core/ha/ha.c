@@ -491,6 +491,19 @@ static void a_crash_stays_a_crash_with_older_voters_or_by_setting(void **arg)
                "alert or restart");
 }
 
+static void a_report_from_before_the_death_of_the_destination_is_void(void **arg)
+{
+    struct fixture *f = *arg;
+    Skein__HostStatement delayed = SKEIN__HOST_STATEMENT__INIT;
+    use_rules(f);
+    assert_ok(claim(f, "hv2", HA_CLAIM(INCOMING)), &f->err);
+    delayed.sequence = next_sequence(f, "hv1");
+    fence(f, "hv2");
+    assert_err(state(f, "hv1", &delayed), &f->err, ERR_STALE, "out of date");
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    restart_on(f, "hv3");
+}
+
 static void a_crash_of_the_source_of_a_migration_is_restarted(void **arg)
 {
     struct fixture *f = *arg;
@@ -784,6 +797,7 @@ int main(void)
         TEST(no_failure_before_the_return_of_the_quorum_counts),
         TEST(a_crashed_vm_restarts_up_to_a_limit),
         TEST(a_crash_stays_a_crash_with_older_voters_or_by_setting),
+        TEST(a_report_from_before_the_death_of_the_destination_is_void),
         TEST(a_crash_of_the_source_of_a_migration_is_restarted),
         TEST(a_crash_in_a_migration_is_restarted_beyond_the_limit),
         TEST(only_a_panic_is_restarted_and_only_by_setting),
