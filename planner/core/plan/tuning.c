@@ -98,13 +98,21 @@ static void try_settings(const struct model *m, const struct planner_action *ste
         *best = *tried;
 }
 
+static bool has_idle_core(const struct model_host *h)
+{
+    return h->cores != QUANTITY_UNKNOWN && h->used_cores != QUANTITY_UNKNOWN &&
+           h->cores - h->used_cores >= 1000;
+}
+
 static void choose_zstd(const struct planner_problem *p, const struct planner_action *step, int n,
                         struct planner_action *a)
 {
     static const uint32_t levels[] = {1, 3}, connections[] = {0, 2, 4, 8};
     bool is_relief = p->mode == PLANNER_RELIEVE;
+    /* A higher level saves little data, and doubles the time if the CPU is scarcer than assumed. */
+    bool spares_cpu = is_relief || !has_idle_core(&p->model->hosts[a->from]);
     struct planner_action best = *a, tried = *a;
-    for (size_t i = 0; i < (is_relief ? 1 : ARRAY_SIZE(levels)); i++)
+    for (size_t i = 0; i < (spares_cpu ? 1 : ARRAY_SIZE(levels)); i++)
         for (size_t k = 0; k < ARRAY_SIZE(connections); k++) {
             tried.how.zstd_level = levels[i];
             tried.how.parallel = connections[k];

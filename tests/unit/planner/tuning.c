@@ -238,6 +238,17 @@ static void zstd_is_used_only_if_it_is_faster(void **state _unused_)
     assert_int_equal(drain(doc).how.zstd_level, 0);
 }
 
+static void a_busy_source_uses_the_lowest_level(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(1);
+    update_all(doc, "hosts", DEBIAN_13);
+    update_all(doc, "hosts", "{'migration_mbps':100}");
+    assert_int_equal(drain(doc).how.zstd_level, 3);
+    json_object_update_new(json_array_get(json_object_get(doc, "hosts"), 0),
+                           parse("{'cpu':{'cores':16,'used_cores':16}}"));
+    assert_int_equal(drain(doc).how.zstd_level, 1);
+}
+
 static void a_tag_overrides_the_choice(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(1);
@@ -264,6 +275,7 @@ int main(void)
         cmocka_unit_test(an_assumed_link_speed_is_no_limit),
         cmocka_unit_test(zstd_needs_both_hosts_and_a_safe_qemu),
         cmocka_unit_test(zstd_is_used_only_if_it_is_faster),
+        cmocka_unit_test(a_busy_source_uses_the_lowest_level),
         cmocka_unit_test(a_tag_overrides_the_choice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
