@@ -12,7 +12,7 @@
 
 static int find_disk(const struct api_client *g, const char *disk, size_t *ret, struct err *err)
 {
-    bool named = strlen(disk) == 3 && strncmp(disk, "vd", 2) == 0 && disk[2] >= 'a';
+    bool named = strlen(disk) == 3 && starts_with(disk, "vd") && disk[2] >= 'a';
     *ret = named ? (size_t)(disk[2] - 'a') : SIZE_MAX;
     return *ret < MIN(g->detail->n_storage, WORLD_DISKS_MAX)
                ? 0
@@ -120,8 +120,7 @@ static void pivot(struct world *w, struct domain *d, size_t disk, const char *po
     if (is_local(d->host, pool))
         vm->local_disk_mib += mib;
     vm->has_local_disk_mib = 1;
-    free(vm->storage[disk]);
-    vm->storage[disk] = xstrdup(pool);
+    replace_copy(&vm->storage[disk], pool);
     free(g->files[disk].path);
     g->files[disk].mib = g->copy.mib;
     g->files[disk].path = xasprintf("/%s/%s", pool, g->copy.name);

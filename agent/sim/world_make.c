@@ -53,8 +53,7 @@ struct host *make_host(struct world *w, const char *name)
     struct host *h = w->hosts[w->n_hosts] = xcalloc(1, sizeof *h);
     h->index = w->n_hosts++;
     h->capability = codec_new(&skein__host_capability__descriptor);
-    h->settings = xmalloc(sizeof *h->settings);
-    skein__host_summary__init(h->settings);
+    h->settings = codec_new(&skein__host_summary__descriptor);
     h->name = h->capability->host = xstrdup(name);
     h->fan = 1;
     h->boot_ms = BOOT_MS;

@@ -161,7 +161,6 @@ bool news_detail_is_due(struct news *n, const Skein__HostDetail *detail, const c
 void news_done(struct news *n)
 {
     skein__host_summary__free_unpacked(n->told, NULL);
-    if (n->detail != NULL)
-        skein__host_detail__free_unpacked(n->detail, NULL);
+    skein__host_detail__free_unpacked(n->detail, NULL);
     free(n->planner);
 }

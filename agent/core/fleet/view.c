@@ -112,8 +112,7 @@ struct view *view_subset(const struct view *view, const bool *wanted, bool with_
 static void entry_free(struct entry *e)
 {
     skein__host_summary__free_unpacked(e->summary, NULL);
-    if (e->capability != NULL)
-        skein__host_capability__free_unpacked(e->capability, NULL);
+    skein__host_capability__free_unpacked(e->capability, NULL);
     skein__host_detail__free_unpacked(e->detail, NULL);
     free(e->name);
     free(e->domain);

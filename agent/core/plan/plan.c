@@ -148,8 +148,7 @@ void plan_free(struct plan *p)
         return;
     for (size_t i = 0; p->items != NULL && i < p->body->n_moves; i++) {
         skein__permit__free_unpacked(p->items[i].permit, NULL);
-        if (p->items[i].report != NULL)
-            skein__action_report__free_unpacked(p->items[i].report, NULL);
+        skein__action_report__free_unpacked(p->items[i].report, NULL);
     }
     for (size_t i = 0; i < p->n_votes; i++)
         skein__vote__free_unpacked(p->votes[i], NULL);

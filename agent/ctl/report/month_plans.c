@@ -92,7 +92,7 @@ static void sort(json_t *list, int (*compare)(const void *a, const void *b))
 
 static int by_key(const json_t *a, const json_t *b, const char *key)
 {
-    return strcmp(text_or(a, key, ""), text_or(b, key, ""));
+    return strcmp(text_of(a, key), text_of(b, key));
 }
 
 static msec began(const json_t *action)
@@ -134,8 +134,7 @@ static json_t *actions_of(const json_t *reports)
             json_object_update_missing(action, move);
             json_object_del(action, "virsh");
             /* The plan has ended, for example as REJECTED, without starting this action. */
-            if (has_text(action, "state", "PENDING") &&
-                plan_has_ended(text_or(report, "state", "")))
+            if (has_text(action, "state", "PENDING") && plan_has_ended(text_of(report, "state")))
                 json_object_set(action, "state", json_object_get(report, "state"));
             json_array_append_new(list, action);
         }
