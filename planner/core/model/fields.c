@@ -129,8 +129,25 @@ static int read_milli(struct fields_ctx *c, const struct jnode *v, const struct 
     return 0;
 }
 
-int fields_values(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                  struct model_values *ret)
+static int read_tags(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                     struct model_tags *ret)
+{
+    if (v->type != J_OBJECT)
+        return fields_bad(c, w, "must be an object whose values are strings");
+    ret->items = arena_array(c->arena, v->n, sizeof *ret->items);
+    for (size_t i = 0; i < v->n; i++) {
+        struct where at = {.up = w, .key = v->items[i]->key};
+        ret->items[i].key = intern(&c->strings, v->items[i]->key, v->items[i]->key_len);
+        int rc = fields_string(c, v->items[i], &at, &ret->items[i].value);
+        if (rc < 0)
+            return rc;
+    }
+    ret->n = (int)v->n;
+    return 0;
+}
+
+static int read_values(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                       struct model_values *ret)
 {
     if (v->type != J_OBJECT)
         return fields_bad(c, w, "must be an object whose values are numbers");
@@ -212,9 +229,11 @@ static int read_field(struct fields_ctx *c, const struct field *f, const struct 
     case FIELD_STRINGS:
         return fields_strings(c, v, w, at);
     case FIELD_VALUES:
-        return fields_values(c, v, w, at);
+        return read_values(c, v, w, at);
+    case FIELD_TAGS:
+        return read_tags(c, v, w, at);
     case FIELD_CALL:
-        return f->call(c, v, w, obj);
+        return f->call(c, v, w, at);
     }
     return err_set(c->err, ERR_INTERNAL, "internal error: the field has an unknown type");
 }

@@ -42,14 +42,19 @@ enum field_type {
     FIELD_SIGNED,  /* milli, any sign */
     FIELD_STRINGS, /* struct model_strings */
     FIELD_VALUES,  /* struct model_values */
-    FIELD_CALL
+    FIELD_TAGS,    /* struct model_tags */
+    FIELD_CALL     /* whatever the function reads */
 };
+
+/* Reads the value v into *obj. */
+typedef int field_reader(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                         void *obj);
 
 struct field {
     const char *key;
     enum field_type type;
     size_t offset;
-    int (*call)(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj);
+    field_reader *call; /* receives the address at the offset */
 };
 
 /* Read object v by a table (ending with key NULL) into *obj. null is as if absent. */
@@ -66,12 +71,28 @@ int fields_string(struct fields_ctx *c, const struct jnode *v, const struct wher
                   const char **ret);
 int fields_strings(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                    struct model_strings *ret);
-int fields_values(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                  struct model_values *ret);
 int fields_array(struct fields_ctx *c, const struct jnode *v, const struct where *w);
 
 /* The word's index in names (NULL-terminated), or an error with a suggestion. */
 int fields_word(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                 const char *const *names, int *ret);
+
+/* Defines the reader of an object whose members the table describes. */
+#define DEFINE_OBJECT_READER(name, table)                                                          \
+    static int name(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj) \
+    {                                                                                              \
+        return fields_read(c, table, v, w, obj);                                                   \
+    }
+
+/* Defines the reader of an enum or bool whose values are the indexes of the words. */
+#define DEFINE_WORD_READER(name, type, words)                                                      \
+    static int name(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj) \
+    {                                                                                              \
+        int index;                                                                                 \
+        int rc = fields_word(c, v, w, words, &index);                                              \
+        if (rc == 0)                                                                               \
+            *(type *)obj = (type)index;                                                            \
+        return rc;                                                                                 \
+    }
 
 #endif

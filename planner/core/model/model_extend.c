@@ -131,15 +131,15 @@ static void resolve_dependency(struct model *m, const struct model *added, const
 {
     const struct raw_rule *raw = find_raw_rule(b, r->name);
     bool affected = false;
-    for (int i = 0; raw != NULL && i < raw->n_vm_names; i++)
-        affected = affected || model_find_vm(added, raw->vm_names[i]) != MODEL_NONE;
+    for (int i = 0; raw != NULL && i < raw->vm_names.n; i++)
+        affected = affected || model_find_vm(added, raw->vm_names.items[i]) != MODEL_NONE;
     if (!affected)
         return;
-    r->vms = arena_array(&m->arena, (size_t)raw->n_vm_names, sizeof *r->vms);
+    r->vms = arena_array(&m->arena, (size_t)raw->vm_names.n, sizeof *r->vms);
     r->n_vms = 0;
-    for (int i = 0; i < raw->n_vm_names && (i == 0 || r->n_vms > 0); i++) {
-        int v = model_find_vm(added, raw->vm_names[i]);
-        v = v != MODEL_NONE ? position[v] : model_find_vm(b->model, raw->vm_names[i]);
+    for (int i = 0; i < raw->vm_names.n && (i == 0 || r->n_vms > 0); i++) {
+        int v = model_find_vm(added, raw->vm_names.items[i]);
+        v = v != MODEL_NONE ? position[v] : model_find_vm(b->model, raw->vm_names.items[i]);
         if (v != MODEL_NONE)
             r->vms[r->n_vms++] = v;
     }

@@ -71,17 +71,11 @@ static const struct field power_fields[] = {
     HOST_METRICS(HOST_POWER){0},
 };
 
-#define PART(name)                                                                                 \
-    static int read_##name(struct fields_ctx *c, const struct jnode *v, const struct where *w,     \
-                           void *obj)                                                              \
-    {                                                                                              \
-        return fields_read(c, name##_fields, v, w, obj);                                           \
-    }
-PART(cpu)
-PART(memory)
-PART(pressure)
-PART(temperature)
-PART(power)
+DEFINE_OBJECT_READER(read_cpu, cpu_fields)
+DEFINE_OBJECT_READER(read_memory, memory_fields)
+DEFINE_OBJECT_READER(read_pressure, pressure_fields)
+DEFINE_OBJECT_READER(read_temperature, temperature_fields)
+DEFINE_OBJECT_READER(read_power, power_fields)
 
 static const struct field hugepages_fields[] = {
     {"size_kib", FIELD_FLOOR, offsetof(struct model_hugepages, size_kib), NULL},
@@ -174,39 +168,10 @@ static int read_storage(struct fields_ctx *c, const struct jnode *v, const struc
     return rc;
 }
 
-int model_read_tags(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                    struct model_tags *ret)
-{
-    if (v->type != J_OBJECT)
-        return fields_bad(c, w, "must be an object whose values are strings");
-    ret->items = arena_array(c->arena, v->n, sizeof *ret->items);
-    for (size_t i = 0; i < v->n; i++) {
-        struct where at = {.up = w, .key = v->items[i]->key};
-        ret->items[i].key = intern(&c->strings, v->items[i]->key, v->items[i]->key_len);
-        int rc = fields_string(c, v->items[i], &at, &ret->items[i].value);
-        if (rc < 0)
-            return rc;
-    }
-    ret->n = (int)v->n;
-    return 0;
-}
-
-static int read_host_tags(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                          void *obj)
-{
-    return model_read_tags(c, v, w, &((struct model_host *)obj)->tags);
-}
-
-static int read_labels(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                       void *obj)
-{
-    return model_read_tags(c, v, w, &((struct model_alert *)obj)->labels);
-}
-
 static const struct field alert_fields[] = {
     {"name", FIELD_STRING, offsetof(struct model_alert, name), NULL},
     {"since", FIELD_TIME, offsetof(struct model_alert, since), NULL},
-    {"labels", FIELD_CALL, 0, read_labels},
+    {"labels", FIELD_TAGS, offsetof(struct model_alert, labels), NULL},
     {0},
 };
 
@@ -239,15 +204,7 @@ static const char *const vm_states[] = {
 #undef X
         NULL};
 
-static int read_host_state(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                           void *obj)
-{
-    int state;
-    int rc = fields_word(c, v, w, host_states, &state);
-    if (rc == 0)
-        ((struct model_host *)obj)->state = (enum host_state)state;
-    return rc;
-}
+DEFINE_WORD_READER(read_host_state, enum host_state, host_states)
 
 static int read_failure_domain(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                                void *obj)
@@ -263,7 +220,7 @@ static int read_failure_domain(struct fields_ctx *c, const struct jnode *v, cons
 
 static const struct field host_fields[] = {
     {"name", FIELD_STRING, HOST(name), NULL},
-    {"state", FIELD_CALL, 0, read_host_state},
+    {"state", FIELD_CALL, HOST(state), read_host_state},
     {"observed_at", FIELD_TIME, HOST(observed_at), NULL},
     {"incarnation", FIELD_FLOOR, HOST(incarnation), NULL},
     {"failure_domain", FIELD_CALL, 0, read_failure_domain},
@@ -271,7 +228,7 @@ static const struct field host_fields[] = {
     {"failover_site", FIELD_STRING, HOST(failover_site), NULL},
     {"drain_to_site", FIELD_STRING, HOST(drain_to_site), NULL},
     {"drain_fallback", FIELD_STRING, HOST(drain_fallback), NULL},
-    {"tags", FIELD_CALL, 0, read_host_tags},
+    {"tags", FIELD_TAGS, HOST(tags), NULL},
     {"alerts", FIELD_CALL, 0, read_alerts},
     {"carrier", FIELD_STRING, HOST(carrier), NULL},
     {"voter", FIELD_BOOL, HOST(voter), NULL},
@@ -373,6 +330,7 @@ int model_read_host(struct fields_ctx *c, const struct jnode *v, const struct wh
 
 /* ---- VMs ---- */
 
+/* The model_vm is the first member of the raw_vm that is read. */
 #define VM(f) offsetof(struct model_vm, f)
 #define VM_ROW(wanted, member, wire, type, group, key, ...)                                        \
     METRIC_IF(wanted, group)({#key, FIELD_##type, VM(member), NULL}, )
@@ -380,30 +338,9 @@ int model_read_host(struct fields_ctx *c, const struct jnode *v, const struct wh
 #define VM_PRESSURE(...) VM_ROW(pressure, __VA_ARGS__)
 
 static const struct field vm_pressure_fields[] = {VM_METRICS(VM_PRESSURE){0}};
-PART(vm_pressure)
+DEFINE_OBJECT_READER(read_vm_pressure, vm_pressure_fields)
 
-static int read_vm_tags(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                        void *obj)
-{
-    return model_read_tags(c, v, w, &((struct model_vm *)obj)->tags);
-}
-
-static int read_vm_state(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                         void *obj)
-{
-    int state;
-    int rc = fields_word(c, v, w, vm_states, &state);
-    if (rc == 0)
-        ((struct model_vm *)obj)->state = (enum vm_state)state;
-    return rc;
-}
-
-static int read_vm_host(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                        void *obj)
-{
-    /* The struct is the first member of its raw_vm. */
-    return fields_string(c, v, w, &((struct raw_vm *)obj)->host_name);
-}
+DEFINE_WORD_READER(read_vm_state, enum vm_state, vm_states)
 
 /* Names, or objects with a name: what a VM needs of storage. */
 static int read_vm_storage(struct fields_ctx *c, const struct jnode *v, const struct where *w,
@@ -549,13 +486,13 @@ static int read_vm_carrier(struct fields_ctx *c, const struct jnode *v, const st
 static const struct field vm_fields[] = {
     {"name", FIELD_STRING, VM(name), NULL},
     {"uuid", FIELD_STRING, VM(uuid), NULL},
-    {"host", FIELD_CALL, 0, read_vm_host},
-    {"state", FIELD_CALL, 0, read_vm_state},
+    {"host", FIELD_STRING, offsetof(struct raw_vm, host_name), NULL},
+    {"state", FIELD_CALL, VM(state), read_vm_state},
     {"owner", FIELD_STRING, VM(owner), NULL},
     {"manager", FIELD_STRING, VM(manager), NULL},
     {"carrier", FIELD_CALL, 0, read_vm_carrier},
     {"priority", FIELD_FLOOR, VM(priority), NULL},
-    {"tags", FIELD_CALL, 0, read_vm_tags},
+    {"tags", FIELD_TAGS, VM(tags), NULL},
     {"persistent", FIELD_BOOL, VM(persistent), NULL},
     {"autostart", FIELD_BOOL, VM(autostart), NULL},
     {"paused_by_user", FIELD_BOOL, VM(paused_by_user), NULL},

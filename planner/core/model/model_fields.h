@@ -25,10 +25,9 @@ struct raw_vm {
 
 struct raw_rule {
     struct model_rule rule;
-    const char **vm_names, **host_names; /* in the arena */
-    int n_vm_names, n_host_names;
-    struct model_tags select, select_hosts;
-    bool has_select, has_select_hosts; /* also if there is only a list of missing tags */
+    struct model_strings vm_names, host_names;
+    struct model_tags select, select_hosts; /* items is NULL if the member is absent */
+    bool has_select, has_select_hosts;      /* also if there is only a list of missing tags */
     struct model_strings without_tags, hosts_without_tags;
     struct model_tags apart_from;
     const char *each; /* "owner", "tag:KEY" or NULL */
@@ -43,8 +42,5 @@ int model_read_vm(struct fields_ctx *c, const struct jnode *v, const struct wher
                   struct raw_vm *ret);
 int model_read_rule(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                     struct raw_rule *ret);
-
-int model_read_tags(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                    struct model_tags *ret);
 
 #endif

@@ -57,6 +57,13 @@ static int add_rule(struct parser *p, const struct jnode *v, const struct where 
 
 /* ---- the other members ---- */
 
+/* The readers of the top object receive the model. The context is the first member of the parser.
+ */
+static struct parser *parser_of(struct fields_ctx *c)
+{
+    return (struct parser *)c;
+}
+
 static const struct field limit_fields[] = {
     {"total", FIELD_FLOOR, offsetof(struct model_limits, total), NULL},
     {"inflow_per_host", FIELD_FLOOR, offsetof(struct model_limits, inflow_per_host), NULL},
@@ -69,11 +76,7 @@ static const struct field limit_fields[] = {
     {0},
 };
 
-static int read_limits(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                       void *obj)
-{
-    return fields_read(c, limit_fields, v, w, &((struct parser *)obj)->m->limits);
-}
+DEFINE_OBJECT_READER(read_limits, limit_fields)
 
 static const struct field hold_fields[] = {
     {"vm", FIELD_STRING, offsetof(struct raw_hold, vm_name), NULL},
@@ -106,16 +109,16 @@ static int read_holds(struct fields_ctx *c, const struct jnode *v, const struct 
 }
 
 static int read_in_flight(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                          void *obj)
+                          void *obj _unused_)
 {
-    struct parser *p = obj;
+    struct parser *p = parser_of(c);
     return read_holds(c, v, w, &p->flights, &p->n_flights, &p->cap_flights);
 }
 
 static int read_reservations(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                             void *obj)
+                             void *obj _unused_)
 {
-    struct parser *p = obj;
+    struct parser *p = parser_of(c);
     return read_holds(c, v, w, &p->reservations, &p->n_reservations, &p->cap_reservations);
 }
 
@@ -134,7 +137,7 @@ static const struct field link_fields[] = {
 
 static int read_links(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
 {
-    struct model *m = ((struct parser *)obj)->m;
+    struct model *m = obj;
     int rc = fields_array(c, v, w);
     if (rc < 0)
         return rc;
@@ -157,28 +160,11 @@ static int read_links(struct fields_ctx *c, const struct jnode *v, const struct 
 }
 
 static int read_schema(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                       void *obj)
+                       void *obj _unused_)
 {
     if (v->type != J_STRING || strcmp(v->text, SNAPSHOT_SCHEMA) != 0)
         return fields_bad(c, w, "must be \"%s\"", SNAPSHOT_SCHEMA);
-    ((struct parser *)obj)->have_schema = true;
-    return 0;
-}
-
-static int read_cluster(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                        void *obj)
-{
-    return fields_string(c, v, w, &((struct parser *)obj)->m->cluster);
-}
-
-static int read_taken_at(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                         void *obj)
-{
-    struct err why;
-    if (v->type != J_STRING)
-        return fields_bad(c, w, "must be a time such as \"2026-11-22T01:30:00Z\"");
-    if (time_parse(v->text, &((struct parser *)obj)->m->taken_at, &why) < 0)
-        return fields_bad(c, w, "%s", why.msg);
+    parser_of(c)->have_schema = true;
     return 0;
 }
 
@@ -186,7 +172,7 @@ static int read_seed(struct fields_ctx *c, const struct jnode *v, const struct w
 {
     if (v->type != J_INTEGER || v->integer < 0)
         return fields_bad(c, w, "must be a whole number that is not negative");
-    ((struct parser *)obj)->m->seed = (uint64_t)v->integer;
+    ((struct model *)obj)->seed = (uint64_t)v->integer;
     return 0;
 }
 
@@ -200,33 +186,27 @@ static int refuse_streamed(struct fields_ctx *c, const struct jnode *v, const st
 
 static const char *const streamed[] = {"hosts", "vms", "rules", NULL};
 
-static int read_external(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                         void *obj)
-{
-    return fields_values(c, v, w, &((struct parser *)obj)->m->external);
-}
-
 static int read_storage_local(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                               void *obj)
 {
     struct err why;
     if (v->type != J_STRING || storage_check_setting(STORAGE_LOCAL_KEY, v->text, &why) < 0)
         return fields_bad(c, w, "must be \"stay\", \"drain\" or \"always\"");
-    ((struct parser *)obj)->m->storage_local = storage_local_read(v->text);
+    ((struct model *)obj)->storage_local = storage_local_read(v->text);
     return 0;
 }
 
 static const struct field top_fields[] = {
     {"schema", FIELD_CALL, 0, read_schema},
-    {"cluster", FIELD_CALL, 0, read_cluster},
-    {"taken_at", FIELD_CALL, 0, read_taken_at},
+    {"cluster", FIELD_STRING, offsetof(struct model, cluster), NULL},
+    {"taken_at", FIELD_TIME, offsetof(struct model, taken_at), NULL},
     {"seed", FIELD_CALL, 0, read_seed},
     {"hosts", FIELD_CALL, 0, refuse_streamed},
     {"vms", FIELD_CALL, 0, refuse_streamed},
     {"rules", FIELD_CALL, 0, refuse_streamed},
-    {"limits", FIELD_CALL, 0, read_limits},
+    {"limits", FIELD_CALL, offsetof(struct model, limits), read_limits},
     {"storage_local", FIELD_CALL, 0, read_storage_local},
-    {"external", FIELD_CALL, 0, read_external},
+    {"external", FIELD_VALUES, offsetof(struct model, external), NULL},
     {"history", FIELD_ANY, 0, NULL},
     {"in_flight", FIELD_CALL, 0, read_in_flight},
     {"reservations", FIELD_CALL, 0, read_reservations},
@@ -271,7 +251,7 @@ static int read_member(struct parser *p, const char *key, const struct jnode *v)
     item->key = key;
     item->key_len = strlen(key);
     const struct jnode top = {.type = J_OBJECT, .items = &item, .n = 1};
-    int rc = fields_read(&p->c, top_fields, &top, NULL, p);
+    int rc = fields_read(&p->c, top_fields, &top, NULL, p->m);
     if (rc == 0)
         rc = keep_opaque(p, key, v);
     if (rc == 0)

@@ -244,17 +244,17 @@ static void add_unique(int *list, int *n, int value)
 static int resolve_named_vms(struct parser *p, const struct name_index *names,
                              const struct raw_rule *raw, struct model_rule *r)
 {
-    r->vms = arena_array(p->c.arena, (size_t)raw->n_vm_names, sizeof *r->vms);
-    for (int i = 0; i < raw->n_vm_names; i++) {
-        int v = find_named(names, raw->vm_names[i]);
+    r->vms = arena_array(p->c.arena, (size_t)raw->vm_names.n, sizeof *r->vms);
+    for (int i = 0; i < raw->vm_names.n; i++) {
+        int v = find_named(names, raw->vm_names.items[i]);
         struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
         if (v == VM_AMBIGUOUS)
             return fields_bad(&p->c, &at,
                               "more than one VM is called \"%s\"; specify the VM by UUID",
-                              raw->vm_names[i]);
+                              raw->vm_names.items[i]);
         if (v == MODEL_NONE) {
             fields_warn(&p->c, &at, "rule %s refers to VM \"%s\", which is not in the snapshot",
-                        r->name, raw->vm_names[i]);
+                        r->name, raw->vm_names.items[i]);
             if (i == 0 && r->type == RULE_DEPENDS_ON)
                 return 0; /* nothing depends on anything */
             continue;
@@ -375,13 +375,13 @@ static void select_hosts(struct parser *p, const struct raw_rule *raw, struct mo
 
 static void resolve_rule_hosts(struct parser *p, const struct raw_rule *raw, struct model_rule *r)
 {
-    r->hosts = arena_array(p->c.arena, (size_t)raw->n_host_names, sizeof *r->hosts);
-    for (int i = 0; i < raw->n_host_names; i++) {
-        int h = model_find_host(p->m, raw->host_names[i]);
+    r->hosts = arena_array(p->c.arena, (size_t)raw->host_names.n, sizeof *r->hosts);
+    for (int i = 0; i < raw->host_names.n; i++) {
+        int h = model_find_host(p->m, raw->host_names.items[i]);
         struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
         if (h == MODEL_NONE)
             fields_warn(&p->c, &at, "rule %s refers to host \"%s\", which is not in the snapshot",
-                        r->name, raw->host_names[i]);
+                        r->name, raw->host_names.items[i]);
         else
             add_unique(r->hosts, &r->n_hosts, h);
     }

@@ -7,101 +7,32 @@ static const char *const rule_types[] = {
 #undef X
         NULL};
 
-static int read_rule_type(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                          void *obj)
-{
-    int type;
-    int rc = fields_word(c, v, w, rule_types, &type);
-    if (rc == 0)
-        ((struct model_rule *)obj)->type = (enum rule_type)type;
-    return rc;
-}
+static const char *const enforcements[] = {"should", "must", NULL};
+static const char *const scopes[] = {
+    [SCOPE_HOST] = "host", [SCOPE_DOMAIN] = "failure_domain", NULL};
 
-static int read_enforcement(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                            void *obj)
-{
-    static const char *const words[] = {"should", "must", NULL};
-    int word;
-    int rc = fields_word(c, v, w, words, &word);
-    if (rc == 0)
-        ((struct model_rule *)obj)->must = word == 1;
-    return rc;
-}
+DEFINE_WORD_READER(read_rule_type, enum rule_type, rule_types)
+DEFINE_WORD_READER(read_enforcement, bool, enforcements)
+DEFINE_WORD_READER(read_scope, enum rule_scope, scopes)
 
 #define SCOPE_UNSET 99
 
-static int read_scope(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
-{
-    static const char *const words[] = {"host", "failure_domain", NULL};
-    int word;
-    int rc = fields_word(c, v, w, words, &word);
-    if (rc == 0)
-        ((struct model_rule *)obj)->scope = word == 0 ? SCOPE_HOST : SCOPE_DOMAIN;
-    return rc;
-}
-
-static int read_rule_names(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                           const char ***ret, int *ret_n)
-{
-    struct model_strings s = {0};
-    int rc = fields_strings(c, v, w, &s);
-    *ret = s.items;
-    *ret_n = s.n;
-    return rc;
-}
-
-static int read_rule_vms(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                         void *obj)
-{
-    struct raw_rule *raw = obj;
-    return read_rule_names(c, v, w, &raw->vm_names, &raw->n_vm_names);
-}
-
-static int read_rule_hosts(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                           void *obj)
-{
-    struct raw_rule *raw = obj;
-    return read_rule_names(c, v, w, &raw->host_names, &raw->n_host_names);
-}
-
-static int read_rule_select(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                            void *obj)
-{
-    struct raw_rule *raw = obj;
-    raw->has_select = true;
-    return model_read_tags(c, v, w, &raw->select);
-}
-
-static int read_rule_select_hosts(struct fields_ctx *c, const struct jnode *v,
-                                  const struct where *w, void *obj)
-{
-    struct raw_rule *raw = obj;
-    raw->has_select_hosts = true;
-    return model_read_tags(c, v, w, &raw->select_hosts);
-}
-
-static int read_apart_from(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                           void *obj)
-{
-    return model_read_tags(c, v, w, &((struct raw_rule *)obj)->apart_from);
-}
-
 static const struct field rule_fields[] = {
     {"name", FIELD_STRING, offsetof(struct model_rule, name), NULL},
-    {"type", FIELD_CALL, 0, read_rule_type},
-    {"enforcement", FIELD_CALL, 0, read_enforcement},
+    {"type", FIELD_CALL, offsetof(struct model_rule, type), read_rule_type},
+    {"enforcement", FIELD_CALL, offsetof(struct model_rule, must), read_enforcement},
     {"weight", FIELD_MILLI, offsetof(struct model_rule, weight), NULL},
-    {"scope", FIELD_CALL, 0, read_scope},
+    {"scope", FIELD_CALL, offsetof(struct model_rule, scope), read_scope},
     {"level", FIELD_FLOOR, offsetof(struct model_rule, level), NULL},
     {"minimum", FIELD_CEIL, offsetof(struct model_rule, minimum), NULL},
     {"maximum", FIELD_FLOOR, offsetof(struct model_rule, maximum), NULL},
-    {"vms", FIELD_CALL, 0, read_rule_vms},
-    {"hosts", FIELD_CALL, 0, read_rule_hosts},
-    {"select", FIELD_CALL, 0, read_rule_select},
-    {"select_hosts", FIELD_CALL, 0, read_rule_select_hosts},
+    {"vms", FIELD_STRINGS, offsetof(struct raw_rule, vm_names), NULL},
+    {"hosts", FIELD_STRINGS, offsetof(struct raw_rule, host_names), NULL},
+    {"select", FIELD_TAGS, offsetof(struct raw_rule, select), NULL},
+    {"select_hosts", FIELD_TAGS, offsetof(struct raw_rule, select_hosts), NULL},
     {"without_tags", FIELD_STRINGS, offsetof(struct raw_rule, without_tags), NULL},
     {"hosts_without_tags", FIELD_STRINGS, offsetof(struct raw_rule, hosts_without_tags), NULL},
-    {"apart_from", FIELD_CALL, 0, read_apart_from},
+    {"apart_from", FIELD_TAGS, offsetof(struct raw_rule, apart_from), NULL},
     {"each", FIELD_STRING, offsetof(struct raw_rule, each), NULL},
     {"description", FIELD_ANY, 0, NULL},
     {0},
@@ -115,10 +46,10 @@ static int check_groups(struct fields_ctx *c, const struct raw_rule *raw, const 
                           "a separate rule requires \"apart_from\", the tags of the second group");
     if (type != RULE_SEPARATE && raw->apart_from.n > 0)
         return fields_bad(c, w, "\"apart_from\" is valid only in separate rules");
-    if (raw->vm_names != NULL && raw->without_tags.n > 0)
+    if (raw->vm_names.known && raw->without_tags.n > 0)
         return fields_bad(c, w, "\"vms\" and \"without_tags\" cannot be used together");
     if (raw->hosts_without_tags.n > 0 &&
-        (raw->host_names != NULL || rule_type_info(type)->needs != NEEDS_HOSTS))
+        (raw->host_names.known || rule_type_info(type)->needs != NEEDS_HOSTS))
         return fields_bad(
             c, w,
             "\"hosts_without_tags\" is valid only in run-on and not-on rules without \"hosts\"");
@@ -148,17 +79,17 @@ static int check_rule(struct fields_ctx *c, const struct raw_rule *raw, const st
     if (rc < 0)
         return rc;
     enum rule_need needs = rule_type_info(r->type)->needs;
-    if (raw->vm_names == NULL && !raw->has_select)
+    if (!raw->vm_names.known && !raw->has_select)
         return fields_bad(c, w, "the rule requires either \"vms\" or \"select\"");
-    if (raw->vm_names != NULL && raw->has_select)
+    if (raw->vm_names.known && raw->has_select)
         return fields_bad(c, w, "\"vms\" and \"select\" cannot be used together");
-    if (needs == NEEDS_HOSTS && raw->host_names == NULL && !raw->has_select_hosts)
+    if (needs == NEEDS_HOSTS && !raw->host_names.known && !raw->has_select_hosts)
         return fields_bad(c, w, "the rule requires either \"hosts\" or \"select_hosts\"");
-    if (raw->host_names != NULL && raw->has_select_hosts)
+    if (raw->host_names.known && raw->has_select_hosts)
         return fields_bad(c, w, "\"hosts\" and \"select_hosts\" cannot be used together");
     if (needs != NEEDS_HOSTS && raw->has_select_hosts)
         return fields_bad(c, w, "\"select_hosts\" is valid only in run-on and not-on rules");
-    if (needs != NEEDS_HOSTS && raw->host_names != NULL)
+    if (needs != NEEDS_HOSTS && raw->host_names.known)
         return fields_bad(c, w, "\"hosts\" is valid only in run-on and not-on rules");
     if (needs == NEEDS_MINIMUM && r->minimum == QUANTITY_UNKNOWN)
         return fields_bad(c, w, "\"minimum\" is missing");
@@ -187,8 +118,9 @@ int model_read_rule(struct fields_ctx *c, const struct jnode *v, const struct wh
                                       .maximum = QUANTITY_UNKNOWN},
                              .index = w->index};
     int rc = fields_read(c, rule_fields, v, w, ret);
-    ret->has_select |= ret->without_tags.n > 0 || (ret->each != NULL && ret->vm_names == NULL);
-    ret->has_select_hosts |= ret->hosts_without_tags.n > 0;
+    ret->has_select = ret->select.items != NULL || ret->without_tags.n > 0 ||
+                      (ret->each != NULL && !ret->vm_names.known);
+    ret->has_select_hosts = ret->select_hosts.items != NULL || ret->hosts_without_tags.n > 0;
     if (rc == 0)
         rc = check_rule(c, ret, w);
     if (rc == 0 && ret->rule.scope == (enum rule_scope)SCOPE_UNSET)
