@@ -11,8 +11,8 @@
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
-static const char *const type_names[] = {"migrate",      "start",   "shutdown", "suspend", "resume",
-                                         "copy-storage", "standby", "wake",     NULL};
+static const char *const type_names[] = {"migrate", "start",        "shutdown", "suspend",
+                                         "resume",  "copy-storage", "standby",  "wake"};
 
 const char *plan_action_type_name(enum plan_action_type t)
 {
@@ -401,16 +401,6 @@ static int get_text(const struct reading *r, const json_t *o, const char *key, b
     return 0;
 }
 
-static int copy_text(const struct reading *r, const json_t *o, const char *key, bool needed,
-                     char **ret)
-{
-    const char *s = NULL;
-    int rc = get_text(r, o, key, needed, &s);
-    if (rc == 0 && s != NULL)
-        *ret = xstrdup(s);
-    return rc;
-}
-
 static int get_number(const struct reading *r, const json_t *o, const char *key, int64_t *ret)
 {
     const json_t *v = json_object_get(o, key);
@@ -423,17 +413,6 @@ static int get_number(const struct reading *r, const json_t *o, const char *key,
         return bad(r, key, "is out of range");
     *ret = json_integer_value(v);
     return 0;
-}
-
-static int word_index(const struct reading *r, const char *key, const char *word,
-                      const char *const *names, int *ret)
-{
-    for (int i = 0; names[i] != NULL; i++)
-        if (strcmp(names[i], word) == 0) {
-            *ret = i;
-            return 0;
-        }
-    return err_set(r->err, ERR_INVALID, "%s.%s: \"%s\" is not known", r->place, key, word);
 }
 
 static int read_parameters(const struct reading *r, const json_t *o, struct migration_choice *p)
@@ -458,31 +437,31 @@ static int read_names(const struct reading *r, const json_t *o, struct plan_acti
     bool host_only = a->type == PLAN_STANDBY || a->type == PLAN_WAKE;
     bool moves = a->type == PLAN_MIGRATE || a->type == PLAN_COPY_STORAGE ||
                  a->type == PLAN_SHUTDOWN || a->type == PLAN_SUSPEND;
-    int rc = copy_text(r, o, "id", true, &a->id);
+    int rc = get_text(r, o, "id", true, &a->id);
     if (rc == 0)
-        rc = copy_text(r, o, "vm", !host_only, &a->vm);
+        rc = get_text(r, o, "vm", !host_only, &a->vm);
     if (rc == 0)
-        rc = copy_text(r, o, "uuid", false, &a->uuid);
+        rc = get_text(r, o, "uuid", false, &a->uuid);
     if (rc == 0)
-        rc = copy_text(r, o, "from", moves, &a->from);
+        rc = get_text(r, o, "from", moves, &a->from);
     if (rc == 0)
-        rc = copy_text(r, o, "to", moves, &a->to);
+        rc = get_text(r, o, "to", moves, &a->to);
     if (rc == 0)
-        rc = copy_text(r, o, "host", host_only, &a->host);
-    return rc < 0 ? rc : copy_text(r, o, "reason", false, &a->reason);
+        rc = get_text(r, o, "host", host_only, &a->host);
+    return rc < 0 ? rc : get_text(r, o, "reason", false, &a->reason);
 }
 
 static int read_action(struct reading *r, const json_t *o, struct plan_action *a)
 {
     const char *type = NULL;
-    int index = 0;
     if (!json_is_object(o))
         return err_set(r->err, ERR_INVALID, "%s: must be an object", r->place);
     int rc = get_text(r, o, "type", true, &type);
-    if (rc == 0)
-        rc = word_index(r, "type", type, type_names, &index);
     if (rc < 0)
         return rc;
+    size_t index = INDEX_BY_TEXT(type_names, ARRAY_SIZE(type_names), , type);
+    if (index == ARRAY_SIZE(type_names))
+        return err_set(r->err, ERR_INVALID, "%s.type: \"%s\" is not known", r->place, type);
     a->type = (enum plan_action_type)index;
     rc = read_names(r, o, a);
     const json_t *parameters = json_object_get(o, "parameters");
@@ -612,12 +591,6 @@ void plan_doc_free(struct plan_doc *d)
 {
     if (d == NULL)
         return;
-    for (int i = 0; i < d->n_actions; i++) {
-        struct plan_action *a = &d->actions[i];
-        char *const owned[] = {a->id, a->vm, a->uuid, a->from, a->to, a->host, a->reason};
-        for (size_t k = 0; k < ARRAY_SIZE(owned); k++)
-            free(owned[k]);
-    }
     free(d->actions);
     json_decref(d->json);
     free(d);

@@ -35,17 +35,17 @@ void plan_id(const char digest[HASH_HEX_SIZE], char ret[PLAN_ID_SIZE]);
  * a new reference; body is borrowed. */
 int plan_doc_new(json_t *body, json_t **ret, struct err *err);
 
-/* A plan read back: enough for those who carry it out. Strings are owned by the struct. */
+/* A plan read back: enough for those who carry it out. Strings are within the document. */
 const char *plan_action_type_name(enum plan_action_type t);
 
 struct plan_action {
-    char *id; /* "s1-1": unique in the plan */
+    const char *id; /* "s1-1": unique in the plan */
     enum plan_action_type type;
-    int step;        /* from 0 */
-    char *vm, *uuid; /* NULL for standby and wake */
-    char *from, *to; /* migrate, copy-storage; others: from is where it runs */
-    char *host;      /* standby, wake */
-    char *reason;
+    int step;              /* from 0 */
+    const char *vm, *uuid; /* NULL for standby and wake */
+    const char *from, *to; /* migrate, copy-storage; others: from is where it runs */
+    const char *host;      /* standby, wake */
+    const char *reason;
     struct migration_choice how;
     struct planner_estimate estimate;
 };

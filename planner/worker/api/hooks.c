@@ -5,6 +5,8 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "proto/base/texts.h"
+
 void hooks_init(struct hooks *k, struct policy *p, struct api *a, const struct model *m)
 {
     *k = (struct hooks){.policy = p,
@@ -153,9 +155,8 @@ int hook_select(struct hooks *k, int host, bool *candidate, struct err *err)
 static void l_check_field(lua_State *L, const char *what, const char *const *names)
 {
     const char *key = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "?";
-    for (const char *const *n = names; *n != NULL; n++)
-        if (strcmp(*n, key) == 0)
-            return;
+    if (texts_contain(names, key))
+        return;
     const char *near = nearest_word(key, names);
     if (near != NULL)
         luaL_error(L, "%s: unknown field '%s'; did you mean '%s'?", what, key, near);

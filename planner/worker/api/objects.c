@@ -203,8 +203,7 @@ static void l_fill_alerts(lua_State *L, const struct model_host *h)
     for (int i = 0; i < h->n_alerts; i++) {
         lua_createtable(L, 0, 3);
         l_put_text(L, "name", h->alerts[i].name);
-        api_push_seconds(L, h->alerts[i].since);
-        lua_setfield(L, -2, "since");
+        l_put_seconds(L, "since", h->alerts[i].since);
         l_fill_tags(L, &h->alerts[i].labels);
         l_freeze(L, "labels", 0);
         lua_setfield(L, -2, "labels");

@@ -3,45 +3,37 @@
 
 #include <lauxlib.h>
 
-/* ---- setting fields of the table on top: nothing where the value is unknown */
+#include "proto/base/texts.h"
+
+/* ---- setting fields of the table on top: an unknown value is nil */
 
 void l_put_milli(lua_State *L, const char *key, milli v)
 {
-    if (v == QUANTITY_UNKNOWN)
-        return;
-    lua_pushnumber(L, (lua_Number)v / 1000);
+    api_push_milli(L, v);
     lua_setfield(L, -2, key);
 }
 
 void l_put_integer(lua_State *L, const char *key, int64_t v)
 {
-    if (v == QUANTITY_UNKNOWN)
-        return;
-    lua_pushinteger(L, v);
+    api_push_integer(L, v);
     lua_setfield(L, -2, key);
 }
 
 void l_put_text(lua_State *L, const char *key, const char *s)
 {
-    if (s == NULL)
-        return;
     lua_pushstring(L, s);
     lua_setfield(L, -2, key);
 }
 
 void l_put_tri(lua_State *L, const char *key, enum tri t)
 {
-    if (t == TRI_UNKNOWN)
-        return;
-    lua_pushboolean(L, t == TRI_YES);
+    api_push_tri(L, t);
     lua_setfield(L, -2, key);
 }
 
 void l_put_seconds(lua_State *L, const char *key, msec wall)
 {
-    if (wall == QUANTITY_UNKNOWN)
-        return;
-    lua_pushinteger(L, wall / 1000);
+    api_push_seconds(L, wall);
     lua_setfield(L, -2, key);
 }
 
@@ -122,9 +114,8 @@ int l_no_such_field(lua_State *L, const char *what, const char *const *names)
 static int l_missing_name(lua_State *L)
 {
     const char *const *names = lua_touserdata(L, lua_upvalueindex(2));
-    for (size_t i = 0; lua_type(L, 2) == LUA_TSTRING && names[i] != NULL; i++)
-        if (strcmp(names[i], lua_tostring(L, 2)) == 0)
-            return 0; /* it is not known */
+    if (lua_type(L, 2) == LUA_TSTRING && texts_contain(names, lua_tostring(L, 2)))
+        return 0; /* it is not known */
     return l_no_such_field(L, lua_touserdata(L, lua_upvalueindex(1)), names);
 }
 

@@ -199,9 +199,9 @@ static void permit_invent(Skein__Permit *permit, const struct plan_doc *plan, ms
     permit->id = "00112233445566778899aabbccddeeff";
     permit->plan = (char *)(uintptr_t)plan->id;
     permit->digest = (char *)(uintptr_t)plan->digest;
-    permit->action = plan->actions[0].id;
-    permit->source = plan->actions[0].from;
-    permit->destination = plan->actions[0].to;
+    permit->action = (char *)plan->actions[0].id;
+    permit->source = (char *)plan->actions[0].from;
+    permit->destination = (char *)plan->actions[0].to;
     permit->has_term = permit->has_issued_at_ms = permit->has_expires_at_ms = 1;
     permit->has_attempt = 1;
     permit->term = permit->attempt = 1;
@@ -335,7 +335,7 @@ static int lie_tell(struct lie *lie, const struct transport_conf *conf, const ch
     permit_invent(&permit, lie->body.plan, lie->age);
     Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
     vm.uuid = (char *)(uintptr_t)lie->uuid;
-    vm.name = lie->body.plan->actions[0].vm;
+    vm.name = (char *)lie->body.plan->actions[0].vm;
     vm.has_state = vm.has_vcpus = vm.has_memory_mib = 1;
     vm.vcpus = 1;
     vm.memory_mib = 64;
