@@ -21,10 +21,9 @@ Skein__SimReply *answer_moved(uint64_t id, const struct world_event *event)
 {
     Skein__SimReply *reply = answer_empty(id, &event->err);
     Skein__SimStats *s = codec_new(&skein__sim_stats__descriptor);
-    s->has_downtime_ms = s->has_transferred_mib = s->has_elapsed_ms = 1;
-    s->downtime_ms = event->stats.downtime_ms;
-    s->transferred_mib = event->stats.transferred_mib;
-    s->elapsed_ms = event->stats.elapsed_ms;
+    CODEC_SET(s, downtime_ms, event->stats.downtime_ms);
+    CODEC_SET(s, transferred_mib, event->stats.transferred_mib);
+    CODEC_SET(s, elapsed_ms, event->stats.elapsed_ms);
     reply->kind_case = SKEIN__SIM_REPLY__KIND_STATS;
     reply->stats = s;
     return reply;
@@ -72,11 +71,10 @@ static int read_move(const Skein__SimMove *from, struct hv_move *ret, struct err
 static void set_seen(Skein__SimReply *reply, const struct hv_seen *seen)
 {
     Skein__SimSeen *s = codec_new(&skein__sim_seen__descriptor);
-    s->has_present = s->has_state = s->has_persistent = s->has_job = 1;
-    s->present = seen->present;
-    s->state = seen->state;
-    s->persistent = seen->persistent;
-    s->job = seen->job;
+    CODEC_SET(s, present, seen->present);
+    CODEC_SET(s, state, seen->state);
+    CODEC_SET(s, persistent, seen->persistent);
+    CODEC_SET(s, job, seen->job);
     s->has_job_ms = seen->job_ms > 0;
     s->job_ms = (uint64_t)seen->job_ms;
     s->reason = xstrdup(seen->reason);
@@ -87,19 +85,16 @@ static void set_seen(Skein__SimReply *reply, const struct hv_seen *seen)
 static void set_progress(Skein__SimReply *reply, const struct hv_progress *p)
 {
     Skein__SimProgress *s = codec_new(&skein__sim_progress__descriptor);
-    s->has_running = s->has_total_mib = s->has_remaining_mib = s->has_transferred_mib = 1;
-    s->has_elapsed_ms = s->has_dirty_milli_mib_s = s->has_bandwidth_milli_mib_s = 1;
-    s->has_iteration = s->has_postcopy = s->has_throttle_percent = 1;
-    s->postcopy = p->postcopy;
-    s->running = p->running;
-    s->total_mib = p->total_mib;
-    s->remaining_mib = p->remaining_mib;
-    s->transferred_mib = p->transferred_mib;
-    s->elapsed_ms = p->elapsed_ms;
-    s->dirty_milli_mib_s = p->dirty_milli_mib_s;
-    s->bandwidth_milli_mib_s = p->bandwidth_milli_mib_s;
-    s->iteration = p->iteration;
-    s->throttle_percent = p->throttle_percent;
+    CODEC_SET(s, postcopy, p->postcopy);
+    CODEC_SET(s, running, p->running);
+    CODEC_SET(s, total_mib, p->total_mib);
+    CODEC_SET(s, remaining_mib, p->remaining_mib);
+    CODEC_SET(s, transferred_mib, p->transferred_mib);
+    CODEC_SET(s, elapsed_ms, p->elapsed_ms);
+    CODEC_SET(s, dirty_milli_mib_s, p->dirty_milli_mib_s);
+    CODEC_SET(s, bandwidth_milli_mib_s, p->bandwidth_milli_mib_s);
+    CODEC_SET(s, iteration, p->iteration);
+    CODEC_SET(s, throttle_percent, p->throttle_percent);
     reply->kind_case = SKEIN__SIM_REPLY__KIND_PROGRESS;
     reply->progress = s;
 }

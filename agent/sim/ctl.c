@@ -39,7 +39,7 @@ static const char help[] =
 
 /* ---- words ---- */
 
-static int read_number(const char *word, double *ret, struct err *err)
+int ctl_read_number(const char *word, double *ret, struct err *err)
 {
     char *end;
     errno = 0;
@@ -52,42 +52,36 @@ static int read_number(const char *word, double *ret, struct err *err)
 
 static int read_choice(const char *word, const char *const *choices, unsigned *ret, struct err *err)
 {
-    struct buf known = {0};
+    _cleanup_(buf_done) struct buf known = {0};
     for (unsigned i = 0; choices[i] != NULL; i++) {
         if (strcmp(word, choices[i]) == 0) {
             *ret = i;
-            buf_done(&known);
             return 0;
         }
         buf_addf(&known, "%s%s", i > 0 ? ", " : "", choices[i]);
     }
-    err_set(err, ERR_INVALID, "invalid value \"%s\": expected one of %s", word, known.data);
-    buf_done(&known);
-    return -(int)ERR_INVALID;
+    return err_set(err, ERR_INVALID, "invalid value \"%s\": expected one of %s", word, known.data);
+}
+
+static int parse_number(const char *word, Skein__SimInject *i, struct err *err)
+{
+    i->has_number = 1;
+    return ctl_read_number(word, &i->number, err);
 }
 
 static int parse_heat(const char *word, Skein__SimInject *i, struct err *err)
 {
     if (strcmp(word, "auto") == 0)
         return 0;
-    i->has_relative = 1;
-    i->relative = word[0] == '+' || word[0] == '-';
-    i->has_number = 1;
-    return read_number(word, &i->number, err);
-}
-
-static int parse_fan(const char *word, Skein__SimInject *i, struct err *err)
-{
-    i->has_number = 1;
-    return read_number(word, &i->number, err);
+    CODEC_SET(i, relative, word[0] == '+' || word[0] == '-');
+    return parse_number(word, i, err);
 }
 
 static int parse_load(const char *word, Skein__SimInject *i, struct err *err)
 {
     if (strcmp(word, "auto") == 0)
         return 0;
-    i->has_number = 1;
-    return read_number(word, &i->number, err);
+    return parse_number(word, i, err);
 }
 
 static int parse_power(const char *word, Skein__SimInject *i, struct err *err)
@@ -96,9 +90,8 @@ static int parse_power(const char *word, Skein__SimInject *i, struct err *err)
     unsigned which = 0;
     if (read_choice(word, choices, &which, err) < 0)
         return -(int)err->code;
-    i->has_on = i->has_standby = 1;
-    i->on = which == 0;
-    i->standby = which == 2;
+    CODEC_SET(i, on, which == 0);
+    CODEC_SET(i, standby, which == 2);
     return 0;
 }
 
@@ -108,19 +101,16 @@ static int parse_switch(const char *word, Skein__SimInject *i, struct err *err)
     unsigned which = 0;
     if (read_choice(word, choices, &which, err) < 0)
         return -(int)err->code;
-    i->has_on = 1;
-    i->on = which == 1;
+    CODEC_SET(i, on, which == 1);
     return 0;
 }
 
 static int parse_link(const char *word, Skein__SimInject *i, struct err *err)
 {
-    i->has_on = 1;
-    i->on = strcmp(word, "down") != 0;
+    CODEC_SET(i, on, strcmp(word, "down") != 0);
     if (!i->on || strcmp(word, "up") == 0)
         return 0;
-    i->has_number = 1;
-    return read_number(word, &i->number, err);
+    return parse_number(word, i, err);
 }
 
 static int parse_fate(const char *word, Skein__SimInject *i, struct err *err)
@@ -141,7 +131,7 @@ static const struct command {
     int (*parse)(const char *word, Skein__SimInject *i, struct err *err);
 } commands[] = {
     {"heat", SKEIN__SIM_INJECT_KIND__INJECT_HEAT, parse_heat},
-    {"fan", SKEIN__SIM_INJECT_KIND__INJECT_FAN, parse_fan},
+    {"fan", SKEIN__SIM_INJECT_KIND__INJECT_FAN, parse_number},
     {"load", SKEIN__SIM_INJECT_KIND__INJECT_LOAD, parse_load},
     {"power", SKEIN__SIM_INJECT_KIND__INJECT_POWER, parse_power},
     {"hang", SKEIN__SIM_INJECT_KIND__INJECT_HANG, parse_switch},
@@ -182,11 +172,8 @@ static int parse_flag(const char *flag, const struct command *c, Skein__SimInjec
 
 int ctl_parse(int n, char *const *words, Skein__SimInject *ret, struct err *err)
 {
-    const struct command *command = NULL;
+    const struct command *command = FIND_BY_TEXT(commands, ARRAY_SIZE(commands), name, words[0]);
     skein__sim_inject__init(ret);
-    for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
-        if (strcmp(commands[i].name, words[0]) == 0)
-            command = &commands[i];
     if (command == NULL)
         return unknown_command(words[0], err);
     if (n < 3)
@@ -236,57 +223,40 @@ static int failed(const struct err *err, int status)
     return status;
 }
 
-static int run_status(const char *socket, int n, char *const *words)
+static int read_request(int n, char *const *words, Skein__SimRequest *ret, Skein__SimInject *inject,
+                        struct err *err)
 {
-    struct err err = {0};
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    Skein__SimNothing nothing = SKEIN__SIM_NOTHING__INIT;
-    Skein__SimReply *reply = NULL;
-    bool json = n == 3 && strcmp(words[1], "-o") == 0 && strcmp(words[2], "json") == 0;
-    if (n > 1 && !json) {
-        err_set(&err, ERR_INVALID, "status: the only option is -o json");
-        return failed(&err, 2);
+    static Skein__SimNothing nothing = SKEIN__SIM_NOTHING__INIT;
+    if (strcmp(words[0], "status") == 0) {
+        if (n > 1 && (n != 3 || strcmp(words[1], "-o") != 0 || strcmp(words[2], "json") != 0))
+            return err_set(err, ERR_INVALID, "status: the only option is -o json");
+        ret->kind_case = SKEIN__SIM_REQUEST__KIND_STATUS;
+        ret->status = &nothing;
+        return 0;
     }
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_STATUS;
-    request.status = &nothing;
-    if (ask(socket, &request, &reply, &err) < 0)
-        return failed(&err, 1);
-    if (reply->kind_case == SKEIN__SIM_REPLY__KIND_STATUS)
-        json ? show_json(reply->status, stdout) : show_table(reply->status, stdout);
-    skein__sim_reply__free_unpacked(reply, NULL);
-    return 0;
+    if (strcmp(words[0], "speed") == 0) {
+        if (n != 2)
+            return err_set(err, ERR_INVALID, "speed requires one number");
+        ret->kind_case = SKEIN__SIM_REQUEST__KIND_SPEED;
+        return ctl_read_number(words[1], &ret->speed, err) < 0 ? err_wrap(err, "speed") : 0;
+    }
+    ret->kind_case = SKEIN__SIM_REQUEST__KIND_INJECT;
+    ret->inject = inject;
+    return ctl_parse(n, words, inject, err);
 }
 
-static int run_inject(const char *socket, int n, char *const *words)
+static int run(const char *socket, int n, char *const *words)
 {
     struct err err = {0};
     Skein__SimInject inject;
     Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
     Skein__SimReply *reply = NULL;
-    if (ctl_parse(n, words, &inject, &err) < 0)
+    if (read_request(n, words, &request, &inject, &err) < 0)
         return failed(&err, 2);
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_INJECT;
-    request.inject = &inject;
     if (ask(socket, &request, &reply, &err) < 0)
         return failed(&err, 1);
-    skein__sim_reply__free_unpacked(reply, NULL);
-    return 0;
-}
-
-static int run_speed(const char *socket, int n, char *const *words)
-{
-    struct err err = {0};
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    Skein__SimReply *reply = NULL;
-    if (n != 2)
-        err_set(&err, ERR_INVALID, "speed requires one number");
-    else if (read_number(words[1], &request.speed, &err) < 0)
-        err_wrap(&err, "speed");
-    if (err.code != ERR_OK)
-        return failed(&err, 2);
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_SPEED;
-    if (ask(socket, &request, &reply, &err) < 0)
-        return failed(&err, 1);
+    if (reply->kind_case == SKEIN__SIM_REPLY__KIND_STATUS)
+        (n > 1 ? show_json : show_table)(reply->status, stdout);
     skein__sim_reply__free_unpacked(reply, NULL);
     return 0;
 }
@@ -314,9 +284,5 @@ int ctl_main(int argc, char **argv)
         err_set(&err, ERR_INVALID, "ctl: %s is missing", socket == NULL ? "--socket" : "a command");
         return failed(&err, 2);
     }
-    if (strcmp(argv[optind], "status") == 0)
-        return run_status(socket, argc - optind, argv + optind);
-    if (strcmp(argv[optind], "speed") == 0)
-        return run_speed(socket, argc - optind, argv + optind);
-    return run_inject(socket, argc - optind, argv + optind);
+    return run(socket, argc - optind, argv + optind);
 }

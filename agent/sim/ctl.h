@@ -11,4 +11,7 @@ int ctl_main(int argc, char **argv);
  * borrowed from words. */
 int ctl_parse(int n, char *const *words, Skein__SimInject *ret, struct err *err);
 
+/* Reads a finite decimal number. */
+int ctl_read_number(const char *word, double *ret, struct err *err);
+
 #endif

@@ -46,86 +46,50 @@ struct options {
     bool daily;
 };
 
-enum option_key {
-    OPTION_HOSTS = 256,
-    OPTION_VMS,
-    OPTION_SEED,
-    OPTION_SPEED,
-    OPTION_ROOM,
-    OPTION_HEAT_SECONDS,
-    OPTION_SOCKET,
-    OPTION_SNAPSHOT,
-    OPTION_TRACE,
-    OPTION_AT,
-    OPTION_DAILY,
+/* An option sets one of number, text and flag. */
+struct setting {
+    const char *name;
+    double *number, least, most;
+    const char **text;
+    bool *flag;
 };
 
-static const struct option known[] = {
-    {"hosts", required_argument, NULL, OPTION_HOSTS},
-    {"vms", required_argument, NULL, OPTION_VMS},
-    {"seed", required_argument, NULL, OPTION_SEED},
-    {"speed", required_argument, NULL, OPTION_SPEED},
-    {"room", required_argument, NULL, OPTION_ROOM},
-    {"heat-seconds", required_argument, NULL, OPTION_HEAT_SECONDS},
-    {"socket", required_argument, NULL, OPTION_SOCKET},
-    {"snapshot", required_argument, NULL, OPTION_SNAPSHOT},
-    {"trace", required_argument, NULL, OPTION_TRACE},
-    {"at", required_argument, NULL, OPTION_AT},
-    {"daily", no_argument, NULL, OPTION_DAILY},
-    {"help", no_argument, NULL, 'h'},
-    {0}};
-
-static int read_number(const char *name, double least, double most, double *ret, struct err *err)
+static int apply(const struct setting *s, const char *value, struct err *err)
 {
-    char *end;
-    errno = 0;
-    double v = strtod(optarg, &end);
-    if (end == optarg || *end != '\0' || errno != 0 || !(v >= least && v <= most))
-        return err_set(err, ERR_INVALID, "--%s \"%s\" is not a number from %g to %g", name, optarg,
-                       least, most);
-    *ret = v;
+    if (s->flag != NULL)
+        *s->flag = true;
+    if (s->text != NULL)
+        *s->text = value;
+    if (s->number == NULL)
+        return 0;
+    if (ctl_read_number(value, s->number, err) < 0 || *s->number < s->least || *s->number > s->most)
+        return err_set(err, ERR_INVALID, "--%s \"%s\" is not a number from %g to %g", s->name,
+                       value, s->least, s->most);
     return 0;
-}
-
-static int read_option(int key, struct options *o, struct err *err)
-{
-    switch (key) {
-    case OPTION_HOSTS:
-        return read_number("hosts", 1, WORLD_HOSTS_MAX, &o->hosts, err);
-    case OPTION_VMS:
-        return read_number("vms", 0, WORLD_GUESTS_MAX, &o->vms, err);
-    case OPTION_SEED:
-        return read_number("seed", 0, 1e15, &o->seed, err);
-    case OPTION_SPEED:
-        return read_number("speed", SERVER_SPEED_MIN, SERVER_SPEED_MAX, &o->speed, err);
-    case OPTION_ROOM:
-        return read_number("room", 1, 60, &o->room, err);
-    case OPTION_HEAT_SECONDS:
-        return read_number("heat-seconds", 1, 36000, &o->heat_seconds, err);
-    case OPTION_SOCKET:
-        o->socket = optarg;
-        return 0;
-    case OPTION_SNAPSHOT:
-        o->snapshot = optarg;
-        return 0;
-    case OPTION_TRACE:
-        o->trace = optarg;
-        return 0;
-    case OPTION_AT:
-        o->at = optarg;
-        return 0;
-    case OPTION_DAILY:
-        o->daily = true;
-        return 0;
-    default:
-        return err_set(err, ERR_INVALID, "an option is unknown or lacks its value");
-    }
 }
 
 /* 0, or 1 when help was printed. */
 static int parse(int argc, char **argv, struct options *o, struct err *err)
 {
-    int rc;
+    const struct setting settings[] = {
+        {"hosts", .number = &o->hosts, .least = 1, .most = WORLD_HOSTS_MAX},
+        {"vms", .number = &o->vms, .least = 0, .most = WORLD_GUESTS_MAX},
+        {"seed", .number = &o->seed, .least = 0, .most = 1e15},
+        {"speed", .number = &o->speed, .least = SERVER_SPEED_MIN, .most = SERVER_SPEED_MAX},
+        {"room", .number = &o->room, .least = 1, .most = 60},
+        {"heat-seconds", .number = &o->heat_seconds, .least = 1, .most = 36000},
+        {"socket", .text = &o->socket},
+        {"snapshot", .text = &o->snapshot},
+        {"trace", .text = &o->trace},
+        {"at", .text = &o->at},
+        {"daily", .flag = &o->daily},
+    };
+    /* getopt_long() returns the index of the setting. */
+    struct option known[ARRAY_SIZE(settings) + 2] = {{"help", no_argument, NULL, 'h'}};
+    for (size_t i = 0; i < ARRAY_SIZE(settings); i++) {
+        int has_value = settings[i].flag != NULL ? no_argument : required_argument;
+        known[i + 1] = (struct option){settings[i].name, has_value, NULL, (int)i};
+    }
     opterr = 0;
     for (int c; (c = getopt_long(argc, argv, "h", known, NULL)) != -1;) {
         if (c == 'h') {
@@ -135,8 +99,8 @@ static int parse(int argc, char **argv, struct options *o, struct err *err)
         if (c == '?')
             return err_set(err, ERR_INVALID, "invalid option or missing value: \"%s\"",
                            argv[optind - 1]);
-        if ((rc = read_option(c, o, err)) < 0)
-            return rc;
+        if (apply(&settings[c], optarg, err) < 0)
+            return -(int)err->code;
     }
     if (optind < argc)
         return err_set(err, ERR_INVALID, "unexpected argument \"%s\"", argv[optind]);

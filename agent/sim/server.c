@@ -105,9 +105,8 @@ static void conn_reply(struct conn *c, Skein__SimReply *reply)
     struct server *s = c->server;
     size_t len;
     Skein__SimClock clock = SKEIN__SIM_CLOCK__INIT;
-    clock.has_at_ms = clock.has_speed_milli = 1;
-    clock.at_ms = (uint64_t)MAX(world_wall(s->world), 0);
-    clock.speed_milli = (uint32_t)(s->speed * 1000 + 0.5);
+    CODEC_SET(&clock, at_ms, (uint64_t)MAX(world_wall(s->world), 0));
+    CODEC_SET(&clock, speed_milli, (uint32_t)(s->speed * 1000 + 0.5));
     reply->clock = &clock;
     struct writing *w = xcalloc(1, sizeof *w);
     w->bytes = frame_pack(&reply->base, &len);

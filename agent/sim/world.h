@@ -122,8 +122,4 @@ int world_disk(struct world *w, size_t host, enum hv_kind kind, const struct hv_
 int world_inject(struct world *w, const Skein__SimInject *inject, struct err *err);
 Skein__SimStatus *world_status(const struct world *w); /* the caller's */
 
-/* What must always hold, whatever is injected: no guest runs twice, none is forgotten, temperatures
- * and shares are finite. NULL when it does, else what does not. */
-const char *world_broken(const struct world *w);
-
 #endif

@@ -86,11 +86,9 @@ static void add_host(struct world *w, size_t number, int digits)
     c->qemu = xstrdup("7.2.22");
     c->libvirt = xstrdup("9.0.0");
     c->has_can_wake = c->can_wake = c->has_standby_allowed = c->standby_allowed = 1;
-    h->settings->has_memory_reserved_mib = h->settings->has_cpu_overcommit_milli = 1;
-    h->settings->has_memory_overcommit_milli = 1;
-    h->settings->memory_reserved_mib = MEMORY_RESERVED;
-    h->settings->cpu_overcommit_milli = 4000;
-    h->settings->memory_overcommit_milli = 1000;
+    CODEC_SET(h->settings, memory_reserved_mib, MEMORY_RESERVED);
+    CODEC_SET(h->settings, cpu_overcommit_milli, 4000);
+    CODEC_SET(h->settings, memory_overcommit_milli, 1000);
 }
 
 static const struct shape *shape_of(double luck)

@@ -207,12 +207,10 @@ static void settings_status(const struct host *h, Skein__SimHostStatus *s)
     s->tags = xcalloc(c->n_tags, sizeof *s->tags);
     for (; s->n_tags < c->n_tags; s->n_tags++)
         s->tags[s->n_tags] = codec_tag(c->tags[s->n_tags]->key, c->tags[s->n_tags]->value);
-    s->has_migration_mbps = s->has_cpu_overcommit_milli = s->has_memory_overcommit_milli = 1;
-    s->has_memory_reserved_mib = 1;
-    s->migration_mbps = (uint32_t)lround(h->link_mib_s / MIB_PER_MBIT);
-    s->cpu_overcommit_milli = h->settings->cpu_overcommit_milli;
-    s->memory_overcommit_milli = h->settings->memory_overcommit_milli;
-    s->memory_reserved_mib = h->settings->memory_reserved_mib;
+    CODEC_SET(s, migration_mbps, (uint32_t)lround(h->link_mib_s / MIB_PER_MBIT));
+    CODEC_SET(s, cpu_overcommit_milli, h->settings->cpu_overcommit_milli);
+    CODEC_SET(s, memory_overcommit_milli, h->settings->memory_overcommit_milli);
+    CODEC_SET(s, memory_reserved_mib, h->settings->memory_reserved_mib);
 }
 
 static Skein__SimHostStatus *host_status(const struct host *h)
@@ -221,16 +219,15 @@ static Skein__SimHostStatus *host_status(const struct host *h)
     s->name = xstrdup(h->name);
     s->power = xstrdup(power_text(h));
     s->trouble = trouble_text(h);
-    s->has_cores = s->has_used_millicores = s->has_memory_mib = s->has_memory_taken_mib = 1;
-    s->has_inlet_millicelsius = s->has_cpu_millicelsius = s->has_power_milliwatts = 1;
     s->has_running = 1;
-    s->cores = (uint32_t)h->cores;
-    s->used_millicores = (uint32_t)lround(h->used * 1000);
-    s->memory_mib = (uint64_t)h->memory_mib;
-    s->memory_taken_mib = (uint64_t)host_memory_taken(h);
-    s->inlet_millicelsius = (int32_t)lround(celsius_shown(h->inlet, h->inlet_held) * 1000);
-    s->cpu_millicelsius = (int32_t)lround(celsius_shown(h->cpu, h->cpu_held) * 1000);
-    s->power_milliwatts = (uint32_t)lround(h->watts * 1000);
+    CODEC_SET(s, cores, (uint32_t)h->cores);
+    CODEC_SET(s, used_millicores, (uint32_t)lround(h->used * 1000));
+    CODEC_SET(s, memory_mib, (uint64_t)h->memory_mib);
+    CODEC_SET(s, memory_taken_mib, (uint64_t)host_memory_taken(h));
+    CODEC_SET(s, inlet_millicelsius,
+              (int32_t)lround(celsius_shown(h->inlet, h->inlet_held) * 1000));
+    CODEC_SET(s, cpu_millicelsius, (int32_t)lround(celsius_shown(h->cpu, h->cpu_held) * 1000));
+    CODEC_SET(s, power_milliwatts, (uint32_t)lround(h->watts * 1000));
     for (size_t i = 0; i < h->n_domains; i++)
         s->running += h->domains[i]->state == SKEIN__VM_STATE__VM_RUNNING;
     settings_status(h, s);
@@ -267,8 +264,7 @@ Skein__SimStatus *world_status(const struct world *w)
 {
     double joules = 0;
     Skein__SimStatus *s = codec_new(&skein__sim_status__descriptor);
-    s->has_at_ms = s->has_kwh = 1;
-    s->at_ms = (uint64_t)MAX(world_wall(w), 0);
+    CODEC_SET(s, at_ms, (uint64_t)MAX(world_wall(w), 0));
     s->hosts = xcalloc(w->n_hosts, sizeof *s->hosts);
     for (; s->n_hosts < w->n_hosts; s->n_hosts++) {
         s->hosts[s->n_hosts] = host_status(w->hosts[s->n_hosts]);
@@ -277,6 +273,6 @@ Skein__SimStatus *world_status(const struct world *w)
     s->guests = xcalloc(w->n_guests, sizeof *s->guests);
     for (; s->n_guests < w->n_guests; s->n_guests++)
         s->guests[s->n_guests] = guest_status(w->guests[s->n_guests]);
-    s->kwh = joules / 3.6e6;
+    CODEC_SET(s, kwh, joules / 3.6e6);
     return s;
 }

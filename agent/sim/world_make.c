@@ -148,6 +148,11 @@ static bool known(int64_t v)
     return v != QUANTITY_UNKNOWN;
 }
 
+/* An unknown quantity or flag leaves the field of the message absent. */
+#define SET_IF_KNOWN(to, field, v)                                                                 \
+    (known(v) ? CODEC_SET(to, field, (__typeof__((to)->field))(v)) : 0)
+#define SET_TRI(to, field, v) ((v) != TRI_UNKNOWN ? CODEC_SET(to, field, (v) == TRI_YES) : 0)
+
 static double real(milli v)
 {
     return (double)v / 1000;
@@ -173,12 +178,9 @@ static void copy_storage(const struct model_host *from, Skein__HostCapability *t
     for (int i = 0; i < from->n_storage; i++) {
         Skein__Pool *p = codec_new(&skein__pool__descriptor);
         p->name = xstrdup(from->storage[i].name);
-        p->has_shared = from->storage[i].shared != TRI_UNKNOWN;
-        p->shared = from->storage[i].shared == TRI_YES;
-        p->has_free_mib = known(from->storage[i].free_mib);
-        p->free_mib = p->has_free_mib ? (uint64_t)from->storage[i].free_mib : 0;
-        p->has_total_mib = known(from->storage[i].total_mib);
-        p->total_mib = p->has_total_mib ? (uint64_t)from->storage[i].total_mib : 0;
+        SET_TRI(p, shared, from->storage[i].shared);
+        SET_IF_KNOWN(p, free_mib, from->storage[i].free_mib);
+        SET_IF_KNOWN(p, total_mib, from->storage[i].total_mib);
         to->storage[to->n_storage++] = p;
     }
 }
@@ -187,15 +189,11 @@ static void copy_hugepages(const struct model_host *from, Skein__HostCapability 
 {
     to->hugepages = xcalloc((size_t)from->n_hugepages, sizeof *to->hugepages);
     for (int i = 0; i < from->n_hugepages; i++) {
-        Skein__HugePages *p = xmalloc(sizeof *p);
+        Skein__HugePages *p = codec_new(&skein__huge_pages__descriptor);
         const struct model_hugepages *q = &from->hugepages[i];
-        skein__huge_pages__init(p);
-        p->has_size_kib = known(q->size_kib);
-        p->size_kib = p->has_size_kib ? (uint32_t)q->size_kib : 0;
-        p->has_total = known(q->total);
-        p->total = p->has_total ? (uint64_t)q->total : 0;
-        p->has_free = known(q->free);
-        p->free = p->has_free ? (uint64_t)q->free : 0;
+        SET_IF_KNOWN(p, size_kib, q->size_kib);
+        SET_IF_KNOWN(p, total, q->total);
+        SET_IF_KNOWN(p, free, q->free);
         to->hugepages[to->n_hugepages++] = p;
     }
 }
@@ -214,10 +212,8 @@ static void copy_capability(const struct model_host *from, Skein__HostCapability
     copy_strings(&from->machines, &to->machines, &to->n_machines);
     copy_storage(from, to);
     copy_hugepages(from, to);
-    to->has_can_wake = from->can_wake != TRI_UNKNOWN;
-    to->can_wake = from->can_wake == TRI_YES;
-    to->has_standby_allowed = from->standby_allowed != TRI_UNKNOWN;
-    to->standby_allowed = from->standby_allowed == TRI_YES;
+    SET_TRI(to, can_wake, from->can_wake);
+    SET_TRI(to, standby_allowed, from->standby_allowed);
 }
 
 static void copy_power(const struct model_host *from, struct host *to)
@@ -237,11 +233,9 @@ static void copy_power(const struct model_host *from, struct host *to)
 
 static void copy_settings(const struct model_host *from, Skein__HostSummary *to)
 {
-    to->has_memory_reserved_mib = to->has_cpu_overcommit_milli = 1;
-    to->has_memory_overcommit_milli = 1;
-    to->memory_reserved_mib = (uint64_t)from->reserved_mib;
-    to->cpu_overcommit_milli = (uint32_t)MIN(from->cpu_overcommit, (milli)1000000);
-    to->memory_overcommit_milli = (uint32_t)MIN(from->memory_overcommit, (milli)1000000);
+    CODEC_SET(to, memory_reserved_mib, (uint64_t)from->reserved_mib);
+    CODEC_SET(to, cpu_overcommit_milli, (uint32_t)MIN(from->cpu_overcommit, (milli)1000000));
+    CODEC_SET(to, memory_overcommit_milli, (uint32_t)MIN(from->memory_overcommit, (milli)1000000));
 }
 
 static void copy_heat(const struct model_host *from, struct host *to)
@@ -306,27 +300,21 @@ static void copy_definition(const struct model_vm *from, Skein__VmDetail *to)
     to->manager = copy_or_null(from->manager);
     CODEC_SET(to, priority, (uint32_t)MAX(MIN(from->priority, (int64_t)UINT32_MAX), 0));
     to->tags = copy_tags(&from->tags, &to->n_tags);
-    to->has_persistent = to->has_autostart = to->has_vcpus = to->has_memory_mib = 1;
-    to->persistent = from->persistent != TRI_NO;
-    to->autostart = from->autostart == TRI_YES;
-    to->vcpus = (uint32_t)from->vcpus;
-    to->memory_mib = (uint64_t)from->memory_mib;
+    CODEC_SET(to, persistent, from->persistent != TRI_NO);
+    CODEC_SET(to, autostart, from->autostart == TRI_YES);
+    CODEC_SET(to, vcpus, (uint32_t)from->vcpus);
+    CODEC_SET(to, memory_mib, (uint64_t)from->memory_mib);
     copy_strings(&from->storage, &to->storage, &to->n_storage);
     copy_strings(&from->networks, &to->networks, &to->n_networks);
     copy_strings(&from->cpu_features, &to->cpu_features, &to->n_cpu_features);
     copy_strings(&from->blockers, &to->blockers, &to->n_blockers);
     to->machine = copy_or_null(from->machine);
     to->cpu_model = copy_or_null(from->cpu_model);
-    to->has_local_disk_mib = known(from->local_disk_mib);
-    to->local_disk_mib = to->has_local_disk_mib ? (uint64_t)from->local_disk_mib : 0;
-    to->has_hugepages_kib = known(from->hugepages_kib);
-    to->hugepages_kib = to->has_hugepages_kib ? (uint32_t)from->hugepages_kib : 0;
-    to->has_max_downtime_ms = known(from->max_downtime_ms);
-    to->max_downtime_ms = to->has_max_downtime_ms ? (uint32_t)from->max_downtime_ms : 0;
-    to->has_postcopy_allowed = from->postcopy_allowed != TRI_UNKNOWN;
-    to->postcopy_allowed = from->postcopy_allowed == TRI_YES;
-    to->has_hold_until_ms = known(from->hold_until);
-    to->hold_until_ms = to->has_hold_until_ms ? (uint64_t)from->hold_until : 0;
+    SET_IF_KNOWN(to, local_disk_mib, from->local_disk_mib);
+    SET_IF_KNOWN(to, hugepages_kib, from->hugepages_kib);
+    SET_IF_KNOWN(to, max_downtime_ms, from->max_downtime_ms);
+    SET_TRI(to, postcopy_allowed, from->postcopy_allowed);
+    SET_IF_KNOWN(to, hold_until_ms, from->hold_until);
     to->devices = xcalloc((size_t)from->n_devices, sizeof *to->devices);
     for (int i = 0; i < from->n_devices; i++) {
         Skein__Device *d = to->devices[to->n_devices++] = codec_new(&skein__device__descriptor);

@@ -20,9 +20,8 @@ static Skein__VmDetail *observe_domain(const struct domain *d)
     const struct api_client *g = d->guest;
     Skein__VmDetail *vm = CODEC_COPY(g->detail);
     bool runs = d->state == SKEIN__VM_STATE__VM_RUNNING, active = domain_active(d);
-    vm->has_state = vm->has_persistent = 1;
-    vm->state = d->state;
-    vm->persistent = d->persistent;
+    CODEC_SET(vm, state, d->state);
+    CODEC_SET(vm, persistent, d->persistent);
     vm->has_leaving = vm->leaving = d->job != NULL && d->job->source == d;
     vm->has_migrated = vm->migrated = runs && d->arrived && strcmp(d->reason, "migrated") == 0;
     vm->has_cpu_used_millicores = runs;
@@ -51,33 +50,29 @@ static uint32_t pressure(double wanted, double had)
 
 static Skein__HostSummary *observe_host(const struct host *h)
 {
-    Skein__HostSummary *s = xmalloc(sizeof *s);
+    Skein__HostSummary *s = codec_new(&skein__host_summary__descriptor);
     double used_mib = h->reserved_mib;
     uint32_t vms = 0;
-    skein__host_summary__init(s);
     for (size_t i = 0; i < h->n_domains; i++) {
         if (!domain_active(h->domains[i]))
             continue;
         vms += h->domains[i]->state != SKEIN__VM_STATE__VM_INCOMING; /* it runs where it is from */
         used_mib += h->domains[i]->guest->used_mib;
     }
-    s->has_cores = s->has_used_millicores = s->has_memory_total_mib = s->has_memory_used_mib = 1;
     s->has_pressure_cpu_milli = s->has_pressure_memory_milli = s->has_pressure_io_milli = 1;
-    s->has_inlet_millicelsius = s->has_inlet_max_millicelsius = s->has_cpu_millicelsius = 1;
-    s->has_cpu_max_millicelsius = s->has_power_milliwatts = s->has_vms = s->has_hypervisor_ok = 1;
-    s->cores = (uint32_t)h->cores;
-    s->used_millicores = (uint32_t)lround(h->used * 1000);
-    s->memory_total_mib = (uint64_t)h->memory_mib;
-    s->memory_used_mib = (uint64_t)MIN(used_mib, h->memory_mib);
+    CODEC_SET(s, cores, (uint32_t)h->cores);
+    CODEC_SET(s, used_millicores, (uint32_t)lround(h->used * 1000));
+    CODEC_SET(s, memory_total_mib, (uint64_t)h->memory_mib);
+    CODEC_SET(s, memory_used_mib, (uint64_t)MIN(used_mib, h->memory_mib));
     s->pressure_cpu_milli = pressure(h->demand, h->cores);
     s->pressure_memory_milli = pressure(used_mib, h->memory_mib);
-    s->inlet_millicelsius = shown(h->inlet, h->inlet_held);
-    s->inlet_max_millicelsius = shown(h->inlet_max, NAN);
-    s->cpu_millicelsius = shown(h->cpu, h->cpu_held);
-    s->cpu_max_millicelsius = shown(h->cpu_max, NAN);
-    s->power_milliwatts = (uint32_t)lround(h->watts * 1000);
-    s->vms = vms;
-    s->hypervisor_ok = 1;
+    CODEC_SET(s, inlet_millicelsius, shown(h->inlet, h->inlet_held));
+    CODEC_SET(s, inlet_max_millicelsius, shown(h->inlet_max, NAN));
+    CODEC_SET(s, cpu_millicelsius, shown(h->cpu, h->cpu_held));
+    CODEC_SET(s, cpu_max_millicelsius, shown(h->cpu_max, NAN));
+    CODEC_SET(s, power_milliwatts, (uint32_t)lround(h->watts * 1000));
+    CODEC_SET(s, vms, vms);
+    CODEC_SET(s, hypervisor_ok, 1);
     return s;
 }
 
@@ -101,9 +96,7 @@ static void take_pages(const struct host *h, Skein__HostCapability *c)
 static Skein__HostCapability *observe_capability(const struct host *h)
 {
     Skein__HostCapability *c = CODEC_COPY(h->capability);
-    for (size_t i = 0; i < c->n_tags; i++)
-        skein__tag__free_unpacked(c->tags[i], NULL);
-    free(TAKE_PTR(c->tags));
+    codec_free_list(TAKE_PTR(c->tags), c->n_tags);
     c->n_tags = 0; /* these, the place and the name are the configuration's */
     free(TAKE_PTR(c->failure_domain));
     free(TAKE_PTR(c->host));

@@ -43,9 +43,8 @@ static int read_definition(const char *uuid, const char *xml, Skein__VmDetail **
     Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
     vm.uuid = (char *)(uintptr_t)uuid;
     vm.name = name;
-    vm.has_vcpus = vm.has_memory_mib = 1;
-    vm.vcpus = (uint32_t)MIN(strtoul(content_of(xml, "vcpu", &tag), NULL, 10), 65536ul);
-    vm.memory_mib = read_memory_mib(xml);
+    CODEC_SET(&vm, vcpus, (uint32_t)MIN(strtoul(content_of(xml, "vcpu", &tag), NULL, 10), 65536ul));
+    CODEC_SET(&vm, memory_mib, read_memory_mib(xml));
     if (name[0] == '\0' || !codec_text_ok(name, CODEC_NAME_MAX) || vm.vcpus == 0 ||
         vm.memory_mib == 0)
         return err_set(err, ERR_INVALID,
@@ -63,9 +62,8 @@ int world_describe(const struct world *w, size_t host, const char *uuid, const c
     if (g == NULL)
         return read_definition(uuid, definition, ret, err);
     Skein__VmDetail vm = *g->detail;
-    vm.has_vcpus = vm.has_memory_mib = 1;
-    vm.vcpus = g->vcpus;
-    vm.memory_mib = (uint64_t)g->memory_mib;
+    CODEC_SET(&vm, vcpus, g->vcpus);
+    CODEC_SET(&vm, memory_mib, (uint64_t)g->memory_mib);
     *ret = (Skein__VmDetail *)codec_copy(&vm.base);
     return 0;
 }
@@ -73,9 +71,8 @@ int world_describe(const struct world *w, size_t host, const char *uuid, const c
 static struct api_client *define_guest(struct world *w, struct host *h, const Skein__VmDetail *vm)
 {
     struct api_client *g = make_guest(w, h, vm->uuid, vm->name, SKEIN__VM_STATE__VM_STOPPED);
-    g->detail->has_vcpus = g->detail->has_memory_mib = 1;
-    g->detail->vcpus = vm->vcpus;
-    g->detail->memory_mib = vm->memory_mib;
+    CODEC_SET(g->detail, vcpus, vm->vcpus);
+    CODEC_SET(g->detail, memory_mib, vm->memory_mib);
     g->vcpus = vm->vcpus;
     g->memory_mib = (double)vm->memory_mib;
     g->used_mib = g->wset_mib = g->memory_mib / 2;

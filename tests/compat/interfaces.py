@@ -68,7 +68,8 @@ def command_lines(release: Release) -> Iterator[str]:
 
 def program_flags(release: Release) -> Iterator[str]:
     for program, source in (("skein-agent", "agent/io/main.c"), ("skein-sim", "agent/sim/main.c")):
-        for flag in re.findall(r'\{"([a-z-]+)", (?:required|no|optional)_argument', release.text(source)):
+        row = r'\{"([a-z-]+)", (?:(?:required|no|optional)_argument|\.(?:number|text|flag) = )'
+        for flag in re.findall(row, release.text(source)):
             yield f"{program} --{flag}"
 
 

@@ -58,7 +58,7 @@ done < <(sed -nE 's/^    "  ([a-z-]+) .*/\1/p' agent/sim/ctl.c)
 table agent/sim/ctl.c
 while read -r option; do
     needs skein-sim.1 "Fl $option"
-done < <(sed -nE 's/^    \{"([a-z-]+)", (required|no)_argument, .*/\1/p' agent/sim/main.c)
+done < <(sed -nE 's/^.*\{"([a-z-]+)", (no_argument,|\.(number|text|flag) =) .*/\1/p' agent/sim/main.c)
 table agent/sim/main.c
 
 [ $bad = 0 ] && echo "manual: well-formed, nothing is missing"

@@ -9,6 +9,7 @@
 
 #include "agent/sim/world.h"
 #include "proto/base/util.h"
+#include "tests/unit/agent/sim/invariants.h"
 
 #define A "00000000-0000-4000-8000-00000000000a"
 #define B "00000000-0000-4000-8000-00000000000b"
