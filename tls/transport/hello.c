@@ -14,14 +14,13 @@ static void hello_freep(Skein__Hello **p)
 uint8_t *hello_pack(const struct hello *hello, size_t *ret_len)
 {
     Skein__Hello m = SKEIN__HELLO__INIT;
-    m.has_protocol = m.has_incarnation = m.has_link = 1;
-    m.protocol = hello->protocol;
+    CODEC_SET(&m, protocol, hello->protocol);
     m.cluster = (char *)(uintptr_t)hello->cluster;
     m.host = (char *)(uintptr_t)hello->peer.host;
     m.version = (char *)(uintptr_t)hello->peer.version;
     m.listen = (char *)(uintptr_t)hello->peer.listen;
-    m.incarnation = hello->peer.incarnation;
-    m.link = hello->link;
+    CODEC_SET(&m, incarnation, hello->peer.incarnation);
+    CODEC_SET(&m, link, hello->link);
     m.has_renewed = hello->renewed > 0;
     m.renewed = hello->renewed;
     m.has_linked = hello->linked > 0;

@@ -209,9 +209,8 @@ static void checked(struct fence_checks *k, const struct fence_context *c, struc
         effect_notice(c->step, "fence device %s of %s: %s", device->name, device->host, message);
     free(device->message);
     device->message = failed ? xstrdup(message) : NULL;
-    device->has_power = device->has_checked_ms = 1;
-    device->checked_ms = (uint64_t)c->step->now.wall;
-    device->power = FENCE_POWER(UNKNOWN);
+    CODEC_SET(device, checked_ms, (uint64_t)c->step->now.wall);
+    CODEC_SET(device, power, FENCE_POWER(UNKNOWN));
     if (!failed)
         device->power = result->fence.on ? FENCE_POWER(ON) : FENCE_POWER(OFF);
     if (device->power == FENCE_POWER(ON))

@@ -248,8 +248,7 @@ static void order_drill(struct fence_dispatch *d, const struct fence_context *c,
         snprintf(d->driller, sizeof d->driller, "%s", fencer);
     d->drill = drill->about->drill;
     order.about = drill->about;
-    order.has_envelope = 1;
-    order.envelope = drill->envelope;
+    CODEC_SET(&order, envelope, drill->envelope);
     FENCE_SEND(c->step, fencer, ORDER, order, &order);
 }
 

@@ -20,21 +20,19 @@ enum gossip_flag {
 
 static void put_verdict(const struct gossip_item *item, Skein__GossipVerdict *v)
 {
-    v->has_by = v->has_host = v->has_incarnation = v->has_epoch = 1;
-    v->by = item->by;
-    v->host = item->host;
-    v->incarnation = item->incarnation;
-    v->epoch = item->epoch;
+    CODEC_SET(v, by, item->by);
+    CODEC_SET(v, host, item->host);
+    CODEC_SET(v, incarnation, item->incarnation);
+    CODEC_SET(v, epoch, item->epoch);
     v->voters = item->voters;
     v->n_voters = item->n_voters;
 }
 
 static void put_member(const struct gossip_item *item, Skein__GossipMember *m)
 {
-    m->has_incarnation = m->has_epoch = 1;
     m->host = item->name;
-    m->incarnation = item->incarnation;
-    m->epoch = item->epoch;
+    CODEC_SET(m, incarnation, item->incarnation);
+    CODEC_SET(m, epoch, item->epoch);
     m->address = item->address;
     m->failure_domain = item->domain;
 }
@@ -139,11 +137,10 @@ uint8_t *gossip_wire_pack(const struct gossip_message *m, size_t *ret_len)
 {
     Skein__GossipMessage w = SKEIN__GOSSIP_MESSAGE__INIT;
     struct packing p = {0};
-    w.has_root = w.has_root_sequence = w.has_distance = w.has_flags = 1;
-    w.root = m->root;
-    w.root_sequence = m->root_sequence;
-    w.distance = m->distance;
-    w.flags = flags_of(m);
+    CODEC_SET(&w, root, m->root);
+    CODEC_SET(&w, root_sequence, m->root_sequence);
+    CODEC_SET(&w, distance, m->distance);
+    CODEC_SET(&w, flags, flags_of(m));
     pack_items(m, &p, &w);
     pack_list(m, &p, &w);
     w.n_digest = m->digest != NULL ? GOSSIP_BUCKETS : 0;

@@ -148,8 +148,7 @@ static void ask_source(const struct drive *v)
     Skein__StartAction question = SKEIN__START_ACTION__INIT;
     Skein__Request request = SKEIN__REQUEST__INIT;
     _cleanup_(freep) ProtobufCBinaryData *envelopes = plan_envelopes(v->p);
-    question.has_body = 1;
-    question.body = v->p->put->body;
+    CODEC_SET(&question, body, v->p->put->body);
     question.n_approvals = v->p->n_votes;
     question.approvals = envelopes;
     question.permit = v->i->permit;

@@ -97,9 +97,8 @@ static void ask(const struct rolling *v, const Skein__RollHost *h)
     vote.has_command = 0; /* the host reads what is signed */
     question.roll = &vote;
     question.again = h->again;
-    question.has_works = question.has_since_ms = 1;
-    question.works = h->stage == ROLL_STAGE(WORKS);
-    question.since_ms = h->since_ms;
+    CODEC_SET(&question, works, h->stage == ROLL_STAGE(WORKS));
+    CODEC_SET(&question, since_ms, h->since_ms);
     frame.kind_case = SKEIN__FRAME__KIND_ROLL_ASK;
     frame.roll_ask = &question;
     effect_send(v->s, h->host, &frame);

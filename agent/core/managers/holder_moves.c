@@ -276,10 +276,9 @@ static void answer_known(struct step *s, const struct carriage *c, uint64_t id)
         carried.silent_ms = (uint64_t)(s->now.mono - c->heard_mono);
     }
     progress.phase = (char *)c->progress.text;
-    progress.has_total_mib = progress.has_remaining_mib = progress.has_transferred_mib = 1;
-    progress.total_mib = c->progress.total_mib;
-    progress.remaining_mib = c->progress.remaining_mib;
-    progress.transferred_mib = c->progress.transferred_mib;
+    CODEC_SET(&progress, total_mib, c->progress.total_mib);
+    CODEC_SET(&progress, remaining_mib, c->progress.remaining_mib);
+    CODEC_SET(&progress, transferred_mib, c->progress.transferred_mib);
     carried.progress = &progress;
     answer(s, r->from, id, &carried);
 }

@@ -100,9 +100,8 @@ static void order_host(struct admin *a, const char *host, const struct admin_com
         r = admin_add_host(a, host);
     skein__vote__free_unpacked(r->vote, NULL);
     r->vote = vote_new(c, envelope, at);
-    r->has_state = r->has_since_ms = 1;
-    r->state = to;
-    r->since_ms = (uint64_t)at;
+    CODEC_SET(r, state, to);
+    CODEC_SET(r, since_ms, (uint64_t)at);
     admin_set_drain(r, c);
 }
 
@@ -118,9 +117,8 @@ static int apply_freeze(struct admin *a, const struct admin_command *c,
     snprintf(id, sizeof id, "%.*s", ADMIN_ID_SIZE - 1, c->nonce);
     f.id = id;
     f.has_keeps_ha = f.keeps_ha = c->keeps_ha;
-    f.has_since_ms = f.has_until_ms = 1;
-    f.since_ms = (uint64_t)at;
-    f.until_ms = (uint64_t)c->until;
+    CODEC_SET(&f, since_ms, (uint64_t)at);
+    CODEC_SET(&f, until_ms, (uint64_t)c->until);
     ARRAY_RESERVE(a->freezes, a->cap_freezes, a->n_freezes + 1);
     Skein__Freeze *copy = CODEC_COPY(&f);
     copy->vote = vote_new(c, envelope, at);
@@ -170,9 +168,8 @@ static Skein__Hold *hold_new(const struct admin_command *c, const ProtobufCBinar
     Skein__Hold h = SKEIN__HOLD__INIT;
     h.uuid = (char *)c->uuid;
     h.vm = (char *)(c->vm[0] != '\0' ? c->vm : c->uuid);
-    h.has_since_ms = h.has_until_ms = 1;
-    h.since_ms = (uint64_t)at;
-    h.until_ms = (uint64_t)c->until;
+    CODEC_SET(&h, since_ms, (uint64_t)at);
+    CODEC_SET(&h, until_ms, (uint64_t)c->until);
     h.has_metadata_until_ms = c->metadata_until > 0;
     h.metadata_until_ms = (uint64_t)c->metadata_until;
     h.without = without;

@@ -10,9 +10,8 @@ static void set_order(Skein__HostAdmin *r, Skein__HostState state, Skein__Vote *
     free(r->drain);
     r->vote = vote;
     r->drain = why != NULL ? xstrdup(why) : NULL;
-    r->has_state = r->has_since_ms = 1;
-    r->state = state;
-    r->since_ms = (uint64_t)at;
+    CODEC_SET(r, state, state);
+    CODEC_SET(r, since_ms, (uint64_t)at);
 }
 
 void admin_take(struct admin *a, const char *host, const Skein__Vote *vote, const char *why,

@@ -227,9 +227,8 @@ static int apply_to_loss(struct state *st, const Skein__FenceChange *change, con
         return grant(st, change, fencer, err);
     if (change->verb != FENCE_VERB(PROVE))
         return err_set(err, ERR_INVALID, "the change does not apply to a loss");
-    proof.has_loss = proof.has_kind = 1;
-    proof.loss = change->about->loss;
-    proof.kind = HA_PROOF(FENCE);
+    CODEC_SET(&proof, loss, change->about->loss);
+    CODEC_SET(&proof, kind, HA_PROOF(FENCE));
     proof.by = (char *)fencer;
     proof.message = change->message;
     return ha_prove_loss(st->ha, change->about->host, &proof, state_ha_time(st), err);
@@ -260,10 +259,9 @@ int state_begin_fence_drill(struct state *st, const struct ha_command *c,
     about.host = (char *)c->host;
     CODEC_SET(&about, drill, st->index);
     drill.about = &about;
-    drill.has_envelope = drill.has_at_ms = 1;
-    drill.envelope = *envelope;
+    CODEC_SET(&drill, envelope, *envelope);
     drill.person = (char *)c->person;
-    drill.at_ms = (uint64_t)st->last.at;
+    CODEC_SET(&drill, at_ms, (uint64_t)st->last.at);
     skein__fence_drill__free_unpacked(writable(st)->drill, NULL);
     st->fence->drill = CODEC_COPY(&drill);
     return 0;

@@ -5,12 +5,11 @@ static Skein__PlanRecord *plan_record(const struct plan *p)
 {
     Skein__PlanRecord *r = codec_new(&skein__plan_record__descriptor);
     r->put = CODEC_COPY(p->put);
-    r->has_state = r->has_made_at_ms = r->has_made_in_term = r->has_changed_at_ms = 1;
-    r->state = p->state;
+    CODEC_SET(r, state, p->state);
     r->reason = xstrdup(p->reason);
-    r->made_at_ms = (uint64_t)p->made_at;
-    r->made_in_term = p->made_in_term;
-    r->changed_at_ms = (uint64_t)p->changed_at;
+    CODEC_SET(r, made_at_ms, (uint64_t)p->made_at);
+    CODEC_SET(r, made_in_term, p->made_in_term);
+    CODEC_SET(r, changed_at_ms, (uint64_t)p->changed_at);
     r->votes = xcalloc(p->n_votes, sizeof(Skein__Vote *));
     r->permits = xcalloc(p->body->n_moves, sizeof(Skein__Permit *));
     r->reports = xcalloc(p->body->n_moves, sizeof(Skein__ActionReport *));
@@ -29,9 +28,8 @@ static Skein__PlanRecord *plan_record(const struct plan *p)
 Skein__StateImage *state_image(const struct state *st)
 {
     Skein__StateImage *m = codec_new(&skein__state_image__descriptor);
-    m->has_index = m->has_term = 1;
-    m->index = st->index;
-    m->term = st->term;
+    CODEC_SET(m, index, st->index);
+    CODEC_SET(m, term, st->term);
     m->plans = xcalloc(st->n_plans, sizeof(Skein__PlanRecord *));
     m->used = xcalloc(st->n_used, sizeof(Skein__UsedCommand *));
     m->requests = xcalloc(st->n_requests, sizeof(Skein__RequestRecord *));

@@ -121,8 +121,7 @@ int state_apply_order(struct state *st, const struct gate_vote *v, const json_t 
     Skein__Vote *vote = state_vote_record(v, envelope, st->last.at);
     replace_copy(&vote->key, v->envelope_digest);
     vote->rollback = v->order.rollback;
-    vote->has_command = 1;
-    vote->command = (ProtobufCBinaryData){len, (uint8_t *)TAKE_PTR(text)};
+    CODEC_SET(vote, command, (ProtobufCBinaryData){len, (uint8_t *)TAKE_PTR(text)});
     state_add_order(st, vote);
     st->last.kind = STATE_ORDER;
     st->last.verb = GATE_ORDER;

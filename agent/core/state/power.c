@@ -53,9 +53,8 @@ static Skein__HostPower *get(struct state *st, const char *host)
 
 static void set_asleep(Skein__HostPower *p, bool asleep, msec at)
 {
-    p->has_asleep = p->has_since_ms = 1;
-    p->asleep = asleep;
-    p->since_ms = (uint64_t)at;
+    CODEC_SET(p, asleep, asleep);
+    CODEC_SET(p, since_ms, (uint64_t)at);
 }
 
 /* It speaks for itself, and has no VM then. */

@@ -109,8 +109,7 @@ static int start(struct state *st, const struct trust_command *t, const struct r
         return -(int)err->code;
     Skein__Vote signed_ = *vote;
     Skein__Roll r = SKEIN__ROLL__INIT;
-    signed_.has_command = 1;
-    signed_.command = st->orders[st->n_orders - 1]->command;
+    CODEC_SET(&signed_, command, st->orders[st->n_orders - 1]->command);
     r.id = (char *)c->id;
     r.vote = &signed_;
     r.has_state = r.has_changed_ms = 1;

@@ -104,11 +104,10 @@ static ProtobufCBinaryData bytes_of(const char *text)
 Skein__Roots *state_roots_message(const struct trust_roots *roots)
 {
     Skein__Roots m = SKEIN__ROOTS__INIT;
-    m.has_machines = m.has_people = m.has_crl = m.has_roster = 1;
-    m.machines = bytes_of(roots->machines);
-    m.people = bytes_of(roots->people);
-    m.crl = bytes_of(roots->crl);
-    m.roster = bytes_of(roots->roster);
+    CODEC_SET(&m, machines, bytes_of(roots->machines));
+    CODEC_SET(&m, people, bytes_of(roots->people));
+    CODEC_SET(&m, crl, bytes_of(roots->crl));
+    CODEC_SET(&m, roster, bytes_of(roots->roster));
     return (Skein__Roots *)codec_copy(&m.base);
 }
 

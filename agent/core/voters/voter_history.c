@@ -164,8 +164,7 @@ bool voter_history_vouch(Skein__VoterGroups *lineage, const char *host, const ui
     Skein__Voucher *v = xcalloc(1, sizeof *v);
     skein__voucher__init(v);
     v->host = xstrdup(host);
-    v->has_document = 1;
-    v->document = (ProtobufCBinaryData){len, xmemdup(document, len)};
+    CODEC_SET(v, document, (ProtobufCBinaryData){len, xmemdup(document, len)});
     g->vouchers = xrealloc(g->vouchers, g->n_vouchers + 1, sizeof *g->vouchers);
     g->vouchers[g->n_vouchers++] = v;
     return true;
