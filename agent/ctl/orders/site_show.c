@@ -232,8 +232,7 @@ static void write_rows(FILE *to, const char *title, const struct table_column *c
         fputs("<tr>", to);
         for (size_t k = 0; k < n && (wide || !columns[k].wide); k++) {
             fputs(columns[k].right ? "<td class=\"n\">" : "<td>", to);
-            html_put_name(to, json_string_value(json_array_get(row, k)));
-            fputs("</td>", to);
+            html_format(to, "<bdi>%s</bdi></td>", json_string_value(json_array_get(row, k)));
         }
         fputs("</tr>\n", to);
     }
@@ -248,16 +247,10 @@ void site_write_page(FILE *to, const json_t *doc)
         xasprintf("%s for the move from %s to %s", is_report(doc) ? "Report" : "Forecast",
                   text_or(doc, "site", "?"), text_or(doc, "to_site", "?"));
     html_begin(to, title, ".n { text-align: right; white-space: nowrap }\n");
-    fputs("<h1>", to);
-    html_put(to, title);
-    fputs("</h1>\n<p><small>As of ", to);
-    html_put(to, text_or(doc, "at", "?"));
-    fputs("</small></p>\n<ul>\n", to);
-    JSON_EACH (sentence, sentences) {
-        fputs("<li>", to);
-        html_put(to, json_string_value(sentence));
-        fputs("</li>\n", to);
-    }
+    html_format(to, "<h1>%s</h1>\n<p><small>As of %s</small></p>\n<ul>\n", title,
+                text_or(doc, "at", "?"));
+    JSON_EACH (sentence, sentences)
+        html_format(to, "<li>%s</li>\n", json_string_value(sentence));
     fputs("</ul>\n", to);
     write_rows(to, "VMs that cannot move", blocked_columns, ARRAY_SIZE(blocked_columns), false,
                blocked);

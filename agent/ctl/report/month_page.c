@@ -123,9 +123,7 @@ static void put_causes(FILE *to, const json_t *causes)
         page_figure(to, NUMBER_TEXT(number_at(c, "moves")), "");
         page_cell(to, text_of(c, "cause"));
         page_cell(to, text_of(c, "remedy"));
-        fputs("<td><small>", to);
-        html_put(to, last);
-        fputs("</small></td></tr>\n", to);
+        html_format(to, "<td><small>%s</small></td></tr>\n", last);
     }
     fputs("</tbody>\n</table></div>\n", to);
 }
@@ -183,8 +181,7 @@ static void put_plot(FILE *to, const json_t *actions)
             continue;
         fprintf(to, "<circle r=\"3\" cx=\"%.1f\" cy=\"%.1f\"><title>", PLOT_LEFT + along(said),
                 PLOT_TOP + PLOT - along(is));
-        html_put(to, text_or(a, "vm", "?"));
-        fputs("</title></circle>\n", to);
+        html_format(to, "%s</title></circle>\n", text_or(a, "vm", "?"));
         n++;
     }
     fputs("</svg>\n", to);
@@ -339,9 +336,7 @@ static void put_grid(FILE *to, const struct month *month, const json_t *hosts,
         fprintf(to, "</th><th>%d", day + 1);
     fputs("</th></tr></thead>\n<tbody>\n", to);
     JSON_EACH (host, hosts) {
-        fputs("<tr><th>", to);
-        html_put(to, text_or(host, "name", "?"));
-        fputs("</th>", to);
+        html_format(to, "<tr><th>%s</th>", text_or(host, "name", "?"));
         for (int day = 0; day < month->days; day++) {
             double celsius = begin_day(to, s, day_of(host, day));
             if (!isnan(celsius))

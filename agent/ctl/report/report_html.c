@@ -15,9 +15,7 @@ static const char style[] =
 
 static void put_term(FILE *to, const char *term, const char *text)
 {
-    fprintf(to, "<dt>%s</dt><dd>", term);
-    html_put(to, text);
-    fputs("</dd>\n", to);
+    html_format(to, "<dt>%s</dt><dd>%s</dd>\n", term, text);
 }
 
 /* "2026-11-22T01:30:00.123Z" as people write it. */
@@ -83,23 +81,17 @@ static void put_head(FILE *to, const json_t *report)
     const char *id = text_or(report, "id", "?"), *reason = text_at(report, "state_reason");
     _cleanup_(freep) char *title = xasprintf("plan %s", id);
     page_begin(to, title, style);
-    fputs("<h1>Plan ", to);
-    html_put(to, id);
+    html_format(to, "<h1>Plan %s", id);
     page_state(to, "span", text_or(report, "state", "?"));
-    fputs("</h1>\n<p class=\"why\">", to);
-    html_put(to, text_or(report, "why", "-"));
+    html_format(to, "</h1>\n<p class=\"why\">%s", text_or(report, "why", "-"));
     JSON_EACH (origin, json_object_get(report, "origins")) {
         _cleanup_(freep) char *line =
             xasprintf("Ordered by %s: %s", text_or(origin, "person", "the host"),
                       text_or(origin, "text", "?"));
-        fputs("<br>", to);
-        html_put(to, line);
+        html_format(to, "<br>%s", line);
     }
-    if (reason != NULL) {
-        fputs("<br><small>", to);
-        html_put(to, reason);
-        fputs("</small>", to);
-    }
+    if (reason != NULL)
+        html_format(to, "<br><small>%s</small>", reason);
     fputs("</p>\n", to);
 }
 
@@ -122,10 +114,7 @@ static void put_line(FILE *to, const char *what, const char *text)
 {
     if (text == NULL)
         return;
-    html_put(to, what);
-    fputs(": ", to);
-    html_put(to, text);
-    fputs("<br>", to);
+    html_format(to, "%s: %s<br>", what, text);
 }
 
 /* Below what did not succeed: what was said and seen, the usual cause, and the remedy. */
@@ -184,8 +173,7 @@ static void put_commands(FILE *to, const json_t *report)
         fputs(n++ == 0 ? "<h2>Equivalent virsh commands</h2>\n<div class=\"hand\">\n<code>"
                        : "<code>",
               to);
-        html_put(to, text_at(move, "virsh"));
-        fputs("</code>\n", to);
+        html_format(to, "%s</code>\n", text_at(move, "virsh"));
     }
     if (n > 0)
         fputs("</div>\n", to);

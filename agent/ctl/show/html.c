@@ -1,5 +1,10 @@
 #include "agent/ctl/show/html.h"
 
+#include <stdarg.h>
+#include <string.h>
+
+#include "proto/base/err.h"
+
 /* Colours by their part, so that a dark page is a few more lines. */
 static const char shared[] =
     ":root { --text: #222; --soft: #5c6068; --page: #fff; --card: #f4f5f7; --line: #d8dade;\n"
@@ -43,11 +48,22 @@ void html_put(FILE *to, const char *text)
     }
 }
 
+void html_format(FILE *to, const char *markup, ...)
+{
+    va_list args;
+    va_start(args, markup);
+    for (const char *at; (at = strchr(markup, '%')) != NULL; markup = at + 2) {
+        REQUIRE(at[1] == 's');
+        fwrite(markup, 1, (size_t)(at - markup), to);
+        html_put(to, va_arg(args, const char *));
+    }
+    fputs(markup, to);
+    va_end(args);
+}
+
 void html_put_name(FILE *to, const char *name)
 {
-    fputs("<bdi>", to);
-    html_put(to, name);
-    fputs("</bdi>", to);
+    html_format(to, "<bdi>%s</bdi>", name);
 }
 
 void html_begin(FILE *to, const char *title, const char *style)

@@ -32,8 +32,7 @@ static void put_cell(FILE *to, const char *title, const char *text)
         fprintf(to, "<td data-title=\"%s\">", title);
     else
         fputs("<td>", to);
-    html_put_name(to, text);
-    fputs("</td>", to);
+    html_format(to, "<bdi>%s</bdi></td>", text);
 }
 
 static void put_stuck(FILE *to, const struct survey *s)
@@ -113,8 +112,7 @@ static void put_night(FILE *to, const struct survey *s)
     }
     _cleanup_(freep) char *names = survey_names(hosts, 6);
     int64_t watts = number_at(night, "watts");
-    fputs("<p>", to);
-    html_put(to, names);
+    html_format(to, "<p>%s", names);
     fprintf(to,
             " could enter standby. That saves about <strong>%lld&nbsp;W, or %s&nbsp;kWh per "
             "night</strong>. "
@@ -176,18 +174,11 @@ static void put_next(FILE *to, const struct survey *s)
 static void put_said(FILE *to, const struct survey *s)
 {
     fputs("<ul class=\"said\">\n", to);
-    JSON_EACH (one, s->sentences) {
-        fputs("<li>", to);
-        html_put(to, json_string_value(one));
-        fputs("</li>\n", to);
-    }
-    JSON_EACH (one, s->silent) {
-        fputs("<li><span class=\"no\">Not seen:</span> ", to);
-        html_put_name(to, text_or(one, "host", "?"));
-        fputs(" (", to);
-        html_put(to, text_or(one, "why", "?"));
-        fputs(").</li>\n", to);
-    }
+    JSON_EACH (one, s->sentences)
+        html_format(to, "<li>%s</li>\n", json_string_value(one));
+    JSON_EACH (one, s->silent)
+        html_format(to, "<li><span class=\"no\">Not seen:</span> <bdi>%s</bdi> (%s).</li>\n",
+                    text_or(one, "host", "?"), text_or(one, "why", "?"));
     fputs("</ul>\n", to);
 }
 

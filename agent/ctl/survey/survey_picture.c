@@ -135,8 +135,7 @@ static void put_vms(FILE *to, const struct survey *s, int host)
             continue;
         }
         fputs(stuck ? "<li class=\"no\">⚑ " : "<li>", to);
-        html_put_name(to, name);
-        fputs("</li>", to);
+        html_format(to, "<bdi>%s</bdi></li>", name);
     }
     if (more > 0)
         fprintf(to, "<li>and %d more</li>", more);
@@ -161,8 +160,7 @@ static void put_card(FILE *to, const struct survey *s, int host)
     struct figure figures[FIGURES];
     long long vms = number_at(advice_on(s, host), "vms");
     figures_of(&s->model->hosts[host], figures);
-    fputs("<li><h3>", to);
-    html_put_name(to, name_of(s, host));
+    html_format(to, "<li><h3><bdi>%s</bdi>", name_of(s, host));
     fprintf(to, " <small>%lld running VM%s</small></h3><dl>", vms, vms == 1 ? "" : "s");
     for (const struct figure *f = figures; f < figures + FIGURES; f++) {
         fprintf(to, "<dt>%s</dt><dd>", f->term);
@@ -209,8 +207,7 @@ static void put_loss(FILE *to, const struct survey *s, const json_t *host)
 {
     _cleanup_(freep) char *loss = survey_loss(s->advice, host);
     if (loss != NULL) {
-        fputs("<span class=\"no\">No:</span> ", to);
-        html_put(to, loss);
+        html_format(to, "<span class=\"no\">No:</span> %s", loss);
     } else
         fputs(json_at(host, "loss") != NULL ? "<span class=\"yes\">Yes</span>"
                                             : "The host is not up",
@@ -228,8 +225,7 @@ static void put_works(FILE *to, const json_t *host)
         fputs("no moves", to);
     if (json_array_size(stays) > 0) {
         _cleanup_(freep) char *names = survey_names(stays, 3);
-        fputs("; cannot move: ", to);
-        html_put(to, names);
+        html_format(to, "; cannot move: %s", names);
     }
 }
 
@@ -238,8 +234,8 @@ static void put_host_row(FILE *to, const struct survey *s, int host)
     struct figure figures[FIGURES];
     figures_of(&s->model->hosts[host], figures);
     fprintf(to, "<tr id=\"host%d\"><td>", host);
-    html_put_name(to, name_of(s, host));
-    fputs("</td><td data-title=\"CPU, memory, temperature, power\">", to);
+    html_format(to, "<bdi>%s</bdi></td><td data-title=\"CPU, memory, temperature, power\">",
+                name_of(s, host));
     for (int i = 0; i < FIGURES; i++) {
         fputs(i > 0 ? " · " : "", to);
         put_number(to, figures[i].value, figures[i].unit);
@@ -316,9 +312,7 @@ static void put_change_row(FILE *to, const struct survey *s, int host, const str
 {
     const struct model_host *h = &s->model->hosts[host];
     long long vms = number_at(advice_on(s, host), "vms");
-    fputs("<tr><td>", to);
-    html_put_name(to, name_of(s, host));
-    fputs("</td>", to);
+    html_format(to, "<tr><td><bdi>%s</bdi></td>", name_of(s, host));
     put_change(to, "CPU", h->used_cores, by->cores, h->cores);
     put_change(to, "Memory", number_at(advice_on(s, host), "memory_mib"), by->mib, h->total_mib);
     fprintf(to, "<td data-title=\"VMs\">%lld → %lld</td></tr>\n", vms, vms + by->vms);

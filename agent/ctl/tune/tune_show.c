@@ -131,9 +131,7 @@ static void put_chart(FILE *to, const json_t *doc, const struct figure *f)
 
 static void put_code(FILE *to, const char *text)
 {
-    fputs("<code>", to);
-    html_put(to, text);
-    fputs("</code>", to);
+    html_format(to, "<code>%s</code>", text);
 }
 
 static void put_metadata(FILE *to, const json_t *doc)
@@ -177,13 +175,9 @@ void tune_page(FILE *to, const json_t *doc)
     _cleanup_(freep) char *title = xasprintf("Migration trials of %s", text_or(doc, "vm", "?"));
     _cleanup_(freep) char *best = conclusion(doc), *end = ending(doc);
     page_begin(to, title, style);
-    fputs("<h1>", to);
-    html_put(to, title);
-    fputs("</h1>\n<p class=\"why\">", to);
-    html_put(to, best);
+    html_format(to, "<h1>%s</h1>\n<p class=\"why\">%s", title, best);
     fprintf(to, "<br><small>Started at %.19s UTC. ", text_or(doc, "started_at", "?"));
-    html_put(to, end);
-    fputs("</small></p>\n<div class=\"charts\">\n", to);
+    html_format(to, "%s</small></p>\n<div class=\"charts\">\n", end);
     for (size_t i = 0; i < ARRAY_SIZE(figures) && json_array_size(json_at(doc, "ways")) > 0; i++)
         put_chart(to, doc, &figures[i]);
     fputs("</div>\n<p><small>The charts show medians of the outbound migrations. The slowdown is "
