@@ -233,17 +233,29 @@ int sign_by_name(const struct cli *cli, const struct sign_args *args, const char
     return 0;
 }
 
+bool confirm(const char *format, ...)
+{
+    char line[64] = "";
+    va_list args;
+    fflush(stdout);
+    va_start(args, format);
+    vfprintf(stderr, format, args);
+    va_end(args);
+    fputs(" [y/N] ", stderr);
+    fflush(stderr);
+    if (fgets(line, sizeof line, stdin) == NULL)
+        return false;
+    text_trim(line);
+    return strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0;
+}
+
 int sign_ask(const struct cli *cli, const struct sign_args *sign, const char *question)
 {
-    char line[16];
     if (sign->yes)
         return 0;
     if (!isatty(STDIN_FILENO))
         return cli_usage(cli, "cannot ask for confirmation without a terminal; use --yes");
-    fflush(stdout);
-    fprintf(stderr, "%s [y/N] ", question);
-    if (fgets(line, sizeof line, stdin) != NULL &&
-        (strcmp(line, "y\n") == 0 || strcmp(line, "yes\n") == 0))
+    if (confirm("%s", question))
         return 0;
     fputs("Nothing was signed.\n", stderr);
     return 1;

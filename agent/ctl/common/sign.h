@@ -42,6 +42,8 @@ int sign_check_values(const struct cli *cli, const struct sign_args *args);
 
 /* Asks for confirmation, unless --yes was given. Returns 0 to continue, or the exit status. */
 int sign_ask(const struct cli *cli, const struct sign_args *sign, const char *question);
+/* Prints the question and reads the answer from the terminal. */
+bool confirm(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
 struct cluster;
 struct signer; /* opaque: an opened key, and the cluster it signs for */

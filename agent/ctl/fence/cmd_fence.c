@@ -163,18 +163,16 @@ static int check_fencers(const json_t *answer, const char *host, struct err *err
                    "no fencer other than %s is reachable; try: skein fence list", host);
 }
 
-static int confirm(const char *host, struct err *err)
+static int confirm_drill(const char *host, struct err *err)
 {
-    char line[16];
     if (!isatty(STDIN_FILENO))
         return err_set(err, ERR_CANCELLED,
                        "the drill cuts the power of %s without a shutdown; to confirm, add --yes",
                        host);
-    fprintf(stderr,
+    if (!confirm(
             "The drill cuts the power of %s without a shutdown. A device with a wrong address\n"
-            "powers off another machine instead. Continue? [y/N] ",
-            host);
-    if (fgets(line, sizeof line, stdin) == NULL || (line[0] != 'y' && line[0] != 'Y'))
+            "powers off another machine instead. Continue?",
+            host))
         return err_set(err, ERR_CANCELLED, "the drill was not started");
     return 0;
 }
@@ -214,7 +212,7 @@ static int drill(const struct cli *cli, const struct sign_args *sign, json_t **r
     const char *host = cli->operands[0];
     _cleanup_json_ json_t *before = NULL, *answer = NULL;
     if (subject_require_host(cli, host, err) < 0 || cli_get(cli, "/v1/fence", &before, err) < 0 ||
-        check_fencers(before, host, err) < 0 || (!sign->yes && confirm(host, err) < 0) ||
+        check_fencers(before, host, err) < 0 || (!sign->yes && confirm_drill(host, err) < 0) ||
         sign_command(cli, sign, json_pack("{s:s, s:s}", "type", "ha-drill", "host", host), "/v1/ha",
                      &answer, err) < 0)
         return -(int)err->code;

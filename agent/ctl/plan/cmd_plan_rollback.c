@@ -138,15 +138,6 @@ static int read_plan(const struct cli *cli, json_t **ret, char digest[HASH_HEX_S
     return 0;
 }
 
-static bool ask_person(const char *digest, const char *name)
-{
-    char line[16] = "";
-    fprintf(stderr, "roll back plan %.12s as %s? [y/N] ", digest, name);
-    fflush(stderr);
-    return fgets(line, sizeof line, stdin) != NULL &&
-           (strcmp(line, "y\n") == 0 || strcmp(line, "yes\n") == 0);
-}
-
 static int request(const struct cli *cli, const struct rollback_args *args, struct signer **signer,
                    json_t **ret, struct err *err)
 {
@@ -161,7 +152,7 @@ static int request(const struct cli *cli, const struct rollback_args *args, stru
         return check_obstacles(cli, moves, err);
     if ((rc = sign_open(cli, &args->sign, signer, err)) < 0)
         return rc;
-    if (!args->sign.yes && !ask_person(digest, sign_name(*signer)))
+    if (!args->sign.yes && !confirm("roll back plan %.12s as %s?", digest, sign_name(*signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%.12s/rollback", digest);
     json_t *command = json_pack("{s:s, s:s%, s:s, s:O}", "type", "rollback", "plan", digest,

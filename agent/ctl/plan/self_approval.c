@@ -1,6 +1,5 @@
 #include "agent/ctl/plan/self_approval.h"
 
-#include <stdarg.h>
 #include <strings.h>
 #include <unistd.h>
 
@@ -30,22 +29,6 @@ void self_approval_hint(const struct self_approval *a)
 {
     if (a->possible && !a->enabled)
         fputs("hint: with --yes --wait, this command also approves and runs its plan\n", stderr);
-}
-
-bool confirm(const char *format, ...)
-{
-    char line[64] = "";
-    va_list args;
-    fflush(stdout);
-    va_start(args, format);
-    vfprintf(stderr, format, args);
-    va_end(args);
-    fputs(" [y/N] ", stderr);
-    fflush(stderr);
-    if (fgets(line, sizeof line, stdin) == NULL)
-        return false;
-    text_trim(line);
-    return strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0;
 }
 
 int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,

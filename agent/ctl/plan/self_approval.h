@@ -26,9 +26,6 @@ struct self_approval {
 struct self_approval self_approval_open(const struct cli *cli, const struct signer *signer,
                                         const struct sign_args *sign, const struct wait_args *wait);
 
-/* Prints the question and reads the answer from the terminal. */
-bool confirm(const char *format, ...) __attribute__((format(printf, 1, 2)));
-
 /* Fetches a plan and verifies its digest. *ret is safe to print. */
 int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
                         char ret_digest[HASH_HEX_SIZE], struct err *err);

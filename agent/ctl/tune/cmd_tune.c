@@ -186,14 +186,6 @@ static void forecast(FILE *to, const struct programme *p, const json_t *vm)
     }
 }
 
-static bool person_agrees(void)
-{
-    char line[16] = "";
-    fputs("start the trials? [y/N] ", stderr);
-    return fgets(line, sizeof line, stdin) != NULL &&
-           (strcmp(line, "y\n") == 0 || strcmp(line, "yes\n") == 0);
-}
-
 /* ---- the trials ---- */
 
 static volatile sig_atomic_t interrupted;
@@ -353,7 +345,7 @@ static int run(const struct cli *cli, const struct tune_args *a, struct programm
     if (sign_open(cli, &a->sign, &asker, err) < 0 ||
         (a->approver.key != NULL && sign_open(cli, &a->approver, &approver, err) < 0))
         return -(int)err->code;
-    if (!a->sign.yes && !person_agrees())
+    if (!a->sign.yes && !confirm("start the trials?"))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
     if (a->page != NULL && (page = output_open(a->page)) == NULL)
         return err_set(err, ERR_IO, "--page %s: %m", a->page);
