@@ -118,29 +118,41 @@ void plan_args_take_policy(struct plan_args *a)
     a->cli.n_operands--;
 }
 
-int plan_args_policy(const struct plan_args *a, struct worker_request *ret, char **ret_policy,
-                     char **ret_params, struct err *err)
+int plan_args_run(const struct plan_args *a, const char *snapshot, size_t len,
+                  struct worker_result *ret, struct err *err)
 {
-    *ret = (struct worker_request){.task = WORKER_PLAN,
-                                   .power = true,
-                                   .policy_name = a->policy,
-                                   .has_seed = a->has_seed,
-                                   .seed = a->seed,
-                                   .has_at = a->has_at,
-                                   .at = a->at,
-                                   .limits = {.lua_ms = a->lua_ms}};
-    int rc = policy_source_read(a->policy, ret_policy, &ret->policy_len, err);
+    _cleanup_(freep) char *policy = NULL, *params = NULL;
+    struct worker_request request = {.task = WORKER_PLAN,
+                                     .power = true,
+                                     .snapshot = snapshot,
+                                     .snapshot_len = len,
+                                     .policy_name = a->policy,
+                                     .has_seed = a->has_seed,
+                                     .seed = a->seed,
+                                     .has_at = a->has_at,
+                                     .at = a->at,
+                                     .limits = {.lua_ms = a->lua_ms}};
+    int rc = policy_source_read(a->policy, &policy, &request.policy_len, err);
     if (rc == 0 && a->params != NULL) {
-        _cleanup_json_ json_t *params =
-            params_for_policy(a->params, a->typed_params, *ret_policy, ret->policy_len);
-        rc = canon_dump(params, ret_params, NULL, err);
+        _cleanup_json_ json_t *typed =
+            params_for_policy(a->params, a->typed_params, policy, request.policy_len);
+        rc = canon_dump(typed, &params, NULL, err);
     }
-    ret->policy = *ret_policy;
-    ret->params = *ret_params;
-    return rc;
+    request.policy = policy;
+    request.params = params;
+    return rc < 0 ? rc : worker_run(&request, ret, err);
 }
 
 bool plan_args_what_if(const struct plan_args *a)
 {
     return a->drain.n > 0 || a->domains.n > 0 || a->fail.n > 0 || a->add.n > 0 || a->rules.n > 0;
+}
+
+int print_canonical(const json_t *doc, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    int rc = canon_dump(doc, &text, NULL, err);
+    if (rc == 0)
+        puts(text);
+    return rc;
 }

@@ -53,10 +53,12 @@ void plan_args_done(struct plan_args *a);
 /* Where --policy did not name it, the first operand does. */
 void plan_args_take_policy(struct plan_args *a);
 
-/* A run of the policy that they name, which wants a snapshot besides. It borrows of them, and of
- * the two texts, which the caller frees, on error too. */
-int plan_args_policy(const struct plan_args *a, struct worker_request *ret, char **ret_policy,
-                     char **ret_params, struct err *err);
+/* Runs the policy that the options name on the snapshot, in a worker. */
+int plan_args_run(const struct plan_args *a, const char *snapshot, size_t len,
+                  struct worker_result *ret, struct err *err);
+
+/* Prints the document as one line of canonical JSON. */
+int print_canonical(const json_t *doc, struct err *err);
 
 /* Does anything alter the snapshot, or ask for a plan of the core's own? */
 bool plan_args_what_if(const struct plan_args *a);

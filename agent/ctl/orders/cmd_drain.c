@@ -41,9 +41,8 @@ static int check_args(const struct cli *cli, struct drain_args *a)
                    : cli_usage(cli, "--list cannot be used with hosts or --domain");
     if ((a->domain != NULL) == (cli->n_operands > 0))
         return cli_usage(cli, "specify either hosts or --domain");
-    if (a->concurrency != NULL &&
-        args_number("--concurrency", a->concurrency, CONCURRENCY_MAX, &a->n_concurrency, &err) < 0)
-        return cli_usage(cli, "%s", err.msg);
+    if (cli_number(cli, "--concurrency", a->concurrency, CONCURRENCY_MAX, &a->n_concurrency) != 0)
+        return 2;
     if (a->deadline != NULL &&
         duration_parse("--deadline", a->deadline, DEADLINE_MAX_S, &a->deadline_s, &err) < 0)
         return cli_usage(cli, "%s", err.msg);
@@ -121,8 +120,7 @@ static int follow(const struct cli *cli, const struct drain_args *a,
     _cleanup_json_ json_t *records = NULL, *plans = NULL;
     int seconds = 0;
     FILE *to = cli->format == CLI_JSON ? stderr : stdout;
-    if (a->wait.seconds != NULL &&
-        args_quantity("--wait", a->wait.seconds, UNIT_SECONDS, DEADLINE_MAX_S, &seconds, err) < 0)
+    if (args_quantity("--wait", a->wait.seconds, UNIT_SECONDS, DEADLINE_MAX_S, &seconds, err) < 0)
         return -(int)err->code;
     msec began = clock_mono(), limit = (msec)seconds * 1000;
     int rc = drain_follow(cli, hosts, approval, a->wait.given ? DRAIN_DONE : DRAIN_PLANNED, limit,

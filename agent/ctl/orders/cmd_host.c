@@ -31,15 +31,9 @@ json_t *host_order(const char *type, char *const *hosts, size_t n)
 int host_order_sign(const struct cli *cli, const struct sign_args *sign, json_t *command,
                     json_t **ret, struct err *err)
 {
-    _cleanup_(sign_closep) struct signer *signer = NULL;
     if (command == NULL)
         return err_set(err, ERR_INVALID, "a host name is not valid UTF-8 text");
-    int rc = sign_open(cli, sign, &signer, err);
-    if (rc < 0) {
-        json_decref(command);
-        return rc;
-    }
-    return sign_post(cli, signer, command, "/v1/maintenance", ret, err);
+    return sign_command(cli, sign, command, "/v1/maintenance", ret, err);
 }
 
 void host_order_dry_run(const json_t *command)

@@ -61,11 +61,7 @@ static int put_terms(const struct start_args *a, json_t *command, struct err *er
 static int check_named(const struct cli *cli, const json_t *known, struct err *err)
 {
     for (int k = 0; k < cli->n_operands; k++) {
-        size_t i = 0;
-        while (i < json_array_size(known) &&
-               strcmp(text_or(json_array_get(known, i), "name", ""), cli->operands[k]) != 0)
-            i++;
-        if (i == json_array_size(known))
+        if (json_find(known, "name", cli->operands[k]) == NULL)
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts",
                            cli->operands[k]);
     }
@@ -168,8 +164,8 @@ static int start(const struct cli *cli, const struct start_args *a, json_t *comm
 {
     _cleanup_json_ json_t *answer = NULL;
     int seconds = 0, rc;
-    if ((a->wait.seconds != NULL && (rc = args_quantity("--wait", a->wait.seconds, UNIT_SECONDS,
-                                                        31 * DAY_S, &seconds, err)) < 0) ||
+    if ((rc = args_quantity("--wait", a->wait.seconds, UNIT_SECONDS, 31 * DAY_S, &seconds, err)) <
+            0 ||
         (rc = put_fallbacks(cli, a, command, err)) < 0 ||
         (rc = forecast(cli, a, command, err)) < 0 || a->dry_run ||
         (rc = sign_command(cli, &a->sign, json_incref(command), "/v1/roll", &answer, err)) < 0)

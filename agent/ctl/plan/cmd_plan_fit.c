@@ -52,16 +52,12 @@ static json_t *hosts_json(const struct model *m, const struct headroom_answer *r
 static int print_json(const struct headroom_ask *ask, const struct headroom_answer *r,
                       struct err *err)
 {
-    _cleanup_(freep) char *text = NULL;
     _cleanup_json_ json_t *doc =
         json_pack("{s:I, s:I, s:I, s:I, s:I, s:b, s:o}", "vcpus", (json_int_t)ask->like->vcpus,
                   "memory_mib", (json_int_t)ask->like->memory_mib, "fits", (json_int_t)r->fits,
                   "fits_anyhow", (json_int_t)r->fits_anyhow, "n_plus", (json_int_t)ask->n_plus,
                   "n_plus_holds", r->n_plus_holds, "hosts", hosts_json(ask->model, r));
-    int rc = canon_dump(doc, &text, NULL, err);
-    if (rc == 0)
-        puts(text);
-    return rc;
+    return print_canonical(doc, err);
 }
 
 static void print_text(const struct headroom_ask *ask, const struct headroom_answer *r)

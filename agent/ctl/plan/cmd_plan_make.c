@@ -57,14 +57,11 @@ static void add_field(json_t *doc, const char *name, json_t *value)
 static int show(json_t *doc, bool json, struct err *err)
 {
     _cleanup_(plan_doc_freep) struct plan_doc *plan = NULL;
-    _cleanup_(freep) char *text = NULL;
-    int rc = json ? canon_dump(doc, &text, NULL, err) : plan_doc_from_json(doc, &plan, err);
+    if (json)
+        return print_canonical(doc, err);
+    int rc = plan_doc_from_json(doc, &plan, err);
     if (rc < 0)
         return rc;
-    if (json) {
-        puts(text);
-        return 0;
-    }
     plan_print(stdout, plan);
     print_n_plus(json_object_get(doc, "body"));
     print_lines("warning", json_object_get(doc, "warnings"));
@@ -91,15 +88,8 @@ static int show_result(const struct worker_result *r, bool json, struct err *err
 static int make_by_policy(const struct plan_args *a, const char *snapshot, size_t len,
                           struct err *err)
 {
-    _cleanup_(freep) char *policy = NULL, *params = NULL;
-    struct worker_request req;
-    int rc = plan_args_policy(a, &req, &policy, &params, err);
-    if (rc < 0)
-        return rc;
-    req.snapshot = snapshot;
-    req.snapshot_len = len;
     _cleanup_(worker_result_done) struct worker_result result = {0};
-    rc = worker_run(&req, &result, err);
+    int rc = plan_args_run(a, snapshot, len, &result, err);
     return rc < 0 ? rc : show_result(&result, a->json, err);
 }
 

@@ -17,17 +17,13 @@
 static int report_json(const struct check_report *r, struct err *err)
 {
     _cleanup_json_ json_t *doc = json_pack("{s:b, s:[]}", "ok", r->ok, "findings");
-    _cleanup_(freep) char *text = NULL;
     for (int i = 0; i < r->n_findings; i++) {
         const struct check_finding *f = &r->findings[i];
         json_array_append_new(json_object_get(doc, "findings"),
                               json_pack("{s:i, s:s, s:s, s:s}", "step", f->step, "action",
                                         f->action, "code", f->code, "message", f->message));
     }
-    int rc = canon_dump(doc, &text, NULL, err);
-    if (rc == 0)
-        puts(text);
-    return rc;
+    return print_canonical(doc, err);
 }
 
 static void report_text(const struct check_report *r)

@@ -13,9 +13,7 @@
 static int limit_of(const struct wait_args *args, int *ret, struct err *err)
 {
     *ret = 0;
-    return args->seconds != NULL
-               ? args_quantity("--wait", args->seconds, UNIT_SECONDS, WAIT_MAX_S, ret, err)
-               : 0;
+    return args_quantity("--wait", args->seconds, UNIT_SECONDS, WAIT_MAX_S, ret, err);
 }
 
 int wait_check(const struct cli *cli, const struct wait_args *args)

@@ -123,18 +123,9 @@ static int check_all(int n, char **paths, const char *roster, bool json)
         json_array_append_new(manifests, m != NULL ? m : json_null());
     }
     struct err err = {0};
-    if (json && policy_print_json(manifests, &err) < 0)
+    if (json && print_canonical(manifests, &err) < 0)
         return cli_failed(&err);
     return status;
-}
-
-int policy_print_json(const json_t *doc, struct err *err)
-{
-    _cleanup_(freep) char *text = NULL;
-    int rc = canon_dump(doc, &text, NULL, err);
-    if (rc == 0)
-        puts(text);
-    return rc;
 }
 
 static CLI_COMMAND(

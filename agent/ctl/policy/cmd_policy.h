@@ -91,6 +91,4 @@ int policy_version_check(const char *what, const struct policy_params *p, struct
                "Limit the CPU time of the policy's Lua code to N milliseconds"),                   \
         HELP_ENTRY("-o json", "Print the result as JSON")
 
-int policy_print_json(const json_t *doc, struct err *err);
-
 #endif

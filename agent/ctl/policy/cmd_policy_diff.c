@@ -27,16 +27,9 @@ static json_t *moves_of(const json_t *steps)
 static int run(struct plan_args *a, const char *path, const char *snapshot, size_t len,
                json_t **ret, struct err *err)
 {
-    _cleanup_(freep) char *policy = NULL, *params = NULL;
-    struct worker_request req;
-    a->policy = path;
-    int rc = plan_args_policy(a, &req, &policy, &params, err);
-    if (rc < 0)
-        return rc;
-    req.snapshot = snapshot;
-    req.snapshot_len = len;
     _cleanup_(worker_result_done) struct worker_result r = {0};
-    rc = worker_run(&req, &r, err);
+    a->policy = path;
+    int rc = plan_args_run(a, snapshot, len, &r, err);
     if (rc < 0)
         return rc;
     *ret = json_pack("{s:s, s:o}", "reason", text_of(r.body, "reason"), "moves",
@@ -86,7 +79,7 @@ static int diff(struct plan_args *a, struct err *err)
                     text_of(new, "reason"), "removed", pick(old, new, false), "added",
                     pick(new, old, false), "kept", pick(new, old, true));
     if (a->json)
-        return policy_print_json(doc, err);
+        return print_canonical(doc, err);
     printf("old: %s\nnew: %s\n", text_of(doc, "old_reason"), text_of(doc, "new_reason"));
     print_moves("-", json_object_get(doc, "removed"));
     print_moves("+", json_object_get(doc, "added"));

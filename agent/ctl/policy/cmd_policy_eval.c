@@ -51,23 +51,13 @@ static void print_lines(const char *what, const json_t *lines)
 /* Whose approval is asked for, each once. */
 static void print_waits(const json_t *asked)
 {
-    size_t i;
-    json_t *one;
-    _cleanup_json_ json_t *names = json_object();
-    json_array_foreach(asked, i, one)
-    {
-        json_object_set_new(names, text_of(one, "approvers"), json_true());
-    }
-    const char *name, *before = " for the approval of ";
-    if (i > 0)
-        printf("waits    %zu actions,", i);
-    json_object_foreach(names, name, one)
-    {
-        printf("%s%s", before, name);
-        before = ", ";
-    }
-    if (i > 0)
-        printf("\n");
+    _cleanup_json_ json_t *names = json_array();
+    JSON_EACH (one, asked)
+        if (!json_lists(names, text_of(one, "approvers")))
+            json_array_append_new(names, json_string(text_of(one, "approvers")));
+    _cleanup_(freep) char *list = json_join(names, ", ");
+    if (json_array_size(asked) > 0)
+        printf("waits    %zu actions, for the approval of %s\n", json_array_size(asked), list);
 }
 
 static void print_text(const struct worker_result *r)
@@ -94,23 +84,17 @@ static int print_json(const struct worker_result *r, struct err *err)
         (json_int_t)json_array_size(json_object_get(r->body, "refused")), "health", r->health,
         "notes", r->notes, "printed", r->log, "warnings", r->warnings, "approvals_required",
         json_object_get(r->body, "approvals_required"));
-    return policy_print_json(doc, err);
+    return print_canonical(doc, err);
 }
 
 static int eval(const struct plan_args *a, struct err *err)
 {
-    _cleanup_(freep) char *snapshot = NULL, *policy = NULL, *params = NULL;
-    struct worker_request req;
+    _cleanup_(freep) char *snapshot = NULL;
+    _cleanup_(worker_result_done) struct worker_result r = {0};
     size_t len;
     int rc = file_read_text(a->snapshot, SNAPSHOT_MAX, &snapshot, &len, err);
     if (rc == 0)
-        rc = plan_args_policy(a, &req, &policy, &params, err);
-    if (rc < 0)
-        return rc;
-    req.snapshot = snapshot;
-    req.snapshot_len = len;
-    _cleanup_(worker_result_done) struct worker_result r = {0};
-    rc = worker_run(&req, &r, err);
+        rc = plan_args_run(a, snapshot, len, &r, err);
     if (rc == 0 && a->json)
         rc = print_json(&r, err);
     else if (rc == 0)

@@ -15,16 +15,9 @@
 static int run_in_worker(const char *path, const struct survey_input *in, json_t **ret_body,
                          struct err *err)
 {
-    const struct plan_args a = {.policy = path};
-    _cleanup_(freep) char *policy = NULL, *params = NULL;
     _cleanup_(worker_result_done) struct worker_result r = {0};
-    struct worker_request req;
-    int rc = plan_args_policy(&a, &req, &policy, &params, err);
-    if (rc < 0)
-        return rc;
-    req.snapshot = in->text;
-    req.snapshot_len = in->len;
-    if ((rc = worker_run(&req, &r, err)) == 0)
+    int rc = plan_args_run(&(struct plan_args){.policy = path}, in->text, in->len, &r, err);
+    if (rc == 0)
         *ret_body = json_incref(r.body);
     return rc;
 }
