@@ -4,6 +4,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "proto/base/order.h"
 #include "proto/base/units.h"
 #include "proto/json_write.h"
 
@@ -76,11 +77,7 @@ struct member {
     const json_t *value;
 };
 
-static int by_key(const void *a, const void *b)
-{
-    const struct member *x = a, *y = b;
-    return strcmp(x->key, y->key);
-}
+DEFINE_TEXT_ORDER(by_key, struct member, .key)
 
 static bool key_is_after(const char *a, const char *b)
 {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "proto/base/pattern.h"
+#include "proto/base/suggest.h"
 #include "proto/base/tidy.h"
 #include "proto/json_read.h"
 
@@ -26,10 +27,7 @@ static int check_members(const json_t *o, struct err *err)
             i++;
         if (known[i] != NULL)
             continue;
-        const char *near = nearest_word(key, known);
-        return err_set(err, ERR_INVALID, "\"%.40s\" is unknown%s%s%s", key,
-                       near != NULL ? "; did you mean \"" : "", near != NULL ? near : "",
-                       near != NULL ? "\"?" : "");
+        return err_set(err, ERR_INVALID, "\"%.40s\" is unknown%s", key, SUGGEST(key, known, ""));
     }
     return 0;
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "proto/base/hash.h"
+#include "proto/base/order.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 
@@ -300,10 +301,7 @@ char *fence_devices_format(const struct fence_devices *devices)
     return buf_take(&text);
 }
 
-static int compare_options(const void *a, const void *b)
-{
-    return strcmp(((const struct fence_option *)a)->key, ((const struct fence_option *)b)->key);
-}
+DEFINE_TEXT_ORDER(compare_options, struct fence_option, .key)
 
 void fence_device_id(const struct fence_device *device, char *ret, size_t size)
 {

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/sim/show.h"
+#include "proto/base/suggest.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 #include "proto/frame.h"
@@ -149,10 +150,7 @@ static int unknown_command(const char *name, struct err *err)
     names[ARRAY_SIZE(commands)] = "status";
     names[ARRAY_SIZE(commands) + 1] = "speed";
     names[ARRAY_SIZE(commands) + 2] = NULL;
-    const char *near = nearest_word(name, names);
-    return err_set(err, ERR_INVALID, "unknown command \"%s\"%s%s%s", name,
-                   near != NULL ? "; did you mean \"" : "", near != NULL ? near : "",
-                   near != NULL ? "\"?" : "");
+    return err_set(err, ERR_INVALID, "unknown command \"%s\"%s", name, SUGGEST(name, names, ""));
 }
 
 /* What may follow the three words. */

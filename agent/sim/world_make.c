@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/sim/world_priv.h"
+#include "proto/base/order.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
@@ -123,10 +124,7 @@ static void balance_heat(struct world *w, struct host *h)
     h->cpu = h->inlet + h->watts * h->celsius_per_watt;
 }
 
-static int by_name(const void *a, const void *b)
-{
-    return strcmp((*(struct host *const *)a)->name, (*(struct host *const *)b)->name);
-}
+DEFINE_TEXT_ORDER(by_name, struct host *, ->name)
 
 void make_finish(struct world *w)
 {

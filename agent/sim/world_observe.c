@@ -6,14 +6,12 @@
 #include "agent/core/base/memory.h"
 #include "agent/sim/world_priv.h"
 #include "proto/base/hash.h"
+#include "proto/base/order.h"
 #include "proto/codec.h"
 
 /* ---- observe ---- */
 
-static int by_uuid(const void *a, const void *b)
-{
-    return strcmp((*(Skein__VmDetail *const *)a)->uuid, (*(Skein__VmDetail *const *)b)->uuid);
-}
+DEFINE_TEXT_ORDER(by_uuid, Skein__VmDetail *, ->uuid)
 
 static Skein__VmDetail *observe_domain(const struct domain *d)
 {

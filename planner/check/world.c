@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/base/failure_domain.h"
+#include "proto/base/order.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -270,10 +271,7 @@ struct element {
     json_t *json;
 };
 
-static int by_text(const void *a, const void *b)
-{
-    return strcmp(((const struct element *)a)->text, ((const struct element *)b)->text);
-}
+DEFINE_TEXT_ORDER(by_text, struct element, .text)
 
 static int sorted(const json_t *array, json_t **ret, struct err *err)
 {

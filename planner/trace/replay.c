@@ -4,6 +4,7 @@
 
 #include "planner/trace/planetlab_model.h"
 #include "planner/trace/replay_parts.h"
+#include "proto/base/order.h"
 #include "proto/canon.h"
 
 #define MOVING_COSTS 0.1   /* of a VM's processor, while it is copied (CloudSim's figure) */
@@ -48,11 +49,7 @@ int fleet_host_named(const struct replay *r, const char *name)
     return -1;
 }
 
-static int by_key(const void *a, const void *b)
-{
-    const struct fleet_key *x = a, *y = b;
-    return strcmp(x->key, y->key);
-}
+DEFINE_TEXT_ORDER(by_key, struct fleet_key, .key)
 
 /* UUID or name, as plans name VMs. */
 int fleet_vm_named(const struct replay *r, const char *uuid, const char *name)

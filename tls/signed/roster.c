@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "proto/base/suggest.h"
 #include "proto/canon.h"
 #include "tls/pki/handles.h"
 #include "tls/pki/roots.h"
@@ -23,12 +24,8 @@ static roles role_of(const char *name)
 
 static int unknown_role(const char *word, struct err *err)
 {
-    const char *near = nearest_word(word, role_names);
-    if (near != NULL)
-        return err_set(err, ERR_INVALID, "unknown role \"%.40s\"; did you mean \"%s\"?", word,
-                       near);
-    return err_set(err, ERR_INVALID,
-                   "unknown role \"%.40s\": expected viewer, operator, approver or admin", word);
+    return err_set(err, ERR_INVALID, "unknown role \"%.40s\"%s", word,
+                   SUGGEST(word, role_names, ": expected viewer, operator, approver or admin"));
 }
 
 int roles_parse(const char *text, roles *ret, struct err *err)

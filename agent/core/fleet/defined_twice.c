@@ -1,6 +1,7 @@
 #include "agent/core/fleet/defined_twice.h"
 
 #include "agent/core/fleet/remembered.h"
+#include "proto/base/order.h"
 #include "proto/base/shell.h"
 
 static bool is_shut_off(const Skein__VmDetail *vm)
@@ -56,10 +57,7 @@ struct definition {
     bool has_twin;
 };
 
-static int by_uuid(const void *a, const void *b)
-{
-    return strcmp(((const struct definition *)a)->uuid, ((const struct definition *)b)->uuid);
-}
+DEFINE_TEXT_ORDER(by_uuid, struct definition, .uuid)
 
 static bool is_listed(const struct view_host *host, const Skein__VmDetail *vm)
 {

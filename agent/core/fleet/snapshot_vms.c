@@ -8,6 +8,7 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
 #include "agent/core/state/timeline.h"
+#include "proto/base/order.h"
 #include "proto/codec.h"
 #include "proto/json_read.h"
 #include "proto/json_write.h"
@@ -117,10 +118,7 @@ struct history {
     size_t n, cap;
 };
 
-static int by_uuid(const void *a, const void *b)
-{
-    return strcmp(((const struct moved *)a)->uuid, ((const struct moved *)b)->uuid);
-}
+DEFINE_TEXT_ORDER(by_uuid, struct moved, .uuid)
 
 static void history_add(struct history *h, const struct plan *plan, const struct moment *now)
 {

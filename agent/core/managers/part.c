@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "planner/core/model/manager.h"
+#include "proto/base/order.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
@@ -45,11 +46,7 @@ const Skein__ManagerHost *part_host(const struct node_manager *conf, const Skein
     return n_near == 1 ? near : NULL;
 }
 
-static int by_uuid(const void *a, const void *b)
-{
-    return strcmp((*(Skein__ManagerVm *const *)a)->vm->uuid,
-                  (*(Skein__ManagerVm *const *)b)->vm->uuid);
-}
+DEFINE_TEXT_ORDER(by_uuid, Skein__ManagerVm *, ->vm->uuid)
 
 static int is_uuid(const void *uuid, const void *item)
 {

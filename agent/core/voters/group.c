@@ -3,16 +3,14 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/base/order.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 
 /* Voters that a group of so many or more keeps: with fewer, one host would be a majority. */
 #define LEAST 3
 
-static int by_host(const void *a, const void *b)
-{
-    return strcmp(((const struct group_voter *)a)->host, ((const struct group_voter *)b)->host);
-}
+DEFINE_TEXT_ORDER(by_host, struct group_voter, .host)
 
 static int check(const struct voter_group *g, struct err *err)
 {

@@ -4,6 +4,7 @@
 
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/suggest.h"
 #include "proto/canon.h"
 
 void subject_ref_done(struct subject_ref *s)
@@ -18,12 +19,8 @@ static int not_found(const json_t *hosts, const json_t *vms, const char *word, s
     for (size_t i = 0; i < n; i++)
         names[i] = text_or(
             i < n_hosts ? json_array_get(hosts, i) : json_array_get(vms, i - n_hosts), "name", "");
-    const char *near = nearest_word(word, names);
-    if (near != NULL)
-        return err_set(err, ERR_NOT_FOUND,
-                       "there is no host or VM \"%.64s\"; did you mean \"%.64s\"?", word, near);
-    return err_set(err, ERR_NOT_FOUND,
-                   "there is no host or VM \"%.64s\"; try: skein hosts, or skein vms", word);
+    return err_set(err, ERR_NOT_FOUND, "there is no host or VM \"%.64s\"%s", word,
+                   SUGGEST(word, names, "; try: skein hosts, or skein vms"));
 }
 
 int subject_find(const struct cli *cli, const char *word, struct subject_ref *ret, struct err *err)

@@ -10,6 +10,7 @@
 #include "planner/worker/plan/planning.h"
 #include "planner/worker/worker.h"
 #include "proto/base/failure_domain.h"
+#include "proto/base/suggest.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "tls/pki/file.h"
@@ -122,11 +123,8 @@ static int no_host(const struct model *m, const char *name, struct err *err)
     _cleanup_(freep) const char **names = xcalloc((size_t)m->n_hosts + 1, sizeof *names);
     for (int h = 0; h < m->n_hosts; h++)
         names[h] = m->hosts[h].name;
-    const char *near = nearest_word(name, names);
-    if (near != NULL)
-        return err_set(err, ERR_NOT_FOUND,
-                       "the snapshot has no host \"%.64s\"; did you mean \"%s\"?", name, near);
-    return err_set(err, ERR_NOT_FOUND, "the snapshot has no host \"%.64s\"", name);
+    return err_set(err, ERR_NOT_FOUND, "the snapshot has no host \"%.64s\"%s", name,
+                   SUGGEST(name, names, ""));
 }
 
 /* Appends the hosts of the given names and failure domains to ret, each once. */

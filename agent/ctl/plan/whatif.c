@@ -7,6 +7,7 @@
 #include "agent/ctl/common/output.h"
 #include "planner/core/model/jread.h"
 #include "proto/base/failure_domain.h"
+#include "proto/base/order.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -255,10 +256,7 @@ static int check_asked(struct rewrite *x, struct err *err)
     return rc;
 }
 
-static int by_member(const void *a, const void *b)
-{
-    return strcmp(((const struct member *)a)->key, ((const struct member *)b)->key);
-}
+DEFINE_TEXT_ORDER(by_member, struct member, .key)
 
 static void compose(struct rewrite *x, struct buf *out)
 {

@@ -10,6 +10,7 @@
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/suggest.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "proto/removal.h"
@@ -98,11 +99,8 @@ static int no_such_host(const struct removal *r, struct err *err)
     _cleanup_(freep) const char **names = xcalloc(json_array_size(hosts) + 1, sizeof *names);
     JSON_EACH_AT (i, host, hosts)
         names[i] = text_or(host, "name", "");
-    const char *near = nearest_word(r->host, names);
-    if (near != NULL)
-        return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; did you mean \"%s\"?", r->host,
-                       near);
-    return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", r->host);
+    return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"%s", r->host,
+                   SUGGEST(r->host, names, "; try: skein hosts"));
 }
 
 static int look_at_certificates(struct removal *r, struct err *err)

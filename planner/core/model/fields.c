@@ -4,6 +4,8 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "proto/base/suggest.h"
+
 #define KEYS_MAX 64
 #define WARNINGS_MAX 1000
 
@@ -93,10 +95,7 @@ int fields_word(struct fields_ctx *c, const struct jnode *v, const struct where 
             *ret = i;
             return 0;
         }
-    const char *near = nearest_word(v->text, names);
-    if (near != NULL)
-        return fields_bad(c, w, "\"%s\" is not known; did you mean \"%s\"?", v->text, near);
-    return fields_bad(c, w, "\"%s\" is not known", v->text);
+    return fields_bad(c, w, "\"%s\" is not known%s", v->text, SUGGEST(v->text, names, ""));
 }
 
 static int is_number(struct fields_ctx *c, const struct jnode *v, const struct where *w,

@@ -9,6 +9,7 @@
 #include <yajl/yajl_parse.h>
 
 #include "planner/core/model/arena.h"
+#include "proto/base/order.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
@@ -238,10 +239,7 @@ static int on_map_key(void *ctx, const unsigned char *s, size_t len)
     return 1;
 }
 
-static int by_key(const void *a, const void *b)
-{
-    return strcmp((*(struct jnode *const *)a)->key, (*(struct jnode *const *)b)->key);
-}
+DEFINE_TEXT_ORDER(by_key, struct jnode *, ->key)
 
 /* The key's first bytes, big-endian: where they differ, keys differ alike. */
 static uint64_t beginning(const struct jnode *v)

@@ -6,22 +6,14 @@
 #include "planner/core/model/rule_groups.h"
 #include <strings.h>
 
+#include "proto/base/order.h"
 #include "proto/base/sorted.h"
 
-static int hosts_by_name(const void *a, const void *b)
-{
-    return strcmp(((const struct raw_host *)a)->host.name, ((const struct raw_host *)b)->host.name);
-}
+DEFINE_TEXT_ORDER(hosts_by_name, struct raw_host, .host.name)
 
-static int vms_by_id(const void *a, const void *b)
-{
-    return strcmp(((const struct raw_vm *)a)->vm.id, ((const struct raw_vm *)b)->vm.id);
-}
+DEFINE_TEXT_ORDER(vms_by_id, struct raw_vm, .vm.id)
 
-static int rules_by_name(const void *a, const void *b)
-{
-    return strcmp(((const struct raw_rule *)a)->rule.name, ((const struct raw_rule *)b)->rule.name);
-}
+DEFINE_TEXT_ORDER(rules_by_name, struct raw_rule, .rule.name)
 
 static bool vms_are_sorted(const struct parser *p)
 {

@@ -2,6 +2,7 @@
 
 #include "planner/core/model/name_table.h"
 #include "planner/core/model/prefetch.h"
+#include "proto/base/order.h"
 
 struct group_member {
     const char *value; /* interned */
@@ -19,10 +20,7 @@ static void append(struct rule_list *list, const struct model_rule *rule)
     ARRAY_APPEND(list->items, list->n, list->cap, *rule);
 }
 
-static int by_name(const void *a, const void *b)
-{
-    return strcmp(((const struct model_rule *)a)->name, ((const struct model_rule *)b)->name);
-}
+DEFINE_TEXT_ORDER(by_name, struct model_rule, .name)
 
 /* A VM without the owner or the tag is in no group. */
 static void expand(struct parser *p, const struct raw_rule *raw, const struct model_rule *rule,

@@ -1,0 +1,16 @@
+/* order.h - comparison functions for qsort(). Pure. */
+#ifndef SKEIN_PROTO_BASE_ORDER_H
+#define SKEIN_PROTO_BASE_ORDER_H
+
+#include <string.h>
+
+/* Defines a function that orders items of the type by one text. access is .member for an array of
+ * structs, and ->member for an array of pointers. */
+#define DEFINE_TEXT_ORDER(name, type, access)                                                      \
+    static int name(const void *a, const void *b)                                                  \
+    {                                                                                              \
+        __typeof__(type) const *x = a, *y = b;                                                     \
+        return strcmp((*x)access, (*y)access);                                                     \
+    }
+
+#endif
