@@ -6,6 +6,7 @@
 
 #include "proto/base/order.h"
 #include "proto/base/units.h"
+#include "proto/canon_number.h"
 #include "proto/json_write.h"
 
 int canon_parse(const char *text, size_t len, const char *what, json_t **ret, struct err *err)
@@ -33,40 +34,11 @@ int canon_check_size(const char *text, size_t len, const char *what, struct err 
 
 static int dump_value(const json_t *v, struct buf *out, struct err *err);
 
-/* Snapshots are mostly numbers: not by way of printf. */
-static void dump_integer(int64_t value, struct buf *out)
-{
-    char digits[24], *at = digits + sizeof digits;
-    uint64_t u = value < 0 ? 0 - (uint64_t)value : (uint64_t)value;
-    do
-        *--at = (char)('0' + u % 10);
-    while ((u /= 10) > 0);
-    if (value < 0)
-        *--at = '-';
-    buf_add(out, at, (size_t)(digits + sizeof digits - at));
-}
-
-static void dump_milli(int64_t m, struct buf *out)
-{
-    uint64_t u = m < 0 ? 0 - (uint64_t)m : (uint64_t)m;
-    if (m < 0)
-        buf_add(out, "-", 1);
-    dump_integer((int64_t)(u / 1000), out);
-    unsigned frac = (unsigned)(u % 1000);
-    const char text[] = {'.', (char)('0' + frac / 100), (char)('0' + frac / 10 % 10),
-                         (char)('0' + frac % 10)};
-    size_t len = sizeof text;
-    while (text[len - 1] == '0')
-        len--;
-    if (frac != 0)
-        buf_add(out, text, len);
-}
-
 static int dump_real(double v, struct buf *out, struct err *err)
 {
     if (!isfinite(v) || fabs(v) > CANON_NUMBER_MAX)
         return err_set(err, ERR_INVALID, "a number is out of range for canonical JSON");
-    dump_milli(llround(v * 1000), out);
+    canon_add_milli(llround(v * 1000), out);
     return 0;
 }
 
@@ -198,7 +170,7 @@ static int dump_value(const json_t *v, struct buf *out, struct err *err)
         json_quote(json_string_value(v), json_string_length(v), out);
         return 0;
     case JSON_INTEGER:
-        dump_integer(json_integer_value(v), out);
+        canon_add_integer(json_integer_value(v), out);
         return 0;
     case JSON_REAL:
         return dump_real(json_real_value(v), out, err);

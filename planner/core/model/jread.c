@@ -11,6 +11,7 @@
 #include "planner/core/model/arena.h"
 #include "proto/base/order.h"
 #include "proto/canon.h"
+#include "proto/canon_number.h"
 #include "proto/json_write.h"
 
 struct frame {
@@ -201,18 +202,10 @@ static int on_start_map(void *ctx)
     return open_frame(ctx, J_OBJECT);
 }
 
-static bool is_streamed(const struct reader *r)
-{
-    for (const char *const *k = r->conf->streamed; *k != NULL; k++)
-        if (strcmp(*k, r->top_key) == 0)
-            return true;
-    return false;
-}
-
 static int on_start_array(void *ctx)
 {
     struct reader *r = ctx;
-    if (r->depth == 1 && !r->streaming && is_streamed(r)) {
+    if (r->depth == 1 && !r->streaming && texts_contain(r->conf->streamed, r->top_key)) {
         r->streaming = true;
         r->index = 0;
         r->stack[1] = (struct frame){0};
@@ -420,36 +413,12 @@ int jread_run(const struct jread *conf, const char *what, const char *text, size
     return rc;
 }
 
-static void canon_integer(int64_t v, struct buf *out)
-{
-    char digits[24];
-    size_t at = sizeof digits;
-    uint64_t u = v < 0 ? 0 - (uint64_t)v : (uint64_t)v;
-    do
-        digits[--at] = (char)('0' + u % 10);
-    while ((u /= 10) != 0);
-    if (v < 0)
-        digits[--at] = '-';
-    buf_add(out, digits + at, sizeof digits - at);
-}
-
 static int canon_real(double v, struct buf *out, struct err *err)
 {
     if (fabs(v) > CANON_NUMBER_MAX)
         return err_set(err, ERR_INVALID,
                        "the non-integer number %g is too large for canonical JSON", v);
-    int64_t m = llround(v * 1000);
-    if (m < 0)
-        buf_add(out, "-", 1);
-    m = m < 0 ? -m : m;
-    canon_integer(m / 1000, out);
-    const char frac[] = {'.', (char)('0' + m / 100 % 10), (char)('0' + m / 10 % 10),
-                         (char)('0' + m % 10)};
-    size_t n = sizeof frac;
-    while (frac[n - 1] == '0')
-        n--;
-    if (n > 1)
-        buf_add(out, frac, n);
+    canon_add_milli(llround(v * 1000), out);
     return 0;
 }
 
@@ -480,7 +449,7 @@ int jnode_canon(const struct jnode *v, struct buf *out, struct err *err)
         buf_adds(out, v->boolean ? "true" : "false");
         break;
     case J_INTEGER:
-        canon_integer(v->integer, out);
+        canon_add_integer(v->integer, out);
         break;
     case J_REAL:
         rc = canon_real(v->real, out, err);
