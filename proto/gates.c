@@ -4,6 +4,7 @@
 
 #include "proto/base/pattern.h"
 #include "proto/base/suggest.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/json_read.h"
 
@@ -22,10 +23,7 @@ static const char *const known[] = {
 static int check_members(const json_t *o, struct err *err)
 {
     JSON_EACH_MEMBER (key, value, o) {
-        size_t i = 0;
-        while (known[i] != NULL && strcmp(known[i], key) != 0)
-            i++;
-        if (known[i] != NULL)
+        if (texts_contain(known, key))
             continue;
         return err_set(err, ERR_INVALID, "\"%.40s\" is unknown%s", key, SUGGEST(key, known, ""));
     }

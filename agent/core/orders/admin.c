@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/orders/freeze.h"
+#include "proto/base/sorted.h"
 #include "proto/codec.h"
 
 void admin_set_only(struct admin *a, const char *only)
@@ -85,10 +86,7 @@ size_t admin_exceptions(const struct admin *a, Skein__Hold *const **ret)
 /* Where the record of this host is, or would be. */
 size_t admin_host_place(const struct admin *a, const char *host)
 {
-    size_t i = 0;
-    while (i < a->n_hosts && strcmp(a->hosts[i]->host, host) < 0)
-        i++;
-    return i;
+    return LOWER_BOUND(i, a->n_hosts, strcmp(a->hosts[i]->host, host) < 0);
 }
 
 Skein__HostAdmin *admin_find_host(const struct admin *a, const char *host)
@@ -142,10 +140,7 @@ const Skein__Freeze *admin_freeze(const struct admin *a, msec wall)
 
 size_t admin_hold_place(const struct holds *l, const char *uuid)
 {
-    size_t i = 0;
-    while (i < l->n && strcmp(l->items[i]->uuid, uuid) < 0)
-        i++;
-    return i;
+    return LOWER_BOUND(i, l->n, strcmp(l->items[i]->uuid, uuid) < 0);
 }
 
 Skein__Hold *admin_find_hold(const struct holds *l, const char *uuid)

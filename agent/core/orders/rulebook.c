@@ -2,6 +2,7 @@
 
 #include "planner/core/model/model.h"
 #include "proto/base/shell.h"
+#include "proto/base/sorted.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -135,11 +136,9 @@ size_t rulebook_rules(const struct rulebook *b, Skein__Rule *const **ret)
 /* Where the rule of this name is, or would be. */
 static size_t place(const struct rulebook *b, const char *name, bool *ret_found)
 {
-    size_t i = 0;
-    while (i < b->n && strcmp(b->items[i]->name, name) < 0)
-        i++;
-    *ret_found = i < b->n && strcmp(b->items[i]->name, name) == 0;
-    return i;
+    size_t at = LOWER_BOUND(i, b->n, strcmp(b->items[i]->name, name) < 0);
+    *ret_found = at < b->n && strcmp(b->items[at]->name, name) == 0;
+    return at;
 }
 
 const Skein__Rule *rulebook_find(const struct rulebook *b, const char *name)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "proto/base/shell.h"
+#include "proto/base/sorted.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -221,17 +222,14 @@ const char *tokens_status(const Skein__Token *token, msec wall)
 
 static int judge(const Skein__Token *token, msec wall, struct err *err)
 {
-    char text[TIME_TEXT_SIZE];
-    if (token->has_used_at_ms) {
-        time_format((msec)token->used_at_ms, text);
-        return err_set(err, ERR_CONFLICT, "the token was used already, at %s", text);
-    }
+    if (token->has_used_at_ms)
+        return err_set(err, ERR_CONFLICT, "the token was used already, at %s",
+                       TIME_TEXT((msec)token->used_at_ms));
     if (token->revoked != NULL)
         return err_set(err, ERR_DENIED, "the token was revoked by %s", token->revoked->person);
-    if (wall >= (msec)token->vote->expires_at_ms) {
-        time_format((msec)token->vote->expires_at_ms, text);
-        return err_set(err, ERR_EXPIRED, "the token expired at %s", text);
-    }
+    if (wall >= (msec)token->vote->expires_at_ms)
+        return err_set(err, ERR_EXPIRED, "the token expired at %s",
+                       TIME_TEXT((msec)token->vote->expires_at_ms));
     return 0;
 }
 
@@ -266,8 +264,7 @@ static Skein__Vote *vote_new(const struct tokens_command *c, const ProtobufCBina
 static Skein__Token *token_new(const struct tokens_command *c, const ProtobufCBinaryData *envelope,
                                msec at)
 {
-    Skein__Token *token = xcalloc(1, sizeof *token);
-    skein__token__init(token);
+    Skein__Token *token = codec_new(&skein__token__descriptor);
     token->hash = xstrdup(c->hash);
     token->host = xstrdup(c->host);
     token->role = xstrdup(c->role);
@@ -307,14 +304,8 @@ static bool forget_one(struct tokens *t, msec at)
 
 static void insert(struct tokens *t, Skein__Token *token)
 {
-    size_t i = t->n;
-    ARRAY_RESERVE(t->items, t->cap, t->n + 1);
-    while (i > 0 && strcmp(t->items[i - 1]->hash, token->hash) > 0) {
-        t->items[i] = t->items[i - 1];
-        i--;
-    }
-    t->items[i] = token;
-    t->n++;
+    size_t at = LOWER_BOUND(i, t->n, strcmp(t->items[i]->hash, token->hash) <= 0);
+    ARRAY_INSERT(t->items, t->n, t->cap, at, token);
 }
 
 static int create(struct tokens *t, const struct tokens_command *c,

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "proto/base/clock.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 #include "proto/json_read.h"
 #include "proto/plan_classes.h"
 #include "tls/pki/file.h"
@@ -158,17 +158,14 @@ int args_classes(const json_t *classes, const char *where, struct err *err)
     static const char *const known[] = {PLAN_CLASSES, NULL};
     JSON_EACH (class, classes) {
         const char *word = json_string_value(class), *near;
-        size_t k = 0;
-        while (word != NULL && known[k] != NULL && strcmp(known[k], word) != 0)
-            k++;
-        if (word == NULL || known[k] != NULL)
+        if (word == NULL || texts_contain(known, word))
             continue; /* what is no text is told by whoever reads the rest */
         if ((near = nearest_word(word, known)) != NULL)
             return err_set(err, ERR_INVALID,
                            "%s: unknown plan class \"%.40s\"; did you mean \"%s\"?", where, word,
                            near);
         _cleanup_(buf_done) struct buf all = {0};
-        for (k = 0; known[k] != NULL; k++)
+        for (size_t k = 0; known[k] != NULL; k++)
             buf_addf(&all, "%s%s", k > 0 ? ", " : "", known[k]);
         return err_set(err, ERR_INVALID, "%s: unknown plan class \"%.40s\"; the classes are %s",
                        where, word, all.data);

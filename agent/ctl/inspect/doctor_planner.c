@@ -9,11 +9,6 @@
 #include "proto/base/util.h"
 #include "proto/canon.h"
 
-static bool is_said(const json_t *findings, const char *code)
-{
-    return json_find(findings, "code", code) != NULL;
-}
-
 /* Advice is no refusal, and hides none. */
 static bool is_refused(const json_t *findings, const char *code)
 {
@@ -76,7 +71,7 @@ static json_t *without_back_off(const json_t *snapshot, const char *uuid, const 
 
 static void add_rest(const char *why, json_t *findings)
 {
-    if (why != NULL && !is_said(findings, "BACK_OFF"))
+    if (why != NULL && json_find(findings, "code", "BACK_OFF") == NULL)
         json_array_append_new(
             findings,
             json_pack("{s:s, s:s, s:s, s:b}", "code", "BACK_OFF", "evidence", why, "remedy",

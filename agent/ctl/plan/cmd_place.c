@@ -142,12 +142,9 @@ static int read_query(struct place_args *a, struct arena *strings, struct err *e
     if (file_read_text("-", QUERY_MAX, &input, NULL, err) < 0)
         return err_wrap(err, "--terraform");
     _cleanup_json_ json_t *query = json_loads(input, JSON_REJECT_DUPLICATES, NULL);
-    const char *key;
-    json_t *value;
     if (!json_is_object(query))
         return err_set(err, ERR_INVALID, "--terraform: standard input is not a JSON object");
-    json_object_foreach(query, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, query) {
         size_t i = INDEX_BY_TEXT(keys, ARRAY_SIZE(keys), .key, key);
         if (i == ARRAY_SIZE(keys))
             return err_set(err, ERR_INVALID,

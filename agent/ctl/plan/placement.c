@@ -10,6 +10,7 @@
 #include "planner/worker/worker.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 #include "tls/pki/file.h"
 
 #define HOSTS_SHOWN 20 /* of each list, without -o wide */
@@ -175,16 +176,11 @@ static char *refusal_text(const json_t *answer)
     const json_t *rejected = json_at(answer, "rejected");
     _cleanup_json_ json_t *counts = json_object();
     struct buf text = {0};
-    const char *code, *separator = " (";
-    json_t *count;
-    JSON_EACH (item, rejected) {
-        code = text_or(item, "code", "");
-        json_object_set_new(counts, code,
-                            json_integer(json_integer_value(json_object_get(counts, code)) + 1));
-    }
+    const char *separator = " (";
+    JSON_EACH (item, rejected)
+        json_count_up(counts, text_of(item, "code"));
     buf_adds(&text, text_or(answer, "message", "no host was found"));
-    json_object_foreach(counts, code, count)
-    {
+    JSON_EACH_MEMBER (code, count, counts) {
         long long n = json_integer_value(count);
         buf_addf(&text, "%s%s on %lld host%s", separator, code, n, n == 1 ? "" : "s");
         separator = ", ";

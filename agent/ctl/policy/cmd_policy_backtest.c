@@ -36,14 +36,9 @@ static int list_files(const char *dir, const char *ending, struct names *ret, st
     DIR *d = opendir(dir);
     if (d == NULL)
         return err_set(err, ERR_NOT_FOUND, "%s: %m", dir);
-    for (const struct dirent *e; (e = readdir(d)) != NULL;) {
-        size_t len = strlen(e->d_name), tail = strlen(ending);
-        if (e->d_name[0] == '.' || len < tail || strcmp(e->d_name + len - tail, ending) != 0)
-            continue;
-        ARRAY_RESERVE(ret->items, ret->cap, ret->n + 1);
-        if (asprintf(&ret->items[ret->n++], "%s/%s", dir, e->d_name) < 0)
-            abort();
-    }
+    for (const struct dirent *e; (e = readdir(d)) != NULL;)
+        if (e->d_name[0] != '.' && ends_with(e->d_name, ending))
+            ARRAY_APPEND(ret->items, ret->n, ret->cap, xasprintf("%s/%s", dir, e->d_name));
     closedir(d);
     if (ret->n == 0)
         return err_set(err, ERR_NOT_FOUND, "%s contains no file named NAME%s", dir, ending);

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "planner/worker/words.h"
+#include "proto/base/texts.h"
 #include "tls/pki/file.h"
 #include "tls/signed/roster.h"
 
@@ -41,9 +42,8 @@ static int check_approver(const char *place, const char *who, const char *path, 
         return rc;
     _cleanup_(freep) const char **names = names_of(roster);
     const char *near = nearest_word(who, names);
-    for (size_t i = 0; names[i] != NULL; i++)
-        if (strcmp(names[i], who) == 0)
-            return 0;
+    if (texts_contain(names, who))
+        return 0;
     if (roster_by_name(roster, who) != NULL)
         return err_set(err, ERR_POLICY, "%s: %s is in the roster, but may not approve", place, who);
     if (near != NULL)

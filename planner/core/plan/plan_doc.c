@@ -7,6 +7,7 @@
 #include "planner/core/constraints/fit_sites.h"
 #include "planner/core/plan/rule_changes.h"
 #include "proto/base/sorted.h"
+#include "proto/base/tidy.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
@@ -25,19 +26,13 @@ const char *plan_action_type_name(enum plan_action_type t)
  * out. */
 static json_t *words(const char *s)
 {
-    json_t *v = json_string(s);
     _cleanup_(buf_done) struct buf b = {0};
-    for (; v == NULL && *s != '\0';) {
-        size_t n = 1;
-        json_t *one;
-        while ((one = json_stringn(s, n)) == NULL && n < 4 && s[n] != '\0')
-            n++;
-        if (one != NULL)
-            buf_add(&b, s, n);
-        s += one != NULL ? n : 1;
-        json_decref(one);
+    while (*s != '\0') {
+        size_t n = utf8_length((const unsigned char *)s, SIZE_MAX);
+        buf_add(&b, s, n);
+        s += MAX(n, 1);
     }
-    return v != NULL ? v : json_string(b.data != NULL ? b.data : "");
+    return json_string(or_empty(b.data));
 }
 
 static json_t *text_or_null(const char *s)
