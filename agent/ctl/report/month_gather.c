@@ -63,6 +63,12 @@ static void take_plan(struct gathering *g, const json_t *plan, json_t *report)
         json_array_append(g->reports, report);
 }
 
+/* Nothing else becomes part of a path. */
+static bool has_id(const json_t *plan)
+{
+    return consists_of(text_of(plan, "id"), DIGITS "abcdef", SIZE_MAX);
+}
+
 static int take_remembered(const struct cli *cli, struct gathering *g, const json_t *plans,
                            struct err *err)
 {
@@ -71,7 +77,7 @@ static int take_remembered(const struct cli *cli, struct gathering *g, const jso
         /* One of another month may have begun or ended a host's sleep. */
         bool wanted =
             month_has(g->month, time_at(plan, "made_at")) || number_at(plan, "succeeded") > 0;
-        if (!consists_of(text_of(plan, "id"), DIGITS "abcdef", SIZE_MAX))
+        if (!has_id(plan))
             continue;
         if (wanted && ask_report(cli, plan, &report, err) < 0)
             return -(int)err->code;
@@ -110,7 +116,7 @@ static void take_kept_plan(struct gathering *g, const char *path)
 {
     json_error_t error;
     _cleanup_json_ json_t *report = json_load_file(path, 0, &error);
-    if (report == NULL || !consists_of(text_of(report, "id"), DIGITS "abcdef", SIZE_MAX))
+    if (report == NULL || !has_id(report))
         left_out(path, report == NULL ? error.text : "the file is not a plan report");
     else if (json_object_get(g->taken, text_at(report, "id")) == NULL)
         take_plan(g, report, report);
@@ -255,9 +261,8 @@ int month_keep(const struct cli *cli, const char *folder, msec now, struct err *
     if (keep_reading(cli, folder, now, err) < 0 || ask_plans(cli, &list, err) < 0)
         return -(int)err->code;
     JSON_EACH (plan, json_object_get(list, "plans"))
-        if (consists_of(text_of(plan, "id"), DIGITS "abcdef", SIZE_MAX) &&
-            time_at(plan, "made_at") >= 0 && plan_has_ended(text_or(plan, "state", "")) &&
-            keep_plan(cli, folder, plan, err) < 0)
+        if (has_id(plan) && time_at(plan, "made_at") >= 0 &&
+            plan_has_ended(text_or(plan, "state", "")) && keep_plan(cli, folder, plan, err) < 0)
             return -(int)err->code;
     return 0;
 }
