@@ -117,7 +117,7 @@ static struct group *find_group(const struct tree *t, const char *name)
 
 static long priority_of(const json_t *group)
 {
-    const char *text = text_at(group, "vars.ansible_group_priority");
+    const char *text = text_at(json_object_get(group, "vars"), "ansible_group_priority");
     return text != NULL ? strtol(text, NULL, 10) : 1;
 }
 
