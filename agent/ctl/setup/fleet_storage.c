@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/context.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/storage_needs.h"
 #include "agent/ctl/setup/fleet_priv.h"
@@ -71,7 +72,11 @@ static int sign_values(const struct fleet *f, json_t *values, char **ret, struct
     if (admin == NULL)
         return err_set(err, ERR_NOT_FOUND, "%s contains no admin's key", o->directory);
     _cleanup_(freep) char *key = xasprintf("%s/people/%s.key", o->directory, admin);
-    const struct sign_args args = {.key = key, .passphrase_file = o->passphrase_file};
+    _cleanup_(context_freep) struct context *own = context_find(f->authority.cluster.uuid, admin);
+    struct sign_args args = {.key = key, .passphrase_file = o->passphrase_file};
+    if (args.passphrase_file == NULL)
+        args.passphrase_file =
+            cli_passphrase_file(&(struct cli){.context = own}, own != NULL ? own->key : NULL);
     if (sign_open_for(&f->authority.cluster, &args, &signer, err) < 0)
         return -(int)err->code;
     return sign_seal(signer, json_pack("{s:s, s:O}", "type", "config-set", "values", values), ret,
