@@ -529,8 +529,9 @@ static void put_orders(const struct api_context *c, json_t *o, json_t *health)
     if (f != NULL && !f->shutdown) {
         time_format((msec)f->until_ms, until);
         const char *effect = "";
-        if (ha_consent(state_ha(c->state)) != NULL && !f->keeps_ha)
-            effect = ", which also suspends high availability";
+        if (ha_consent(state_ha(c->state)) != NULL)
+            effect = f->keeps_ha ? ", which does not stop restarts"
+                                 : ", which also suspends high availability";
         add_health(health, CHECK_FROZEN, f->id, "frozen by %s until %s%s%s%s", f->vote->person,
                    until, effect, f->vote->reason[0] != '\0' ? ": " : "", f->vote->reason);
     }

@@ -1,9 +1,11 @@
 /* skein why: the decisive reason for the state of a VM, host, plan, policy or rule. */
+#include "agent/core/plan/body.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/inspect/why.h"
+#include "agent/ctl/plan/plan_view.h"
 
 #define REASONS_MAX 9   /* the command is the tenth line */
 #define DETAILS_MAX 3   /* lines from one list, such as a plan's refusals */
@@ -149,6 +151,11 @@ static int why_plan(struct why *w, const char *word, struct err *err)
             text_of(plan, "body.reason"));
     if (json_at(plan, "gate") != NULL && json_array_size(json_at(w->status, "freezes")) > 0)
         why_brakes(w);
+    const json_t *breaker = json_find(json_at(w->status, "health"), "code", "SKEIN_BREAKER_OPEN");
+    const char *class = text_of(plan, "body.class");
+    bool is_exempt = plan_class_is_asked_for(class) || plan_class_is_recovery(class);
+    if (breaker != NULL && !is_exempt && !plan_has_ended(text_of(plan, "state")))
+        why_say(w, "No migration starts, because %s.", text_of(breaker, "message"));
     if (text_at(plan, "gate.message") != NULL)
         why_say(w, "It waits: %s", text_at(plan, "gate.message"));
     if (json_array_size(json_at(plan, "differs")) > 0)
