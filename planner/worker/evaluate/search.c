@@ -402,6 +402,22 @@ static int accepts_states(struct evaluation *e, struct err *err)
     return refused < 0 ? refused : refused == 0;
 }
 
+/* A waiting plan lists only its moves, so the search explains why the other VMs stay. */
+static void take_refusals(const struct model *m, struct planner_result *kept,
+                          struct planner_result *found)
+{
+    _cleanup_(freep) bool *moves = xcalloc((size_t)m->n_vms, sizeof *moves);
+    for (int i = 0; i < kept->n_actions; i++)
+        if (is_move(&kept->actions[i]))
+            moves[kept->actions[i].vm] = true;
+    free(kept->refusals);
+    kept->refusals = TAKE_PTR(found->refusals);
+    kept->n_refusals = 0;
+    for (int i = 0; i < found->n_refusals; i++)
+        if (kept->refusals[i].vm == MODEL_NONE || !moves[kept->refusals[i].vm])
+            kept->refusals[kept->n_refusals++] = kept->refusals[i];
+}
+
 /* Instead of what the search found, what waits already, where it is as good and still allowed.
  * Returns 1 if the waiting plan is kept. */
 static int keep_waiting(struct evaluation *e, struct err *err)
@@ -425,6 +441,8 @@ static int keep_waiting(struct evaluation *e, struct err *err)
         e->result = old;
         old = found;
         rc = accepts_states(e, err);
+        if (rc > 0)
+            take_refusals(e->model, e->result, found);
         if (rc == 0) { /* not as it stands now: back to what was found */
             old = e->result;
             e->result = found;

@@ -173,6 +173,26 @@ static void a_drain_does_what_its_preview_shows(void **state _unused_)
     assert_true(moves > SNAPSHOTS && blocked > SNAPSHOTS);
 }
 
+static void a_waiting_plan_hides_no_obstacle(void **state _unused_)
+{
+    size_t blocked = 0;
+    for (uint64_t seed = 1; seed <= 100; seed++) {
+        _cleanup_(trial_done) struct trial t;
+        trial_begin(&t, seed);
+        _cleanup_json_ json_t *request = json_pack("{s:s, s:[s]}", "kind", "drain", "hosts", "h0");
+        _cleanup_json_ json_t *first = answer(&t, json_incref(request));
+        if (json_array_size(outcome(first, "moves")) == 0)
+            continue;
+        json_object_set_new(t.snapshot, "decision_state",
+                            json_pack("{s:[{s:O, s:O}]}", "waiting", "policy",
+                                      outcome(first, "policy"), "moves", outcome(first, "moves")));
+        _cleanup_json_ json_t *second = answer(&t, json_incref(request));
+        assert_true(json_equal(outcome(first, "blocked"), outcome(second, "blocked")));
+        blocked += json_array_size(outcome(second, "blocked"));
+    }
+    assert_true(blocked > 10);
+}
+
 /* A rolling update asks for its first wave only after its hosts have woken. */
 static void wake_hosts(struct trial *t, const json_t *names)
 {
@@ -342,6 +362,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_drain_does_what_its_preview_shows),
+        cmocka_unit_test(a_waiting_plan_hides_no_obstacle),
         cmocka_unit_test(a_rolling_update_begins_as_forecast),
         cmocka_unit_test(a_site_drain_begins_as_forecast),
         cmocka_unit_test(a_site_forecast_advises_to_map_a_missing_pool),
