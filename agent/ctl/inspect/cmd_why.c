@@ -1,5 +1,5 @@
 /* skein why: the decisive reason for the state of a VM, host, plan, policy or rule. */
-#include "agent/core/plan/body.h"
+#include "agent/core/plan/plan.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/shipped.h"

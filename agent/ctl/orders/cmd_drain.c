@@ -134,8 +134,13 @@ static int follow(const struct cli *cli, const struct drain_args *a,
         _cleanup_json_ json_t *staying = shut_off_of_records(records);
         shut_off_print(to, staying);
     }
-    if (rc == 0 && a->wait.given)
+    if (rc == 0 && a->wait.given) {
+        JSON_EACH (record, records)
+            JSON_EACH (vm, json_at(record, "vms"))
+                fprintf(to, "%s was skipped, and stays on %s\n", text_of(vm, "vm"),
+                        text_of(record, "host"));
         fprintf(to, "drained\n");
+    }
     if (cli->format == CLI_JSON && records != NULL)
         cli_print_json(records);
     return rc;

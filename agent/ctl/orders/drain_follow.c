@@ -120,10 +120,15 @@ static void show_plan(struct watch *w, const char *id)
     plan_follower_show(w->follower, doc);
 }
 
+static bool needs_approval(const struct seen *s)
+{
+    return s->plan != NULL &&
+           (strcmp(s->state, "PENDING_APPROVAL") == 0 || strcmp(s->state, "RECOMMENDED") == 0);
+}
+
 static void say_seen(struct watch *w, const struct seen *s)
 {
-    bool waits = s->plan != NULL && (strcmp(s->state, "PENDING_APPROVAL") == 0 ||
-                                     strcmp(s->state, "RECOMMENDED") == 0);
+    bool waits = needs_approval(s);
     if (s->plan != NULL && !json_lists(w->plans, s->plan))
         json_array_append_new(w->plans, json_string(s->plan));
     bool other = w->plan[0] != '\0' && (s->plan == NULL || strcmp(s->plan, w->plan) != 0);
@@ -245,9 +250,10 @@ static int follow(struct watch *w, enum drain_until until, msec limit, json_t **
                 return MIN(rc, 0);
         }
         if (limit > 0 && clock_mono() - begun >= limit) {
-            err_set(err, ERR_TIMEOUT, "%zu VMs are left after %lld s; the drain continues", s.vms,
-                    (long long)limit / 1000);
-            return name_backup(&s, err);
+            bool waits = needs_approval(&s);
+            err_set(err, ERR_TIMEOUT, "%zu VMs are left after %lld s; the drain continues%s", s.vms,
+                    (long long)limit / 1000, waits ? " when its plan has been approved" : "");
+            return waits ? -ERR_TIMEOUT : name_backup(&s, err);
         }
         follow_pause();
     }
@@ -296,20 +302,19 @@ static void add_moves(struct table *t, const json_t *report, size_t *moved, size
 
 void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to)
 {
-    size_t i, moved = 0, all = 0;
-    const json_t *plan;
+    size_t n = 0, moved = 0, all = 0;
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
-    json_array_foreach(plans, i, plan)
-    {
+    JSON_EACH (plan, plans) {
         struct err err;
         _cleanup_json_ json_t *report = NULL;
         _cleanup_(freep) char *path = xasprintf("/v1/plans/%s/report", json_string_value(plan));
-        if (cli_call(cli, path, NULL, &report, &err) < 0)
+        if (cli_call(cli, path, NULL, &report, &err) < 0 || has_text(report, "state", "SUPERSEDED"))
             continue;
+        n++;
         text_tidy_json(&report);
         add_moves(t, report, &moved, &all);
     }
     table_print(t, to);
     if (all > 0)
-        fprintf(to, "\n%zu of %zu moved by %zu plan%s\n", moved, all, i, i == 1 ? "" : "s");
+        fprintf(to, "\n%zu of %zu moved by %zu plan%s\n", moved, all, n, n == 1 ? "" : "s");
 }

@@ -62,12 +62,12 @@ static bool leaves_drained_site(const json_t *doc, const json_t *order)
     return false;
 }
 
-static void warn_of_site_drain(const struct cli *cli, const json_t *doc)
+static bool warn_of_site_drain(const struct cli *cli, const json_t *doc)
 {
     _cleanup_json_ json_t *answer = NULL;
     struct err ignored;
     if (cli_get(cli, "/v1/orders", &answer, &ignored) < 0)
-        return;
+        return false;
     text_tidy_json(&answer);
     const json_t *orders = json_object_get(answer, "orders");
     for (size_t i = json_array_size(orders); i-- > 0;) {
@@ -80,8 +80,9 @@ static void warn_of_site_drain(const struct cli *cli, const json_t *doc)
                 "warning: this rollback pauses the drain of site %s; to resume the drain later, "
                 "run: %s\n",
                 site, resume);
-        return;
+        return true;
     }
+    return false;
 }
 
 /* Is a VM or a leftover file on the destination of its VM's move? */
@@ -91,6 +92,21 @@ static bool is_at_destination(const json_t *item, const json_t *moves)
         if (json_equal(json_object_get(item, "uuid"), json_object_get(move, "uuid")))
             return json_equal(json_object_get(item, "host"), json_object_get(move, "to"));
     return false;
+}
+
+static void warn_of_closed_hosts(const struct cli *cli, const json_t *moves)
+{
+    _cleanup_json_ json_t *answer = NULL;
+    struct err ignored;
+    if (cli_get(cli, "/v1/maintenance", &answer, &ignored) < 0)
+        return;
+    text_tidy_json(&answer);
+    JSON_EACH (record, json_at(answer, "hosts")) {
+        const char *host = text_of(record, "host"), *state = text_of(record, "state");
+        if (json_find(moves, "to", host) != NULL && strcmp(state, "up") != 0)
+            fprintf(stderr, "warning: %s accepts no VMs (%s); before the rollback, run: %s\n", host,
+                    state, SHELL("skein restore --no-return %s", host));
+    }
 }
 
 /* A dry run has no plan for the leader to check, so it looks for the usual obstacles itself. */
@@ -147,7 +163,8 @@ static int request(const struct cli *cli, const struct rollback_args *args, stru
     if ((rc = read_plan(cli, &doc, digest, err)) < 0 ||
         (rc = moves_back(doc, cli->format == CLI_JSON ? stderr : stdout, &moves, err)) < 0)
         return rc;
-    warn_of_site_drain(cli, doc);
+    if (!warn_of_site_drain(cli, doc))
+        warn_of_closed_hosts(cli, moves);
     if (args->dry_run)
         return check_obstacles(cli, moves, err);
     if ((rc = sign_open(cli, &args->sign, signer, err)) < 0)

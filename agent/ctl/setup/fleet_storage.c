@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/context.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/common/storage_needs.h"

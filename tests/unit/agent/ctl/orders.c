@@ -162,6 +162,7 @@ static void test_drain_ends(void **unused _unused_)
     can_drain(RECORD("skip", BIG, BIG, "")); /* the rest may stay */
     assert_int_equal(skein("drain --key @olga.key --wait hv1"), 0);
     assert_says("1 VM left, 1 cannot move\n");
+    assert_says("big1 was skipped, and stays on hv1\ndrained\n");
     forget_answers();
     can_drain(RECORD("wait\",\"fallbacks\":[{\"uuid\":\"" UUID_BIG
                      "\",\"fallback\":\"skip\"}],\"x\":\"",
@@ -171,6 +172,7 @@ static void test_drain_ends(void **unused _unused_)
     can_drain(RECORD("wait", BIG, "", "{\"id\":\"123456789abc\",\"state\":\"PENDING_APPROVAL\"}"));
     assert_int_equal(skein("drain --key @olga.key --wait=1 hv1"), 1);
     assert_non_null(strstr(complained, "error: TIMEOUT: 1 VMs are left after 1 s"));
+    assert_non_null(strstr(complained, "when its plan has been approved"));
     forget_answers();
     can_drain("{\"hosts\":[]}");
     assert_int_equal(skein("drain --key @olga.key --wait hv1"), 1);
@@ -272,6 +274,12 @@ static void test_rollback(void **unused _unused_)
            "error: CONFLICT: the plan's VMs are already back on their original hosts\n");
     answer_with("GET", "/v1/vms", 200, "{\"vms\":[{\"uuid\":\"" UUID_WEB "\",\"host\":\"hv7\"}]}");
     expect(dry, 0, "  web1  back to hv3\n", "");
+    answer_with("GET", "/v1/maintenance", 200,
+                "{\"hosts\":[{\"host\":\"hv3\",\"state\":\"draining\"}]}");
+    expect(dry, 0, "  web1  back to hv3\n",
+           "warning: hv3 accepts no VMs (draining); before the rollback, run: skein restore "
+           "--no-return hv3\n");
+    answer_with("GET", "/v1/maintenance", 200, "{\"hosts\":[]}");
     assert_null(posted);
     expect(line, 0, "  web1  back to hv3\naaaabbbbcccc\n", "");
     _cleanup_json_ json_t *command = posted_command("olga");
