@@ -48,12 +48,12 @@ check "the SPDX document describes the packages and their build" describes_packa
 
 # shellcheck disable=SC2086 # words
 check "machines start" machines up desk $HOSTS
-# The machines reach no Debian mirror, so they receive the dependencies in advance.
+# The machines reach no Debian mirror, so they receive the dependencies and a web server in advance.
 dependencies() {
     local depends
     depends=$(for package in "$SITE"/pool/*/skein{,-agent}_*.deb; do dpkg-deb -f "$package" Depends Recommends; done |
         sed 's/^[A-Za-z]*: //; s/^skein ([^)]*), //' | paste -sd,)
-    machines net "$1" apt-get satisfy -qq -y "$depends"
+    machines net "$1" apt-get satisfy -qq -y "$depends" busybox
     on "$1" sh -c 'rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*'
 }
 check "they have Skein's dependencies" together "desk $HOSTS" dependencies
@@ -61,7 +61,7 @@ tar -C "$WORK" --transform 's/^site/skein/' -cf - site | on desk tar -C /srv -xf
 gpg --armor --export other@example.org | on desk sh -c 'cat >/root/other.asc'
 gpg --armor --export-secret-keys other@example.org | on desk sh -c 'cat >/root/secret.asc'
 desk 'cp /srv/skein/skein.asc .'
-on desk systemd-run --quiet --unit repository python3 -m http.server --bind 192.0.2.101 --directory /srv 8080
+on desk systemd-run --quiet --unit repository busybox httpd -f -p 192.0.2.101:8080 -h /srv
 check "the workstation installs Skein with apt" wait_until 10 step "apt install -y skein"
 check "the program has the package's version" desk '[ "$(skein version)" = "skein $(dpkg-query -Wf "\${Version}" skein)" ]'
 
@@ -73,5 +73,5 @@ desk 'sed -i "s/$/\r/" skein.asc' # as saved on Windows
 check "a guest runs on hv1" machines guest hv1 web1
 terminal() { desk "${1//https:\/\/apt.example.org/http://192.0.2.101:8080} --yes"; }
 check "skein setup installs the hosts from the repository" prints "hosts    2 up" step "skein setup --cluster dc1 --repository"
-check "the cluster migrates the guest" wait_until 20 desk "skein vm migrate --yes --wait=90 web1 hv2"
+check "the cluster migrates the guest" wait_until 20 desk "skein migrate --yes --wait=90 web1 hv2"
 check "the guest runs on hv2" runs hv2 web1
