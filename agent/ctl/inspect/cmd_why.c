@@ -1,5 +1,4 @@
 /* skein why: the decisive reason for the state of a VM, host, plan, policy or rule. */
-#include "agent/core/plan/plan.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/shipped.h"
@@ -152,10 +151,9 @@ static int why_plan(struct why *w, const char *word, struct err *err)
     if (json_at(plan, "gate") != NULL && json_array_size(json_at(w->status, "freezes")) > 0)
         why_brakes(w);
     const json_t *breaker = json_find(json_at(w->status, "health"), "code", "SKEIN_BREAKER_OPEN");
-    const char *class = text_of(plan, "body.class");
-    bool is_exempt = plan_class_is_asked_for(class) || plan_class_is_recovery(class);
-    if (breaker != NULL && !is_exempt && !plan_has_ended(text_of(plan, "state")))
-        why_say(w, "No migration starts, because %s.", text_of(breaker, "message"));
+    if (breaker != NULL && policy[0] != '\0' && !plan_has_ended(text_of(plan, "state")))
+        why_say(w, "Policies and drains start no migration, because %s.",
+                text_of(breaker, "message"));
     if (text_at(plan, "gate.message") != NULL)
         why_say(w, "It waits: %s", text_at(plan, "gate.message"));
     if (json_array_size(json_at(plan, "differs")) > 0)
