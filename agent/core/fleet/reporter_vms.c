@@ -173,6 +173,9 @@ void reporter_vms_observe(struct reporter *r, const struct step *s)
         struct local_vm *vm = &r->vms[i];
         if (vm->observed != r->observed)
             take_disappearance(vm);
+        /* The voters may doubt the VM before a new agent has seen its record (is_in_doubt). */
+        if (!r->compared)
+            vm->recorded_as_running = true;
         if (vm->detail != NULL || reporter_record(r, vm->uuid) != NULL)
             r->vms[kept++] = *vm;
     }
