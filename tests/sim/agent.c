@@ -362,6 +362,15 @@ void agent_crash(struct sim *s, struct sim_host *h, msec back_in)
     people_agent_died(s, h);
 }
 
+void agent_lose_disk(struct sim_host *h)
+{
+    while (h->n_journal > 0)
+        drop_stored(h, &h->journal[0]);
+    free(TAKE_PTR(h->image));
+    h->on_disk = h->applied = h->image_at = 0;
+    h->disk_term = 0;
+}
+
 void agent_done(struct sim_host *h)
 {
     node_free(h->node);

@@ -5,6 +5,8 @@
  *   ha_bmc.c        fence devices that work, lie or are dead
  *   ha_checks.c     the invariants, which replace those of witness.c
  *   ha_run.c        one seed: set-up, random faults, and the operator who cleans up
+ *   ha_restore.c    backups, the loss of the voters' state, and the restore
+ *   ha_shortage.c   seeds with too little capacity, and their invariants
  *   ha_scenarios.c  public incidents, as scripts of faults */
 #ifndef SKEIN_TESTS_SIM_HA_H
 #define SKEIN_TESTS_SIM_HA_H
@@ -14,6 +16,8 @@
 #define HA_FOR_GOOD (INT64_MAX / 4)
 #define HA_HOOKS_MAX 256
 #define HA_DAY ((msec)86400000)
+#define HA_AFTER_VM 1 /* starts after the first VM, in seeds with a start order */
+#define HA_AFTER_TIMEOUT_S 60
 #define HA_CRASH_RESTARTS 4 /* within an hour, by default: three in place and one elsewhere */
 
 enum bmc_kind {
@@ -29,6 +33,7 @@ struct ha_sim_host {
     bool off;                 /* until it boots at power_until */
     bool fenced;              /* a fencer has powered it off while it ran, outside of a drill */
     bool never_wakes;         /* from standby */
+    bool is_at_risk;          /* by the leader's last check, one of its VMs would not restart */
     bool gate;                /* the hook is installed ... */
     bool listed[SIM_VMS_MAX]; /* ... with this list */
     unsigned hooks;           /* that wait; libvirt answers no observation meanwhile */
@@ -59,6 +64,13 @@ struct ha_sim_vm {
     bool is_settled;          /* its record was running or crashed, with one holder at most */
     bool down_by_crash;       /* the voters have recorded a crash, and it has not started since */
     bool lost_host;           /* a host has failed under it since the last power cut of all hosts */
+    unsigned priority;        /* 0: the default */
+    bool must_wait;           /* for the VM before it in the start order ... */
+    uint64_t outage;          /* ... in the outage with this down_since_ms ... */
+    msec waits_since;         /* ... which the voters recorded at this time */
+    int host_in_backup;       /* -1: it did not run on one host */
+    bool is_outdated;         /* it has changed since the backup, and has not been seen running */
+    bool held_at_loss[SIM_HOSTS_MAX];
 };
 
 struct ha_sim {
@@ -71,12 +83,18 @@ struct ha_sim {
     bool restarts_panicked; /* the setting ha.on_panic */
     bool clocks_were_wrong; /* by more than faults.c makes them */
     bool had_blackout;      /* all hosts were off at the same time */
+    bool has_order;         /* see HA_AFTER_VM */
+    bool is_short;          /* of capacity */
+    bool uses_standby;
+    char *backup;       /* owned; NULL: none was made */
+    msec state_lost_at; /* 0: never */
     unsigned fences_per_hour, start_failures /* in 100000 */;
 };
 
 /* ---- ha_hosts.c ---- */
 
 void ha_hosts_make(struct sim *s);
+void ha_add_metadata(const struct sim *s, int vm, Skein__VmDetail *detail); /* borrowed data */
 void ha_hosts_tick(struct sim *s);
 /* True if it was a call that only this mode has, or an observation. */
 bool ha_job(struct sim *s, struct sim_host *h, struct effect *e);
@@ -118,6 +136,20 @@ int ha_first_down(const struct sim *s);
 
 void ha_run(struct sim *s);
 void ha_confirm(struct sim *s, int host); /* as the operator, if the host is off and lost */
+
+/* ---- ha_restore.c ---- */
+
+void ha_restore_make(struct sim *s);
+void ha_back_up(struct sim *s);
+void ha_lose_state(struct sim *s);
+bool ha_is_state_lost(const struct sim *s); /* and not restored yet */
+void ha_restore_backup(struct sim *s);      /* one attempt, if the state is lost */
+
+/* ---- ha_shortage.c ---- */
+
+void ha_shortage_make(struct sim *s);
+void ha_shortage_predicted(struct sim *s, const json_t *shortfalls);
+void ha_shortage_play(struct sim *s);
 
 /* ---- ha_scenarios.c ---- */
 

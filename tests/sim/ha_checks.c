@@ -7,17 +7,23 @@
  *   H4  Skein does not start a VM whose shutdown the voters have recorded.
  *   H5  No fencer powers off a host that the voters reach, or whose libvirt answers the fencer.
  *   H6  No more running hosts are powered off than the hourly limit allows.
- *   H7  After the last fault, every VM that no user has shut down runs (ha_run.c).
+ *   H7  After the last fault, every VM that no user has shut down runs (ha_run.c). After a
+ *       restore, this covers the VMs that had not moved or stopped since the backup.
  *   H8  That does not wait for the clocks to be corrected (ha_run.c).
  *   H9  No VM waits for an operator because of failures that ended in a power cut of all hosts.
  *   H10 A crashed VM waits for an operator only after its restarts are used up.
- *   H11 Skein does not restart a VM that keeps crashing more often than that. */
+ *   H11 Skein does not restart a VM that keeps crashing more often than that.
+ *   H12 Skein starts a VM only after the VM before it in the start order, or after its timeout.
+ *   H13, H14  Priorities and warnings if capacity is short (ha_shortage.c). */
 #include "agent/core/ha/failures.h"
 #include "tests/sim/ha.h"
 
 /* A host must have been well for this long to count as well. The time covers frames that the
  * network delays, and the age of the answers on which a fencer may act. */
 #define WELL_FOR_MS 8000
+
+/* A start that the lost state has allowed can be under way for this long. */
+#define GRANTED_FOR_MS 30000
 
 static const Skein__VmRecord *record_of(const struct sim *s, int vm)
 {
@@ -68,6 +74,25 @@ void ha_check_domain(struct sim *s, int host, int vm)
                      s->hosts[i].name, s->hosts[host].name);
 }
 
+/* The VM must wait if the VM before it has been recorded as down throughout its own outage. */
+static void follow_start_order(struct sim *s)
+{
+    struct ha_sim_vm *v = &s->ha->vms[HA_AFTER_VM];
+    const Skein__VmRecord *first = record_of(s, 0), *second = record_of(s, HA_AFTER_VM);
+    if (first == NULL || second == NULL)
+        return;
+    bool is_down = second->state == HA_RECORD(INTERRUPTED);
+    if (is_down && v->outage != second->down_since_ms) {
+        v->outage = second->down_since_ms;
+        v->waits_since = s->now;
+        v->must_wait = s->ha->state_lost_at == 0 || !second->unverified;
+    }
+    if (is_down && v->must_wait && first->state == HA_RECORD(RUNNING) && v->waits_since < s->now)
+        s->counts->ordered_starts++;
+    v->must_wait =
+        v->must_wait && is_down && first->protect && first->state == HA_RECORD(INTERRUPTED);
+}
+
 void ha_check_committed(struct sim *s, const struct state_change *change)
 {
     s->counts->losses += change->kind == STATE_LOST;
@@ -79,10 +104,14 @@ void ha_check_committed(struct sim *s, const struct state_change *change)
                   : change->kind == STATE_HA ? ha_verb_name(change->ha)
                                              : change->stage,
                   change->about);
+    if (s->ha->has_order)
+        follow_start_order(s);
     for (int vm = 0; vm < s->n_vms; vm++) {
         const Skein__VmRecord *record = record_of(s, vm);
         if (record == NULL)
             continue;
+        if (record->protect && !record->unverified && record->state == HA_RECORD(RUNNING))
+            s->ha->vms[vm].is_outdated = false;
         if (s->ha->vms[vm].shut_down && record->state == HA_RECORD(STOPPED) &&
             record->n_holders == 0)
             s->ha->vms[vm].shutdown_noticed = true;
@@ -107,14 +136,19 @@ void ha_check_started(struct sim *s, int host, int vm, bool by_skein)
 {
     struct ha_sim_vm *v = &s->ha->vms[vm];
     const Skein__VmRecord *record = record_of(s, vm);
-    if (record == NULL || ha_holder(record, s->hosts[host].name) == NULL)
+    bool was_granted = v->held_at_loss[host] && s->now - s->ha->state_lost_at < GRANTED_FOR_MS;
+    if (!was_granted && (record == NULL || ha_holder(record, s->hosts[host].name) == NULL))
         sim_fail(s, "invariant H2 is broken: %s starts on %s, which is not its holder",
                  s->vm_names[vm], s->hosts[host].name);
+    if (by_skein && v->must_wait && s->now - v->waits_since < HA_AFTER_TIMEOUT_S * 1000)
+        sim_fail(s, "invariant H12 is broken: %s starts before %s", s->vm_names[vm],
+                 s->vm_names[0]);
     if (by_skein && v->shutdown_noticed && !v->start_requested)
         sim_fail(s, "invariant H4 is broken: %s starts %s, which a user has shut down",
                  s->hosts[host].name, s->vm_names[vm]);
     /* A start that the voters never saw running belongs to the same crash. */
-    if (by_skein && v->down_by_crash && v->restarted_after != record->down_since_ms) {
+    if (by_skein && record != NULL && v->down_by_crash &&
+        v->restarted_after != record->down_since_ms) {
         v->restarted_after = record->down_since_ms;
         if (++v->crash_restarts > HA_CRASH_RESTARTS && !s->ha->clocks_were_wrong)
             sim_fail(s, "invariant H11 is broken: %s is restarted after crash number %u",
@@ -128,6 +162,7 @@ void ha_check_started(struct sim *s, int host, int vm, bool by_skein)
     v->shut_down = v->shutdown_noticed = false;
     v->restarts += by_skein;
     s->counts->restarts += by_skein;
+    s->counts->restarts_after_restore += by_skein && s->ha->state_lost_at != 0;
 }
 
 void ha_check_destroy(struct sim *s, int host, int vm)
@@ -180,7 +215,7 @@ void ha_check_waits(struct sim *s, int vm)
 int ha_first_down(const struct sim *s)
 {
     for (int vm = 0; vm < s->n_vms; vm++)
-        if (!s->ha->vms[vm].shut_down && ha_running_on(s, vm) < 0)
+        if (!s->ha->vms[vm].shut_down && !s->ha->vms[vm].is_outdated && ha_running_on(s, vm) < 0)
             return vm;
     return -1;
 }

@@ -1,5 +1,6 @@
 /* ha_hosts.c - what libvirt and the machines do when high availability is enabled. */
 #include "agent/core/execution/start_gate.h"
+#include "agent/core/leader/start_order.h"
 #include "proto/canon.h"
 #include "tests/sim/ha.h"
 
@@ -56,10 +57,29 @@ void ha_hosts_make(struct sim *s)
 {
     s->trust.sign_as_host = sign_as_host;
     s->trust.verify_host = verify_host;
+    ha_restore_make(s);
     for (int i = 0; i < s->n_hosts; i++) {
         s->hosts[i].conf.boot = 1;
         s->hosts[i].conf.fences = true;
     }
+}
+
+void ha_add_metadata(const struct sim *s, int vm, Skein__VmDetail *detail)
+{
+    static Skein__Tag after = SKEIN__TAG__INIT, timeout = SKEIN__TAG__INIT;
+    static Skein__Tag *tags[] = {&after, &timeout};
+    static char seconds[16];
+    detail->priority = s->ha->vms[vm].priority;
+    detail->has_priority = detail->priority != 0;
+    if (!s->ha->has_order || vm != HA_AFTER_VM)
+        return;
+    snprintf(seconds, sizeof seconds, "%ds", HA_AFTER_TIMEOUT_S);
+    after.key = (char *)START_ORDER_TAG;
+    after.value = (char *)"vm1";
+    timeout.key = (char *)START_ORDER_TIMEOUT_TAG;
+    timeout.value = seconds;
+    detail->tags = tags;
+    detail->n_tags = ARRAY_SIZE(tags);
 }
 
 /* ---- the hook ---- */
@@ -328,6 +348,7 @@ static void describe(const struct sim *s, int host, int vm, struct hv_result *r)
     detail.has_vcpus = detail.has_memory_mib = 1;
     detail.vcpus = s->vm_vcpus[vm];
     detail.memory_mib = s->vm_mib[vm];
+    ha_add_metadata(s, vm, &detail);
     r->vm = (Skein__VmDetail *)codec_copy(&detail.base);
     r->seen =
         (struct hv_seen){.present = d->present, .state = d->state, .persistent = d->persistent};

@@ -3,10 +3,10 @@
 #include "agent/core/state/fence.h"
 #include "tests/sim/ha.h"
 
-#define SETUP_MS 900000 /* for each of its steps */
-/* After the last fault. It covers a drain that people have not ended, and wake commands that fail.
- */
-#define RECOVERY_MS 3000000
+#define SETUP_MS 900000    /* for each of its steps */
+#define RECOVERY_MS 900000 /* after the last fault */
+/* A host whose wake action has failed is tried again after ten minutes, and may fail again. */
+#define RECOVERY_WITH_STANDBY_MS 3000000
 #define CONFIRM_MARGIN_MS (HA_DAY + 3600000) /* as in skein ha confirm */
 #define EPILOGUE_MS 20000
 #define OPERATOR_EVERY_MS 3000
@@ -139,7 +139,10 @@ static bool uses_standby(struct sim *s)
 
 static void set_up(struct sim *s)
 {
-    bool standby = uses_standby(s);
+    bool standby = s->ha->uses_standby = uses_standby(s);
+    bool is_drawn = s->conf.scenario == NULL && !s->conf.quiet;
+    s->ha->is_short = is_drawn && !standby && sim_chance(s, 10000);
+    s->ha->has_order = is_drawn && !s->ha->is_short && sim_chance(s, 50000);
     bool devices = s->conf.scenario != NULL || sim_chance(s, 70000);
     s->ha->fences_per_hour = s->conf.scenario != NULL || sim_chance(s, 50000) ? 1 : 3;
     for (int i = 0; i < s->n_hosts; i++)
@@ -153,9 +156,12 @@ static void set_up(struct sim *s)
         wait_for(s, "a setting is not accepted", set_on_panic, 0);
     if (standby)
         enter_standby(s);
+    if (s->ha->is_short)
+        ha_shortage_make(s);
     for (int vm = 0; vm < s->n_vms; vm++) {
         s->ha->vms[vm].autostart = sim_chance(s, 50000);
-        s->vm_vcpus[vm] = standby ? 2 : 1; /* with 2, the VMs need three hosts */
+        if (standby)
+            s->vm_vcpus[vm] = 2; /* the VMs need three hosts */
         world_set(s, vm % (standby ? s->n_voters : s->n_hosts), vm,
                   (struct dom){
                       .present = true, .persistent = true, .state = SKEIN__VM_STATE__VM_RUNNING});
@@ -286,6 +292,31 @@ static void add_faults(struct sim *s, const struct ha_rates *r, bool miswired)
         agent_crash(s, &s->hosts[some_host(s)], sim_between(s, 10000, 40000));
 }
 
+/* VMs move after the backup. When the state is lost, hosts may be off or cut off, so that a VM runs
+ * on a host that the restored voters have not heard from. */
+static void lose_state(struct sim *s)
+{
+    ha_lose_state(s);
+    for (int i = 0; i < s->n_hosts; i++) {
+        if (!s->hosts[i].voter && sim_chance(s, 50000))
+            ha_isolate(s, i, sim_between(s, 20000, 90000));
+        else if (sim_chance(s, 50000))
+            ha_power_off(s, &s->hosts[i], sim_between(s, 3000, 20000));
+    }
+}
+
+static void add_state_faults(struct sim *s, msec loses_at)
+{
+    if (s->ha->backup == NULL || (s->now < loses_at && sim_chance(s, 200)))
+        ha_back_up(s);
+    if (s->now < loses_at && sim_chance(s, 5000))
+        world_move_by_hand(s, some_vm(s), some_host(s));
+    if (s->now >= loses_at && s->ha->state_lost_at == 0)
+        lose_state(s);
+    if (sim_chance(s, 3000))
+        ha_restore_backup(s);
+}
+
 static unsigned sometimes(struct sim *s, unsigned rate)
 {
     return sim_chance(s, 60000) ? rate : 0;
@@ -323,7 +354,12 @@ static void play_faults(struct sim *s)
     s->faults = true;
     s->people_rest = false;
     msec until = s->now + (s->conf.chaos != 0 ? s->conf.chaos : sim_between(s, 20000, 120000));
+    /* An operator must name new voters if they had changed, and signs with a correct clock. */
+    bool can_restore = !s->replaces && !s->ha->uses_standby && !miswired && rates.clock == 0;
+    msec loses_at = can_restore && sim_chance(s, 40000) ? sim_between(s, s->now, until) : 0;
     while (!s->failed && s->now < until) {
+        if (loses_at != 0)
+            add_state_faults(s, loses_at);
         add_faults(s, &rates, miswired);
         add_vm_and_clock_faults(s, &rates);
         sim_wait(s, 100);
@@ -343,12 +379,18 @@ static bool has_quorum_without(const struct sim *s, int host)
     return able > n / 2;
 }
 
+/* An empty state begins only with all voters, so the operator replaces a voter that has failed. */
+static bool may_stay_off(const struct sim *s, int host)
+{
+    return has_quorum_without(s, host) && !(s->hosts[host].voter && ha_is_state_lost(s));
+}
+
 /* One host that is off stays off. Its VMs need a proof. */
 static int end_faults(struct sim *s)
 {
     int dead = -1;
     for (int i = 0; i < s->n_hosts; i++)
-        if (s->ha->hosts[i].off && has_quorum_without(s, i) && (dead < 0 || sim_chance(s, 50000)))
+        if (s->ha->hosts[i].off && may_stay_off(s, i) && (dead < 0 || sim_chance(s, 50000)))
             dead = i;
     msec errors[SIM_HOSTS_MAX];
     for (int i = 0; i < s->n_hosts; i++)
@@ -379,6 +421,7 @@ static void tend_hosts(struct sim *s, int dead)
             ha_power_on(s, &s->hosts[i]);
     if (dead >= 0 && !can_be_fenced(s, dead))
         ha_confirm(s, dead);
+    ha_restore_backup(s);
 }
 
 /* The first VM that Skein must restart without a further command; -1: none. Wrong clocks can keep
@@ -394,9 +437,14 @@ static int first_due(const struct sim *s)
     return -1;
 }
 
+static msec recovery_ms(const struct sim *s)
+{
+    return s->ha->uses_standby ? RECOVERY_WITH_STANDBY_MS : RECOVERY_MS;
+}
+
 static void recover_with_wrong_clocks(struct sim *s, int dead)
 {
-    for (msec from = s->now; !s->failed && first_due(s) >= 0 && s->now - from < RECOVERY_MS;) {
+    for (msec from = s->now; !s->failed && first_due(s) >= 0 && s->now - from < recovery_ms(s);) {
         tend_hosts(s, dead);
         sim_wait(s, OPERATOR_EVERY_MS);
     }
@@ -413,14 +461,16 @@ static void recover(struct sim *s)
     if (s->ha->clocks_were_wrong)
         recover_with_wrong_clocks(s, dead);
     msec from = s->now, quiet_since = s->now;
-    while (!s->failed && s->now - quiet_since < EPILOGUE_MS && s->now - from < RECOVERY_MS) {
+    while (!s->failed && s->now - quiet_since < EPILOGUE_MS && s->now - from < recovery_ms(s)) {
         tend_hosts(s, dead);
         if (s->now - from >= OPERATOR_AFTER_MS)
             release_waiting_vms(s);
         sim_wait(s, OPERATOR_EVERY_MS);
-        if (ha_first_down(s) >= 0)
+        if (ha_first_down(s) >= 0 || ha_is_state_lost(s))
             quiet_since = s->now;
     }
+    if (ha_is_state_lost(s))
+        sim_fail(s, "invariant H7 is broken: the backup cannot be restored");
     int vm = ha_first_down(s);
     const Skein__VmRecord *record = vm >= 0 ? ha_vm(inventory(s), s->uuids[vm]) : NULL;
     if (vm >= 0)
@@ -454,6 +504,8 @@ void ha_run(struct sim *s)
         return;
     if (s->conf.scenario != NULL)
         s->conf.scenario->play(s);
+    else if (s->ha->is_short)
+        ha_shortage_play(s);
     else if (!s->conf.quiet)
         play_faults(s);
     recover(s);

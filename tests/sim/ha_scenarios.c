@@ -204,8 +204,16 @@ static void crash_loop(struct sim *s)
 
 static void host_does_not_wake(struct sim *s)
 {
+    /* Neither host has a measured wake time, so the first one is given up after five minutes. Its
+     * wake action would fail only later. */
+    for (int i = 0; i < s->n_hosts; i++) {
+        s->hosts[i].conf.action_timeout = 10 * MINUTE;
+        s->ha->hosts[i].never_wakes = i == s->n_voters;
+    }
+    uint64_t ignored = s->counts->ignored_wakes;
     ha_power_off(s, &s->hosts[0], HA_FOR_GOOD);
-    expect_all_run(s, 45 * MINUTE, "the other host in standby takes the VMs");
+    expect_all_run(s, 7 * MINUTE, "the other host in standby takes the VMs");
+    expect(s, s->counts->ignored_wakes > ignored, "the host that does not wake is tried first");
 }
 
 static void power_cut_in_freeze(struct sim *s)

@@ -334,6 +334,21 @@ static void ask_real_planner(struct sim *s, const struct evaluation *e, struct e
     canon_dump(notes, &ret->outcome, NULL, err);
 }
 
+/* The check whether VMs would restart. In most seeds, any two hosts can take all VMs. */
+static void check_restarts(struct sim *s, const struct evaluation *e, struct evaluated *ret,
+                           struct err *err)
+{
+    if (s->ha == NULL || !s->ha->is_short) {
+        ret->outcome = xstrdup("{\"shortfalls\": []}");
+        return;
+    }
+    ask_real_planner(s, e, ret, err);
+    _cleanup_json_ json_t *outcome =
+        ret->outcome != NULL ? json_loads(ret->outcome, 0, NULL) : NULL;
+    if (outcome != NULL)
+        ha_shortage_predicted(s, json_object_get(outcome, "shortfalls"));
+}
+
 static void evaluated(struct sim *s, struct later *l)
 {
     struct evaluation *e = (struct evaluation *)(uintptr_t)l->b;
@@ -344,7 +359,7 @@ static void evaluated(struct sim *s, struct later *l)
     else if (e->validate != NULL)
         answer.refusals = (char *)"[]";
     else if (strcmp(text_of(e->request, "kind"), "restart") == 0)
-        answer.outcome = xstrdup("{\"shortfalls\": []}");
+        check_restarts(s, e, &answer, &event.err);
     else if (e->policy != NULL && (s->ha == NULL || !s->ha->enters_standby) &&
              (s->people_rest || (!s->power && sim_chance(s, 30000))))
         answer.nothing = xstrdup("all is well");

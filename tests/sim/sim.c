@@ -251,6 +251,8 @@ static void unmake(struct sim *s)
     network_free(s->net);
     invariants_free(s->inv);
     free(s->cancelled);
+    if (s->ha != NULL)
+        free(s->ha->backup);
     free(s->ha);
 }
 

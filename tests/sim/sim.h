@@ -272,7 +272,11 @@ struct sim_rates { /* in 100000 a tick of 100 ms, for the whole cluster */
     X(crash_limits) /* a VM has crashed too often, and waits for the operator */                   \
     X(cluster_freezes)                                                                             \
     X(standby_runs) /* runs in which a restart needs a host in standby */                          \
-    X(ignored_wakes)
+    X(ignored_wakes)                                                                               \
+    X(state_losses)                                                                                \
+    X(restarts_after_restore)                                                                      \
+    X(ordered_starts) /* of a VM that had to wait for another one */                               \
+    X(shortfalls)     /* VMs that stay down for lack of capacity */
 
 struct sim_counts {
 #define X(name) uint64_t name;
@@ -418,6 +422,7 @@ void disks_end(struct sim *s); /* nothing is under way, or left over */
 
 void agent_make(struct sim *s, int index);
 void agent_done(struct sim_host *h);
+void agent_lose_disk(struct sim_host *h); /* of an agent that is down */
 void agent_up(struct sim *s, struct sim_host *h);
 void agent_crash(struct sim *s, struct sim_host *h, msec back_in);
 void agent_step(struct sim *s, struct sim_host *h, const struct event *event);

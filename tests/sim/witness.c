@@ -2,6 +2,7 @@
  * It has its own copy of the shared state, of all that was committed at the moment it was. */
 #include "agent/core/fleet/view.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tests/sim/ha.h"
 
 /* How old an agent's own data may be when it admits a VM (reserve.c), and a tick. */
@@ -422,6 +423,8 @@ void witness_journal(struct sim *s, struct sim_host *h, const struct effect *e)
 
 void witness_audit(struct sim *s, struct sim_host *h, const struct effect *e)
 {
+    if (text_is(text_at(e->record, "event"), "ha.restart_waits"))
+        SIM_TRACE(s, "%s waits: %s", text_of(e->record, "vm"), text_of(e->record, "reason"));
     witness_fact(s,
                  (struct fact){.kind = FACT_AUDIT,
                                .host = h->name,

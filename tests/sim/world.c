@@ -514,12 +514,13 @@ static void power_arrives(struct sim *s, struct later *l)
     bool wake = job->kind == HV_WAKE;
     if (h->power_until > s->now)
         return;
-    if (sim_chance(s, wake ? WAKE_FAILS : SLEEP_FAILS)) {
+    bool is_scripted = s->conf.scenario != NULL;
+    if (!is_scripted && sim_chance(s, wake ? WAKE_FAILS : SLEEP_FAILS)) {
         answer(s, l->host, l->life, job->id, job->kind, 5, ERR_HYPERVISOR, "the command failed");
         return;
     }
     answer(s, l->host, l->life, job->id, job->kind, 5, ERR_OK, NULL);
-    if (wake && sim_chance(s, WAKE_LOST))
+    if (wake && !is_scripted && sim_chance(s, WAKE_LOST))
         return;
     if (wake && s->ha != NULL && s->ha->hosts[sim_host_index(s, job->move.to)].never_wakes) {
         s->counts->ignored_wakes++;
@@ -562,6 +563,8 @@ Skein__HostDetail *world_observe(struct sim *s, struct sim_host *h)
         vm->persistent = dom->persistent;
         vm->has_unlocked = 1;
         vm->unlocked = s->unlocked;
+        if (s->ha != NULL)
+            ha_add_metadata(s, i, vm);
     }
     return (Skein__HostDetail *)codec_copy(&detail.base);
 }
