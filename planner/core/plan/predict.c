@@ -30,7 +30,7 @@
 #define ZSTD_RATIO 330
 #define ZSTD_HIGHER_LEVEL_PERCENT 92
 #define ZSTD_CORE_MIB_S 200
-#define ZSTD_HIGHER_LEVEL_CORE_MIB_S 120
+#define ZSTD_HIGHER_LEVEL_CORE_MIB_S 60
 #define ZSTD_DECOMPRESSION_SPEEDUP 3
 /* The kernel gives QEMU's threads a share of the CPUs even on a host without idle cores. */
 #define SPARE_MILLICORES_LEAST 500

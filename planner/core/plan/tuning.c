@@ -11,6 +11,8 @@
 /* A setting that costs CPU time must shorten the predicted time to this share. */
 #define WORTHWHILE_PERCENT 97
 #define CLEARLY_FASTER_PERCENT 60 /* the same, for a source that is too hot or too busy */
+/* A host's CPU usage includes only its VMs, so a higher zstd level needs a wide margin. */
+#define HIGHER_LEVEL_IDLE_MILLICORES 4000
 /* xbzrle pays only if pages are sent again, and its one thread must keep up with the link. */
 #define XBZRLE_FROM_PERCENT 150 /* of the VM's memory that is predicted to be sent */
 #define XBZRLE_MAX_MIB_S 300
@@ -98,10 +100,10 @@ static void try_settings(const struct model *m, const struct planner_action *ste
         *best = *tried;
 }
 
-static bool has_idle_core(const struct model_host *h)
+static bool has_idle_cores(const struct model_host *h)
 {
     return h->cores != QUANTITY_UNKNOWN && h->used_cores != QUANTITY_UNKNOWN &&
-           h->cores - h->used_cores >= 1000;
+           h->cores - h->used_cores >= HIGHER_LEVEL_IDLE_MILLICORES;
 }
 
 static void choose_zstd(const struct planner_problem *p, const struct planner_action *step, int n,
@@ -110,7 +112,7 @@ static void choose_zstd(const struct planner_problem *p, const struct planner_ac
     static const uint32_t levels[] = {1, 3}, connections[] = {0, 2, 4, 8};
     bool is_relief = p->mode == PLANNER_RELIEVE;
     /* A higher level saves little data, and doubles the time if the CPU is scarcer than assumed. */
-    bool spares_cpu = is_relief || !has_idle_core(&p->model->hosts[a->from]);
+    bool spares_cpu = is_relief || !has_idle_cores(&p->model->hosts[a->from]);
     struct planner_action best = *a, tried = *a;
     for (size_t i = 0; i < (spares_cpu ? 1 : ARRAY_SIZE(levels)); i++)
         for (size_t k = 0; k < ARRAY_SIZE(connections); k++) {

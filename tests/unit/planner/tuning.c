@@ -245,7 +245,7 @@ static void a_busy_source_uses_the_lowest_level(void **state _unused_)
     update_all(doc, "hosts", "{'migration_mbps':100}");
     assert_int_equal(drain(doc).how.zstd_level, 3);
     json_object_update_new(json_array_get(json_object_get(doc, "hosts"), 0),
-                           parse("{'cpu':{'cores':16,'used_cores':16}}"));
+                           parse("{'cpu':{'cores':16,'used_cores':14}}"));
     assert_int_equal(drain(doc).how.zstd_level, 1);
 }
 
