@@ -357,3 +357,14 @@ void cli_print_json(const json_t *doc)
     _cleanup_(freep) char *escaped = text_escape_lines(text != NULL ? text : "");
     puts(escaped);
 }
+
+void cli_print_result(const struct cli *cli, const json_t *doc, const char *fmt, ...)
+{
+    va_list ap;
+    va_start(ap, fmt);
+    if (cli->format == CLI_JSON)
+        cli_print_json(doc);
+    else
+        vprintf(fmt, ap);
+    va_end(ap);
+}

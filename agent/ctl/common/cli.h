@@ -96,6 +96,10 @@ int cli_call(const struct cli *cli, const char *path, const char *body, json_t *
 /* The same for reading; for people (any format but JSON) made fit for a terminal: see text_tidy. */
 int cli_get(const struct cli *cli, const char *path, json_t **ret, struct err *err);
 
+/* Like cli_call() without a body, for a formatted path. */
+int cli_fetch(const struct cli *cli, json_t **ret, struct err *err, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+
 /* The agent's answer as it is, for who hands it on: any status and type. */
 int cli_exchange(const struct cli *cli, const char *path, const char *body, struct buf *ret,
                  long *ret_status, struct err *err);
@@ -114,5 +118,8 @@ int cli_follow(const struct cli *cli, const char *path,
 
 /* Indented, sorted, one document. */
 void cli_print_json(const json_t *doc);
+/* Prints the document with -o json, and otherwise the formatted text. */
+void cli_print_result(const struct cli *cli, const json_t *doc, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
 
 #endif

@@ -339,6 +339,17 @@ int cli_call(const struct cli *cli, const char *path, const char *body, json_t *
     return rc;
 }
 
+int cli_fetch(const struct cli *cli, json_t **ret, struct err *err, const char *fmt, ...)
+{
+    _cleanup_(freep) char *path = NULL;
+    va_list ap;
+    va_start(ap, fmt);
+    int len = vasprintf(&path, fmt, ap);
+    va_end(ap);
+    REQUIRE(len >= 0);
+    return cli_call(cli, path, NULL, ret, err);
+}
+
 int cli_get(const struct cli *cli, const char *path, json_t **ret, struct err *err)
 {
     int rc = cli_call(cli, path, NULL, ret, err);

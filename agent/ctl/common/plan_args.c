@@ -2,7 +2,6 @@
 
 #include <limits.h>
 
-#include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
 #include "proto/base/names.h"
@@ -57,16 +56,6 @@ static int take_lists(struct plan_args *a, const struct plan_texts *t)
     return take_names(a, &a->rules, t->rules, split_at_commas);
 }
 
-static int take_deadline(struct plan_args *a, const char *text)
-{
-    struct err err;
-    int64_t seconds = 0;
-    if (text != NULL && duration_parse("--deadline", text, DEADLINE_MAX_S, &seconds, &err) < 0)
-        return cli_usage(&a->cli, "%s", err.msg);
-    a->deadline_s = (int)seconds;
-    return 0;
-}
-
 static int read_memory(const struct cli *cli, const char *text, int64_t *ret)
 {
     int mib = 0, rc = cli_quantity(cli, "--memory-mib", text, UNIT_MIB, INT32_MAX, &mib);
@@ -89,7 +78,8 @@ static int take_numbers(struct plan_args *a, const struct plan_texts *t)
         (rc = read_memory(cli, t->memory, &a->memory_mib)) != 0 ||
         (rc = cli_amount(cli, "--most", t->most, 1, &a->most)) != 0)
         return rc;
-    return take_deadline(a, t->deadline);
+    return cli_quantity(cli, "--deadline", t->deadline, UNIT_SECONDS, DEADLINE_MAX_S,
+                        &a->deadline_s);
 }
 
 int plan_args_read(struct plan_args *a, const struct cli *cli)

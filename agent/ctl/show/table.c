@@ -2,10 +2,10 @@
 
 #include <libsmartcols.h>
 #include <limits.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "agent/ctl/show/text.h"
+#include "proto/base/clock.h"
 #include "proto/base/texts.h"
 
 #define WRAP_LEAST 24 /* a text in a narrower column is a ladder of words */
@@ -87,15 +87,13 @@ void table_set_state(struct table *t, size_t column, const char *state)
 
 static char *format_value(const struct table_column *c, const json_t *row, const char *path)
 {
-    struct timespec now;
     const json_t *value = json_at(row, path);
     const char *absent = c->absent != NULL ? c->absent : "-";
     switch (c->unit) {
     case CELL_LIST:
         return json_array_size(value) > 0 ? json_join(value, ", ") : xstrdup(absent);
     case CELL_AGO:
-        clock_gettime(CLOCK_REALTIME, &now);
-        return xstrdup(AGO_TEXT(time_at(row, path), now.tv_sec * 1000 + now.tv_nsec / 1000000));
+        return xstrdup(AGO_TEXT(time_at(row, path), clock_wall()));
     case CELL_NUMBER:
         return xstrdup(NUMBER_TEXT(number_at(row, path)));
     case CELL_COUNT:

@@ -110,6 +110,11 @@ static json_t *tidy_copy(const json_t *doc, bool *found)
     return copy;
 }
 
+json_t *text_tidy_copy(const json_t *doc)
+{
+    return tidy_copy(doc, &(bool){false});
+}
+
 bool text_tidy_json(json_t **doc)
 {
     bool found = false;
