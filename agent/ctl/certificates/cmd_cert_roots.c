@@ -98,10 +98,9 @@ static int look(const struct cli *cli, const struct args *args, int64_t number, 
 {
     _cleanup_json_ json_t *doc = NULL;
     int rc = call_patiently(cli, "/v1/hosts", NULL, &doc, err);
-    if (rc == 0)
-        text_tidy_json(&doc);
     if (rc < 0)
         return rc;
+    text_tidy_json(&doc);
     JSON_EACH (host, json_object_get(doc, "hosts")) {
         const char *name = text_or(host, "name", "?");
         bool alive = flag_at(host, "alive");
@@ -192,8 +191,7 @@ static int check_orders(const struct signers *s, struct err *err)
 static int check_plan(const struct signers *s, const char *id, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", id);
-    int rc = cli_call(s->cli, path, NULL, &doc, err);
+    int rc = cli_fetch(s->cli, &doc, err, "/v1/plans/%s", id);
     JSON_EACH (vote, json_object_get(doc, "approvals"))
         if (has_text(vote, "verdict", "approve"))
             check_signer(s, vote, id, " (plan)");

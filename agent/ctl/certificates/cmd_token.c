@@ -217,10 +217,7 @@ static int approve(const struct cli *cli, const struct sign_args *sign, struct e
     json_object_del(command, "reason");
     if (sign_command(cli, sign, command, "/v1/tokens", &answer, err) < 0)
         return -(int)err->code;
-    if (cli->format == CLI_JSON)
-        cli_print_json(answer);
-    else
-        printf("Approved token %s.\n", id);
+    cli_print_result(cli, answer, "Approved token %s.\n", id);
     note_missing_approval(cli, id);
     return 0;
 }
@@ -233,11 +230,8 @@ static CLI_COMMAND(
     "hosts, so a token needs as many admins as the roster threshold. The approval must still be\n"
     "valid when the host joins. TOKEN is the ID from skein token list. Requires the admin "
     "role.\n\n",
-    SIGNING_OPTIONS(sign), EXAMPLES("  skein token approve --key admin2.key 1f0c93ab55d2\n"))
+    SIGNED_BY(sign), EXAMPLES("  skein token approve --key admin2.key 1f0c93ab55d2\n"))
 {
-    int rc = sign_check(cli, &sign);
-    if (rc != 0)
-        return rc;
     return approve(cli, &sign, err) < 0 ? cli_failed(err) : 0;
 }
 

@@ -11,10 +11,9 @@ static void add_expiry(json_t *user, const json_t *issued)
 {
     const char *latest = NULL;
     JSON_EACH (crt, issued) {
-        const char *end = text_or(crt, "not_after", "");
-        if (strcmp(text_or(crt, "key", ""), text_or(user, "key", "?")) == 0 &&
-            strcmp(text_or(crt, "status", ""), "revoked") != 0 &&
-            (latest == NULL || strcmp(end, latest) > 0))
+        const char *end = text_of(crt, "not_after");
+        if (has_text(crt, "key", text_or(user, "key", "?")) &&
+            !has_text(crt, "status", "revoked") && (latest == NULL || strcmp(end, latest) > 0))
             latest = end;
     }
     if (latest != NULL)
