@@ -10,6 +10,7 @@
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define POLL_US 250000
 #define AGENT_RETRIES 240 /* the drill may power off the leader, or this command's agent */
@@ -36,21 +37,14 @@ static json_t *without_own_devices(const json_t *devices)
 static void warn_of_few_fencers(const json_t *devices)
 {
     _cleanup_json_ json_t *hosts = json_object(); /* {host: {fencer: true}} */
-    const char *host;
-    json_t *item;
-    size_t i;
-    json_array_foreach(devices, i, item)
-    {
-        host = text_or(item, "host", "?");
-        if (json_object_get(hosts, host) == NULL)
-            json_object_set_new(hosts, host, json_object());
+    JSON_EACH (item, devices) {
+        const char *host = text_or(item, "host", "?");
+        json_t *fencers = json_put_object(hosts, host);
         if (text_at(item, "id") != NULL && strcmp(host, text_or(item, "fencer", "?")) != 0)
-            json_object_set_new(json_object_get(hosts, host), text_or(item, "fencer", "?"),
-                                json_true());
+            json_object_set_new(fencers, text_or(item, "fencer", "?"), json_true());
     }
     fflush(stdout);
-    json_object_foreach(hosts, host, item)
-    {
+    JSON_EACH_MEMBER (host, item, hosts) {
         if (json_object_size(item) == 0)
             fprintf(stderr,
                     "warning: no other host has a fence device of %s; add the device on two other "
