@@ -13,8 +13,7 @@ static void print_event(const struct cli *cli, json_t *event)
         json_dumpf(event, stdout, JSON_COMPACT | JSON_SORT_KEYS);
         putchar('\n');
     } else {
-        _cleanup_json_ json_t *tidy = json_incref(event);
-        text_tidy_json(&tidy);
+        _cleanup_json_ json_t *tidy = text_tidy_copy(event);
         _cleanup_(freep) char *rest = record_details(json_object_get(tidy, "record"), true);
         printf("%-24s %-12s %-20s %s\n", text_or(tidy, "record.at", "-"),
                text_or(tidy, "host", "?"), text_or(tidy, "record.event", "?"), rest);
@@ -35,8 +34,7 @@ static int came(void *arg, const char *data, struct err *err)
 static int show_recent(const struct cli *cli, int limit, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    _cleanup_(freep) char *path = xasprintf("/v1/events/recent?limit=%d", limit);
-    int rc = cli_call(cli, path, NULL, &doc, err);
+    int rc = cli_fetch(cli, &doc, err, "/v1/events/recent?limit=%d", limit);
     JSON_EACH (event, json_object_get(doc, "events"))
         print_event(cli, event);
     return rc;

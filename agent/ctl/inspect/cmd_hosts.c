@@ -11,8 +11,8 @@
 static void warn_of_stale(const json_t *list)
 {
     size_t n = 0;
-    for (size_t i = 0; i < json_array_size(list); i++)
-        n += json_is_true(json_object_get(json_array_get(list, i), "stale"));
+    JSON_EACH (item, list)
+        n += flag_at(item, "stale");
     if (n > 0)
         fprintf(stderr, "warning: the versions and tags of %zu host%s may be out of date\n", n,
                 n == 1 ? "" : "s");

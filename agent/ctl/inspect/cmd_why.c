@@ -108,10 +108,9 @@ bool why_policy_is_on(const json_t *policy)
 
 json_t *why_last_event(const struct why *w, const char *key, const char *id, const char *event)
 {
-    _cleanup_(freep) char *path = xasprintf("/v1/timeline?limit=%d&%s=%s", RECORDS_MAX, key, id);
     _cleanup_json_ json_t *doc = NULL;
     struct err ignored; /* the answer then lacks this line */
-    if (cli_call(w->cli, path, NULL, &doc, &ignored) < 0)
+    if (cli_fetch(w->cli, &doc, &ignored, "/v1/timeline?limit=%d&%s=%s", RECORDS_MAX, key, id) < 0)
         return NULL;
     for (size_t i = json_array_size(json_at(doc, "records")); i-- > 0;) {
         json_t *record = json_array_get(json_at(doc, "records"), i);
@@ -139,8 +138,7 @@ static int why_plan(struct why *w, const char *word, struct err *err)
     if (word[0] == '\0' || word[strspn(word, "0123456789abcdef")] != '\0' || strlen(word) > 64)
         return err_set(err, ERR_NOT_FOUND, "there is no plan \"%.64s\"; try: skein plan list",
                        word);
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", word);
-    if (cli_call(w->cli, path, NULL, &plan, err) < 0)
+    if (cli_fetch(w->cli, &plan, err, "/v1/plans/%s", word) < 0)
         return -(int)err->code;
     const char *id = text_of(plan, "id"), *policy = text_of(plan, "body.policy.name");
     _cleanup_(freep) char *state = text_state_of(plan);

@@ -13,8 +13,7 @@
 static bool is_refused(const json_t *findings, const char *code)
 {
     JSON_EACH (f, findings)
-        if (strcmp(text_or(f, "code", ""), code) == 0 &&
-            !json_is_true(json_object_get(f, "advice")))
+        if (has_text(f, "code", code) && !flag_at(f, "advice"))
             return true;
     return false;
 }

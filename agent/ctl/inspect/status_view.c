@@ -26,11 +26,10 @@ static char *counts_text(const json_t *counts)
 
 static void print_voters(FILE *to, const json_t *status)
 {
-    size_t i, up = 0;
-    const json_t *voter, *voters = json_object_get(status, "voters");
+    size_t up = 0;
+    const json_t *voters = json_object_get(status, "voters");
     _cleanup_(buf_done) struct buf names = {0};
-    json_array_foreach(voters, i, voter)
-    {
+    JSON_EACH (voter, voters) {
         bool is_up = flag_at(voter, "up");
         up += is_up;
         buf_addf(&names, " %s%s", text_or(voter, "host", "?"), is_up ? "" : "(down)");
@@ -39,7 +38,7 @@ static void print_voters(FILE *to, const json_t *status)
     fprintf(to, "leader   %s", planner != NULL ? planner : "none");
     if (planner != NULL)
         fprintf(to, " (term %lld)", (long long)number_at(status, "planner.term"));
-    fprintf(to, ";  voters %zu of %zu up:%s\n", up, i, names.data != NULL ? names.data : "");
+    fprintf(to, ";  voters %zu of %zu up:%s\n", up, json_array_size(voters), or_empty(names.data));
 }
 
 /* Of simulated hosts alone: what time it is there. */
@@ -147,10 +146,8 @@ static void print_more(FILE *to, size_t n, size_t shown)
 
 static void print_health(FILE *to, const json_t *status)
 {
-    size_t i;
-    const json_t *check, *health = json_object_get(status, "health");
-    json_array_foreach(health, i, check)
-    {
+    const json_t *health = json_object_get(status, "health");
+    JSON_EACH_AT (i, check, health) {
         if (i < HEALTH_LINES)
             fprintf(to, "  %-7s  %s: %s\n", text_or(check, "severity", "?"),
                     text_or(check, "code", "?"), text_or(check, "message", "?"));
@@ -158,17 +155,15 @@ static void print_health(FILE *to, const json_t *status)
             has_text(check, "severity", "error"))
             fprintf(to, "           to fix it: %s\n", text_at(check, "remedy"));
     }
-    print_more(to, i, HEALTH_LINES);
+    print_more(to, json_array_size(health), HEALTH_LINES);
 }
 
 static void print_moves(FILE *to, const json_t *status)
 {
-    size_t i;
-    const json_t *move, *moves = json_object_get(status, "in_flight");
+    const json_t *moves = json_object_get(status, "in_flight");
     if (json_array_size(moves) > 0)
         fputs("moving\n", to);
-    json_array_foreach(moves, i, move)
-    {
+    JSON_EACH_AT (i, move, moves) {
         if (i >= MOVES_LINES)
             continue;
         _cleanup_(freep) char *route =
@@ -180,41 +175,37 @@ static void print_moves(FILE *to, const json_t *status)
             fprintf(to, "  ~%s", MS_TEXT(number_at(move, "eta_ms")));
         fprintf(to, "  (plan %s)\n", text_or(move, "plan", "?"));
     }
-    print_more(to, i, MOVES_LINES);
+    print_more(to, json_array_size(moves), MOVES_LINES);
 }
 
 static void print_waiting(FILE *to, const json_t *status)
 {
-    size_t i;
-    const json_t *plan, *waiting = json_object_get(status, "waiting");
+    const json_t *waiting = json_object_get(status, "waiting");
     if (json_array_size(waiting) > 0)
         fputs("waiting for an approval\n", to);
-    json_array_foreach(waiting, i, plan)
-    {
+    JSON_EACH_AT (i, plan, waiting) {
         if (i < WAITING_LINES)
             fprintf(to, "  %s  %lld move%s: %s; try: %s\n", text_or(plan, "id", "?"),
                     (long long)number_at(plan, "actions"),
                     number_at(plan, "actions") == 1 ? "" : "s", text_or(plan, "reason", "-"),
                     SHELL("skein plan approve %s", text_or(plan, "id", "?")));
     }
-    print_more(to, i, WAITING_LINES);
+    print_more(to, json_array_size(waiting), WAITING_LINES);
 }
 
 /* "run by others, and left alone: web1 (OpenStack Nova), db1 (Pacemaker)" */
 static void print_managed(FILE *to, const json_t *status)
 {
-    size_t i;
-    const json_t *vm, *list = json_object_get(status, "managed_elsewhere");
-    json_array_foreach(list, i, vm)
-    {
+    const json_t *list = json_object_get(status, "managed_elsewhere");
+    JSON_EACH_AT (i, vm, list) {
         if (i < MANAGED_NAMES)
             fprintf(to, "%s%s (%s)",
                     i == 0 ? "managed by other software, not migrated by Skein: " : ", ",
                     text_or(vm, "vm", "?"), text_or(vm, "manager", "?"));
     }
-    if (i > MANAGED_NAMES)
-        fprintf(to, ", and %zu more", i - MANAGED_NAMES);
-    if (i > 0)
+    if (json_array_size(list) > MANAGED_NAMES)
+        fprintf(to, ", and %zu more", json_array_size(list) - MANAGED_NAMES);
+    if (json_array_size(list) > 0)
         fputc('\n', to);
 }
 

@@ -31,11 +31,10 @@ static void say_place(struct why *w, const struct subject *s)
 /* The VM's action in this plan; a new reference, or NULL. */
 static json_t *action_in(const struct why *w, const char *id, const char *uuid)
 {
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", id);
     _cleanup_json_ json_t *plan = NULL;
     struct err ignored;
     json_t *action = NULL;
-    cli_call(w->cli, path, NULL, &plan, &ignored);
+    cli_fetch(w->cli, &plan, &ignored, "/v1/plans/%s", id);
     const json_t *steps = json_at(plan, "body.steps");
     for (size_t i = 0; action == NULL && i < json_array_size(steps); i++)
         action = json_find(json_at(json_array_get(steps, i), "actions"), "uuid", uuid);
@@ -91,10 +90,9 @@ static bool is_about_waiting(const json_t *refusal)
 /* Returns the number of hosts that could take the VM apart from its holds, or a negative code. */
 static int say_hosts(struct why *w, const struct subject *s, struct err *err)
 {
-    _cleanup_(freep) char *path = xasprintf("/v1/vms/%s/places", s->uuid);
     _cleanup_json_ json_t *doc = NULL, *refusals = json_array();
     int possible = 0, asked = 0;
-    if (cli_call(w->cli, path, NULL, &doc, err) < 0)
+    if (cli_fetch(w->cli, &doc, err, "/v1/vms/%s/places", s->uuid) < 0)
         return -(int)err->code;
     JSON_EACH (place, json_at(doc, "places")) {
         if (s->destination != NULL && strcmp(text_of(place, "host"), s->destination) != 0)
