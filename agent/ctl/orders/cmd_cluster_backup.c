@@ -10,8 +10,7 @@
 
 static void describe(const json_t *file, FILE *to)
 {
-    _cleanup_json_ json_t *header = json_deep_copy(json_at(file, "backup"));
-    text_tidy_json(&header);
+    _cleanup_json_ json_t *header = text_tidy_copy(json_at(file, "backup"));
     const json_t *contents = json_at(header, "contents"), *orders = json_at(contents, "orders");
     fprintf(to, "Cluster:            %s\nTaken:              %s on %s\n",
             text_of(header, "cluster"), text_of(header, "taken_at"), text_of(header, "host"));
@@ -31,8 +30,7 @@ static void describe(const json_t *file, FILE *to)
 
 static void list_host_files(const json_t *file)
 {
-    _cleanup_json_ json_t *files = json_deep_copy(json_at(file, "backup.host_files"));
-    text_tidy_json(&files);
+    _cleanup_json_ json_t *files = text_tidy_copy(json_at(file, "backup.host_files"));
     puts("\nThe backup does not contain these directories, so back them up too:");
     JSON_EACH (f, files)
         printf("  %-17s %s: %s\n", text_of(f, "path"), text_of(f, "where"), text_of(f, "content"));

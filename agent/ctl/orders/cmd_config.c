@@ -97,12 +97,10 @@ static CLI_PLAIN_COMMAND(
              "  skein config get notices.to\n"))
 {
     _cleanup_json_ json_t *doc = NULL, *found = json_pack("{s:[]}", "settings");
-    json_t *list = json_object_get(found, "settings"), *one;
-    size_t i;
+    json_t *list = json_object_get(found, "settings");
     if (read_settings(cli, &doc, err) < 0)
         return cli_failed(err);
-    json_array_foreach(json_object_get(doc, "settings"), i, one)
-    {
+    JSON_EACH (one, json_object_get(doc, "settings")) {
         if (belongs_to(text_or(one, "key", ""), cli->operands[0]))
             json_array_append(list, one);
     }
@@ -112,7 +110,7 @@ static CLI_PLAIN_COMMAND(
     }
     if (cli->format == CLI_JSON)
         cli_print_json(found);
-    for (i = 0; cli->format != CLI_JSON && i < json_array_size(list); i++)
+    for (size_t i = 0; cli->format != CLI_JSON && i < json_array_size(list); i++)
         puts(text_or(json_array_get(list, i), "value", ""));
     return 0;
 }

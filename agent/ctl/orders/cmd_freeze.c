@@ -51,8 +51,7 @@ static int say(const struct cli *cli, const json_t *answer, const char *what)
         cli_print_json(answer);
         return 0;
     }
-    _cleanup_json_ json_t *tidy = json_incref((json_t *)(uintptr_t)answer);
-    text_tidy_json(&tidy);
+    _cleanup_json_ json_t *tidy = text_tidy_copy(answer);
     printf("%s by %s", what, text_or(tidy, "person", "?"));
     if (text_at(tidy, "until") != NULL)
         printf(" until %s", text_at(tidy, "until"));

@@ -27,10 +27,7 @@ static int submit(const struct cli *cli, const struct sign_args *sign, json_t *c
     struct err err = {0};
     if (sign_command(cli, sign, command, "/v1/ha", &answer, &err) < 0)
         return cli_failed(&err);
-    if (cli->format == CLI_JSON)
-        cli_print_json(answer);
-    else
-        puts(done);
+    cli_print_result(cli, answer, "%s\n", done);
     finding_warn(cli, "SKEIN_FROZEN", NULL); /* says whether the freeze stops restarts */
     return 0;
 }
@@ -52,8 +49,7 @@ static char *names_of(const json_t *ha, bool is_protected)
 {
     struct buf names = {0};
     JSON_EACH (vm, json_object_get(ha, "vms"))
-        if (json_is_true(json_object_get(vm, "protected")) == is_protected &&
-            strcmp(text_or(vm, "availability", ""), "stopped") != 0)
+        if (flag_at(vm, "protected") == is_protected && !has_text(vm, "availability", "stopped"))
             buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", text_or(vm, "name", "?"));
     return names.len > 0 ? buf_take(&names) : xstrdup("none");
 }
@@ -298,7 +294,6 @@ static int select_vms(const struct cli *cli, const char *host, bool restart, jso
 {
     _cleanup_json_ json_t *ha = NULL;
     const json_t *vm;
-    size_t i;
     if ((host != NULL ? fetch_host(cli, host, &ha, err) : ha_fetch(cli, NULL, &ha, err)) < 0)
         return -(int)err->code;
     const json_t *vms = json_object_get(ha, "vms");
@@ -316,11 +311,9 @@ static int select_vms(const struct cli *cli, const char *host, bool restart, jso
                 SHELL("virsh resume %s", text_of(vm, "name")));
         json_array_append(uuids, json_object_get(vm, "uuid"));
     }
-    json_array_foreach(host != NULL ? vms : NULL, i, vm)
-    {
-        if (is_affected(vm, restart) && json_array_size(uuids) < VMS_PER_COMMAND)
-            json_array_append(uuids, json_object_get(vm, "uuid"));
-    }
+    JSON_EACH (item, host != NULL ? vms : NULL)
+        if (is_affected(item, restart) && json_array_size(uuids) < VMS_PER_COMMAND)
+            json_array_append(uuids, json_object_get(item, "uuid"));
     if (json_array_size(uuids) == 0)
         return err_set(err, ERR_NOT_FOUND, "no %sVM of host %s is down; try: skein ha status",
                        restart ? "protected " : "", host);
@@ -400,8 +393,7 @@ static CLI_PLAIN_COMMAND(
     if (ha_fetch(cli, NULL, &ha, err) < 0 ||
         vm_find(json_object_get(ha, "vms"), cli->operands[0], &vm, err) < 0)
         return cli_failed(err);
-    _cleanup_(freep) char *path = xasprintf("/v1/vms/%s/definition", text_or(vm, "uuid", "?"));
-    if (cli_call(cli, path, NULL, &doc, err) < 0)
+    if (cli_fetch(cli, &doc, err, "/v1/vms/%s/definition", text_or(vm, "uuid", "?")) < 0)
         return cli_failed(err);
     if (cli->format == CLI_JSON) {
         cli_print_json(doc);

@@ -23,9 +23,7 @@ int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._";
     if (host != NULL && (host[0] == '\0' || host[strspn(host, allowed)] != '\0'))
         return err_set(err, ERR_INVALID, "\"%.64s\" is not a host name; try: skein hosts", host);
-    _cleanup_(freep) char *path =
-        xasprintf("/v1/ha%s%s", host != NULL ? "?host=" : "", or_empty(host));
-    int rc = cli_call(cli, path, NULL, ret, err);
+    int rc = cli_fetch(cli, ret, err, "/v1/ha%s%s", host != NULL ? "?host=" : "", or_empty(host));
     if (rc == -ERR_NOT_FOUND)
         return err_set(err, ERR_UNAVAILABLE,
                        "high availability needs Skein 0.3.0 or later on all voters, but the leader "
@@ -158,8 +156,7 @@ static void print_losses(const json_t *ha)
 
 static void print_capacity(const json_t *capacity)
 {
-    size_t i;
-    const json_t *s, *shortfalls = json_object_get(capacity, "shortfalls");
+    const json_t *shortfalls = json_object_get(capacity, "shortfalls");
     if (json_is_null(json_object_get(capacity, "checked_at")))
         puts("Capacity: the leader has not finished its first check.");
     if (number_at(capacity, "hosts") <= 0)
@@ -168,16 +165,16 @@ static void print_capacity(const json_t *capacity)
         puts("Capacity: if any one host fails, its protected VMs fit on the other hosts.");
     else
         puts("Capacity: not sufficient. Some protected VMs would stay down.");
-    json_array_foreach(shortfalls, i, s)
-    {
+    JSON_EACH_AT (i, s, shortfalls) {
         if (i < SHORTFALL_LINES)
             printf("  If %s fails, no host can take %s: %s\n", text_or(s, "host", "?"),
                    text_or(s, "vm", "?"), text_or(s, "reason", "?"));
         if (i < SHORTFALL_LINES && text_of(s, "remedy")[0] != '\0')
             printf("    Remedy: %s\n", text_of(s, "remedy"));
     }
-    if (i > SHORTFALL_LINES)
-        printf("  %zu more VMs are affected; see skein ha status -o json.\n", i - SHORTFALL_LINES);
+    if (json_array_size(shortfalls) > SHORTFALL_LINES)
+        printf("  %zu more VMs are affected; see skein ha status -o json.\n",
+               json_array_size(shortfalls) - SHORTFALL_LINES);
     if (number_at(capacity, "hosts_checked") < number_at(capacity, "hosts"))
         printf("  Only the %lld hosts with the most protected memory were checked.\n",
                (long long)number_at(capacity, "hosts_checked"));

@@ -71,8 +71,7 @@ static void say_done(const struct cli *cli, const struct order *order, const jso
         cli_print_json(answer);
         return;
     }
-    _cleanup_json_ json_t *tidy = json_incref((json_t *)(uintptr_t)answer);
-    text_tidy_json(&tidy);
+    _cleanup_json_ json_t *tidy = text_tidy_copy(answer);
     for (int i = 0; i < cli->n_operands; i++)
         printf("%s is %s, by %s\n", cli->operands[i], order->done, text_or(tidy, "person", "?"));
 }

@@ -7,7 +7,6 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/plan/placement.h"
@@ -55,16 +54,6 @@ static int quantity_read(const char *option, const char *text, enum quantity_uni
     return rc;
 }
 
-static int deadline_read(const char *text, uint32_t *ret, struct err *err)
-{
-    int64_t seconds = 0;
-    if (text != NULL &&
-        duration_parse("--deadline", text, MIGRATION_DEADLINE_MAX_S, &seconds, err) < 0)
-        return -(int)err->code;
-    *ret = (uint32_t)seconds;
-    return 0;
-}
-
 /* "vda=fast" */
 static int place_read(const struct how_args *a, struct migration_choice *c, struct err *err)
 {
@@ -108,7 +97,8 @@ static int how_read(const struct how_args *a, struct migration_choice *c, struct
             0 ||
         quantity_read("--downtime", a->downtime, UNIT_MILLISECONDS, MIGRATION_PAUSE_MAX_MS,
                       &c->downtime_ms, err) < 0 ||
-        deadline_read(a->deadline, &c->deadline_s, err) < 0)
+        quantity_read("--deadline", a->deadline, UNIT_SECONDS, MIGRATION_DEADLINE_MAX_S,
+                      &c->deadline_s, err) < 0)
         return -(int)err->code;
     return migration_check(c, err);
 }

@@ -172,11 +172,8 @@ static int start(const struct cli *cli, const struct start_args *a, json_t *comm
         return rc;
     if (a->wait.given)
         return roll_follow(cli, (msec)seconds * 1000, err);
-    if (cli->format == CLI_JSON)
-        cli_print_json(answer);
-    else
-        printf("roll %.12s has started; try: skein roll show --follow\n",
-               text_or(answer, "roll", "?"));
+    cli_print_result(cli, answer, "roll %.12s has started; try: skein roll show --follow\n",
+                     text_or(answer, "roll", "?"));
     return 0;
 }
 

@@ -313,10 +313,7 @@ static CLI_COMMAND(
     }
     if (sign_command(cli, &args.sign, command, "/v1/rules", &answer, err) < 0)
         return cli_failed(err);
-    if (cli->format == CLI_JSON)
-        cli_print_json(answer);
-    else
-        printf("Added rule %s.\n", cli->operands[0]);
+    cli_print_result(cli, answer, "Added rule %s.\n", cli->operands[0]);
     fflush(stdout);
     warn_of_state(cli, cli->operands[0]);
     return 0;
@@ -429,10 +426,7 @@ static CLI_COMMAND(
         return cli_failed(err);
     const json_t *now = json_find(json_at(doc, "rules"), "name", cli->operands[0]);
     _cleanup_(freep) char *mode = mode_cell(now);
-    if (cli->format == CLI_JSON)
-        cli_print_json(now);
-    else
-        printf("Changed rule %s, which is now %s.\n", cli->operands[0], mode);
+    cli_print_result(cli, now, "Changed rule %s, which is now %s.\n", cli->operands[0], mode);
     fflush(stdout);
     warn_of_state(cli, cli->operands[0]);
     return 0;

@@ -70,10 +70,7 @@ static int sign_tags(const struct cli *cli, const struct signer *signer, const c
                      json_t *tags, struct err *err)
 {
     _cleanup_json_ json_t *values = json_object(), *answer = NULL;
-    const char *key;
-    json_t *value;
-    json_object_foreach(tags, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, tags) {
         _cleanup_(freep) char *setting = tag_setting(TAG_VM, uuid, key);
         json_object_set(values, setting, value);
     }
@@ -94,8 +91,7 @@ static int read_present_tags(const struct cli *cli, const char *uuid, json_t *ta
     JSON_EACH_MEMBER (key, value, tags)
         json_object_set_new(ret, key, json_null());
     JSON_EACH (item, json_at(doc, "tags")) {
-        if (strcmp(text_of(item, "id"), uuid) == 0 &&
-            json_object_get(ret, text_of(item, "key")) != NULL)
+        if (has_text(item, "id", uuid) && json_object_get(ret, text_of(item, "key")) != NULL)
             json_object_set(ret, text_of(item, "key"), json_at(item, "value"));
     }
     return 0;

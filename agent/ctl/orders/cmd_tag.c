@@ -23,12 +23,9 @@ static int add_effective(const struct cli *cli, enum tag_kind kind, json_t *rows
                  &doc, err) < 0)
         return -(int)err->code;
     const json_t *list = json_object_get(doc, vm ? "vms" : "hosts");
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *item = json_array_get(list, i);
-        const char *id = text_or(item, vm ? "uuid" : "name", ""), *key;
-        json_t *value;
-        json_object_foreach(json_object_get(item, "tags"), key, value)
-        {
+    JSON_EACH (item, list) {
+        const char *id = text_or(item, vm ? "uuid" : "name", "");
+        JSON_EACH_MEMBER (key, value, json_object_get(item, "tags")) {
             _cleanup_(freep) char *setting = tag_setting(kind, id, key);
             json_object_set_new(rows, setting,
                                 json_pack("{s:s, s:s, s:s, s:s, s:O, s:s}", "kind",
@@ -52,11 +49,9 @@ static int fetch_tags(const struct cli *cli, json_t *rows, struct err *err)
         add_effective(cli, TAG_VM, rows, err) < 0)
         return -(int)err->code;
     const json_t *list = json_object_get(doc, "tags");
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        json_t *tag = json_array_get(list, i);
-        enum tag_kind kind = strcmp(text_or(tag, "kind", ""), "vm") == 0 ? TAG_VM : TAG_HOST;
-        _cleanup_(freep) char *setting =
-            tag_setting(kind, text_or(tag, "id", ""), text_or(tag, "key", ""));
+    JSON_EACH (tag, list) {
+        enum tag_kind kind = has_text(tag, "kind", "vm") ? TAG_VM : TAG_HOST;
+        _cleanup_(freep) char *setting = tag_setting(kind, text_of(tag, "id"), text_of(tag, "key"));
         const char *name = text_at(json_object_get(rows, setting), "name");
         json_object_set_new(tag, "name", json_string(name != NULL ? name : text_or(tag, "id", "")));
         json_object_set_new(tag, "source", json_string("signed"));
@@ -78,16 +73,6 @@ static int compare_rows(const void *a, const void *b)
 static bool is_of_kind(const json_t *row, const char *kind)
 {
     return strncmp(text_of(row, "kind"), kind, strcspn(kind, "/")) == 0;
-}
-
-/* subjects: [{"id", "name", "is_host"}]; an empty list selects every row. */
-static bool is_selected(const json_t *subjects, const json_t *row)
-{
-    for (size_t i = 0; i < json_array_size(subjects); i++)
-        if (json_equal(json_object_get(json_array_get(subjects, i), "id"),
-                       json_object_get(row, "id")))
-            return true;
-    return json_array_size(subjects) == 0;
 }
 
 static char *source_cell(const json_t *row)
@@ -119,12 +104,10 @@ static int list_tags(const struct cli *cli, const char *kind, const json_t *subj
     if (fetch_tags(cli, rows, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) json_t **sorted = xcalloc(json_object_size(rows) + 1, sizeof(json_t *));
-    const char *setting;
-    json_t *row;
     size_t n = 0;
-    json_object_foreach(rows, setting, row)
-    {
-        if (is_of_kind(row, kind) && is_selected(subjects, row))
+    JSON_EACH_MEMBER (setting, row, rows) {
+        if (is_of_kind(row, kind) && (json_array_size(subjects) == 0 ||
+                                      json_find(subjects, "id", text_at(row, "id")) != NULL))
             sorted[n++] = row;
     }
     qsort(sorted, n, sizeof(json_t *), compare_rows);
@@ -162,10 +145,7 @@ static int read_changes(const struct cli *cli, const char *const *removals, json
         if (strchr(cli->operands[i], '=') != NULL &&
             tag_list_read_values(cli->operands[i], changes, err) < 0)
             return -(int)err->code;
-    const char *key;
-    json_t *value;
-    json_object_foreach(changes, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, changes) {
         if (json_is_string(value) && check_assignment(key, json_string_value(value), err) < 0)
             return -(int)err->code;
     }
@@ -175,10 +155,7 @@ static int read_changes(const struct cli *cli, const char *const *removals, json
 /* The tags of a deleted VM or a removed host can still be removed, by its UUID or name. */
 static bool find_gone(const json_t *rows, const char *kind, struct subject_ref *subject)
 {
-    const char *setting;
-    json_t *row;
-    json_object_foreach((json_t *)rows, setting, row)
-    {
+    JSON_EACH_MEMBER (setting, row, rows) {
         if (is_of_kind(row, kind) && strcmp(text_or(row, "id", ""), subject->id) == 0) {
             subject->is_host = strcmp(text_or(row, "kind", ""), "host") == 0;
             return true;
@@ -219,9 +196,8 @@ static int check_removal(const json_t *row, const json_t *subject, const char *k
         return 0;
     return err_set(err, ERR_CONFLICT, "the tag %.64s of %.64s is set in %s; remove it there", key,
                    name,
-                   json_is_true(json_object_get(subject, "is_host"))
-                       ? "the host's agent.conf"
-                       : "the VM's libvirt metadata (virsh metadata)");
+                   flag_at(subject, "is_host") ? "the host's agent.conf"
+                                               : "the VM's libvirt metadata (virsh metadata)");
 }
 
 static int change_tags(const struct cli *cli, const struct sign_args *sign, const json_t *rows,
@@ -230,13 +206,9 @@ static int change_tags(const struct cli *cli, const struct sign_args *sign, cons
     _cleanup_json_ json_t *values = json_object(), *answer = NULL;
     if (json_array_size(subjects) * json_object_size(changes) > CHANGES_MAX)
         return err_set(err, ERR_LIMIT, "one command can change at most %d tags", CHANGES_MAX);
-    for (size_t i = 0; i < json_array_size(subjects); i++) {
-        const json_t *subject = json_array_get(subjects, i);
+    JSON_EACH (subject, subjects) {
         enum tag_kind kind = json_is_true(json_object_get(subject, "is_host")) ? TAG_HOST : TAG_VM;
-        const char *key;
-        json_t *value;
-        json_object_foreach(changes, key, value)
-        {
+        JSON_EACH_MEMBER (key, value, changes) {
             _cleanup_(freep) char *setting = tag_setting(kind, text_or(subject, "id", ""), key);
             if (json_is_null(value) &&
                 check_removal(json_object_get(rows, setting), subject, key, err) < 0)

@@ -108,13 +108,12 @@ static void show_plan(struct watch *w, const char *id)
 {
     struct err err;
     _cleanup_json_ json_t *doc = NULL;
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", id);
     if (strcmp(w->plan, id) != 0) {
         plan_follower_free(w->follower);
         w->follower = plan_follower_new(w->to);
         snprintf(w->plan, sizeof w->plan, "%s", id);
     }
-    if (cli_call(w->cli, path, NULL, &doc, &err) < 0)
+    if (cli_fetch(w->cli, &doc, &err, "/v1/plans/%s", id) < 0)
         return;
     text_tidy_json(&doc);
     plan_follower_show(w->follower, doc);
@@ -307,8 +306,8 @@ void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to)
     JSON_EACH (plan, plans) {
         struct err err;
         _cleanup_json_ json_t *report = NULL;
-        _cleanup_(freep) char *path = xasprintf("/v1/plans/%s/report", json_string_value(plan));
-        if (cli_call(cli, path, NULL, &report, &err) < 0 || has_text(report, "state", "SUPERSEDED"))
+        if (cli_fetch(cli, &report, &err, "/v1/plans/%s/report", json_string_value(plan)) < 0 ||
+            has_text(report, "state", "SUPERSEDED"))
             continue;
         n++;
         text_tidy_json(&report);

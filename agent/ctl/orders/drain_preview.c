@@ -81,8 +81,7 @@ static void print_sum(FILE *to, const json_t *preview)
 
 void drain_print_preview(FILE *to, const json_t *raw, bool full)
 {
-    _cleanup_json_ json_t *preview = json_deep_copy(raw);
-    text_tidy_json(&preview);
+    _cleanup_json_ json_t *preview = text_tidy_copy(raw);
     const json_t *moves = json_object_get(preview, "moves"),
                  *blocked = json_object_get(preview, "blocked");
     JSON_EACH (one, json_object_get(preview, "hosts"))

@@ -300,11 +300,8 @@ static int start(const struct cli *cli, const struct site_drain_args *a,
         return -(int)err->code;
     if (wait->given)
         return follow(cli, a, wait_limit_ms(wait), err);
-    if (cli->format == CLI_JSON)
-        cli_print_json(doc);
-    else
-        printf("The drain has started; try: %s\n",
-               SHELL("skein drain --site %s --follow", a->site));
+    cli_print_result(cli, doc, "The drain has started; try: %s\n",
+                     SHELL("skein drain --site %s --follow", a->site));
     return 0;
 }
 

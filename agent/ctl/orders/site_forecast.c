@@ -53,16 +53,10 @@ static json_t *reported_figures(const json_t *o)
                    number_at(o, "downtime_ms"));
 }
 
-static int get_report(const struct cli *cli, const char *id, json_t **ret, struct err *err)
-{
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s/report", id);
-    return cli_call(cli, path, NULL, ret, err);
-}
-
 static int add_reported_wave(const struct cli *cli, const char *id, json_t *waves, struct err *err)
 {
     _cleanup_json_ json_t *report = NULL;
-    if (get_report(cli, id, &report, err) < 0)
+    if (cli_fetch(cli, &report, err, "/v1/plans/%s/report", id) < 0)
         return -(int)err->code;
     const json_t *reported = json_object_get(report, "moves");
     json_t *moves = json_array();
@@ -107,7 +101,7 @@ static int mark_rolled_back(const struct cli *cli, const json_t *plan, json_t *w
         _cleanup_json_ json_t *report = NULL, *returned = json_object();
         if (!json_equal(json_object_get(plan, "rolls_back"), json_object_get(wave, "plan")))
             continue;
-        if (get_report(cli, text_or(plan, "id", ""), &report, err) < 0)
+        if (cli_fetch(cli, &report, err, "/v1/plans/%s/report", text_of(plan, "id")) < 0)
             return -(int)err->code;
         add_moved_vms(json_object_get(report, "moves"), returned);
         JSON_EACH (move, moves)

@@ -203,8 +203,7 @@ static void print_rows(FILE *to, const struct table_column *columns, size_t n, b
 
 void site_print(FILE *to, const json_t *doc)
 {
-    _cleanup_json_ json_t *safe = json_deep_copy(doc);
-    text_tidy_json(&safe);
+    _cleanup_json_ json_t *safe = text_tidy_copy(doc);
     _cleanup_json_ json_t *moves = move_rows(safe), *blocked = blocked_rows(safe),
                           *sentences = summary(safe);
     print_rows(to, move_columns, ARRAY_SIZE(move_columns), is_report(safe), moves);
