@@ -15,6 +15,7 @@
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define QUERY_MAX ((size_t)1 << 20) /* bytes of a Terraform query */
 #define URI_DEFAULT "qemu+ssh://{host}/system"
@@ -55,10 +56,8 @@ static int put_text(json_t *request, const char *key, const char *text, struct e
 
 static int put_list(json_t *request, const char *key, const char *const *items, struct err *err)
 {
-    if (*items != NULL && json_object_get(request, key) == NULL)
-        json_object_set_new(request, key, json_array());
     for (; *items != NULL; items++)
-        if (json_array_append_new(json_object_get(request, key), json_string(*items)) < 0)
+        if (json_array_append_new(json_put_array(request, key), json_string(*items)) < 0)
             return err_set(err, ERR_INVALID, "a name in %s is not valid UTF-8", key);
     return 0;
 }
@@ -176,8 +175,7 @@ static char *uri_of(const char *template, const char *host)
 
 static void print_summary(const json_t *answer, const char *name)
 {
-    _cleanup_json_ json_t *tidy = json_deep_copy(answer);
-    text_tidy_json(&tidy);
+    _cleanup_json_ json_t *tidy = text_tidy_copy(answer);
     _cleanup_(freep) char *hosts = json_join(json_at(tidy, "hosts"), ", ");
     size_t n = json_array_size(json_at(tidy, "hosts"));
     int64_t seconds = number_at(tidy, "reserved_seconds");

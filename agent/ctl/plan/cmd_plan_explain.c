@@ -14,11 +14,6 @@
 
 /* ---- for people ---- */
 
-static const char *subject(const json_t *action)
-{
-    return text_or(action, "vm", text_or(action, "host", "?"));
-}
-
 static bool is_about(const json_t *o, const char *vm)
 {
     return vm == NULL || strcmp(text_or(o, "vm", ""), vm) == 0;
@@ -63,7 +58,7 @@ static void explain_action(const json_t *action, size_t step)
 {
     const char *to = text_to(action, NULL);
     int64_t fit = number_at(action, "hosts_fit");
-    printf("step %zu  %s", step, subject(action));
+    printf("step %zu  %s", step, text_or(action, "vm", text_or(action, "host", "?")));
     if (to != NULL && strcmp(text_or(action, "type", ""), "start") == 0)
         printf("  start on %s", to);
     else if (to != NULL)

@@ -37,8 +37,7 @@ static int fetch_snapshot(struct run *r, struct err *err)
     const char *digest = text_or(r->plan, "body.snapshot_digest", "");
     if (strlen(digest) != HASH_HEX_SIZE - 1 || digest[strspn(digest, "0123456789abcdef")] != '\0')
         return err_set(err, ERR_INVALID, "the plan has no valid snapshot digest");
-    _cleanup_(freep) char *path = xasprintf("/v1/snapshots/%s", digest);
-    if (cli_call(r->cli, path, NULL, &doc, err) < 0)
+    if (cli_fetch(r->cli, &doc, err, "/v1/snapshots/%s", digest) < 0)
         return err_wrap(err,
                         "cannot fetch snapshot %.12s, which only the leader and the voters keep, "
                         "for a limited time",
@@ -65,8 +64,7 @@ static int fetch_policy(struct run *r, struct err *err)
     _cleanup_json_ json_t *record = NULL;
     if (name[0] == '\0' || name[strspn(name, POLICY_NAME_CHARS)] != '\0')
         return err_set(err, ERR_INVALID, "the plan's policy name is invalid");
-    _cleanup_(freep) char *path = xasprintf("/v1/policies/%s", name);
-    int rc = cli_call(r->cli, path, NULL, &record, err);
+    int rc = cli_fetch(r->cli, &record, err, "/v1/policies/%s", name);
     if (rc < 0 && err->code != ERR_NOT_FOUND)
         return rc;
     r->policy = policy_held(record, digest, &r->policy_len);
@@ -86,14 +84,14 @@ enum likeness { DIFFERENT, SAME_ACTIONS, IDENTICAL };
 static json_t *effects_of(const json_t *body)
 {
     static const char *const explanations[] = {"reason", "alternatives", "hosts_fit", "estimate"};
-    json_t *steps = json_deep_copy(json_object_get(body, "steps")), *step, *item;
+    json_t *steps = json_deep_copy(json_object_get(body, "steps"));
     json_t *approvals = json_deep_copy(json_object_get(body, "approvals_required"));
-    size_t i, k;
-    json_array_foreach(steps, i, step)
-        json_array_foreach(json_object_get(step, "actions"), k,
-                           item) for (size_t e = 0; e < ARRAY_SIZE(explanations); e++)
-            json_object_del(item, explanations[e]);
-    json_array_foreach(approvals, i, item) json_object_del(item, "reason");
+    JSON_EACH (step, steps)
+        JSON_EACH (item, json_object_get(step, "actions"))
+            for (size_t e = 0; e < ARRAY_SIZE(explanations); e++)
+                json_object_del(item, explanations[e]);
+    JSON_EACH (item, approvals)
+        json_object_del(item, "reason");
     return json_pack("[s, o?, o?]", text_or(body, "class", ""), steps, approvals);
 }
 

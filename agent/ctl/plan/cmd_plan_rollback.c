@@ -137,8 +137,7 @@ static int check_obstacles(const struct cli *cli, const json_t *moves, struct er
 static int read_plan(const struct cli *cli, json_t **ret, char digest[HASH_HEX_SIZE],
                      struct err *err)
 {
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", cli->operands[0]);
-    int rc = cli_call(cli, path, NULL, ret, err);
+    int rc = cli_fetch(cli, ret, err, "/v1/plans/%s", cli->operands[0]);
     if (rc < 0)
         return rc;
     if ((rc = plan_body_digest(json_object_get(*ret, "body"), digest, err)) < 0)

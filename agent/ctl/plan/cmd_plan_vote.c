@@ -75,8 +75,7 @@ static void say_done(const struct cli *cli, const struct verb *verb, bool drain,
         cli_print_json(answer);
         return;
     }
-    _cleanup_json_ json_t *tidy = json_incref(answer);
-    text_tidy_json(&tidy);
+    _cleanup_json_ json_t *tidy = text_tidy_copy(answer);
     const char *plan = text_or(tidy, "plan", "?"), *state = text_or(tidy, "state", "?");
     printf("%s by %s: plan %s is %s", verb->done, text_or(tidy, "person", "?"), plan, state);
     printf(plan_has_ended(state) ? "\n" : "; try: %s\n", SHELL("skein plan show -f %s", plan));

@@ -139,8 +139,7 @@ void placement_print_hosts(const json_t *answer, bool all, FILE *to)
                                                   {.name = "CPU", .right = true},
                                                   {.name = "MEMORY", .right = true},
                                                   {.name = "REASON", .wrap = true}};
-    _cleanup_json_ json_t *tidy = json_deep_copy(answer);
-    text_tidy_json(&tidy);
+    _cleanup_json_ json_t *tidy = text_tidy_copy(answer);
     const json_t *ranking = json_at(tidy, "ranking"), *rejected = json_at(tidy, "rejected");
     size_t most = all ? SIZE_MAX : HOSTS_SHOWN, shown = 0;
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);

@@ -35,8 +35,7 @@ int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
                         char ret_digest[HASH_HEX_SIZE], struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", id);
-    int rc = cli_call(cli, path, NULL, &doc, err);
+    int rc = cli_fetch(cli, &doc, err, "/v1/plans/%s", id);
     if (rc < 0)
         return rc;
     json_t *body = json_object_get(doc, "body");

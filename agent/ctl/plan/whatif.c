@@ -217,7 +217,7 @@ static int add_hosts(struct rewrite *x, const char *path, struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
     _cleanup_json_ json_t *added = NULL;
-    size_t len, i;
+    size_t len;
     int rc = file_read_text(path, HOSTS_MAX, &text, &len, err);
     if (rc == 0 && (rc = canon_check_size(text, len, path, err)) == 0)
         rc = canon_parse(text, len, path, &added, err);
@@ -225,14 +225,12 @@ static int add_hosts(struct rewrite *x, const char *path, struct err *err)
         return rc;
     if (json_is_object(added))
         return add_host(x, added, path, err);
-    json_t *host;
-    json_array_foreach(added, i, host)
-    {
+    JSON_EACH (host, added) {
         rc = add_host(x, host, path, err);
         if (rc < 0)
             return rc;
     }
-    if (i == 0)
+    if (json_array_size(added) == 0)
         return err_set(err, ERR_INVALID, "%s must contain a host or a list of hosts", path);
     return 0;
 }
