@@ -40,8 +40,7 @@ void policy_print_automation(const json_t *policy)
 /* A rolling update is listed as an order too, but names no version. */
 static bool is_order_of(const json_t *order, const char *policy)
 {
-    return strcmp(text_or(order, "policy", ""), policy) == 0 &&
-           text_at(order, "policy_digest") != NULL;
+    return has_text(order, "policy", policy) && text_at(order, "policy_digest") != NULL;
 }
 
 static bool lasts(const json_t *order)
@@ -97,11 +96,9 @@ static int choose_version(const json_t *record, const char *name, const struct a
  */
 static const json_t *current_order(const json_t *orders, const char *policy)
 {
-    const json_t *best = NULL, *o;
+    const json_t *best = NULL;
     int best_rank = 0;
-    size_t i;
-    json_array_foreach(orders, i, o)
-    {
+    JSON_EACH (o, orders) {
         int rank = lasts(o) ? 2 : number_at(o, "moves_per_hour") > 0;
         if (is_order_of(o, policy) && rank >= best_rank) {
             best = o;
@@ -154,8 +151,6 @@ static void print_list(const char *label, const json_t *list)
 static void print_level(const json_t *command, const json_t *orders)
 {
     const char *policy = text_or(command, "policy", "?");
-    const json_t *o;
-    size_t i;
     printf("%s %.12s is automatic until you run: %s\n", policy,
            text_or(command, "policy_digest", "?"), SHELL("skein policy manual %s", policy));
     printf("limits: %lld migrations per hour", (long long)number_at(command, "moves_per_hour"));
@@ -166,8 +161,7 @@ static void print_level(const json_t *command, const json_t *orders)
     if (text_at(command, "alerts_from") != NULL)
         printf("; alerts from %s", text_at(command, "alerts_from"));
     printf("\n");
-    json_array_foreach(orders, i, o)
-    {
+    JSON_EACH (o, orders) {
         if (!lasts(o) && number_at(o, "moves_per_hour") > 0 &&
             json_equal(json_object_get(o, "policy_digest"),
                        json_object_get(command, "policy_digest")))
@@ -248,8 +242,7 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
                        "agents, or use skein order add until then");
     if (rc < 0)
         return rc;
-    if (strcmp(text_or(record, "active.digest", ""), v.digest) != 0 &&
-        promote(cli, signer, &v, err) < 0)
+    if (!has_text(record, "active.digest", v.digest) && promote(cli, signer, &v, err) < 0)
         return err_wrap(err,
                         "cannot activate version %.12s, so the automation of %s is suspended; "
                         "run this command again",
@@ -328,8 +321,6 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
     name = v->name != NULL ? v->name : name;
     _cleanup_json_ json_t *record = NULL, *doc = NULL;
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    const json_t *o;
-    size_t i;
     int rc;
     if ((rc = order_limits_record(cli, name, &record, err)) < 0 ||
         (rc = cli_get(cli, "/v1/orders", &doc, err)) < 0 ||
@@ -348,8 +339,7 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
     if (v->name == NULL && (activates || args->params->all != NULL) &&
         (rc = choose_version(record, name, args, v, err)) < 0)
         return rc;
-    json_array_foreach(json_object_get(doc, "orders"), i, o)
-    {
+    JSON_EACH (o, json_object_get(doc, "orders")) {
         if (!is_order_of(o, name) || number_at(o, "moves_per_hour") <= 0)
             continue;
         if ((rc = remove_order(cli, signer, o, err)) < 0)
@@ -384,9 +374,6 @@ CLI_COMMAND(
         return cli_failed(err);
     const char *name = v.name != NULL ? v.name : cli->operands[0];
     _cleanup_json_ json_t *answer = json_pack("{s:s, s:O}", "policy", name, "removed", removed);
-    if (cli->format == CLI_JSON)
-        cli_print_json(answer);
-    else
-        printf("%s is manual: its plans need approval\n", name);
+    cli_print_result(cli, answer, "%s is manual: its plans need approval\n", name);
     return 0;
 }

@@ -57,8 +57,7 @@ static int add_held(const struct cli *cli, struct explain_vm *x, const char *nam
 {
     size_t len;
     _cleanup_json_ json_t *record = NULL;
-    _cleanup_(freep) char *path = xasprintf("/v1/policies/%s", name);
-    int rc = cli_call(cli, path, NULL, &record, err);
+    int rc = cli_fetch(cli, &record, err, "/v1/policies/%s", name);
     if (rc < 0)
         return rc;
     const char *digest = text_or(record, "run.digest", text_of(record, "active.digest"));
@@ -139,8 +138,8 @@ static void add_plan(const struct cli *cli, json_t *doc)
         _cleanup_json_ json_t *plan = NULL;
         if (number_at(p, "succeeded") <= 0)
             continue;
-        _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", text_of(p, "id"));
-        if (looked_at++ == PLANS_LOOKED_AT || cli_call(cli, path, NULL, &plan, &err) < 0)
+        if (looked_at++ == PLANS_LOOKED_AT ||
+            cli_fetch(cli, &plan, &err, "/v1/plans/%s", text_of(p, "id")) < 0)
             return;
         if (!brought(plan, doc))
             continue;

@@ -78,8 +78,7 @@ static int is_ring(const struct dirent *e)
 
 static int is_snapshot(const struct dirent *e)
 {
-    size_t len = strlen(e->d_name);
-    return len > 5 && strcmp(e->d_name + len - 5, ".json") == 0;
+    return strlen(e->d_name) > 5 && ends_with(e->d_name, ".json");
 }
 
 static void free_list(struct dirent **list, int n)

@@ -265,10 +265,9 @@ static int version_held(const struct cli *cli, const char *name, const char *con
                         struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    _cleanup_(freep) char *path = xasprintf("/v1/policies/%s", name);
     const json_t *source = NULL;
     size_t len;
-    int rc = cli_call(cli, path, NULL, &doc, err);
+    int rc = cli_fetch(cli, &doc, err, "/v1/policies/%s", name);
     if (rc == -ERR_NOT_FOUND && shipped_policy(name, &len) != NULL) {
         *ret_is_new = true;
         return policy_version_of_file(name, p, ret, err);
@@ -329,11 +328,8 @@ static int send_version(const struct cli *cli, const struct sign_args *sign, con
 
 static void print_done(const struct cli *cli, const json_t *answer, const char *done)
 {
-    if (cli->format == CLI_JSON)
-        cli_print_json(answer);
-    else
-        printf("%s %.12s %s\n", text_or(answer, "policy", "?"), text_or(answer, "digest", "?"),
-               done);
+    cli_print_result(cli, answer, "%s %.12s %s\n", text_or(answer, "policy", "?"),
+                     text_or(answer, "digest", "?"), done);
 }
 
 /* ---- shadow ---- */
@@ -511,8 +507,7 @@ static int revert_command(const struct cli *cli, bool shadow, json_t **ret, char
 {
     _cleanup_json_ json_t *doc = NULL;
     const char *name = cli->operands[0], *stage = shadow ? "in shadow" : "active";
-    _cleanup_(freep) char *path = xasprintf("/v1/policies/%s", name);
-    int rc = cli_call(cli, path, NULL, &doc, err);
+    int rc = cli_fetch(cli, &doc, err, "/v1/policies/%s", name);
     if (rc < 0)
         return rc;
     const char *digest = text_at(doc, shadow ? "shadow.digest" : "active.digest");

@@ -80,10 +80,7 @@ static int sign_for_all(const struct cli *cli, const struct sign_args *sign, con
     _cleanup_json_ json_t *answer = NULL;
     if (sign_command(cli, sign, json_pack("{s:s}", "type", type), "/v1/policies", &answer, err) < 0)
         return cli_failed(err);
-    if (cli->format == CLI_JSON)
-        cli_print_json(answer);
-    else
-        puts(done);
+    cli_print_result(cli, answer, "%s\n", done);
     return 0;
 }
 

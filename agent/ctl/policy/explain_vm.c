@@ -199,13 +199,9 @@ static void add_pair(json_t *hosts, json_t *pair, const char *policy)
 /* Host by host; what is said to all policies needs no list of them. */
 static json_t *flatten(json_t *hosts, size_t n_answered)
 {
-    const char *host;
-    json_t *list, *said, *answers = json_array();
-    size_t i;
-    json_object_foreach(hosts, host, list)
-    {
-        json_array_foreach(list, i, said)
-        {
+    json_t *answers = json_array();
+    JSON_EACH_MEMBER (host, list, hosts) {
+        JSON_EACH (said, list) {
             if (json_array_size(json_object_get(said, "policies")) == n_answered)
                 json_object_del(said, "policies");
             json_array_append(answers, said);

@@ -46,8 +46,7 @@ int order_limits_record(const struct cli *cli, const char *name, json_t **ret, s
     if (name[0] == '\0' || strspn(name, POLICY_NAME_CHARS) != strlen(name))
         return err_set(err, ERR_INVALID, "\"%.64s\" is not a policy name; try: skein policy list",
                        name);
-    _cleanup_(freep) char *path = xasprintf("/v1/policies/%s", name);
-    int rc = cli_call(cli, path, NULL, ret, err);
+    int rc = cli_fetch(cli, ret, err, "/v1/policies/%s", name);
     return rc == -ERR_NOT_FOUND ? 0 : rc;
 }
 
