@@ -86,19 +86,17 @@ static void print_totals(const json_t *totals, const char *done)
                                             {"cancelled", "cancelled"},
                                             {"unknown", "with an unknown result"},
                                             {"needs_operator", "waiting for an operator"}};
-    char a[TEXT_SIZE], b[TEXT_SIZE];
     printf("\n%lld of %lld %s", (long long)MAX(number_at(totals, "succeeded"), 0),
            (long long)MAX(number_at(totals, "actions"), 0), done);
     for (size_t i = 0; i < ARRAY_SIZE(others); i++)
         if (number_at(totals, others[i][0]) > 0)
             printf(", %lld %s", (long long)number_at(totals, others[i][0]), others[i][1]);
-    _cleanup_(freep) char *took = both(text_ms(number_at(totals, "duration_ms"), a),
-                                       text_ms(number_at(totals, "predicted.duration_ms"), b));
-    _cleanup_(freep) char *pause = both(text_ms(number_at(totals, "downtime_max_ms"), a),
-                                        text_ms(number_at(totals, "predicted.downtime_max_ms"), b));
-    _cleanup_(freep) char *copied =
-        both(text_mib(number_at(totals, "transferred_mib"), a),
-             text_mib(number_at(totals, "predicted.transferred_mib"), b));
+    _cleanup_(freep) char *took = both(MS_TEXT(number_at(totals, "duration_ms")),
+                                       MS_TEXT(number_at(totals, "predicted.duration_ms")));
+    _cleanup_(freep) char *pause = both(MS_TEXT(number_at(totals, "downtime_max_ms")),
+                                        MS_TEXT(number_at(totals, "predicted.downtime_max_ms")));
+    _cleanup_(freep) char *copied = both(MIB_TEXT(number_at(totals, "transferred_mib")),
+                                         MIB_TEXT(number_at(totals, "predicted.transferred_mib")));
     printf("; took %s, longest downtime %s, copied %s\n", took, pause, copied);
 }
 

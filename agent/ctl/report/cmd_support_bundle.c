@@ -83,10 +83,9 @@ static int audit_part(struct bundle *b, const char *plan, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_json_ json_t *kept = json_array();
-    _cleanup_(freep) char *path = xasprintf("/v1/audit?limit=%d", RECORDS);
     _cleanup_(freep) char *name = xasprintf("%s-audit.json", b->host);
     struct err why = {0};
-    if (cli_call(b->cli, path, NULL, &doc, &why) < 0) {
+    if (cli_fetch(b->cli, &doc, &why, "/v1/audit?limit=%d", RECORDS) < 0) {
         fprintf(stderr, "skipping %s: %s\n", name, why.msg);
         b->missing++;
         return 0;
@@ -138,15 +137,11 @@ static void add_moment(struct moments *m, const json_t *o, const char *key, cons
 static void form_moments(FILE *f, const json_t *report)
 {
     struct moments m = {0};
-    size_t i;
-    const json_t *o;
     add_moment(&m, report, "made_at", "the plan was made");
-    json_array_foreach(json_object_get(report, "approvals"), i, o)
-    {
+    JSON_EACH (o, json_object_get(report, "approvals")) {
         add_moment(&m, o, "at", "%s by %s", text_verdict(o), text_or(o, "person", "?"));
     }
-    json_array_foreach(json_object_get(report, "moves"), i, o)
-    {
+    JSON_EACH (o, json_object_get(report, "moves")) {
         const char *vm = text_or(o, "vm", text_or(o, "host", "?"));
         if (text_is_move(o))
             add_moment(&m, o, "started_at", "%s leaves %s", vm, text_or(o, "from", "?"));
@@ -157,7 +152,7 @@ static void form_moments(FILE *f, const json_t *report)
     if (m.n > 0)
         qsort(m.items, m.n, sizeof *m.items, compare_texts);
     add_moment(&m, report, "ended_at", "the plan ended: %s", text_or(report, "state", "?"));
-    for (i = 0; i < m.n; i++) {
+    for (size_t i = 0; i < m.n; i++) {
         fprintf(f, "- %s\n", m.items[i]);
         free(m.items[i]);
     }
@@ -175,8 +170,6 @@ static int form_part(const struct bundle *b, const json_t *report, struct err *e
         "Which changes will prevent a recurrence, who owns them, and when are they due?",
     };
 
-    size_t i;
-    const json_t *o;
     FILE *f = part_open(b, "post-mortem.md", err);
     if (f == NULL)
         return -(int)err->code;
@@ -187,12 +180,11 @@ static int form_part(const struct bundle *b, const json_t *report, struct err *e
             text_or(report, "policy", "none"), text_or(report, "author", "?"));
     form_moments(f, report);
     fputs("\n## Moves\n\n", f);
-    json_array_foreach(json_object_get(report, "moves"), i, o)
-    {
+    JSON_EACH (o, json_object_get(report, "moves")) {
         form_move(f, o);
     }
     fputs("\n## To be answered\n", f);
-    for (i = 0; i < ARRAY_SIZE(questions); i++)
+    for (size_t i = 0; i < ARRAY_SIZE(questions); i++)
         fprintf(f, "\n### %s\n\n", questions[i]);
     return part_close(f, "post-mortem.md", err);
 }

@@ -30,15 +30,13 @@ static int ask_plans(const struct cli *cli, json_t **ret, struct err *err)
         *ret = TAKE_PTR(some);
         return 0;
     }
-    _cleanup_(freep) char *path = xasprintf("/v1/plans?limit=%lld", (long long)total);
-    return cli_call(cli, path, NULL, ret, err);
+    return cli_fetch(cli, ret, err, "/v1/plans?limit=%lld", (long long)total);
 }
 
 /* *ret stays NULL where the plan was forgotten since it was listed. */
 static int ask_report(const struct cli *cli, const json_t *plan, json_t **ret, struct err *err)
 {
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s/report", text_at(plan, "id"));
-    int rc = cli_call(cli, path, NULL, ret, err);
+    int rc = cli_fetch(cli, ret, err, "/v1/plans/%s/report", text_at(plan, "id"));
     return rc == -ERR_NOT_FOUND ? 0 : rc;
 }
 

@@ -120,16 +120,13 @@ static int most_first(const void *a, const void *b)
 
 static json_t *actions_of(const json_t *reports)
 {
-    json_t *list = json_array(), *report, *move;
-    size_t i, k;
-    json_array_foreach(reports, i, report)
-    {
+    json_t *list = json_array();
+    JSON_EACH (report, reports) {
         _cleanup_json_ json_t *of =
             json_pack("{s:s?, s:s?, s:s?, s:s?}", "plan", text_at(report, "id"), "class",
                       text_at(report, "class"), "policy", text_at(report, "policy"), "made_at",
                       text_at(report, "made_at"));
-        json_array_foreach(json_object_get(report, "moves"), k, move)
-        {
+        JSON_EACH (move, json_object_get(report, "moves")) {
             json_t *action = json_copy(of);
             json_object_update_missing(action, move);
             json_object_del(action, "virsh");
