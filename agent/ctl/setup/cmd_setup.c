@@ -50,10 +50,7 @@ static int own_certificate(const json_t *files, gnutls_x509_crt_t *ret, struct e
 static int add_peers(const char *text, json_t *hosts, json_t *seeds, struct err *err)
 {
     _cleanup_json_ json_t *list = names_split(text, NAMES_WORDS);
-    size_t i;
-    const json_t *item;
-    json_array_foreach(list, i, item)
-    {
+    JSON_EACH (item, list) {
         _cleanup_(freep) char *name = xstrdup(json_string_value(item));
         char *address = strchr(name, '=');
         if (address == NULL || address[1] == '\0')
@@ -72,11 +69,9 @@ static json_t *first_voters(const json_t *hosts)
 {
     _cleanup_(freep) char *sorted = json_dumps(hosts, JSON_SORT_KEYS | JSON_COMPACT);
     _cleanup_json_ json_t *in_order = json_loads(sorted, 0, NULL);
-    json_t *voters = json_array(), *address;
-    const char *name;
+    json_t *voters = json_array();
     size_t n = json_object_size(hosts), wanted = n >= 5 ? 5 : n >= 3 ? 3 : 1;
-    json_object_foreach(in_order, name, address)
-    {
+    JSON_EACH_MEMBER (name, address, in_order) {
         if (json_array_size(voters) < wanted)
             json_array_append_new(voters, json_string(name));
     }

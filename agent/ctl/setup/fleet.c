@@ -198,9 +198,8 @@ static int check_all_reached(const struct fleet *f, struct err *err)
         bool reached = strcmp(name, f->options->leaving) == 0;
         for (size_t i = 0; i < f->n; i++) {
             const json_t *facts = f->hosts[i].facts;
-            reached =
-                reached || (json_object_get(facts, "certificate") != NULL &&
-                            strcmp(text_of(json_object_get(facts, "member"), "host"), name) == 0);
+            reached = reached || (json_object_get(facts, "certificate") != NULL &&
+                                  has_text(json_object_get(facts, "member"), "host", name));
         }
         if (!reached)
             return err_set(err, ERR_UNAVAILABLE,
@@ -260,22 +259,18 @@ static int carry_out(const struct ssh *ssh, struct fleet *f, struct ssh_task *ta
 static void forget_departed(struct fleet *f)
 {
     _cleanup_json_ json_t *issued = NULL, *revoked = json_object();
-    const char *name;
-    json_t *all;
     struct err err;
     if (f->options->leaving != NULL)
         fleet_forget_host(f->notes, f->options->leaving);
     authority_list(&f->authority, args_now(), &issued, &err);
-    for (size_t i = 0; i < json_array_size(issued); i++) {
-        const json_t *crt = json_array_get(issued, i);
+    JSON_EACH (crt, issued) {
         const char *status = text_of(crt, "status");
-        name = text_of(crt, "name");
+        const char *name = text_of(crt, "name");
         if (strcmp(text_of(crt, "use"), "agent") == 0 && strcmp(status, "expired") != 0 &&
             !json_is_false(json_object_get(revoked, name)))
             json_object_set_new(revoked, name, json_boolean(strcmp(status, "revoked") == 0));
     }
-    json_object_foreach(revoked, name, all)
-    {
+    JSON_EACH_MEMBER (name, all, revoked) {
         if (json_is_true(all))
             fleet_forget_host(f->notes, name);
     }

@@ -2,6 +2,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/setup/fleet_priv.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 #include "tls/pki/handles.h"
 
 #define ISSUER_LASTS_MS                                                                            \
@@ -63,11 +64,7 @@ void fleet_choose_issuer(struct fleet *f)
 
 void fleet_retire_issuer(json_t *notes, const char *name, const char *address)
 {
-    json_t *retired = json_object_get(notes, "retired_issuers");
-    if (retired == NULL) {
-        retired = json_array();
-        json_object_set_new(notes, "retired_issuers", retired);
-    }
+    json_t *retired = json_put_array(notes, "retired_issuers");
     _cleanup_(freep) char *by_address = fleet_with_port(address, ISSUER_PORT);
     json_array_append_new(retired, json_string(by_address));
     json_array_append_new(retired, json_sprintf("%s:" ISSUER_PORT, name));

@@ -4,14 +4,11 @@
 
 #include "agent/ctl/setup/fleet_priv.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 void fleet_remember(struct fleet *f)
 {
-    json_t *ways = json_object_get(f->notes, "ssh");
-    if (ways == NULL) {
-        ways = json_object();
-        json_object_set_new(f->notes, "ssh", ways);
-    }
+    json_t *ways = json_put_object(f->notes, "ssh");
     for (size_t i = 0; i < f->n; i++) {
         const struct inventory_host *h = f->hosts[i].to;
         json_object_set_new(ways, f->hosts[i].name,

@@ -28,8 +28,7 @@ static int name_of(const struct fleet *f, struct fleet_host *h, struct err *err)
             "%s belongs to another cluster, %s. Specify that cluster's identity directory with "
             "--directory, or remove the host from that cluster with --undo",
             h->to->name, text_of(member, "name"));
-    h->member = json_is_object(member) &&
-                json_integer_value(json_object_get(member, "until")) > args_now() + LASTS_MS;
+    h->member = json_is_object(member) && integer_of(member, "until") > args_now() + LASTS_MS;
     h->name =
         json_is_object(member) ? xstrdup(text_of(member, "host")) : strndup(own, strcspn(own, "."));
     if (strcmp(h->name, "localhost") == 0 || h->name[0] == '\0')

@@ -77,13 +77,11 @@ static bool settles(const struct ssh *ssh, const struct fleet *f, struct ssh_tas
 static void show_findings(const struct fleet *f, const struct ssh_task *tasks)
 {
     _cleanup_json_ json_t *found = json_object();
-    json_t *finding;
-    for (size_t i = 0, k; i < f->n; i++) {
+    for (size_t i = 0; i < f->n; i++) {
         _cleanup_json_ json_t *answer = answer_of(&tasks[i]);
         if (answer == NULL)
             printf("doctor on %s: no response\n", f->hosts[i].name);
-        json_array_foreach(json_object_get(answer, "findings"), k, finding)
-        {
+        JSON_EACH (finding, json_object_get(answer, "findings")) {
             _cleanup_(freep) char *line =
                 xasprintf("%s\n  %s\n  to do: %s", text_of(finding, "code"),
                           text_of(finding, "evidence"), text_of(finding, "remedy"));

@@ -203,8 +203,6 @@ static int keep_state(const char *aside, struct err *err)
 int host_undo(enum host_consent consent, struct err *err)
 {
     _cleanup_(undo_done) struct undo undo = {0};
-    const char *path;
-    json_t *note;
     unsigned kept;
     int rc;
     if (geteuid() != 0)
@@ -216,8 +214,7 @@ int host_undo(enum host_consent consent, struct err *err)
     }
     if ((rc = undo_open(HOST_UNDO, &undo, err)) < 0)
         return rc;
-    json_object_foreach(json_object_get(undo.doc, "files"), path, note)
-    {
+    JSON_EACH_MEMBER (path, note, json_object_get(undo.doc, "files")) {
         if (json_object_get(note, "copy") != NULL || file_exists(path))
             printf("%s: %s\n", path, json_object_get(note, "mode") != NULL ? "restore" : "remove");
     }
@@ -312,15 +309,13 @@ static json_t *voters(void)
 {
     const char *const argv[] = {"/proc/self/exe", "status", HOST_SOCKET, "-o", "json", NULL};
     _cleanup_(freep) char *out = NULL;
-    json_t *names = json_array(), *voter;
+    json_t *names = json_array();
     struct run run;
     struct err err;
-    size_t i;
     if (run_start(argv, NULL, 0, &run, &err) == 0)
         run_end(&run, &out, NULL);
     _cleanup_json_ json_t *status = json_loads(out != NULL ? out : "", 0, NULL);
-    json_array_foreach(json_object_get(status, "voters"), i, voter)
-    {
+    JSON_EACH (voter, json_object_get(status, "voters")) {
         json_array_append(names, json_object_get(voter, "host"));
     }
     return names;

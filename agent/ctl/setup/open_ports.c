@@ -113,17 +113,12 @@ int open_ports_find(const json_t *order, json_t *changes, struct err *err)
     return 0;
 }
 
-static bool is_permanent(const json_t *change)
-{
-    return flag_at(change, "permanent");
-}
-
 void open_ports_show(const json_t *changes, const char *verb)
 {
     JSON_EACH (change, changes) {
         const json_t *ports = json_object_get(change, "ports");
         printf("firewalld zone %s (%s): %s TCP ports", text_at(change, "zone"),
-               is_permanent(change) ? "permanent" : "runtime", verb);
+               flag_at(change, "permanent") ? "permanent" : "runtime", verb);
         JSON_EACH_AT (k, port, ports)
             printf("%s %s", k > 0 ? "," : "", json_string_value(port));
         putchar('\n');
@@ -135,12 +130,12 @@ static int change_ports(const json_t *change, const char *option, struct err *er
 {
     const json_t *ports = json_object_get(change, "ports");
     bool running = file_exists(FIREWALLD_RUNNING);
-    if (!running && !is_permanent(change))
+    if (!running && !flag_at(change, "permanent"))
         return 0;
     _cleanup_json_ json_t *words =
         json_pack("[s, s, O]", running ? "firewall-cmd" : "firewall-offline-cmd", "--zone",
                   json_object_get(change, "zone"));
-    if (running && is_permanent(change))
+    if (running && flag_at(change, "permanent"))
         json_array_append_new(words, json_string("--permanent"));
     JSON_EACH (port, ports)
         json_array_append_new(words, json_sprintf("%s=%s/tcp", option, json_string_value(port)));
