@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "agent/survey/target.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 static void add(struct survey_hosts *to, char *word, char *name)
@@ -74,11 +75,7 @@ json_t *survey_hosts_uris(const struct survey_hosts *hosts)
 
 void survey_hosts_done(struct survey_hosts *hosts)
 {
-    for (size_t i = 0; i < hosts->n; i++) {
-        free(hosts->words[i]);
-        free(hosts->names[i]);
-    }
-    free(hosts->words);
-    free(hosts->names);
+    texts_free(hosts->words, hosts->n);
+    texts_free(hosts->names, hosts->n);
     *hosts = (struct survey_hosts){0};
 }

@@ -3,6 +3,7 @@
 #include "agent/ctl/show/html.h"
 #include "agent/ctl/show/text.h"
 #include "agent/ctl/survey/survey_text.h"
+#include "planner/core/constraints/lower.h"
 
 #define CARDS_MAX 24 /* hosts; more get tiles */
 #define NAMED_MAX 24 /* VMs on a card */
@@ -274,11 +275,6 @@ struct load {
     milli cores;
 };
 
-static int64_t known(int64_t value)
-{
-    return value == QUANTITY_UNKNOWN ? 0 : value;
-}
-
 /* What the moves bring to each host, less what they take. */
 static struct load *changes_by(const struct model *m, const json_t *moves)
 {
@@ -290,8 +286,8 @@ static struct load *changes_by(const struct model *m, const json_t *moves)
             if (host == MODEL_NONE)
                 continue;
             all[host].vms += sign;
-            all[host].mib += sign * known(m->vms[vm].memory_mib);
-            all[host].cores += sign * known(m->vms[vm].cpu_used_cores);
+            all[host].mib += sign * known_or_zero(m->vms[vm].memory_mib);
+            all[host].cores += sign * known_or_zero(m->vms[vm].cpu_used_cores);
         }
     }
     return all;

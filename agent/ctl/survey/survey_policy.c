@@ -86,8 +86,7 @@ static json_t *hosts_after(const struct model *m, const json_t *body)
     for (int h = 0; h < m->n_hosts; h++)
         json_array_append_new(after, unchanged_host(m, &m->hosts[h]));
     JSON_EACH (changed, json_at(body, "predicted.hosts")) {
-        json_t *host =
-            json_array_get(after, (size_t)model_find_host(m, text_or(changed, "host", "")));
+        json_t *host = json_array_get(after, (size_t)model_find_host(m, text_of(changed, "host")));
         json_object_update_existing(host, json_object_get(changed, "after"));
     }
     return after;
