@@ -126,8 +126,7 @@ static int check_host(const json_t *hosts, const char *name, const json_t *vm, s
 static int check_home(const json_t *hosts, const json_t *vm, struct err *err)
 {
     JSON_EACH (host, hosts)
-        if (strcmp(text_or(host, "name", ""), text_or(vm, "host", "")) == 0 &&
-            strcmp(text_or(host, "state", ""), "up") != 0)
+        if (has_text(host, "name", text_of(vm, "host")) && !has_text(host, "state", "up"))
             return err_set(err, ERR_CONFLICT, "host %s is %s, so %s could not migrate back to it",
                            text_at(host, "name"), text_or(host, "state", "not up"),
                            text_or(vm, "name", "?"));
@@ -211,8 +210,7 @@ static void catch_signals(void)
 
 static void say_trial(const json_t *raw)
 {
-    _cleanup_json_ json_t *trial = json_deep_copy(raw);
-    text_tidy_json(&trial);
+    _cleanup_json_ json_t *trial = text_tidy_copy(raw);
     if (strcmp(text_or(trial, "state", ""), "SUCCEEDED") != 0)
         fprintf(stderr, "  %s: %s\n", text_or(trial, "state", "?"), text_or(trial, "message", ""));
     else
@@ -292,8 +290,7 @@ static int try_all(const struct tuning *t, const struct programme *p, json_t *do
 
 static int show(const struct cli *cli, json_t *doc, FILE *page, struct err *err)
 {
-    _cleanup_json_ json_t *tidy = json_incref(doc);
-    text_tidy_json(&tidy);
+    _cleanup_json_ json_t *tidy = text_tidy_copy(doc);
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else

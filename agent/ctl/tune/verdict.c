@@ -50,11 +50,8 @@ static json_t *way_json(const char *way, const json_t *trials)
     static const char *const keys[] = {"duration_ms", "downtime_ms", "transferred_mib",
                                        "slowdown_pct", "lost_ms"};
     const char *message = NULL;
-    const json_t *trial;
-    size_t i;
     int succeeded = 0;
-    json_array_foreach(trials, i, trial)
-    {
+    JSON_EACH (trial, trials) {
         if (has_text(trial, "state", "SUCCEEDED"))
             succeeded++;
         else
@@ -62,7 +59,7 @@ static json_t *way_json(const char *way, const json_t *trials)
     }
     json_t *o = json_pack("{s:s, s:i, s:i, s:s?}", "way", way, "moves",
                           (int)json_array_size(trials), "succeeded", succeeded, "message", message);
-    for (i = 0; i < ARRAY_SIZE(keys); i++)
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         json_object_set_new(o, keys[i], median(trials, keys[i]));
     return o;
 }
@@ -70,18 +67,13 @@ static json_t *way_json(const char *way, const json_t *trials)
 static json_t *ways_of(const json_t *trials)
 {
     _cleanup_json_ json_t *by_way = json_object(); /* keeps the order */
-    json_t *ways = json_array(), *item;
-    const char *way;
-    size_t i;
-    json_array_foreach(trials, i, item)
-    {
-        way = text_or(item, "way", "?");
+    json_t *ways = json_array();
+    JSON_EACH (item, trials) {
         if (has_text(item, "state", "CANCELLED"))
             continue;
-        json_array_append(json_put_array(by_way, way), item);
+        json_array_append(json_put_array(by_way, text_or(item, "way", "?")), item);
     }
-    json_object_foreach(by_way, way, item)
-    {
+    JSON_EACH_MEMBER (way, item, by_way) {
         json_array_append_new(ways, way_json(way, item));
     }
     return ways;
