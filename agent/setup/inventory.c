@@ -191,13 +191,10 @@ static int nothing_chosen(const json_t *groups, const char *what, const char *on
 static int take_all(json_t *groups, const char *only, struct inventory *to, struct err *err)
 {
     _cleanup_json_ json_t *hosts = NULL, *seen = json_object();
-    const char *name;
-    json_t *host;
     _cleanup_(inventory_limit_freep) struct inventory_limit *limit = NULL;
     if (inventory_resolve(groups, &hosts, err) < 0 || inventory_limit_new(only, &limit, err) < 0)
         return -(int)err->code;
-    json_object_foreach(hosts, name, host)
-    {
+    JSON_EACH_MEMBER (name, host, hosts) {
         struct inventory_host bare = {.name = xstrdup(name)};
         take_apart(&bare);
         bool chosen = inventory_limit_admits(limit, bare.name, json_object_get(host, "groups"));

@@ -123,13 +123,10 @@ static long priority_of(const json_t *group)
 
 static void tree_init(struct tree *t, json_t *groups)
 {
-    const char *name;
-    json_t *members;
     *t = (struct tree){.groups = xcalloc(json_object_size(groups) + 1, sizeof *t->groups),
                        .queue = xcalloc(json_object_size(groups) + 1, sizeof *t->queue),
                        .index = json_object()};
-    json_object_foreach(groups, name, members)
-    {
+    JSON_EACH_MEMBER (name, members, groups) {
         json_object_set_new_nocheck(t->index, name, json_integer((json_int_t)t->n));
         t->groups[t->n++] = (struct group){.name = name,
                                            .members = members,
@@ -137,8 +134,7 @@ static void tree_init(struct tree *t, json_t *groups)
                                            .depth = strcmp(name, "all") != 0};
     }
     for (size_t i = 0; i < t->n; i++)
-        json_object_foreach(json_object_get(t->groups[i].members, "children"), name, members)
-        {
+        JSON_EACH_MEMBER (name, members, json_object_get(t->groups[i].members, "children")) {
             struct group *child = find_group(t, name);
             if (child == NULL)
                 continue;
