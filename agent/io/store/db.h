@@ -70,8 +70,6 @@ struct store_batch {
       " (SELECT serial, sum(length(data)) OVER (ORDER BY serial DESC) AS total FROM snapshots)"    \
       " WHERE total > ?1 AND serial < (SELECT max(serial) FROM snapshots))")                       \
     X(SNAPSHOT_GET, "SELECT data FROM snapshots WHERE digest = ?1")                                \
-    X(SNAPSHOT_LIST, "SELECT digest, at_ms, length(data) FROM snapshots"                           \
-                     " ORDER BY serial DESC LIMIT ?1")                                             \
     X(RAFT_SET, "INSERT OR REPLACE INTO raft_meta(id, term, vote) VALUES(1, ?1, ?2)")              \
     X(RAFT_META, "SELECT term, vote FROM raft_meta WHERE id = 1")                                  \
     X(RAFT_APPEND, "INSERT INTO raft_log(idx, term, type, data, sum)"                              \
@@ -176,13 +174,6 @@ void store_audit_entries_done(struct store_audit_entries *list);
 int store_db_audit_list(struct store_db *db, uint64_t from_seq, size_t limit,
                         struct store_audit_entries *ret, struct err *err);
 
-struct store_snapshot_infos {
-    struct store_snapshot_info *items;
-    size_t n, cap;
-};
-
-int store_db_snapshot_list(struct store_db *db, size_t limit, struct store_snapshot_infos *ret,
-                           struct err *err);
 int store_db_snapshot_get(struct store_db *db, const char *digest, void **ret, size_t *ret_len,
                           struct err *err);
 

@@ -145,26 +145,6 @@ int store_snapshot_get(struct store *s, const char *digest, store_data_cb cb, vo
     return store_ask_later(s, r, err);
 }
 
-static int read_snapshots(struct store_db *db, struct request *r, struct err *err)
-{
-    return store_db_snapshot_list(db, r->limit, &r->infos, err);
-}
-
-static void answer_snapshots(struct request *r, const struct err *err)
-{
-    r->cb.snapshots(r->arg, err, r->infos.items, r->infos.n);
-}
-
-int store_snapshot_list(struct store *s, size_t limit, store_snapshots_cb cb, void *arg,
-                        struct err *err)
-{
-    static const struct request_kind kind = {.read = read_snapshots, .answer = answer_snapshots};
-    struct request *r = store_request_new(&kind, arg);
-    r->limit = MIN(limit, (size_t)LIST_MAX);
-    r->cb.snapshots = cb;
-    return store_ask_later(s, r, err);
-}
-
 static int read_raft_snapshot(struct store_db *db, struct request *r, struct err *err)
 {
     return store_db_raft_snapshot(db, &r->raft_snapshot, err);

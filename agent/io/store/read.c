@@ -116,8 +116,6 @@ static sqlite3_stmt *row_for(struct store_db *db, enum store_statement which, co
 int store_db_kv_get(struct store_db *db, const char *key, void **ret, size_t *ret_len,
                     struct err *err)
 {
-    struct err own;
-    err = err != NULL ? err : &own;
     _cleanup_reset_ sqlite3_stmt *s = row_for(db, STORE_SQL_KV_GET, key, "value", err);
     if (s == NULL)
         return -(int)err->code;
@@ -171,32 +169,6 @@ int store_db_audit_list(struct store_db *db, uint64_t from_seq, size_t limit,
 }
 
 /* ---- the planner's snapshots ---- */
-
-int store_db_snapshot_list(struct store_db *db, size_t limit, struct store_snapshot_infos *ret,
-                           struct err *err)
-{
-    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, STORE_SQL_SNAPSHOT_LIST, err);
-    if (s == NULL)
-        return -ERR_IO;
-    sqlite3_bind_int64(s, 1, (sqlite3_int64)MIN(limit, (size_t)INT32_MAX));
-    struct store_snapshot_infos list = {0};
-    int rc;
-    while ((rc = sqlite3_step(s)) == SQLITE_ROW) {
-        if (sqlite3_column_bytes(s, 0) != HASH_HEX_SIZE - 1)
-            continue; /* not written by store_snapshot_put */
-        ARRAY_RESERVE(list.items, list.cap, list.n + 1);
-        struct store_snapshot_info *info = &list.items[list.n++];
-        memcpy(info->digest, sqlite3_column_text(s, 0), HASH_HEX_SIZE);
-        info->at_wall = sqlite3_column_int64(s, 1);
-        info->stored_bytes = (uint64_t)sqlite3_column_int64(s, 2);
-    }
-    if (rc != SQLITE_DONE) {
-        free(list.items);
-        return store_db_error(db, "list the snapshots", err);
-    }
-    *ret = list;
-    return 0;
-}
 
 int store_db_snapshot_get(struct store_db *db, const char *digest, void **ret, size_t *ret_len,
                           struct err *err)
@@ -289,8 +261,6 @@ static int load_entries(struct store_db *db, struct store_raft_state *state, str
 
 int store_db_raft_load(struct store_db *db, struct store_raft_state *ret, struct err *err)
 {
-    struct err own;
-    err = err != NULL ? err : &own;
     _cleanup_(store_raft_state_done) struct store_raft_state state = {0};
     int rv = load_meta(db, &state, err);
     if (rv < 0)

@@ -34,7 +34,6 @@ struct request {
     struct store_pairs pairs;
     struct store_audit_entries audit;
     struct merkle_proof proof;
-    struct store_snapshot_infos infos;
     struct store_raft_state raft;
     struct store_raft_snapshot raft_snapshot;
     void *data;
@@ -45,7 +44,6 @@ struct request {
         store_audit_cb audit;
         store_proof_cb proof;
         store_data_cb data;
-        store_snapshots_cb snapshots;
         store_raft_snapshot_cb raft_snapshot;
     } cb;
 

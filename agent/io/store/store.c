@@ -175,7 +175,6 @@ void store_request_free(struct request *r)
     store_batch_free(r->batch);
     store_pairs_done(&r->pairs);
     store_audit_entries_done(&r->audit);
-    free(r->infos.items);
     store_raft_state_done(&r->raft);
     free(r->raft_snapshot.config);
     free(r->raft_snapshot.data);

@@ -160,22 +160,10 @@ int audit_verify(const char *path, const struct audit_expect *expect, size_t n_e
 
 /* ---- the planner's snapshots ---- */
 
-struct store_snapshot_info {
-    char digest[HASH_HEX_SIZE];
-    msec at_wall;
-    uint64_t stored_bytes;
-};
-
 /* data lives for the callback only. ERR_NOT_FOUND. */
 typedef void (*store_data_cb)(void *arg, const struct err *err, const void *data, size_t len);
 int store_snapshot_get(struct store *s, const char *digest, store_data_cb cb, void *arg,
                        struct err *err);
-
-/* Newest first. */
-typedef void (*store_snapshots_cb)(void *arg, const struct err *err,
-                                   const struct store_snapshot_info *infos, size_t n);
-int store_snapshot_list(struct store *s, size_t limit, store_snapshots_cb cb, void *arg,
-                        struct err *err);
 
 /* ---- raft's log: for raft_io.c only ---- */
 

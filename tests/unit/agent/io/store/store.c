@@ -142,16 +142,6 @@ struct kept {
     struct err err;
 };
 
-static void kept_list(void *arg, const struct err *err, const struct store_snapshot_info *infos,
-                      size_t n)
-{
-    struct kept *k = arg;
-    assert_null(err);
-    k->n = n;
-    for (size_t i = 0; i < n; i++)
-        k->at[i] = infos[i].at_wall;
-}
-
 static void kept_data(void *arg, const struct err *err, const void *data, size_t len)
 {
     struct kept *k = arg;
@@ -163,9 +153,16 @@ static void kept_data(void *arg, const struct err *err, const void *data, size_t
 
 static void list_snapshots(struct world *w, struct kept *k)
 {
-    struct err err = {0};
-    assert_ok(store_snapshot_list(w->store, 64, kept_list, k, &err), &err);
-    settle(w);
+    sqlite3 *db;
+    sqlite3_stmt *rows;
+    assert_int_equal(sqlite3_open_v2(w->path, &db, SQLITE_OPEN_READONLY, NULL), SQLITE_OK);
+    assert_int_equal(
+        sqlite3_prepare_v2(db, "SELECT at_ms FROM snapshots ORDER BY serial DESC", -1, &rows, NULL),
+        SQLITE_OK);
+    for (k->n = 0; k->n < ARRAY_SIZE(k->at) && sqlite3_step(rows) == SQLITE_ROW; k->n++)
+        k->at[k->n] = sqlite3_column_int64(rows, 0);
+    sqlite3_finalize(rows);
+    sqlite3_close(db);
 }
 
 static void test_snapshots_are_kept_by_number(void **state)
