@@ -18,9 +18,7 @@
 
 static void tell(Skein__VmDetail *vm, const char *kind, const char *of, const char *value)
 {
-    _cleanup_(freep) char *line = xasprintf("%s%s%s:%s", kind, of[0] != '\0' ? "@" : "", of, value);
-    if (codec_text_ok(line, CODEC_NAME_MAX))
-        strings_add(&vm->needs, &vm->n_needs, line);
+    xml_add_line(&vm->needs, &vm->n_needs, "%s%s%s:%s", kind, of[0] != '\0' ? "@" : "", of, value);
 }
 
 static bool lists(const Skein__HostCapability *home, const char *kind, const char *value)

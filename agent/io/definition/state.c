@@ -90,9 +90,8 @@ static void hash_element(struct hash_run *h, node_t element)
         hash_text(h, (const char *)a->name);
         hash_text(h, value);
     }
-    for (node_t child = element->children; child != NULL; child = child->next)
-        if (child->type == XML_ELEMENT_NODE)
-            hash_element(h, child);
+    foreach (child, element, ANY_ELEMENT)
+        hash_element(h, child);
     hash_text(h, "/");
 }
 

@@ -66,11 +66,11 @@ static void check_format(struct domain_xml *d, const struct domain_disk *disk, n
     static const char *const fixed[] = {"qcow", "vdi", "vmdk", "vpc", "vhd", "ploop", "fat", "dir"};
     _cleanup_(freep) char *type = xml_clean_attr(format, "type");
     bool folder = text_is(type, "fat") || text_is(type, "dir"); /* shown as a disk */
-    for (size_t i = 0; type != NULL && i < ARRAY_SIZE(fixed); i++)
-        if (strcmp(type, fixed[i]) == 0 && !(folder && disk->readonly))
-            xml_add_blocker(
-                d->vm, "DEVICE", "shut {vm} down, and convert the disk (qemu-img convert -O qcow2)",
-                "disk %s has the format %s", disk->target != NULL ? disk->target : "?", type);
+    if (type != NULL && texts_contain_n(fixed, ARRAY_SIZE(fixed), type) &&
+        !(folder && disk->readonly))
+        xml_add_blocker(
+            d->vm, "DEVICE", "shut {vm} down, and convert the disk (qemu-img convert -O qcow2)",
+            "disk %s has the format %s", disk->target != NULL ? disk->target : "?", type);
 }
 
 static void check_disk(struct domain_xml *d, const struct domain_disk *disk, node_t n)
@@ -306,8 +306,7 @@ int domain_xml_parse(const char *text, struct domain_xml *ret, struct err *err)
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
     if (xml_parse("domain", text, "domain", &doc, err) < 0)
         return -(int)err->code;
-    struct domain_xml d = {.vm = xmalloc(sizeof *d.vm)};
-    skein__vm_detail__init(d.vm);
+    struct domain_xml d = {.vm = codec_new(&skein__vm_detail__descriptor)};
     if (read_domain(&d, xmlDocGetRootElement(doc), err) < 0) {
         domain_xml_done(&d);
         return -(int)err->code;
@@ -323,13 +322,9 @@ void domain_xml_done(struct domain_xml *d)
         disk_done(&d->disks[i]);
     free(d->disks);
     texts_free(d->answers, d->n_answers);
-    for (size_t i = 0; i < d->n_later; i++)
-        free(d->later[i]);
-    free(d->later);
+    texts_free(d->later, d->n_later);
     texts_free(d->doubted, d->n_doubted);
-    for (size_t i = 0; i < d->n_folders; i++)
-        free(d->folders[i]);
-    free(d->folders);
+    texts_free(d->folders, d->n_folders);
     free(d->tpm);
     free(d->cpu);
     free(d->type);

@@ -10,11 +10,8 @@
 
 static node_t find_metadata(node_t root, const char *uri)
 {
-    node_t metadata = xml_child(root, "metadata");
-    if (metadata == NULL)
-        return NULL;
-    for (node_t n = metadata->children; n != NULL; n = n->next)
-        if (n->type == XML_ELEMENT_NODE && n->ns != NULL && text_is((const char *)n->ns->href, uri))
+    foreach (n, xml_child(root, "metadata"), ANY_ELEMENT)
+        if (n->ns != NULL && text_is((const char *)n->ns->href, uri))
             return n;
     return NULL;
 }
@@ -74,9 +71,7 @@ static char *path_of(node_t layer)
 {
     _xml_text_ file = xml_attr(xml_child(layer, "source"), "file");
     _xml_text_ device = xml_attr(xml_child(layer, "source"), "dev");
-    if (file != NULL)
-        return xstrdup(file);
-    return device != NULL ? xstrdup(device) : NULL;
+    return copy_or_null(file != NULL ? file : device);
 }
 
 static void read_overlays(node_t disk, uint64_t last_ignored, struct backup_xml *ret)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/io/definition/xml_priv.h"
+#include "proto/base/texts.h"
 
 static void add_text(struct baseline *b, const char *kind, const char *subject, char *value)
 {
@@ -26,15 +27,11 @@ static char *attributes(node_t n)
 static char *elements(node_t n)
 {
     struct buf b = {0};
-    for (node_t e = n != NULL ? n->children : NULL; e != NULL; e = e->next) {
-        if (e->type != XML_ELEMENT_NODE)
-            continue;
+    foreach (e, n, ANY_ELEMENT) {
         _cleanup_(freep) char *attrs = attributes(e);
         _xml_text_ text = xml_content(e);
         buf_addf(&b, "%s%s=%s", b.len > 0 ? " " : "", (const char *)e->name,
-                 text != NULL && text[0] != '\0' ? text
-                 : attrs != NULL                 ? attrs
-                                                 : "");
+                 is_nonempty(text) ? text : or_empty(attrs));
     }
     return b.len > 0 ? buf_take(&b) : NULL;
 }
@@ -100,9 +97,7 @@ static void add_card(struct baseline *b, node_t card)
 /* Of <cputune>: where processors are pinned, and the rest by name. */
 static void add_tune(struct baseline *b, node_t tune, const char *what)
 {
-    for (node_t e = tune != NULL ? tune->children : NULL; e != NULL; e = e->next) {
-        if (e->type != XML_ELEMENT_NODE)
-            continue;
+    foreach (e, tune, ANY_ELEMENT) {
         const char *name = (const char *)e->name;
         _cleanup_(freep) char *of = xml_clean_attr(e, xml_is(e, "vcpupin") ? "vcpu" : "iothread");
         _cleanup_(freep) char *subject =

@@ -173,13 +173,12 @@ static bool has_unknown_parts(node_t root, node_t devices)
 {
     bool found = xml_child(root, "commandline") != NULL || xml_child(root, "override") != NULL ||
                  xml_child(devices, "smartcard") != NULL;
-    for (node_t n = devices != NULL ? devices->children : NULL; n != NULL; n = n->next)
-        if (n->type == XML_ELEMENT_NODE)
-            found = found || xml_attr_is(n, "type", "vhostuser") ||
-                    xml_attr_is(n, "type", "vhostvdpa") ||
-                    xml_attr_is(xml_child(n, "driver"), "name", "vhostuser") ||
-                    xml_attr_is(xml_child(n, "model"), "blob", "on") ||
-                    xml_child(xml_child(n, "address"), "zpci") != NULL;
+    foreach (n, devices, ANY_ELEMENT)
+        found = found || xml_attr_is(n, "type", "vhostuser") ||
+                xml_attr_is(n, "type", "vhostvdpa") ||
+                xml_attr_is(xml_child(n, "driver"), "name", "vhostuser") ||
+                xml_attr_is(xml_child(n, "model"), "blob", "on") ||
+                xml_child(xml_child(n, "address"), "zpci") != NULL;
     return found;
 }
 

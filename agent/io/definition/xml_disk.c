@@ -31,23 +31,16 @@ __attribute__((format(printf, 2, 3))) static void set_unsupported(struct disk_ch
     va_end(ap);
 }
 
-static bool is_listed(const xmlChar *name, const char *const *list)
-{
-    while (*list != NULL && strcmp(*list, (const char *)name) != 0)
-        list++;
-    return *list != NULL;
-}
-
 static void check_known(struct disk_chain *chain, node_t n, const char *const *attributes,
                         const char *const *children)
 {
     if (n == NULL)
         return;
     for (const xmlAttr *a = n->properties; a != NULL; a = a->next)
-        if (!is_listed(a->name, attributes))
+        if (!texts_contain(attributes, (const char *)a->name))
             set_unsupported(chain, "the attribute %.30s of <%s>", a->name, n->name);
     for (node_t child = n->children; child != NULL; child = child->next)
-        if (child->type == XML_ELEMENT_NODE && !is_listed(child->name, children))
+        if (child->type == XML_ELEMENT_NODE && !texts_contain(children, (const char *)child->name))
             set_unsupported(chain, "the element <%.30s> in <%s>", child->name, n->name);
 }
 

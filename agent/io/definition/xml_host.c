@@ -39,25 +39,18 @@ static void read_guest(Skein__HostCapability *cap, struct caps_xml *c, node_t ro
     }
 }
 
-static void offer(Skein__HostCapability *cap, const char *kind, const char *value)
-{
-    _cleanup_(freep) char *line = xasprintf("%s:%s", kind, value != NULL ? value : "");
-    if (codec_text_ok(line, CODEC_NAME_MAX))
-        strings_add(&cap->offers, &cap->n_offers, line);
-}
-
 /* Every QEMU that there is, and what it emulates. */
 static void read_emulators(Skein__HostCapability *cap, const struct caps_xml *c, node_t root)
 {
-    offer(cap, "accelerator", c->kvm ? "kvm" : NULL);
+    xml_offer(cap, "accelerator", c->kvm ? "kvm" : NULL);
     foreach (guest, root, "guest") {
         node_t arch = xml_child(guest, "arch");
         _cleanup_(freep) char *name = xml_clean_attr(arch, "name");
         _cleanup_(freep) char *emulator = xml_clean_content(xml_child(arch, "emulator"));
         if (name == NULL || emulator == NULL)
             continue;
-        offer(cap, "guest", name);
-        offer(cap, "emulator", emulator);
+        xml_offer(cap, "guest", name);
+        xml_offer(cap, "emulator", emulator);
     }
 }
 
@@ -69,7 +62,7 @@ static void read_clock(Skein__HostCapability *cap, node_t cpu)
         _cleanup_(freep) char *hertz = xml_clean_attr(counter, "frequency");
         if (hertz != NULL && xml_attr_is(counter, "name", "tsc") &&
             xml_attr_is(counter, "scaling", "no"))
-            offer(cap, "clock", hertz);
+            xml_offer(cap, "clock", hertz);
     }
 }
 
@@ -170,10 +163,8 @@ static char *host_cpu(node_t mode)
     for (node_t n = mode->children; n != NULL; n = n->next) {
         if (!xml_is(n, "model") && !xml_is(n, "vendor") && !xml_is(n, "feature"))
             continue;
-        xmlBuffer *out = xmlBufferCreate();
-        xmlNodeDump(out, n->doc, (xmlNode *)n, 0, 0);
-        buf_adds(&b, (const char *)xmlBufferContent(out));
-        xmlBufferFree(out);
+        _cleanup_(freep) char *text = xml_dump(n);
+        buf_adds(&b, text);
     }
     buf_adds(&b, "</cpu>");
     return buf_take(&b);
@@ -209,21 +200,16 @@ int cpu_xml_parse(const char *text, Skein__HostCapability *cap, struct err *err)
     _cleanup_(freep) char *vendor = xml_clean_content(xml_child(cpu, "vendor"));
     xml_add_features(&cap->cpu_features, &cap->n_cpu_features, cpu);
     if (vendor != NULL)
-        offer(cap, "vendor", vendor);
+        xml_offer(cap, "vendor", vendor);
     return 0;
 }
 
 /* ---- pools ---- */
 
-static char *owned_or_empty(char *text)
-{
-    return text != NULL ? text : xstrdup("");
-}
-
 /* Paths are compared as text: no slash at the end. */
 static char *clean_path(node_t n)
 {
-    char *path = owned_or_empty(xml_clean_content(n));
+    char *path = xml_owned_or_empty(xml_clean_content(n));
     size_t len = strlen(path);
     while (len > 1 && path[len - 1] == '/')
         path[--len] = '\0';
@@ -240,9 +226,10 @@ int pool_xml_parse(const char *text, struct pool_xml *ret, struct err *err)
     if (name == NULL)
         return err_set(err, ERR_INVALID, "storage pool: its name is missing or invalid");
     ret->name = name;
-    ret->type = owned_or_empty(xml_clean_attr(root, "type"));
+    ret->type = xml_owned_or_empty(xml_clean_attr(root, "type"));
     ret->path = clean_path(xml_child(xml_child(root, "target"), "path"));
-    ret->source = owned_or_empty(xml_clean_content(xml_child(xml_child(root, "source"), "name")));
+    ret->source =
+        xml_owned_or_empty(xml_clean_content(xml_child(xml_child(root, "source"), "name")));
     return 0;
 }
 

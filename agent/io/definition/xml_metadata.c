@@ -8,6 +8,7 @@
 #include "planner/core/model/manager.h"
 #include "planner/core/model/migration.h"
 #include "proto/base/endpoint.h"
+#include "proto/base/order.h"
 #include "proto/base/quantity.h"
 #include "proto/base/tidy.h"
 #include "proto/base/units.h"
@@ -50,19 +51,16 @@ static void metadata_tag(struct domain_xml *d, node_t n)
         return;
     }
     Skein__VmDetail *vm = d->vm;
-    for (size_t i = 0; i < vm->n_tags; i++)
-        if (strcmp(vm->tags[i]->key, name) == 0) {
-            warn(d, "tag", "two tags have the same name; the second is ignored");
-            return;
-        }
+    if (FIND_POINTER_BY_TEXT(vm->tags, vm->n_tags, key, name) != NULL) {
+        warn(d, "tag", "two tags have the same name; the second is ignored");
+        return;
+    }
     if (vm->n_tags >= TAGS_MAX) {
         warn(d, "tag", "tags after the 64th are ignored");
         return;
     }
     vm->tags = xrealloc(vm->tags, vm->n_tags + 1, sizeof *vm->tags);
-    Skein__Tag *tag = vm->tags[vm->n_tags++] = codec_new(&skein__tag__descriptor);
-    tag->key = TAKE_PTR(name);
-    tag->value = xstrdup(value);
+    vm->tags[vm->n_tags++] = codec_tag(name, value);
 }
 
 static void metadata_answers(struct domain_xml *d, const char *text)
@@ -182,9 +180,8 @@ static void read_misplaced_holds(struct domain_xml *d, node_t n)
     read_hold_attributes(d, n);
     if (is_hold(n->name))
         metadata_element(d, n);
-    for (node_t e = n->children; e != NULL; e = e->next)
-        if (e->type == XML_ELEMENT_NODE)
-            read_misplaced_holds(d, e);
+    foreach (e, n, ANY_ELEMENT)
+        read_misplaced_holds(d, e);
 }
 
 /* libvirt drops an element without a namespace, but a file for a new VM can still have one. */
@@ -217,18 +214,14 @@ static void read_skein_element(struct domain_xml *d, node_t n)
 {
     const char *wrong = find_wrong_form(n), *name = (const char *)n->name;
     if (n->ns != NULL && strcmp((const char *)n->ns->href, LIBVIRT_METADATA_URI) == 0)
-        for (node_t e = n->children; e != NULL; e = e->next)
-            if (e->type == XML_ELEMENT_NODE)
-                metadata_element(d, e);
+        foreach (e, n, ANY_ELEMENT)
+            metadata_element(d, e);
     if (wrong != NULL)
         warn(d, codec_text_ok(name, 64) ? name : "?", wrong);
     read_misplaced_holds(d, n);
 }
 
-static int compare_tags(const void *a, const void *b)
-{
-    return strcmp((*(Skein__Tag *const *)a)->key, (*(Skein__Tag *const *)b)->key);
-}
+DEFINE_TEXT_ORDER(compare_tags, Skein__Tag *, ->key)
 
 /* CloudStack names itself to the guest. */
 static bool is_of_cloudstack(node_t root)
@@ -243,14 +236,11 @@ static bool is_of_cloudstack(node_t root)
 
 void xml_read_metadata(struct domain_xml *d, node_t root)
 {
-    node_t metadata = xml_child(root, "metadata");
-    for (node_t n = metadata != NULL ? metadata->children : NULL; n != NULL; n = n->next) {
-        const char *manager = n->type == XML_ELEMENT_NODE && n->ns != NULL
-                                  ? manager_of_space((const char *)n->ns->href)
-                                  : NULL;
+    foreach (n, xml_child(root, "metadata"), ANY_ELEMENT) {
+        const char *manager = n->ns != NULL ? manager_of_space((const char *)n->ns->href) : NULL;
         if (manager != NULL && d->vm->manager == NULL)
             d->vm->manager = xstrdup(manager);
-        if (n->type == XML_ELEMENT_NODE && is_meant_for_skein(n))
+        if (is_meant_for_skein(n))
             read_skein_element(d, n);
     }
     d->of_cloudstack = is_of_cloudstack(root);

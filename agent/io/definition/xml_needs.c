@@ -9,11 +9,6 @@
 
 #define CPUS_MAX 65536
 
-static char *owned_or_empty(char *text)
-{
-    return text != NULL ? text : xstrdup("");
-}
-
 static uint32_t mtu_of(node_t n)
 {
     uint64_t mtu;
@@ -33,7 +28,7 @@ int net_xml_parse(const char *text, struct host_net *ret, struct err *err)
     if (net.name == NULL)
         return err_set(err, ERR_INVALID, "network: its name is missing or invalid");
     net.mtu = mtu_of(root);
-    net.virtualport = owned_or_empty(xml_clean_attr(xml_child(root, "virtualport"), "type"));
+    net.virtualport = xml_owned_or_empty(xml_clean_attr(xml_child(root, "virtualport"), "type"));
     foreach (group, root, "portgroup")
         xml_add_attr(&net.portgroups, &net.n_portgroups, group, "name");
     *ret = net;
@@ -55,9 +50,7 @@ static void add_line(struct vm_needs *n, const char *kind, const char *of, const
 {
     if (value == NULL || value[0] == '\0')
         return;
-    _cleanup_(freep) char *line = xasprintf("%s%s%s:%s", kind, of[0] != '\0' ? "@" : "", of, value);
-    if (codec_text_ok(line, CODEC_NAME_MAX))
-        strings_add(&n->lines, &n->n_lines, line);
+    xml_add_line(&n->lines, &n->n_lines, "%s%s%s:%s", kind, of[0] != '\0' ? "@" : "", of, value);
 }
 
 /* At least so many of what hosts have in number. */
@@ -161,8 +154,8 @@ static void read_disk(struct vm_needs *n, node_t disk)
     if (n->n_disks >= XML_ITEMS_MAX)
         return;
     d.path = xml_clean_attr(source, d.block ? "dev" : "file");
-    d.target = owned_or_empty(xml_clean_attr(xml_child(disk, "target"), "dev"));
-    d.cache = owned_or_empty(xml_clean_attr(xml_child(disk, "driver"), "cache"));
+    d.target = xml_owned_or_empty(xml_clean_attr(xml_child(disk, "target"), "dev"));
+    d.cache = xml_owned_or_empty(xml_clean_attr(xml_child(disk, "driver"), "cache"));
     d.readonly = xml_child(disk, "readonly") != NULL;
     n->disks = xrealloc(n->disks, n->n_disks + 1, sizeof *n->disks);
     n->disks[n->n_disks++] = d;
@@ -262,7 +255,7 @@ static void read_addresses(struct vm_needs *n, node_t devices)
     static const char *const ports[] = {"serial",  "parallel", "console",  "channel",
                                         "monitor", "redirdev", "smartcard"};
     foreach (screen, devices, "graphics") {
-        _cleanup_(freep) char *type = owned_or_empty(xml_clean_attr(screen, "type"));
+        _cleanup_(freep) char *type = xml_owned_or_empty(xml_clean_attr(screen, "type"));
         node_t listen = xml_child(screen, "listen");
         if (xml_attr_is(screen, "autoport", "no")) {
             add_port(n, type, screen, "port");
@@ -380,11 +373,9 @@ void needs_done(struct vm_needs *n)
         free(n->files[i].path);
         free(n->files[i].below);
     }
-    for (size_t i = 0; i < n->n_lines; i++)
-        free(n->lines[i]);
     free(n->disks);
     free(n->nics);
     free(n->files);
-    free(n->lines);
+    texts_free(n->lines, n->n_lines);
     *n = (struct vm_needs){0};
 }

@@ -30,10 +30,8 @@ static bool is_everywhere(const char *path)
                                         "/var/lib/libvirt/qemu/nvram",
                                         "/var/log/libvirt/qemu"};
     const char *own = strstr(path, "/domain-");
-    for (size_t i = 0; i < ARRAY_SIZE(usual); i++)
-        if (strcmp(path, usual[i]) == 0)
-            return true;
-    return (own != NULL && isdigit((unsigned char)own[strlen("/domain-")])) ||
+    return texts_contain_n(usual, ARRAY_SIZE(usual), path) ||
+           (own != NULL && isdigit((unsigned char)own[strlen("/domain-")])) ||
            starts_with(path, "/run/libvirt/") || starts_with(path, "/var/run/libvirt/");
 }
 
@@ -214,9 +212,7 @@ static void read_options(struct vm_needs *n, node_t commandline)
         _cleanup_(freep) char *value = xml_clean_attr(arg, "value");
         if (is_file && value != NULL && value[0] == '/')
             add_file(n, "file", "option", xstrdup(value), NULL);
-        is_file = false;
-        for (size_t i = 0; i < ARRAY_SIZE(of_files); i++)
-            is_file = is_file || text_is(value, of_files[i]);
+        is_file = value != NULL && texts_contain_n(of_files, ARRAY_SIZE(of_files), value);
         read_option(n, value);
     }
 }

@@ -20,6 +20,7 @@ DEFINE_CLEANUP(xmlDoc, xmlFreeDoc)
 /* what: for messages; root: what the document must be. */
 int xml_parse(const char *what, const char *text, const char *root, xmlDoc **ret, struct err *err);
 
+#define ANY_ELEMENT NULL /* as a name, it matches every element */
 bool xml_is(node_t n, const char *name);
 node_t xml_next(node_t n, const char *name); /* n or the next beside it of that name */
 node_t xml_child(node_t n, const char *name);
@@ -54,6 +55,7 @@ uint32_t xml_hugepages_kib(node_t domain);
 char *xml_clean(const char *text);
 char *xml_clean_attr(node_t n, const char *name);
 char *xml_clean_content(node_t n);
+char *xml_owned_or_empty(char *text); /* takes text; a copy of "" for NULL */
 
 /* A node as text; the caller frees it. */
 char *xml_dump(node_t n);
@@ -76,6 +78,11 @@ void xml_read_paths(struct vm_needs *n, node_t root);
 /* To a message's strings, where they are clean. */
 void xml_add_attr(char ***items, size_t *n, node_t node, const char *name);
 void xml_add_content(char ***items, size_t *n, node_t node);
+/* Returns false if the line may not stand in a message. */
+bool xml_add_line(char ***items, size_t *n, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* "KIND:VALUE"; value may be NULL. */
+void xml_offer(Skein__HostCapability *cap, const char *kind, const char *value);
 /* The names of the features that a <cpu> requires, sorted. */
 void xml_add_features(char ***items, size_t *n, node_t cpu);
 

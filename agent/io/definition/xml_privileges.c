@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "agent/io/definition/xml_priv.h"
+#include "proto/base/texts.h"
 
 static const struct {
     const char *element, *meaning;
@@ -35,14 +36,6 @@ static const struct {
     {"source", "path", "/var/lib/libvirt/qemu/channel/"},
     {"source", "path", "/run/libvirt/qemu/channel/"},
 };
-
-static bool is_one_of(const xmlChar *name, const char *const *names)
-{
-    for (; *names != NULL; names++)
-        if (strcmp((const char *)name, *names) == 0)
-            return true;
-    return false;
-}
 
 static bool is_harmless(node_t element, const char *attribute, const char *path)
 {
@@ -94,8 +87,9 @@ static bool is_path_attribute(node_t element, const xmlAttr *attribute, const ch
         return false;
     if (xml_is(element, "source") && xmlStrEqual(attribute->name, BAD_CAST "dev"))
         return !xml_is(element->parent, "interface") || strchr(value, '/') != NULL;
-    return is_one_of(attribute->name, paths) ||
-           (value[strspn(value, " \t\r\n")] == '/' && !is_one_of(attribute->name, elsewhere));
+    return texts_contain(paths, (const char *)attribute->name) ||
+           (value[strspn(value, " \t\r\n")] == '/' &&
+            !texts_contain(elsewhere, (const char *)attribute->name));
 }
 
 static int check_paths(node_t element, const struct privileges_host *host, struct err *err)
@@ -111,9 +105,9 @@ static int check_paths(node_t element, const struct privileges_host *host, struc
     }
     _xml_text_ text = (char *)xmlNodeListGetString(element->doc, element->children, 1);
     const char *start = text != NULL ? text + strspn(text, " \t\r\n") : "";
-    if (start[0] == '\0' || is_one_of(element->name, texts))
+    if (start[0] == '\0' || texts_contain(texts, (const char *)element->name))
         return 0;
-    if (start[0] == '/' || is_one_of(element->name, paths))
+    if (start[0] == '/' || texts_contain(paths, (const char *)element->name))
         return check_path(element, "", text, host, err);
     return 0;
 }

@@ -18,11 +18,6 @@ static char *monitors_of(node_t source)
     return list.data;
 }
 
-static char *attribute_of(node_t node, const char *name)
-{
-    return node != NULL ? xml_clean_attr(node, name) : NULL;
-}
-
 static void add_disk(struct rbd_disks *disks, node_t disk)
 {
     node_t source = xml_child(disk, "source");
@@ -38,10 +33,10 @@ static void add_disk(struct rbd_disks *disks, node_t disk)
     disks->items[disks->n++] = (struct rbd_disk){
         .image = image,
         .monitors = monitors_of(source),
-        .config = attribute_of(xml_child(source, "config"), "file"),
-        .user = attribute_of(auth, "username"),
-        .secret_uuid = attribute_of(secret, "uuid"),
-        .secret_usage = attribute_of(secret, "usage"),
+        .config = xml_clean_attr(xml_child(source, "config"), "file"),
+        .user = xml_clean_attr(auth, "username"),
+        .secret_uuid = xml_clean_attr(secret, "uuid"),
+        .secret_usage = xml_clean_attr(secret, "usage"),
     };
 }
 

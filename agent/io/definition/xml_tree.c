@@ -99,7 +99,8 @@ int xml_parse(const char *what, const char *text, const char *root, xmlDoc **ret
 
 bool xml_is(node_t n, const char *name)
 {
-    return n->type == XML_ELEMENT_NODE && strcmp((const char *)n->name, name) == 0;
+    return n->type == XML_ELEMENT_NODE &&
+           (name == ANY_ELEMENT || strcmp((const char *)n->name, name) == 0);
 }
 
 node_t xml_next(node_t n, const char *name)
@@ -198,13 +199,15 @@ char *xml_clean_content(node_t n)
     return xml_clean(text);
 }
 
+char *xml_owned_or_empty(char *text)
+{
+    return text != NULL ? text : xstrdup("");
+}
+
 void strings_add(char ***items, size_t *n, const char *text)
 {
-    if (*n >= XML_ITEMS_MAX)
+    if (*n >= XML_ITEMS_MAX || texts_contain_n(*items, *n, text))
         return;
-    for (size_t i = 0; i < *n; i++)
-        if (strcmp((*items)[i], text) == 0)
-            return;
     *items = xrealloc(*items, *n + 1, sizeof **items);
     (*items)[(*n)++] = xstrdup(text);
 }
@@ -227,6 +230,24 @@ void xml_add_content(char ***items, size_t *n, node_t node)
     _cleanup_(freep) char *text = xml_clean_content(node);
     if (text != NULL)
         strings_add(items, n, text);
+}
+
+bool xml_add_line(char ***items, size_t *n, const char *fmt, ...)
+{
+    char line[CODEC_NAME_MAX + 2]; /* a line that is cut to this size is still too long */
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(line, sizeof line, fmt, ap);
+    va_end(ap);
+    bool fits = codec_text_ok(line, CODEC_NAME_MAX);
+    if (fits)
+        strings_add(items, n, line);
+    return fits;
+}
+
+void xml_offer(Skein__HostCapability *cap, const char *kind, const char *value)
+{
+    xml_add_line(&cap->offers, &cap->n_offers, "%s:%s", kind, or_empty(value));
 }
 
 void xml_add_features(char ***items, size_t *n, node_t cpu)
