@@ -14,7 +14,7 @@
 
 static void add_address(struct baseline *b, const virDomainInterface *card)
 {
-    struct buf list = {0};
+    _cleanup_(buf_done) struct buf list = {0};
     const char *texts[16];
     size_t n = 0;
     for (unsigned i = 0; i < card->naddrs && n < ARRAY_SIZE(texts); i++)
@@ -26,7 +26,6 @@ static void add_address(struct baseline *b, const virDomainInterface *card)
         xasprintf("addresses of %s", card->hwaddr != NULL ? card->hwaddr : "?");
     if (n > 0)
         baseline_add(b, "run", subject, list.data);
-    buf_done(&list);
 }
 
 /* Those that this host has in its ARP table: the guest itself is not asked, it may not answer. */

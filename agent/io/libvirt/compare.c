@@ -118,23 +118,18 @@ static int ask_there(virConnectPtr there, const struct subject *s, Skein__HostCa
     return 0;
 }
 
-struct finder {
-    struct hv_findings *f;
-};
-
 static void found(void *arg, const char *code, const char *message, const char *remedy)
 {
-    const struct finder *finder = arg;
-    finding_add(finder->f, code, remedy, "%s", message);
+    finding_add(arg, code, remedy, "%s", message);
 }
 
 static void found_at_start(void *arg, const char *code, const char *message, const char *remedy)
 {
-    const struct finder *finder = arg;
-    for (size_t i = 0; i < finder->f->n; i++) /* its definition cannot even go */
-        if (!finder->f->items[i].advice && strcmp(finder->f->items[i].code, code) == 0)
+    struct hv_findings *f = arg;
+    for (size_t i = 0; i < f->n; i++) /* its definition cannot even go */
+        if (!f->items[i].advice && strcmp(f->items[i].code, code) == 0)
             return;
-    finding_advise(finder->f, code, remedy,
+    finding_advise(f, code, remedy,
                    "the VM can be migrated offline, but would not start on the destination: %s",
                    message);
 }
@@ -160,8 +155,7 @@ static int find_at_start(const struct subject *s, const char *to,
     vm.needs = s->start;
     vm.n_needs = s->n_start;
     const struct judge_pair pair = {.vm = &vm, .to = there, .to_name = to};
-    struct finder finder = {f};
-    return judge_pair(&pair, found_at_start, &finder, err);
+    return judge_pair(&pair, found_at_start, f, err);
 }
 
 static int find_there(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
@@ -194,8 +188,7 @@ static int find_there(struct libvirt *lv, virDomainPtr dom, const struct subject
                                     .copy_storage = true,
                                     .accepted = move->how.accepted,
                                     .offline = !s->d.active};
-    struct finder finder = {f};
-    rc = judge_pair(&pair, found, &finder, err);
+    rc = judge_pair(&pair, found, f, err);
     if (rc == 0 && !s->d.active && move->map.networks[0] == '\0')
         rc = find_at_start(s, move->to, there, f, err);
     state_find_stale_definition(dom, move->to, peer.conn, f);

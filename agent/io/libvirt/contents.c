@@ -8,6 +8,7 @@
 #include "agent/core/base/hv_needs.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/definition/state.h"
+#include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/file_records.h"
 #include "agent/io/libvirt/state.h"
 #include "planner/core/constraints/needs.h"
@@ -25,11 +26,8 @@
 
 static void offer_all(Skein__HostCapability *cap, const char *kind, struct state_strings *values)
 {
-    for (size_t i = 0; i < values->n; i++) {
-        _cleanup_(freep) char *line = xasprintf("%s:%s", kind, values->items[i]);
-        if (codec_text_ok(line, CODEC_NAME_MAX))
-            strings_add(&cap->offers, &cap->n_offers, line);
-    }
+    for (size_t i = 0; i < values->n; i++)
+        xml_offer(cap, kind, values->items[i]);
     state_strings_done(values);
 }
 
@@ -297,9 +295,7 @@ static void require(const Skein__HostCapability *home, const char *kind, const c
         const char *offer = home->offers[i];
         if (strncmp(offer, start, len) != 0 || strchr(offer + len, ' ') != NULL)
             continue;
-        _cleanup_(freep) char *need = xasprintf("%s%s%s", kind, of, offer + strlen(kind));
-        if (codec_text_ok(need, CODEC_NAME_MAX))
-            strings_add(&vm->needs, &vm->n_needs, need);
+        xml_add_line(&vm->needs, &vm->n_needs, "%s%s%s", kind, of, offer + strlen(kind));
     }
 }
 
@@ -308,9 +304,8 @@ static void mark_private(const Skein__HostCapability *home, const char *of, cons
                          Skein__VmDetail *vm)
 {
     _cleanup_(freep) char *offer = xasprintf("private:%s", name);
-    _cleanup_(freep) char *need = xasprintf("unverified%s:%s", of, name);
-    if (texts_contain_n(home->offers, home->n_offers, offer) && codec_text_ok(need, CODEC_NAME_MAX))
-        strings_add(&vm->needs, &vm->n_needs, need);
+    if (texts_contain_n(home->offers, home->n_offers, offer))
+        xml_add_line(&vm->needs, &vm->n_needs, "unverified%s:%s", of, name);
 }
 
 void contents_require(const Skein__HostCapability *home, Skein__VmDetail *vm)

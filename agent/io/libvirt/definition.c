@@ -4,6 +4,7 @@
 #include "agent/io/definition/replica.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/host.h"
+#include "proto/codec.h"
 
 /* For a transient VM, libvirt returns the live XML without its runtime parts. */
 static char *read_xml(virDomainPtr dom, unsigned flags)
@@ -78,8 +79,7 @@ int libvirt_definition(struct hypervisor *hv, const char *uuid, Skein__VmDefinit
         *ret_obstacle = HA_OBSTACLE_LOCAL_TPM;
     else if (replica.disks_differ)
         *ret_obstacle = HA_OBSTACLE_DISKS_DIFFER;
-    Skein__VmDefinition *definition = xmalloc(sizeof *definition);
-    skein__vm_definition__init(definition);
+    Skein__VmDefinition *definition = codec_new(&skein__vm_definition__descriptor);
     definition->has_xml = 1;
     definition->xml.len = strlen(replica.xml);
     definition->xml.data = (uint8_t *)TAKE_PTR(replica.xml);

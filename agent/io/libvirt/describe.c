@@ -69,12 +69,6 @@ static void describe_processor(virConnectPtr conn, const struct domain_xml *d,
 
 #define EJECT "virsh change-media {vm} %s --eject --live"
 
-static bool is_shared(const struct host_pools *pools, const char *path, struct probe_mount *ret)
-{
-    _cleanup_(freep) char *real = host_follow(pools, path);
-    return probe_mount_of(pools->mounts, real, ret) && ret->shared;
-}
-
 /* Of "POOL/VOLUME"; NULL: it is no file of this host's own. */
 static char *volume_path(const struct host_pools *pools, const char *name)
 {
@@ -92,9 +86,8 @@ static char *volume_path(const struct host_pools *pools, const char *name)
 bool libvirt_name_file(const void *arg, const char *name, char *ret, size_t size)
 {
     const struct host_pools *pools = arg;
-    struct probe_mount mount;
     _cleanup_(freep) char *path = name[0] == '/' ? xstrdup(name) : volume_path(pools, name);
-    if (path == NULL || is_shared(pools, path, &mount))
+    if (path == NULL || state_is_shared(pools, path))
         return false;
     if (!pools->far && files_name(path, ret, size))
         return true;
@@ -109,17 +102,15 @@ static void describe_link(const Skein__HostCapability *home, const struct host_p
                           const char *kind, const char *of, const char *path, Skein__VmDetail *vm)
 {
     _cleanup_(freep) char *offer = xasprintf("link:%s", path);
-    struct probe_mount mount;
     char *end = offer + strlen(offer);
     for (; end != NULL; end = strrchr(offer, '/')) {
         *end = '\0';
         if (texts_contain_n(home->offers, home->n_offers, offer) &&
-            is_shared(pools, offer + strlen("link:"), &mount)) /* not the root of an automounter */
+            state_is_shared(pools, offer + strlen("link:"))) /* not the root of an automounter */
             break;
     }
-    _cleanup_(freep) char *need = xasprintf("%s@%s%s", kind, of, strchr(offer, ':'));
-    if (end != NULL && codec_text_ok(need, CODEC_NAME_MAX))
-        strings_add(&vm->needs, &vm->n_needs, need);
+    if (end != NULL)
+        xml_add_line(&vm->needs, &vm->n_needs, "%s@%s%s", kind, of, strchr(offer, ':'));
 }
 
 static bool has_disk_on(const struct host_pools *pools, const struct domain_xml *d,
@@ -139,7 +130,7 @@ static void describe_shared_file(const Skein__HostCapability *home, const struct
                                  const struct need_file *f, struct domain_xml *d)
 {
     struct probe_mount mount;
-    if (f->path[0] != '/' || !is_shared(pools, f->path, &mount))
+    if (f->path[0] != '/' || !state_find_shared_mount(pools, f->path, &mount))
         return;
     if (!has_disk_on(pools, d, mount.target))
         describe_link(home, pools, "link/file", f->of, f->path, d->vm);
@@ -191,9 +182,8 @@ static bool libvirt_takes_for_local(const char *type, unsigned long libvirt)
 {
     static const char *const unknown[] = {"cifs",         "smb3",     "fuse.ceph", "fuse.ceph-fuse",
                                           "fuse.moosefs", "fuse.mfs", "lustre",    "pvfs2"};
-    for (size_t i = 0; i < ARRAY_SIZE(unknown); i++)
-        if (strcmp(type, unknown[i]) == 0)
-            return libvirt < 11004000;
+    if (texts_contain_n(unknown, ARRAY_SIZE(unknown), type))
+        return libvirt < 11004000;
     return strcmp(type, "beegfs") == 0 && libvirt < 9001000;
 }
 
@@ -228,8 +218,7 @@ void libvirt_describe_mounts(const struct host_pools *pools, unsigned long libvi
 
 void libvirt_describe_tpm(const struct host_pools *pools, struct domain_xml *d)
 {
-    struct probe_mount mount;
-    if (d->active || d->tpm == NULL || is_shared(pools, d->tpm, &mount))
+    if (d->active || d->tpm == NULL || state_is_shared(pools, d->tpm))
         return;
     if (pools->far || access(d->tpm, F_OK) == 0 || errno != ENOENT) /* else it never ran */
         xml_add_blocker(
@@ -287,7 +276,7 @@ static bool shares_folders(const struct host_pools *pools, struct domain_xml *d)
 {
     struct probe_mount mount;
     for (size_t i = 0; i < d->n_folders; i++) {
-        if (!is_shared(pools, d->folders[i], &mount) ||
+        if (!state_find_shared_mount(pools, d->folders[i], &mount) ||
             !codec_text_ok(mount.target, CODEC_NAME_MAX))
             return false;
         strings_add(&d->vm->storage, &d->vm->n_storage, mount.target);

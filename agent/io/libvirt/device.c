@@ -6,6 +6,7 @@
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "proto/base/order.h"
 #include "proto/base/texts.h"
 #include "proto/codec.h"
 
@@ -45,8 +46,7 @@ void host_find_devices(virConnectPtr conn, struct domain_xml *d)
         if (path == NULL || !device_find(SYSFS, path, &found))
             continue;
         free(disk->device);
-        disk->device = xmalloc(sizeof found);
-        *disk->device = found;
+        disk->device = xmemdup(&found, sizeof found);
         disk->device_locked = found.shared && is_locked(&found);
     }
 }
@@ -110,10 +110,7 @@ void host_devices_read(struct host_devices *d, msec now)
     d->at = MAX(now, (msec)1);
 }
 
-static int compare_pools(const void *a, const void *b)
-{
-    return strcmp((*(Skein__Pool *const *)a)->name, (*(Skein__Pool *const *)b)->name);
-}
+DEFINE_TEXT_ORDER(compare_pools, Skein__Pool *, ->name)
 
 void host_add_devices(const struct host_devices *d, Skein__HostCapability *cap)
 {

@@ -41,12 +41,11 @@ static int find_pool(const struct places *p, const char *name, const struct host
         const struct host_pool *pool = &p->pools.items[i];
         if (strcmp(pool->xml.name, name) != 0)
             continue;
-        for (size_t k = 0; k < ARRAY_SIZE(types); k++)
-            if (strcmp(pool->xml.type, types[k]) == 0 &&
-                strpbrk(pool->xml.path, "<>&'\"") == NULL) {
-                *ret = pool;
-                return 0;
-            }
+        if (texts_contain_n(types, ARRAY_SIZE(types), pool->xml.type) &&
+            strpbrk(pool->xml.path, "<>&'\"") == NULL) {
+            *ret = pool;
+            return 0;
+        }
         return err_set(err, ERR_UNSUPPORTED,
                        "pool %s is of type %s, but a disk can only move to a dir, fs or netfs pool",
                        name, pool->xml.type);

@@ -342,11 +342,7 @@ void disks_describe(virDomainPtr dom, const char *text, const struct host_pools 
 static bool add_need(Skein__VmDetail *vm, const char *kind, const Skein__DiskImage *disk,
                      const char *value)
 {
-    _cleanup_(freep) char *line = xasprintf("%s@%s:%s", kind, disk->target, value);
-    bool fits = codec_text_ok(line, CODEC_NAME_MAX);
-    if (fits)
-        strings_add(&vm->needs, &vm->n_needs, line);
-    return fits;
+    return xml_add_line(&vm->needs, &vm->n_needs, "%s@%s:%s", kind, disk->target, value);
 }
 
 /* A backing file below a disk that is copied in full matters only to an incremental copy. */

@@ -12,6 +12,7 @@
 #include "agent/io/libvirt/state.h"
 #include "planner/core/constraints/physical_memory.h"
 #include "proto/base/log.h"
+#include "proto/base/order.h"
 #include "proto/codec.h"
 
 #define CELLS_MAX 256
@@ -57,10 +58,7 @@ static void read_cpu_features(virConnectPtr conn, const struct caps_xml *c, cons
 
 static void forget_models(Skein__HostCapability *cap)
 {
-    for (size_t i = 0; i < cap->n_usable_models; i++)
-        free(cap->usable_models[i]);
-    free(cap->usable_models);
-    cap->usable_models = NULL;
+    texts_free(TAKE_PTR(cap->usable_models), cap->n_usable_models);
     cap->n_usable_models = 0;
 }
 
@@ -68,10 +66,8 @@ static void forget_models(Skein__HostCapability *cap)
  * that is not quite a processor). Guests there are emulated: that is what counts then. */
 static bool kvm_is_real(const Skein__HostCapability *cap)
 {
-    bool found = strcmp(cap->arch, "x86_64") != 0;
-    for (size_t i = 0; i < cap->n_usable_models && !found; i++)
-        found = strcmp(cap->usable_models[i], "qemu64") == 0;
-    return found;
+    return strcmp(cap->arch, "x86_64") != 0 ||
+           texts_contain_n(cap->usable_models, cap->n_usable_models, "qemu64");
 }
 
 /* Those who may only read are not told what QEMU makes of the processor, but what it is. */
@@ -123,8 +119,8 @@ int host_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err 
     _cleanup_(freep) char *text = virConnectGetCapabilities(conn);
     if (text == NULL)
         return libvirt_error(err, "cannot read the host's capabilities");
-    _cleanup_(skein_capability_drop) Skein__HostCapability *cap = xmalloc(sizeof *cap);
-    skein__host_capability__init(cap);
+    _cleanup_(skein_capability_drop) Skein__HostCapability *cap =
+        codec_new(&skein__host_capability__descriptor);
     struct caps_xml c = {0};
     uint32_t page_kib = (uint32_t)(sysconf(_SC_PAGESIZE) / 1024);
     int rc = caps_xml_parse(text, page_kib, cap, &c, err);
@@ -157,10 +153,7 @@ static bool pool_is_shared(const struct host_pools *pools, const struct pool_xml
         probe_mount_identity(&m, ret, size);
         return true;
     }
-    for (size_t i = 0; types[i] != NULL; i++)
-        if (strcmp(p->type, types[i]) == 0)
-            return true;
-    return false;
+    return texts_contain(types, p->type);
 }
 
 /* Free space: of local directories from the file system itself (libvirt's number is as old as the
@@ -240,10 +233,7 @@ void host_add_mounts(const char *mounts, Skein__HostCapability *cap)
     }
 }
 
-static int compare_pools(const void *a, const void *b)
-{
-    return strcmp((*(Skein__Pool *const *)a)->name, (*(Skein__Pool *const *)b)->name);
-}
+DEFINE_TEXT_ORDER(compare_pools, Skein__Pool *, ->name)
 
 static int read_pools(virConnectPtr conn, Skein__HostCapability *cap, struct host_pools *pools,
                       struct err *err)
@@ -389,8 +379,8 @@ int host_storage(virConnectPtr conn, const char *far_mounts, Skein__HostCapabili
 
 int host_pools_read(virConnectPtr conn, struct host_pools *ret, struct err *err)
 {
-    _cleanup_(skein_capability_drop) Skein__HostCapability *cap = xmalloc(sizeof *cap);
-    skein__host_capability__init(cap);
+    _cleanup_(skein_capability_drop) Skein__HostCapability *cap =
+        codec_new(&skein__host_capability__descriptor);
     return host_storage(conn, NULL, cap, ret, err);
 }
 

@@ -476,8 +476,7 @@ static void scan(struct observation *o, struct leftovers_cache *cache)
     leftovers_cache_done(cache);
     cache->generation = file_records_generation();
     cache->scanned_at = now;
-    o->files = cache->files = xmalloc(sizeof *cache->files);
-    skein__host_capability__init(o->files);
+    o->files = cache->files = codec_new(&skein__host_capability__descriptor);
     visit_local_pools(o->pools, report_file, o);
     _cleanup_(freep) struct file_record *records = file_records_list(&n);
     for (size_t i = 0; i < n; i++)
@@ -491,11 +490,8 @@ static void report_hung_storage(Skein__HostCapability *cap)
         _cleanup_(freep) char *suffix = xasprintf(" on %s", target); /* see Pool.mount */
         for (size_t k = 0; k < cap->n_storage; k++) {
             const char *mount = cap->storage[k]->mount;
-            _cleanup_(freep) char *line = xasprintf("hung:%s", cap->storage[k]->name);
-            if (mount != NULL && strlen(mount) > strlen(suffix) &&
-                strcmp(mount + strlen(mount) - strlen(suffix), suffix) == 0 &&
-                codec_text_ok(line, CODEC_NAME_MAX))
-                strings_add(&cap->offers, &cap->n_offers, line);
+            if (mount != NULL && strlen(mount) > strlen(suffix) && ends_with(mount, suffix))
+                xml_offer(cap, "hung", cap->storage[k]->name);
         }
     }
 }
@@ -505,10 +501,8 @@ void leftovers_offer_directories(const struct host_pools *pools, Skein__HostCapa
     for (const struct host_pool *p = pools->items; p < pools->items + pools->n; p++) {
         if (holds_disks(p) && !p->shared && codec_text_ok(p->xml.path, CODEC_NAME_MAX))
             strings_add(&cap->pool_directories, &cap->n_pool_directories, p->xml.path);
-        _cleanup_(freep) char *offer =
-            holds_disks(p) ? xasprintf("directory:%s %s", p->xml.name, p->xml.path) : NULL;
-        if (offer != NULL && codec_text_ok(offer, CODEC_NAME_MAX))
-            strings_add(&cap->offers, &cap->n_offers, offer);
+        if (holds_disks(p))
+            xml_add_line(&cap->offers, &cap->n_offers, "directory:%s %s", p->xml.name, p->xml.path);
     }
     strings_add(&cap->offers, &cap->n_offers, MIGRATION_ACCEPTS_FILES);
 }
@@ -537,6 +531,5 @@ void leftovers_observe(virConnectPtr conn, const struct host_pools *pools,
 
 void leftovers_cache_done(struct leftovers_cache *cache)
 {
-    if (cache->files != NULL)
-        skein__host_capability__free_unpacked(TAKE_PTR(cache->files), NULL);
+    skein__host_capability__free_unpacked(TAKE_PTR(cache->files), NULL);
 }

@@ -202,19 +202,12 @@ void libvirt_disks_done(struct libvirt_disks *d);
 
 /* ---- cleanup ---- */
 
-static inline void libvirt_connp(virConnectPtr *p)
-{
-    if (*p != NULL)
-        virConnectClose(*p);
-}
-
 static inline void libvirt_domp(virDomainPtr *p)
 {
     if (*p != NULL)
         virDomainFree(*p);
 }
 
-#define _cleanup_conn_ _cleanup_(libvirt_connp)
 #define _cleanup_call_ _cleanup_(libvirt_end)
 #define _cleanup_dom_ _cleanup_(libvirt_domp)
 

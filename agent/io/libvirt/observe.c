@@ -26,6 +26,7 @@
 #include "proto/base/clock.h"
 #include "proto/base/hash.h"
 #include "proto/base/log.h"
+#include "proto/base/order.h"
 #include "proto/base/sorted.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
@@ -108,15 +109,9 @@ struct observer *observer_new(void)
     return o;
 }
 
-static void known_done(struct known *k)
-{
-    domain_xml_done(&k->xml);
-}
-
 static void capability_drop(Skein__HostCapability **p)
 {
-    if (*p != NULL)
-        skein__host_capability__free_unpacked(TAKE_PTR(*p), NULL);
+    skein__host_capability__free_unpacked(TAKE_PTR(*p), NULL);
 }
 
 void observer_unref(struct observer *o)
@@ -127,7 +122,7 @@ void observer_unref(struct observer *o)
     if (!last)
         return;
     for (size_t i = 0; i < o->n_vms; i++)
-        known_done(&o->vms[i]);
+        domain_xml_done(&o->vms[i].xml);
     free(o->vms);
     capability_drop(&o->capability);
     capability_drop(&o->current);
@@ -206,7 +201,7 @@ static void known_forget_absent(struct observer *o)
         }
         known_note_ports(o, &o->vms[i]);
         last_run_forget(o->state_dir, o->vms[i].uuid);
-        known_done(&o->vms[i]);
+        domain_xml_done(&o->vms[i].xml);
     }
     o->n_vms = kept;
 }
@@ -615,10 +610,7 @@ static Skein__VmDetail *observe_domain(struct observer *o, const virDomainStatsR
     return detail_make(o, k, r, state, reason);
 }
 
-static int compare_vms(const void *a, const void *b)
-{
-    return strcmp((*(Skein__VmDetail *const *)a)->uuid, (*(Skein__VmDetail *const *)b)->uuid);
-}
+DEFINE_TEXT_ORDER(compare_vms, Skein__VmDetail *, ->uuid)
 
 /* What guests use is what is known of them; nothing while nothing is known of those that run. */
 static void sum_up(Skein__HostDetail *detail)
@@ -686,15 +678,13 @@ static int observe_domains(struct observer *o, virConnectPtr conn, Skein__HostDe
 
 static void detail_drop(Skein__HostDetail **p)
 {
-    if (*p != NULL)
-        skein__host_detail__free_unpacked(TAKE_PTR(*p), NULL);
+    skein__host_detail__free_unpacked(TAKE_PTR(*p), NULL);
 }
 
 static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
                    Skein__HostDetail **ret, struct err *err)
 {
-    _cleanup_(detail_drop) Skein__HostDetail *detail = xmalloc(sizeof *detail);
-    skein__host_detail__init(detail);
+    _cleanup_(detail_drop) Skein__HostDetail *detail = codec_new(&skein__host_detail__descriptor);
     detail->summary = codec_new(&skein__host_summary__descriptor);
     o->local = libvirt_is_local(lv);
     o->state_dir = lv->state_dir;

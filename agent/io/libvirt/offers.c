@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/io/definition/needs.h"
+#include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/links.h"
 #include "agent/io/host/listener.h"
@@ -19,19 +20,10 @@
 #define PORTS_MAX 512
 #define FUNCTIONS_MAX 256
 
-static void offer(Skein__HostCapability *cap, const char *kind, const char *value)
-{
-    _cleanup_(freep) char *line = xasprintf("%s:%s", kind, or_empty(value));
-    if (codec_text_ok(line, CODEC_NAME_MAX))
-        strings_add(&cap->offers, &cap->n_offers, line);
-}
-
 static void offer_amount(Skein__HostCapability *cap, const char *kind, size_t n)
 {
-    char text[32];
-    snprintf(text, sizeof text, "all %zu", n);
     if (n > 0)
-        offer(cap, kind, text);
+        xml_add_line(&cap->offers, &cap->n_offers, "%s:all %zu", kind, n);
 }
 
 /* ---- what libvirt knows ---- */
@@ -42,12 +34,12 @@ static void offer_secrets(virConnectPtr conn, Skein__HostCapability *cap)
     char uuid[VIR_UUID_STRING_BUFLEN];
     int n = virConnectListAllSecrets(conn, &items, 0);
     if (n >= 0)
-        offer(cap, "secret", NULL);
+        xml_offer(cap, "secret", NULL);
     for (int i = 0; i < n; i++) {
         if (virSecretGetUUIDString(items[i], uuid) == 0)
-            offer(cap, "secret", uuid);
+            xml_offer(cap, "secret", uuid);
         if (virSecretGetUsageType(items[i]) != VIR_SECRET_USAGE_TYPE_NONE)
-            offer(cap, "secret", virSecretGetUsageID(items[i]));
+            xml_offer(cap, "secret", virSecretGetUsageID(items[i]));
         virSecretFree(items[i]);
     }
     free(items);
@@ -58,9 +50,9 @@ static void offer_filters(virConnectPtr conn, Skein__HostCapability *cap)
     virNWFilterPtr *items = NULL;
     int n = virConnectListAllNWFilters(conn, &items, 0);
     if (n >= 0)
-        offer(cap, "filter", NULL);
+        xml_offer(cap, "filter", NULL);
     for (int i = 0; i < n; i++) {
-        offer(cap, "filter", virNWFilterGetName(items[i]));
+        xml_offer(cap, "filter", virNWFilterGetName(items[i]));
         virNWFilterFree(items[i]);
     }
     free(items);
@@ -71,9 +63,9 @@ static void offer_pools(virConnectPtr conn, Skein__HostCapability *cap)
     virStoragePoolPtr *items = NULL;
     int n = virConnectListAllStoragePools(conn, &items, VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE);
     if (n >= 0)
-        offer(cap, "pool", NULL);
+        xml_offer(cap, "pool", NULL);
     for (int i = 0; i < n; i++) {
-        offer(cap, "pool", virStoragePoolGetName(items[i]));
+        xml_offer(cap, "pool", virStoragePoolGetName(items[i]));
         virStoragePoolFree(items[i]);
     }
     free(items);
@@ -86,15 +78,12 @@ static void offer_network(virNetworkPtr network, Skein__HostCapability *cap)
     _cleanup_(freep) char *text = virNetworkGetXMLDesc(network, 0);
     if (text == NULL || net_xml_parse(text, &net, &err) < 0)
         return;
-    _cleanup_(freep) char *port =
-        xasprintf("%s %s", net.name, net.virtualport[0] != '\0' ? net.virtualport : "plain");
-    _cleanup_(freep) char *mtu = xasprintf("%s %u", net.name, net.mtu != 0 ? net.mtu : 1500);
-    offer(cap, "port", port);
-    offer(cap, "mtu", mtu);
-    for (size_t i = 0; i < net.n_portgroups; i++) {
-        _cleanup_(freep) char *group = xasprintf("%s %s", net.name, net.portgroups[i]);
-        offer(cap, "portgroup", group);
-    }
+    xml_add_line(&cap->offers, &cap->n_offers, "port:%s %s", net.name,
+                 net.virtualport[0] != '\0' ? net.virtualport : "plain");
+    xml_add_line(&cap->offers, &cap->n_offers, "mtu:%s %u", net.name,
+                 net.mtu != 0 ? net.mtu : 1500);
+    for (size_t i = 0; i < net.n_portgroups; i++)
+        xml_add_line(&cap->offers, &cap->n_offers, "portgroup:%s %s", net.name, net.portgroups[i]);
     net_xml_done(&net);
 }
 
@@ -103,7 +92,7 @@ static void offer_networks(virConnectPtr conn, Skein__HostCapability *cap)
     virNetworkPtr *items = NULL;
     int n = virConnectListAllNetworks(conn, &items, VIR_CONNECT_LIST_NETWORKS_ACTIVE);
     if (n >= 0)
-        offer(cap, "portgroup", NULL);
+        xml_offer(cap, "portgroup", NULL);
     for (int i = 0; i < n; i++) {
         offer_network(items[i], cap);
         virNetworkFree(items[i]);
@@ -115,7 +104,7 @@ static void offer_labels(virConnectPtr conn, Skein__HostCapability *cap)
 {
     virSecurityModel model;
     if (virNodeGetSecurityModel(conn, &model) == 0)
-        offer(cap, "label", strcmp(model.model, "none") != 0 ? model.model : NULL);
+        xml_offer(cap, "label", strcmp(model.model, "none") != 0 ? model.model : NULL);
 }
 
 void host_offers(virConnectPtr conn, Skein__HostCapability *cap)
@@ -139,9 +128,9 @@ static void offer_addresses(Skein__HostCapability *cap)
     size_t n = 0;
     if (getifaddrs(&list) < 0)
         return;
-    offer(cap, "address", NULL);
+    xml_offer(cap, "address", NULL);
     if (gethostname(name, sizeof name - 1) == 0)
-        offer(cap, "address", needs_host_name(name));
+        xml_offer(cap, "address", needs_host_name(name));
     for (const struct ifaddrs *a = list; a != NULL && n < ADDRESSES_MAX; a = a->ifa_next) {
         int family = a->ifa_addr != NULL ? a->ifa_addr->sa_family : AF_UNSPEC;
         const void *address =
@@ -151,7 +140,7 @@ static void offer_addresses(Skein__HostCapability *cap)
         if (address == NULL || inet_ntop(family, address, text, sizeof text) == NULL ||
             starts_with(text, "127.") || strcmp(text, "::1") == 0 || starts_with(text, "fe80:"))
             continue;
-        offer(cap, "address", text);
+        xml_offer(cap, "address", text);
         n++;
     }
     freeifaddrs(list);
@@ -166,12 +155,10 @@ static void offer_files(const struct host_pools *pools, Skein__HostCapability *c
             folders[n++] = pools->items[i].xml.path;
     size_t n_files;
     char **files = files_list(pools->mounts, folders, n, &n_files);
-    offer(cap, "file", NULL);
-    for (size_t i = 0; i < n_files; i++) {
-        offer(cap, "file", files[i]);
-        free(files[i]);
-    }
-    free(files);
+    xml_offer(cap, "file", NULL);
+    for (size_t i = 0; i < n_files; i++)
+        xml_offer(cap, "file", files[i]);
+    texts_free(files, n_files);
     free(folders);
 }
 
@@ -180,9 +167,9 @@ static void offer_ways(const struct host_pools *pools, Skein__HostCapability *ca
     size_t n;
     _cleanup_(freep) char **links = files_links(pools->mounts, &n);
     if (links != NULL) /* of a part of them, the others would seem missing */
-        offer(cap, "link", NULL);
+        xml_offer(cap, "link", NULL);
     for (size_t i = 0; links != NULL && i < n; i++) {
-        offer(cap, "link", links[i]);
+        xml_offer(cap, "link", links[i]);
         free(links[i]);
     }
 }
@@ -198,7 +185,7 @@ static void offer_links(Skein__HostCapability *cap)
             continue;
         snprintf(text, sizeof text, "%s %u", links[i].name,
                  link_takes_any_mtu(&links[i], links, n) ? NEEDS_MTU_ANY : links[i].mtu);
-        offer(cap, "mtu", text);
+        xml_offer(cap, "mtu", text);
     }
 }
 
@@ -206,11 +193,8 @@ static void offer_ports(Skein__HostCapability *cap)
 {
     unsigned ports[PORTS_MAX];
     size_t n = listener_ports(NEEDS_PORT_FIRST, NEEDS_PORT_LAST, ports, PORTS_MAX);
-    for (size_t i = 0; i < n; i++) {
-        char text[16];
-        snprintf(text, sizeof text, "%u", ports[i]);
-        offer(cap, "busy", text);
-    }
+    for (size_t i = 0; i < n; i++)
+        xml_add_line(&cap->offers, &cap->n_offers, "busy:%u", ports[i]);
 }
 
 /* What VMs that can move may hold: virtual functions of cards, and mediated devices. */
@@ -220,10 +204,10 @@ static void offer_devices(Skein__HostCapability *cap)
     glob("/sys/bus/pci/devices/*/physfn", 0, NULL, &found);
     glob("/sys/bus/mdev/devices/*/mdev_type", GLOB_APPEND, NULL, &found);
     if (found.gl_pathc <= FUNCTIONS_MAX) /* of a part of them, the others would seem missing */
-        offer(cap, "device", NULL);
+        xml_offer(cap, "device", NULL);
     for (size_t i = 0; found.gl_pathc <= FUNCTIONS_MAX && i < found.gl_pathc; i++) {
         *strrchr(found.gl_pathv[i], '/') = '\0';
-        offer(cap, "device", strrchr(found.gl_pathv[i], '/') + 1);
+        xml_offer(cap, "device", strrchr(found.gl_pathv[i], '/') + 1);
     }
     globfree(&found);
 }
@@ -234,7 +218,7 @@ static void offer_tpm(Skein__HostCapability *cap)
     bool found = false;
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
         found = found || access(paths[i], X_OK) == 0;
-    offer(cap, "tpm", found ? "emulator" : NULL);
+    xml_offer(cap, "tpm", found ? "emulator" : NULL);
 }
 
 void host_offers_own(const struct host_pools *pools, Skein__HostCapability *cap)

@@ -82,11 +82,7 @@ static void read_states(struct pacemaker *p)
         if (n <= around || strncmp(e->d_name, start, sizeof start - 1) != 0 ||
             strcmp(e->d_name + n - sizeof end + 1, end) != 0)
             continue;
-        _cleanup_(freep) char *name =
-            xasprintf("%.*s", (int)(n - around), e->d_name + sizeof start - 1);
-        _cleanup_(freep) char *clean = xml_clean(name);
-        if (clean != NULL)
-            strings_add(&p->vms, &p->n, clean);
+        xml_add_line(&p->vms, &p->n, "%.*s", (int)(n - around), e->d_name + sizeof start - 1);
     }
 }
 

@@ -259,10 +259,8 @@ void rbd_examine(virConnectPtr conn, struct hv_findings *ret)
     for (int i = 0; i < n; i++) {
         _cleanup_dom_ virDomainPtr dom = domains[i];
         _cleanup_(rbd_disks_done) struct rbd_disks disks = {0};
-        _cleanup_(freep) char *text = clock_mono() < deadline ? virDomainGetXMLDesc(dom, 0) : NULL;
-        struct err err;
-        if (text == NULL || rbd_disks_parse(text, &disks, &err) < 0)
-            continue;
+        if (clock_mono() < deadline)
+            read_disks(dom, &disks);
         for (size_t k = 0; k < disks.n; k++) {
             const struct rbd_disk *disk = &disks.items[k];
             _cleanup_(freep) char *user = xasprintf("%s@%s", disk->user != NULL ? disk->user : "",

@@ -3,6 +3,7 @@
 #include "agent/core/fleet/disk_check.h"
 #include "agent/io/host/shaper.h"
 #include "agent/io/libvirt/host.h"
+#include "agent/io/libvirt/state.h"
 #include "planner/core/model/sites.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
@@ -64,12 +65,7 @@ void site_link_end(const struct libvirt_move *self)
 
 void site_link_tidy(struct libvirt *lv, const char *uuid)
 {
-    bool is_migrating = false;
-    pthread_mutex_lock(&lv->lock);
-    for (const struct libvirt_move *m = lv->moves; m != NULL; m = m->next)
-        is_migrating = is_migrating || strcmp(m->uuid, uuid) == 0;
-    pthread_mutex_unlock(&lv->lock);
-    if (!is_migrating && libvirt_is_local(lv))
+    if (!transfer_is_migrating(lv, uuid) && libvirt_is_local(lv))
         shaper_remove_stale(uuid);
 }
 

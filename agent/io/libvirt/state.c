@@ -33,8 +33,8 @@ bool state_is_blocked_by(const Skein__VmDetail *vm, enum fit_code code)
 
 /* ---- files ---- */
 
-static bool find_shared_mount(const struct host_pools *pools, const char *path,
-                              struct probe_mount *ret)
+bool state_find_shared_mount(const struct host_pools *pools, const char *path,
+                             struct probe_mount *ret)
 {
     _cleanup_(freep) char *real = host_follow(pools, path);
     return probe_mount_of(pools->mounts, real, ret) && ret->shared;
@@ -43,14 +43,14 @@ static bool find_shared_mount(const struct host_pools *pools, const char *path,
 bool state_is_shared(const struct host_pools *pools, const char *path)
 {
     struct probe_mount mount;
-    return find_shared_mount(pools, path, &mount);
+    return state_find_shared_mount(pools, path, &mount);
 }
 
 /* If the file is on shared storage, makes that storage a need of the VM and returns true. */
 static bool require_if_shared(const struct host_pools *pools, const char *path, Skein__VmDetail *vm)
 {
     struct probe_mount mount;
-    if (!find_shared_mount(pools, path, &mount))
+    if (!state_find_shared_mount(pools, path, &mount))
         return false;
     if (codec_text_ok(mount.target, CODEC_NAME_MAX))
         strings_add(&vm->storage, &vm->n_storage, mount.target);
@@ -204,10 +204,8 @@ static bool has_need(const Skein__VmDetail *vm, const char *need)
 static void add_next_need(Skein__VmDetail *vm, const char *need)
 {
     size_t kind = strcspn(need, "@:");
-    _cleanup_(freep) char *line =
-        xasprintf("%.*s@%c%s", (int)kind, need, NEED_NEXT_START, need + kind + (need[kind] == '@'));
-    if (codec_text_ok(line, CODEC_NAME_MAX))
-        strings_add(&vm->needs, &vm->n_needs, line);
+    xml_add_line(&vm->needs, &vm->n_needs, "%.*s@%c%s", (int)kind, need, NEED_NEXT_START,
+                 need + kind + (need[kind] == '@'));
 }
 
 static void add_next_value(Skein__VmDetail *vm, const char *kind, const char *of, const char *value)

@@ -5,6 +5,7 @@
 #define SKEIN_AGENT_IO_LIBVIRT_STATE_H
 
 #include "agent/io/definition/state.h"
+#include "agent/io/host/probe.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 
@@ -32,6 +33,8 @@ bool libvirt_name_file(const void *arg, const char *name, char *ret, size_t size
 char *state_save_path(virDomainPtr dom); /* of its managed save image; the caller frees it */
 bool state_has_managed_save(virDomainPtr dom, bool local);
 bool state_is_shared(const struct host_pools *pools, const char *path);
+bool state_find_shared_mount(const struct host_pools *pools, const char *path,
+                             struct probe_mount *ret);
 
 /* Adds a finding if the other host has an old definition that is in the way of the VM. */
 void state_find_stale_definition(virDomainPtr dom, const char *to, virConnectPtr there,
