@@ -336,11 +336,10 @@ bool device_find(const char *sysfs, const char *path, struct device *ret)
 static bool is_built_upon(const char *sysfs, const char *name)
 {
     _cleanup_(freep) char *path = xasprintf("%s/block/%s/holders", sysfs, name);
-    _cleanup_(closedirp) DIR *dir = opendir(path);
-    bool found = false;
-    for (const struct dirent *e; dir != NULL && !found && (e = readdir(dir)) != NULL;)
-        found = e->d_name[0] != '.';
-    return found;
+    FOR_EACH_DIR_ENTRY (e, dir, path)
+        if (e->d_name[0] != '.')
+            return true;
+    return false;
 }
 
 char **device_list(const char *sysfs, size_t *ret_n)

@@ -9,6 +9,7 @@
 
 #include "planner/core/constraints/needs.h"
 #include "proto/base/clock.h"
+#include "proto/base/fd.h"
 #include "proto/base/hash.h"
 #include "proto/base/texts.h"
 
@@ -73,10 +74,8 @@ static void compute(const char *path, off_t size, char ret[DIGEST_SIZE])
     uint64_t length = htole64((uint64_t)size);
     struct hash_run *hash = hash_begin("skein.file/1");
     hash_more(hash, &length, sizeof length);
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     bool complete = fd >= 0 && hash_blocks(fd, size, hash);
-    if (fd >= 0)
-        close(fd);
     hash_done(hash, sum);
     hash_hex(sum, hex);
     snprintf(ret, DIGEST_SIZE, "%.*s", DIGEST_SIZE - 1, complete ? hex : NEEDS_DIGEST_NONE);
@@ -101,9 +100,7 @@ static struct entry *add_entry(const char *path)
             free(entries[i].path);
             entries[i] = entries[--n_entries];
         }
-    ARRAY_RESERVE(entries, cap_entries, n_entries + 1);
-    entries[n_entries] = (struct entry){.path = xstrdup(path)};
-    return &entries[n_entries++];
+    return ARRAY_APPEND(entries, n_entries, cap_entries, (struct entry){.path = xstrdup(path)});
 }
 
 /* Releases the lock while it reads the file, which invalidates e. */

@@ -141,15 +141,13 @@ static bool copy_text(const json_t *o, const char *key, char *ret, size_t size)
 static bool parse_record(const json_t *o, struct file_record *r)
 {
     char kind[32];
-    size_t k = 0;
     *r = (struct file_record){.obsolete = json_is_true(json_object_get(o, "obsolete")),
                               .in_progress = json_is_true(json_object_get(o, "in_progress")),
                               .obsolete_since = clock_wall(),
                               .since = json_integer_value(json_object_get(o, "since_ms"))};
     if (!copy_text(o, "kind", kind, sizeof kind))
         return false;
-    while (k < ARRAY_SIZE(kind_names) && strcmp(kind_names[k], kind) != 0)
-        k++;
+    size_t k = INDEX_BY_TEXT(kind_names, ARRAY_SIZE(kind_names), , kind);
     r->kind = (enum file_kind)k;
     if (!copy_text(o, "copy", r->copy, sizeof r->copy))
         r->copy[0] = '\0';

@@ -17,6 +17,7 @@
 #include "agent/io/host/image.h"
 #include "agent/io/host/probe.h"
 #include "planner/core/constraints/needs.h"
+#include "proto/base/fd.h"
 #include "proto/base/sorted.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
@@ -66,12 +67,8 @@ static bool is_named_so(const char *path)
 static bool is_range_locked(const char *path, off_t start, off_t len)
 {
     struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = start, .l_len = len};
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0)
-        return true;
-    int rc = fcntl(fd, F_OFD_GETLK, &lock);
-    close(fd);
-    return rc == 0 && lock.l_type != F_UNLCK;
+    _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    return fd < 0 || (fcntl(fd, F_OFD_GETLK, &lock) == 0 && lock.l_type != F_UNLCK);
 }
 
 bool files_is_locked(const char *path)
@@ -90,21 +87,17 @@ static void take(struct search *s, const char *path)
     char text[PATH_MAX + 32];
     if (s->n >= s->most || is_named_so(path) == s->others || !files_name(path, text, sizeof text))
         return;
-    for (size_t i = 0; i < s->n; i++)
-        if (strcmp(s->found[i], text) == 0)
-            return;
-    if (!s->others || is_at_rest(path))
+    if (!texts_contain_n(s->found, s->n, text) && (!s->others || is_at_rest(path)))
         s->found[s->n++] = xstrdup(text);
 }
 
 static void look(struct search *s, const char *directory, dev_t device, int depth)
 {
-    DIR *dir = opendir(directory);
     char path[PATH_MAX];
     struct stat st;
-    if (dir == NULL)
-        return;
-    for (const struct dirent *e; (e = readdir(dir)) != NULL && s->entries++ < ENTRIES_MAX;) {
+    FOR_EACH_DIR_ENTRY (e, dir, directory) {
+        if (s->entries++ >= ENTRIES_MAX)
+            return;
         if (e->d_name[0] == '.' ||
             snprintf(path, sizeof path, "%s/%s", directory, e->d_name) >= (int)sizeof path ||
             (e->d_type != DT_REG && probe_is_shared(s->mounts, path)))
@@ -114,7 +107,6 @@ static void look(struct search *s, const char *directory, dev_t device, int dept
         else if (depth < DEPTH_MAX && lstat(path, &st) == 0 && st.st_dev == device)
             look(s, path, device, depth + 1);
     }
-    closedir(dir);
 }
 
 static void look_in(struct search *s, const char *const *folders, size_t n)
@@ -258,9 +250,8 @@ Skein__DiskFile *files_describe(const char *path)
 
 void files_report(const char *path, Skein__HostCapability *cap)
 {
-    for (size_t i = 0; i < cap->n_disk_files; i++)
-        if (strcmp(cap->disk_files[i]->path, path) == 0)
-            return;
+    if (FIND_POINTER_BY_TEXT(cap->disk_files, cap->n_disk_files, path, path) != NULL)
+        return;
     Skein__DiskFile *file = codec_text_ok(path, CODEC_NAME_MAX) ? files_describe(path) : NULL;
     if (file == NULL)
         return;
@@ -323,7 +314,7 @@ static void look_for_links(struct search *s, const char *directory)
         take_link(s, directory);
         return;
     }
-    DIR *dir = opendir(directory);
+    _cleanup_(closedirp) DIR *dir = opendir(directory);
     if (dir == NULL)
         return;
     s->entries = 0;
@@ -333,7 +324,6 @@ static void look_for_links(struct search *s, const char *directory)
                 (int)sizeof path &&
             may_be_shared(s->mounts, path))
             take_link(s, path);
-    closedir(dir);
 }
 
 char **files_links_in(const char *mounts, const char *const *folders, size_t n, size_t *ret_n)
@@ -345,9 +335,8 @@ char **files_links_in(const char *mounts, const char *const *folders, size_t n, 
     *ret_n = s.n;
     if (s.n <= FILES_LINKS_MAX)
         return s.found;
-    while (*ret_n > 0)
-        free(s.found[--*ret_n]);
-    free(s.found);
+    texts_free(s.found, s.n);
+    *ret_n = 0;
     return NULL;
 }
 

@@ -12,14 +12,11 @@
 bool hwmon_line(const char *folder, const char *name, char *ret, size_t size)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", folder, name);
-    FILE *f = fopen(path, "re");
-    if (f == NULL)
+    _cleanup_(fclosep) FILE *f = fopen(path, "re");
+    if (f == NULL || fgets(ret, (int)size, f) == NULL)
         return false;
-    bool good = fgets(ret, (int)size, f) != NULL;
-    fclose(f);
-    if (good)
-        ret[strcspn(ret, "\n")] = '\0';
-    return good && ret[0] != '\0';
+    ret[strcspn(ret, "\n")] = '\0';
+    return ret[0] != '\0';
 }
 
 /* KINDn_WHAT, in the kernel's unit divided by unit. */

@@ -9,6 +9,8 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "proto/base/fd.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 #define ANSWER_MAX (64u << 10)
@@ -111,15 +113,13 @@ struct link *links_read(size_t *ret_n)
 {
     struct link *links = xcalloc(1, sizeof *links);
     *ret_n = 0;
-    int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+    _cleanup_(closep) int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
     _cleanup_(freep) char *answer = xmalloc(ANSWER_MAX);
     ssize_t got = fd >= 0 && ask(fd) ? 1 : -1;
     for (bool more = got > 0; more;) {
         got = recv(fd, answer, ANSWER_MAX, 0);
         more = got > 0 && links_parse(answer, (size_t)got, &links, ret_n);
     }
-    if (fd >= 0)
-        close(fd);
     if (got > 0)
         return links;
     free(links);
@@ -153,8 +153,7 @@ bool link_is_card(const struct link *l)
 {
     static const char *const others[] = {"bridge", "openvswitch", "tun",    "macvtap",
                                          "ipvtap", "ipvlan",      "macvlan"};
-    for (size_t i = 0; i < ARRAY_SIZE(others); i++)
-        if (strcmp(l->kind, others[i]) == 0)
-            return false;
+    if (texts_contain_n(others, ARRAY_SIZE(others), l->kind))
+        return false;
     return !l->loopback && l->master == 0; /* one that is down, libvirt brings up */
 }

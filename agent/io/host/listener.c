@@ -80,7 +80,7 @@ static bool find_in(const char *table, unsigned first, unsigned last, const char
 {
     char line[256];
     bool found = false;
-    FILE *f = fopen(table, "re");
+    _cleanup_(fclosep) FILE *f = fopen(table, "re");
     if (f == NULL)
         return false;
     bool more = fgets(line, sizeof line, f) != NULL; /* the heading */
@@ -95,7 +95,6 @@ static bool find_in(const char *table, unsigned first, unsigned last, const char
         ret->port = port;
         found = is_other(inode, uid, but, ret->program);
     }
-    fclose(f);
     return found;
 }
 
@@ -110,7 +109,7 @@ static size_t add_ports(const char *table, unsigned first, unsigned last, unsign
 {
     char line[256];
     unsigned port, state;
-    FILE *f = fopen(table, "re");
+    _cleanup_(fclosep) FILE *f = fopen(table, "re");
     if (f == NULL)
         return n;
     bool more = fgets(line, sizeof line, f) != NULL; /* the heading */
@@ -120,7 +119,6 @@ static size_t add_ports(const char *table, unsigned first, unsigned last, unsign
         if (more && port >= first && port <= last)
             ret[n++] = port;
     }
-    fclose(f);
     return n;
 }
 

@@ -208,9 +208,8 @@ bool mounts_punch_holes(const char *mounts, const char *path)
     bool punches = false;
     if (!find_shared(mounts, path, &m))
         return true;
-    for (size_t i = 0; i < ARRAY_SIZE(types); i++)
-        if (strcmp(m.type, types[i]) == 0)
-            return true;
+    if (texts_contain_n(types, ARRAY_SIZE(types), m.type))
+        return true;
     for (const char *line = mounts; probe_mount_next(&mounts, &entry); line = mounts)
         if (strcmp(entry.target, m.target) == 0)
             punches = strcmp(entry.type, "nfs4") == 0 &&

@@ -13,8 +13,7 @@ static bool read_counter(const char *folder, const char *name, uint64_t *ret)
     char text[64];
     if (!hwmon_line(folder, name, text, sizeof text) || text[0] < '0' || text[0] > '9')
         return false;
-    unsigned long long value = strtoull(text, NULL, 10);
-    *ret = value;
+    *ret = strtoull(text, NULL, 10);
     return true;
 }
 

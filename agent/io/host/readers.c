@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "agent/io/host/probe.h"
+#include "proto/base/fd.h"
 #include "proto/base/util.h"
 
 /* qemu-img and qemu-nbd are readers. RHEL calls its emulator qemu-kvm, and Debian has a link kvm.
@@ -23,29 +24,21 @@ static bool is_emulator(const char *pid)
 static bool has_open(const char *pid, const char *path)
 {
     _cleanup_(freep) char *directory = xasprintf("/proc/%s/fd", pid);
-    DIR *files = opendir(directory);
-    bool found = false;
-    if (files == NULL)
-        return false;
-    for (const struct dirent *fd; !found && (fd = readdir(files)) != NULL;) {
+    FOR_EACH_DIR_ENTRY (fd, files, directory) {
         char target[PATH_MAX];
         ssize_t len = readlinkat(dirfd(files), fd->d_name, target, sizeof target);
-        found = len == (ssize_t)strlen(path) && memcmp(target, path, (size_t)len) == 0;
+        if (len == (ssize_t)strlen(path) && memcmp(target, path, (size_t)len) == 0)
+            return true;
     }
-    closedir(files);
-    return found;
+    return false;
 }
 
 bool readers_exist(const char *path)
 {
-    DIR *processes = opendir("/proc");
-    bool found = false;
-    if (processes == NULL)
-        return false;
-    for (const struct dirent *p; !found && (p = readdir(processes)) != NULL;) {
+    FOR_EACH_DIR_ENTRY (p, processes, "/proc") {
         long pid = strtol(p->d_name, NULL, 10);
-        found = pid > 0 && pid != getpid() && !is_emulator(p->d_name) && has_open(p->d_name, path);
+        if (pid > 0 && pid != getpid() && !is_emulator(p->d_name) && has_open(p->d_name, path))
+            return true;
     }
-    closedir(processes);
-    return found;
+    return false;
 }

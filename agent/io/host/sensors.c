@@ -10,6 +10,7 @@
 #include "agent/io/host/rapl.h"
 #include "proto/base/clock.h"
 #include "proto/base/util.h"
+#include "proto/canon.h"
 
 #define POWERCAP "/sys/class/powercap"
 #define RAPL_TIME 500       /* ms between its two readings where nobody reads again and again */
@@ -81,9 +82,8 @@ int sensors_open(const struct sensors_conf *conf, struct sensors **ret, struct e
     if (hwmon && conf->bmc.bmc != NULL)
         s->bmc = bmc_new(&conf->bmc);
     if (conf->directory != NULL) {
-        json_t *curve = state_file_read(conf->directory, STATE_FILE_POWER);
+        _cleanup_json_ json_t *curve = state_file_read(conf->directory, STATE_FILE_POWER);
         curve_from_json(&s->curve, curve);
-        json_decref(curve);
         s->directory = xstrdup(conf->directory);
     }
     *ret = s;
@@ -94,9 +94,8 @@ static void remember(struct sensors *s, msec now)
 {
     if (s->directory == NULL || s->curve.read_at == 0)
         return;
-    json_t *curve = curve_json(&s->curve);
+    _cleanup_json_ json_t *curve = curve_json(&s->curve);
     state_file_write(s->directory, STATE_FILE_POWER, curve);
-    json_decref(curve);
     s->remembered = now;
 }
 
