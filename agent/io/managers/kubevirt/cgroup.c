@@ -82,14 +82,13 @@ static void note_errno(struct tree *t)
 static const char *read_text(struct tree *t, const char *root, const char *folder, const char *name)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s/%s", root, folder, name);
-    FILE *file = fopen(path, "re");
+    _cleanup_(fclosep) FILE *file = fopen(path, "re");
     t->text[0] = '\0';
     if (file == NULL) {
         note_errno(t);
         return t->text;
     }
     t->text[fread(t->text, 1, TEXT_MAX - 1, file)] = '\0';
-    fclose(file);
     return t->text;
 }
 

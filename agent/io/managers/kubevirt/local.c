@@ -136,8 +136,7 @@ static void tell_sensors(struct sensors *sensors, Skein__HostDetail *detail)
 static Skein__HostDetail *detail_new(void)
 {
     Skein__HostDetail *detail = codec_new(&skein__host_detail__descriptor);
-    detail->summary = xmalloc(sizeof *detail->summary);
-    skein__host_summary__init(detail->summary);
+    detail->summary = codec_new(&skein__host_summary__descriptor);
     detail->capability = codec_new(&skein__host_capability__descriptor);
     return detail;
 }

@@ -16,8 +16,8 @@ json_t *kube_condition(const json_t *object, const char *type)
 
 bool kube_is_name(const char *text)
 {
-    size_t n = strspn(text, "abcdefghijklmnopqrstuvwxyz" DIGITS ".-");
-    return n > 0 && n <= NAME_LENGTH_MAX && text[n] == '\0' && text[0] != '.';
+    return consists_of(text, "abcdefghijklmnopqrstuvwxyz" DIGITS ".-", NAME_LENGTH_MAX) &&
+           text[0] != '.';
 }
 
 /* What a suffix multiplies by: powers of ten and of 1024. */

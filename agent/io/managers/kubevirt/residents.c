@@ -3,20 +3,15 @@
 #include <stdio.h>
 
 #include "planner/core/model/manager.h"
+#include "proto/base/order.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 
-static void forget_vm(struct resident *resident)
-{
-    if (resident->vm != NULL)
-        skein__vm_detail__free_unpacked(TAKE_PTR(resident->vm), NULL);
-}
-
 void residents_done(struct residents *r)
 {
     for (size_t i = 0; i < r->n; i++)
-        forget_vm(&r->items[i]);
+        skein__vm_detail__free_unpacked(r->items[i].vm, NULL);
     free(r->items);
     *r = (struct residents){0};
 }
@@ -38,7 +33,7 @@ static void name(struct resident *resident, const Skein__ManagerVm *told, const 
     bool home = told != NULL && text_is(told->host, host);
     resident->busy = home && told->busy != NULL;
     if (home || (told != NULL && text_is(told->to, host))) {
-        forget_vm(resident);
+        skein__vm_detail__free_unpacked(resident->vm, NULL);
         resident->vm = (Skein__VmDetail *)codec_copy(&told->vm->base);
         if (!home)
             resident->vm->state = SKEIN__VM_STATE__VM_INCOMING;
@@ -90,10 +85,7 @@ static Skein__VmDetail *describe(const struct resident *resident)
     return vm;
 }
 
-static int compare_vms(const void *a, const void *b)
-{
-    return strcmp((*(Skein__VmDetail *const *)a)->uuid, (*(Skein__VmDetail *const *)b)->uuid);
-}
+DEFINE_TEXT_ORDER(compare_vms, Skein__VmDetail *, ->uuid)
 
 void residents_tell(const struct residents *r, Skein__HostDetail *detail)
 {

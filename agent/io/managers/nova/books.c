@@ -13,10 +13,7 @@
 
 void nova_books_enter(json_t *servers, const json_t *list)
 {
-    const json_t *server;
-    size_t i;
-    json_array_foreach(list, i, server)
-    {
+    JSON_EACH (server, list) {
         const char *id = text_by_key(server, "id");
         if (!uuid_is_valid(id) || has_text(server, SERVER_HOST, "") ||
             has_text(server, "status", "DELETED") || has_text(server, "status", "SOFT_DELETED"))

@@ -12,24 +12,17 @@
 #define ABANDONED_MS 120000
 #define EVENT_LATE_MS 10000
 
-static bool is_one_of(const json_t *record, const char *const *statuses)
-{
-    for (; *statuses != NULL; statuses++)
-        if (has_text(record, "status", *statuses))
-            return true;
-    return false;
-}
-
 static bool has_succeeded(const json_t *record)
 {
-    return is_one_of(record, (const char *const[]){"completed", "done", "confirmed", NULL});
+    return texts_contain((const char *const[]){"completed", "done", "confirmed", NULL},
+                         text_of(record, "status"));
 }
 
 static bool has_ended(const json_t *record)
 {
     return has_succeeded(record) ||
-           is_one_of(record,
-                     (const char *const[]){"error", "failed", "cancelled", "reverted", NULL});
+           texts_contain((const char *const[]){"error", "failed", "cancelled", "reverted", NULL},
+                         text_of(record, "status"));
 }
 
 /* Nova's times are UTC, with or without saying so. 0: none. */
@@ -124,8 +117,9 @@ __attribute__((format(printf, 2, 3))) static struct manager_progress said(Skein_
 
 static struct manager_progress under_way(const json_t *record)
 {
-    bool runs = is_one_of(
-        record, (const char *const[]){"running", "running (post-copy)", "post-migrating", NULL});
+    bool runs = texts_contain(
+        (const char *const[]){"running", "running (post-copy)", "post-migrating", NULL},
+        text_of(record, "status"));
     return said(runs ? SKEIN__CARRY_PHASE__CARRY_RUNS : SKEIN__CARRY_PHASE__CARRY_WAITS, "%s",
                 text_by_key(record, "status"));
 }

@@ -25,15 +25,10 @@ static void add_full_hosts(const json_t *members, const char *group, int64_t mos
                            Skein__ManagerFacts *facts)
 {
     _cleanup_json_ json_t *counts = json_object();
-    const char *host;
-    json_t *count;
-    JSON_EACH_MEMBER (id, server, members) {
-        host = text_by_key(server, SERVER_HOST);
+    JSON_EACH_MEMBER (id, server, members)
         if (most > 1 || !nova_server_runs(server))
-            json_count_up(counts, host);
-    }
-    json_object_foreach(counts, host, count)
-    {
+            json_count_up(counts, text_by_key(server, SERVER_HOST));
+    JSON_EACH_MEMBER (host, count, counts) {
         if (json_integer_value(count) < most)
             continue;
         _cleanup_(freep) char *name = xasprintf("%s is full on %s", group, host);
