@@ -24,9 +24,8 @@
 static int check_one_of(const char *key, const char *value, const char *const *choices,
                         const char *path, struct err *err)
 {
-    for (const char *const *choice = choices; *choice != NULL; choice++)
-        if (strcmp(value, *choice) == 0)
-            return 0;
+    if (texts_contain(choices, value))
+        return 0;
     const char *near = nearest_word(value, choices);
     _cleanup_(buf_done) struct buf all = {0};
     for (const char *const *choice = choices; *choice != NULL; choice++) {
@@ -311,10 +310,9 @@ int config_check_values(const struct config *c, const char *path, struct err *er
     if (hypervisor_check_uri(c->hypervisor, err) < 0 || notifier_check(&c->notices, err) < 0)
         return err_wrap(err, "%s", path);
     for (size_t i = 0; i < c->n_raft_voters; i++)
-        for (size_t k = 0; k < i; k++)
-            if (strcmp(c->raft_voters[i], c->raft_voters[k]) == 0)
-                return err_set(err, ERR_INVALID, "%s: raft.voters: \"%s\" is listed twice", path,
-                               c->raft_voters[i]);
+        if (texts_contain_n(c->raft_voters, i, c->raft_voters[i]))
+            return err_set(err, ERR_INVALID, "%s: raft.voters: \"%s\" is listed twice", path,
+                           c->raft_voters[i]);
     if (c->n_raft_voters == 0 || c->n_raft_voters % 2 == 0 || c->n_raft_voters > 7)
         return err_set(err, ERR_INVALID, "%s: raft.voters: must list 1, 3, 5 or 7 hosts, not %zu",
                        path, c->n_raft_voters);

@@ -60,9 +60,6 @@ static const struct shared {
     {"issuer.from", PER_HOST},
 };
 
-/* Keys that other features store and check. */
-static const char *const foreign_prefixes[] = {SETTINGS_TAG_PREFIX};
-
 struct effective {
     struct config config; /* a shallow copy of the file's; changed fields point into owned */
     void **owned;
@@ -72,9 +69,7 @@ struct effective {
 
 static void *own(struct effective *e, void *memory)
 {
-    ARRAY_RESERVE(e->owned, e->cap_owned, e->n_owned + 1);
-    e->owned[e->n_owned++] = memory;
-    return memory;
+    return *ARRAY_APPEND(e->owned, e->n_owned, e->cap_owned, memory);
 }
 
 static void *field_at(struct effective *e, size_t offset)
@@ -149,11 +144,10 @@ static int add_receiver(struct effective *e, const struct key *k, const char *ke
                         struct err *err)
 {
     char ***list = field_at(e, k->offset);
-    size_t *n = field_at(e, k->count_offset), at = 0;
+    size_t *n = field_at(e, k->count_offset);
     if (check_receiver(key, text, err) < 0)
         return -(int)err->code;
-    while (at < *n && strcmp((*list)[at], text) != 0)
-        at++;
+    size_t at = INDEX_BY_TEXT(*list, *n, , text);
     if (at >= NOTIFIER_RECEIVERS_MAX)
         return err_set(err, ERR_LIMIT, "%s: at most %d receivers are allowed", key,
                        NOTIFIER_RECEIVERS_MAX);
@@ -267,13 +261,9 @@ static void describe_receivers(struct effective *e, const struct shared *s,
     const struct key *k = config_key(s->name);
     size_t in_file = *(const size_t *)(const void *)((const char *)file + k->count_offset);
     size_t n = *(size_t *)field_at(e, k->count_offset);
-    const char *key;
-    json_t *value;
-    json_object_foreach(accepted, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, accepted)
         if (shared_of(key) == s)
             show(e, key, redacted(json_string_value(value)), "cluster", true);
-    }
     for (size_t i = 0; i < in_file; i++)
         show(e, own(e, xasprintf("%s[%zu]", s->name, i)),
              redacted((*(char ***)field_at(e, k->offset))[i]), "agent.conf", true);
@@ -311,10 +301,7 @@ static void describe(struct effective *e, const struct shared *s, const struct c
 /* These settings exist only in the cluster, and prometheus.c reads them from the store. */
 static void describe_prometheus(struct effective *e, json_t *values, struct err *problem)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(values, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, values) {
         const char *text = json_string_value(value);
         struct err err;
         if (text == NULL || !prometheus_is_setting(key))
@@ -332,10 +319,7 @@ static void describe_prometheus(struct effective *e, json_t *values, struct err 
 
 static void describe_sites(struct effective *e, json_t *values, struct err *problem)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(values, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, values) {
         struct err err;
         if (!json_is_string(value) || !sites_is_setting(key))
             continue;
@@ -405,11 +389,8 @@ struct effective *effective_new(const struct config *file, json_t *values, struc
 {
     struct effective *e = copy_of(file);
     json_t *accepted = e->config.keys_in_cluster = json_object();
-    const char *key;
-    json_t *value;
     problem->code = ERR_OK;
-    json_object_foreach(values, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, values) {
         const struct shared *s = shared_of(key);
         struct err err;
         if (s == NULL || !json_is_string(value))
@@ -475,9 +456,8 @@ static int check_key(const char *key, struct err *err)
             return 0;
         names[i + 1] = stored[i].key;
     }
-    for (size_t i = 0; i < ARRAY_SIZE(foreign_prefixes); i++)
-        if (starts_with(key, foreign_prefixes[i]))
-            return 0;
+    if (starts_with(key, SETTINGS_TAG_PREFIX)) /* the tags' own code checks these keys */
+        return 0;
     if (shared_of(key) != NULL || strcmp(key, LEADER_DRAIN_SETTING) == 0)
         return 0;
     if (sites_is_setting(key))
@@ -511,13 +491,9 @@ static int check_storage_tag(const char *key, const json_t *value, struct err *e
 
 int effective_check(const struct config *file, json_t *changes, struct err *err)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(changes, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, changes)
         if (check_key(key, err) < 0 || check_storage_tag(key, value, err) < 0)
             return -(int)err->code;
-    }
     effective_free(effective_new(file, changes, err));
     return -(int)err->code;
 }
