@@ -3,6 +3,7 @@
 
 #include "proto/base/clock.h"
 #include "proto/base/util.h"
+#include "proto/codec.h"
 
 static int none_open(const struct hypervisor_conf *conf, const char *rest _unused_,
                      struct hypervisor **ret, struct err *err _unused_)
@@ -30,17 +31,14 @@ static void none_reset(struct hypervisor *hv _unused_)
 static int none_observe(struct hypervisor *hv _unused_, Skein__HostDetail **ret,
                         struct hv_clock *ret_clock _unused_, struct err *err _unused_)
 {
-    Skein__HostDetail *detail = xmalloc(sizeof *detail);
-    Skein__HostSummary *summary = xmalloc(sizeof *summary);
-    skein__host_detail__init(detail);
-    skein__host_summary__init(summary);
+    Skein__HostDetail *detail = codec_new(&skein__host_detail__descriptor);
+    Skein__HostSummary *summary = codec_new(&skein__host_summary__descriptor);
     summary->has_observed_at_ms = summary->has_vms = 1;
     summary->observed_at_ms = (uint64_t)clock_wall();
     summary->has_hypervisor_ok = summary->hypervisor_ok = 1;
     summary->has_witness = summary->witness = 1;
     detail->summary = summary;
-    detail->capability = xmalloc(sizeof *detail->capability);
-    skein__host_capability__init(detail->capability);
+    detail->capability = codec_new(&skein__host_capability__descriptor);
     *ret = detail;
     return 0;
 }

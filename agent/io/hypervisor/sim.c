@@ -85,6 +85,17 @@ static void reply_drop(Skein__SimReply **p)
 
 #define _cleanup_reply_ _cleanup_(reply_drop)
 
+/* A request whose only argument is a VM's UUID, and whose reply has no content. */
+static int call_on_vm(struct hypervisor *hv, Skein__SimRequest__KindCase kind, const char *uuid,
+                      struct err *err)
+{
+    _cleanup_reply_ Skein__SimReply *reply = NULL;
+    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
+    request.kind_case = kind;
+    request.abort = (char *)(uintptr_t)uuid; /* the members of the union share this pointer */
+    return call((struct sim *)hv, &request, &reply, err);
+}
+
 static int unexpected(struct err *err)
 {
     return err_set(err, ERR_HYPERVISOR, "the simulator sent an unexpected response");
@@ -295,47 +306,27 @@ static int sim_tune(struct hypervisor *hv _unused_, const struct hv_move *move _
 
 static int sim_postcopy(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    _cleanup_reply_ Skein__SimReply *reply = NULL;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_POSTCOPY;
-    request.postcopy = (char *)(uintptr_t)uuid;
-    return call((struct sim *)hv, &request, &reply, err);
+    return call_on_vm(hv, SKEIN__SIM_REQUEST__KIND_POSTCOPY, uuid, err);
 }
 
 static int sim_abort(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    _cleanup_reply_ Skein__SimReply *reply = NULL;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_ABORT;
-    request.abort = (char *)(uintptr_t)uuid;
-    return call((struct sim *)hv, &request, &reply, err);
+    return call_on_vm(hv, SKEIN__SIM_REQUEST__KIND_ABORT, uuid, err);
 }
 
 static int sim_tidy(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    _cleanup_reply_ Skein__SimReply *reply = NULL;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_TIDY;
-    request.tidy = (char *)(uintptr_t)uuid;
-    return call((struct sim *)hv, &request, &reply, err);
+    return call_on_vm(hv, SKEIN__SIM_REQUEST__KIND_TIDY, uuid, err);
 }
 
 static int sim_shutdown(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    _cleanup_reply_ Skein__SimReply *reply = NULL;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_SHUTDOWN;
-    request.shutdown = (char *)(uintptr_t)uuid;
-    return call((struct sim *)hv, &request, &reply, err);
+    return call_on_vm(hv, SKEIN__SIM_REQUEST__KIND_SHUTDOWN, uuid, err);
 }
 
 static int sim_suspend(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    _cleanup_reply_ Skein__SimReply *reply = NULL;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_SUSPEND;
-    request.suspend = (char *)(uintptr_t)uuid;
-    return call((struct sim *)hv, &request, &reply, err);
+    return call_on_vm(hv, SKEIN__SIM_REQUEST__KIND_SUSPEND, uuid, err);
 }
 
 static int sim_start(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
@@ -433,10 +424,7 @@ static void sim_watch(struct hypervisor *hv, hypervisor_changed changed, void *a
 static bool watch_wait(const struct sim *sim, int fd, int timeout)
 {
     struct pollfd p[] = {{.fd = sim->stop[0], .events = POLLIN}, {.fd = fd, .events = POLLIN}};
-    int n;
-    do
-        n = poll(p, fd >= 0 ? 2 : 1, timeout);
-    while (n < 0 && errno == EINTR);
+    TEMP_FAILURE_RETRY(poll(p, fd >= 0 ? 2 : 1, timeout));
     return p[0].revents == 0;
 }
 
