@@ -105,11 +105,9 @@ static void recall(struct exporter *x)
     for (size_t i = 0; i < x->conf.n_targets; i++) {
         struct target *t = &x->targets[i];
         const json_t *known = json_object_get(doc, x->conf.targets[i]);
-        const char *plan = json_string_value(json_object_get(known, "plan"));
         *t = (struct target){.exporter = x, .where = x->conf.targets[i]};
-        t->done.at =
-            known != NULL ? json_integer_value(json_object_get(known, "at_ms")) : clock_wall();
-        snprintf(t->done.plan, sizeof t->done.plan, "%s", plan != NULL ? plan : "");
+        t->done.at = known != NULL ? integer_of(known, "at_ms") : clock_wall();
+        snprintf(t->done.plan, sizeof t->done.plan, "%s", text_of(known, "plan"));
     }
 }
 

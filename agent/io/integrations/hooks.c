@@ -70,12 +70,8 @@ static int ask_url(const char *url, const char *rule, msec patience, const char 
     if (webhook_ask(url, question, (long)patience, &text, &why) < 0 ||
         canon_parse(text.data != NULL ? text.data : "", text.len, url, &answer, &why) < 0)
         return verdict(3, rule, why.msg, err);
-    const char *word = json_string_value(json_object_get(answer, "verdict"));
-    const char *given = json_string_value(json_object_get(answer, "reason"));
-    _cleanup_(freep) char *reason = xasprintf("%.*s", REASON_MAX - 1, given != NULL ? given : "");
-    int n = 0;
-    while (n < 3 && (word == NULL || strcmp(word, words[n]) != 0))
-        n++;
+    _cleanup_(freep) char *reason = xasprintf("%.*s", REASON_MAX - 1, text_of(answer, "reason"));
+    int n = (int)INDEX_BY_TEXT(words, ARRAY_SIZE(words), , text_of(answer, "verdict"));
     tidy(reason);
     return verdict(n, rule, n < 3 ? reason : "the response contains no verdict", err);
 }

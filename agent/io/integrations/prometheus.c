@@ -184,9 +184,8 @@ static void add_query(struct prometheus *p, const char *key, const char *text)
     enum external_scope scope;
     if (external_name(key, &scope) == NULL || text == NULL)
         return;
-    for (size_t i = 0; i < p->n_queries; i++)
-        if (strcmp(p->queries[i].key, key) == 0)
-            return;
+    if (FIND_BY_TEXT(p->queries, p->n_queries, key, key) != NULL)
+        return;
     if (p->queries == NULL)
         p->queries = xcalloc(QUERIES_MAX, sizeof *p->queries);
     if (p->n_queries == QUERIES_MAX)
@@ -212,10 +211,9 @@ static void follow_settings(struct prometheus *p, json_t *settings)
     json_decref(p->server);
     p->server = TAKE_PTR(server);
     p->has_too_many = false;
-    for (void *at = json_object_iter(settings); at != NULL;
-         at = json_object_iter_next(settings, at))
-        if (starts_with(json_object_iter_key(at), EXTERNAL_PREFIX))
-            add_query(p, json_object_iter_key(at), setting(settings, json_object_iter_key(at)));
+    JSON_EACH_MEMBER (key, value, settings)
+        if (starts_with(key, EXTERNAL_PREFIX))
+            add_query(p, key, setting(settings, key));
 }
 
 static void collect(struct prometheus *p, struct query *q, msec interval)
