@@ -46,13 +46,12 @@ static json_t *point_of(const json_t *snapshot, msec at, const char *only)
     double cores = NAN, used = NAN, busiest = NAN, heat = NAN, inlet = NAN, watts = NAN;
     int asleep = 0;
     JSON_EACH (host, json_object_get(snapshot, "hosts")) {
-        const char *state = json_string_value(json_object_get(host, "state"));
         const char *name = json_string_value(json_object_get(host, "name"));
         if (only != NULL && (name == NULL || strcmp(name, only) != 0))
             continue;
-        bool sleeps = state != NULL && strcmp(state, "standby") == 0;
+        bool sleeps = has_text(host, "state", "standby");
         asleep += sleeps;
-        if (sleeps || (state != NULL && strcmp(state, "offline") == 0))
+        if (sleeps || has_text(host, "state", "offline"))
             continue; /* its figures are its last ones */
         double has = figure(host, "cpu", "cores"), uses = figure(host, "cpu", "used_cores");
         if (has > 0 && !isnan(uses)) {

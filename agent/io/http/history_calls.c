@@ -40,8 +40,7 @@ struct history_calls {
 
 static bool is_history(const Skein__ApiCall *call)
 {
-    return call->path != NULL && call->method != NULL && strcmp(call->path, PATH) == 0 &&
-           strcmp(call->method, "GET") == 0;
+    return text_is(call->path, PATH) && text_is(call->method, "GET");
 }
 
 /* ---- answers ---- */
