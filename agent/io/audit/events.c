@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/io/http/query.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 #define KEEPALIVE_MS 15000
@@ -36,10 +37,8 @@ void events_free(struct events *e)
  * another host perhaps, hence looked at. */
 static char *frame_of(const char *host, uint64_t seq, const json_t *record, const char *data)
 {
-    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ_.-";
     const char *type = json_string_value(json_object_get(record, "event"));
-    size_t n = type != NULL ? strspn(type, letters) : 0;
-    bool plain = n > 0 && n < 64 && type[n] == '\0';
+    bool plain = type != NULL && consists_of(type, LETTERS "_.-", 63);
     return xasprintf("id: %s/%llu\n%s%s%sdata: %s\n\n", host, (unsigned long long)seq,
                      plain ? "event: " : "", plain ? type : "", plain ? "\n" : "", data);
 }

@@ -14,7 +14,7 @@
 #define TRIES 4
 #define KEY_CHECKPOINT "checkpoint"
 
-static int load(struct notary *n, msec wall _unused_, struct err *err)
+int notary_reload(struct notary *n, msec wall _unused_, struct err *err)
 {
     const char *dir = n->conf.tls_directory;
     _cleanup_(freep) char *crt = xasprintf("%s/host.pem", dir),
@@ -36,11 +36,6 @@ static int load(struct notary *n, msec wall _unused_, struct err *err)
     n->identity = identity;
     n->machines = machines;
     return 0;
-}
-
-int notary_reload(struct notary *n, msec wall, struct err *err)
-{
-    return load(n, wall, err);
 }
 
 /* What the last life signed: so that a log that was cut since is noticed by `audit verify`. */
@@ -68,7 +63,7 @@ int notary_open(const struct notary_conf *conf, msec wall, struct notary **ret, 
     struct notary *n = xcalloc(1, sizeof *n);
     n->conf = *conf;
     n->voters = xcalloc(MAX(conf->n_voters, (size_t)CONSENSUS_VOTERS_MAX), sizeof *n->voters);
-    int rc = load(n, wall, err);
+    int rc = notary_reload(n, wall, err);
     if (rc < 0 || (rc = witness_load(&n->witness, conf->store, err)) < 0) {
         notary_free(n);
         return rc;
@@ -371,9 +366,7 @@ static void answered(struct notary *n, struct moment now, const char *from,
 {
     struct err err = {0};
     char *text = NULL;
-    size_t i = 0;
-    while (i < n->conf.n_voters && strcmp(n->conf.voters[i], from) != 0)
-        i++;
+    size_t i = INDEX_BY_TEXT(n->conf.voters, n->conf.n_voters, , from);
     if (!n->active || i == n->conf.n_voters || answer->size != n->head.size || n->voters[i].done)
         return;
     if (answer->code != NULL) {
