@@ -123,14 +123,11 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
     const json_t *alerts = json_object_get(doc, "alerts");
     json_int_t truncated = json_integer_value(json_object_get(doc, "truncatedAlerts"));
     Skein__Entry entry = SKEIN__ENTRY__INIT;
-    Skein__AlertsPut *put = xmalloc(sizeof *put);
-    json_t *ignored = json_array(), *alert;
-    size_t i;
+    Skein__AlertsPut *put = codec_new(&skein__alerts_put__descriptor);
+    json_t *ignored = json_array();
     _cleanup_json_ json_t *hosts = label_index_of_hosts(c->view);
-    skein__alerts_put__init(put);
     put->alerts = xcalloc(json_array_size(alerts), sizeof *put->alerts);
-    json_array_foreach(alerts, i, alert)
-    {
+    JSON_EACH_AT (i, alert, alerts) {
         const char *why = take(c, hosts, person, alert, put);
         if (why == NULL)
             continue;
@@ -139,7 +136,7 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
         json_array_append_new(ignored,
                               json_pack("{s:I, s:s}", "index", (json_int_t)i, "reason", why));
     }
-    for (i = 0; i < put->n_alerts && expire_s > 0; i++)
+    for (size_t i = 0; i < put->n_alerts && expire_s > 0; i++)
         CODEC_SET(put->alerts[i], expire_seconds, expire_s);
     if (truncated > 0)
         effect_notice(c->step,

@@ -22,10 +22,9 @@ int api_check_until_revoked(const struct api_context *c, struct err *err)
 
 static char *describe(const struct automation *a)
 {
-    char at[TIME_TEXT_SIZE];
     const char *effect = a->moves_per_hour > 0 ? "the policy's plans need manual approval"
                                                : "the policy receives no alerts";
-    time_format((msec)a->vote->expires_at_ms / 1000 * 1000, at);
+    const char *at = TIME_TEXT((msec)a->vote->expires_at_ms / 1000 * 1000);
     if (a->state == AUTOMATION_INEFFECTIVE)
         return xasprintf("covers nothing: %s", a->problem.msg);
     if (a->state == AUTOMATION_EXPIRED)

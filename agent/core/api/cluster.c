@@ -77,26 +77,23 @@ static void check_shut_down(const struct api_context *c, json_t *health)
 
 void api_check_cluster(const struct api_context *c, json_t *health)
 {
-    char at[TIME_TEXT_SIZE];
-    Skein__HostRecord *const *hosts;
     if (state_is_shut_down(c->state))
         check_shut_down(c, health);
     if (state_lost_at(c->state) != 0) {
-        time_format(state_lost_at(c->state) / 1000 * 1000, at);
         json_array_append_new(
             health,
             health_finding_of(health_check(CHECK_STATE_LOST), "",
                               json_sprintf("the voters lost the cluster state and began an empty "
                                            "one at %s, without high availability, rules, tags, "
                                            "policies and standing orders",
-                                           at)));
+                                           TIME_TEXT(state_lost_at(c->state) / 1000 * 1000))));
     }
-    for (size_t i = 0, n = ha_hosts(state_ha(c->state), &hosts); i < n; i++)
-        if (ha_is_unheard(hosts[i]) && ha_is_lost(hosts[i]))
+    FOR_EACH_OF (Skein__HostRecord, h, ha_hosts, state_ha(c->state))
+        if (ha_is_unheard(h) && ha_is_lost(h))
             json_array_append_new(
-                health, health_finding_of(health_check(CHECK_RESTORE_WAITS), hosts[i]->host,
+                health, health_finding_of(health_check(CHECK_RESTORE_WAITS), h->host,
                                           json_sprintf("%s has not reported its VMs since the "
                                                        "restore, so protected VMs that run on no "
                                                        "other host cannot start",
-                                                       hosts[i]->host)));
+                                                       h->host)));
 }

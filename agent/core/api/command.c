@@ -140,10 +140,7 @@ static int check_disks(const struct api_context *c, const Skein__VmDetail *vm,
 static bool has_just_left(const struct api_context *c, const char *uuid, const char *host)
 {
     _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, host);
-    JSON_EACH (vm, vms)
-        if (strcmp(json_string_value(json_object_get(vm, "uuid")), uuid) == 0)
-            return false;
-    return true;
+    return json_find(vms, "uuid", uuid) == NULL;
 }
 
 static int check_start(const struct api_context *c, const char *name, struct err *err)
@@ -286,9 +283,7 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
         return rc;
     _cleanup_json_ json_t *doc = json_loadb(rule->rule, rule->rule_len, 0, NULL);
     const struct view_host *at;
-    const json_t *item;
-    size_t i;
-    for (i = 0; i < ARRAY_SIZE(later); i++)
+    for (size_t i = 0; i < ARRAY_SIZE(later); i++)
         if (json_object_get(doc, later[i].field) != NULL &&
             !view_voters_speak(c->view, c->step->conf, later[i].version))
             return err_set(err, ERR_UNAVAILABLE,
@@ -298,15 +293,13 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
     const Skein__Rule *old = rulebook_find(state_rulebook(c->state), rule->name);
     _cleanup_json_ json_t *before =
         old != NULL ? json_loadb((const char *)old->rule.data, old->rule.len, 0, NULL) : NULL;
-    json_array_foreach(json_object_get(doc, "hosts"), i, item)
-    {
+    JSON_EACH (item, json_object_get(doc, "hosts")) {
         if (view_find(c->view, json_string_value(item)) == NULL &&
             !json_lists(json_at(before, "hosts"), json_string_value(item)))
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
                            json_string_value(item));
     }
-    json_array_foreach(json_object_get(doc, "vms"), i, item)
-    {
+    JSON_EACH (item, json_object_get(doc, "vms")) {
         if (view_vm(c->view, json_string_value(item), &at) == NULL &&
             !json_lists(json_at(before, "vms"), json_string_value(item)))
             return err_set(err, ERR_NOT_FOUND, "VM %s is not on any known host; try: skein vms",

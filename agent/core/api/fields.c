@@ -2,6 +2,7 @@
  * members, ?having=blockers,manager chooses from a list. */
 #include "agent/core/api/api_priv.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define FIELDS_MAX 32
 
@@ -56,9 +57,7 @@ static json_t *pick(const json_t *from, const struct field *fields, int n)
             json_object_set(o, f->outer, value);
             continue;
         }
-        if (json_object_get(o, f->outer) == NULL)
-            json_object_set_new(o, f->outer, json_object());
-        json_object_set(json_object_get(o, f->outer), f->inner, value);
+        json_object_set(json_put_object(o, f->outer), f->inner, value);
     }
     return o;
 }

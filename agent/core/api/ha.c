@@ -60,8 +60,7 @@ void api_mark_vms(const struct api_context *c, json_t *vms)
 {
     for (size_t i = 0; c->state != NULL && i < json_array_size(vms); i++) {
         json_t *o = json_array_get(vms, i);
-        const Skein__VmRecord *vm =
-            ha_vm(state_ha(c->state), json_string_value(json_object_get(o, "uuid")));
+        const Skein__VmRecord *vm = ha_vm(state_ha(c->state), text_at(o, "uuid"));
         const char *availability = vm != NULL ? availability_of(c, vm) : "";
         if (strcmp(availability, "down") == 0 || strcmp(availability, "unknown") == 0)
             json_object_set_new(o, "availability", json_string(availability));

@@ -47,8 +47,7 @@ static void name_vms_of_silent_hosts(const struct ha *ha, json_t *health)
     JSON_EACH (finding, health) {
         const char *host = json_string_value(json_object_get(finding, "about"));
         _cleanup_(names_done) struct names names = {0};
-        if (strcmp(json_string_value(json_object_get(finding, "code")),
-                   health_check(CHECK_HOST_SILENT)->code) != 0)
+        if (strcmp(text_at(finding, "code"), health_check(CHECK_HOST_SILENT)->code) != 0)
             continue;
         FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, ha, host)
             if (vm->state == HA_RECORD(RUNNING) && strcmp(vm->host, host) == 0)
@@ -57,8 +56,8 @@ static void name_vms_of_silent_hosts(const struct ha *ha, json_t *health)
             continue;
         json_object_set_new(finding, "message",
                             json_sprintf("%s; it was running %zu %s: %s",
-                                         json_string_value(json_object_get(finding, "message")),
-                                         names.n, vms_word(names.n), names_text(&names)));
+                                         text_at(finding, "message"), names.n, vms_word(names.n),
+                                         names_text(&names)));
         json_object_set_new(finding, "vms", json_integer((json_int_t)names.n));
     }
 }

@@ -54,14 +54,12 @@ static bool is_pending(const struct api_context *c, const struct protection *p)
 
 static json_t *capacity_json(const struct api_context *c, const struct protection *p)
 {
-    char at[TIME_TEXT_SIZE];
     json_t *shortfalls = list_shortfalls(c, p);
-    time_format(p->at, at);
-    return json_pack(
-        "{s:b, s:b, s:s?, s:I, s:I, s:o}", "sufficient", json_array_size(shortfalls) == 0,
-        "pending", is_pending(c, p), "checked_at", p->outcome != NULL ? at : NULL, "hosts",
-        json_integer_value(json_object_get(p->outcome, "hosts")), "hosts_checked",
-        json_integer_value(json_object_get(p->outcome, "hosts_checked")), "shortfalls", shortfalls);
+    return json_pack("{s:b, s:b, s:s?, s:I, s:I, s:o}", "sufficient",
+                     json_array_size(shortfalls) == 0, "pending", is_pending(c, p), "checked_at",
+                     p->outcome != NULL ? TIME_TEXT(p->at) : NULL, "hosts",
+                     integer_of(p->outcome, "hosts"), "hosts_checked",
+                     integer_of(p->outcome, "hosts_checked"), "shortfalls", shortfalls);
 }
 
 void api_put_protection(const struct api_context *c, json_t *ha)

@@ -62,14 +62,12 @@ static json_t *release_json(const struct api_context *c, const struct view_host 
 
 static json_t *leftover_json(const char *host, const Skein__Leftover *l)
 {
-    char since[TIME_TEXT_SIZE];
-    time_format((msec)MIN(l->since_ms, (uint64_t)INT64_MAX), since);
     json_t *size = l->has_size_mib && l->size_mib <= INT64_MAX
                        ? json_integer((json_int_t)l->size_mib)
                        : json_null();
     return json_pack("{s:s, s:s?, s:s?, s:s?, s:s?, s:o, s:s, s:s?}", "host", host, "path", l->path,
                      "vm", l->vm, "uuid", l->uuid, "kind", l->kind, "size_mib", size, "since",
-                     since, "reason", l->reason);
+                     TIME_TEXT((msec)MIN(l->since_ms, (uint64_t)INT64_MAX)), "reason", l->reason);
 }
 
 /* Only the leader has current reports from all hosts. */

@@ -4,6 +4,7 @@
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 static json_t *order_json(const Skein__Vote *v, uint64_t since)
 {
@@ -87,10 +88,7 @@ static void add_blocked(json_t *blocked, const json_t *refused, const json_t *vm
 {
     JSON_EACH (one, refused) {
         const char *name = json_string_value(json_object_get(one, "vm"));
-        bool here = false, again = false;
-        JSON_EACH (vm, vms)
-            here = here || (name != NULL &&
-                            strcmp(name, json_string_value(json_object_get(vm, "vm"))) == 0);
+        bool here = json_find(vms, "vm", name) != NULL, again = false;
         JSON_EACH (known, blocked)
             again = again || json_equal(json_object_get(known, "vm"), json_object_get(one, "vm"));
         if (here && !again)
@@ -215,15 +213,12 @@ static json_t *holds_json(const struct api_context *c, Skein__Hold *const *holds
         const Skein__Hold *h = holds[i];
         if ((msec)h->until_ms <= c->step->now.wall)
             continue;
-        json_t *o = order_json(h->vote, h->since_ms), *without = json_array();
+        json_t *o = order_json(h->vote, h->since_ms);
         json_object_set_new(o, "vm", json_string(h->vm));
         json_object_set_new(o, "uuid", json_string(h->uuid));
         json_object_set_new(o, "until", canon_time(h->until_ms));
         for (size_t k = 0; k < h->n_without; k++)
-            json_array_append_new(without, json_string(h->without[k]));
-        if (h->n_without > 0)
-            json_object_set(o, "without", without);
-        json_decref(without);
+            json_array_append_new(json_put_array(o, "without"), json_string(h->without[k]));
         json_array_append_new(list, o);
     }
     return list;
@@ -295,8 +290,7 @@ static json_t *names_of(const struct api_context *c, const json_t *uuids)
 {
     json_t *list = json_array();
     JSON_EACH (uuid, uuids) {
-        const struct view_host *host;
-        const Skein__VmDetail *vm = view_vm(c->view, json_string_value(uuid), &host);
+        const Skein__VmDetail *vm = view_vm(c->view, json_string_value(uuid), NULL);
         json_array_append_new(list,
                               vm != NULL && vm->name != NULL ? json_string(vm->name) : json_null());
     }
@@ -318,10 +312,9 @@ static void put_rule_state(const struct api_context *c, const Skein__Rule *r, js
                                         text_or(state, "message", text_at(state, "no_spare"))));
 }
 
-int api_show_rules(const struct api_context *c, const struct api_request *r, json_t **ret,
-                   struct err *err)
+int api_show_rules(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
+                   struct err *err _unused_)
 {
-    (void)r, (void)err;
     json_t *list = json_array();
     FOR_EACH_OF (Skein__Rule, record, rulebook_rules, state_rulebook(c->state)) {
         json_t *rule = json_loadb((const char *)record->rule.data, record->rule.len, 0, NULL);

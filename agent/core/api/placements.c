@@ -538,8 +538,7 @@ static int take_result(struct api_placements *p, struct api_context *c, const js
     if (rc < 0)
         return rc;
     _cleanup_(freep) char *key = terms_key(&job);
-    if (key != NULL && json_is_true(json_object_get(result, "reusable")) &&
-        json_object_size(p->terms) < TERMS_MAX) {
+    if (key != NULL && flag_at(result, "reusable") && json_object_size(p->terms) < TERMS_MAX) {
         if (json_object_size(p->terms) == 0)
             extend_cache(p, c);
         json_object_set(p->terms, key, json_object_get(result, "terms"));

@@ -62,10 +62,9 @@ static json_t *record_json(const Skein__PolicyRecord *r, const json_t *duty, boo
                      signer_json(r->switched));
 }
 
-int api_show_policies(const struct api_context *c, const struct api_request *r, json_t **ret,
-                      struct err *err)
+int api_show_policies(const struct api_context *c, const struct api_request *r _unused_,
+                      json_t **ret, struct err *err _unused_)
 {
-    (void)r, (void)err;
     Skein__PolicyRecord *const *records;
     size_t n = library_records(state_library(c->state), &records);
     _cleanup_json_ json_t *duty = leader_status(c->duty);

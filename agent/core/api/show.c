@@ -191,11 +191,9 @@ static json_t *flight_json(const struct api_context *c, const struct plan *plan,
     const struct plan_move *m = item->move;
     const Skein__Progress *p = leader_progress_of(c->duty, plan->body->id, m->id);
     json_t *o = p != NULL ? progress_json(p) : json_object();
-    json_t *what = json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "plan", plan->body->id, "action",
-                             m->id, "vm", m->vm, "from", m->from, "to", m->to, "state",
-                             plan_action_name(plan_item_state(item)));
-    json_object_update(o, what);
-    json_decref(what);
+    json_object_update_new(o, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "plan", plan->body->id,
+                                        "action", m->id, "vm", m->vm, "from", m->from, "to", m->to,
+                                        "state", plan_action_name(plan_item_state(item))));
     return o;
 }
 
@@ -341,12 +339,10 @@ int api_show_plan_report(const struct api_context *c, const struct api_request *
 int api_show_report(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
                     struct err *err)
 {
-    struct plan *const *plans;
-    size_t n = state_plans(c->state, &plans);
-    for (size_t i = n; i > 0; i--)
-        for (size_t k = 0; k < plans[i - 1]->body->n_moves; k++)
-            if (plans[i - 1]->items[k].permit != NULL) {
-                *ret = plan_report(plans[i - 1], &c->step->now.clock);
+    FOR_EACH_PLAN_NEWEST_FIRST (p, c->state)
+        for (size_t k = 0; k < p->body->n_moves; k++)
+            if (p->items[k].permit != NULL) {
+                *ret = plan_report(p, &c->step->now.clock);
                 return 0;
             }
     return err_set(err, ERR_NOT_FOUND, "no plan has been carried out yet; try: skein status");

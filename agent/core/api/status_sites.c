@@ -34,15 +34,12 @@ static json_t *site_json(const struct api_context *c, const char *const *site_of
 static json_t *sites_json(const struct api_context *c, json_t *sites)
 {
     _cleanup_(freep) const char **site_of = xcalloc(view_count(c->view) + 1, sizeof(char *));
-    json_t *list = json_array(), *site;
-    const char *name;
+    json_t *list = json_array();
     for (size_t i = 0; i < view_count(c->view); i++)
         site_of[i] = sites_of_host(sites, c->view, view_at(c->view, i)->name);
-    json_object_foreach(sites, name, site)
-    {
+    JSON_EACH_MEMBER (name, value, sites)
         json_array_append_new(list, site_json(c, site_of, name));
-    }
-    site = site_json(c, site_of, NULL);
+    json_t *site = site_json(c, site_of, NULL);
     if (site != NULL)
         json_array_append_new(list, site);
     return list;
@@ -117,7 +114,7 @@ static json_t *warnings_json(const struct api_context *c, json_t *sites, const j
 static int check_signature(const struct api_context *c, const json_t *drain, struct err *err)
 {
     msec wall = c->step->now.wall;
-    if (json_integer_value(json_object_get(drain, "expires_at_ms")) <= wall)
+    if (integer_of(drain, "expires_at_ms") <= wall)
         return err_set(err, ERR_EXPIRED, "the signature of %s has expired",
                        text_of(drain, "person"));
     FOR_EACH_OF_REVERSED (Skein__Vote, order, state_orders, c->state)
@@ -168,8 +165,7 @@ static json_t *drain_json(const struct api_context *c, const json_t *drain, json
                           text_of(drain, "person"), "forecast", json_object_get(drain, "forecast"));
     json_object_set(o, "wave_size", json_object_get(drain, "wave_size"));
     json_object_set(o, "together", json_object_get(drain, "together"));
-    json_object_set_new(
-        o, "since", canon_time((uint64_t)json_integer_value(json_object_get(drain, "since_ms"))));
+    json_object_set_new(o, "since", canon_time((uint64_t)integer_of(drain, "since_ms")));
     if (strcmp(state, "running") != 0 || left == 0)
         return o;
     const char *obstacle = leader_site_drain_obstacle(c->duty, text_of(drain, "digest"));

@@ -3,10 +3,9 @@
 #include "agent/core/api/api_priv.h"
 #include "proto/canon.h"
 
-int api_show_tags(const struct api_context *c, const struct api_request *r, json_t **ret,
-                  struct err *err)
+int api_show_tags(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
+                  struct err *err _unused_)
 {
-    (void)r, (void)err;
     const Skein__Settings *settings = settings_message(state_settings(c->state));
     json_t *list = json_array();
     for (size_t i = 0; i < settings->n_commands; i++) {

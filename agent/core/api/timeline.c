@@ -114,9 +114,7 @@ struct matches {
 static void collect(struct matches *m, const struct filter *f, Skein__TimelineRecord *r, bool owned)
 {
     if (r != NULL && matches(f, r)) {
-        ARRAY_RESERVE(m->items, m->cap, m->n + 1);
-        m->items[m->n] = (struct match){r, m->n, owned};
-        m->n++;
+        ARRAY_APPEND(m->items, m->n, m->cap, (struct match){r, m->n, owned});
     } else if (r != NULL && owned) {
         skein__timeline_record__free_unpacked(r, NULL);
     }

@@ -61,10 +61,9 @@ static json_t *token_json(const struct api_context *c, const Skein__Token *token
     return o;
 }
 
-int api_show_tokens(const struct api_context *c, const struct api_request *r, json_t **ret,
-                    struct err *err)
+int api_show_tokens(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
+                    struct err *err _unused_)
 {
-    (void)r, (void)err;
     json_t *list = json_array();
     FOR_EACH_OF (Skein__Token, token, tokens_all, state_tokens(c->state))
         json_array_append_new(list, token_json(c, token));
