@@ -9,7 +9,6 @@
 #include "proto/json_write.h"
 
 #define NAME_MAX_LEN 63
-#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 #define VALUE_MAX 1e12
 #define PLACEHOLDER                                                                                \
     "none" /* the documented label of a series that keeps a result from being empty */
@@ -36,8 +35,7 @@ const char *external_name(const char *key, enum external_scope *ret_scope)
         if (strncmp(key, scopes[i].prefix, strlen(scopes[i].prefix)) != 0)
             continue;
         const char *name = key + strlen(scopes[i].prefix);
-        size_t len = strspn(name, NAME_CHARACTERS);
-        if (len == 0 || len > NAME_MAX_LEN || name[len] != '\0' || strspn(name, "0123456789") > 0)
+        if (!consists_of(name, LETTERS DIGITS "_", NAME_MAX_LEN) || strspn(name, DIGITS) > 0)
             return NULL;
         *ret_scope = (enum external_scope)i;
         return name;

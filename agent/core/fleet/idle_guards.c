@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "agent/core/orders/gate.h"
+#include "proto/base/texts.h"
 #include "proto/json_read.h"
 
 /* ---- approval rules ---- */
@@ -102,8 +103,7 @@ static bool selects(json_t *selector, const struct settings *settings, enum tag_
 {
     JSON_EACH_MEMBER (key, wanted, selector) {
         const char *value = tag_value(settings, kind, id, tags, n, key);
-        if (value == NULL || !json_is_string(wanted) ||
-            strcmp(value, json_string_value(wanted)) != 0)
+        if (!text_is(value, json_string_value(wanted)))
             return false;
     }
     return true;
@@ -133,10 +133,8 @@ static bool is_member(const json_t *rule, const struct settings *settings,
 {
     const json_t *vms = json_object_get(rule, "vms"),
                  *without = json_object_get(rule, "without_tags");
-    for (size_t i = 0; vm->uuid != NULL && i < json_array_size(vms); i++)
-        if (json_is_string(json_array_get(vms, i)) &&
-            strcmp(json_string_value(json_array_get(vms, i)), vm->uuid) == 0)
-            return true;
+    if (json_lists(vms, vm->uuid))
+        return true;
     JSON_EACH (item, without)
         if (has_tag(settings, vm, json_string_value(item)))
             return false;

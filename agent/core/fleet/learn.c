@@ -3,7 +3,9 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/sites.h"
+#include "proto/base/sorted.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 #define SETUP_MS                                                                                   \
     1500 /* of a move that is not copying: connections, and both hosts looked at; until it         \
@@ -59,23 +61,12 @@ static int newest_first(const void *a, const void *b)
 
 /* ---- VMs ---- */
 
-static size_t vm_place(const struct learnt *l, const char *uuid, bool *ret_found)
-{
-    size_t at = 0;
-    while (at < l->n_vms && strcmp(l->vms[at].uuid, uuid) < 0)
-        at++;
-    *ret_found = at < l->n_vms && strcmp(l->vms[at].uuid, uuid) == 0;
-    return at;
-}
-
 /* Sums until learn() divides them. */
 static void teach_vm(struct learnt *l, const struct lesson *x)
 {
-    bool found;
-    size_t at = vm_place(l, x->move->uuid, &found);
-    if (!found) {
+    size_t at = LOWER_BOUND(i, l->n_vms, strcmp(l->vms[i].uuid, x->move->uuid) < 0);
+    if (at == l->n_vms || strcmp(l->vms[at].uuid, x->move->uuid) != 0)
         ARRAY_INSERT(l->vms, l->n_vms, l->cap_vms, at, (struct learnt_vm){.uuid = x->move->uuid});
-    }
     struct learnt_vm *vm = &l->vms[at];
     if (vm->n + vm->n_zstd == LEARN_MOVES)
         return;
@@ -92,22 +83,11 @@ static void teach_vm(struct learnt *l, const struct lesson *x)
 
 /* ---- links ---- */
 
-static size_t link_place(const struct learnt *l, const char *host, bool *ret_found)
-{
-    size_t at = 0;
-    while (at < l->n_links && strcmp(l->links[at].host, host) < 0)
-        at++;
-    *ret_found = at < l->n_links && strcmp(l->links[at].host, host) == 0;
-    return at;
-}
-
 static struct learnt_link *link_of(struct learnt *l, const char *host)
 {
-    bool found;
-    size_t at = link_place(l, host, &found);
-    if (!found) {
+    size_t at = LOWER_BOUND(i, l->n_links, strcmp(l->links[i].host, host) < 0);
+    if (at == l->n_links || strcmp(l->links[at].host, host) != 0)
         ARRAY_INSERT(l->links, l->n_links, l->cap_links, at, (struct learnt_link){.host = host});
-    }
     return &l->links[at];
 }
 
@@ -238,24 +218,17 @@ void learnt_done(struct learnt *l)
 
 const struct learnt_vm *learnt_vm(const struct learnt *l, const char *uuid)
 {
-    bool found;
-    size_t at = vm_place(l, uuid, &found);
-    return found ? &l->vms[at] : NULL;
+    size_t at = LOWER_BOUND(i, l->n_vms, strcmp(l->vms[i].uuid, uuid) < 0);
+    return at < l->n_vms && strcmp(l->vms[at].uuid, uuid) == 0 ? &l->vms[at] : NULL;
 }
 
 const struct learnt_link *learnt_link(const struct learnt *l, const char *host)
 {
-    bool found;
-    size_t at = link_place(l, host, &found);
-    return found ? &l->links[at] : NULL;
+    size_t at = LOWER_BOUND(i, l->n_links, strcmp(l->links[i].host, host) < 0);
+    return at < l->n_links && strcmp(l->links[at].host, host) == 0 ? &l->links[at] : NULL;
 }
 
 /* ---- into a snapshot ---- */
-
-static void put(json_t *o, const char *key, uint64_t value)
-{
-    json_object_set_new(o, key, json_integer((json_int_t)value));
-}
 
 /* Measured in real time: the world's may pass faster. */
 static void put_learnt_vm(json_t *o, const struct learnt *l, const struct moment *now)
@@ -263,12 +236,12 @@ static void put_learnt_vm(json_t *o, const struct learnt *l, const struct moment
     const char *uuid = json_string_value(json_object_get(o, "uuid"));
     const struct learnt_vm *vm = uuid != NULL ? learnt_vm(l, uuid) : NULL;
     if (vm != NULL && vm->n_zstd > 0)
-        put(o, "moved_zstd_mib", vm->zstd_mib);
+        json_put_integer(o, "moved_zstd_mib", vm->zstd_mib);
     if (vm == NULL || vm->n == 0)
         return;
-    put(o, "moved_ms", (uint64_t)hv_clock_span(&now->clock, (msec)vm->ms));
-    put(o, "moved_mib", vm->mib);
-    put(o, "moved_downtime_ms", vm->downtime_ms);
+    json_put_integer(o, "moved_ms", (uint64_t)hv_clock_span(&now->clock, (msec)vm->ms));
+    json_put_integer(o, "moved_mib", vm->mib);
+    json_put_integer(o, "moved_downtime_ms", vm->downtime_ms);
 }
 
 static uint64_t rate_in_world(uint64_t mbps, const struct moment *now)
@@ -281,11 +254,12 @@ static void put_learnt_link(json_t *o, const struct learnt *l, const struct mome
     const char *name = json_string_value(json_object_get(o, "name"));
     const struct learnt_link *link = name != NULL ? learnt_link(l, name) : NULL;
     if (l->setup_ms > 0)
-        put(o, "measured_setup_ms", (uint64_t)hv_clock_span(&now->clock, (msec)l->setup_ms));
+        json_put_integer(o, "measured_setup_ms",
+                         (uint64_t)hv_clock_span(&now->clock, (msec)l->setup_ms));
     if (link != NULL && link->out_mbps > 0)
-        put(o, "measured_out_mbps", rate_in_world(link->out_mbps, now));
+        json_put_integer(o, "measured_out_mbps", rate_in_world(link->out_mbps, now));
     if (link != NULL && link->in_mbps > 0)
-        put(o, "measured_in_mbps", rate_in_world(link->in_mbps, now));
+        json_put_integer(o, "measured_in_mbps", rate_in_world(link->in_mbps, now));
 }
 
 void learn_put(const struct state *state, const struct moment *now, json_t *vms, json_t *hosts)

@@ -151,9 +151,8 @@ bool news_detail_is_due(struct news *n, const Skein__HostDetail *detail, const c
     if (!due)
         return false;
     skein__host_detail__free_unpacked(n->detail, NULL);
-    free(n->planner);
     n->detail = CODEC_COPY(detail);
-    n->planner = xstrdup(planner);
+    replace_copy(&n->planner, planner);
     n->detail_at = now;
     return true;
 }

@@ -7,6 +7,8 @@
 #include "planner/core/place.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/codec.h"
+#include "proto/json_write.h"
 
 #define ENTRY_BYTES (2 * RESERVATIONS_REQUEST_BYTES) /* further VMs wait for the next log entry */
 #define RECONCILE_MS 2000
@@ -47,8 +49,7 @@ struct reservations *reservations_new(void)
 
 static void add_ended(struct reservations *r, uint64_t key)
 {
-    ARRAY_RESERVE(r->ended, r->cap_ended, r->n_ended + 1);
-    r->ended[r->n_ended++] = key;
+    ARRAY_APPEND(r->ended, r->n_ended, r->cap_ended, key);
 }
 
 static void withdraw(struct reservations *r, struct reservation *x)
@@ -181,8 +182,7 @@ void reservations_add(struct reservations *r, const struct view *view, const cha
     for (size_t i = 0; there != NULL && i < there->n_vms; i++)
         if (is_running(there->vms[i]) && has_same_size(&x, there->vms[i]))
             json_object_set_new(x.others, there->vms[i]->uuid, json_true());
-    ARRAY_RESERVE(r->items, r->cap, r->n + 1);
-    r->items[r->n++] = x;
+    ARRAY_APPEND(r->items, r->n, r->cap, x);
 }
 
 void reservations_keep_only(struct reservations *r, uint32_t id, const json_t *vms, msec now)
@@ -266,14 +266,14 @@ uint64_t reservations_planned_version(const struct reservations *r)
 static json_t *only_planned(const struct reservations *r)
 {
     _cleanup_json_ json_t *rest = json_copy(r->planned);
-    json_t *list = json_array(), *item;
-    const char *uuid;
+    json_t *list = json_array();
     for (size_t i = 0; rest != NULL && i < r->n; i++) {
-        uuid = json_string_value(json_object_get(r->items[i].vm, "uuid"));
+        const char *uuid = json_string_value(json_object_get(r->items[i].vm, "uuid"));
         if (uuid != NULL)
             json_object_del(rest, uuid);
     }
-    json_object_foreach(rest, uuid, item) json_array_append(list, item);
+    JSON_EACH_MEMBER (uuid, item, rest)
+        json_array_append(list, item);
     return list;
 }
 
@@ -353,8 +353,7 @@ static json_t *describe(const struct reservation *x, struct moment now)
     if (x->plan[0] != '\0')
         json_object_set_new(row, "plan", json_string(x->plan));
     else
-        json_object_set_new(row, "remaining_seconds",
-                            json_integer((x->until - now.mono + 999) / 1000));
+        json_put_integer(row, "remaining_seconds", (x->until - now.mono + 999) / 1000);
     return row;
 }
 
@@ -362,7 +361,7 @@ static json_t *describe(const struct reservation *x, struct moment now)
 static json_t *describe_planned(const json_t *item, struct moment now)
 {
     char id[RESERVATION_ID_SIZE];
-    struct reservation x = {.host = (char *)json_string_value(json_object_get(item, "host")),
+    struct reservation x = {.host = (char *)text_at(item, "host"),
                             .vm = json_object_get(item, "vm")};
     snprintf(x.plan, sizeof x.plan, "%s", json_string_value(json_object_get(item, "plan")));
     snprintf(id, sizeof id, "%.*s", RESERVATION_ID_SIZE - 1, x.plan);
@@ -397,8 +396,7 @@ static bool is_called(const struct reservation *x, const char *name)
 {
     char id[RESERVATION_ID_SIZE];
     reservations_id_text((uint32_t)(x->key >> 32), id);
-    const char *const names[] = {id, json_string_value(json_object_get(x->vm, "name")),
-                                 json_string_value(json_object_get(x->vm, "uuid"))};
+    const char *const names[] = {id, text_at(x->vm, "name"), text_at(x->vm, "uuid")};
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
         if (names[i] != NULL && strcmp(names[i], name) == 0)
             return true;
@@ -476,9 +474,8 @@ void reservations_load(struct reservations *r, uint64_t term, Skein__Reservation
 
 static Skein__Reservation *record_of(const struct reservation *x, struct moment now)
 {
-    Skein__Reservation *record = xmalloc(sizeof *record);
+    Skein__Reservation *record = codec_new(&skein__reservation__descriptor);
     char *vm = json_dumps(x->vm, JSON_COMPACT | JSON_SORT_KEYS);
-    skein__reservation__init(record);
     record->has_key = record->has_vm = record->has_expires_at_ms = 1;
     record->key = x->key;
     record->host = xstrdup(x->host);

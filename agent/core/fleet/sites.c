@@ -143,9 +143,7 @@ json_t *sites_read(const struct settings *settings)
         if (!starts_with(key, SITES_PREFIX) ||
             read_setting(key, json_string_value(value), &k, &err) < 0)
             continue;
-        if (json_object_get(sites, k.site) == NULL)
-            json_object_set_new(sites, k.site, json_object());
-        json_object_set(json_object_get(sites, k.site), k.field, value);
+        json_object_set(json_put_object(sites, k.site), k.field, value);
     }
     return sites;
 }

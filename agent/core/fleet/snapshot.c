@@ -322,20 +322,18 @@ static json_t *hosts_list(const struct view *view, const struct state *state, co
 static json_t *in_flight_list(const struct state *state, const json_t *hosts, const json_t *vms)
 {
     json_t *list = json_array();
-    struct plan *const *plans;
-    size_t n = state != NULL ? state_plans(state, &plans) : 0;
-    for (size_t i = 0; i < n; i++) {
-        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
-            const struct plan_item *item = &plans[i]->items[k];
-            if (!plan_state_running(plans[i]->state) || !plan_item_live(item) ||
+    FOR_EACH_PLAN (p, state) {
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
+            if (!plan_state_running(p->state) || !plan_item_live(item) ||
                 item->move->type != PLAN_MIGRATE)
                 continue;
             const struct plan_move *m = item->move;
             if (json_find(vms, "uuid", m->uuid) == NULL || json_find(hosts, "name", m->to) == NULL)
                 continue;
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:s}", "vm", m->uuid,
-                                                  "from", m->from, "to", m->to, "plan",
-                                                  plans[i]->body->id, "action", m->id));
+                                                  "from", m->from, "to", m->to, "plan", p->body->id,
+                                                  "action", m->id));
         }
     }
     return list;
@@ -378,17 +376,15 @@ bool snapshot_counts_move(const struct plan *p, const struct plan_item *item,
 static json_t *moves_list(const struct state *state, const struct moment *now)
 {
     json_t *list = json_array();
-    struct plan *const *plans;
-    size_t n = state != NULL ? state_plans(state, &plans) : 0;
-    for (size_t i = 0; i < n; i++)
-        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
-            const struct plan_item *item = &plans[i]->items[k];
+    FOR_EACH_PLAN (p, state)
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
             bool done = plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
-            if (!snapshot_counts_move(plans[i], item, now))
+            if (!snapshot_counts_move(p, item, now))
                 continue;
             json_t *o = json_object();
-            put_text(o, "policy", plans[i]->body->policy);
-            put_text(o, "class", plans[i]->body->class);
+            put_text(o, "policy", p->body->policy);
+            put_text(o, "class", p->body->class);
             put_text(o, "from", item->move->from);
             put_text(o, "to", item->move->to);
             put_time(o, "at", done, done ? in_world(now, item->report->ended_at_ms) : 0);
@@ -401,11 +397,9 @@ static json_t *moves_list(const struct state *state, const struct moment *now)
 static json_t *failures_list(const struct state *state, const struct moment *now)
 {
     json_t *list = json_array();
-    struct plan *const *plans;
-    size_t n = state != NULL ? state_plans(state, &plans) : 0;
-    for (size_t i = 0; i < n; i++)
-        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
-            const struct plan_item *item = &plans[i]->items[k];
+    FOR_EACH_PLAN (p, state)
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
             if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_FAILED ||
                 (item->move->type != PLAN_MIGRATE && item->move->type != PLAN_START))
                 continue;
@@ -413,8 +407,8 @@ static json_t *failures_list(const struct state *state, const struct moment *now
             if (sat_sub(moment_world(now), (msec)ended) >= HOUR)
                 continue;
             json_t *o = json_object();
-            put_text(o, "policy", plans[i]->body->policy);
-            put_text(o, "class", plans[i]->body->class);
+            put_text(o, "policy", p->body->policy);
+            put_text(o, "class", p->body->class);
             put_text(o, "from", item->move->from);
             put_text(o, "to", item->move->to);
             put_time(o, "at", true, ended);
@@ -495,12 +489,10 @@ static json_t *begin(const struct view *view, const struct state *state, const s
                      uint64_t seed, bool as_text)
 {
     const struct node_conf *conf = s->conf;
-    char taken_at[TIME_TEXT_SIZE];
-    time_format(moment_world(&s->now), taken_at);
     json_t *o = json_object();
     put_text(o, "schema", SNAPSHOT_SCHEMA);
     put_text(o, "cluster", conf->cluster);
-    put_text(o, "taken_at", taken_at);
+    put_text(o, "taken_at", TIME_TEXT(moment_world(&s->now)));
     put_number(o, "seed", true, seed & SEED_MASK);
     json_t *hosts = hosts_list(view, state, s);
     learn_put(state, &s->now, NULL, hosts);
@@ -519,9 +511,7 @@ static json_t *begin(const struct view *view, const struct state *state, const s
     put_list(json_object_get(o, "decision_state"), "failures", failures_list(state, &s->now));
     if (json_array_size(conf->policy_params) > 0)
         json_object_set_new(o, "policies", json_deep_copy(conf->policy_params));
-    _cleanup_json_ json_t *guards = guards_list(state);
-    if (json_array_size(guards) > 0)
-        json_object_set(o, "guards", guards);
+    put_list(o, "guards", guards_list(state));
     if (json_array_size(links) > 0) {
         _cleanup_json_ json_t *sites = sites_read(state_settings(state));
         sites_add_round_trips(sites, view, conf->host, links);

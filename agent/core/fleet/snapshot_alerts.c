@@ -8,8 +8,7 @@ json_t *snapshot_alert(const Skein__Alert *alert, const struct moment *now)
     json_t *o = json_object(), *labels = json_object();
     for (size_t i = 0; i < alert->n_labels; i++)
         put_text(labels, alert->labels[i]->key, alert->labels[i]->value);
-    const char *name = text_at(labels, "alertname");
-    put_text(o, "name", name != NULL ? name : "alert");
+    put_text(o, "name", text_or(labels, "alertname", "alert"));
     put_time(o, "since", true, in_world(now, alert->since_ms));
     json_object_set_new(o, "labels", labels);
     return o;

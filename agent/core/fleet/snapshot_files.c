@@ -221,8 +221,7 @@ static void add_refusals(struct snapshot_files *f, const Skein__VmDetail *vm,
 
 static bool may_have_files(const json_t *o)
 {
-    return json_integer_value(json_object_get(o, "local_disk_mib")) > 0 ||
-           json_object_get(o, "needs") != NULL;
+    return integer_of(o, "local_disk_mib") > 0 || json_object_get(o, "needs") != NULL;
 }
 
 void snapshot_files_add(struct snapshot_files *files, json_t *vms)

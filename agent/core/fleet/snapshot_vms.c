@@ -85,10 +85,8 @@ static void put_blockers(json_t *o, const Skein__VmDetail *vm, const struct stat
         json_object_set_new(o, "postcopy_allowed", json_false()); /* see execution/move.c */
     if (!vm->unlocked || storage_allows_unlocked(settings, orders, vm, now->wall))
         return;
-    json_t *list = json_object_get(o, "blockers");
-    if (list == NULL)
-        json_object_set_new(o, "blockers", list = json_array());
-    json_array_append_new(list, json_string(storage_unlocked_blocker(settings, vm)));
+    json_array_append_new(json_put_array(o, "blockers"),
+                          json_string(storage_unlocked_blocker(settings, vm)));
 }
 
 static void put_load(json_t *o, const Skein__VmDetail *vm)

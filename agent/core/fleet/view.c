@@ -146,10 +146,8 @@ static struct entry *entry_get(struct view *view, const char *name)
     size_t at = entry_place(view, name, &found);
     if (found)
         return view->entries[at];
-    ARRAY_RESERVE(view->entries, view->cap, view->n + 1);
-    memmove(&view->entries[at + 1], &view->entries[at], (view->n - at) * sizeof *view->entries);
-    view->n++;
-    struct entry *e = view->entries[at] = xcalloc(1, sizeof *e);
+    struct entry *e = xcalloc(1, sizeof *e);
+    ARRAY_INSERT(view->entries, view->n, view->cap, at, e);
     e->name = xstrdup(name);
     e->host.name = e->name;
     return e;
@@ -291,8 +289,7 @@ static void load_look(struct view *view, struct moment now)
 static void set_domain(struct entry *e, const char *domain)
 {
     free(e->domain);
-    e->host.failure_domain = e->domain =
-        domain != NULL && domain[0] != '\0' ? xstrdup(domain) : NULL;
+    e->host.failure_domain = e->domain = is_nonempty(domain) ? xstrdup(domain) : NULL;
 }
 
 /* Hosts that an earlier life knew, and that have not spoken up since this one began. */
@@ -466,9 +463,9 @@ static unsigned last_speaks(const struct view *view, const char *host)
     size_t at = entry_place(view, host, &found);
     if (found && view->entries[at]->capability != NULL)
         return view->entries[at]->capability->speaks;
-    JSON_EACH (o, view->recalled)
-        if (strcmp(json_string_value(json_object_get(o, "name")), host) == 0)
-            return (unsigned)json_integer_value(json_object_get(o, "speaks"));
+    const json_t *o = json_find(view->recalled, "name", host);
+    if (o != NULL)
+        return (unsigned)json_integer_value(json_object_get(o, "speaks"));
     return found ? view->entries[at]->recalled_speaks : 0;
 }
 
