@@ -100,11 +100,6 @@ void gossip_link_send(struct gossip *g, struct gossip_link *l, struct gossip_mes
     gossip_effect(g, GOSSIP_SEND, l->id)->message = m;
 }
 
-static void flush_link(struct gossip *g, struct gossip_link *l)
-{
-    gossip_link_send(g, l, gossip_link_message(g, l));
-}
-
 /* A part of what is to be said this round: its end has to be waited for. */
 static void flush_part(struct gossip *g, struct gossip_link *l)
 {
@@ -139,7 +134,7 @@ void links_flush(struct gossip *g)
     for (size_t i = 0; i < g->n_links; i++) {
         struct gossip_link *l = g->links[i];
         if (l->flush_at != QUANTITY_UNKNOWN && g->now >= l->flush_at)
-            flush_link(g, l);
+            gossip_link_send(g, l, gossip_link_message(g, l));
     }
 }
 

@@ -173,12 +173,6 @@ void membership_tick(struct membership *m, struct step *s)
     feed(m, s, &(struct gossip_event){.kind = GOSSIP_TICK});
 }
 
-static void peer_add(struct membership *m, const char *host)
-{
-    ARRAY_RESERVE(m->peers, m->cap_peers, m->n_peers + 1);
-    m->peers[m->n_peers++] = (struct peer){gossip_id_of(host), xstrdup(host)};
-}
-
 static void peer_drop(struct membership *m, const char *host)
 {
     for (size_t i = 0; i < m->n_peers; i++)
@@ -193,7 +187,7 @@ void membership_peer(struct membership *m, struct step *s, const char *host, boo
     struct gossip_event event = {.kind = up ? GOSSIP_LINK_UP : GOSSIP_LINK_DOWN,
                                  .host = gossip_id_of(host)};
     if (up)
-        peer_add(m, host);
+        ARRAY_APPEND(m->peers, m->n_peers, m->cap_peers, (struct peer){event.host, xstrdup(host)});
     feed(m, s, &event);
     if (!up)
         peer_drop(m, host);
