@@ -304,8 +304,8 @@ static void add_refusal(struct buf *text, const char *vm, const char *host, cons
     bool whole = vm == NULL && host == NULL;
     if (whole && text->data != NULL && strstr(text->data, message) != NULL)
         return;
-    buf_addf(text, " (%s%s%s%s%s)", vm != NULL ? vm : "", vm != NULL && host != NULL ? " to " : "",
-             host != NULL ? host : "", whole ? "" : ": ", message);
+    buf_addf(text, " (%s%s%s%s%s)", or_empty(vm), vm != NULL && host != NULL ? " to " : "",
+             or_empty(host), whole ? "" : ": ", message);
 }
 
 /* A body without steps says why in its reason and its refusals. The text is to be freed; NULL: the
@@ -319,15 +319,12 @@ static char *read_nothing(struct question *q, const struct evaluated *answer)
     const json_t *steps = json_object_get(body, "steps");
     if (!json_is_array(steps) || json_array_size(steps) > 0)
         return NULL;
-    const char *reason = json_string_value(json_object_get(body, "reason"));
     struct buf text = {0};
-    buf_adds(&text, reason != NULL ? reason : "nothing to do");
+    buf_adds(&text, text_or(body, "reason", "nothing to do"));
     JSON_EACH_AT (i, one, json_object_get(body, "refused")) {
-        const char *vm = json_string_value(json_object_get(one, "vm"));
-        const char *host = json_string_value(json_object_get(one, "host"));
-        const char *message = json_string_value(json_object_get(one, "message"));
         if (i == 0)
-            add_refusal(&text, vm, host, message != NULL ? message : "refused");
+            add_refusal(&text, text_at(one, "vm"), text_at(one, "host"),
+                        text_or(one, "message", "refused"));
         if (json_find(q->refused, "vm", text_at(one, "vm")) == NULL &&
             json_array_size(q->refused) < REFUSED_MAX) {
             q->refused = q->refused != NULL ? q->refused : json_array();

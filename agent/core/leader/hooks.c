@@ -115,9 +115,7 @@ bool leader_hooks_told(struct leader *d, struct step *s, const struct view *view
     struct inquiry *q = get(d, p->body->id, "");
     if (q->token == 0 && q->answered != 0 && q->err.code == ERR_OK)
         return now - q->answered >= notice;
-    if (may_ask(q, now) && !ask(d, s, view, state, p, NULL, q))
-        return true;
-    return false;
+    return may_ask(q, now) && !ask(d, s, view, state, p, NULL, q);
 }
 
 int leader_hooks_vetoed(const struct leader *d, const struct plan *p, struct err *err)

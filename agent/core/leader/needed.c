@@ -57,22 +57,17 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
                        json_t *powers)
 {
     const Skein__Roll *roll = active_roll(s, state);
-    struct plan *const *plans;
-    const char *host;
-    json_t *power;
-    json_object_foreach(powers, host, power)
-    {
+    JSON_EACH_MEMBER (host, power, powers)
         if (reservations_wants_host(d->reservations, host, s->now.mono))
             mark(powers, host, "placement");
-    }
-    for (size_t i = state_plans(state, &plans); i-- > 0;)
-        for (size_t k = 0; is_open(plans[i]) && k < plans[i]->body->n_moves; k++) {
-            const struct plan_move *m = plans[i]->items[k].move;
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        for (size_t k = 0; is_open(p) && k < p->body->n_moves; k++) {
+            const struct plan_move *m = p->items[k].move;
             /* A policy must propose its waiting wake-up again, or that plan is superseded. */
-            bool keeps_mark = m->type == PLAN_WAKE && plans[i]->body->policy[0] != '\0';
-            if (is_due(&plans[i]->items[k]) && !keeps_mark)
+            bool keeps_mark = m->type == PLAN_WAKE && p->body->policy[0] != '\0';
+            if (is_due(&p->items[k]) && !keeps_mark)
                 mark(powers, m->to, "plan");
-            if (is_due(&plans[i]->items[k]) && needs_source(m))
+            if (is_due(&p->items[k]) && needs_source(m))
                 mark(powers, m->from, "plan");
         }
     for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++)
@@ -84,22 +79,20 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
 static void mark_wakes(const struct step *s, const struct state *state, json_t *powers,
                        json_t *failed)
 {
-    struct plan *const *plans;
-    size_t n = state_plans(state, &plans);
-    for (size_t i = 0; i < n; i++)
-        for (size_t k = 0; k < plans[i]->body->n_moves; k++) {
-            const struct plan_item *item = &plans[i]->items[k];
+    FOR_EACH_PLAN (p, state)
+        for (size_t k = 0; k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
             json_t *power =
                 item->move->type == PLAN_WAKE ? json_object_get(powers, item->move->to) : NULL;
             if (power == NULL)
                 continue;
             if (plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_FAILED &&
-                leader_lately(s, plans[i]->changed_at, FAILED_WAKE_MS))
+                leader_lately(s, p->changed_at, FAILED_WAKE_MS))
                 json_object_set(failed, item->move->to, power);
             if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
                 continue;
             json_object_del(failed, item->move->to);
-            if (plans[i]->body->moves[0].type == PLAN_STANDBY) /* a wake test */
+            if (p->body->moves[0].type == PLAN_STANDBY) /* a wake test */
                 json_object_del(power, "woken_at");
             else
                 json_object_set(power, "woken_at", json_object_get(power, "last_wake_proof"));
@@ -111,8 +104,8 @@ void leader_put_power(const struct leader *d, const struct step *s, const struct
 {
     const json_t *hosts = json_object_get(snapshot, "hosts");
     _cleanup_json_ json_t *powers = json_object(), *failed = json_object();
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        json_t *host = json_array_get(hosts, i), *power = json_object_get(host, "power");
+    JSON_EACH (host, hosts) {
+        json_t *power = json_object_get(host, "power");
         if (!json_is_true(json_object_get(power, "can_wake")))
             continue;
         json_object_set(powers, text_at(host, "name"), power);
@@ -138,9 +131,7 @@ void leader_put_power(const struct leader *d, const struct step *s, const struct
 int leader_check_standby(const struct step *s, const struct state *state, const struct plan *p,
                          const char *host, struct err *err)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        const struct plan *o = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (o, state) {
         for (size_t k = 0; o != p && is_open(o) && k < o->body->n_moves; k++) {
             const struct plan_move *m = o->items[k].move;
             if (is_due(&o->items[k]) && m->type != PLAN_WAKE &&
@@ -160,10 +151,8 @@ int leader_check_standby(const struct step *s, const struct state *state, const 
 int leader_check_wake(const struct state *state, const struct plan *p, const char *host,
                       struct err *err)
 {
-    struct plan *const *plans;
     bool is_older = false;
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        const struct plan *o = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (o, state) {
         is_older = is_older || o == p;
         for (size_t k = 0; o != p && plan_state_running(o->state) && k < o->body->n_moves; k++) {
             const struct plan_item *item = &o->items[k];
@@ -182,15 +171,14 @@ int leader_check_wake(const struct state *state, const struct plan *p, const cha
 /* The open plan that has yet to wake the host, preferably a running one; or NULL. */
 static const struct plan *plan_waking(const struct state *state, const char *host)
 {
-    struct plan *const *plans;
     const struct plan *found = NULL;
-    for (size_t i = state_plans(state, &plans); i-- > 0;)
-        for (size_t k = 0; !plan_state_ended(plans[i]->state) && k < plans[i]->body->n_moves; k++) {
-            const struct plan_item *item = &plans[i]->items[k];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        for (size_t k = 0; !plan_state_ended(p->state) && k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
             if (item->move->type != PLAN_WAKE || !is_due(item) || strcmp(item->move->to, host) != 0)
                 continue;
-            if (found == NULL || plan_state_running(plans[i]->state))
-                found = plans[i];
+            if (found == NULL || plan_state_running(p->state))
+                found = p;
         }
     return found;
 }

@@ -35,11 +35,6 @@ static Skein__PlanOrigin *origin_new(const struct state *state, const Skein__Hos
     return o;
 }
 
-static bool has_origin(const Skein__PlanPut *put, const char *host)
-{
-    return FIND_POINTER_BY_TEXT(put->origins, put->n_origins, host, host) != NULL;
-}
-
 void leader_origins(const struct state *state, const struct plan_body *body, Skein__PlanPut *put)
 {
     const struct admin *admin = state_admin(state);
@@ -48,16 +43,15 @@ void leader_origins(const struct state *state, const struct plan_body *body, Ske
     for (size_t i = 0; i < body->n_moves && put->n_origins < ADMIN_COMMAND_HOSTS; i++) {
         const char *host = restore ? body->moves[i].to : body->moves[i].from;
         if (admin_orderer(admin, body, &body->moves[i]) != NULL &&
-            (restore || admin_drains(admin, host)) && !has_origin(put, host))
+            (restore || admin_drains(admin, host)) &&
+            FIND_POINTER_BY_TEXT(put->origins, put->n_origins, host, host) == NULL)
             put->origins[put->n_origins++] = origin_new(state, admin_host(admin, host), restore);
     }
 }
 
 void leader_origins_free(Skein__PlanPut *put)
 {
-    for (size_t i = 0; i < put->n_origins; i++)
-        skein__plan_origin__free_unpacked(put->origins[i], NULL);
-    free(TAKE_PTR(put->origins));
+    codec_free_list(TAKE_PTR(put->origins), put->n_origins);
     put->n_origins = 0;
 }
 

@@ -14,24 +14,20 @@ struct reservations *leader_reservations(const struct leader *d)
  * plans that have not ended. A plan that has ended without any success needs no capacity. */
 static void hold_reservations(struct reservations *r, const struct state *state, msec now)
 {
-    Skein__RequestRecord *const *requests;
-    struct plan *const *plans;
     if (reservations_count(r) == 0)
         return;
-    for (size_t i = state_plans(state, &plans); i-- > 0;)
-        if (plan_state_ended(plans[i]->state) &&
-            plan_count(plans[i], SKEIN__ACTION_STATE__ACTION_SUCCEEDED) == 0)
-            reservations_end_plan(r, plans[i]->body->id);
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
+        if (plan_state_ended(p->state) && plan_count(p, SKEIN__ACTION_STATE__ACTION_SUCCEEDED) == 0)
+            reservations_end_plan(r, p->body->id);
     reservations_unhold(r);
-    for (size_t i = state_requests(state, &requests); i-- > 0;) {
-        const Skein__RequestRecord *q = requests[i];
+    FOR_EACH_OF_REVERSED (Skein__RequestRecord, q, state_requests, state) {
         if (state_request_open(q) && q->uuid != NULL && q->to != NULL)
             reservations_hold(r, q->uuid, q->to, "", now + RESERVATION_HOLD_MS);
     }
-    for (size_t i = state_plans(state, &plans); i-- > 0;) {
-        const struct plan_body *body = plans[i]->body;
+    FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
+        const struct plan_body *body = p->body;
         bool by_user = strcmp(body->class, "user") == 0;
-        for (size_t k = 0; !plan_state_ended(plans[i]->state) && k < body->n_moves; k++) {
+        for (size_t k = 0; !plan_state_ended(p->state) && k < body->n_moves; k++) {
             const struct plan_move *m = &body->moves[k];
             if (m->type == PLAN_START || (m->type == PLAN_MIGRATE && by_user))
                 reservations_hold(r, m->uuid, m->to, body->id, now + RESERVATION_HOLD_MS);
@@ -77,16 +73,10 @@ bool leader_has_report(const struct leader *d, const struct view_host *host)
 
 static void hide_unreported(const struct leader *d, const struct view *view, json_t *snapshot)
 {
-    size_t i;
-    json_t *host;
-    json_array_foreach(json_object_get(snapshot, "hosts"), i, host)
-    {
-        const char *state = json_string_value(json_object_get(host, "state"));
-        if (state != NULL && strcmp(state, "up") == 0 &&
-            !leader_has_report(d,
-                               view_find(view, json_string_value(json_object_get(host, "name")))))
+    JSON_EACH (host, json_object_get(snapshot, "hosts"))
+        if (has_text(host, "state", "up") &&
+            !leader_has_report(d, view_find(view, text_at(host, "name"))))
             json_object_del(host, "state");
-    }
 }
 
 int leader_placement_ready(const struct leader *d, const struct step *s, const struct view *view,

@@ -178,10 +178,7 @@ static json_t *document(const struct placement_model *pm, const struct placement
     return doc;
 }
 
-static void subset_freep(struct view **subset)
-{
-    view_free(*subset);
-}
+DEFINE_CLEANUP(struct view, view_free)
 
 int placement_model_excerpt(const struct placement_model *pm, const struct placement_source *from,
                             const json_t *names, json_t *reserved, char **ret, size_t *ret_len,
@@ -196,7 +193,7 @@ int placement_model_excerpt(const struct placement_model *pm, const struct place
         if (w == NULL || !wanted[w - pm->hosts])
             json_array_remove(reserved, i);
     }
-    _cleanup_(subset_freep) struct view *subset = view_subset(from->view, wanted, true);
+    _cleanup_(view_freep) struct view *subset = view_subset(from->view, wanted, true);
     _cleanup_json_ json_t *doc = document(pm, from, subset, wanted, false);
     return snapshot_text(doc, subset, from->step->now, ret, ret_len, err);
 }
@@ -205,8 +202,7 @@ int placement_model_excerpt(const struct placement_model *pm, const struct place
 static void complete_manager_rules(json_t *doc, const struct view *view)
 {
     _cleanup_json_ json_t *vms = json_array(), *complete = json_array(), *by_name = json_object();
-    json_t *rule, *rules = json_array();
-    const char *name;
+    json_t *rules = json_array();
     FOR_EACH_VIEW_HOST (host, view) {
         bool managed = host->capability != NULL && host->capability->managed != NULL;
         for (size_t k = 0; managed && k < host->n_vms; k++)
@@ -216,11 +212,10 @@ static void complete_manager_rules(json_t *doc, const struct view *view)
     }
     json_array_extend(complete, json_object_get(doc, "rules"));
     snapshot_add_manager_rules(complete, view, vms);
-    JSON_EACH (item, complete) { /* later rules replace earlier ones */
-        rule = item;
+    JSON_EACH (rule, complete) /* later rules replace earlier ones */
         json_object_set(by_name, text_at(rule, "name"), rule);
-    }
-    json_object_foreach(by_name, name, rule) json_array_append(rules, rule);
+    JSON_EACH_MEMBER (name, rule, by_name)
+        json_array_append(rules, rule);
     json_object_set_new(doc, "rules", rules);
 }
 
@@ -234,7 +229,7 @@ static int update(struct placement_model *pm, const struct placement_source *fro
         wanted[i] = pm->hosts[i].changed;
     pm->shared_hash = shared_hash(pm, from, wanted);
     host_watch_add_related(pm->hosts, pm->n_hosts, wanted);
-    _cleanup_(subset_freep) struct view *subset = view_subset(from->view, wanted, false);
+    _cleanup_(view_freep) struct view *subset = view_subset(from->view, wanted, false);
     _cleanup_json_ json_t *doc = document(pm, from, subset, wanted, true);
     complete_manager_rules(doc, from->view);
     json_object_del(doc, "decision_state");

@@ -17,13 +17,8 @@ static bool reserves(const struct plan *p, const struct plan_item *item)
 /* NULL if the source has not reported the VM and its size. */
 static const Skein__VmDetail *find_vm(const struct view *view, const struct plan_move *move)
 {
-    const struct view_host *host = view_find(view, move->from);
-    for (size_t i = 0; host != NULL && i < host->n_vms; i++) {
-        const Skein__VmDetail *vm = host->vms[i];
-        if (vm->uuid != NULL && strcmp(vm->uuid, move->uuid) == 0)
-            return vm->has_vcpus && vm->has_memory_mib ? vm : NULL;
-    }
-    return NULL;
+    const Skein__VmDetail *vm = view_vm_on(view, move->from, move->uuid);
+    return vm != NULL && vm->has_vcpus && vm->has_memory_mib ? vm : NULL;
 }
 
 /* ---- for placements ---- */
@@ -104,9 +99,8 @@ static bool is_subject(const struct state *state, const struct purpose *purpose,
         return true;
     if (request == NULL)
         return false;
-    JSON_EACH (item, request->moves)
-        if (strcmp(json_string_value(json_object_get(item, "vm")), move->uuid) == 0)
-            return true;
+    if (json_find(request->moves, "vm", move->uuid) != NULL)
+        return true;
     return plan_request_names(request->hosts, move->from) ||
            plan_request_names(json_object_get(request->order, "hosts"), move->from);
 }

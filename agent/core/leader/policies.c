@@ -37,11 +37,11 @@ static void add(struct leader *d, const char *policy, bool in_shadow, bool impli
 {
     if (find(d, policy, in_shadow) != NULL)
         return;
-    ARRAY_RESERVE(d->evaluators, d->cap_evaluators, d->n_evaluators + 1);
-    d->evaluators[d->n_evaluators++] = (struct evaluator){.policy = xstrdup(policy),
-                                                          .in_shadow = in_shadow,
-                                                          .implicit = implicit,
-                                                          .resting = implicit};
+    ARRAY_APPEND(d->evaluators, d->n_evaluators, d->cap_evaluators,
+                 (struct evaluator){.policy = xstrdup(policy),
+                                    .in_shadow = in_shadow,
+                                    .implicit = implicit,
+                                    .resting = implicit});
 }
 
 static bool configured(const struct leader *d, const char *policy)
@@ -276,15 +276,12 @@ void leader_shadow_heard(struct leader *d, struct step *s, struct evaluator *sha
 
 static json_t *version_state(const struct evaluator *e)
 {
-    char at[TIME_TEXT_SIZE] = "";
-    if (e->q.at != 0)
-        time_format(e->q.at, at);
     json_t *health = e->q.health != NULL ? json_loads(e->q.health, 0, NULL) : NULL;
-    json_t *o =
-        json_pack("{s:s, s:o, s:s?, s:i, s:o, s:O?, s:s, s:O?}", "name", e->policy, "at",
-                  e->q.at != 0 ? json_string(at) : json_null(), "outcome", e->q.outcome, "failures",
-                  (int)e->q.failures, "health", health != NULL ? health : json_null(), "refused",
-                  e->q.refused, "digest", e->digest, "moves", e->moves);
+    json_t *o = json_pack("{s:s, s:o, s:s?, s:i, s:o, s:O?, s:s, s:O?}", "name", e->policy, "at",
+                          e->q.at != 0 ? json_string(TIME_TEXT(e->q.at)) : json_null(), "outcome",
+                          e->q.outcome, "failures", (int)e->q.failures, "health",
+                          health != NULL ? health : json_null(), "refused", e->q.refused, "digest",
+                          e->digest, "moves", e->moves);
     if (e->broken[0] != '\0')
         json_object_set_new(o, "broken",
                             json_pack("{s:s, s:s}", "digest", e->broken, "reason", e->broken_why));

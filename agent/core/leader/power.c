@@ -25,11 +25,6 @@ const Skein__HostCapability *leader_sleeper(const struct drive *v)
     return p != NULL && p->detail != NULL ? p->detail->capability : NULL;
 }
 
-static bool same_text(const char *a, const char *b)
-{
-    return a != NULL && b != NULL && a[0] != '\0' && strcmp(a, b) == 0;
-}
-
 /* By its means: a command reaches any host, a packet those of its own segment whose card is known.
  */
 static bool can_wake(const struct drive *v, const char *host)
@@ -44,7 +39,7 @@ static bool can_wake(const struct drive *v, const char *host)
     if (strcmp(c->power, "command") == 0)
         return true;
     return strcmp(c->power, "suspend") == 0 && to != NULL && to->wake_mac != NULL &&
-           same_text(c->segment, to->segment);
+           is_nonempty(c->segment) && text_is(c->segment, to->segment);
 }
 
 const char *leader_waker(const struct drive *v)

@@ -4,26 +4,18 @@
  * stands already. */
 #include "agent/core/leader/leader_priv.h"
 #include "proto/base/hash.h"
+#include "proto/base/sorted.h"
 #include "proto/codec.h"
 
 #define TELL_LOOK_MS 1000   /* how often is looked for changes */
 #define TELL_AGAIN_MS 15000 /* likewise for those that have been told: as news.c's details */
 #define SETTINGS_PART_BYTES (CODEC_FRAME_MAX / 4)
 
-static int by_host(const void *key, const void *item)
-{
-    return strcmp(key, ((const struct leader_told *)item)->host);
-}
-
 static struct leader_told *told_of(struct leader *d, const char *host)
 {
-    struct leader_told *t =
-        d->n_told > 0 ? bsearch(host, d->told, d->n_told, sizeof *t, by_host) : NULL;
-    if (t != NULL)
-        return t;
-    size_t at = 0;
-    while (at < d->n_told && strcmp(d->told[at].host, host) < 0)
-        at++;
+    size_t at = LOWER_BOUND(i, d->n_told, strcmp(d->told[i].host, host) < 0);
+    if (at < d->n_told && strcmp(d->told[at].host, host) == 0)
+        return &d->told[at];
     ARRAY_INSERT(d->told, d->n_told, d->cap_told, at, (struct leader_told){.host = xstrdup(host)});
     return &d->told[at];
 }

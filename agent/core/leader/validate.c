@@ -229,15 +229,13 @@ static json_t *read_vetoes(const struct plan *p, const json_t *refusals)
     json_t *vetoes = json_object();
     JSON_EACH (o, refusals) {
         const char *action = json_string_value(json_object_get(o, "action"));
-        const char *code = json_string_value(json_object_get(o, "code"));
-        const char *message = json_string_value(json_object_get(o, "message"));
         const struct plan_move *m = action != NULL ? plan_body_move(p->body, action) : NULL;
         struct err line;
         if (m == NULL)
             continue;
         err_set(&line, ERR_POLICY, "policy %s no longer allows moving VM %s to %s: %s (%s)",
-                p->body->policy, m->vm, m->to, message != NULL ? message : "refused",
-                code != NULL ? code : "POLICY");
+                p->body->policy, m->vm, m->to, text_or(o, "message", "refused"),
+                text_or(o, "code", "POLICY"));
         json_object_set_new(vetoes, action, json_string(line.msg));
     }
     return vetoes;
@@ -355,9 +353,7 @@ static bool waits_for_job(const struct drive *v)
         struct blocker b;
         struct err why;
         blocker_read_vm(vm->blockers[i], m->vm, m->uuid, &b);
-        for (size_t k = 0; k < ARRAY_SIZE(temporary); k++) {
-            if (strcmp(b.code, temporary[k]) != 0)
-                continue;
+        if (texts_contain_n(temporary, ARRAY_SIZE(temporary), b.code)) {
             err_set(&why, ERR_UNAVAILABLE, "VM %s on %s cannot be %s yet: %s (%s)", m->vm, m->from,
                     plan_move_stops(m) ? "stopped" : "migrated", b.said, b.code);
             hold_back(v, RECHECK_WAIT, why.msg);

@@ -23,10 +23,7 @@ static bool is_there(const struct node_conf *conf, const struct view_host *h)
 static msec away_since(struct leader *d, const struct step *s, const struct view_host *h,
                        const char *host)
 {
-    struct leader_absence *a = NULL;
-    for (size_t i = 0; i < d->n_absences && a == NULL; i++)
-        if (strcmp(d->absences[i].host, host) == 0)
-            a = &d->absences[i];
+    struct leader_absence *a = FIND_BY_TEXT(d->absences, d->n_absences, host, host);
     if (is_there(d->conf, h)) {
         if (a != NULL)
             *a = d->absences[--d->n_absences];
@@ -87,8 +84,8 @@ static void propose(struct leader *d, struct step *s, const char *add, uint64_t 
         effect_trace(s, "duty: cannot change the voter set: %s", err.msg);
         return;
     }
-    effect_trace(s, "duty: voters: %s%s%s%s: %s", remove != NULL ? "-" : "",
-                 remove != NULL ? remove : "", add != NULL ? "+" : "", add != NULL ? add : "", why);
+    effect_trace(s, "duty: voters: %s%s%s%s: %s", remove != NULL ? "-" : "", or_empty(remove),
+                 add != NULL ? "+" : "", or_empty(add), why);
     propose_group(d, s, &next);
 }
 
