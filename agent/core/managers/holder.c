@@ -13,10 +13,7 @@
 
 struct holder *holder_new(const struct node_conf *conf, const struct state *state)
 {
-    bool named = false;
-    for (size_t i = 0; i < conf->manager.n_holders; i++)
-        named |= strcmp(conf->manager.holders[i], conf->host) == 0;
-    if (!named)
+    if (!texts_contain_n(conf->manager.holders, conf->manager.n_holders, conf->host))
         return NULL;
     struct holder *h = xcalloc(1, sizeof *h);
     h->state = state;

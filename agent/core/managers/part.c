@@ -87,8 +87,7 @@ static Skein__ManagerRule *cut_rule(const Skein__ManagerRule *whole,
     for (size_t i = 0; i < whole->n_vms; i++)
         if (bsearch(whole->vms[i], part->vms, part->n_vms, sizeof *part->vms, is_uuid) != NULL)
             vms[here.n_vms++] = whole->vms[i];
-    for (size_t i = 0; i < whole->n_hosts; i++)
-        here.n_hosts |= text_is(whole->hosts[i], theirs);
+    here.n_hosts = texts_contain_n(whole->hosts, whole->n_hosts, theirs);
     return here.n_vms + here.n_hosts > 0 ? CODEC_COPY(&here) : NULL;
 }
 
@@ -136,14 +135,6 @@ static char *fitted(char *text)
     return text;
 }
 
-static bool has_tpm(const Skein__VmDetail *vm)
-{
-    for (size_t i = 0; i < vm->n_needs; i++)
-        if (strcmp(vm->needs[i], "tpm:emulator") == 0)
-            return true;
-    return false;
-}
-
 /* The manager prepares a destination's disks and networks by itself, and judges what libvirt would
  * refuse. Size, processor, machine and devices count as for any VM. */
 static Skein__VmDetail *carried_vm(const Skein__VmDetail *seen, const Skein__VmDetail *known,
@@ -158,7 +149,7 @@ static Skein__VmDetail *carried_vm(const Skein__VmDetail *seen, const Skein__VmD
     vm.blockers = blockers;
     for (vm.n_blockers = 0; vm.n_blockers < known->n_blockers; vm.n_blockers++)
         blockers[vm.n_blockers] = known->blockers[vm.n_blockers];
-    if (refuses_tpm && has_tpm(seen))
+    if (refuses_tpm && texts_contain_n(seen->needs, seen->n_needs, "tpm:emulator"))
         blockers[vm.n_blockers++] =
             (char *)"MANAGER_REFUSES: the VM has a virtual TPM, which its manager does not "
                     "live-migrate; use the manager's cold migration";
