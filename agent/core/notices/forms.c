@@ -207,10 +207,8 @@ static json_t *ntfy(const struct receiver *r, const struct words *w)
 
 static json_t *document(const struct form_context *c, const json_t *message, const struct words *w)
 {
-    json_t *doc = json_deep_copy(message), *notice;
-    size_t i;
-    json_array_foreach(json_object_get(doc, "notices"), i, notice)
-    {
+    json_t *doc = json_deep_copy(message);
+    JSON_EACH (notice, json_object_get(doc, "notices")) {
         _cleanup_(freep) char *link = link_of(c, notice);
         json_object_del(notice, "page");
         if (link != NULL)

@@ -4,6 +4,7 @@
 #include "proto/base/sorted.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
+#include "proto/json_read.h"
 
 #define ID_DIGITS 32
 
@@ -73,18 +74,16 @@ static msec differs(const struct ledger *l, json_t *since, const char *key, msec
 /* Returns the longest that any has differed; -1: none does. */
 static msec compare(struct ledger *l, const json_t *wanted, const json_t *told, msec now)
 {
-    json_t *since = json_object(), *notice;
-    const char *key;
+    json_t *since = json_object();
     msec longest = -1;
-    json_object_foreach((json_t *)(uintptr_t)wanted, key, notice)
-    {
+    JSON_EACH_MEMBER (key, notice, wanted) {
         if (json_object_get(told, key) == NULL && wanted_is_urgent(notice))
             json_object_set_new(l->since, key, json_integer(now - l->after));
         msec lasted = json_object_get(told, key) == NULL ? differs(l, since, key, now) : -1;
         longest = MAX(longest, lasted);
     }
     for (size_t i = 0; i < l->told->n_keys; i++) {
-        key = l->told->keys[i];
+        const char *key = l->told->keys[i];
         bool over = json_object_get(wanted, key) == NULL && !wanted_perhaps(wanted, key);
         msec lasted = over ? differs(l, since, key, now) : -1;
         if (!wanted_ends_silently(key))
@@ -108,10 +107,8 @@ static size_t rank_of(const json_t *notice)
 static json_t *gather(const struct ledger *l, const json_t *wanted, const struct state *state,
                       json_t *keys, msec now)
 {
-    json_t *ranks[] = {json_array(), json_array(), json_array(), json_array()}, *at;
-    const char *key;
-    json_object_foreach(l->since, key, at)
-    {
+    json_t *ranks[] = {json_array(), json_array(), json_array(), json_array()};
+    JSON_EACH_MEMBER (key, at, l->since) {
         json_t *notice = json_object_get(wanted, key);
         if (now - json_integer_value(at) < l->after / 2 ||
             (notice != NULL && json_object_size(keys) >= STATE_TOLD_KEYS_MAX))
