@@ -24,11 +24,9 @@ static Skein__Vote *vote_new(const struct admin_command *c, const ProtobufCBinar
 Skein__HostAdmin *admin_add_host(struct admin *a, const char *host)
 {
     size_t i = admin_host_place(a, host);
-    ARRAY_RESERVE(a->hosts, a->cap_hosts, a->n_hosts + 1);
-    memmove(&a->hosts[i + 1], &a->hosts[i], (a->n_hosts++ - i) * sizeof *a->hosts);
     Skein__HostAdmin r = SKEIN__HOST_ADMIN__INIT;
     r.host = (char *)host;
-    return a->hosts[i] = CODEC_COPY(&r);
+    return *ARRAY_INSERT(a->hosts, a->n_hosts, a->cap_hosts, i, CODEC_COPY(&r));
 }
 
 void admin_drop_host(struct admin *a, const char *host)
@@ -119,10 +117,9 @@ static int apply_freeze(struct admin *a, const struct admin_command *c,
     f.has_keeps_ha = f.keeps_ha = c->keeps_ha;
     CODEC_SET(&f, since_ms, (uint64_t)at);
     CODEC_SET(&f, until_ms, (uint64_t)c->until);
-    ARRAY_RESERVE(a->freezes, a->cap_freezes, a->n_freezes + 1);
     Skein__Freeze *copy = CODEC_COPY(&f);
     copy->vote = vote_new(c, envelope, at);
-    a->freezes[a->n_freezes++] = copy;
+    ARRAY_APPEND(a->freezes, a->n_freezes, a->cap_freezes, copy);
     return 0;
 }
 

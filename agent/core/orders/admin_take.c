@@ -7,9 +7,8 @@ static void set_order(Skein__HostAdmin *r, Skein__HostState state, Skein__Vote *
                       const char *why, msec at)
 {
     skein__vote__free_unpacked(r->vote, NULL);
-    free(r->drain);
     r->vote = vote;
-    r->drain = why != NULL ? xstrdup(why) : NULL;
+    replace_copy(&r->drain, why);
     CODEC_SET(r, state, state);
     CODEC_SET(r, since_ms, (uint64_t)at);
 }

@@ -13,9 +13,8 @@ static int read_fallback(const json_t *o, char *ret, size_t size, struct err *er
         return -(int)err->code;
     if (ret[0] == '\0')
         snprintf(ret, size, "wait");
-    for (size_t i = 0; i < ARRAY_SIZE(known); i++)
-        if (strcmp(ret, known[i]) == 0)
-            return 0;
+    if (texts_contain_n(known, ARRAY_SIZE(known), ret))
+        return 0;
     return err_set(err, ERR_UNSUPPORTED,
                    "command: \"fallback\" is \"%s\": expected wait, skip, shutdown or suspend",
                    ret);
@@ -40,9 +39,8 @@ int fallbacks_read(const json_t *command, struct fallbacks *ret, struct err *err
             return -(int)err->code;
         if (!uuid_is_valid(f->uuid))
             return err_set(err, ERR_INVALID, "command: fallbacks[%zu]: \"uuid\" is not a UUID", i);
-        for (size_t k = 0; k < i; k++)
-            if (strcmp(ret->vms[k].uuid, f->uuid) == 0)
-                return err_set(err, ERR_INVALID, "command: VM %s has two fallbacks", f->vm);
+        if (FIND_BY_TEXT(ret->vms, i, uuid, f->uuid) != NULL)
+            return err_set(err, ERR_INVALID, "command: VM %s has two fallbacks", f->vm);
         ret->n++;
     }
     return 0;
@@ -50,17 +48,12 @@ int fallbacks_read(const json_t *command, struct fallbacks *ret, struct err *err
 
 bool fallbacks_include(const struct fallbacks *f, const char *what)
 {
-    for (size_t i = 0; i < f->n; i++)
-        if (strcmp(f->vms[i].what, what) == 0)
-            return true;
-    return strcmp(f->all, what) == 0;
+    return FIND_BY_TEXT(f->vms, f->n, what, what) != NULL || strcmp(f->all, what) == 0;
 }
 
 void fallbacks_store(const struct fallbacks *f, Skein__HostAdmin *r)
 {
-    for (size_t i = 0; i < r->n_fallbacks; i++)
-        skein__vm_fallback__free_unpacked(r->fallbacks[i], NULL);
-    free(TAKE_PTR(r->fallbacks));
+    codec_free_list(TAKE_PTR(r->fallbacks), r->n_fallbacks);
     free(TAKE_PTR(r->fallback));
     r->n_fallbacks = 0;
     if (f == NULL)

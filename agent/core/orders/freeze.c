@@ -36,7 +36,5 @@ void admin_freeze_for_shutdown(struct admin *a, const Skein__Vote *vote)
     f.has_since_ms = f.has_until_ms = f.has_shutdown = f.shutdown = 1;
     f.since_ms = vote->at_ms;
     f.until_ms = vote->at_ms + SHUTDOWN_FREEZE_MS;
-    ARRAY_RESERVE(a->freezes, a->cap_freezes, a->n_freezes + 1);
-    memmove(a->freezes + 1, a->freezes, a->n_freezes++ * sizeof(Skein__Freeze *));
-    a->freezes[0] = (Skein__Freeze *)codec_copy(&f.base);
+    ARRAY_INSERT(a->freezes, a->n_freezes, a->cap_freezes, 0, CODEC_COPY(&f));
 }

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "planner/core/model/shipped.h"
+#include "proto/base/sorted.h"
 #include "proto/codec.h"
 
 struct library {
@@ -22,17 +23,13 @@ const char *library_verb_name(enum library_verb v)
 /* A letter, then letters, digits, "_" and "-". */
 static bool name_ok(const char *name)
 {
-    static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
-    size_t n = strlen(name);
-    return n > 0 && n < LIBRARY_NAME_SIZE && strchr(letters, name[0]) != NULL &&
-           strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-") == n;
+    return consists_of(name, LETTERS DIGITS "_-", LIBRARY_NAME_SIZE - 1) &&
+           strspn(name, LETTERS) > 0;
 }
 
 void library_digest(const char *source, size_t len, char ret[HASH_HEX_SIZE])
 {
-    uint8_t hash[HASH_SIZE];
-    hash_domain(HASH_DOMAIN_POLICY, source, len, hash);
-    hash_hex(hash, ret);
+    hash_domain_hex(HASH_DOMAIN_POLICY, source, len, ret);
 }
 
 static int check_source(const char *policy, size_t len, struct err *err)
@@ -182,18 +179,9 @@ unsigned library_generation(const struct library *l)
     return l->generation;
 }
 
-static size_t place(const struct library *l, const char *name)
-{
-    size_t i = 0;
-    while (i < l->n && strcmp(l->items[i]->name, name) < 0)
-        i++;
-    return i;
-}
-
 static Skein__PolicyRecord *find(const struct library *l, const char *name)
 {
-    size_t i = place(l, name);
-    return i < l->n && strcmp(l->items[i]->name, name) == 0 ? l->items[i] : NULL;
+    return FIND_POINTER_BY_TEXT(l->items, l->n, name, name);
 }
 
 const Skein__PolicyRecord *library_find(const struct library *l, const char *name)
@@ -267,12 +255,10 @@ static Skein__PolicyRecord *need(struct library *l, const char *name)
     Skein__PolicyRecord *r = find(l, name);
     if (r != NULL)
         return r;
-    size_t i = place(l, name);
-    ARRAY_RESERVE(l->items, l->cap, l->n + 1);
-    memmove(&l->items[i + 1], &l->items[i], (l->n++ - i) * sizeof *l->items);
-    Skein__PolicyRecord fresh = SKEIN__POLICY_RECORD__INIT;
-    fresh.name = (char *)name;
-    return l->items[i] = (Skein__PolicyRecord *)codec_copy(&fresh.base);
+    size_t at = LOWER_BOUND(i, l->n, strcmp(l->items[i]->name, name) < 0);
+    r = codec_new(&skein__policy_record__descriptor);
+    r->name = xstrdup(name);
+    return *ARRAY_INSERT(l->items, l->n, l->cap, at, r);
 }
 
 static Skein__PolicyVersion *version_new(const char *digest, const void *source, size_t len,
@@ -456,8 +442,7 @@ void library_image(const struct library *l, Skein__StateImage *image)
     set_vote(&image->policies_paused, l->pause);
     image->policies = xcalloc(l->n, sizeof *image->policies);
     for (size_t i = 0; i < l->n; i++)
-        image->policies[image->n_policies++] =
-            (Skein__PolicyRecord *)codec_copy(&l->items[i]->base);
+        image->policies[image->n_policies++] = CODEC_COPY(l->items[i]);
 }
 
 static bool vote_is_whole(const Skein__Vote *v)

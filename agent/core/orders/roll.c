@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/orders/admin.h"
+#include "proto/base/texts.h"
 #include "proto/json_read.h"
 
 #define LIMIT_MAX_S 86400
@@ -45,11 +46,9 @@ static int read_hosts(const json_t *command, struct roll_terms *t, struct err *e
 /* No path, and no dot: that is for the programs that go with it. */
 static int read_program(const json_t *command, struct roll_terms *t, struct err *err)
 {
-    static const char letters[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
     if (command_text(command, "program", true, t->program, sizeof t->program, err) < 0)
         return -(int)err->code;
-    if (t->program[strspn(t->program, letters)] != '\0')
+    if (t->program[strspn(t->program, LETTERS DIGITS "_-")] != '\0')
         return err_set(err, ERR_INVALID,
                        "roll: the program must be the name of a file in each host's hooks/roll "
                        "directory, and may contain only letters, digits, _ and -");
@@ -162,10 +161,7 @@ const char *roll_stage_name(Skein__RollStage s)
 
 Skein__RollHost *roll_host(const Skein__Roll *roll, const char *host)
 {
-    for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++)
-        if (strcmp(roll->hosts[i]->host, host) == 0)
-            return roll->hosts[i];
-    return NULL;
+    return roll != NULL ? FIND_POINTER_BY_TEXT(roll->hosts, roll->n_hosts, host, host) : NULL;
 }
 
 size_t roll_count(const Skein__Roll *roll, Skein__RollStage stage)

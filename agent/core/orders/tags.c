@@ -112,9 +112,8 @@ static const struct gate_rule *rule_using(const struct gate_rules *rules, const 
         const struct gate_rule *r = &rules->rules[i];
         const struct gate_tag *used = tag->kind == TAG_VM ? r->tags : r->host_tags;
         size_t n = tag->kind == TAG_VM ? r->n_tags : r->n_host_tags;
-        for (size_t k = 0; k < n; k++)
-            if (strcmp(used[k].key, tag->key) == 0)
-                return r;
+        if (FIND_BY_TEXT(used, n, key, tag->key) != NULL)
+            return r;
     }
     return NULL;
 }

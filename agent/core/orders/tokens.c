@@ -324,12 +324,10 @@ static int create(struct tokens *t, const struct tokens_command *c,
 static int approve(Skein__Token *token, const struct tokens_command *c,
                    const ProtobufCBinaryData *envelope, msec at, struct err *err)
 {
-    size_t i = 0;
+    size_t i = INDEX_BY_TEXT(token->approvals, token->n_approvals, ->person, c->person);
     if (strcmp(token->vote->person, c->person) == 0)
         return err_set(err, ERR_DENIED, "%s created the token, so another admin must approve it",
                        c->person);
-    while (i < token->n_approvals && strcmp(token->approvals[i]->person, c->person) != 0)
-        i++;
     if (i == TOKENS_APPROVALS_MAX)
         return err_set(err, ERR_LIMIT, "the token has %d approvals", TOKENS_APPROVALS_MAX);
     if (i < token->n_approvals)
