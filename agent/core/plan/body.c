@@ -129,8 +129,7 @@ static int read_names(const struct place *at, struct plan_move *m, struct err *e
         return err_set(err, ERR_INVALID, "%s: from and to are %s", at->path,
                        same ? "the same host"
                             : "different hosts, but this action does not move the VM");
-    const char *reason = json_string_value(json_object_get(at->object, "reason"));
-    m->reason = xstrdup(or_empty(reason));
+    m->reason = xstrdup(text_of(at->object, "reason"));
     return 0;
 }
 
@@ -139,11 +138,10 @@ static int read_host(const struct place *at, struct plan_move *m, struct err *er
     if (get_name(at, "id", PLAN_ACTION_ID_MAX - 1, &m->id, err) < 0 ||
         get_name(at, "host", CODEC_NAME_MAX, &m->to, err) < 0)
         return -(int)err->code;
-    const char *reason = json_string_value(json_object_get(at->object, "reason"));
     m->from = xstrdup(m->to);
     m->vm = xstrdup(m->to);
     m->uuid = xstrdup("");
-    m->reason = xstrdup(or_empty(reason));
+    m->reason = xstrdup(text_of(at->object, "reason"));
     return 0;
 }
 
@@ -255,7 +253,6 @@ static bool asks_for(const struct plan_body *b, const char *approvers)
 static int read_ask(const struct place *at, struct plan_body *b, struct err *err)
 {
     _cleanup_(freep) char *approvers = NULL;
-    const char *reason = json_string_value(json_object_get(at->object, "reason"));
     int64_t patience;
     if (get_name(at, "approvers", CODEC_NAME_MAX, &approvers, err) < 0 ||
         get_count(at, "timeout_ms", MS_MAX, &patience, err) < 0)
@@ -265,7 +262,8 @@ static int read_ask(const struct place *at, struct plan_body *b, struct err *err
         return 0;
     if (b->n_asks == PLAN_ASKS_MAX)
         return err_set(err, ERR_LIMIT, "%s: more than %d approvers", at->path, PLAN_ASKS_MAX);
-    b->asks[b->n_asks++] = (struct plan_ask){TAKE_PTR(approvers), xstrdup(or_empty(reason))};
+    b->asks[b->n_asks++] =
+        (struct plan_ask){TAKE_PTR(approvers), xstrdup(text_of(at->object, "reason"))};
     return 0;
 }
 
@@ -339,11 +337,9 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
     /* Not strict: voters of all versions must accept the same bodies. */
     const json_t *predicted = json_object_get(json, "predicted");
     const json_t *reserve = json_object_get(predicted, "n_plus");
-    b->makespan_ms =
-        MIN(MAX(json_integer_value(json_object_get(predicted, "makespan_ms")), 0), MS_MAX);
+    b->makespan_ms = MIN(MAX(integer_of(predicted, "makespan_ms"), 0), MS_MAX);
     b->n_plus = MIN(MAX(json_integer_value(json_object_get(reserve, "kept")), 0), N_PLUS_MAX);
-    b->n_plus_asked =
-        MIN(MAX(json_integer_value(json_object_get(reserve, "asked")), 0), N_PLUS_MAX);
+    b->n_plus_asked = MIN(MAX(integer_of(reserve, "asked"), 0), N_PLUS_MAX);
     b->urgent = json_is_true(json_object_get(json, "urgent"));
     b->vm_power = json_is_true(json_object_get(json, "vm_power"));
     if (b->n_moves > 0) /* voters keep hundreds of ended plans, most of them of one move */

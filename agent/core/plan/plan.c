@@ -150,10 +150,8 @@ void plan_free(struct plan *p)
         skein__permit__free_unpacked(p->items[i].permit, NULL);
         skein__action_report__free_unpacked(p->items[i].report, NULL);
     }
-    for (size_t i = 0; i < p->n_votes; i++)
-        skein__vote__free_unpacked(p->votes[i], NULL);
+    codec_free_list(p->votes, p->n_votes);
     free(p->items);
-    free(p->votes);
     free(p->reason);
     skein__plan_put__free_unpacked(p->put, NULL);
     plan_body_free(p->body);

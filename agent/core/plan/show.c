@@ -6,6 +6,7 @@
 #include "agent/core/plan/plan.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 static json_t *text_json(const char *text)
 {
@@ -208,29 +209,21 @@ static void set_virsh(const struct plan_move *m, json_t *o)
     buf_done(&b);
 }
 
-static void set_virsh_state(const struct plan_move *m, json_t *o)
+/* A copy's file is named by its host, when it begins. */
+static void set_virsh_in_place(const struct plan_move *m, json_t *o)
 {
     struct buf b = {0};
     _cleanup_(freep) char *at = xasprintf("qemu+tls://%s/system", m->from);
     shell_addf(&b, "virsh -c %s", at);
-    if (m->type == PLAN_SUSPEND)
+    if (m->type == PLAN_COPY_STORAGE)
+        buf_adds(&b, " blockcopy");
+    else if (m->type == PLAN_SUSPEND)
         buf_adds(&b, " managedsave --running");
     else
         buf_adds(&b, m->type == PLAN_START ? " start" : " shutdown");
     shell_addf(&b, " %s", shell_vm(m->vm, m->uuid));
-    json_object_set_new(o, "virsh", json_string(b.data));
-    buf_done(&b);
-}
-
-/* The copy's file is named by its host, when it begins. */
-static void set_virsh_copy(const struct plan_move *m, json_t *o)
-{
-    struct buf b = {0};
-    _cleanup_(freep) char *at = xasprintf("qemu+tls://%s/system", m->from);
-    shell_addf(&b, "virsh -c %s", at);
-    buf_adds(&b, " blockcopy");
-    shell_addf(&b, " %s", shell_vm(m->vm, m->uuid));
-    shell_addf(&b, " %s --dest \"$FILE_IN_POOL\" --transient-job --wait --pivot", m->how.disks);
+    if (m->type == PLAN_COPY_STORAGE)
+        shell_addf(&b, " %s --dest \"$FILE_IN_POOL\" --transient-job --wait --pivot", m->how.disks);
     json_object_set_new(o, "virsh", json_string(b.data));
     buf_done(&b);
 }
@@ -241,8 +234,7 @@ static void set_failure(const struct plan_item *i, json_t *o)
     Skein__ActionState state = plan_item_state(i);
     bool failed = state == SKEIN__ACTION_STATE__ACTION_FAILED ||
                   state == SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR;
-    bool invalid = i->report != NULL && i->report->cause != NULL &&
-                   strcmp(i->report->cause, CAUSE_NO_LONGER_VALID) == 0;
+    bool invalid = i->report != NULL && text_is(i->report->cause, CAUSE_NO_LONGER_VALID);
     if ((!failed && !invalid) || i->report == NULL) {
         json_object_set_new(o, "failure", json_null());
         return;
@@ -280,17 +272,14 @@ static json_t *move_json(const struct plan *p, const struct plan_item *i,
     set_approvers(p, o);
     if (plan_move_is_power(m) || (i->report != NULL && i->report->holder != NULL))
         json_object_set_new(o, "virsh", json_null()); /* there is none, or it is the manager's */
-    else if (plan_move_stops(m) || m->type == PLAN_START)
-        set_virsh_state(m, o);
-    else if (m->type == PLAN_COPY_STORAGE)
-        set_virsh_copy(m, o);
+    else if (plan_move_is_in_place(m))
+        set_virsh_in_place(m, o);
     else
         set_virsh(m, o);
     set_failure(i, o);
     if (m->down_since > 0 && plan_item_state(i) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
-        json_object_set_new(
-            o, "outage_ms",
-            json_integer(MAX((msec)i->report->ended_at_ms - m->down_since, (msec)0)));
+        json_put_integer(o, "outage_ms",
+                         MAX((msec)i->report->ended_at_ms - m->down_since, (msec)0));
     json_object_set_new(o, "predicted",
                         json_pack("{s:I, s:I, s:I}", "duration_ms",
                                   (json_int_t)real_ms(m->estimate_ms, clock), "downtime_ms",
