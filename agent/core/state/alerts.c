@@ -66,8 +66,7 @@ static Skein__Alert *add(struct state *st, const Skein__Alert *a)
 {
     if (st->n_alerts == STATE_ALERTS_MAX)
         forget(st, 0);
-    ARRAY_RESERVE(st->alerts, st->cap_alerts, st->n_alerts + 1);
-    return st->alerts[st->n_alerts++] = (Skein__Alert *)codec_copy(&a->base);
+    return *ARRAY_APPEND(st->alerts, st->n_alerts, st->cap_alerts, CODEC_COPY(a));
 }
 
 static void take(struct state *st, const Skein__Alert *a)
@@ -119,9 +118,8 @@ int state_apply_alerts(struct state *st, const Skein__AlertsPut *put, struct err
 
 void state_alerts_clear(struct state *st)
 {
-    while (st->n_alerts > 0)
-        forget(st, st->n_alerts - 1);
-    free(st->alerts);
+    codec_free_list(st->alerts, st->n_alerts);
+    st->n_alerts = 0;
 }
 
 void state_alerts_image(const struct state *st, Skein__StateImage *m)

@@ -2,17 +2,10 @@
  * here: voters see to that before they cosign it, and whoever verifies a log verifies the heads;
  * here they are only kept where no single host can take them back. */
 #include "agent/core/state/state_priv.h"
+#include "proto/base/sorted.h"
 
 #define HEADS_MAX 10000
 #define HEAD_BYTES_MAX (8u << 10)
-
-static size_t position_of(const struct state *st, const char *host)
-{
-    size_t i = 0;
-    while (i < st->n_heads && strcmp(st->heads[i]->host, host) < 0)
-        i++;
-    return i;
-}
 
 static int check(const Skein__AuditHead *head, struct err *err)
 {
@@ -28,7 +21,7 @@ int state_apply_head(struct state *st, const Skein__AuditHead *head, struct err 
 {
     if (check(head, err) < 0)
         return -(int)err->code;
-    size_t at = position_of(st, head->host);
+    size_t at = LOWER_BOUND(i, st->n_heads, strcmp(st->heads[i]->host, head->host) < 0);
     bool there = at < st->n_heads && strcmp(st->heads[at]->host, head->host) == 0;
     if (!there && st->n_heads >= HEADS_MAX)
         return err_set(err, ERR_LIMIT, "cannot store audit checkpoints for more than %d hosts",
@@ -40,10 +33,7 @@ int state_apply_head(struct state *st, const Skein__AuditHead *head, struct err 
         st->heads[at] = copy;
         return 0;
     }
-    ARRAY_RESERVE(st->heads, st->cap_heads, st->n_heads + 1);
-    memmove(&st->heads[at + 1], &st->heads[at], (st->n_heads - at) * sizeof *st->heads);
-    st->heads[at] = copy;
-    st->n_heads++;
+    ARRAY_INSERT(st->heads, st->n_heads, st->cap_heads, at, copy);
     return 0;
 }
 

@@ -51,13 +51,6 @@ static char *encode_state(const struct state *st)
     return base64_encode(compressed, size);
 }
 
-static void digest_state(const char *text, char ret[HASH_HEX_SIZE])
-{
-    uint8_t hash[HASH_SIZE];
-    hash_sha256(text, strlen(text), hash);
-    hash_hex(hash, ret);
-}
-
 static int digest_header(const json_t *header, uint8_t ret[HASH_SIZE], struct err *err)
 {
     char hex[HASH_HEX_SIZE];
@@ -93,7 +86,7 @@ int backup_make(const struct state *st, const json_t *hosts, msec wall, json_t *
     _cleanup_(freep) char *state = encode_state(st), *signature = NULL;
     char digest[HASH_HEX_SIZE];
     uint8_t hash[HASH_SIZE];
-    digest_state(state, digest);
+    hash_sha256_hex(state, strlen(state), digest);
     json_t *files = json_array();
     for (size_t i = 0; i < ARRAY_SIZE(companions); i++)
         json_array_append_new(files, json_pack("{s:s, s:s, s:s}", "path", companions[i][0], "where",
@@ -154,12 +147,13 @@ int backup_open(const json_t *file, const char *cluster_uuid, const struct trust
         return err_set(err, ERR_DENIED,
                        "the backup belongs to another cluster; set the hosts up with the identity "
                        "directory of that cluster");
-    digest_state(text_of(file, "state"), digest);
+    const char *state = text_of(file, "state");
+    hash_sha256_hex(state, strlen(state), digest);
     if (strcmp(text_of(file, "backup.state_sha256"), digest) != 0)
         return err_set(err, ERR_INVALID, "the backup is damaged: its checksum does not match");
     if (trust != NULL && verify(file, trust, err) < 0)
         return -(int)err->code;
-    if (decode_state(text_of(file, "state"), ret, err) < 0)
+    if (decode_state(state, ret, err) < 0)
         return err_wrap(err, "the backup is damaged");
     return 0;
 }

@@ -96,13 +96,11 @@ static void add_about(struct state *st, const char *name)
 
 static void note_loss(struct state *st, const Skein__HostsLost *m, const char *host)
 {
-    for (size_t i = 0; i < m->n_stopped; i++)
-        if (strcmp(m->stopped[i], host) == 0) {
-            note_host(st, "agent-stopped", host,
-                      "the agent was stopped while the host was running VMs");
-            return;
-        }
-    note_host(st, "host-lost", host, "the host became unreachable while it was running VMs");
+    if (texts_contain_n(m->stopped, m->n_stopped, host))
+        note_host(st, "agent-stopped", host,
+                  "the agent was stopped while the host was running VMs");
+    else
+        note_host(st, "host-lost", host, "the host became unreachable while it was running VMs");
 }
 
 int state_apply_lost(struct state *st, const Skein__Entry *entry, struct err *err)

@@ -1,14 +1,13 @@
 /* state/power.c - which hosts sleep by an action of ours, and which were seen to wake. */
 #include "agent/core/state/state_priv.h"
 
+#include "proto/base/sorted.h"
+
 #define POWER_MAX 10000 /* hosts; as many as a cluster is meant to have */
 
 static size_t place_of(const struct state *st, const char *host)
 {
-    size_t at = 0;
-    while (at < st->n_power && strcmp(st->power[at]->host, host) < 0)
-        at++;
-    return at;
+    return LOWER_BOUND(i, st->n_power, strcmp(st->power[i]->host, host) < 0);
 }
 
 static Skein__HostPower *find(const struct state *st, const char *host)
@@ -36,9 +35,7 @@ static Skein__HostPower *add(struct state *st, Skein__HostPower *record)
         return NULL;
     }
     size_t at = place_of(st, record->host);
-    ARRAY_RESERVE(st->power, st->cap_power, st->n_power + 1);
-    memmove(&st->power[at + 1], &st->power[at], (st->n_power++ - at) * sizeof *st->power);
-    return st->power[at] = record;
+    return *ARRAY_INSERT(st->power, st->n_power, st->cap_power, at, record);
 }
 
 static Skein__HostPower *get(struct state *st, const char *host)

@@ -62,9 +62,8 @@ size_t state_reservations(const struct state *st, Skein__Reservation *const **re
 
 void state_reservations_clear(struct state *st)
 {
-    while (st->n_reservations > 0)
-        drop(st, st->n_reservations - 1);
-    free(st->reservations);
+    codec_free_list(st->reservations, st->n_reservations);
+    st->n_reservations = 0;
 }
 
 void state_reservations_image(const struct state *st, Skein__StateImage *m)

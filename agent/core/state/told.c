@@ -10,16 +10,9 @@ static void forget(struct state *st, size_t i)
     memmove(&st->told[i], &st->told[i + 1], (--st->n_told - i) * sizeof *st->told);
 }
 
-static size_t position_of(const struct state *st, const char *receiver)
-{
-    size_t i = INDEX_BY_TEXT(st->told, st->n_told, ->receiver, receiver);
-    return i;
-}
-
 const Skein__Told *state_told(const struct state *st, const char *receiver)
 {
-    size_t i = position_of(st, receiver);
-    return i < st->n_told ? st->told[i] : NULL;
+    return FIND_POINTER_BY_TEXT(st->told, st->n_told, receiver, receiver);
 }
 
 int state_apply_told(struct state *st, const Skein__Told *told, struct err *err)
@@ -29,7 +22,7 @@ int state_apply_told(struct state *st, const Skein__Told *told, struct err *err)
             err, ERR_INVALID,
             "notification record: the receiver is missing, or there are more than %d notifications",
             STATE_TOLD_KEYS_MAX);
-    size_t i = position_of(st, told->receiver);
+    size_t i = INDEX_BY_TEXT(st->told, st->n_told, ->receiver, told->receiver);
     if (i < st->n_told && st->told[i]->number >= told->number)
         return err_set(err, ERR_STALE, "notification record: message %llu was already recorded",
                        (unsigned long long)told->number);
@@ -44,9 +37,8 @@ int state_apply_told(struct state *st, const Skein__Told *told, struct err *err)
 
 void state_told_clear(struct state *st)
 {
-    while (st->n_told > 0)
-        forget(st, st->n_told - 1);
-    free(st->told);
+    codec_free_list(st->told, st->n_told);
+    st->n_told = 0;
 }
 
 void state_told_image(const struct state *st, Skein__StateImage *m)
