@@ -42,8 +42,7 @@ static void complete_summary(struct node *node, struct step *s, Skein__HostSumma
     CODEC_SET(summary, in_flight,
               (uint32_t)(exec_active(node->exec) + reserve_count(node->reserve)));
     CODEC_SET(summary, hypervisor_ok, node->hypervisor_ok);
-    free(summary->hung_mount);
-    summary->hung_mount = node->hung_mount[0] != '\0' ? xstrdup(node->hung_mount) : NULL;
+    replace_copy(&summary->hung_mount, null_if_empty(node->hung_mount));
     if (!summary->has_observed_at_ms)
         CODEC_SET(summary, observed_at_ms, (uint64_t)s->now.wall);
     summary->has_voters = s->conf->group.number != 0;
