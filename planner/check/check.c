@@ -9,6 +9,7 @@
 #include "planner/check/world.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "proto/refusals.h"
 
 #define FINDINGS_MAX 1000
@@ -39,21 +40,14 @@ static void find(struct checker *c, const char *action, enum fit_code code, cons
     r->ok = false;
     if (r->n_findings >= FINDINGS_MAX)
         return;
-    ARRAY_RESERVE(r->findings, c->cap, (size_t)r->n_findings + 1);
-    struct check_finding *f = &r->findings[r->n_findings++];
-    *f = (struct check_finding){.step = c->step};
+    struct check_finding *f =
+        ARRAY_APPEND(r->findings, r->n_findings, c->cap, (struct check_finding){.step = c->step});
     snprintf(f->action, sizeof f->action, "%s", action);
     snprintf(f->code, sizeof f->code, "%s", fit_code_name(code));
     va_list ap;
     va_start(ap, fmt);
     vsnprintf(f->message, sizeof f->message, fmt, ap);
     va_end(ap);
-}
-
-static const char *text(const json_t *o, const char *key)
-{
-    const char *s = json_string_value(json_object_get(o, key));
-    return s == NULL ? "" : s;
 }
 
 /* ---- documents ---- */
@@ -66,17 +60,17 @@ static int check_digests(struct checker *c, const json_t *plan, const struct che
     if (rc < 0)
         return rc;
     if (c->body != plan) {
-        if (strcmp(text(plan, "schema"), "skein.plan/1") != 0)
+        if (!has_text(plan, "schema", "skein.plan/1"))
             find(c, "", FIT_SCHEMA, "the plan's schema is not skein.plan/1");
-        if (strcmp(text(plan, "digest"), digest) != 0)
+        if (strcmp(text_of(plan, "digest"), digest) != 0)
             find(c, "", FIT_DIGEST, "the plan's digest does not match the plan's body");
-        const char *id = text(plan, "id");
+        const char *id = text_of(plan, "id");
         if (strlen(id) < 8 || strncmp(id, digest, strlen(id)) != 0)
             find(c, "", FIT_DIGEST, "the plan's id is not the prefix of its digest");
     }
-    if (strcmp(text(c->body, "snapshot_digest"), c->w.digest) != 0)
+    if (strcmp(text_of(c->body, "snapshot_digest"), c->w.digest) != 0)
         find(c, "", FIT_DIGEST, "the plan was made for another snapshot");
-    const char *policy = text(json_object_get(c->body, "policy"), "digest");
+    const char *policy = text_of(json_object_get(c->body, "policy"), "digest");
     if (options->policy_digest != NULL && strcmp(policy, options->policy_digest) != 0)
         find(c, "", FIT_DIGEST, "the plan was made by another policy");
     return 0;
@@ -87,8 +81,8 @@ static int check_digests(struct checker *c, const json_t *plan, const struct che
 static bool held(const struct checker *c, const json_t *vm)
 {
     msec until;
-    const char *s = text(vm, "hold_until");
-    if (flag_at(vm, "hold_after_move") && strcmp(text(c->body, "class"), "thermal") == 0)
+    const char *s = text_of(vm, "hold_until");
+    if (flag_at(vm, "hold_after_move") && has_text(c->body, "class", "thermal"))
         return false;
     return s[0] != '\0' && !c->override && time_parse(s, &until, NULL) == 0 && until > c->now;
 }
@@ -104,7 +98,7 @@ static bool has_fixed_device(const json_t *vm)
 static bool in_flight(const struct checker *c, int vm)
 {
     JSON_EACH (f, json_object_get(c->w.doc, "in_flight"))
-        if (world_vm(&c->w, text(f, "vm"), text(f, "vm")) == vm)
+        if (world_vm(&c->w, text_of(f, "vm"), text_of(f, "vm")) == vm)
             return true;
     return false;
 }
@@ -113,16 +107,16 @@ static const char *why_fixed(const struct checker *c, int v, bool offline)
 {
     const struct w_vm *vm = &c->w.vms[v];
     const char *state = vm->at < 0 ? NULL : c->w.hosts[vm->at].state;
-    bool paused =
-        strcmp(text(vm->json, "state"), "paused") == 0 && flag_at(vm->json, "paused_by_user");
-    if (strcmp(paused ? "running" : text(vm->json, "state"), offline ? "stopped" : "running") != 0)
+    bool paused = has_text(vm->json, "state", "paused") && flag_at(vm->json, "paused_by_user");
+    if (strcmp(paused ? "running" : text_of(vm->json, "state"), offline ? "stopped" : "running") !=
+        0)
         return offline ? "the VM is not shut off" : "the VM is not running";
     if (!offline && (vm->memory < 0 || vm->vcpus < 0))
         return "the VM's memory size or vCPU count is not known";
     if (state == NULL || strcmp(state, "standby") == 0 || strcmp(state, "offline") == 0 ||
         strcmp(state, "unknown") == 0)
         return "the VM's host is not available";
-    if (text(vm->json, "manager")[0] != '\0')
+    if (text_of(vm->json, "manager")[0] != '\0')
         return "another manager controls the VM";
     if (world_is_blocked(vm))
         return "the VM has a device or setting that prevents migration";
@@ -139,10 +133,7 @@ static void check_placement_rules(struct checker *c, const char *id, int v, int 
 {
     for (int i = 0; i < c->w.n_rules; i++) {
         const struct w_rule *r = &c->w.rules[i];
-        bool member = false;
-        for (int k = 0; k < r->n_vms; k++)
-            member = member || r->vms[k] == v;
-        if (!member || !r->must)
+        if (!rule_has_member(r, v) || !r->must)
             continue;
         if (strcmp(r->type, "keep") == 0 && c->w.vms[v].counts)
             find(c, id, FIT_RULE, "rule %s keeps the VM on its current host", r->name);
@@ -156,11 +147,11 @@ static void check_placement_rules(struct checker *c, const char *id, int v, int 
 static void check_site(struct checker *c, const char *id, int from, int to, bool restart,
                        bool copies_disks)
 {
-    const char *class = text(c->body, "class");
-    bool is_requested = text(json_object_get(c->body, "policy"), "name")[0] == '\0' &&
+    const char *class = text_of(c->body, "class");
+    bool is_requested = text_of(json_object_get(c->body, "policy"), "name")[0] == '\0' &&
                         (strcmp(class, "user") == 0 || strcmp(class, "rollback") == 0 ||
                          strcmp(class, "restore") == 0 || strcmp(class, "drain") == 0);
-    const char *policy = text(json_object_get(c->body, "policy"), "name");
+    const char *policy = text_of(json_object_get(c->body, "policy"), "name");
     if (!restart && !copies_disks && site_pairs_allow_policy(&c->w, policy, from, to))
         return;
     if (!is_requested && !world_site_allows(&c->w, from, to, restart))
@@ -170,12 +161,12 @@ static void check_site(struct checker *c, const char *id, int from, int to, bool
 
 static void check_migration(struct checker *c, const char *id, const json_t *a)
 {
-    const char *name = text(a, "vm"), *uuid = text_at(a, "uuid");
+    const char *name = text_of(a, "vm"), *uuid = text_at(a, "uuid");
     int v = world_vm(&c->w, name, uuid);
-    int from = world_host(&c->w, text(a, "from")), to = world_host(&c->w, text(a, "to"));
+    int from = world_host(&c->w, text_of(a, "from")), to = world_host(&c->w, text_of(a, "to"));
     const json_t *parameters = json_object_get(a, "parameters");
-    const char *copy = text(parameters, "copy_storage");
-    bool offline = strcmp(text(parameters, "mode"), "offline") == 0;
+    const char *copy = text_of(parameters, "copy_storage");
+    bool offline = has_text(parameters, "mode", "offline");
     if (v < 0 ||
         (uuid != NULL && c->w.vms[v].uuid != NULL && strcmp(uuid, c->w.vms[v].uuid) != 0)) {
         find(c, id, FIT_PLACE, "no such VM: %s", name);
@@ -217,14 +208,14 @@ static void check_migration(struct checker *c, const char *id, const json_t *a)
  * leave. */
 static void check_start(struct checker *c, const char *id, const json_t *a)
 {
-    const char *name = text(a, "vm"), *uuid = text_at(a, "uuid");
-    int v = world_vm(&c->w, name, uuid), to = world_host(&c->w, text(a, "to"));
+    const char *name = text_of(a, "vm"), *uuid = text_at(a, "uuid");
+    int v = world_vm(&c->w, name, uuid), to = world_host(&c->w, text_of(a, "to"));
     if (v < 0 || to < 0) {
-        find(c, id, FIT_PLACE, "VM %s or host %s is not in the snapshot", name, text(a, "to"));
+        find(c, id, FIT_PLACE, "VM %s or host %s is not in the snapshot", name, text_of(a, "to"));
         return;
     }
     struct w_vm *vm = &c->w.vms[v];
-    const char *state = text(vm->json, "state");
+    const char *state = text_of(vm->json, "state");
     if (vm->counts || (strcmp(state, "stopped") != 0 && strcmp(state, "crashed") != 0))
         find(c, id, FIT_PLACE, "the snapshot does not confirm that %s has stopped", name);
     if (vm->counts || c->to[v] >= 0)
@@ -251,37 +242,37 @@ static void check_start(struct checker *c, const char *id, const json_t *a)
 /* Does the VM's tag allow the plan's policy to shut the VM down? */
 static bool policy_may_stop(const struct checker *c, const json_t *vm)
 {
-    const char *policy = text(json_object_get(c->body, "policy"), "name");
-    return strcmp(text(c->body, "class"), "safety") == 0 && policy[0] != '\0' &&
-           strcmp(text(json_object_get(vm, "tags"), "power_policy"), policy) == 0;
+    const char *policy = text_of(json_object_get(c->body, "policy"), "name");
+    return has_text(c->body, "class", "safety") && policy[0] != '\0' &&
+           strcmp(text_of(json_object_get(vm, "tags"), "power_policy"), policy) == 0;
 }
 
 /* A VM that cannot leave is stopped where it is: only a drain's own order says so. It goes on
  * taking its room: nothing may rest on its being gone. */
 static void check_in_place(struct checker *c, const char *id, const json_t *a, const char *type)
 {
-    const char *name = text(a, "vm"), *uuid = text_at(a, "uuid");
+    const char *name = text_of(a, "vm"), *uuid = text_at(a, "uuid");
     int v = world_vm(&c->w, name, uuid);
-    int from = world_host(&c->w, text(a, "from")), to = world_host(&c->w, text(a, "to"));
+    int from = world_host(&c->w, text_of(a, "from")), to = world_host(&c->w, text_of(a, "to"));
     if (v < 0 || from < 0 || from != to || c->w.vms[v].at != from) {
         find(c, id, FIT_PLACE,
              "the action names VM %s on host %s, but the snapshot has no such VM on that host",
-             name, text(a, "from"));
+             name, text_of(a, "from"));
         return;
     }
-    const char *state = c->w.hosts[from].state, *own = text(c->w.vms[v].json, "drain_fallback");
-    const char *ordered = own[0] != '\0' ? own : text(c->w.hosts[from].json, "drain_fallback");
-    if (strcmp(text(c->w.vms[v].json, "state"), "running") != 0 || in_flight(c, v))
+    const char *state = c->w.hosts[from].state, *own = text_of(c->w.vms[v].json, "drain_fallback");
+    const char *ordered = own[0] != '\0' ? own : text_of(c->w.hosts[from].json, "drain_fallback");
+    if (!has_text(c->w.vms[v].json, "state", "running") || in_flight(c, v))
         find(c, id, FIT_MOVABLE, "%s is not running, or is being migrated", name);
-    if (text(c->w.vms[v].json, "manager")[0] != '\0' ||
-        text(c->w.vms[v].json, "carrier")[0] != '\0')
+    if (text_of(c->w.vms[v].json, "manager")[0] != '\0' ||
+        text_of(c->w.vms[v].json, "carrier")[0] != '\0')
         find(c, id, FIT_MOVABLE, "%s belongs to another manager", name);
     if (c->to[v] >= 0)
         find(c, id, FIT_PLACE, "%s is also migrated in the same step", name);
     if (strcmp(type, "shutdown") == 0 && policy_may_stop(c, c->w.vms[v].json))
         return;
-    if (strcmp(text(c->body, "class"), "drain") != 0 || state == NULL ||
-        strcmp(state, "draining") != 0 || strcmp(ordered, type) != 0)
+    if (!has_text(c->body, "class", "drain") || state == NULL || strcmp(state, "draining") != 0 ||
+        strcmp(ordered, type) != 0)
         find(c, id, FIT_ORDER, "no drain of %s allows this VM to be stopped",
              c->w.hosts[from].name);
 }
@@ -289,26 +280,26 @@ static void check_in_place(struct checker *c, const char *id, const json_t *a, c
 /* A disk goes to another pool of its host: the VM stays, and only a person asks for that. */
 static void check_copy(struct checker *c, const char *id, const json_t *a)
 {
-    const char *name = text(a, "vm"), *uuid = text_at(a, "uuid");
+    const char *name = text_of(a, "vm"), *uuid = text_at(a, "uuid");
     const json_t *parameters = json_object_get(a, "parameters");
-    int v = world_vm(&c->w, name, uuid), at = world_host(&c->w, text(a, "from"));
-    bool found = false;
-    if (v < 0 || at < 0 || at != world_host(&c->w, text(a, "to")) || c->w.vms[v].at != at) {
+    int v = world_vm(&c->w, name, uuid), at = world_host(&c->w, text_of(a, "from"));
+    if (v < 0 || at < 0 || at != world_host(&c->w, text_of(a, "to")) || c->w.vms[v].at != at) {
         find(c, id, FIT_PLACE,
              "the action names VM %s on host %s, but the snapshot has no such VM on that host",
-             name, text(a, "from"));
+             name, text_of(a, "from"));
         return;
     }
+    bool found = false;
     JSON_EACH (pool, json_object_get(c->w.hosts[at].json, "storage"))
-        found = found || strcmp(text(pool, "name"), text(parameters, "pool")) == 0;
+        found = found || has_text(pool, "name", text_of(parameters, "pool"));
     if (!found)
-        find(c, id, FIT_COMPATIBILITY, "%s has no pool \"%s\"", text(a, "from"),
-             text(parameters, "pool"));
-    if (strcmp(text(c->w.vms[v].json, "state"), "running") != 0 || in_flight(c, v))
+        find(c, id, FIT_COMPATIBILITY, "%s has no pool \"%s\"", text_of(a, "from"),
+             text_of(parameters, "pool"));
+    if (!has_text(c->w.vms[v].json, "state", "running") || in_flight(c, v))
         find(c, id, FIT_MOVABLE, "%s is not running, or is being migrated", name);
     if (c->to[v] >= 0)
         find(c, id, FIT_PLACE, "%s is also migrated in the same step", name);
-    if (strcmp(text(c->body, "class"), "user") != 0)
+    if (!has_text(c->body, "class", "user"))
         find(c, id, FIT_ORDER, "no user requested that a disk of %s move to another pool", name);
 }
 
@@ -322,9 +313,9 @@ static bool is_empty(const struct checker *c, int host)
 
 static void check_power(struct checker *c, const char *id, const json_t *a, bool wake)
 {
-    int h = world_host(&c->w, text(a, "host"));
+    int h = world_host(&c->w, text_of(a, "host"));
     if (h < 0) {
-        find(c, id, FIT_PLACE, "no such host: %s", text(a, "host"));
+        find(c, id, FIT_PLACE, "no such host: %s", text_of(a, "host"));
         return;
     }
     const char *state = c->w.hosts[h].state == NULL ? "unknown" : c->w.hosts[h].state;
@@ -343,7 +334,7 @@ static void check_power(struct checker *c, const char *id, const json_t *a, bool
 
 static void check_action(struct checker *c, const json_t *a)
 {
-    const char *id = text(a, "id"), *type = text(a, "type");
+    const char *id = text_of(a, "id"), *type = text_of(a, "type");
     if (strcmp(type, "migrate") == 0)
         check_migration(c, id, a);
     else if (strcmp(type, "start") == 0)
@@ -364,8 +355,8 @@ static int64_t reserved(const struct checker *c, int host, const char *what)
 {
     int64_t sum = 0;
     JSON_EACH (r, json_object_get(c->w.doc, "reservations")) {
-        int v = world_vm(&c->w, text(r, "vm"), text(r, "vm"));
-        if (strcmp(text(r, "host"), c->w.hosts[host].name) == 0 && (v < 0 || !in_flight(c, v)))
+        int v = world_vm(&c->w, text_of(r, "vm"), text_of(r, "vm"));
+        if (strcmp(text_of(r, "host"), c->w.hosts[host].name) == 0 && (v < 0 || !in_flight(c, v)))
             sum += json_integer_value(json_object_get(r, what));
     }
     return sum;
@@ -375,8 +366,8 @@ static int64_t reserved(const struct checker *c, int host, const char *what)
 static void add_flights(const struct checker *c, int h, int64_t *memory, int64_t *vcpus)
 {
     JSON_EACH (f, json_object_get(c->w.doc, "in_flight")) {
-        int v = world_vm(&c->w, text(f, "vm"), text(f, "vm"));
-        if (v < 0 || !c->w.vms[v].counts || world_host(&c->w, text(f, "to")) != h ||
+        int v = world_vm(&c->w, text_of(f, "vm"), text_of(f, "vm"));
+        if (v < 0 || !c->w.vms[v].counts || world_host(&c->w, text_of(f, "to")) != h ||
             c->w.vms[v].at == h)
             continue;
         *memory += c->w.vms[v].pages > 0 ? 0 : MAX(c->w.vms[v].memory, 0);
@@ -662,7 +653,7 @@ static void check_ids(struct checker *c, const json_t *steps)
     _cleanup_json_ json_t *seen = json_object();
     JSON_EACH (step, steps) {
         JSON_EACH (a, json_object_get(step, "actions")) {
-            const char *id = text(a, "id");
+            const char *id = text_of(a, "id");
             if (id[0] == '\0' || json_object_get(seen, id) != NULL)
                 find(c, id, FIT_ID, "an action's ID is missing or not unique");
             json_object_set_new(seen, id, json_true());
@@ -680,15 +671,14 @@ static bool goes_over_holds(const char *class)
 
 static void check_steps(struct checker *c, const struct check_options *options)
 {
-    const json_t *steps = json_object_get(c->body, "steps"), *step;
-    size_t i;
+    const json_t *steps = json_object_get(c->body, "steps");
     c->now = options->now;
     if (c->now == QUANTITY_UNKNOWN)
-        time_parse(text(c->w.doc, "taken_at"), &c->now, NULL);
-    c->override = goes_over_holds(text(c->body, "class"));
+        time_parse(text_of(c->w.doc, "taken_at"), &c->now, NULL);
+    c->override = goes_over_holds(text_of(c->body, "class"));
     for (int k = 0; k < c->w.n_rules; k++)
         c->w.rules[k].before = world_violations(&c->w, &c->w.rules[k], NULL);
-    if (strcmp(text(c->body, "class"), "recovery") == 0)
+    if (has_text(c->body, "class", "recovery"))
         c->w.n_plus = 0; /* the reserve exists for these restarts */
     c->n_plus_with_rules = c->w.n_plus > 0 && world_survives(&c->w, c->w.n_plus, true);
     c->asks_n_plus =
@@ -696,8 +686,7 @@ static void check_steps(struct checker *c, const struct check_options *options)
     if (!json_is_array(steps))
         find(c, "", FIT_SCHEMA, "the plan's body has no list of steps");
     check_ids(c, steps);
-    json_array_foreach(steps, i, step)
-    {
+    JSON_EACH_AT (i, step, steps) {
         c->step = (int)i;
         check_step(c, step);
     }

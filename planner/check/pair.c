@@ -6,34 +6,21 @@
 
 #include "planner/check/site_pairs.h"
 #include "planner/check/world.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 static const char *text(const json_t *o, const char *key)
 {
     return json_string_value(json_object_get(o, key));
 }
 
-static bool lists(const json_t *array, const char *word)
-{
-    size_t i;
-    const json_t *v;
-    json_array_foreach(array, i, v)
-    {
-        if (json_is_string(v) && strcmp(json_string_value(v), word) == 0)
-            return true;
-    }
-    return false;
-}
-
 static bool has_all(const json_t *have, const json_t *want)
 {
-    size_t i;
-    const json_t *v;
     if (json_array_size(want) > 0 && !json_is_array(have))
         return false;
-    json_array_foreach(want, i, v)
-    {
-        if (!json_is_string(v) || !lists(have, json_string_value(v)))
+    JSON_EACH (v, want) {
+        if (!json_is_string(v) || !json_lists(have, json_string_value(v)))
             return false;
     }
     return true;
@@ -96,14 +83,11 @@ static bool is_hosts_own(const char *want)
 /* Has `have` all that the guest sees: what its home's processor has but for `without`? */
 static bool sees_all(const json_t *have, const json_t *home, const json_t *without)
 {
-    size_t i;
-    const json_t *v;
     if (!json_is_array(have) || !json_is_array(home))
         return false;
-    json_array_foreach(home, i, v)
-    {
+    JSON_EACH (v, home) {
         const char *word = json_string_value(v);
-        if (word != NULL && !lists(without, word) && !lists(have, word))
+        if (word != NULL && !json_lists(without, word) && !json_lists(have, word))
             return false;
     }
     return true;
@@ -114,7 +98,7 @@ static bool named_runs(const json_t *vm, const json_t *cpu, const char *want)
     const json_t *usable = json_object_get(cpu, "usable_models");
     const char *have = text(cpu, "model");
     bool usual = json_is_array(usable)
-                     ? lists(usable, want)
+                     ? json_lists(usable, want)
                      : have != NULL && (strcmp(have, want) == 0 || later(have, want));
     return usual && has_all(json_object_get(cpu, "features"), json_object_get(vm, "cpu_features"));
 }
@@ -144,14 +128,13 @@ static bool cpu_runs(const json_t *vm, const json_t *host, const json_t *from, c
     const json_t *there = json_object_get(other, "features");
     const json_t *without = json_object_get(vm, "cpu_without");
     const char *have = text(cpu, "model"), *had = text(other, "model");
-    bool same_model = have != NULL && had != NULL && strcmp(have, had) == 0;
     if (want == NULL)
         return has_all(here, json_object_get(vm, "cpu_features"));
-    if (is_hosts_own(want) && text(vm, "state") != NULL &&
-        strcmp(text(vm, "state"), "stopped") == 0)
+    if (is_hosts_own(want) && text_is(text(vm, "state"), "stopped"))
         return true;
     if (is_hosts_own(want))
-        return same_model && (here == NULL || there == NULL || sees_all(here, there, NULL)) &&
+        return text_is(have, had) &&
+               (here == NULL || there == NULL || sees_all(here, there, NULL)) &&
                has_all(here, json_object_get(vm, "cpu_features"));
     const json_t *at_home = json_object_get(json_object_get(home, "cpu"), "features");
     return (json_is_array(without) && sees_all(here, at_home, without)) ||
@@ -165,10 +148,7 @@ static const char *storage_name(const json_t *v)
 
 static const json_t *find_storage(const json_t *host, const char *name)
 {
-    size_t i;
-    const json_t *v;
-    json_array_foreach(json_object_get(host, "storage"), i, v)
-    {
+    JSON_EACH (v, json_object_get(host, "storage")) {
         if (storage_name(v) != NULL && strcmp(storage_name(v), name) == 0)
             return v;
     }
@@ -178,13 +158,11 @@ static const json_t *find_storage(const json_t *host, const char *name)
 /* What a host has of another's storage: by the file system that is mounted, else by its name. */
 static const json_t *find_same(const json_t *host, const json_t *from, const char *name)
 {
-    size_t i;
-    const json_t *v, *same = find_storage(host, name);
+    const json_t *same = find_storage(host, name);
     const char *mount = text(find_storage(from, name), "mount"), *there = text(same, "mount");
     if (mount == NULL || (same != NULL && (there == NULL || strcmp(mount, there) == 0)))
         return same;
-    json_array_foreach(json_object_get(host, "storage"), i, v)
-    {
+    JSON_EACH (v, json_object_get(host, "storage")) {
         if (text(v, "mount") != NULL && strcmp(text(v, "mount"), mount) == 0)
             return v;
     }
@@ -205,11 +183,8 @@ static double number(const json_t *o, const char *key)
 static const char *storage_problem(const json_t *vm, const json_t *host, const json_t *from,
                                    bool copy)
 {
-    size_t i;
-    const json_t *v;
     bool local = number(vm, "local_disk_mib") > 0;
-    json_array_foreach(json_object_get(vm, "storage"), i, v)
-    {
+    JSON_EACH (v, json_object_get(vm, "storage")) {
         const char *name = storage_name(v);
         if (name == NULL)
             return "a storage pool of the VM has no name";
@@ -229,24 +204,17 @@ static const char *storage_problem(const json_t *vm, const json_t *host, const j
 
 int world_copy_target(const json_t *vm, const json_t *storages)
 {
-    size_t i, k;
-    const json_t *s, *need;
     int best = -1;
     double most = -1;
     const json_t *mapped = json_object_get(vm, "mapped_pools");
-    json_array_foreach(json_array_size(mapped) > 0 ? mapped : json_object_get(vm, "storage"), k,
-                       need)
-    {
+    JSON_EACH (need, json_array_size(mapped) > 0 ? mapped : json_object_get(vm, "storage")) {
         const char *name = storage_name(need);
-        json_array_foreach(storages, i, s)
-        {
-            if (json_is_false(json_object_get(s, "shared")) && name != NULL &&
-                storage_name(s) != NULL && strcmp(storage_name(s), name) == 0)
+        JSON_EACH_AT (i, s, storages) {
+            if (json_is_false(json_object_get(s, "shared")) && text_is(storage_name(s), name))
                 return (int)i;
         }
     }
-    json_array_foreach(storages, i, s)
-    {
+    JSON_EACH_AT (i, s, storages) {
         const json_t *room = json_object_get(s, "free_mib");
         double free_mib = json_is_number(room) ? json_number_value(room) : 0;
         if (json_is_false(json_object_get(s, "shared")) && free_mib > most) {
@@ -259,18 +227,15 @@ int world_copy_target(const json_t *vm, const json_t *storages)
 
 int world_file_target(const json_t *file, const json_t *host)
 {
-    size_t i;
-    const json_t *s;
     const char *path = text(file, "path"), *pool = text(file, "pool");
     const char *name = path != NULL ? strrchr(path, '/') : NULL;
-    json_array_foreach(json_object_get(host, "storage"), i, s)
-    {
+    JSON_EACH_AT (i, s, json_object_get(host, "storage")) {
         if (name == NULL || storage_name(s) == NULL || !json_is_false(json_object_get(s, "shared")))
             continue;
         _cleanup_(freep) char *directory =
             xasprintf("directory:%s %.*s", storage_name(s), (int)(name - path), path);
         if (pool != NULL ? strcmp(pool, storage_name(s)) == 0
-                         : lists(json_object_get(host, "offers"), directory))
+                         : json_lists(json_object_get(host, "offers"), directory))
             return (int)i;
     }
     return -1;
@@ -278,14 +243,12 @@ int world_file_target(const json_t *file, const json_t *host)
 
 static bool numa_fits(const json_t *vm, const json_t *host)
 {
-    const json_t *want = json_object_get(vm, "numa"), *have = json_object_get(host, "numa"), *n;
+    const json_t *want = json_object_get(vm, "numa"), *have = json_object_get(host, "numa");
     double nodes = json_is_array(want) ? (double)json_array_size(want) : number(vm, "numa");
     double fitting = 0;
-    size_t i;
     if (nodes <= 0)
         return true;
-    json_array_foreach(have, i, n)
-    {
+    JSON_EACH (n, have) {
         if (number(n, "cores") * nodes >= number(vm, "vcpus") &&
             number(n, "free_mib") * nodes >= number(vm, "memory_mib") && number(n, "free_mib") >= 0)
             fitting++;
@@ -295,12 +258,9 @@ static bool numa_fits(const json_t *vm, const json_t *host)
 
 static bool pages_known(const struct w_vm *vm, const json_t *host)
 {
-    size_t i;
-    const json_t *p;
     if (vm->pages == 0)
         return true;
-    json_array_foreach(json_object_get(host, "hugepages"), i, p)
-    {
+    JSON_EACH (p, json_object_get(host, "hugepages")) {
         if ((int64_t)number(p, "size_kib") == vm->page_kib)
             return number(p, "free") >= 0;
     }
@@ -330,12 +290,10 @@ static bool is_near(const char *have, const char *want)
 static bool is_offered(const json_t *offers, const char *need)
 {
     char want[512];
-    size_t i, kind = strcspn(need, "/@:");
-    const json_t *v;
+    size_t kind = strcspn(need, "/@:");
     bool listed = false;
     snprintf(want, sizeof want, "%.*s%s", (int)kind, need, strchrnul(need, ':'));
-    json_array_foreach(offers, i, v)
-    {
+    JSON_EACH (v, offers) {
         const char *have = json_string_value(v);
         if (have == NULL)
             continue;
@@ -346,21 +304,13 @@ static bool is_offered(const json_t *offers, const char *need)
     return !listed;
 }
 
-static bool begins(const char *s, const char *start)
-{
-    return s != NULL && strncmp(s, start, strlen(start)) == 0;
-}
-
 /* "rules:NAME DIGEST": the host has that digest for NAME, or does not have NAME. */
 static bool digest_agrees(const json_t *offers, const char *need)
 {
     char want[512];
-    size_t i;
-    const json_t *v;
     snprintf(want, sizeof want, "%.*s%s", (int)strcspn(need, "@:"), need, strchrnul(need, ':'));
     const char *digest = strrchr(want, ' ');
-    json_array_foreach(offers, i, v)
-    {
+    JSON_EACH (v, offers) {
         const char *have = json_string_value(v);
         if (have != NULL && digest != NULL && strlen(have) == strlen(want) &&
             strncmp(have, want, (size_t)(digest - want) + 1) == 0)
@@ -373,17 +323,17 @@ static bool need_met(const struct w_vm *vm, const json_t *host, const char *need
 {
     const json_t *offers = json_object_get(host, "offers");
     const char *colon = strchr(need, ':'), *name = text(host, "name");
-    if (begins(need, "stale/"))
+    if (starts_with(need, "stale/"))
         return colon == NULL || name == NULL || strcmp(colon + 1, name) != 0;
-    bool next_start = begins(need + strcspn(need, "@:"), "@+");
-    if (next_start && lists(vm->accepted, "next-start"))
+    bool next_start = starts_with(need + strcspn(need, "@:"), "@+");
+    if (next_start && json_lists(vm->accepted, "next-start"))
         return true;
-    if (begins(need, "rules"))
-        return (!next_start && lists(vm->accepted, "network-filters")) ||
+    if (starts_with(need, "rules"))
+        return (!next_start && json_lists(vm->accepted, "network-filters")) ||
                digest_agrees(offers, need);
-    if (begins(need, "segment"))
-        return (!next_start && lists(vm->accepted, "networks")) || digest_agrees(offers, need);
-    if (begins(need, "value"))
+    if (starts_with(need, "segment"))
+        return (!next_start && json_lists(vm->accepted, "networks")) || digest_agrees(offers, need);
+    if (starts_with(need, "value"))
         return digest_agrees(offers, need);
     return is_offered(offers, need);
 }
@@ -391,17 +341,14 @@ static bool need_met(const struct w_vm *vm, const json_t *host, const char *need
 /* Is it "file/KIND@OF:PATH SIZE" of a read-only file that a disk copy sends to this host? */
 static bool is_sent(const struct w_vm *vm, const json_t *host, const char *need)
 {
-    size_t i;
-    const json_t *file;
     const char *path = strchrnul(need, ':'), *size = strrchr(path, ' ');
-    if (!begins(need, "file") || size == NULL ||
-        !lists(json_object_get(host, "offers"), "accepts:files"))
+    if (!starts_with(need, "file") || size == NULL ||
+        !json_lists(json_object_get(host, "offers"), "accepts:files"))
         return false;
-    json_array_foreach(json_object_get(vm->json, "files"), i, file)
-    {
+    JSON_EACH (file, json_object_get(vm->json, "files")) {
         const char *own = text(file, "path");
         if (json_is_true(json_object_get(file, "read_only")) && own != NULL &&
-            strlen(own) == (size_t)(size - path - 1) && begins(path + 1, own))
+            strlen(own) == (size_t)(size - path - 1) && starts_with(path + 1, own))
             return world_file_target(file, host) >= 0;
     }
     return false;
@@ -409,10 +356,7 @@ static bool is_sent(const struct w_vm *vm, const json_t *host, const char *need)
 
 static bool needs_met(const struct w_vm *vm, const json_t *host, bool copy)
 {
-    size_t i;
-    const json_t *v;
-    json_array_foreach(json_object_get(vm->json, "needs"), i, v)
-    {
+    JSON_EACH (v, json_object_get(vm->json, "needs")) {
         if (json_is_string(v) && !need_met(vm, host, json_string_value(v)) &&
             !(copy && is_sent(vm, host, json_string_value(v))))
             return false;
@@ -427,15 +371,12 @@ static bool is_accepted(const struct w_vm *vm, const char *blocker)
     snprintf(item, sizeof item, "%.*s", (int)strcspn(blocker, ":"), blocker);
     for (char *c = item; *c != '\0'; c++)
         *c = (char)(*c == '_' ? '-' : tolower((unsigned char)*c));
-    return lists(vm->accepted, item);
+    return json_lists(vm->accepted, item);
 }
 
 bool world_is_blocked(const struct w_vm *vm)
 {
-    size_t i;
-    const json_t *v;
-    json_array_foreach(json_object_get(vm->json, "blockers"), i, v)
-    {
+    JSON_EACH (v, json_object_get(vm->json, "blockers")) {
         if (!json_is_string(v) || !is_accepted(vm, json_string_value(v)))
             return true;
     }
@@ -452,7 +393,7 @@ static const char *libvirt_problem(const json_t *vm, const json_t *host, const j
         return "both hosts have the same host UUID";
     if (locks != NULL && locks_from != NULL && strcmp(locks, locks_from) != 0)
         return "the hosts use different lock managers";
-    if (text(vm, "name") != NULL && lists(json_object_get(host, "saved_images"), text(vm, "name")))
+    if (json_lists(json_object_get(host, "saved_images"), text(vm, "name")))
         return "the destination has an old managed save image of the VM";
     return NULL;
 }
@@ -480,17 +421,12 @@ static bool is_too_wide(const struct world *w, const struct w_vm *vm, const json
     return (double)vm->vcpus > cores && !(home > 0 && home <= cores);
 }
 
-static bool same_text(const char *a, const char *b)
-{
-    return a != NULL && b != NULL && strcmp(a, b) == 0;
-}
-
 /* A manager's VM stays on its hosts, and no other VM comes to these from elsewhere. */
 static bool crosses_managers(const json_t *vm, const json_t *there, const json_t *from)
 {
     const char *own = text(vm, "carrier"), *host = text(there, "carrier");
-    return own != NULL ? !same_text(own, host)
-                       : host != NULL && !same_text(host, text(from, "carrier"));
+    return own != NULL ? !text_is(own, host)
+                       : host != NULL && !text_is(host, text(from, "carrier"));
 }
 
 bool world_site_allows(const struct world *w, int source, int host, bool restart)
@@ -499,8 +435,8 @@ bool world_site_allows(const struct world *w, int source, int host, bool restart
     const char *site = text(w->hosts[host].json, "site");
     if (site == NULL)
         return text(from, "site") == NULL;
-    return same_text(site, text(from, "site")) ||
-           (restart && same_text(site, text(from, "failover_site")));
+    return text_is(site, text(from, "site")) ||
+           (restart && text_is(site, text(from, "failover_site")));
 }
 
 bool world_link_has_budget(const struct world *w, int source, int host)
@@ -510,7 +446,7 @@ bool world_link_has_budget(const struct world *w, int source, int host)
     for (size_t i = 0; from != NULL && to != NULL && i < json_array_size(links); i++) {
         const json_t *link = json_array_get(links, i);
         const char *a = text(link, "a"), *b = text(link, "b");
-        if ((same_text(from, a) && same_text(to, b)) || (same_text(from, b) && same_text(to, a)))
+        if ((text_is(from, a) && text_is(to, b)) || (text_is(from, b) && text_is(to, a)))
             return number(link, "mbps") > 0;
     }
     return false;
@@ -518,7 +454,7 @@ bool world_link_has_budget(const struct world *w, int source, int host)
 
 static bool is_stopped(const struct w_vm *vm)
 {
-    return same_text(text(vm->json, "state"), "stopped");
+    return text_is(text(vm->json, "state"), "stopped");
 }
 
 /* The problems that depend neither on the host's state nor on its load. */
@@ -543,7 +479,7 @@ static const char *lasting_problem(const struct world *w, const struct w_vm *vm,
     if (!stopped && !has_all(json_object_get(there, "networks"), json_object_get(o, "networks")))
         return "the destination lacks a network that the VM needs";
     const char *machine = text(o, "machine");
-    if (machine != NULL && !lists(json_object_get(there, "machines"), machine))
+    if (machine != NULL && !json_lists(json_object_get(there, "machines"), machine))
         return "the destination does not support the VM's machine type";
     if (!stopped && is_too_wide(w, vm, there))
         return "the VM has more vCPUs than the host has cores";

@@ -71,32 +71,22 @@ static void take_back_step(struct recheck *c)
 
 /* ---- rules ---- */
 
-static bool is_type(const struct w_rule *r, const char *type)
-{
-    return strcmp(r->type, type) == 0;
-}
-
-static bool has_member(const struct w_rule *r, int vm)
-{
-    return ARRAY_CONTAINS(r->vms, r->n_vms, vm);
-}
-
 /* Any VM can be a stranger on the hosts of an exclusive rule. */
 static bool concerns(const struct w_rule *r, int vm)
 {
-    return r->must && (has_member(r, vm) || is_type(r, "exclusive"));
+    return r->must && (rule_has_member(r, vm) || rule_is(r, "exclusive"));
 }
 
 /* These rules count a migrating VM on both hosts. */
 static bool holds_on_both_ends(const struct w_rule *r)
 {
-    return is_type(r, "anti-affinity") || is_type(r, "exclusive") || is_type(r, "separate");
+    return rule_is(r, "anti-affinity") || rule_is(r, "exclusive") || rule_is(r, "separate");
 }
 
 /* These rules hold only after a whole step, because their VMs move one after the other. */
 static bool holds_per_step(const struct w_rule *r)
 {
-    return is_type(r, "affinity") || is_type(r, "depends-on") || world_moves_as_one(r);
+    return rule_is(r, "affinity") || rule_is(r, "depends-on") || world_moves_as_one(r);
 }
 
 static bool worsens_in_transit(struct recheck *c, const struct w_rule *r, const struct item *it)
@@ -110,10 +100,10 @@ static bool worsens_in_transit(struct recheck *c, const struct w_rule *r, const 
 
 static bool breaks_alone(struct recheck *c, const struct w_rule *r, struct item *it)
 {
-    if (is_type(r, "keep"))
+    if (rule_is(r, "keep"))
         return c->w.vms[it->vm].counts;
-    if (is_type(r, "run-on") || is_type(r, "not-on"))
-        return r->hosts[it->to] == is_type(r, "not-on");
+    if (rule_is(r, "run-on") || rule_is(r, "not-on"))
+        return r->hosts[it->to] == rule_is(r, "not-on");
     if (holds_on_both_ends(r))
         return worsens_in_transit(c, r, it);
     if (holds_per_step(r))
@@ -164,7 +154,7 @@ static bool follows_its_group(const struct recheck *c, const struct item *it)
             o->a->step != c->step)
             continue;
         for (const struct w_rule *r = c->w.rules; r < c->w.rules + c->w.n_rules; r++)
-            if (holds_per_step(r) && concerns(r, it->vm) && has_member(r, o->vm) &&
+            if (holds_per_step(r) && concerns(r, it->vm) && rule_has_member(r, o->vm) &&
                 world_same_domain(&c->w, r, o->to, it->to))
                 return true;
     }
@@ -178,7 +168,7 @@ static bool refuse_split_group(struct recheck *c, const struct w_rule *r)
     if (!r->must || !holds_per_step(r) || world_violations(&c->w, r, NULL) <= r->before)
         return false;
     for (struct item *it = c->items; it < c->items + c->n; it++)
-        if (is_open_migration(c, it) && has_member(r, it->vm)) {
+        if (is_open_migration(c, it) && rule_has_member(r, it->vm)) {
             refuse_by_rule(it, r);
             refused = true;
         }

@@ -16,14 +16,9 @@ struct restart_limits {
     bool links_vms;
 };
 
-static bool is(const struct w_rule *r, const char *type)
-{
-    return strcmp(r->type, type) == 0;
-}
-
 static bool names_hosts(const struct w_rule *r)
 {
-    return is(r, "run-on") || is(r, "not-on");
+    return rule_is(r, "run-on") || rule_is(r, "not-on");
 }
 
 static int64_t running(const struct world *w, const struct w_rule *r, int first, int end)
@@ -71,19 +66,20 @@ static bool can_be_kept(const struct world *w, const struct w_rule *r, int64_t k
     int64_t spare = strcmp(r->scope, "host") == 0 ? k : 0, allowed = 0;
     if (names_hosts(r)) {
         for (int h = 0; h < w->n_hosts; h++)
-            allowed += in_service(&w->hosts[h]) && r->hosts[h] == is(r, "run-on");
+            allowed += in_service(&w->hosts[h]) && r->hosts[h] == rule_is(r, "run-on");
         return allowed > k;
     }
-    if (is(r, "keep") || r->n_vms < (is(r, "exclusive") ? 1 : 2) || running(w, r, 0, r->n_vms) == 0)
+    if (rule_is(r, "keep") || r->n_vms < (rule_is(r, "exclusive") ? 1 : 2) ||
+        running(w, r, 0, r->n_vms) == 0)
         return false;
-    if (is(r, "anti-affinity"))
+    if (rule_is(r, "anti-affinity"))
         return span(w, r, NULL, w->n_hosts, running(w, r, 0, r->n_vms) + spare);
-    if (is(r, "separate"))
+    if (rule_is(r, "separate"))
         return running(w, r, 0, r->n_first) > 0 && running(w, r, r->n_first, r->n_vms) > 0 &&
                span(w, r, NULL, w->n_hosts, 2 + spare);
-    if (is(r, "spread"))
+    if (rule_is(r, "spread"))
         return span(w, r, NULL, w->n_hosts, minimum_of(w, r) + spare);
-    return !is(r, "depends-on") || (running(w, r, 0, 1) > 0 && running(w, r, 1, r->n_vms) > 0);
+    return !rule_is(r, "depends-on") || (running(w, r, 0, 1) > 0 && running(w, r, 1, r->n_vms) > 0);
 }
 
 static void append(struct rule_list *list, const struct w_rule *r)
@@ -102,7 +98,7 @@ struct restart_limits *restart_limits_new(const struct world *w, int64_t k, bool
         x->links_vms |= !names_hosts(r);
         for (int i = 0; i < r->n_vms; i++)
             append(&x->of_vm[r->vms[i]], r);
-        if (is(r, "exclusive"))
+        if (rule_is(r, "exclusive"))
             append(&x->exclusive, r);
     }
     return x;
@@ -128,7 +124,7 @@ bool restart_limits_allow_host(const struct restart_limits *x, int vm, int host)
 {
     for (size_t i = 0; x != NULL && i < x->of_vm[vm].n; i++) {
         const struct w_rule *r = x->of_vm[vm].items[i];
-        if (names_hosts(r) && r->hosts[host] != is(r, "run-on"))
+        if (names_hosts(r) && r->hosts[host] != rule_is(r, "run-on"))
             return false;
     }
     return true;
@@ -182,16 +178,16 @@ static bool allows_member(const struct world *w, const struct w_rule *r, const i
         hosts[i] = at[r->vms[i]];
         joins |= hosts[i] >= 0 && world_same_domain(w, r, hosts[i], host);
     }
-    if (is(r, "anti-affinity"))
+    if (rule_is(r, "anti-affinity"))
         return !joins;
-    if (is(r, "spread"))
+    if (rule_is(r, "spread"))
         return !joins || span(w, r, hosts, r->n_vms, minimum_of(w, r));
-    if (is(r, "separate"))
+    if (rule_is(r, "separate"))
         return allows_separation(w, r, hosts, vm, host);
-    if (is(r, "depends-on"))
+    if (rule_is(r, "depends-on"))
         return allows_dependency(w, r, hosts, vm, host);
     return joins ||
-           !span(w, r, hosts, r->n_vms, is(r, "at-most") ? MAX(r->maximum, (int64_t)1) : 1);
+           !span(w, r, hosts, r->n_vms, rule_is(r, "at-most") ? MAX(r->maximum, (int64_t)1) : 1);
 }
 
 bool restart_limits_allow(const struct restart_limits *x, const int *at, const int *n_on, int vm,
@@ -201,7 +197,7 @@ bool restart_limits_allow(const struct restart_limits *x, const int *at, const i
         return true;
     for (size_t i = 0; i < x->of_vm[vm].n; i++) {
         const struct w_rule *r = x->of_vm[vm].items[i];
-        if (!names_hosts(r) && !is(r, "exclusive") && !allows_member(x->w, r, at, vm, host))
+        if (!names_hosts(r) && !rule_is(r, "exclusive") && !allows_member(x->w, r, at, vm, host))
             return false;
     }
     for (size_t i = 0; i < x->exclusive.n; i++)

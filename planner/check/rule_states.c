@@ -6,11 +6,6 @@
 
 #define NAMED_VMS 4 /* in one message */
 
-static bool is_type(const struct w_rule *r, const char *type)
-{
-    return strcmp(r->type, type) == 0;
-}
-
 /* The host of the rule's i-th VM, or -1 if the VM does not run. */
 static int host_of(const struct world *w, const struct w_rule *r, int i)
 {
@@ -29,7 +24,7 @@ static int count_running(const struct world *w, const struct w_rule *r)
 /* Does the i-th VM share its domain with a VM from which the rule keeps it apart? */
 static bool has_neighbour(const struct world *w, const struct w_rule *r, int i)
 {
-    bool two_groups = is_type(r, "separate");
+    bool two_groups = rule_is(r, "separate");
     for (int k = 0; k < r->n_vms; k++) {
         if (k == i || host_of(w, r, k) < 0 || (two_groups && (i < r->n_first) == (k < r->n_first)))
             continue;
@@ -45,18 +40,18 @@ static bool is_at_fault(const struct world *w, const struct w_rule *r, int i)
     int host = host_of(w, r, i);
     if (host < 0)
         return false;
-    if (is_type(r, "run-on"))
+    if (rule_is(r, "run-on"))
         return !r->hosts[host];
-    if (is_type(r, "not-on"))
+    if (rule_is(r, "not-on"))
         return r->hosts[host];
-    if (is_type(r, "anti-affinity") || is_type(r, "separate"))
+    if (rule_is(r, "anti-affinity") || rule_is(r, "separate"))
         return has_neighbour(w, r, i);
     return true;
 }
 
 static bool is_violated(const struct world *w, const struct w_rule *r)
 {
-    if (is_type(r, "run-on") || is_type(r, "not-on")) {
+    if (rule_is(r, "run-on") || rule_is(r, "not-on")) {
         for (int i = 0; i < r->n_vms; i++)
             if (is_at_fault(w, r, i))
                 return true;
@@ -82,7 +77,7 @@ static json_t *describe_violation(const struct world *w, const struct w_rule *r)
             buf_addf(&text, "%s%s runs on %s", named > 1 ? ", " : "",
                      vm->name != NULL ? vm->name : vm->uuid, w->hosts[vm->at].name);
     }
-    if (is_type(r, "exclusive"))
+    if (rule_is(r, "exclusive"))
         buf_adds(&text, ", together with other VMs");
     return json_string(text.data != NULL ? text.data : "");
 }
@@ -90,7 +85,7 @@ static json_t *describe_violation(const struct world *w, const struct w_rule *r)
 /* The rule holds, so each of its VMs has a host of its own. */
 static bool has_no_spare_host(const struct world *w, const struct w_rule *r)
 {
-    return r->must && is_type(r, "anti-affinity") && w->n_hosts > 1 &&
+    return r->must && rule_is(r, "anti-affinity") && w->n_hosts > 1 &&
            count_running(w, r) == w->n_hosts;
 }
 

@@ -53,11 +53,6 @@ static int64_t n_present(const struct world *w, const struct w_rule *r)
     return n;
 }
 
-static bool is_member(const struct w_rule *r, int vm)
-{
-    return ARRAY_CONTAINS(r->vms, r->n_vms, vm);
-}
-
 /* One host for each domain that the rule's VMs are in, at either end of their way. */
 static int list_domains(const struct world *w, const struct w_rule *r, const int *to, int *ret)
 {
@@ -87,7 +82,7 @@ static int64_t strangers(const struct world *w, const struct w_rule *r, const in
             taken[to[vm]] = true;
     }
     for (int v = 0; v < w->n_vms; v++) {
-        if (!present(w, v) || is_member(r, v))
+        if (!present(w, v) || rule_has_member(r, v))
             continue;
         n += taken[w->vms[v].at];
         n += to != NULL && to[v] >= 0 && taken[to[v]];

@@ -8,6 +8,7 @@
 #include "planner/check/restart_limits.h"
 #include "planner/check/world.h"
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 #define TURNS 200000 /* divided by the number of hosts */
 #define SETS_MAX 5000
@@ -324,13 +325,9 @@ static void find_page_sizes(struct loss *x)
 
 static int64_t pages_in_snapshot(const struct w_host *host, int64_t kib)
 {
-    size_t i;
-    const json_t *pool;
-    json_array_foreach(json_object_get(host->json, "hugepages"), i, pool)
-    {
-        if (json_integer_value(json_object_get(pool, "size_kib")) == kib)
-            return json_integer_value(json_object_get(pool, "free"));
-    }
+    JSON_EACH (pool, json_object_get(host->json, "hugepages"))
+        if (integer_of(pool, "size_kib") == kib)
+            return integer_of(pool, "free");
     return 0;
 }
 

@@ -79,17 +79,12 @@ static void read_host(const json_t *o, struct w_host *h)
     h->vcpus = cores < 0 ? -1 : (int64_t)floor(cores * number_or(cpu, "overcommit", 1) + 1e-6);
 }
 
-static bool is_one_of(const char *s, const char *a, const char *b)
-{
-    return s != NULL && (strcmp(s, a) == 0 || strcmp(s, b) == 0);
-}
-
 static void read_vm(const struct world *w, const json_t *o, struct w_vm *v)
 {
     *v = (struct w_vm){.name = text_at(o, "name"), .uuid = text_at(o, "uuid"), .json = o};
     const char *host = text_at(o, "host");
     v->home = v->at = host == NULL ? -1 : world_host(w, host);
-    v->counts = v->at >= 0 && !is_one_of(text_at(o, "state"), "stopped", "crashed");
+    v->counts = v->at >= 0 && !has_text(o, "state", "stopped") && !has_text(o, "state", "crashed");
     v->memory = amount(o, "memory_mib", true);
     v->vcpus = amount(o, "vcpus", true);
     v->page_kib = MAX(amount(o, "hugepages_kib", false), 0);
@@ -166,13 +161,9 @@ static void read_members(const struct world *w, const json_t *o, struct w_rule *
 static void read_rule(const struct world *w, const json_t *o, struct w_rule *r)
 {
     const char *enforcement = text_at(o, "enforcement");
-    *r = (struct w_rule){.name = text_at(o, "name"), .type = text_at(o, "type")};
-    r->name = r->name == NULL ? "" : r->name;
-    r->type = r->type == NULL ? "" : r->type;
+    *r = (struct w_rule){.name = text_of(o, "name"), .type = text_of(o, "type")};
     r->must = enforcement == NULL || strcmp(enforcement, "must") == 0;
-    r->scope = text_at(o, "scope");
-    if (r->scope == NULL)
-        r->scope = strcmp(r->type, "spread") == 0 ? "failure_domain" : "host";
+    r->scope = text_or(o, "scope", rule_is(r, "spread") ? "failure_domain" : "host");
     r->level = amount(o, "level", false);
     r->minimum = amount(o, "minimum", true);
     r->maximum = amount(o, "maximum", false);
@@ -220,8 +211,7 @@ static void add_rules(struct world *w, const json_t *o, size_t *cap)
     struct w_rule all;
     read_rule(w, o, &all);
     if (each == NULL) {
-        ARRAY_RESERVE(w->rules, *cap, (size_t)w->n_rules + 1);
-        w->rules[w->n_rules++] = all;
+        ARRAY_APPEND(w->rules, w->n_rules, *cap, all);
         return;
     }
     const char *tag = strncmp(each, "tag:", 4) == 0 ? each + 4 : NULL;
@@ -234,8 +224,7 @@ static void add_rules(struct world *w, const json_t *o, size_t *cap)
         r.vms = xcalloc((size_t)r.n_vms + 1, sizeof *r.vms);
         for (int i = 0; i < r.n_vms; i++)
             r.vms[i] = (int)json_integer_value(json_array_get(members, (size_t)i));
-        ARRAY_RESERVE(w->rules, *cap, (size_t)w->n_rules + 1);
-        w->rules[w->n_rules++] = r;
+        ARRAY_APPEND(w->rules, w->n_rules, *cap, r);
     }
     free(all.vms);
     free(all.hosts);

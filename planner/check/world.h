@@ -9,6 +9,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/hash.h"
+#include "proto/base/util.h"
 
 struct w_host {
     const char *name, *state;
@@ -43,6 +44,16 @@ struct w_rule {
     bool *hosts;    /* [n_hosts] named */
     int64_t before; /* violations in the state before */
 };
+
+static inline bool rule_is(const struct w_rule *r, const char *type)
+{
+    return strcmp(r->type, type) == 0;
+}
+
+static inline bool rule_has_member(const struct w_rule *r, int vm)
+{
+    return ARRAY_CONTAINS(r->vms, r->n_vms, vm);
+}
 
 struct world {
     json_t *doc;
