@@ -26,14 +26,11 @@ static int by_cost(const void *a, const void *b)
 /* Back where it came from, whatever that host now refuses. */
 static int64_t cost_of_staying(struct solve *x, int vm)
 {
-    int n, home = x->l->in.initial[vm], at = x->s->at[vm];
-    const int *vms = solve_block(x->l, vm, &n);
+    int home = x->l->in.initial[vm], at = x->s->at[vm];
     int64_t before = x->s->cost;
-    for (int i = 0; i < n; i++)
-        state_move(x->s, vms[i], home);
+    solve_move_block(x, vm, home);
     int64_t cost = x->s->cost - before;
-    for (int i = 0; i < n; i++)
-        state_move(x->s, vms[i], at);
+    solve_move_block(x, vm, at);
     return cost;
 }
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/processor.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 #define VMS_NAMED 10 /* in the sentence */
@@ -24,13 +25,10 @@ static int distinct_hosts(const struct model *m, const struct model_host **ret)
 /* Different QEMU versions offer different models for the same CPU, so this asks every host. */
 static bool is_usable_everywhere(const struct model *m, const char *model)
 {
-    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
-        bool is_usable = h->usable_models.n == 0;
-        for (int i = 0; !is_usable && i < h->usable_models.n; i++)
-            is_usable = strcmp(h->usable_models.items[i], model) == 0;
-        if (!is_usable)
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+        if (h->usable_models.n > 0 &&
+            !texts_contain_n(h->usable_models.items, h->usable_models.n, model))
             return false;
-    }
     return true;
 }
 

@@ -175,10 +175,5 @@ bool plan_request_is_long(const struct plan_request *request)
 
 bool plan_request_names(const json_t *names, const char *name)
 {
-    for (size_t i = 0; name != NULL && i < json_array_size(names); i++) {
-        const char *listed = json_string_value(json_array_get(names, i));
-        if (listed != NULL && strcmp(listed, name) == 0)
-            return true;
-    }
-    return false;
+    return json_lists(names, name);
 }

@@ -89,32 +89,17 @@ static void say_nothing_to_do(const struct solve *x, struct planner_result *r)
 
 static void solve_mode(struct solve *x)
 {
-    switch (x->p->mode) {
-    case PLANNER_RELIEVE:
-        solve_relieve(x);
-        break;
-    case PLANNER_BALANCE:
-        solve_balance(x);
-        break;
-    case PLANNER_CONSOLIDATE:
-        solve_consolidate(x);
-        break;
-    case PLANNER_DRAIN:
-        solve_drain(x);
-        break;
-    case PLANNER_ENFORCE:
-        solve_enforce(x);
-        break;
-    case PLANNER_SECURE:
-        solve_secure(x);
-        break;
-    case PLANNER_MOVES:
-        solve_moves(x);
-        break;
-    case PLANNER_RESTART:
-        solve_restart(x);
-        break;
-    }
+    static void (*const solvers[])(struct solve *) = {
+        [PLANNER_RELIEVE] = solve_relieve,
+        [PLANNER_BALANCE] = solve_balance,
+        [PLANNER_CONSOLIDATE] = solve_consolidate,
+        [PLANNER_DRAIN] = solve_drain,
+        [PLANNER_ENFORCE] = solve_enforce,
+        [PLANNER_SECURE] = solve_secure,
+        [PLANNER_MOVES] = solve_moves,
+        [PLANNER_RESTART] = solve_restart,
+    };
+    solvers[x->p->mode](x);
 }
 
 /* ---- solving, and going on from there ---- */
@@ -213,9 +198,8 @@ static bool comes_back(const struct run *run, const struct sequence *more)
 static bool leaves_source(const struct planner_problem *p, const struct sequence *q)
 {
     for (int i = 0; i < q->n_moves; i++)
-        for (int k = 0; k < p->n_sources; k++)
-            if (q->moves[i].from == p->sources[k])
-                return true;
+        if (ARRAY_CONTAINS(p->sources, p->n_sources, q->moves[i].from))
+            return true;
     return false;
 }
 

@@ -31,10 +31,8 @@ struct restart {
 static bool was_on_source(const struct solve *x, int vm)
 {
     const struct model_vm *v = &x->l->m->vms[vm];
-    for (int i = 0; i < x->p->n_sources; i++)
-        if (v->host == x->p->sources[i])
-            return v->manager == NULL && vm_takes_resources(v); /* else he starts it */
-    return false;
+    return ARRAY_CONTAINS(x->p->sources, x->p->n_sources, v->host) && v->manager == NULL &&
+           vm_takes_resources(v); /* else he starts it */
 }
 
 /* ---- who starts together ---- */

@@ -8,6 +8,7 @@
 #include "planner/core/plan/applied.h"
 #include "planner/core/planner.h"
 #include "planner/core/power.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 /* Trials that may be spent on removing hosts from a sufficient choice. A trial can be a whole
@@ -17,12 +18,6 @@
 #define TRIALS_LARGE 6
 
 /* ---- which hosts wake ---- */
-
-static bool has_standby_tag(const struct model_host *h, const char *value)
-{
-    const char *tag = model_tag(&h->tags, "standby");
-    return tag != NULL && strcmp(tag, value) == 0;
-}
 
 /* Waking a host must not release VMs that the snapshot shows as running on that host. */
 static bool can_be_woken(const struct model *m, const struct model_host *h)
@@ -37,7 +32,8 @@ static bool can_be_woken(const struct model *m, const struct model_host *h)
 
 bool wake_can(const struct model *m, int host)
 {
-    return can_be_woken(m, &m->hosts[host]) && !has_standby_tag(&m->hosts[host], "keep");
+    return can_be_woken(m, &m->hosts[host]) &&
+           !text_is(model_tag(&m->hosts[host].tags, "standby"), "keep");
 }
 
 bool wake_is_possible(const struct model *m)
@@ -378,7 +374,7 @@ bool wake_keeps_up(const struct model *m, int host, msec now)
     const struct model_host *h = &m->hosts[host];
     bool is_recent = h->woken_at != QUANTITY_UNKNOWN && h->woken_at <= now &&
                      now - h->woken_at < sat_mul(m->limits.min_up_seconds, 1000);
-    return is_recent || h->needed_for != NULL || has_standby_tag(h, "never");
+    return is_recent || h->needed_for != NULL || text_is(model_tag(&h->tags, "standby"), "never");
 }
 
 bool wake_drain_waits(const struct model *m, msec now)

@@ -62,11 +62,6 @@ static bool add_vm(struct conflict *c, int vm)
     return true;
 }
 
-static bool has_rule(const struct conflict *c, int rule)
-{
-    return ARRAY_CONTAINS(c->rules, c->n_rules, rule);
-}
-
 /* Everything that vm's rules reach; false: too much. */
 static bool gather(struct conflict *c, int vm)
 {
@@ -74,7 +69,8 @@ static bool gather(struct conflict *c, int vm)
     c->vms[c->n_vms++] = vm;
     for (int i = 0; i < c->n_vms; i++)
         for (int r = 0; r < m->n_rules; r++) {
-            if (!m->rules[r].must || has_rule(c, r) || !names(&m->rules[r], c->vms[i]))
+            if (!m->rules[r].must || ARRAY_CONTAINS(c->rules, c->n_rules, r) ||
+                !names(&m->rules[r], c->vms[i]))
                 continue;
             if (c->n_rules == CONFLICT_RULES_MAX)
                 return false;
@@ -89,11 +85,6 @@ static bool gather(struct conflict *c, int vm)
 
 /* ---- hosts of each ---- */
 
-static bool has_host(const struct conflict *c, int i, int host)
-{
-    return ARRAY_CONTAINS(c->hosts[i], c->n_hosts[i], host);
-}
-
 /* May it move, a rule that keeps it apart? */
 static bool is_fixed(const struct conflict *c, int vm)
 {
@@ -105,7 +96,7 @@ static void offer(struct conflict *c, int i, int host)
 {
     int vm = c->vms[i], now = c->s->at[vm];
     bool stays = host == now && (!c->l->in.closed[host] || is_fixed(c, vm));
-    if (c->n_hosts[i] == HOSTS_MAX || has_host(c, i, host))
+    if (c->n_hosts[i] == HOSTS_MAX || ARRAY_CONTAINS(c->hosts[i], c->n_hosts[i], host))
         return;
     if (stays ||
         (!is_fixed(c, vm) && !c->l->in.closed[host] &&

@@ -136,17 +136,12 @@ static int broken_rule(const struct state *s, int vm, int host)
     return s->at[vm] < 0 ? broken_by_coming(s, vm, host) : state_broken_rule(s, vm, host);
 }
 
-static bool is_source(const struct planner_problem *p, int host)
-{
-    return ARRAY_CONTAINS(p->sources, p->n_sources, host);
-}
-
 static enum fit_code explain_closed(const struct lower *l, int host, struct fit_refusal *ret)
 {
     const char *name = l->m->hosts[host].name;
     if (l->p->excluded != NULL && l->p->excluded[host].reject)
         return fit_refuse(ret, FIT_POLICY, "%s", l->p->excluded[host].message);
-    if (!is_source(l->p, host))
+    if (!ARRAY_CONTAINS(l->p->sources, l->p->n_sources, host))
         return fit_refuse(ret, FIT_NOT_DESTINATION, "%s is not among the allowed destinations",
                           name);
     enum fit_code c =

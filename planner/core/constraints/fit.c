@@ -9,6 +9,7 @@
 #include "planner/core/model/manager.h"
 #include "planner/core/model/model_extend.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -79,11 +80,6 @@ static enum fit_code refuse_managed(const struct model_vm *vm, struct fit_refusa
                      manager_remedy(vm->manager));
 }
 
-static bool is_block_job(const char *blocker)
-{
-    return strncmp(blocker, MODEL_BLOCK_JOB, strlen(MODEL_BLOCK_JOB)) == 0;
-}
-
 static bool is_job(const char *blocker)
 {
     enum fit_code code = fit_blocker_code(blocker);
@@ -93,7 +89,7 @@ static bool is_job(const char *blocker)
 enum fit_code fit_blocker_code(const char *blocker)
 {
     struct blocker b;
-    if (is_block_job(blocker))
+    if (starts_with(blocker, MODEL_BLOCK_JOB))
         return FIT_BLOCK_JOB;
     blocker_read(blocker, "", &b);
     enum fit_code code = fit_code_from_name(b.code);
@@ -127,7 +123,7 @@ static enum fit_code check_blockers(const struct model_vm *vm, struct fit_refusa
     while (i + 1 < vm->blockers.n && is_job(vm->blockers.items[i]))
         i++;
     const char *text = vm->blockers.items[i];
-    if (is_block_job(text))
+    if (starts_with(text, MODEL_BLOCK_JOB))
         return fit_refuse(ret, FIT_BLOCK_JOB, "%s: %s", vm_label(vm), text);
     if (ret == NULL)
         return fit_blocker_code(text);

@@ -3,6 +3,7 @@
 #include "planner/core/constraints/needs.h"
 #include "planner/core/model/migration.h"
 #include "planner/core/model/site_map.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 /* Does text have the form "KIND:PATH WORD"? */
@@ -55,10 +56,8 @@ bool fit_files_has_read_only(const struct model_vm *vm)
 
 static bool accepts_file(const struct model_host *h, const struct model_file *file)
 {
-    for (int i = 0; i < h->offers.n; i++)
-        if (strcmp(h->offers.items[i], MIGRATION_ACCEPTS_FILES) == 0)
-            return fit_files_pool(file, h) != NULL;
-    return false;
+    return texts_contain_n(h->offers.items, h->offers.n, MIGRATION_ACCEPTS_FILES) &&
+           fit_files_pool(file, h) != NULL;
 }
 
 static bool is_need_of(const struct model_need *need, const struct model_file *file)

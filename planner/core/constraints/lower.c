@@ -95,10 +95,8 @@ static void add_disk_kind(struct lower *l, int v)
 /* What ran on a lost host is nowhere. */
 static bool is_lost(const struct planner_problem *p, int vm)
 {
-    for (int i = 0; p->mode == PLANNER_RESTART && i < p->n_sources; i++)
-        if (p->model->vms[vm].host == p->sources[i])
-            return true;
-    return false;
+    return p->mode == PLANNER_RESTART &&
+           ARRAY_CONTAINS(p->sources, p->n_sources, p->model->vms[vm].host);
 }
 
 /* Makes room for the further resources, and sets the demands for huge pages and pools. */

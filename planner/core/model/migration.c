@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "proto/base/endpoint.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
+#include "proto/json_read.h"
 
 static const char *const modes[] = {
 
@@ -94,20 +96,10 @@ const char *migrate_storage_name(enum migrate_storage storage)
     return storages[storage];
 }
 
-static bool find(const char *name, const char *const *names, size_t n, size_t *ret)
-{
-    for (size_t i = 0; i < n; i++)
-        if (strcmp(names[i], name) == 0) {
-            *ret = i;
-            return true;
-        }
-    return false;
-}
-
 bool migrate_mode_find(const char *name, enum migrate_mode *ret)
 {
-    size_t i;
-    bool found = find(name, modes, ARRAY_SIZE(modes), &i);
+    size_t i = INDEX_BY_TEXT(modes, ARRAY_SIZE(modes), , name);
+    bool found = i < ARRAY_SIZE(modes);
     if (found)
         *ret = (enum migrate_mode)i;
     return found;
@@ -115,8 +107,8 @@ bool migrate_mode_find(const char *name, enum migrate_mode *ret)
 
 bool migrate_storage_find(const char *name, enum migrate_storage *ret)
 {
-    size_t i;
-    bool found = find(name, storages, ARRAY_SIZE(storages), &i);
+    size_t i = INDEX_BY_TEXT(storages, ARRAY_SIZE(storages), , name);
+    bool found = i < ARRAY_SIZE(storages);
     if (found)
         *ret = (enum migrate_storage)i;
     return found;
@@ -249,15 +241,14 @@ static int read_word(const json_t *o, const char *place, const char *key, const 
 static int read_disks(const json_t *o, const char *place, struct migration_choice *c,
                       struct err *err)
 {
-    const json_t *list = json_object_get(o, "disks"), *disk;
-    size_t i, len = 0;
+    const json_t *list = json_object_get(o, "disks");
+    size_t len = 0;
     if (list == NULL || json_is_null(list))
         return 0;
     if (!json_is_array(list))
         return err_set(err, ERR_INVALID, "%s.disks: must be a list of disk targets", place);
     c->disks[0] = '\0';
-    json_array_foreach(list, i, disk)
-    {
+    JSON_EACH_AT (i, disk, list) {
         const char *name = json_string_value(disk);
         if (name == NULL || name[0] == '\0' || strchr(name, ',') != NULL ||
             len + strlen(name) + 2 > sizeof c->disks)
@@ -284,17 +275,14 @@ int migration_add_answer(struct migration_choice *c, const char *endpoint, struc
 static int read_answers(const json_t *o, const char *place, struct migration_choice *c,
                         struct err *err)
 {
-    const json_t *list = json_object_get(o, "answers"), *one;
-    size_t i;
+    const json_t *list = json_object_get(o, "answers");
     if (list == NULL || json_is_null(list))
         return 0;
     if (!json_is_array(list))
         return err_set(err, ERR_INVALID, "%s.answers: must be a list of addresses", place);
     c->answers[0] = '\0';
-    json_array_foreach(list, i, one)
-    {
-        const char *text = json_string_value(one);
-        if (migration_add_answer(c, text != NULL ? text : "", err) < 0)
+    JSON_EACH_AT (i, one, list) {
+        if (migration_add_answer(c, or_empty(json_string_value(one)), err) < 0)
             return err_wrap(err, "%s.answers[%zu]", place, i);
     }
     return 0;
@@ -303,17 +291,14 @@ static int read_answers(const json_t *o, const char *place, struct migration_cho
 static int read_accepted(const json_t *o, const char *place, struct migration_choice *c,
                          struct err *err)
 {
-    const json_t *list = json_object_get(o, "accept_loss"), *item;
-    size_t i;
+    const json_t *list = json_object_get(o, "accept_loss");
     if (list == NULL || json_is_null(list))
         return 0;
     if (!json_is_array(list))
         return err_set(err, ERR_INVALID, "%s.accept_loss: must be a list of item names", place);
     c->accepted = 0;
-    json_array_foreach(list, i, item)
-    {
-        const char *name = json_string_value(item);
-        if (inventory_accept(name != NULL ? name : "", &c->accepted, err) < 0)
+    JSON_EACH_AT (i, item, list) {
+        if (inventory_accept(or_empty(json_string_value(item)), &c->accepted, err) < 0)
             return err_wrap(err, "%s.accept_loss[%zu]", place, i);
     }
     return 0;

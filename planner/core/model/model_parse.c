@@ -5,7 +5,9 @@
 
 #include "planner/core/model/model_parser.h"
 #include "planner/core/model/sites.h"
+#include "proto/base/order.h"
 #include "proto/base/sorted.h"
+#include "proto/json_write.h"
 
 #define SNAPSHOT_SCHEMA "skein.snapshot/1"
 #define ENTITIES_MAX 1000000
@@ -352,10 +354,7 @@ static void hash_list(struct hash_run *hash, struct text_ref *refs, size_t n)
         hash_list(hash, refs, (p)->n_list);                                                        \
     } while (0)
 
-static int by_member(const void *a, const void *b)
-{
-    return strcmp(((const struct member *)a)->key, ((const struct member *)b)->key);
-}
+DEFINE_TEXT_ORDER(by_member, struct member, .key)
 
 static int check_members(struct parser *p)
 {
@@ -375,9 +374,8 @@ static int check_members(struct parser *p)
 
 static void hash_member(struct parser *p, const struct member *member, struct hash_run *hash)
 {
-    const struct jnode name = {.type = J_STRING, .text = member->key, .len = strlen(member->key)};
     _cleanup_(buf_done) struct buf key = {0};
-    jnode_canon(&name, &key, NULL);
+    json_quote(member->key, strlen(member->key), &key);
     hash_more(hash, key.data, key.len);
     hash_more(hash, ":", 1);
     if (member->text != NULL)

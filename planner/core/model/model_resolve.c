@@ -8,6 +8,7 @@
 
 #include "proto/base/order.h"
 #include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 
 DEFINE_TEXT_ORDER(hosts_by_name, struct raw_host, .host.name)
 
@@ -210,11 +211,9 @@ static int int_order(const void *a, const void *b)
 
 static bool tags_match(const struct model_tags *have, const struct model_tags *want)
 {
-    for (int i = 0; i < want->n; i++) {
-        const char *value = model_tag(have, want->items[i].key);
-        if (value == NULL || strcmp(value, want->items[i].value) != 0)
+    for (int i = 0; i < want->n; i++)
+        if (!text_is(model_tag(have, want->items[i].key), want->items[i].value))
             return false;
-    }
     return true;
 }
 
@@ -225,12 +224,6 @@ static bool is_selected(const struct model_tags *have, const struct model_tags *
         if (model_tag(have, without->items[i]) != NULL)
             return false;
     return tags_match(have, want);
-}
-
-static void add_unique(int *list, int *n, int value)
-{
-    if (!ARRAY_CONTAINS(list, *n, value))
-        list[(*n)++] = value;
 }
 
 static int resolve_named_vms(struct parser *p, const struct name_index *names,
@@ -374,8 +367,8 @@ static void resolve_rule_hosts(struct parser *p, const struct raw_rule *raw, str
         if (h == MODEL_NONE)
             fields_warn(&p->c, &at, "rule %s refers to host \"%s\", which is not in the snapshot",
                         r->name, raw->host_names.items[i]);
-        else
-            add_unique(r->hosts, &r->n_hosts, h);
+        else if (!ARRAY_CONTAINS(r->hosts, r->n_hosts, h))
+            r->hosts[r->n_hosts++] = h;
     }
 }
 

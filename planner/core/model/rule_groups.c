@@ -15,11 +15,6 @@ struct rule_list {
     size_t n, cap;
 };
 
-static void append(struct rule_list *list, const struct model_rule *rule)
-{
-    ARRAY_APPEND(list->items, list->n, list->cap, *rule);
-}
-
 DEFINE_TEXT_ORDER(by_name, struct model_rule, .name)
 
 /* A VM without the owner or the tag is in no group. */
@@ -63,7 +58,7 @@ static void expand(struct parser *p, const struct raw_rule *raw, const struct mo
         group.vms = arena_array(p->c.arena, (size_t)group.n_vms, sizeof *group.vms);
         for (int i = first, k = 0; i != MODEL_NONE; i = members[i].next)
             group.vms[k++] = members[i].vm;
-        append(list, &group);
+        ARRAY_APPEND(list->items, list->n, list->cap, group);
     }
 }
 
@@ -80,7 +75,7 @@ void rule_groups_expand(struct parser *p)
         if (p->rules[i].each != NULL)
             expand(p, &p->rules[i], &m->rules[i], &list);
         else
-            append(&list, &m->rules[i]);
+            ARRAY_APPEND(list.items, list.n, list.cap, m->rules[i]);
     m->n_rules = (int)list.n;
     m->rules = arena_array(p->c.arena, list.n, sizeof *m->rules);
     for (size_t i = 0; i < list.n; i++)

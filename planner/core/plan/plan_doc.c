@@ -96,7 +96,6 @@ static void put_files(json_t *o, const struct model *m, const struct planner_act
     bool keeps =
         m->hosts[a->from].site != m->hosts[a->to].site ||
         (a->type == PLAN_MIGRATE && inventory_has(a->how.accepted, ITEM_DESTINATION_FILES));
-    _cleanup_json_ json_t *files = json_array();
     for (int i = 0; i < vm->n_files; i++) {
         const struct model_file *file = &vm->files[i];
         if (!copies_file(m, a, file))
@@ -106,19 +105,14 @@ static void put_files(json_t *o, const struct model *m, const struct planner_act
         put(item, "path", words(file->path));
         put(item, "mib", json_integer(file->mib));
         put(item, "deleted", json_boolean(file->deleted == TRI_YES && !keeps));
-        append(files, item);
+        append(json_put_array(o, "files"), item);
     }
-    if (json_array_size(files) > 0)
-        put(o, "files", json_incref(files));
 }
 
 static json_t *estimate_json(const struct planner_estimate *e)
 {
-    json_t *o = json_object();
-    put(o, "ms", json_integer(e->ms));
-    put(o, "downtime_ms", json_integer(e->downtime_ms));
-    put(o, "mib", json_integer(e->mib));
-    return o;
+    return json_pack("{s:I, s:I, s:I}", "ms", (json_int_t)e->ms, "downtime_ms",
+                     (json_int_t)e->downtime_ms, "mib", (json_int_t)e->mib);
 }
 
 /* Other hosts, and not moving; the chosen one costs 0. */
@@ -140,16 +134,6 @@ static json_t *alternatives_json(const struct model *m, const struct planner_act
     return list;
 }
 
-static json_t *overrides_json(const struct planner_action *a)
-{
-    json_t *list = json_array();
-    if (a->over_hold)
-        append(list, json_string("hold"));
-    if (a->over_cooldown)
-        append(list, json_string("cooldown"));
-    return list;
-}
-
 static void put_vm(json_t *o, const struct model *m, const struct planner_action *a)
 {
     put(o, "vm", json_string(vm_label(&m->vms[a->vm])));
@@ -163,8 +147,10 @@ static void put_vm(json_t *o, const struct model *m, const struct planner_action
     else if (a->type == PLAN_COPY_STORAGE)
         put(o, "parameters", copy_json(&a->how));
     put_files(o, m, a);
-    if (a->over_hold || a->over_cooldown)
-        put(o, "overrides", overrides_json(a));
+    if (a->over_hold)
+        append(json_put_array(o, "overrides"), json_string("hold"));
+    if (a->over_cooldown)
+        append(json_put_array(o, "overrides"), json_string("cooldown"));
     if (a->n_alternatives > 0) {
         put(o, "alternatives", alternatives_json(m, a));
         put(o, "hosts_fit", json_integer(a->n_hosts_fit));
@@ -195,9 +181,7 @@ static json_t *steps_json(const struct model *m, const struct planner_result *r)
         int step = r->actions[i].step;
         for (int number = 1; i < r->n_actions && r->actions[i].step == step; i++, number++)
             append(actions, action_json(m, &r->actions[i], number));
-        json_t *o = json_object();
-        put(o, "actions", actions);
-        append(steps, o);
+        append(steps, json_pack("{s:o}", "actions", actions));
     }
     return steps;
 }
@@ -217,13 +201,8 @@ static json_t *relax_json(const struct model *m, const struct planner_refusal *r
         put(o, "subject", json_string(r->why.subject));
     if (r->host != MODEL_NONE)
         put(o, "host", json_string(m->hosts[r->host].name));
-    json_t *rules = json_array(); /* any one of them */
-    for (int i = 0; i < r->n_rules; i++)
-        append(rules, json_string(m->rules[r->rules[i]].name));
-    if (r->n_rules > 0)
-        put(o, "rules", rules);
-    else
-        json_decref(rules);
+    for (int i = 0; i < r->n_rules; i++) /* any one of them */
+        append(json_put_array(o, "rules"), json_string(m->rules[r->rules[i]].name));
     return o;
 }
 
@@ -274,10 +253,7 @@ static json_t *hosts_json(const struct model *m, const struct planner_result *r)
 
 static json_t *pair_json(int64_t before, int64_t after)
 {
-    json_t *o = json_object();
-    put(o, "before", json_integer(before));
-    put(o, "after", json_integer(after));
-    return o;
+    return json_pack("{s:I, s:I}", "before", (json_int_t)before, "after", (json_int_t)after);
 }
 
 static json_t *predicted_json(const struct model *m, const struct planner_result *r)

@@ -156,9 +156,8 @@ static void leave_out(struct worker *w, int b, const struct fit_refusal *why)
     struct sequence *q = w->out;
     for (int i = 0; i < block_size(w->l, b); i++) {
         int vm = block_members(w->l, b)[i];
-        ARRAY_RESERVE(q->left_out, q->cap_left_out, (size_t)q->n_left_out + 1);
-        q->left_out[q->n_left_out++] =
-            (struct left_out){.vm = vm, .to = w->target[vm], .why = *why};
+        ARRAY_APPEND(q->left_out, q->n_left_out, q->cap_left_out,
+                     (struct left_out){.vm = vm, .to = w->target[vm], .why = *why});
     }
 }
 
@@ -350,8 +349,7 @@ static void keep_reasons(const struct sequence *from, const int *target, struct 
     for (int i = 0; i < from->n_left_out; i++) {
         if (target[from->left_out[i].vm] == from->left_out[i].to)
             continue; /* it is asked for again */
-        ARRAY_RESERVE(to->left_out, to->cap_left_out, (size_t)to->n_left_out + 1);
-        to->left_out[to->n_left_out++] = from->left_out[i];
+        ARRAY_APPEND(to->left_out, to->n_left_out, to->cap_left_out, from->left_out[i]);
     }
 }
 
