@@ -114,13 +114,11 @@ static void put_times(FILE *to, const struct replay_row *rows, int n, double y)
 {
     for (int i = 0; i <= 4 && n > 0; i++) {
         int at = MIN(i * n / 4, n - 1);
-        char text[TIME_TEXT_SIZE];
-        time_format(rows[at].at, text);
         fprintf(to, "<text x=\"%.1f\" y=\"%.0f\" text-anchor=\"%s\">%.5s</text>\n", x_of(at, n), y,
                 i == 0   ? "start"
                 : i == 4 ? "end"
                          : "middle",
-                text + 11);
+                TIME_TEXT(rows[at].at) + 11);
     }
 }
 

@@ -5,6 +5,7 @@
 #include "planner/trace/replay_external.h"
 #include "planner/trace/trace.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 /* Temperature lags behind power, so smaller changes of their ratio say nothing about the fans. */
 #define COOLING_TOLERANCE 0.2
@@ -25,8 +26,7 @@ void trace_free(struct trace *t)
 
 static const char *vm_key(const json_t *vm)
 {
-    const char *uuid = json_string_value(json_object_get(vm, "uuid"));
-    return uuid != NULL ? uuid : json_string_value(json_object_get(vm, "name"));
+    return text_or(vm, "uuid", text_at(vm, "name"));
 }
 
 static int begin(struct trace **ret, const char *text, size_t len, const char *what,

@@ -6,6 +6,7 @@
 #include "planner/trace/replay_parts.h"
 #include "proto/base/order.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define MOVING_COSTS 0.1   /* of a VM's processor, while it is copied (CloudSim's figure) */
 #define STANDBY_WATTS 4.0  /* memory is kept alive */
@@ -27,8 +28,7 @@ static void host_init(struct fleet_host *h, json_t *doc)
     for (size_t i = 0; i < CURVE_POINTS && h->has_curve; i++)
         h->curve[i] = json_number_value(json_array_get(curve, i));
     h->wake_ms = (msec)(1000 * number_in(doc, "power", "wake_seconds", WAKE_SECONDS));
-    const char *state = json_string_value(json_object_get(doc, "state"));
-    h->power = state != NULL && strcmp(state, "standby") == 0 ? FLEET_STANDBY : FLEET_ON;
+    h->power = has_text(doc, "state", "standby") ? FLEET_STANDBY : FLEET_ON;
     h->celsius = number_in(doc, "temperature", "cpu_celsius", NAN);
     h->inlet = number_in(doc, "temperature", "inlet_celsius", NAN);
     h->limit = number_in(doc, "temperature", "cpu_max_celsius", NAN);
@@ -67,8 +67,7 @@ int fleet_vm_named(const struct replay *r, const char *uuid, const char *name)
 
 const char *fleet_vm_id(const struct replay *r, int vm)
 {
-    const char *uuid = json_string_value(json_object_get(r->vms[vm].doc, "uuid"));
-    return uuid != NULL ? uuid : json_string_value(json_object_get(r->vms[vm].doc, "name"));
+    return text_or(r->vms[vm].doc, "uuid", text_at(r->vms[vm].doc, "name"));
 }
 
 static void key_add(struct replay *r, const char *key, int vm)

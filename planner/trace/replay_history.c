@@ -74,8 +74,6 @@ void past_put(const struct replay *r, json_t *history)
     int of_hosts = MAX(r->sample - (int)MIN(HOST_MS / step, (msec)FLEET_PAST), 0);
     int of_vms = MAX(r->sample - (int)(VM_MS / step), 0);
     json_t *hosts = json_object(), *vms = json_object();
-    char until[TIME_TEXT_SIZE];
-    time_format(r->now, until);
     for (int h = 0; h < r->t->n_hosts; h++)
         json_object_set_new(hosts, r->hosts[h].name, of_host(r, h, of_hosts));
     for (int v = 0; v < r->t->n_vms; v++) {
@@ -85,7 +83,7 @@ void past_put(const struct replay *r, json_t *history)
             json_object_set_new(vms, json_string_value(id), of_vm(r, v, of_vms));
     }
     json_object_set_new(history, "every_s", json_integer(step / 1000));
-    json_object_set_new(history, "until", json_string(until));
+    json_object_set_new(history, "until", json_string(TIME_TEXT(r->now)));
     json_object_set_new(history, "hosts", hosts);
     json_object_set_new(history, "vms", vms);
 }

@@ -3,6 +3,7 @@
 
 #include "planner/trace/planetlab_model.h"
 #include "planner/trace/replay_parts.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 #define DAY 86400000
@@ -25,11 +26,9 @@ static int mover_of(struct replay *r, const char *policy, const char *class)
 
 bool replay_runs_plan_of(const struct replay *r, const char *policy)
 {
-    for (size_t i = 0; i < r->n_acts; i++) {
-        const char *name = mover_text(r, r->acts[i].mover, "policy");
-        if (name != NULL && strcmp(name, policy) == 0)
+    for (size_t i = 0; i < r->n_acts; i++)
+        if (text_is(mover_text(r, r->acts[i].mover, "policy"), policy))
             return true;
-    }
     return false;
 }
 
