@@ -53,10 +53,8 @@ static const struct shape *shape_behind(const struct shape *of, const char *fiel
         return shape_named("part of a VM");
     if (of->fields == api_temp_fields)
         return NULL; /* temp.cpu is a number */
-    static const char *const hosts[] = {"from", "to", "after", "without"};
-    for (size_t i = 0; i < ARRAY_SIZE(hosts); i++)
-        if (strcmp(field, hosts[i]) == 0)
-            return shape_named("host");
+    if (texts_contain(WORDS("from", "to", "after", "without"), field))
+        return shape_named("host");
     return shape_named(field);
 }
 

@@ -20,7 +20,7 @@ void hooks_init(struct hooks *k, struct policy *p, struct api *a, const struct m
 /* Run f(call) protected; a failure goes into the hook's health. */
 int hooks_run(struct call *c, lua_CFunction f, struct err *err)
 {
-    lua_State *L = hooks_lua(c->k);
+    lua_State *L = c->k->L;
     struct err mine;
     err = err != NULL ? err : &mine;
     lua_pushcfunction(L, f);
@@ -381,39 +381,19 @@ static int64_t l_take_milli(lua_State *L)
     return llround(fmin(fmax(v, -1e12), 1e12) * 1000);
 }
 
-static int l_host_numbers(lua_State *L)
+static int l_numbers(lua_State *L)
 {
     struct call *c = lua_touserdata(L, 1);
-    for (int i = 0; i < c->k->model->n_hosts; i++) {
+    int n = c->of_vms ? c->k->model->n_vms : c->k->model->n_hosts;
+    for (int i = 0; i < n; i++) {
         c->numbers[i] = 0;
         if (c->want != NULL && !c->want[i])
             continue;
         lua_rawgeti(L, LUA_REGISTRYINDEX, c->ref);
-        l_push_host(c->k->api, c->view, i);
+        (c->of_vms ? l_push_vm : l_push_host)(c->k->api, c->view, i);
         lua_call(L, 1, 1);
         c->numbers[i] = l_take_milli(L);
-    }
-    return 0;
-}
-
-int hook_host_numbers(struct hooks *k, int ref, const bool *want, int64_t *ret, struct err *err)
-{
-    struct call c = {.k = k, .hook = HOOK_OBJECTIVE, .ref = ref, .want = want, .numbers = ret};
-    return hooks_run(&c, l_host_numbers, err);
-}
-
-static int l_vm_numbers(lua_State *L)
-{
-    struct call *c = lua_touserdata(L, 1);
-    for (int i = 0; i < c->k->model->n_vms; i++) {
-        c->numbers[i] = 0;
-        if (c->want != NULL && !c->want[i])
-            continue;
-        lua_rawgeti(L, LUA_REGISTRYINDEX, c->ref);
-        l_push_vm(c->k->api, c->view, i);
-        lua_call(L, 1, 1);
-        c->numbers[i] = l_take_milli(L);
-        if (c->numbers[i] != QUANTITY_UNKNOWN &&
+        if (c->of_vms && c->numbers[i] != QUANTITY_UNKNOWN &&
             (c->numbers[i] < 0 || c->numbers[i] > LOAD_MAX_MILLI))
             luaL_error(L, "objective: the value for %s must be between 0 and %d",
                        vm_label(&c->k->model->vms[i]), (int)(LOAD_MAX_MILLI / 1000));
@@ -421,10 +401,17 @@ static int l_vm_numbers(lua_State *L)
     return 0;
 }
 
+int hook_host_numbers(struct hooks *k, int ref, const bool *want, int64_t *ret, struct err *err)
+{
+    struct call c = {.k = k, .hook = HOOK_OBJECTIVE, .ref = ref, .want = want, .numbers = ret};
+    return hooks_run(&c, l_numbers, err);
+}
+
 int hook_vm_numbers(struct hooks *k, int ref, const bool *want, int64_t *ret, struct err *err)
 {
     struct call c = {.k = k, .hook = HOOK_OBJECTIVE, .ref = ref, .want = want, .numbers = ret};
-    return hooks_run(&c, l_vm_numbers, err);
+    c.of_vms = true;
+    return hooks_run(&c, l_numbers, err);
 }
 
 /* ---- values with a class of their own */

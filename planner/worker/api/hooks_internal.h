@@ -11,6 +11,7 @@ struct call {
     int view, vm, host, ref;
     bool *marks; /* sources, candidates */
     const bool *want;
+    bool of_vms; /* want and numbers are indexed by VM, not by host */
     int64_t *numbers;
     struct objective *objective;
     const struct planner_result *result;
@@ -26,11 +27,6 @@ struct call {
     char *reason; /* FIT_TEXT_MAX bytes */
     struct planner_verdict *verdict;
 };
-
-static inline lua_State *hooks_lua(struct hooks *k)
-{
-    return k->L;
-}
 
 /* Run f(call) protected; a failure goes into the hook's health. err may be NULL. */
 int hooks_run(struct call *c, lua_CFunction f, struct err *err);

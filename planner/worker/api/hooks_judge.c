@@ -15,8 +15,8 @@ void hooks_reserve_judge(struct hooks *k)
 {
     if (k->api == NULL)
         return;
-    k->judge_base = lua_gettop(hooks_lua(k)) + 1;
-    lua_settop(hooks_lua(k), k->judge_base + N_SLOTS - 1);
+    k->judge_base = lua_gettop(k->L) + 1;
+    lua_settop(k->L, k->judge_base + N_SLOTS - 1);
 }
 
 /* ---- the answers */
@@ -101,7 +101,7 @@ static int l_open_view(lua_State *L)
 static int open_view(struct call *c, struct err *err)
 {
     struct hooks *k = c->k;
-    lua_State *L = hooks_lua(k);
+    lua_State *L = k->L;
     if (c->view == k->judge_view && c->view != API_PROJECTED)
         return 0;
     lua_pushcfunction(L, l_open_view);
@@ -127,7 +127,7 @@ static int l_make_pair(lua_State *L)
 static int push_pair(struct call *c, struct err *err)
 {
     struct hooks *k = c->k;
-    lua_State *L = hooks_lua(k);
+    lua_State *L = k->L;
     bool made = lua_rawgeti(L, k->judge_base + SLOT_VMS, c->vm + 1) == LUA_TTABLE;
     made = lua_rawgeti(L, k->judge_base + SLOT_HOSTS, c->host + 1) == LUA_TTABLE && made;
     if (!made) {
@@ -145,7 +145,7 @@ static int push_pair(struct call *c, struct err *err)
 /* Is it `score` that judge() called last? */
 static bool was_scoring(struct hooks *k)
 {
-    lua_State *L = hooks_lua(k);
+    lua_State *L = k->L;
     const char *name;
     bool yes = false;
     for (int i = 1; (name = lua_getupvalue(L, k->judge_base + SLOT_BOTH, i)) != NULL; i++) {
@@ -158,7 +158,7 @@ static bool was_scoring(struct hooks *k)
 /* Run f(call, the n values on top), protected. */
 static int take(struct call *c, lua_CFunction f, int n, struct err *err)
 {
-    lua_State *L = hooks_lua(c->k);
+    lua_State *L = c->k->L;
     if (!lua_checkstack(L, 4))
         return err_set(err, ERR_POLICY, "%s: too many values returned", c->k->policy->file);
     lua_pushcfunction(L, f);
@@ -183,7 +183,7 @@ static bool copy_part(lua_State *L, int idx, lua_Integer i, char *to, size_t siz
 /* The filter's answer stands at idx; pushes nothing. */
 static int take_filter(struct call *c, int idx, struct err *err)
 {
-    lua_State *L = hooks_lua(c->k);
+    lua_State *L = c->k->L;
     struct planner_verdict *v = c->verdict;
     if (lua_isnoneornil(L, idx) || (lua_isboolean(L, idx) && lua_toboolean(L, idx)))
         return 0;
@@ -200,7 +200,7 @@ static int take_filter(struct call *c, int idx, struct err *err)
 /* The score's answers stand from idx on. */
 static int take_score(struct call *c, int idx, struct err *err)
 {
-    lua_State *L = hooks_lua(c->k);
+    lua_State *L = c->k->L;
     int n = lua_gettop(L) - idx + 1;
     if (n > 0 && lua_type(L, idx) == LUA_TNUMBER && (n == 1 || c->depth < JUDGE_REASON)) {
         double v = lua_tonumber(L, idx);
@@ -215,7 +215,7 @@ static int take_score(struct call *c, int idx, struct err *err)
 static int ask(struct call *c, struct err *err)
 {
     struct policy *p = c->k->policy;
-    lua_State *L = hooks_lua(c->k);
+    lua_State *L = c->k->L;
     bool filter = p->has[HOOK_FILTER], score = p->has[HOOK_SCORE] && c->depth != JUDGE_FILTER;
     if (!filter && !score)
         return 0;
@@ -250,7 +250,7 @@ void hook_judge(struct hooks *k, int view, int vm, int host, enum judge_depth de
     struct call c = {.k = k, .view = view, .vm = vm, .host = host, .depth = depth, .verdict = ret};
     struct err err;
     int rc = ask(&c, &err);
-    lua_settop(hooks_lua(k), k->judge_base + N_SLOTS - 1);
+    lua_settop(k->L, k->judge_base + N_SLOTS - 1);
     if (rc == 0)
         return;
     policy_failed(k->policy, c.hook, &err);

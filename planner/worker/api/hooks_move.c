@@ -2,7 +2,7 @@
 #include <lauxlib.h>
 #include <math.h>
 
-#include "planner/worker/api/fields.h"
+#include "planner/worker/api/api_internal.h"
 #include "planner/worker/api/hooks_internal.h"
 
 const char *const api_move_fields[] = {"vm",      "from",        "to",  "step",
@@ -41,7 +41,7 @@ static void l_set_integer(lua_State *L, const char *key, int64_t v)
 
 static void l_push_move(struct call *c, const struct planner_action *x)
 {
-    lua_State *L = hooks_lua(c->k);
+    lua_State *L = c->k->L;
     lua_createtable(L, 0, 8);
     l_push_vm(c->k->api, 0, x->vm);
     lua_setfield(L, -2, "vm");
@@ -59,7 +59,7 @@ static void l_push_move(struct call *c, const struct planner_action *x)
 /* Those that the plan puts on standby, or wakes. */
 static void l_push_hosts_of(struct call *c, enum plan_action_type type)
 {
-    lua_State *L = hooks_lua(c->k);
+    lua_State *L = c->k->L;
     lua_newtable(L);
     for (int i = 0, n = 0; i < c->result->n_actions; i++) {
         if (c->result->actions[i].type != type)
@@ -72,7 +72,7 @@ static void l_push_hosts_of(struct call *c, enum plan_action_type type)
 
 static void l_push_plan(struct call *c)
 {
-    lua_State *L = hooks_lua(c->k);
+    lua_State *L = c->k->L;
     const struct planner_result *r = c->result;
     lua_createtable(L, 0, 14);
     lua_createtable(L, r->n_actions, 0);
@@ -314,12 +314,9 @@ static int l_unplaceable(lua_State *L)
     l_hook_begin(L, c);
     l_push_vm(c->k->api, 0, r->vm);
     lua_createtable(L, 0, 3);
-    lua_pushstring(L, r->code);
-    lua_setfield(L, -2, "code");
-    lua_pushstring(L, r->why.message);
-    lua_setfield(L, -2, "message");
-    lua_pushstring(L, r->why.relax);
-    lua_setfield(L, -2, "relax");
+    l_put_text(L, "code", r->code);
+    l_put_text(L, "message", r->why.message);
+    l_put_text(L, "relax", r->why.relax);
     l_freeze_named(L, "why", api_why_fields);
     lua_call(L, 3, 1);
     if (hooks_has_class(L, -1, p->ref_reject)) {

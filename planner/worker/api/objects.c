@@ -424,48 +424,30 @@ void l_add_method(struct api *a, const char *name, lua_CFunction f)
     lua_setfield(a->L, -2, name);
 }
 
-/* Push the object cached in the table of that reference; false: not there, the table is left on
- * the stack. */
-static bool push_cached(lua_State *L, int ref, int index)
+/* Push the object from the cache table of that reference, where it is kept once it was made. */
+static void l_push_object(struct api *a, int ref, struct object o)
 {
+    lua_State *L = a->L;
+    luaL_checkstack(L, 12, NULL);
     lua_rawgeti(L, LUA_REGISTRYINDEX, ref);
-    if (lua_rawgeti(L, -1, index + 1) == LUA_TTABLE) {
-        lua_remove(L, -2);
-        return true;
+    if (lua_rawgeti(L, -1, o.index + 1) != LUA_TTABLE) {
+        lua_pop(L, 1);
+        l_new_values(a, o, 1);
+        l_freeze(L, class_names[o.kind], object_identity(o.kind, o.view, o.index));
+        lua_pushvalue(L, -1);
+        lua_rawseti(L, -3, o.index + 1);
     }
-    lua_pop(L, 1);
-    return false;
-}
-
-/* The values on top, frozen, into the cache table below, which it replaces. */
-static void l_keep_object(lua_State *L, struct object o)
-{
-    l_freeze(L, class_names[o.kind], object_identity(o.kind, o.view, o.index));
-    lua_pushvalue(L, -1);
-    lua_rawseti(L, -3, o.index + 1);
     lua_remove(L, -2);
 }
 
 void l_push_host(struct api *a, int view, int host)
 {
-    lua_State *L = a->L;
-    luaL_checkstack(L, 12, NULL);
-    if (push_cached(L, a->views[view].ref_hosts, host))
-        return;
-    struct object o = {KIND_HOST, view, host};
-    l_new_values(a, o, 1);
-    l_keep_object(L, o);
+    l_push_object(a, a->views[view].ref_hosts, (struct object){KIND_HOST, view, host});
 }
 
 void l_push_vm(struct api *a, int view, int vm)
 {
-    lua_State *L = a->L;
-    luaL_checkstack(L, 12, NULL);
-    if (push_cached(L, a->views[view].ref_vms, vm))
-        return;
-    struct object o = {KIND_VM, view, vm};
-    l_new_values(a, o, 1);
-    l_keep_object(L, o);
+    l_push_object(a, a->views[view].ref_vms, (struct object){KIND_VM, view, vm});
 }
 
 void api_judge(struct api *a, int view, int vm, int host, int idx_vm, int idx_host)

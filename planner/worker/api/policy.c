@@ -13,8 +13,10 @@
 #include "planner/worker/api/zone.h"
 #include "planner/worker/sandbox/compiled.h"
 #include "proto/base/quantity.h"
+#include "proto/base/texts.h"
 #include "proto/base/window.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 static const struct {
     const char *name, *params;
@@ -203,11 +205,9 @@ static void l_put_params(lua_State *L, json_t *params)
 /* The settings of that name, onto the table on top. */
 static void l_put_settings(lua_State *L, const struct policy *p, const char *name)
 {
-    JSON_EACH (item, p->settings) {
-        const char *its = json_string_value(json_object_get(item, "name"));
-        if (its != NULL && strcmp(its, name) == 0)
+    JSON_EACH (item, p->settings)
+        if (text_is(text_at(item, "name"), name))
             l_put_params(L, json_object_get(item, "params"));
-    }
 }
 
 /* settings(NAME): the parameters that were set for the policy of that name; the later ones count.
@@ -309,8 +309,7 @@ static enum planner_mode goal_of(const char *name)
 static void copy_text(lua_State *L, const char *field, char *to, size_t size)
 {
     lua_getfield(L, -1, field);
-    const char *s = lua_tostring(L, -1);
-    snprintf(to, size, "%s", s != NULL ? s : "");
+    snprintf(to, size, "%s", or_empty(lua_tostring(L, -1)));
     lua_pop(L, 1);
 }
 
@@ -652,10 +651,8 @@ void policy_mark_code(struct policy *p, struct sandbox_coverage *c)
 
 bool policy_in_scope(const struct policy *p, const struct model_vm *vm)
 {
-    for (int i = 0; i < p->n_scope; i++) {
-        const char *value = model_tag(&vm->tags, p->scope[i].key);
-        if (value == NULL || strcmp(value, p->scope[i].value) != 0)
+    for (int i = 0; i < p->n_scope; i++)
+        if (!text_is(model_tag(&vm->tags, p->scope[i].key), p->scope[i].value))
             return false;
-    }
     return true;
 }

@@ -74,7 +74,6 @@ struct allowance allowance_of(const struct policy *p, const struct model *m, mse
 
 void allowance_say(const struct allowance *a, const struct policy *p, struct fit_refusal *ret)
 {
-    char again[TIME_TEXT_SIZE];
     enum fit_code c = fit_refuse(
         ret, FIT_MOVES_PER_HOUR, "%s may move %lld VMs an hour%s; %lld moved in the last hour, %s",
         a->own ? p->name : "the cluster", (long long)a->most, a->own ? " under its own limit" : "",
@@ -85,7 +84,6 @@ void allowance_say(const struct allowance *a, const struct policy *p, struct fit
         fit_relax(ret, c, "moves_per_hour", a->most + 1, NULL, "raise moves_per_hour");
         return;
     }
-    time_format(a->again, again);
     fit_relax(ret, c, "moves_per_hour", a->most + 1, NULL, "wait until %s, or raise moves_per_hour",
-              again);
+              TIME_TEXT(a->again));
 }

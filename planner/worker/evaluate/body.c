@@ -222,6 +222,18 @@ int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
     return rc;
 }
 
+json_t *clean_json(const char *text)
+{
+    _cleanup_(freep) char *clean = sandbox_clean_text(text, strlen(text));
+    return json_string(clean);
+}
+
+json_t *error_answer(const struct err *err)
+{
+    return json_pack("{s:{s:s, s:o}}", "error", "code", err_name(err->code), "message",
+                     clean_json(err->msg));
+}
+
 /* "hosts[3].cpu: unknown key": what is said, without where. */
 static const char *gist(const char *warning)
 {

@@ -111,4 +111,10 @@ json_t *evaluation_warnings(const struct evaluation *e);
 #define EVALUATION_PAIRS_MAX 20000
 json_t *evaluation_pairs(struct evaluation *e, int vm, int host);
 
+/* A new reference to the text as sandbox_clean_text() leaves it. */
+json_t *clean_json(const char *text);
+
+/* A new reference to {"error": {"code", "message"}}. */
+json_t *error_answer(const struct err *err);
+
 #endif

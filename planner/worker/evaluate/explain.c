@@ -8,10 +8,8 @@
 
 static void set_text(json_t *o, const char *key, const char *text)
 {
-    if (text[0] == '\0')
-        return;
-    _cleanup_(freep) char *clean = sandbox_clean_text(text, strlen(text));
-    json_object_set_new(o, key, json_string(clean));
+    if (text[0] != '\0')
+        json_object_set_new(o, key, clean_json(text));
 }
 
 /* What the core holds whatever the policy says: asked as for its search, but about every VM. A

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 struct guard {
@@ -30,11 +31,9 @@ void guards_free(struct guard *list)
 static json_t *settings_of(const struct evaluation *e)
 {
     json_t *list = json_copy(e->settings);
-    for (size_t i = json_array_size(list); i-- > 0;) {
-        const char *name = json_string_value(json_object_get(json_array_get(list, i), "name"));
-        if (name != NULL && strcmp(name, POLICY_ANY) == 0)
+    for (size_t i = json_array_size(list); i-- > 0;)
+        if (text_is(text_at(json_array_get(list, i), "name"), POLICY_ANY))
             json_array_remove(list, i);
-    }
     return list;
 }
 

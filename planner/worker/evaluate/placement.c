@@ -29,12 +29,6 @@ struct consultation {
     const json_t *whole_racks;
 };
 
-static json_t *clean_json(const char *text)
-{
-    _cleanup_(freep) char *clean = sandbox_clean_text(text, strlen(text));
-    return json_string(clean);
-}
-
 static void add_term(struct consultation *c, const char *list, json_t *term)
 {
     json_array_append_new(json_object_get(c->terms, list), term);

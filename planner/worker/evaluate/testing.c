@@ -136,12 +136,6 @@ static json_t *table_to_json(lua_State *L, const struct testing *t, int idx, int
 
 /* ---- running the policy once */
 
-static json_t *failure(const struct err *err)
-{
-    _cleanup_(freep) char *text = sandbox_clean_text(err->msg, strlen(err->msg));
-    return json_pack("{s:{s:s, s:s}}", "error", "code", err_name(err->code), "message", text);
-}
-
 static json_t *answer_of(struct evaluation *e, json_t *body)
 {
     return json_pack("{s:o, s:o, s:O, s:o, s:o}", "body", body, "health", policy_health(&e->policy),
@@ -171,7 +165,7 @@ static json_t *run_once(struct testing *t, const json_t *snapshot)
     if (e.policy.sb != NULL)
         policy_mark_code(&e.policy, &t->coverage);
     if (rc < 0 || evaluation_body(&e, &body, &err) < 0)
-        return failure(&err);
+        return error_answer(&err);
     return answer_of(&e, body);
 }
 
@@ -181,9 +175,8 @@ static void add_failure(struct testing *t, const char *property, const char *mes
 {
     if (json_array_size(t->failures) >= FAILURES_MAX)
         return;
-    _cleanup_(freep) char *clean = sandbox_clean_text(message, strlen(message));
-    json_array_append_new(t->failures, json_pack("{s:s, s:s, s:s}", "test", t->name, "property",
-                                                 property, "message", clean));
+    json_array_append_new(t->failures, json_pack("{s:s, s:s, s:o}", "test", t->name, "property",
+                                                 property, "message", clean_json(message)));
 }
 
 static void check_deterministic(struct testing *t, const json_t *body)
@@ -293,11 +286,7 @@ static int l_run(lua_State *L)
 static int l_fixture(lua_State *L)
 {
     struct testing *t = testing_of(L);
-    const json_t *f = json_object_get(t->fixtures, luaL_checkstring(L, 1));
-    if (f != NULL)
-        l_push_json(L, t, f);
-    else
-        lua_pushnil(L);
+    l_push_json(L, t, json_object_get(t->fixtures, luaL_checkstring(L, 1))); /* or nil */
     return 1;
 }
 
@@ -364,10 +353,8 @@ static void run_test(struct testing *t, int number)
     lua_pushinteger(L, number);
     int rc = sandbox_call(t->sandbox, 2, 0, &err);
     json_t *o = json_pack("{s:s, s:b}", "name", t->name, "ok", rc == 0);
-    if (rc < 0) {
-        _cleanup_(freep) char *text = sandbox_clean_text(err.msg, strlen(err.msg));
-        json_object_set_new(o, "message", json_string(text));
-    }
+    if (rc < 0)
+        json_object_set_new(o, "message", clean_json(err.msg));
     json_array_append_new(t->tests, o);
 }
 

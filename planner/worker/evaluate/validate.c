@@ -82,8 +82,7 @@ static json_t *rule_changes_of(const struct evaluation *e, const json_t *list, i
 static bool is_broken(const json_t *changes, const struct model_rule *rule)
 {
     JSON_EACH (change, changes)
-        if (strcmp(json_string_value(json_object_get(change, "rule")), rule->name) == 0 &&
-            strcmp(json_string_value(json_object_get(change, "effect")), "breaks") == 0)
+        if (has_text(change, "rule", rule->name) && has_text(change, "effect", "breaks"))
             return true;
     return false;
 }
@@ -93,10 +92,8 @@ static void tag_rules_refuse(const struct model *model, int first_tag_rule, cons
 {
     for (int i = first_tag_rule; json_array_size(changes) > 0 && i < model->n_rules; i++) {
         const struct model_rule *r = &model->rules[i];
-        bool member = false;
-        for (int k = 0; k < r->n_vms; k++)
-            member = member || r->vms[k] == m.vm;
-        if (!member || !lower_rule_is_firm(r) || !is_broken(changes, r))
+        if (!ARRAY_CONTAINS(r->vms, r->n_vms, m.vm) || !lower_rule_is_firm(r) ||
+            !is_broken(changes, r))
             continue;
         ret->reject = true;
         snprintf(
@@ -147,9 +144,8 @@ int policy_validate(const struct worker_request *req, struct sandbox_clock *cloc
             take_room(&e, moves[n++]);
             continue;
         }
-        _cleanup_(freep) char *message = sandbox_clean_text(v.message, strlen(v.message));
-        json_array_append_new(refused, json_pack("{s:O, s:s, s:s}", "action", action, "code",
-                                                 v.code, "message", message));
+        json_array_append_new(refused, json_pack("{s:O, s:s, s:o}", "action", action, "code",
+                                                 v.code, "message", clean_json(v.message)));
     }
     restart_tag_rules_add(e.model, first_tag_rule, list, refused);
     *ret = json_pack("{s:O}", "pairs", refused);

@@ -9,12 +9,9 @@
 /* The item of an array whose "name" or "uuid" it is. */
 static json_t *named(const json_t *array, const char *name)
 {
-    JSON_EACH (item, array) {
-        const char *n = json_string_value(json_object_get(item, "name"));
-        const char *u = json_string_value(json_object_get(item, "uuid"));
-        if (name != NULL && (text_is(n, name) || text_is(u, name)))
+    JSON_EACH (item, array)
+        if (text_is(text_at(item, "name"), name) || text_is(text_at(item, "uuid"), name))
             return item;
-    }
     return NULL;
 }
 

@@ -7,12 +7,6 @@
 #include "planner/worker/plan/planning.h"
 #include "proto/canon.h"
 
-static json_t *error_answer(const struct err *err)
-{
-    _cleanup_(freep) char *text = sandbox_clean_text(err->msg, strlen(err->msg));
-    return json_pack("{s:{s:s, s:s}}", "error", "code", err_name(err->code), "message", text);
-}
-
 static int answer_request(const struct worker_request *req, struct sandbox_clock *clock,
                           json_t **ret, struct err *err)
 {

@@ -8,10 +8,7 @@
 /* NULL if the VM has no fallback of its own. */
 static const char *own_fallback(const struct plan_request *request, const struct model_vm *vm)
 {
-    JSON_EACH (item, request->fallbacks)
-        if (strcmp(json_string_value(json_object_get(item, "uuid")), vm->id) == 0)
-            return json_string_value(json_object_get(item, "fallback"));
-    return NULL;
+    return text_at(json_find(request->fallbacks, "uuid", vm->id), "fallback");
 }
 
 /* Makes the changes that the signed command makes to a snapshot (agent/core/fleet/snapshot.c). */

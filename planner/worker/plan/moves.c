@@ -78,11 +78,6 @@ static int fixed_plan(const struct planning *p, const struct model *m,
 
 /* ---- moving a disk ---- */
 
-static bool has_pool(const struct model_host *h, const char *name)
-{
-    return FIND_BY_TEXT(h->storage, h->n_storage, name, name) != NULL;
-}
-
 /* Why the disk cannot move, or NULL; to be freed. Only the host knows the disk's size, so the host
  * checks the free space. */
 static char *disk_obstacle(const struct named_moves *x)
@@ -96,7 +91,7 @@ static char *disk_obstacle(const struct named_moves *x)
             "VM %s is %s, and only the disk of a running VM can move to another pool; %s",
             vm_label(vm), vm->state == VM_PAUSED ? "paused" : "not running",
             vm->state == VM_PAUSED ? "resume the VM first (virsh resume)" : "start the VM first");
-    if (!has_pool(host, x->how.pool))
+    if (FIND_BY_TEXT(host->storage, host->n_storage, name, x->how.pool) == NULL)
         return xasprintf("host %s has no active pool %s", host->name, x->how.pool);
     return NULL;
 }

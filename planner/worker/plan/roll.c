@@ -187,8 +187,7 @@ static void shift_load(int64_t *from, int64_t *to, int64_t load)
 
 static int index_of_vm(const struct model *m, const json_t *move)
 {
-    const char *uuid = text_at(move, "uuid");
-    return model_find_vm(m, uuid != NULL ? uuid : text_at(move, "vm"));
+    return model_find_vm(m, text_or(move, "uuid", text_at(move, "vm")));
 }
 
 /* The model as the hosts will report it after the wave. It borrows only from `original`. */

@@ -21,13 +21,10 @@ json_t *planning_shut_off(const struct model *m, const json_t *hosts)
 static bool rules_allow(const struct model *m, int vm, int host, struct fit_refusal *why)
 {
     for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++) {
-        bool member = false, named = false;
         if (!r->must || (r->type != RULE_RUN_ON && r->type != RULE_NOT_ON))
             continue;
-        for (int i = 0; i < r->n_vms; i++)
-            member = member || r->vms[i] == vm;
-        for (int i = 0; i < r->n_hosts; i++)
-            named = named || r->hosts[i] == host;
+        bool member = ARRAY_CONTAINS(r->vms, r->n_vms, vm);
+        bool named = ARRAY_CONTAINS(r->hosts, r->n_hosts, host);
         if (member && named == (r->type == RULE_NOT_ON)) {
             fit_refuse(why, FIT_RULE, "placement rule %s forbids the VM on %s", r->name,
                        m->hosts[host].name);
