@@ -5,12 +5,15 @@
 #include "proto/canon.h"
 #include "tls/pki/anchor.h"
 #include "tls/pki/handles.h"
+#include "tls/pki/identity.h"
 #include "tls/pki/pki.h"
 #include "tls/pki/roots.h"
 #include "tls/signed/roster.h"
 
 #define REQUEST_SCHEMA "skein.join/1"
 #define ANSWER_SCHEMA "skein.joined/1"
+#define NEW_KEY_SCHEMA "skein.new-key/1"
+#define NEW_KEY_LABEL "new key: "
 #define ADDRESS_MAX 63 /* "[IPv6]:PORT" */
 #define RSA_MIN 3072
 #define RSA_MAX 4096 /* more is work for whoever checks it, and nothing else */
@@ -201,6 +204,55 @@ int join_request_read(const char *bytes, size_t len, struct join_request *ret, s
     *ret = r;
     r = (struct join_request){.secret = ""};
     return 0;
+}
+
+static json_t *new_key_json(const uint8_t id[HASH_SIZE])
+{
+    char hex[HASH_HEX_SIZE];
+    hash_hex(id, hex);
+    return json_pack("{s:s}", "key", hex);
+}
+
+int join_sign_new_key(char **present, gnutls_x509_privkey_t present_key,
+                      gnutls_x509_privkey_t new_key, struct err *err)
+{
+    _cleanup_(chain_done) struct chain chain = {.n = 0};
+    _cleanup_(identity_freep) struct identity *signer = NULL;
+    _cleanup_(freep) char *signature = NULL;
+    uint8_t id[HASH_SIZE];
+    size_t size = sizeof id;
+    int rc = gnutls_x509_privkey_get_key_id(new_key, GNUTLS_KEYID_USE_SHA256, id, &size);
+    if (rc < 0)
+        return tls_error(err, rc, "cannot read the new key");
+    _cleanup_json_ json_t *doc = new_key_json(id);
+    if ((rc = chain_read(*present, &chain, err)) < 0 ||
+        (rc = identity_from_pair(chain.crts[0], present_key, &signer, err)) < 0 ||
+        (rc = signature_make(signer, NEW_KEY_SCHEMA, doc, &signature, err)) < 0)
+        return rc;
+    _cleanup_(freep) char *before = *present;
+    *present = xasprintf("%s" NEW_KEY_LABEL "%s", before, signature);
+    return 0;
+}
+
+int join_check_new_key(const struct join_request *r, enum identity_use use,
+                       gnutls_x509_crt_t present, struct err *err)
+{
+    uint8_t id[HASH_SIZE], present_id[HASH_SIZE];
+    size_t size = HASH_SIZE, present_size = HASH_SIZE;
+    int rc;
+    if ((rc = gnutls_pubkey_get_key_id(r->keys[use], GNUTLS_KEYID_USE_SHA256, id, &size)) < 0 ||
+        (rc = gnutls_x509_crt_get_key_id(present, GNUTLS_KEYID_USE_SHA256, present_id,
+                                         &present_size)) < 0)
+        return tls_error(err, rc, "cannot read the key");
+    if (memcmp(id, present_id, sizeof id) == 0)
+        return 0;
+    const char *label = r->present[use] != NULL ? strstr(r->present[use], NEW_KEY_LABEL) : NULL;
+    if (label == NULL)
+        return err_set(err, ERR_DENIED,
+                       "the new key is not signed by the current key; upgrade Skein on host %s",
+                       r->host);
+    _cleanup_json_ json_t *doc = new_key_json(id);
+    return signature_check(present, NEW_KEY_SCHEMA, doc, label + strlen(NEW_KEY_LABEL), err);
 }
 
 const char *join_request_role(const struct join_request *r)

@@ -69,12 +69,16 @@ static int get(const struct renewal *r, const char *name, size_t max, char **ret
 static int make_key(const struct renewal *r, struct held *h, enum identity_use use, struct err *err)
 {
     gnutls_datum_t in = datum_text(h->keys_pem[use]);
-    if (r->new_keys)
-        return pki_key_generate(use, &h->keys[use], err);
     int rc = gnutls_x509_privkey_init(&h->keys[use]);
     if (rc == 0)
         rc = gnutls_x509_privkey_import2(h->keys[use], &in, GNUTLS_X509_FMT_PEM, NULL, 0);
-    return rc < 0 ? tls_error(err, rc, "%s: cannot create the %s key", r->out, use_name(use)) : 0;
+    if (rc < 0)
+        return tls_error(err, rc, "%s: cannot read the %s key", r->out, use_name(use));
+    if (!r->new_keys)
+        return 0;
+    _cleanup_(key_freep) gnutls_x509_privkey_t present = TAKE_PTR(h->keys[use]);
+    rc = pki_key_generate(use, &h->keys[use], err);
+    return rc < 0 ? rc : join_sign_new_key(&h->certificates[use], present, h->keys[use], err);
 }
 
 /* libvirt's and QEMU's go together; the agent's is always there. */

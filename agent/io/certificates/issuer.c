@@ -453,6 +453,8 @@ static int renew_use(const struct issuer *s, const struct join_request *r, enum 
         return rc;
     if (strcmp(subject.name, r->host) != 0)
         return err_set(err, ERR_DENIED, "issued for host %s, not for %s", subject.name, r->host);
+    if ((rc = join_check_new_key(r, use, chain.crts[0], err)) < 0)
+        return rc;
     struct pki_request request = {.name = r->host,
                                   .dns = names.dns,
                                   .addresses = names.addresses,

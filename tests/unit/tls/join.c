@@ -421,12 +421,49 @@ static void no_other_authority_comes_along(void **state)
                ERR_UNAUTHENTICATED, "found 2");
 }
 
+/* Anybody can show a host's certificate. */
+static void a_renewal_needs_the_present_key(void **state)
+{
+    _cleanup_(pki_pair_done) struct pki_pair pair = {0};
+    _cleanup_(keys_done) struct keys fresh = {0}, thiefs = {0};
+    const struct world *w = *state;
+    struct err err = {0};
+    struct pki_request wanted = {.use = USE_AGENT, .name = "hv9", .days = 30};
+    assert_ok(pki_issue(&w->machines, &w->cluster, &wanted, NOW, &pair, &err), &err);
+    make_keys(&fresh, false);
+    make_keys(&thiefs, false);
+    _cleanup_(freep) char *plain = pki_crt_pem(pair.crt), *with_proof = xstrdup(plain);
+    assert_ok(join_sign_new_key(&with_proof, pair.key, fresh.of[USE_AGENT], &err), &err);
+
+    const struct {
+        gnutls_x509_privkey_t key;
+        char *present;
+        int rc;
+    } cases[] = {{pair.key, plain, 0},
+                 {fresh.of[USE_AGENT], with_proof, 0},
+                 {thiefs.of[USE_AGENT], plain, -ERR_DENIED},
+                 {thiefs.of[USE_AGENT], with_proof, -ERR_UNAUTHENTICATED}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        const gnutls_x509_privkey_t keys[JOIN_USES] = {[USE_AGENT] = cases[i].key};
+        char *const present[JOIN_USES] = {[USE_AGENT] = cases[i].present};
+        _cleanup_(join_request_done) struct join_request r = {.secret = ""};
+        _cleanup_(chain_done) struct chain chain = {.n = 0};
+        _cleanup_(freep) char *text = NULL;
+        assert_ok(join_request_write("hv9", NULL, keys, present, &text, &err), &err);
+        assert_ok(read_text(text, &r, &err), &err);
+        assert_ok(chain_read(r.present[USE_AGENT], &chain, &err), &err);
+        assert_int_equal(join_check_new_key(&r, USE_AGENT, chain.crts[0], &err), cases[i].rc);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(request_there_and_back),
         cmocka_unit_test(what_is_no_request_is_refused),
         cmocka_unit_test(keys_are_looked_at),
+        cmocka_unit_test(a_renewal_needs_the_present_key),
         cmocka_unit_test(answer_is_checked),
         cmocka_unit_test(answer_there_and_back),
         cmocka_unit_test(no_other_authority_comes_along),
