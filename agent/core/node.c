@@ -74,6 +74,12 @@ const struct state *node_state(const struct node *node)
     return node->state;
 }
 
+const Skein__Vote *node_consent(const struct node *node)
+{
+    const Skein__Vote *reported = reporter_consent_vote(node->reporter);
+    return reported != NULL ? reported : ha_consent_vote(state_ha(node->state));
+}
+
 bool node_is_synced(const struct node *node)
 {
     return reporter_is_synced(node->reporter);

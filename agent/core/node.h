@@ -46,6 +46,8 @@ void node_week_take(struct node *node, const json_t *week);
 
 /* The hosts that it knows, and those that the life before knew: see view_hosts(). */
 json_t *node_hosts(const struct node *node, struct moment now);
+/* The admin's signature that enables high availability; NULL if it is disabled. */
+const Skein__Vote *node_consent(const struct node *node);
 /* Is every voter known to speak this agent's protocol version? */
 bool node_voters_are_current(const struct node *node);
 void node_hosts_take(struct node *node, const json_t *hosts);

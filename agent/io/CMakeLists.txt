@@ -1,6 +1,7 @@
 # The agent's shell: everything that touches disk, network, hypervisor or clock.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.c)
-list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c ${CMAKE_CURRENT_SOURCE_DIR}/bmc/main.c)
+list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/main.c ${CMAKE_CURRENT_SOURCE_DIR}/bmc/main.c
+     ${CMAKE_CURRENT_SOURCE_DIR}/hostd/main.c)
 list(FILTER sources EXCLUDE REGEX "/io/image/")
 set(libvirt_sources ${sources})
 list(FILTER libvirt_sources INCLUDE REGEX "/io/(libvirt|definition)/")
@@ -47,6 +48,12 @@ set_target_properties(skein-libvirt skein-curl PROPERTIES
 add_executable(skein-agent main.c)
 target_link_libraries(skein-agent PRIVATE skein_agent_io skein_version)
 add_dependencies(skein-agent skein-libvirt skein-curl)
+
+# Does the agent's work that needs root. It links no library that its own code does not use.
+add_executable(skein-hostd hostd/main.c)
+target_link_libraries(skein-hostd PRIVATE skein_agent_io skein_version)
+target_link_options(skein-hostd PRIVATE LINKER:--as-needed,--gc-sections)
+add_dependencies(skein-agent skein-hostd)
 
 # Parses disk images for host/image.h, in a confined process.
 add_executable(skein-image image/main.c image/parse.c ${CMAKE_SOURCE_DIR}/planner/worker/confine.c)

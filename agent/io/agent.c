@@ -21,6 +21,7 @@
 #include "agent/io/certificates/issuer.h"
 #include "agent/io/certificates/renewer.h"
 #include "agent/io/certificates/trust_store.h"
+#include "agent/io/config/devices.h"
 #include "agent/io/config/policy_files.h"
 #include "agent/io/consensus/voter_groups.h"
 #include "agent/io/effects/evaluate.h"
@@ -32,13 +33,10 @@
 #include "agent/io/http/doctor.h"
 #include "agent/io/http/history_calls.h"
 #include "agent/io/http/http.h"
-#include "agent/io/hypervisor/firewall.h"
-#include "agent/io/hypervisor/hypervisor.h"
 #include "agent/io/integrations/exporter.h"
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/mesh.h"
 #include "agent/io/node_conf.h"
-#include "agent/io/show_sensors.h"
 #include "agent/io/store/store.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
@@ -155,7 +153,8 @@ static void hypervisor_done(void *arg, struct hv_result *result)
 {
     struct agent *a = arg;
     if (result->kind == HV_OBSERVE) /* a hung mount often makes the observation time out */
-        mounts_hung(0, result->hung_mount, sizeof result->hung_mount);
+        (hostd_is_used() ? hostd_hung_mount : mounts_hung)(0, result->hung_mount,
+                                                           sizeof result->hung_mount);
     if (!agent_roll_examined(a, result) && !agent_leftovers_result(a, result) &&
         (a->doctor == NULL || !doctor_result(a->doctor, result)))
         agent_step(a, &(struct event){.kind = EVENT_HV, .result = result});
@@ -306,22 +305,6 @@ static int open_stores(struct agent *a, struct err *err)
 static int open_jobs(struct agent *a, struct err *err)
 {
     const struct config *config = a->config;
-    _cleanup_(freep) char *names = xasprintf("%s/bmc", config->state_dir);
-    struct sensors_conf sensors_conf = sensors_conf_of(config);
-    sensors_conf.bmc.cache = names;
-    sensors_conf.directory = config->state_dir;
-    const struct power_driver_conf power_conf = {.driver = config->power_driver,
-                                                 .command = config->power_command,
-                                                 .broadcast = config->power_broadcast,
-                                                 .mesh = config->mesh_listen};
-    struct hypervisor_conf hv_conf = {
-        .uri = config->hypervisor,
-        .host = config->host,
-        .hooks = config->gates_hooks,
-        .fence_directory = config->fence_directory,
-        .state_dir = config->state_dir,
-        .firewall_ports = strcmp(config->firewall, "nft") == 0 ? config->migration_ports : NULL,
-    };
     struct jobs_conf jobs_conf = {
         .migrate_threads = MIGRATE_THREADS,
         .done = hypervisor_done,
@@ -329,16 +312,13 @@ static int open_jobs(struct agent *a, struct err *err)
         .arg = a,
     };
     struct hypervisor *hv = NULL;
-    if (hv_conf.firewall_ports == NULL && strncmp(config->hypervisor, "libvirt:", 8) == 0)
-        firewall_remove();
-    int rc = sensors_open(&sensors_conf, &hv_conf.sensors, err);
-    if (rc == 0 && (rc = config_open_manager(config, &hv_conf.manager, err)) < 0)
-        sensors_close(hv_conf.sensors);
-    if (rc == 0)
-        hv_conf.power = power_driver_new(&power_conf);
-    if (rc < 0 || (rc = hypervisor_open(&hv_conf, &hv, err)) < 0)
-        return rc;
-    return jobs_open(&a->loop, hv, &jobs_conf, &a->jobs, err);
+    struct manager_driver *manager = NULL;
+    int rc = config_open_manager(config, &manager, err);
+    if (rc == 0 && hostd_is_used())
+        rc = hostd_open_hypervisor(config, manager, &hv, err);
+    else if (rc == 0)
+        rc = config_open_hypervisor(config, manager, &hv, err);
+    return rc < 0 ? rc : jobs_open(&a->loop, hv, &jobs_conf, &a->jobs, err);
 }
 
 static int open_evaluator(struct agent *a, struct err *err)
@@ -436,6 +416,8 @@ static int open_all(struct agent *a, struct err *err)
         return rc;
     if ((rc = check_cluster(a->config, a->trust, err)) < 0)
         return rc;
+    if (hostd_is_used())
+        trust_set_keeper(a->trust, hostd_keep_roots);
     a->node_conf = node_conf_new(a->config, a->trust, a->incarnation);
     agent_open_backups(a);
     agent_open_settings(a);
@@ -571,7 +553,7 @@ int agent_run(const struct config *config, struct err *err)
     mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK); /* fixed: large blocks leave no holes in the heap */
     mallopt(M_MXFAST, 0); /* merging freed JSON values later, in bulk, causes cache misses */
     signal(SIGPIPE, SIG_IGN);
-    umask(0077); /* what it writes is for root alone */
+    umask(0077); /* what it writes is for its own user alone */
     uv_loop_init(&a.loop);
     int rc = open_all(&a, err);
     if (rc >= 0) {

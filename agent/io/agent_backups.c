@@ -7,12 +7,13 @@
 #include "agent/core/state/backup.h"
 #include "agent/core/state/cluster.h"
 #include "agent/io/agent_priv.h"
+#include "agent/io/base/state_file.h"
+#include "agent/io/certificates/trust_store.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
-#define MEMBER_FILE "member"
 #define BACKUP_EVERY_MS 3600000 /* without a signed command; VM definitions change too */
 #define KEEP_NEWEST 12
 #define KEEP_DAYS 14                          /* the last backup of each of these days */
@@ -40,7 +41,10 @@ void agent_mark_member(struct agent *a)
     const char *uuid = a->node_conf->cluster_uuid;
     struct err err;
     a->backups.is_marked = true;
-    if (file_write(path, uuid, strlen(uuid), FILE_PUBLIC_MODE, FILE_ANY_GROUP, &err) < 0)
+    int rc = hostd_is_used()
+                 ? hostd_mark_member(&err)
+                 : file_write(path, uuid, strlen(uuid), FILE_PUBLIC_MODE, FILE_ANY_GROUP, &err);
+    if (rc < 0)
         log_err(&err, "this host will not notice a loss of the cluster state");
 }
 
@@ -80,10 +84,7 @@ static int write_backup(const struct agent *a, struct err *err)
     struct tm utc;
     msec wall = clock_wall();
     strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){wall / 1000}, &utc));
-    size_t len = strlen(a->config->state_dir);
-    while (len > 1 && a->config->state_dir[len - 1] == '/')
-        len--;
-    _cleanup_(freep) char *directory = xasprintf("%.*s-backups", (int)len, a->config->state_dir);
+    _cleanup_(freep) char *directory = state_file_backups_directory(a->config->host_dir);
     _cleanup_(freep) char *prefix = xasprintf("%s/%s-", directory, a->config->cluster);
     _cleanup_(freep) char *path = xasprintf("%s%s.json", prefix, stamp);
     _cleanup_json_ json_t *hosts = view_names(node_view(a->node)), *file = NULL;

@@ -6,7 +6,6 @@
 #include "agent/io/agent_priv.h"
 #include "agent/io/api_metrics.h"
 #include "agent/io/certificates/trust_store.h"
-#include "agent/io/config/libvirt_conf.h"
 #include "agent/io/http/api_local.h"
 #include "agent/io/http/doctor.h"
 #include "agent/io/http/history_calls.h"
@@ -154,17 +153,16 @@ static int start_http(struct agent *a, struct err *err)
 
 struct doctor_conf agent_doctor_conf(const struct agent *a)
 {
-    return (struct doctor_conf){
-        .host = a->config->host,
-        .state_dir = a->config->state_dir,
-        .tls_directory = a->config->tls_directory,
-        .libvirt_directory = config_drives_libvirt(a->config) ? LIBVIRT_CONF_DIRECTORY : NULL,
-        .pki_directory = LIBVIRT_PKI_DIRECTORY,
-        .migration_ports = a->config->migration_ports,
-        .inflow = a->node_conf->limit_inflow,
-        .jobs = a->jobs,
-        .http = a->http,
-        .node = a->node};
+    struct doctor_conf conf = doctor_conf_of(a->config);
+    conf.inflow = a->node_conf->limit_inflow;
+    conf.jobs = a->jobs;
+    conf.http = a->http;
+    conf.node = a->node;
+    if (hostd_is_used()) {
+        conf.host_findings = hostd_doctor;
+        conf.hung_mount = hostd_hung_mount;
+    }
+    return conf;
 }
 
 int agent_open_http(struct agent *a, struct err *err)

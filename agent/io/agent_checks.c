@@ -166,16 +166,17 @@ static void poll_prometheus(const struct agent *a, Skein__HostChecks *checks)
 static void report(struct agent *a)
 {
     Skein__HostCapability *own = a->node_conf->own->capability;
-    Skein__HostChecks *checks = xmalloc(sizeof *checks);
     msec wall = clock_wall();
-    skein__host_checks__init(checks);
+    Skein__HostChecks *checks =
+        hostd_is_used() ? hostd_checks() : codec_new(&skein__host_checks__descriptor);
+    if (!hostd_is_used())
+        unapplied_edits_report(a->config->host_dir, checks);
     read_files(a, wall);
     agent_settings_report(a, checks);
     notifier_report(a->notifier, checks);
     poll_prometheus(a, checks);
     renewer_report(a->renewer, checks);
     report_crl(a->checks, wall, checks);
-    unapplied_edits_report(a->config->state_dir, checks);
     report_users(a, checks);
     if (a->backups.failure.code != ERR_OK)
         health_report(checks, CHECK_BACKUP_FAILS, "backup", "cannot write the automatic backup: %s",

@@ -100,6 +100,11 @@ static void do_answer(void *arg, struct effect *e)
 static void do_job(void *arg, struct effect *e)
 {
     struct agent *a = arg;
+    const Skein__Vote *consent = hostd_is_used() ? node_consent(a->node) : NULL;
+    bool may_need_consent =
+        e->job->action != NULL || e->job->kind == HV_FENCE || e->job->kind == HV_FORGET;
+    if (consent != NULL && may_need_consent && e->job->command == NULL)
+        hv_job_set_command(e->job, &consent->envelope, (msec)consent->at_ms);
     jobs_submit(a->jobs, e->job);
 }
 

@@ -34,7 +34,7 @@ static int start(struct agent *a, const Skein__ApiCall *call, struct err *err)
         return -(int)err->code;
     if (!node_knows_host(a->node, r.runs_on))
         return err_set(err, ERR_NOT_FOUND, "%s does not know the host %s", conf->host, r.runs_on);
-    if (!file_record_get(r.path, &file))
+    if (!hostd_is_used() && !file_record_get(r.path, &file)) /* the job checks it too */
         return err_set(err, ERR_NOT_FOUND, "%s has no leftover file %s; try: skein leftovers",
                        conf->host, r.path);
     if (a->release.token != 0)
@@ -45,6 +45,7 @@ static int start(struct agent *a, const Skein__ApiCall *call, struct err *err)
     if (strcmp(r.runs_on, conf->host) != 0)
         memcpy(job.move.to, r.runs_on, sizeof job.move.to);
     memcpy(job.move.left, r.path, sizeof job.move.left);
+    hv_job_set_command(&job, &call->body, clock_wall());
     a->release.command = r;
     record(a, "leftover.released", NULL);
     jobs_submit(a->jobs, &job);

@@ -12,6 +12,7 @@
 #include "agent/core/node.h"
 #include "agent/core/orders/leftover_release.h"
 #include "agent/io/agent.h"
+#include "agent/io/hostd/client.h"
 #include "proto/skein.pb-c.h"
 
 struct agent {
@@ -121,7 +122,8 @@ void agent_forwarded_answer(void *arg, uint64_t token, unsigned status, const vo
 struct doctor_conf agent_doctor_conf(const struct agent *a);
 
 /* The performer's hand; and true: the result was for it. */
-void agent_roll_asked(void *arg, const char *asker, const struct roll_task *task);
+void agent_roll_asked(void *arg, const char *asker, const struct roll_task *task, const void *ask,
+                      size_t len);
 bool agent_roll_examined(struct agent *a, const struct hv_result *result);
 void agent_roll_stop(struct agent *a);
 

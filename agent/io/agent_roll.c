@@ -1,7 +1,6 @@
 /* agent_roll.c - this host's turn in a roll: the doctor is asked, then the programs are looked
  * after in a thread, then the planner is answered. One question at a time; it asks again. */
 #include <stdio.h>
-#include <unistd.h>
 
 #include "agent/io/agent_priv.h"
 #include "agent/io/base/background.h"
@@ -21,12 +20,17 @@ struct roll_look {
     struct hv_findings findings;
     Skein__RollAnswer answer;
     struct err words;
+    size_t ask_len;
+    uint8_t ask[]; /* the leader's packed question, with the admin's signature */
 };
 
 static void look(void *work)
 {
     struct roll_look *l = work;
-    l->answer = roll_program_look(&l->conf, &l->task, &l->findings, &l->words);
+    if (hostd_is_used())
+        l->answer = hostd_roll(l->ask, l->ask_len, &l->task, &l->findings, &l->words);
+    else
+        l->answer = roll_program_look(&l->conf, &l->task, &l->findings, &l->words);
 }
 
 static void answer(struct agent *a, const struct roll_look *l)
@@ -84,7 +88,8 @@ bool agent_roll_examined(struct agent *a, const struct hv_result *result)
     return true;
 }
 
-void agent_roll_asked(void *arg, const char *asker, const struct roll_task *task)
+void agent_roll_asked(void *arg, const char *asker, const struct roll_task *task, const void *ask,
+                      size_t len)
 {
     struct agent *a = arg;
     if (a->roll.examined != NULL || a->roll.thread != NULL)
@@ -93,13 +98,11 @@ void agent_roll_asked(void *arg, const char *asker, const struct roll_task *task
         uv_async_init(&a->loop, &a->roll.done, looked);
         a->roll.done.data = a;
     }
-    struct roll_look *l = a->roll.examined = xcalloc(1, sizeof *l);
+    struct roll_look *l = a->roll.examined = xcalloc(1, sizeof *l + len);
+    l->ask_len = len;
+    memcpy(l->ask, ask, len);
     l->task = *task;
-    l->conf.boot_id = ROLL_PROGRAM_BOOT_ID;
-    l->conf.systemd = getenv("NOTIFY_SOCKET") != NULL && geteuid() == 0;
-    snprintf(l->conf.hooks, sizeof l->conf.hooks, "%s", a->config->gates_hooks);
-    snprintf(l->conf.state_dir, sizeof l->conf.state_dir, "%s", a->config->state_dir);
-    snprintf(l->conf.host, sizeof l->conf.host, "%s", a->config->host);
+    l->conf = roll_program_conf_of(a->config);
     snprintf(l->asker, sizeof l->asker, "%s", asker);
     jobs_submit(a->jobs, &(struct hv_job){.id = JOB, .kind = HV_EXAMINE});
 }

@@ -5,6 +5,7 @@
 #include "agent/core/base/pace.h"
 #include "agent/core/state/state.h"
 #include "agent/io/certificates/revoker.h"
+#include "agent/io/hostd/client.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
@@ -61,7 +62,8 @@ static void open_revoker(struct agent_roots *r)
         return;
     r->revoker = revoker_open(&(struct revoker_conf){
         .loop = r->conf.loop,
-        .state_dir = config->state_dir,
+        .state_dir = config->host_dir,
+        .apply = hostd_is_used() ? hostd_revoke : NULL,
         .libvirt_crl = config->tls_libvirt_crl,
         .qemu_crl = config->tls_qemu_crl,
         .arg = r,

@@ -1,6 +1,5 @@
 #include "agent/io/agent_start_gate.h"
 
-#include <glob.h>
 #include <stdio.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -10,6 +9,7 @@
 #include "agent/io/hypervisor/start_gate.h"
 #include "proto/base/log.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define BACKLOG 128
 
@@ -43,35 +43,19 @@ static void hang_up(struct gate_caller *c)
     uv_close((uv_handle_t *)&c->pipe, handle_closed);
 }
 
-static void audit_overrides(struct agent *a)
+/* Audits the overrides, and reports the starts that the hook has refused during the boot. */
+static void take_hook_files(struct agent *a)
 {
-    glob_t found = {0};
-    _cleanup_(freep) char *pattern = start_gate_path(a->config->state_dir, START_GATE_USED, "*");
-    bool any = glob(pattern, 0, NULL, &found) == 0;
-    for (size_t i = 0; any && i < found.gl_pathc; i++) {
-        _cleanup_json_ json_t *fields = json_load_file(found.gl_pathv[i], 0, NULL);
-        if (json_is_object(fields))
-            agent_record(a, "ha.gate_overridden", fields);
-        unlink(found.gl_pathv[i]);
-    }
-    globfree(&found);
-}
-
-static void report_deferred(struct agent *a)
-{
-    glob_t found = {0};
-    _cleanup_(freep) char *pattern =
-        start_gate_path(a->config->state_dir, START_GATE_DEFERRED, "*");
-    bool any = glob(pattern, 0, NULL, &found) == 0;
-    for (size_t i = 0; any && i < found.gl_pathc; i++) {
+    _cleanup_json_ json_t *files =
+        hostd_is_used() ? hostd_gate_files() : start_gate_take_files(a->config->host_dir);
+    JSON_EACH (fields, json_object_get(files, "overrides"))
+        agent_record(a, "ha.gate_overridden", fields);
+    JSON_EACH (uuid, json_object_get(files, "deferred")) {
         Skein__ApiCall call = SKEIN__API_CALL__INIT;
         call.method = (char *)"deferred";
-        call.path = strrchr(found.gl_pathv[i], '/') + 1 + strlen(START_GATE_DEFERRED);
-        if (uuid_is_valid(call.path))
-            agent_step(
-                a, &(struct event){.kind = EVENT_API, .token = START_GATE_TOKEN, .call = &call});
+        call.path = (char *)json_string_value(uuid);
+        agent_step(a, &(struct event){.kind = EVENT_API, .token = START_GATE_TOKEN, .call = &call});
     }
-    globfree(&found);
 }
 
 /* Any line that is not a question says that the hook has left files for the agent. */
@@ -81,8 +65,7 @@ static void line_received(struct gate_caller *c)
     Skein__ApiCall call = SKEIN__API_CALL__INIT;
     char kind[16], listed[16], uuid[UUID_SIZE];
     if (sscanf(c->line, "%15s %15s %36s", kind, listed, uuid) != 3 || !uuid_is_valid(uuid)) {
-        audit_overrides(g->agent);
-        report_deferred(g->agent);
+        take_hook_files(g->agent);
         hang_up(c);
         return;
     }
@@ -139,8 +122,7 @@ struct gate_socket *gate_socket_open(struct agent *a)
                                                                      : UV_ENAMETOOLONG;
     if (rc == 0)
         rc = uv_listen((uv_stream_t *)&g->pipe, BACKLOG, connected);
-    audit_overrides(a);
-    report_deferred(a);
+    take_hook_files(a);
     if (rc == 0)
         return g;
     log_warn("the start gate cannot listen on %s: %s", path, uv_strerror(rc));

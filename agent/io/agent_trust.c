@@ -11,6 +11,7 @@
 #include "agent/io/http/json.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 static void hypervisor_told(void *arg, unsigned ended)
@@ -28,7 +29,15 @@ void agent_watch_certificates(struct agent *a)
 {
     Skein__HostCapability *own = a->node_conf->own->capability;
     msec end = 0;
-    const char *whose = ending_find(a->config, clock_wall(), &end);
+    struct hostd_certificates found = {0};
+    const char *whose;
+    if (hostd_is_used()) {
+        found = hostd_certificates();
+        whose = null_if_empty(found.ending);
+        end = found.ends_at;
+    } else {
+        whose = ending_find(a->config, clock_wall(), &end);
+    }
     replace_copy(&own->ending, whose);
     own->has_ending_at_ms = whose != NULL;
     own->ending_at_ms = (uint64_t)end;
@@ -88,10 +97,9 @@ static bool is_superseded(void *arg)
 {
     const struct agent *a = arg;
     const struct trust *trust = trust_of(a->trust);
-    const char *directory = a->config->tls_directory, *slash = strrchr(directory, '/');
-    _cleanup_(freep) char *out =
-        xasprintf("%.*s", slash != NULL ? (int)(slash - directory) : 0, directory);
-    return !renew_is_newest(out, a->config->cluster, trust->roots(trust)->machines, clock_wall());
+    if (hostd_is_used())
+        return hostd_certificates().superseded;
+    return ending_is_superseded(a->config, trust->roots(trust)->machines, clock_wall());
 }
 
 static void roots_held(void *arg)
@@ -163,6 +171,11 @@ static bool is_migrating(void *arg)
     return own != NULL && own->summary != NULL && own->summary->in_flight > 0;
 }
 
+static int reloaded_by_hostd(struct err *err _unused_)
+{
+    return 0;
+}
+
 int agent_open_renewer(struct agent *a, struct err *err)
 {
     if (a->effective->n_issuer_from == 0)
@@ -173,6 +186,10 @@ int agent_open_renewer(struct agent *a, struct err *err)
                                 .done = renewed,
                                 .superseded = is_superseded,
                                 .migrating = is_migrating};
+    if (hostd_is_used()) {
+        conf.renew = hostd_renew;
+        conf.reload = reloaded_by_hostd;
+    }
     return renewer_open(&conf, &a->renewer, err);
 }
 

@@ -10,11 +10,13 @@
 #include "agent/io/certificates/revoker.h"
 #include "agent/io/config/check_values.h"
 #include "agent/io/consensus/recover.h"
+#include "agent/io/hostd/client.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/show_sensors.h"
 #include "planner/worker/worker.h"
 #include "proto/base/log.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/base/version.h"
 
@@ -34,6 +36,7 @@ static const char help[] =
     "  -V, --version  print the version and exit\n"
     "  -h, --help     print this help and exit\n\n"
     "The agent runs in the foreground and logs to stderr (to the journal under systemd).\n"
+    "If " HOSTD_VARIABLE " is set, skein-hostd does all work that needs root.\n"
     "SIGHUP reloads the certificates, the revocation list and the roster.\n"
     "SIGTERM stops the agent. VMs and running migrations are not affected, and the agent\n"
     "resumes monitoring them when it starts again.\n\n"
@@ -85,7 +88,7 @@ static char *user_name(void)
 static int override_gate(const struct config *config, const char *vm, struct err *err)
 {
     _cleanup_(freep) char *who = user_name();
-    int rc = start_gate_override(config->state_dir, vm, who, err);
+    int rc = start_gate_override(config->host_dir, vm, who, err);
     if (rc == 0)
         printf("VM %s can pass the start gate once in the next 10 minutes.\n"
                "If the VM is also running on another host, a start can corrupt its disks.\n",
@@ -181,7 +184,13 @@ static int run(struct args *a)
     if (a->sensors)
         return sensors_main(a->path);
     a->path = a->path != NULL ? a->path : DEFAULT_CONFIG;
-    int rc = config_load(a->path, &config, &err);
+    bool serves = !a->recovers && !a->notices && !a->check && a->override == NULL;
+    log_init("skein-agent", LOG_LEVEL_WARN);
+    int rc = serves && getenv(HOSTD_VARIABLE) != NULL ? hostd_connect(&err) : 0;
+    if (rc >= 0)
+        rc = config_load(a->path, &config, &err);
+    if (rc >= 0 && hostd_is_used()) /* the default comes from qemu.conf, which only root can read */
+        replace_copy(&config->migration_ports, hostd_migration_ports());
     if (rc >= 0 && a->override != NULL) {
         rc = override_gate(config, a->override, &err);
     } else if (rc >= 0) {

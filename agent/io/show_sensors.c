@@ -7,18 +7,6 @@
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
-struct sensors_conf sensors_conf_of(const struct config *c)
-{
-    return (struct sensors_conf){.source = c->sensors_source,
-                                 .inlet = null_if_empty(c->sensors_inlet),
-                                 .outlet = null_if_empty(c->sensors_outlet),
-                                 .cpu = null_if_empty(c->sensors_cpu),
-                                 .watts = null_if_empty(c->sensors_watts),
-                                 .bmc = {.bmc = c->sensors_bmc,
-                                         .user = c->sensors_bmc_user,
-                                         .password_file = c->sensors_bmc_password_file}};
-}
-
 /* People and firmware name sensors in any encoding. */
 static json_t *name_json(const char *name)
 {
@@ -43,7 +31,7 @@ int show_sensors(const struct config *config, FILE *to, struct err *err)
     struct sensors *sensors = NULL;
     struct sensor_list list = {0};
     struct sensors_reading r;
-    _cleanup_(freep) char *names = config != NULL ? xasprintf("%s/bmc", config->state_dir) : NULL;
+    _cleanup_(freep) char *names = config != NULL ? xasprintf("%s/bmc", config->host_dir) : NULL;
     if (config != NULL)
         conf = sensors_conf_of(config);
     if (names != NULL && access(names, W_OK) == 0)

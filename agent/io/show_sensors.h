@@ -5,10 +5,7 @@
 
 #include <stdio.h>
 
-#include "agent/io/config/config.h"
-#include "agent/io/host/sensors.h"
-
-struct sensors_conf sensors_conf_of(const struct config *config); /* borrows */
+#include "agent/io/config/devices.h"
 
 /* One JSON document on to. config NULL: as without a configuration. */
 int show_sensors(const struct config *config, FILE *to, struct err *err);

@@ -16,6 +16,21 @@ struct source {
     bool is_text;
 };
 
+static int (*privileged_opener)(const char *path, int flags);
+
+void file_set_opener(int (*opener)(const char *path, int flags))
+{
+    privileged_opener = opener;
+}
+
+int file_open(const char *path, int flags)
+{
+    int fd = open(path, flags | O_CLOEXEC, 0600);
+    if (fd >= 0 || privileged_opener == NULL || (errno != EACCES && errno != EROFS))
+        return fd;
+    return privileged_opener(path, flags);
+}
+
 static int io_error(struct err *err, const char *path)
 {
     return err_set(err, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", path, strerror(errno));
@@ -75,7 +90,7 @@ static int read_all(const struct source *s, char **ret, size_t *ret_len, struct 
 
 static int read_path(struct source s, char **ret, size_t *ret_len, struct err *err)
 {
-    s.fd = open(s.name, O_RDONLY | O_CLOEXEC);
+    s.fd = file_open(s.name, O_RDONLY);
     if (s.fd < 0)
         return io_error(err, s.name);
     int rc = read_all(&s, ret, ret_len, err);

@@ -9,6 +9,11 @@
 /* The limit for a snapshot file. A snapshot of 10,000 hosts has about a tenth of this size. */
 #define SNAPSHOT_MAX ((size_t)1 << 30)
 
+/* Like open(2). If the process lacks the permission, the opener that was set provides the
+ * descriptor, or returns -1 with errno set. All readers below use this function. */
+int file_open(const char *path, int flags);
+void file_set_opener(int (*opener)(const char *path, int flags)); /* before any thread starts */
+
 /* Returns the content as a NUL-terminated string, to be freed. ret_len may be NULL.
  * Fails with ERR_NOT_FOUND, ERR_IO, or ERR_LIMIT if the file has more than max bytes. */
 int file_read(const char *path, size_t max, char **ret, size_t *ret_len, struct err *err);

@@ -4,6 +4,7 @@
 # the pages of libraries that it has written to. Processes that it keeps count with it. As root.
 #
 # usage: memory.sh [--moves N] [--guests N]      (30 moves of 3 guests, some five minutes)
+# With AGENT_HOSTD=1, the agent uses skein-hostd, and both together may have 3 MiB more.
 # shellcheck disable=SC2016,SC2034,SC2154 # the hosts' shells expand them; lib/mesh.sh reads PEOPLE and sets plan
 set -eu
 . "$(dirname "$0")/../e2e/lib/lib.sh"
@@ -11,6 +12,7 @@ set -eu
 . "$(dirname "$0")/../e2e/lib/mesh.sh"
 
 LIMIT=4000000
+[ -z "${AGENT_HOSTD-}" ] || LIMIT=$((LIMIT + 3 * 1024 * 1024))
 A_MOVE=25000 # more is allowed for each: voters keep ended plans with their signatures, hosts their journal and events
 REST=75 # seconds: an agent gives back what it no longer needs once a minute
 LOOKS=10
@@ -29,7 +31,7 @@ own_bytes() {
     lab exec "$1" bash -c '
         agent=$(cat /run/agent.pid)
         for ((i = 0; i < $1; i++)); do
-            for pid in $agent $(ps -o pid=,etimes= --ppid "$agent" | awk "\$2 > 5 { print \$1 }"); do
+            for pid in $agent $(cat /run/hostd.pid 2>/dev/null) $(ps -o pid=,etimes= --ppid "$agent" | awk "\$2 > 5 { print \$1 }"); do
                 cat "/proc/$pid/smaps_rollup"
             done | awk "/^(Anonymous|Swap):/ { kib += \$2 } END { print kib * 1024 }"
             sleep 1
@@ -53,7 +55,7 @@ rest_and_measure() {
 }
 
 echo 'capacity = { cpu_overcommit = 8.0; };' >"$WORK/settings"
-lab_of_own ${#HOSTS[@]} --agents --agent-config "$WORK/settings"
+lab_of_own ${#HOSTS[@]} --agents --agent-config "$WORK/settings" ${AGENT_HOSTD:+--hostd}
 PEOPLE=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB/people
 for ((i = 0; i < guests; i++)); do
     lab guest add "g$i" --host "${HOSTS[i % 3]}" --memory 32

@@ -40,9 +40,9 @@ int checkpoint_sign(const struct checkpoint *c, const struct cluster *cluster,
     return canon_dump(doc, ret, NULL, err);
 }
 
-int host_signature_check(const json_t *doc, const char *schema, const struct anchor *machines,
-                         const struct cluster *cluster, msec at, struct subject *ret,
-                         struct err *err)
+int host_signature_check(const json_t *doc, const char *schema, enum identity_use use,
+                         const struct anchor *machines, const struct cluster *cluster, msec at,
+                         struct subject *ret, struct err *err)
 {
     _cleanup_(chain_done) struct chain chain = {0};
     _cleanup_(freep) char *as_made = NULL;
@@ -56,8 +56,7 @@ int host_signature_check(const json_t *doc, const char *schema, const struct anc
         return rc;
     if (strcmp(pem, as_made) != 0)
         return err_set(err, ERR_INVALID, "the text of the signer's certificate was altered");
-    if ((rc = anchor_verify(machines, chain.crts, chain.n, cluster->name, USE_AGENT, at, ret,
-                            err)) < 0)
+    if ((rc = anchor_verify(machines, chain.crts, chain.n, cluster->name, use, at, ret, err)) < 0)
         return rc;
     return signature_check(chain.crts[0], schema, body, signature, err);
 }
@@ -111,8 +110,8 @@ static int check_cosignature(const json_t *cosignature, const char *digest,
         return rc;
     if (ret->at > now + ENVELOPE_SKEW)
         return err_set(err, ERR_EXPIRED, "not valid yet: signed at %.40s", at);
-    if ((rc = host_signature_check(cosignature, COSIGNATURE_SCHEMA, machines, cluster, ret->at,
-                                   &subject, err)) < 0)
+    if ((rc = host_signature_check(cosignature, COSIGNATURE_SCHEMA, USE_AGENT, machines, cluster,
+                                   ret->at, &subject, err)) < 0)
         return rc;
     if (strcmp(subject.name, witness) != 0)
         return err_set(err, ERR_UNAUTHENTICATED, "signed by %s, but names %.64s as the witness",
@@ -180,8 +179,8 @@ int checkpoint_verify(const char *bytes, size_t len, const struct anchor *machin
     if (rc < 0)
         return rc;
     if ((rc = parse_body(json_object_get(doc, "body"), cluster, now, &c, err)) < 0 ||
-        (rc = host_signature_check(doc, CHECKPOINT_SCHEMA, machines, cluster, c.at, &subject,
-                                   err)) < 0 ||
+        (rc = host_signature_check(doc, CHECKPOINT_SCHEMA, USE_AGENT, machines, cluster, c.at,
+                                   &subject, err)) < 0 ||
         (rc = check_cosignatures(doc, machines, cluster, now, witnesses, &n, err)) < 0)
         return err_wrap(err, "checkpoint");
     if (strcmp(subject.name, c.host) != 0)
@@ -282,6 +281,6 @@ int export_seal_check(const json_t *head, const struct anchor *machines,
         return err_set(err, ERR_EXPIRED,
                        "not valid yet: exported at %.40s; check that the clocks are synchronised",
                        at);
-    rc = host_signature_check(seal, EXPORT_SCHEMA, machines, cluster, when, ret, err);
+    rc = host_signature_check(seal, EXPORT_SCHEMA, USE_AGENT, machines, cluster, when, ret, err);
     return rc < 0 ? err_wrap(err, "the export's seal") : 0;
 }

@@ -71,8 +71,8 @@ int export_seal_check(const json_t *head, const struct anchor *machines,
 int host_signature_make(json_t *body, const char *schema, const struct identity *identity,
                         json_t **ret, struct err *err);
 /* Who signed it? */
-int host_signature_check(const json_t *doc, const char *schema, const struct anchor *machines,
-                         const struct cluster *cluster, msec at, struct subject *ret,
-                         struct err *err);
+int host_signature_check(const json_t *doc, const char *schema, enum identity_use use,
+                         const struct anchor *machines, const struct cluster *cluster, msec at,
+                         struct subject *ret, struct err *err);
 
 #endif

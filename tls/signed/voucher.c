@@ -39,8 +39,8 @@ int voucher_verify(const char *bytes, size_t len, const uint8_t group[HASH_SIZE]
                        "voucher: issued for another voter group, host or cluster");
     /* A clock that is ahead must not keep the voters from agreeing on who they are. */
     if ((rc = time_parse(at, &when, err)) < 0 ||
-        (rc = host_signature_check(doc, VOUCHER_SCHEMA, machines, cluster, MIN(when, now), &subject,
-                                   err)) < 0)
+        (rc = host_signature_check(doc, VOUCHER_SCHEMA, USE_AGENT, machines, cluster,
+                                   MIN(when, now), &subject, err)) < 0)
         return err_wrap(err, "voucher of %s", host);
     if (strcmp(subject.name, host) != 0)
         return err_set(err, ERR_UNAUTHENTICATED, "voucher: signed by %s, but names %s as its host",

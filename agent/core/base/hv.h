@@ -1,6 +1,6 @@
 /* hv.h - what the cores ask of a hypervisor and what it answers: plain copied structs.
  * The vtable that carries it out is agent/io/hypervisor/hypervisor.h; the calls block, and run in
- * workers. */
+ * workers. A new text, flag or enum in a job needs a line in agent/io/hostd/wire.c. */
 #ifndef SKEIN_AGENT_CORE_BASE_HV_H
 #define SKEIN_AGENT_CORE_BASE_HV_H
 
@@ -176,6 +176,7 @@ struct hv_move {
     bool console_password;    /* START, with a definition: give the console a random password */
     enum hv_forget forget;    /* FORGET */
     bool arrived;             /* TRANSFER: the VM is at the destination */
+    bool confirms;            /* LOOK_REMOTE: for skein-hostd; `to` must not be this host */
     uint32_t bandwidth_mib_s; /* its share now, within how's; 0: no limit */
     uint32_t first_downtime_ms; /* to begin with, where HV_TUNE can allow more; 0: how's */
     uint32_t timeout_ms;        /* abort after this; 0: never */
@@ -269,6 +270,10 @@ struct hv_job {
     struct fence_call *fence;   /* FENCE; likewise */
     Skein__ManagerFacts *facts; /* TELL; likewise */
     Skein__Sought *sought;      /* OBSERVE: files to look for, or NULL; likewise */
+    /* What allows the job, for the root process that verifies it again (agent/io/hostd/guard.h).
+     * Both are owned by the job, and may be NULL. */
+    Skein__StartAction *action; /* the plan, its approvals and the permit */
+    Skein__Vote *command;       /* a signed command, or else the consent to high availability */
 };
 
 struct hv_result {
@@ -294,6 +299,8 @@ struct hv_result {
 
 /* A copy that owns what job owned. */
 struct hv_job hv_job_take(struct hv_job *job);
+/* Attaches a copy of a signed command to the job. */
+void hv_job_set_command(struct hv_job *job, const ProtobufCBinaryData *envelope, msec at);
 void hv_job_done(struct hv_job *job);
 void hv_result_done(struct hv_result *result);
 

@@ -17,7 +17,17 @@ struct hv_job hv_job_take(struct hv_job *job)
     job->fence = NULL;
     job->facts = NULL;
     job->sought = NULL;
+    job->action = NULL;
+    job->command = NULL;
     return taken;
+}
+
+void hv_job_set_command(struct hv_job *job, const ProtobufCBinaryData *envelope, msec at)
+{
+    Skein__Vote vote = SKEIN__VOTE__INIT;
+    CODEC_SET(&vote, envelope, *envelope);
+    CODEC_SET(&vote, at_ms, (uint64_t)at);
+    job->command = CODEC_COPY(&vote);
 }
 
 void hv_job_done(struct hv_job *job)
@@ -32,6 +42,8 @@ void hv_job_done(struct hv_job *job)
         skein__manager_facts__free_unpacked(TAKE_PTR(job->facts), NULL);
     if (job->sought != NULL)
         skein__sought__free_unpacked(TAKE_PTR(job->sought), NULL);
+    skein__start_action__free_unpacked(TAKE_PTR(job->action), NULL);
+    skein__vote__free_unpacked(TAKE_PTR(job->command), NULL);
 }
 
 void hv_result_done(struct hv_result *result)
@@ -248,11 +260,14 @@ void effect_yield(struct step *s, const char *host)
     effect_add(s, EFFECT_YIELD, host);
 }
 
-void effect_roll(struct step *s, const char *asker, const struct roll_task *task)
+void effect_roll(struct step *s, const char *asker, const struct roll_task *task,
+                 const Skein__RollAsk *ask)
 {
     struct effect *e = effect_add(s, EFFECT_ROLL, asker);
-    e->data = xmemdup(task, sizeof *task);
-    e->len = sizeof *task;
+    e->len = sizeof *task + skein__roll_ask__get_packed_size(ask);
+    e->data = xmalloc(e->len);
+    memcpy(e->data, task, sizeof *task);
+    skein__roll_ask__pack(ask, e->data + sizeof *task);
 }
 
 static void add_line(struct step *s, enum effect_kind kind, const char *fmt, va_list ap)

@@ -239,7 +239,9 @@ void effect_dial(struct step *s, enum effect_kind kind, const char *key); /* DIA
 /* NULL: the first group that this host vouched for cannot be any more. */
 void effect_voters(struct step *s, const Skein__VoterGroups *lineage);
 void effect_yield(struct step *s, const char *host);
-void effect_roll(struct step *s, const char *asker, const struct roll_task *task);
+/* The effect's data is the task, followed by the packed question. */
+void effect_roll(struct step *s, const char *asker, const struct roll_task *task,
+                 const Skein__RollAsk *ask);
 void effect_notice(struct step *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void effect_trace(struct step *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void effects_clear(struct effects *effects);

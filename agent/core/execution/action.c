@@ -5,6 +5,7 @@
 #include "agent/core/execution/action.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/state.h"
+#include "proto/codec.h"
 
 static const struct {
     const char *name;
@@ -172,6 +173,26 @@ void action_audit_what(const struct action *a, struct step *s, const char *what)
     action_audit(a, s, event);
 }
 
+Skein__StartAction *action_evidence(const struct action *a)
+{
+    Skein__StartAction start = SKEIN__START_ACTION__INIT;
+    if (!a->record->has_body)
+        return NULL;
+    CODEC_SET(&start, body, a->record->body);
+    start.n_approvals = a->record->n_approvals;
+    start.approvals = a->record->approvals;
+    start.permit = a->record->permit;
+    start.definition = a->restart.definition;
+    return CODEC_COPY(&start);
+}
+
+/* These jobs are repeated often, and change nothing. */
+static bool is_query(enum hv_kind kind)
+{
+    return kind == HV_OBSERVE || kind == HV_LOOK || kind == HV_LOOK_REMOTE || kind == HV_PROGRESS ||
+           kind == HV_PRECHECK || kind == HV_DISK_LOOK || kind == HV_DESCRIBE;
+}
+
 uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind)
 {
     struct hv_job job = {.kind = kind, .move = a->move};
@@ -180,6 +201,8 @@ uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind)
         job.begin_by_mono = s->now.mono + EXEC_ORDER_SOON;
     if ((kind == HV_DESCRIBE || kind == HV_START) && a->definition != NULL)
         job.definition = xstrdup(a->definition);
+    if (!is_query(kind))
+        job.action = action_evidence(a);
     return effect_job(s, OWNER_EXEC, &job);
 }
 
@@ -189,6 +212,7 @@ void action_free(struct action *a)
     confirm_free(a->confirm);
     free(a->asker);
     free(a->definition);
+    skein__host_signed__free_unpacked(a->restart.definition, NULL);
     free(a);
 }
 

@@ -98,7 +98,8 @@ struct restart {
     msec down_since;      /* wall */
     uint64_t fingerprint; /* of the record */
     uint64_t claim;       /* the reporter's handle; 0: none */
-    bool claiming;        /* the start waits for the claim's result */
+    Skein__HostSigned *definition; /* owned; as the VM's last host signed it */
+    bool claiming;                 /* the start waits for the claim's result */
 };
 
 struct action {
@@ -225,6 +226,8 @@ bool action_is_late(const struct action *a, const struct step *s); /* for its ow
 void action_late(const struct action *a, struct err *err);         /* ... in words */
 /* What is told of it now; borrows from the action. */
 Skein__ActionReport action_report(const struct action *a, const struct step *s);
+/* The plan, approvals and permit for hv_job.action; NULL once the action has ended. */
+Skein__StartAction *action_evidence(const struct action *a);
 uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind);
 /* Nothing was started: forget it, tell who asked; a is freed. */
 void action_forget(struct exec *e, struct step *s, struct action *a, const struct err *err);
@@ -306,7 +309,7 @@ void start_continue(struct exec *e, struct action *a, struct step *s);
 int restart_verify(const struct exec *e, const struct step *s, const struct plan_body *body,
                    const struct plan_move *move, const Skein__StartAction *start,
                    Skein__VmDefinition **ret, struct err *err);
-void restart_take(struct action *a, const Skein__VmDefinition *d, uint64_t fingerprint);
+void restart_take(struct action *a, const Skein__VmDefinition *d, const Skein__StartAction *start);
 /* True once the voters have made this host the VM's holder. A refusal ends the action. */
 bool restart_claim(const struct exec *e, struct action *a, struct step *s);
 /* Call it before the action takes a result. */

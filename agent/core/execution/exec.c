@@ -399,7 +399,7 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
         a->move.how.zstd_level = 0;
     a->move.privileged = verdict.has_threshold;
     if (definition != NULL)
-        restart_take(a, definition, start->fingerprint);
+        restart_take(a, definition, start);
     skein__vm_definition__free_unpacked(definition, NULL);
     if (start->target != NULL && start->target->wake_mac != NULL)
         snprintf(a->mac, sizeof a->mac, "%s", start->target->wake_mac);

@@ -59,8 +59,9 @@ static bool is_due(const Skein__VmRecord *vm, const char *host, bool starts)
 }
 
 static void order_next_vm(struct parking *p, struct step *s, const struct reporter *reporter,
-                          bool starts)
+                          const Skein__ClusterPower *power)
 {
+    bool starts = power->stage == POWER_STAGE(STARTING);
     Skein__VmRecord *const *vms;
     for (size_t i = 0, n = reporter_records(reporter, &vms); i < n && p->job == 0; i++) {
         if (!is_due(vms[i], s->conf->host, starts) ||
@@ -70,12 +71,14 @@ static void order_next_vm(struct parking *p, struct step *s, const struct report
         snprintf(p->vm.uuid, sizeof p->vm.uuid, "%s", vms[i]->uuid);
         snprintf(p->vm.vm, sizeof p->vm.vm, "%s", vms[i]->name);
         struct hv_job job = {.kind = starts ? HV_START : HV_SHUTDOWN, .move = p->vm};
+        hv_job_set_command(&job, &power->vote->envelope, (msec)power->vote->at_ms);
         p->job = effect_job(s, OWNER_GATE, &job);
     }
 }
 
-static void power_off(struct parking *p, struct step *s)
+static void power_off(struct parking *p, struct step *s, const Skein__Vote *vote)
 {
+    struct hv_job job = {.kind = HV_STANDBY, .power_off = true};
     bool votes = step_votes(s->conf, s->conf->host);
     if (p->power_off_mono == 0)
         p->power_off_mono = s->now.mono + (votes ? POWER_OFF_DELAY_VOTER_MS : POWER_OFF_DELAY_MS);
@@ -83,7 +86,8 @@ static void power_off(struct parking *p, struct step *s)
         return;
     p->powers_off = false;
     effect_audit(s, "cluster.power_off", "{s:s}", "about", s->conf->host);
-    p->job = effect_job(s, OWNER_GATE, &(struct hv_job){.kind = HV_STANDBY, .power_off = true});
+    hv_job_set_command(&job, &vote->envelope, (msec)vote->at_ms);
+    p->job = effect_job(s, OWNER_GATE, &job);
 }
 
 void parking_tick(struct parking *p, struct step *s, const struct reporter *reporter)
@@ -98,9 +102,9 @@ void parking_tick(struct parking *p, struct step *s, const struct reporter *repo
     if (!p->is_signed)
         return;
     if (power->stage == POWER_STAGE(DOWN))
-        power_off(p, s);
+        power_off(p, s, power->vote);
     else
-        order_next_vm(p, s, reporter, power->stage == POWER_STAGE(STARTING));
+        order_next_vm(p, s, reporter, power);
 }
 
 bool parking_hv(struct parking *p, struct step *s, const struct hv_result *result)

@@ -33,6 +33,7 @@ static void hold_free(struct hold *h)
         skein__journal_record__free_unpacked(h->record, NULL);
     if (h->vm != NULL)
         skein__vm_detail__free_unpacked(h->vm, NULL);
+    skein__start_action__free_unpacked(h->action, NULL);
     confirm_free(h->confirm);
     free(h->asker);
     free(h);
@@ -180,8 +181,10 @@ static void hold_job(struct step *s, struct hold *h, enum hv_kind kind)
     job.move.how = h->how;
     job.move.map = h->map;
     job.move.starts = is_start(h->record);
-    if (kind == HV_ADMIT)
+    if (kind == HV_ADMIT) {
         job.vm = (Skein__VmDetail *)codec_copy(&h->vm->base);
+        job.action = CODEC_COPY(h->action);
+    }
     h->job = effect_job(s, OWNER_RESERVE, &job);
     h->job_mono = s->now.mono;
 }
@@ -331,6 +334,16 @@ static Skein__JournalRecord *record_new(const struct plan_body *body, const stru
     return (Skein__JournalRecord *)codec_copy(&record.base);
 }
 
+static Skein__StartAction *evidence_new(const Skein__Reserve *q)
+{
+    Skein__StartAction start = SKEIN__START_ACTION__INIT;
+    CODEC_SET(&start, body, q->body);
+    start.n_approvals = q->n_approvals;
+    start.approvals = q->approvals;
+    start.permit = q->permit;
+    return CODEC_COPY(&start);
+}
+
 static void hold_wait_for(struct hold *h, const char *from, uint64_t id)
 {
     free(h->asker);
@@ -382,6 +395,7 @@ void reserve_request(struct reserve *r, struct step *s, const char *from, uint64
     h->state = HOLD_CONFIRM;
     step_random_hex(s, h->id, RESERVE_ID_DIGITS);
     h->record = record_new(body, move, q);
+    h->action = evidence_new(q);
     h->order = order;
     h->how = move->how;
     if (move->map != NULL)

@@ -29,6 +29,7 @@ struct hold {
     char id[RESERVE_ID_DIGITS + 1];
     Skein__JournalRecord *record; /* plan, action, uuid, vm, from, to, permit, vcpus ...; owned */
     Skein__VmDetail *vm;          /* as its host described it; owned; NULL when from the journal */
+    Skein__StartAction *action;   /* for HV_ADMIT; owned; NULL when from the journal */
     struct migration_choice how;
     struct site_map map;
     bool returns;              /* a restart on the host that ran the VM before it rebooted */

@@ -10,6 +10,7 @@
 #include "agent/core/execution/action.h"
 #include "agent/core/fleet/reporter.h"
 #include "agent/core/ha/protection.h"
+#include "proto/codec.h"
 
 int restart_verify(const struct exec *e, const struct step *s, const struct plan_body *body,
                    const struct plan_move *move, const Skein__StartAction *start,
@@ -39,13 +40,15 @@ int restart_verify(const struct exec *e, const struct step *s, const struct plan
     return 0;
 }
 
-void restart_take(struct action *a, const Skein__VmDefinition *d, uint64_t fingerprint)
+void restart_take(struct action *a, const Skein__VmDefinition *d, const Skein__StartAction *start)
 {
     a->definition = xasprintf("%.*s", (int)d->xml.len, d->xml.data);
+    a->move.privileged = true; /* a host has signed the definition */
     a->move.autostart = d->vm->autostart;
     a->move.console_password = d->console_password;
     a->move.how.accepted = ha_accepts_fresh_nvram(d->vm) ? inventory_bit(ITEM_NVRAM) : 0;
-    a->restart.fingerprint = fingerprint;
+    a->restart.fingerprint = start->fingerprint;
+    a->restart.definition = CODEC_COPY(start->definition);
 }
 
 bool restart_claim(const struct exec *e, struct action *a, struct step *s)

@@ -28,6 +28,7 @@ enum stage {
 
 struct fence_drill {
     struct fence_poll poll;
+    ProtobufCBinaryData envelope; /* owned: the signed command */
     enum stage stage;
     msec stage_at, ordered_at, ping_at, note_at;
     Skein__FenceReport *devices; /* owned: the host's devices when the drill began */
@@ -53,8 +54,12 @@ static void enter(struct fence_drill *d, const struct step *s, enum stage stage)
 
 static void run(struct fence_drill *d, struct step *s, enum stage stage, enum fence_op op)
 {
+    struct fence_call call = {.op = op};
+    memcpy(call.device, d->id, sizeof call.device);
+    struct hv_job job = fence_job_new(s, host_of(d), &call);
+    hv_job_set_command(&job, &d->envelope, s->now.wall);
     enter(d, s, stage);
-    d->job = fence_device_job(s, host_of(d), op, d->id);
+    d->job = effect_job(s, OWNER_FENCE, &job);
     if (op != FENCE_OP_STATUS)
         effect_audit(s, op == FENCE_OP_OFF ? "fence.off" : "fence.on", "{s:s, s:I, s:s}", "about",
                      host_of(d), "drill", (json_int_t)d->poll.about->drill, "device", d->name);
@@ -89,6 +94,8 @@ struct fence_drill *fence_drill_new(const struct fence_context *c, const Skein__
     struct fence_drill *d = xcalloc(1, sizeof *d);
     struct err err = {0};
     fence_poll_init(&d->poll, order->about);
+    d->envelope.len = order->envelope.len;
+    d->envelope.data = xmemdup(order->envelope.data, order->envelope.len);
     d->stage_at = d->ordered_at = c->step->now.mono;
     if (verify_command(c, order, &err) < 0)
         fence_text(d->failure, "%s does not accept the signed command: %s", c->step->conf->host,
@@ -101,6 +108,7 @@ void fence_drill_free(struct fence_drill *d)
     if (d == NULL)
         return;
     fence_poll_done(&d->poll);
+    free(d->envelope.data);
     skein__fence_report__free_unpacked(d->devices, NULL);
     skein__fence_ping__free_unpacked(d->pong, NULL);
     free(d);

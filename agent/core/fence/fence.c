@@ -51,12 +51,18 @@ void fence_ping(struct step *s, const char *host)
     FENCE_SEND(s, host, PING, ping, &ping);
 }
 
-uint64_t fence_job(struct step *s, const char *host, const struct fence_call *call)
+struct hv_job fence_job_new(const struct step *s, const char *host, const struct fence_call *call)
 {
     struct hv_job job = {.kind = HV_FENCE, .fence = xmemdup(call, sizeof *call)};
     snprintf(job.move.to, sizeof job.move.to, "%s", host);
     if (call->op == FENCE_OP_OFF)
         job.begin_by_mono = s->now.mono + OFF_BEGIN_WITHIN_MS;
+    return job;
+}
+
+uint64_t fence_job(struct step *s, const char *host, const struct fence_call *call)
+{
+    struct hv_job job = fence_job_new(s, host, call);
     return effect_job(s, OWNER_FENCE, &job);
 }
 

@@ -44,6 +44,11 @@ const struct ha_consent *reporter_consent(const struct reporter *r)
     return r->consent;
 }
 
+const Skein__Vote *reporter_consent_vote(const struct reporter *r)
+{
+    return r->consent != NULL ? r->synced->consent : NULL;
+}
+
 const char *reporter_consent_problem(const struct reporter *r)
 {
     bool refused = r->synced != NULL && r->synced->consent != NULL && r->consent == NULL;

@@ -21,6 +21,7 @@ void reporter_free(struct reporter *r);
 bool reporter_is_synced(const struct reporter *r);
 /* The consent, verified against this host's roster. NULL: disabled, or not synced yet. */
 const struct ha_consent *reporter_consent(const struct reporter *r);
+const Skein__Vote *reporter_consent_vote(const struct reporter *r); /* its signature */
 /* Why this host does not accept the consent that the voters have; NULL if it does. */
 const char *reporter_consent_problem(const struct reporter *r);
 /* The shutdown or start of the whole cluster, not verified; NULL if there is none. */

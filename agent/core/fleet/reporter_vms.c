@@ -131,7 +131,8 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed, uint64_
 {
     struct local_vm *vm = find_or_add(r, observed->uuid);
     Skein__VmDetail stable = without_measurements(observed);
-    const uint64_t xml[] = {signer, observed->definition_digest};
+    /* The version makes a host replace the definitions that it has stored without a seal. */
+    const uint64_t xml[] = {signer, observed->definition_digest, VIEW_SPEAKS_SEALS};
     uint64_t fingerprint = (digest_of(xml, sizeof xml) & FINGERPRINT_XML) |
                            (reporter_digest(&stable.base) & ~FINGERPRINT_XML) | 1;
     vm->observed = r->observed;

@@ -162,13 +162,16 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
     rc = check_move(parsed, digest, permit, &move, err);
     if (rc < 0)
         return rc;
-    if (ha_depends_on_clocks(parsed, move) && (rc = check_permit_time(s, permit, err)) < 0)
+    if (!known->signatures_only && ha_depends_on_clocks(parsed, move) &&
+        (rc = check_permit_time(s, permit, err)) < 0)
         return rc;
     /* That it began within a window is what the voters' majority says with the permit. */
     rc = gate_when(trust_gates(s->conf->trust), &facts, parsed, true, s->now.wall, err);
-    if (rc < 0 || (rc = check_hold(s, known->orders, parsed, facts.vm, err)) < 0 ||
-        (rc = power_policy_check(s->conf->settings, parsed, move, facts.vm, err)) < 0 ||
-        (rc = storage_check_move(s, known->orders, parsed, move, facts.vm, err)) < 0)
+    if (rc < 0 || (rc = power_policy_check(s->conf->settings, parsed, move, facts.vm, err)) < 0)
+        return rc;
+    if (!known->signatures_only &&
+        ((rc = check_hold(s, known->orders, parsed, facts.vm, err)) < 0 ||
+         (rc = storage_check_move(s, known->orders, parsed, move, facts.vm, err)) < 0))
         return rc;
     *ret_move = move;
     *ret_body = TAKE_PTR(parsed);

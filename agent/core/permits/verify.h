@@ -16,6 +16,9 @@ struct verify_facts {
     const struct view *view; /* ... here; others' word about it does not count */
     const struct admin *orders;
     const Skein__HostCapability *host; /* whose tags gate rules go by; NULL: this host's */
+    /* For the root process, which has no cluster state: the permit's age, holds and the storage
+     * rules are not checked. */
+    bool signatures_only;
 };
 
 /* Verified: the gate is open for exactly this body and this VM, the permit names one of its actions

@@ -11,6 +11,13 @@
 #define STATE_FILE_HOSTS "hosts.json" /* who there is: view_hosts() */
 #define STATE_FILE_POWER "power.json" /* what this host draws: agent/core/sensors/curve.h */
 
+#define STATE_AGENT_DIRECTORY "agent"
+
+/* The directory with the agent's own files, to be freed. This is the subdirectory that
+ * `skein-hostd --prepare` creates for the agent's user. Without it, this is host_dir itself. */
+char *state_file_agent_directory(const char *host_dir);
+char *state_file_backups_directory(const char *host_dir); /* beside host_dir; to be freed */
+
 json_t *state_file_read(const char *directory, const char *name); /* a new reference, or NULL */
 /* Replaces the file; not synced: at worst the file before it, or none, is there after a power cut.
  */

@@ -2,6 +2,7 @@
 
 #include "agent/io/config/libvirt_conf.h"
 #include "proto/base/util.h"
+#include "tls/authority/renew.h"
 #include "tls/pki/anchor.h"
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"
@@ -77,4 +78,16 @@ const char *ending_find(const struct config *config, msec wall, msec *ret_end)
         return first;
     *ret_end = end;
     return "the intermediate CA's";
+}
+
+char *ending_pki_directory(const struct config *config)
+{
+    const char *directory = config->tls_directory, *slash = strrchr(directory, '/');
+    return xasprintf("%.*s", slash != NULL ? (int)(slash - directory) : 0, directory);
+}
+
+bool ending_is_superseded(const struct config *config, const char *machines, msec wall)
+{
+    _cleanup_(freep) char *out = ending_pki_directory(config);
+    return !renew_is_newest(out, config->cluster, machines, wall);
 }

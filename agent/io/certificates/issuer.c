@@ -26,7 +26,18 @@ struct waiting {
     uint64_t token; /* of our question; 0: free */
     uint64_t from;  /* who asked */
     struct join_request request;
+    char *bytes; /* owned: the request as it came */
+    size_t len;
 };
+
+static void waiting_done(struct waiting *w)
+{
+    join_request_done(&w->request);
+    if (w->bytes != NULL)
+        explicit_bzero(w->bytes, w->len);
+    free(w->bytes);
+    *w = (struct waiting){.token = 0};
+}
 
 /* How often one network may ask. */
 struct network {
@@ -86,7 +97,7 @@ static int load(const struct issuer *s, struct pair *p, struct err *err)
     return crt_load(c->issuer_cert, &p->authority.crt, err);
 }
 
-int issuer_reload(struct issuer *s, msec wall, struct err *err)
+static int reload(struct issuer *s, msec wall, struct err *err)
 {
     _cleanup_(pair_done) struct pair next = {.pem = NULL};
     int rc;
@@ -96,17 +107,27 @@ int issuer_reload(struct issuer *s, msec wall, struct err *err)
     struct pair before = s->own;
     s->own = next;
     next = before;
-    return 0;
+    return file_make_directory(s->directory, 0700, err) < 0 ? err_wrap(err, "issuer") : 0;
+}
+
+static int sign(struct issuer *s, const struct issuer_order *order, msec wall, json_t **ret,
+                struct err *err)
+{
+    return s->conf.sign != NULL ? s->conf.sign(order, ret, err)
+                                : issuer_sign(s, order, wall, ret, err);
+}
+
+int issuer_reload(struct issuer *s, msec wall, struct err *err)
+{
+    return sign(s, &(struct issuer_order){.reloads = true}, wall, NULL, err);
 }
 
 int issuer_open(const struct issuer_conf *conf, msec wall, struct issuer **ret, struct err *err)
 {
     struct issuer *s = xcalloc(1, sizeof *s);
     s->conf = *conf;
-    s->directory = xasprintf("%s/issued", conf->config->state_dir);
+    s->directory = xasprintf("%s/issued", conf->config->host_dir);
     int rc = issuer_reload(s, wall, err);
-    if (rc == 0 && (rc = file_make_directory(s->directory, 0700, err)) < 0)
-        err_wrap(err, "issuer");
     if (rc < 0) {
         issuer_free(s);
         return rc;
@@ -120,7 +141,7 @@ void issuer_free(struct issuer *s)
     if (s == NULL)
         return;
     for (size_t i = 0; i < WAITING_MAX; i++)
-        join_request_done(&s->waiting[i].request);
+        waiting_done(&s->waiting[i]);
     pair_done(&s->own);
     free(s->directory);
     free(s);
@@ -208,20 +229,17 @@ void issuer_join(struct issuer *s, struct moment now, uint64_t from, const char 
         s->conf.answer(s->conf.arg, from, NULL, &err); /* no record: it would be their doing */
         return;
     }
-    if (trust_issuer(s->conf.trust, &s->own.chain, now.wall, &err) < 0) {
-        err_wrap(&err, "issuer"); /* before a token is spent for nothing */
+    /* The issuer is checked before a token is spent for nothing. */
+    if (sign(s, &(struct issuer_order){0}, now.wall, NULL, &err) < 0 ||
+        join_request_read(bytes, len, &request, &err) < 0) {
         refuse(s, now.mono, from, NULL, &err);
         return;
     }
-    if (join_request_read(bytes, len, &request, &err) < 0) {
-        refuse(s, now.mono, from, NULL, &err);
-        return;
-    }
-    *w = (struct waiting){.from = from, .request = request};
+    *w = (struct waiting){
+        .from = from, .request = request, .bytes = xmemdup(bytes, len), .len = len};
     if (ask_voters(s, w, &err) < 0) {
         refuse(s, now.mono, from, &request, &err);
-        join_request_done(&w->request);
-        w->token = 0;
+        waiting_done(w);
     }
 }
 
@@ -232,7 +250,7 @@ static bool is_there(const struct issuer *s, const char *host)
 {
     const struct config *c = s->conf.config;
     return texts_contain_n(c->raft_voters, c->n_raft_voters, host) ||
-           s->conf.known(s->conf.arg, host);
+           (s->conf.known != NULL && s->conf.known(s->conf.arg, host));
 }
 
 /* A planner may say that a token was spent which was taken back, or used by others: where this
@@ -240,7 +258,8 @@ static bool is_there(const struct issuer *s, const char *host)
 static int check_remembered(const struct issuer *s, const struct join_request *r, const char *hash,
                             struct err *err)
 {
-    const Skein__Token *token = s->conf.remembered(s->conf.arg, hash);
+    const Skein__Token *token =
+        s->conf.remembered != NULL ? s->conf.remembered(s->conf.arg, hash) : NULL;
     if (token == NULL)
         return 0;
     if (token->revoked != NULL)
@@ -346,8 +365,6 @@ static int issue(const struct issuer *s, const struct join_request *r, const jso
     struct pki_request request = {
         .name = r->host, .dns = dns, .addresses = addresses, .days = days_of(s, wall)};
     int rc;
-    if ((rc = trust_issuer(s->conf.trust, &s->own.chain, wall, err)) < 0)
-        return err_wrap(err, "issuer");
     if ((rc = tokens_names(command, "dns", dns, &request.n_dns, err)) < 0 ||
         (rc = tokens_names(command, "addresses", addresses, &request.n_addresses, err)) < 0 ||
         (rc = mark_used(s, r, err)) < 0)
@@ -391,45 +408,55 @@ static char *answer_of(const struct issuer *s, const struct issued *issued)
     return join_answer_write(&answer);
 }
 
-/* person NULL: it renewed. */
-static void tell_issued(const struct issuer *s, const struct join_request *r, const char *person,
-                        const struct issued *issued)
+/* person is NULL for a renewal. */
+static json_t *result_of(const struct issuer *s, const struct join_request *r, const char *person,
+                         const struct issued *issued)
 {
-    _cleanup_json_ json_t *serials = json_array();
+    _cleanup_(freep) char *answer = answer_of(s, issued);
+    json_t *serials = json_array();
     for (size_t use = 0; use < JOIN_USES; use++)
         if (issued->certificates[use] != NULL)
             json_array_append_new(serials, json_string(issued->serials[use]));
-    _cleanup_json_ json_t *fields =
-        json_pack("{s:s, s:s, s:s*, s:O}", "of", r->host, "role", join_request_role(r), "who",
-                  person, "serials", serials);
-    if (fields != NULL)
-        s->conf.audit(s->conf.arg, "certificates.issued", fields);
+    return json_pack("{s:s, s:{s:s, s:s, s:s*, s:o}}", "answer", answer, "audit", "of", r->host,
+                     "role", join_request_role(r), "who", person, "serials", serials);
 }
 
+static void sign_and_answer(struct issuer *s, const struct issuer_order *order,
+                            const struct join_request *r, uint64_t to, struct moment now)
+{
+    _cleanup_json_ json_t *result = NULL;
+    struct err err = {0};
+    if (sign(s, order, now.wall, &result, &err) < 0) {
+        refuse(s, now.mono, to, r, &err);
+        return;
+    }
+    s->conf.audit(s->conf.arg, "certificates.issued", json_object_get(result, "audit"));
+    s->conf.answer(s->conf.arg, to, xstrdup(json_string_value(json_object_get(result, "answer"))),
+                   &err);
+}
+
+/* The process with the key verifies the token again, but knows neither the mesh nor the state. */
 static void conclude(struct issuer *s, const struct waiting *w, const json_t *answer,
                      struct moment now)
 {
     _cleanup_(trust_command_done) struct trust_command command = {0};
-    _cleanup_(issued_done) struct issued issued = {0};
+    const struct issuer_order order = {.request = w->bytes, .len = w->len, .spent = answer};
     struct err err = {0};
-    if (verify(s, &w->request, answer, now.wall, &command, &err) < 0 ||
-        issue(s, &w->request, command.command, now.wall, &issued, &err) < 0) {
+    if (verify(s, &w->request, answer, now.wall, &command, &err) < 0)
         refuse(s, now.mono, w->from, &w->request, &err);
-        return;
-    }
-    tell_issued(s, &w->request, command.person, &issued);
-    s->conf.answer(s->conf.arg, w->from, answer_of(s, &issued), &err);
+    else
+        sign_and_answer(s, &order, &w->request, w->from, now);
 }
 
 /* ---- a member renews ---- */
 
 /* The chain by which it holds a use now: the agent's by the session, the others' as it shows them.
  * That keys for libvirt and QEMU were once given to it is what says its role. */
-static int present_chain(const struct join_request *r, enum identity_use use,
-                         gnutls_session_t session, struct chain *ret, struct err *err)
+static int present_chain(const struct join_request *r, enum identity_use use, const char *peer,
+                         struct chain *ret, struct err *err)
 {
     if (use == USE_AGENT)
-        return chain_of_peer(session, ret, err);
+        return chain_read(peer, ret, err);
     if (r->present[use] == NULL)
         return err_set(err, ERR_DENIED,
                        "the request does not include the host's current %s certificate",
@@ -439,7 +466,7 @@ static int present_chain(const struct join_request *r, enum identity_use use,
 
 /* ret NULL: only look whether it may. */
 static int renew_use(const struct issuer *s, const struct join_request *r, enum identity_use use,
-                     gnutls_session_t session, msec wall, struct issued *ret, struct err *err)
+                     const char *peer, msec wall, struct issued *ret, struct err *err)
 {
     _cleanup_(chain_done) struct chain chain = {.n = 0};
     _cleanup_(pki_names_done) struct pki_names names = {.n_dns = 0};
@@ -447,7 +474,7 @@ static int renew_use(const struct issuer *s, const struct join_request *r, enum 
     int rc;
     if (r->keys[use] == NULL)
         return 0;
-    if ((rc = present_chain(r, use, session, &chain, err)) < 0 ||
+    if ((rc = present_chain(r, use, peer, &chain, err)) < 0 ||
         (rc = trust_member(s->conf.trust, &chain, use, wall, &subject, err)) < 0 ||
         (rc = pki_names_read(chain.crts[0], &names, err)) < 0)
         return rc;
@@ -465,26 +492,46 @@ static int renew_use(const struct issuer *s, const struct join_request *r, enum 
 }
 
 /* All that was asked for, or nothing. */
-static int renew_all(const struct issuer *s, const struct join_request *r, gnutls_session_t session,
+static int renew_all(const struct issuer *s, const struct join_request *r, const char *peer,
                      msec wall, struct issued *ret, struct err *err)
 {
-    int rc = trust_issuer(s->conf.trust, &s->own.chain, wall, err);
-    if (rc < 0)
-        return err_wrap(err, "issuer");
     if (r->secret[0] != '\0')
         return err_set(err, ERR_INVALID, "a renewal request must not contain a join token");
     for (int pass = 0; pass < 2; pass++)
         for (enum identity_use use = 0; use < JOIN_USES; use++)
-            if (renew_use(s, r, use, session, wall, pass == 0 ? NULL : ret, err) < 0)
+            if (renew_use(s, r, use, peer, wall, pass == 0 ? NULL : ret, err) < 0)
                 return err_wrap(err, "certificate for %s", use_name(use));
     return 0;
+}
+
+int issuer_sign(struct issuer *s, const struct issuer_order *order, msec wall, json_t **ret,
+                struct err *err)
+{
+    _cleanup_(join_request_done) struct join_request r = {.secret = ""};
+    _cleanup_(trust_command_done) struct trust_command command = {0};
+    _cleanup_(issued_done) struct issued issued = {0};
+    if (order->reloads && reload(s, wall, err) < 0)
+        return -(int)err->code;
+    if (trust_issuer(s->conf.trust, &s->own.chain, wall, err) < 0)
+        return err_wrap(err, "issuer");
+    if (order->request == NULL)
+        return 0;
+    int rc = join_request_read(order->request, order->len, &r, err);
+    if (rc == 0 && order->peer != NULL)
+        rc = renew_all(s, &r, order->peer, wall, &issued, err);
+    else if (rc == 0 && (rc = verify(s, &r, order->spent, wall, &command, err)) == 0)
+        rc = issue(s, &r, command.command, wall, &issued, err);
+    if (rc == 0)
+        *ret = result_of(s, &r, order->peer == NULL ? command.person : NULL, &issued);
+    return rc;
 }
 
 void issuer_renew(struct issuer *s, struct moment now, uint64_t from, void *session,
                   const char *network, const char *bytes, size_t len)
 {
     _cleanup_(join_request_done) struct join_request request = {.secret = ""};
-    _cleanup_(issued_done) struct issued issued = {0};
+    _cleanup_(chain_done) struct chain chain = {.n = 0};
+    _cleanup_(freep) char *peer = NULL;
     struct err err = {0};
     if (!pace_take(&network_of(s, network)->pace, now.mono)) {
         err_set(&err, ERR_LIMIT,
@@ -492,11 +539,11 @@ void issuer_renew(struct issuer *s, struct moment now, uint64_t from, void *sess
         s->conf.answer(s->conf.arg, from, NULL, &err);
     } else if (join_request_read(bytes, len, &request, &err) < 0) {
         refuse(s, now.mono, from, NULL, &err);
-    } else if (renew_all(s, &request, session, now.wall, &issued, &err) < 0) {
+    } else if (chain_of_peer(session, &chain, &err) < 0 || chain_pem(&chain, &peer, &err) < 0) {
         refuse(s, now.mono, from, &request, &err);
     } else {
-        tell_issued(s, &request, NULL, &issued);
-        s->conf.answer(s->conf.arg, from, answer_of(s, &issued), &err);
+        const struct issuer_order order = {.request = bytes, .len = len, .peer = peer};
+        sign_and_answer(s, &order, &request, from, now);
     }
 }
 
@@ -530,6 +577,5 @@ void issuer_answered(struct issuer *s, struct moment now, uint64_t token, unsign
         error_of(answer, &err);
         refuse(s, now.mono, w->from, &w->request, &err);
     }
-    join_request_done(&w->request);
-    *w = (struct waiting){.token = 0};
+    waiting_done(w);
 }

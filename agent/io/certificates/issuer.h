@@ -16,6 +16,15 @@
 
 struct issuer; /* opaque */
 
+/* The part of a request that needs the issuer's key. */
+struct issuer_order {
+    bool reloads;        /* read the key and the certificate again first */
+    const char *request; /* NULL: only check that the issuer may issue */
+    size_t len;
+    const json_t *spent; /* a join: the voters' answer, with the admins' signatures */
+    const char *peer;    /* a renewal: PEM of the chain that the host has presented */
+};
+
 /* Everything is borrowed. */
 struct issuer_conf {
     const struct config *config;
@@ -32,6 +41,8 @@ struct issuer_conf {
     /* event "certificates.issued" or "certificates.refused"; fields is borrowed. Of what anybody
      * can cause one refusal a minute is told, with the count of those that were not. */
     void (*audit)(void *arg, const char *event, const json_t *fields);
+    /* Has another process call issuer_sign(). NULL: this process holds the key. */
+    int (*sign)(const struct issuer_order *order, json_t **ret, struct err *err);
 };
 
 /* Loads issuer.cert and issuer.key. ERR_DENIED, ERR_EXPIRED, ...: it may not issue. */
@@ -40,6 +51,11 @@ void issuer_free(struct issuer *issuer);
 /* The files, or this host's roots, are new: a renewed pair, or a certificate below a new root. On
  * error what was in use stays. */
 int issuer_reload(struct issuer *issuer, msec wall, struct err *err);
+
+/* Verifies the request itself, and issues the certificates. *ret is {"answer": TEXT, "audit":
+ * FIELDS}. Of the conf, it needs only config and trust. */
+int issuer_sign(struct issuer *issuer, const struct issuer_order *order, msec wall, json_t **ret,
+                struct err *err);
 
 /* A host's whole request; answered by conf.answer, now or later. network: whence (http_network),
  * so that whoever asks too often keeps nobody else out. */

@@ -5,6 +5,7 @@
 #include "agent/core/base/health_report.h"
 #include "agent/core/base/renew.h"
 #include "agent/io/base/background.h"
+#include "agent/io/certificates/ending.h"
 #include "agent/io/certificates/issuer_probe.h"
 #include "agent/io/certificates/revoker.h"
 #include "proto/base/clock.h"
@@ -79,6 +80,14 @@ static int reload_libvirt(struct err *err)
     const struct revoked nobody = {.n = 0};
     unsigned ended = 0;
     return revoker_reload_libvirt(&nobody, &ended, err);
+}
+
+int renewer_renew(const struct config *config, const char *from, struct err *err)
+{
+    struct work w = {.now = clock_wall(), .renew = renew, .reload = reload_libvirt};
+    _cleanup_(freep) char *out = w.out = ending_pki_directory(config),
+                          *issuer = w.from = xstrdup(from);
+    return carry_out(&w, err);
 }
 
 static bool is_superseded(const struct renewer *r)
@@ -212,7 +221,7 @@ int renewer_open(const struct renewer_conf *conf, struct renewer **ret, struct e
                        directory);
     struct renewer *r = xcalloc(1, sizeof *r);
     r->conf = *conf;
-    r->out = xasprintf("%.*s", (int)(slash - directory), directory);
+    r->out = ending_pki_directory(conf->config);
     r->when.seed = seed_of(conf->config->host);
     if (r->conf.wall == NULL)
         r->conf.wall = clock_wall;

@@ -32,6 +32,9 @@ struct renewer_conf {
 
 struct renewer; /* opaque; used on the loop thread only */
 
+/* The work of the thread, with the default functions. Blocks. */
+int renewer_renew(const struct config *config, const char *from, struct err *err);
+
 /* ERR_INVALID: tls.directory is no folder "skein", beside which the others are. */
 int renewer_open(const struct renewer_conf *conf, struct renewer **ret, struct err *err);
 /* The roots, or the certificates, are others: when is it now? r may be NULL. */

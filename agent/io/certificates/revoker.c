@@ -16,6 +16,7 @@
 struct work {
     char *root, *crls, *applied, *libvirt_crl, *qemu_crl;
     int (*reload)(const struct revoked *revoked, unsigned *ret_ended, struct err *err);
+    int (*apply)(struct revoked *ret, unsigned *ret_ended, struct err *err);
     struct revoked revoked; /* .list NULL: nothing is new */
     unsigned ended;
     struct err err;
@@ -112,8 +113,33 @@ static void work_run(void *arg)
 {
     struct work *w = arg;
     struct err err = {0};
-    if (carry_out(w, &w->revoked, &err) < 0)
+    int rc =
+        w->apply != NULL ? w->apply(&w->revoked, &w->ended, &err) : carry_out(w, &w->revoked, &err);
+    if (rc < 0)
         w->err = err;
+}
+
+static struct work *work_new(const struct revoker_conf *conf, const char *roots, const char *crls)
+{
+    struct work *w = xcalloc(1, sizeof *w);
+    w->root = xstrdup(roots);
+    w->crls = xstrdup(crls);
+    w->applied = xasprintf("%s/" APPLIED, conf->state_dir);
+    w->libvirt_crl = xstrdup(conf->libvirt_crl);
+    w->qemu_crl = xstrdup(conf->qemu_crl);
+    w->reload = conf->reload != NULL ? conf->reload : revoker_reload_libvirt;
+    w->apply = conf->apply;
+    return w;
+}
+
+int revoker_apply(const struct revoker_conf *conf, const char *roots, const char *crls,
+                  struct revoked *ret, unsigned *ret_ended, struct err *err)
+{
+    struct work *w = work_new(conf, roots, crls);
+    int rc = carry_out(w, ret, err);
+    *ret_ended = w->ended;
+    work_drop(w);
+    return rc;
 }
 
 /* ---- on the loop ---- */
@@ -122,13 +148,7 @@ static void again(struct revoker *r);
 
 static void start(struct revoker *r)
 {
-    struct work *w = xcalloc(1, sizeof *w);
-    w->root = xstrdup(r->root);
-    w->crls = xstrdup(r->crls);
-    w->applied = xasprintf("%s/" APPLIED, r->conf.state_dir);
-    w->libvirt_crl = xstrdup(r->conf.libvirt_crl);
-    w->qemu_crl = xstrdup(r->conf.qemu_crl);
-    w->reload = r->conf.reload;
+    struct work *w = work_new(&r->conf, r->root, r->crls);
     struct background_conf conf = {.async = &r->async, .run = work_run, .drop = work_drop};
     struct err err;
     if (background_start(&conf, w, &r->errand, &err) < 0)
@@ -176,8 +196,6 @@ struct revoker *revoker_open(const struct revoker_conf *conf)
     r->conf.qemu_crl = xstrdup(conf->qemu_crl);
     if (r->conf.retry_after == 0)
         r->conf.retry_after = RETRY_MS;
-    if (r->conf.reload == NULL)
-        r->conf.reload = revoker_reload_libvirt;
     uv_async_init(conf->loop, &r->async, on_async);
     uv_timer_init(conf->loop, &r->retry);
     r->async.data = r->retry.data = r;

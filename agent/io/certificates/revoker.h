@@ -30,7 +30,13 @@ struct revoker_conf {
     /* In the thread; NULL: libvirtd's administration. libvirtd reads its files again, and ends
      * the sessions of those whom revoked names. */
     int (*reload)(const struct revoked *revoked, unsigned *ret_ended, struct err *err);
+    /* In the thread; NULL: revoker_apply(). */
+    int (*apply)(struct revoked *ret, unsigned *ret_ended, struct err *err);
 };
+
+/* The work of the thread. ret->list stays NULL if nothing is new. Blocks. */
+int revoker_apply(const struct revoker_conf *conf, const char *roots, const char *crls,
+                  struct revoked *ret, unsigned *ret_ended, struct err *err);
 
 struct revoker; /* opaque; used on the loop thread only */
 

@@ -7,6 +7,7 @@
 #include "tls/pki/file.h"
 #include "tls/signed/envelope.h"
 #include "tls/signed/roster.h"
+#include "tls/signed/seal.h"
 #include "tls/signed/voucher.h"
 
 #define PEM_MAX (64 << 10)
@@ -27,6 +28,7 @@ struct trust_store {
     struct cluster cluster;
     struct court *own;  /* of this host's files */
     struct trust trust; /* over own: stays where it is when own is replaced */
+    int (*keep)(const struct trust_roots *roots, struct err *err); /* NULL: writes the files */
 };
 
 _Static_assert((int)ROLE_VIEWER == (int)TRUST_VIEWER && (int)ROLE_OPERATOR == (int)TRUST_OPERATOR &&
@@ -325,6 +327,8 @@ static struct trust_roots newest(const struct court *own, const struct court *th
 static int keep_all(const struct trust_store *store, const struct court *c, struct err *err)
 {
     int rc;
+    if (store->keep != NULL)
+        return store->keep(&c->roots, err);
     if ((rc = keep(store, "machines.pem", c->machines_pem, err)) < 0 ||
         (rc = keep(store, "people.pem", c->people_pem, err)) < 0 ||
         (rc = keep(store, "crl.pem", c->crl, err)) < 0)
@@ -380,6 +384,18 @@ int trust_open(const char *directory, msec wall, struct trust_store **ret, struc
     }
     *ret = store;
     return 0;
+}
+
+void trust_set_keeper(struct trust_store *store,
+                      int (*keeper)(const struct trust_roots *roots, struct err *err))
+{
+    store->keep = keeper;
+}
+
+int trust_seal(const struct trust_store *store, const Skein__VmDefinition *definition, msec wall,
+               struct err *err)
+{
+    return seal_verify(definition, store->own->machines, &store->cluster, wall, err);
 }
 
 int trust_guest(const struct trust_store *store, void *session, msec wall, struct api_client *ret,

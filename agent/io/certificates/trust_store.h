@@ -4,9 +4,12 @@
 #define SKEIN_AGENT_IO_CERTIFICATES_TRUST_STORE_H
 
 #include "agent/core/base/trust.h"
+#include "proto/skein.pb-c.h"
 #include "tls/pki/handles.h"
 #include "tls/pki/names.h"
 #include "tls/signed/api_client.h"
+
+#define MEMBER_FILE "member" /* in tls.directory: the cluster has had a state */
 
 struct trust_store; /* opaque */
 
@@ -18,6 +21,12 @@ int trust_reload(struct trust_store *store, msec wall, struct err *err);
  * it the roots that it names. Kept in the files. The numbers in told are not looked at. */
 int trust_adopt(struct trust_store *store, const struct trust_roots *told, msec wall,
                 bool *ret_changed, struct err *err);
+/* From now on, trust_adopt() hands the new files to this function instead of writing them. */
+void trust_set_keeper(struct trust_store *store,
+                      int (*keeper)(const struct trust_roots *roots, struct err *err));
+/* Has the root process of a host sealed the definition (tls/signed/seal.h)? */
+int trust_seal(const struct trust_store *store, const Skein__VmDefinition *definition, msec wall,
+               struct err *err);
 /* The person at the other end of a TLS session (tls/signed/api_client.h), by this host's own roots,
  * revocations and roster. */
 int trust_guest(const struct trust_store *store, void *session, msec wall, struct api_client *ret,

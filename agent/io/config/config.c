@@ -5,6 +5,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "agent/io/base/state_file.h"
 #include "agent/io/config/check_values.h"
 #include "agent/io/config/keys.h"
 #include "agent/io/config/libvirt_conf.h"
@@ -45,7 +46,7 @@
 static const struct key keys[] = {
     STRING("", "cluster", cluster, true, NULL),
     STRING("", "host", host, true, NULL),
-    STRING("", "state_dir", state_dir, false, "/var/lib/skein"),
+    STRING("", "state_dir", host_dir, false, "/var/lib/skein"),
     STRING("", "failure_domain", failure_domain, false, ""),
     STRING("", "hypervisor", hypervisor, false, "libvirt:qemu:///system"),
     STRING("", "firewall", firewall, false, "off"),
@@ -476,6 +477,7 @@ int config_load(const char *path, struct config **ret, struct err *err)
         config_free(c);
         return rc;
     }
+    c->state_dir = state_file_agent_directory(c->host_dir);
     forget_own_seed(c);
     settle_holders(c);
     *ret = c;
@@ -502,6 +504,7 @@ void config_free(struct config *c)
         free(c->tags[i].value);
     }
     free(c->tags);
+    free(c->state_dir);
     json_decref(c->policies_params);
     json_decref(c->keys_in_file);
     free(c);

@@ -18,7 +18,9 @@ struct config_tag {
 };
 
 struct config {
-    char *cluster, *host, *state_dir, *failure_domain;
+    char *cluster, *host, *failure_domain;
+    char *host_dir;  /* the key state_dir: has the files of the host's jobs */
+    char *state_dir; /* has the agent's own files; see state_file_agent_directory() */
     struct config_tag *tags;
     size_t n_tags;
     char *mesh_listen;

@@ -64,7 +64,8 @@ static void hand_out(struct performer *p, struct effect *e)
         p->hands.yield(arg, e->key);
         break;
     case EFFECT_ROLL:
-        p->hands.roll(arg, e->key, (const struct roll_task *)(const void *)e->data);
+        p->hands.roll(arg, e->key, (const struct roll_task *)(const void *)e->data,
+                      e->data + sizeof(struct roll_task), e->len - sizeof(struct roll_task));
         break;
     case EFFECT_NOTICE:
         p->hands.notice(arg, e->key);

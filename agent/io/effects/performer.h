@@ -22,7 +22,8 @@ struct performer_hands {
     void (*evaluate)(void *arg, struct effect *effect);
     void (*voters)(void *arg, const struct effect *effect);
     void (*yield)(void *arg, const char *host);
-    void (*roll)(void *arg, const char *asker, const struct roll_task *task);
+    void (*roll)(void *arg, const char *asker, const struct roll_task *task, const void *ask,
+                 size_t len); /* the packed Skein__RollAsk */
     void (*notice)(void *arg, const char *line);
     void (*trace)(void *arg, const char *line);
     void (*audited)(void *arg, const json_t *record); /* it is on the disk */

@@ -38,6 +38,16 @@ struct progress {
     int status;           /* negative: it has none */
 };
 
+struct roll_program_conf roll_program_conf_of(const struct config *config)
+{
+    struct roll_program_conf conf = {.boot_id = ROLL_PROGRAM_BOOT_ID,
+                                     .systemd = getenv("NOTIFY_SOCKET") != NULL && geteuid() == 0};
+    snprintf(conf.hooks, sizeof conf.hooks, "%s", config->gates_hooks);
+    snprintf(conf.state_dir, sizeof conf.state_dir, "%s", config->host_dir);
+    snprintf(conf.host, sizeof conf.host, "%s", config->host);
+    return conf;
+}
+
 static void program_init(struct program *p, const struct roll_program_conf *conf,
                          const struct roll_task *task, const char *step)
 {

@@ -13,6 +13,7 @@
 
 #include "agent/core/base/hv.h"
 #include "agent/core/base/roll_task.h"
+#include "agent/io/config/config.h"
 
 #define ROLL_PROGRAM_BOOT_ID "/proc/sys/kernel/random/boot_id"
 
@@ -21,6 +22,8 @@ struct roll_program_conf {
     const char *boot_id; /* the file; static */
     bool systemd;        /* it runs the agent */
 };
+
+struct roll_program_conf roll_program_conf_of(const struct config *config);
 
 /* How far the task is; what is due is begun. findings: the doctor's, of which those that were there
  * before the program began do not count. ret_words: for people, one line. */

@@ -8,6 +8,7 @@
 #define SKEIN_AGENT_IO_HTTP_DOCTOR_H
 
 #include "agent/core/node.h"
+#include "agent/io/config/config.h"
 #include "agent/io/effects/jobs.h"
 #include "agent/io/http/http.h"
 
@@ -21,11 +22,16 @@ struct doctor_conf {
     const char *root;            /* NULL: "/"; a folder that stands for it, of units and sockets */
     const char *migration_ports; /* "49152-49215": as the agent has them; NULL: not known */
     unsigned inflow;             /* moves that may arrive at once */
+    uint64_t files_limit;        /* the agent's limit of open files; 0: that of this process */
+    /* Replace doctor_host() and mounts_hung() if the files are root's; or NULL. */
+    void (*host_findings)(const struct doctor_conf *conf, struct hv_findings *ret);
+    bool (*hung_mount)(size_t index, char *ret, size_t size);
     struct jobs *jobs;
     struct http *http;
     const struct node *node; /* whose state has the exceptions of VMs; NULL: there are none */
 };
 
+struct doctor_conf doctor_conf_of(const struct config *config); /* with the paths and ports */
 struct doctor *doctor_new(const struct doctor_conf *conf);
 void doctor_stop(struct doctor *d); /* before http and jobs close */
 void doctor_free(struct doctor *d);

@@ -13,10 +13,15 @@
 #include "agent/io/hypervisor/sim.h"
 #include "agent/io/managers/drivers.h"
 #include "agent/setup/fence_devices.h"
+#include "proto/base/clock.h"
 #include "proto/base/hash.h"
+#include "proto/base/log.h"
 #include "proto/base/texts.h"
+#include "tls/signed/seal.h"
 
 #define LIBVIRT_TLS_PORT "16514"
+#define LIBVIRT_CLIENT_CERTIFICATE "/etc/pki/libvirt/clientcert.pem"
+#define LIBVIRT_CLIENT_KEY "/etc/pki/libvirt/private/clientkey.pem"
 #define REACH_TIMEOUT_MS 1000
 
 extern const struct hypervisor_ops hypervisor_kubevirt_ops;
@@ -70,6 +75,8 @@ int hypervisor_check_uri(const char *uri, struct err *err)
 
 static int open_scheme(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err)
 {
+    if (conf->ops != NULL)
+        return conf->ops->open(conf, "", ret, err);
     if (strcmp(conf->uri, HYPERVISOR_NONE) == 0)
         return hypervisor_none_ops.open(conf, "", ret, err);
     int i = find_scheme(conf->uri, err);
@@ -96,7 +103,8 @@ int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret,
     }
     (*ret)->manager = conf->manager;
     (*ret)->power = conf->power;
-    (*ret)->has_leases = strcmp((*ret)->ops->scheme, "libvirt") == 0 && conf->far_mounts == NULL;
+    (*ret)->is_local_libvirt =
+        strcmp((*ret)->ops->scheme, "libvirt") == 0 && conf->far_mounts == NULL;
     (*ret)->firewall = firewall;
     snprintf((*ret)->host, sizeof(*ret)->host, "%s", conf->host);
     (*ret)->hooks = xstrdup(conf->hooks != NULL ? conf->hooks : HOOKS_DIRECTORY);
@@ -122,7 +130,7 @@ void hypervisor_close(struct hypervisor *hv)
 }
 
 /* Whatever was planned: a host on which something is active does not go to sleep. */
-static int check_idle(struct hypervisor *hv, struct err *err)
+int hypervisor_check_idle(struct hypervisor *hv, struct err *err)
 {
     Skein__HostDetail *detail = NULL;
     struct hv_clock clock = {0};
@@ -148,7 +156,7 @@ static int call_power(struct hypervisor *hv, const struct hv_job *job, struct er
                                 hv->ops != &hypervisor_none_ops && hv->ops != &hypervisor_sim_ops &&
                                     hv->ops->told == NULL,
                                 err);
-    int rc = check_idle(hv, err);
+    int rc = hypervisor_check_idle(hv, err);
     return rc < 0 ? rc : power_driver_standby(hv->power, hv->host, err);
 }
 
@@ -212,7 +220,7 @@ static int call_observe(struct hypervisor *hv, const Skein__Sought *sought, stru
 {
     firewall_keep(hv->firewall);
     int rc = hv->ops->observe(hv, &ret->detail, &ret->clock, &ret->err);
-    if (rc == 0 && hv->has_leases)
+    if (rc == 0 && hv->is_local_libvirt)
         sanlock_find_leases(ret->detail);
     if (rc == 0 && sought != NULL)
         answer_sought(sought, ret->detail->capability);
@@ -246,6 +254,23 @@ static int call_admit(struct hypervisor *hv, const struct hv_job *job, struct er
     return hv->ops->admit(hv, &job->move, job->vm, err);
 }
 
+/* Without a seal, skein-hostd restarts the VM only if its definition is not privileged. */
+static int call_definition(struct hypervisor *hv, const char *uuid, struct hv_result *ret)
+{
+    _cleanup_(identity_freep) struct identity *identity = NULL;
+    struct err err;
+    if (hv->ops->definition == NULL)
+        return err_set(&ret->err, ERR_UNSUPPORTED, "this hypervisor has no VM definitions");
+    int rc = hv->ops->definition(hv, uuid, &ret->definition, &ret->obstacle, &ret->err);
+    if (rc < 0 || ret->definition == NULL || !hv->is_local_libvirt)
+        return rc;
+    if (identity_load(LIBVIRT_CLIENT_CERTIFICATE, LIBVIRT_CLIENT_KEY, NULL, NULL, &identity, &err) <
+            0 ||
+        seal_make(ret->definition, identity, clock_wall(), &err) < 0)
+        log_debug("cannot seal the definition of VM %s: %s", uuid, err.msg);
+    return 0;
+}
+
 /* One call for each kind, so that the compiler misses none. */
 static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
 {
@@ -264,9 +289,7 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     case HV_BASELINE:
         return call_baseline(hv, move, ret, err);
     case HV_DEFINITION:
-        return ops->definition != NULL
-                   ? ops->definition(hv, move->uuid, &ret->definition, &ret->obstacle, err)
-                   : err_set(err, ERR_UNSUPPORTED, "this hypervisor has no VM definitions");
+        return call_definition(hv, move->uuid, ret);
     case HV_EXAMINE:
         return call_examine(hv, move, ret);
     case HV_ADMIT:
@@ -336,10 +359,19 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     return err_set(err, ERR_INTERNAL, "no such call");
 }
 
+bool hypervisor_needs_root(enum hv_kind kind)
+{
+    return kind != HV_ASK && kind != HV_MANAGER && kind != HV_REACH;
+}
+
 void hypervisor_call(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
 {
     const char *uuid = job->move.uuid;
     *ret = (struct hv_result){.job = job->id, .kind = job->kind};
+    if (hv->ops->forward != NULL && hypervisor_needs_root(job->kind)) {
+        hv->ops->forward(job, ret);
+        return;
+    }
     bool of_host = job->kind == HV_EXAMINE && uuid[0] == '\0';
     if (!is_about_host(job->kind) && !of_host && !uuid_is_valid(uuid)) {
         err_set(&ret->err, ERR_INVALID, "\"%s\" is not a valid VM UUID", uuid);

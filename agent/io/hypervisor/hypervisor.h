@@ -32,6 +32,7 @@ struct hypervisor_conf {
     const char *hooks;           /* folder of the gate rules' hooks; NULL: HOOKS_DIRECTORY */
     const char *fence_directory; /* of the fence devices; NULL: FENCE_DIRECTORY */
     const char *state_dir; /* for the records of unfinished transfers; NULL: none can be kept */
+    const struct hypervisor_ops *ops; /* replaces the implementation that uri names; or NULL */
     const char *firewall_ports; /* to be closed to all but reserved sources; NULL: no firewall */
     struct sensors *sensors;    /* temperatures; taken, also on failure; NULL: none known */
     struct power_driver
@@ -106,6 +107,9 @@ struct hypervisor_ops {
      * knows, whenever that is new; borrowed. Such a hypervisor only observes, looks and examines:
      * its other operations may be NULL. NULL: it sees the VMs by itself. */
     void (*told)(struct hypervisor *hv, const Skein__ManagerFacts *facts);
+    /* Has another process carry out each job for which hypervisor_needs_root() is true. All
+     * operations from observe on are then unused. NULL: this process carries them out. */
+    void (*forward)(const struct hv_job *job, struct hv_result *ret);
 };
 
 struct hypervisor {
@@ -116,7 +120,7 @@ struct hypervisor {
     struct firewall *firewall;      /* owned by hypervisor.c; NULL: none */
     char *hooks;                    /* likewise: the folder of the gate rules' hooks; never NULL */
     char *fence_directory;          /* likewise */
-    bool has_leases;                /* its VMs run on this machine, and may hold sanlock leases */
+    bool is_local_libvirt;          /* its VMs run on this machine, and may hold sanlock leases */
 };
 
 /* Checks the URI and prepares; a hypervisor that does not answer yet is no error (calls say so).
@@ -131,6 +135,12 @@ void finding_add(struct hv_findings *f, const char *code, const char *remedy, co
                  ...) __attribute__((format(printf, 4, 5)));
 void finding_advise(struct hv_findings *f, const char *code, const char *remedy,
                     const char *evidence, ...) __attribute__((format(printf, 4, 5)));
+
+/* ERR_CONFLICT if a VM is active on this host. Blocks. */
+int hypervisor_check_idle(struct hypervisor *hv, struct err *err);
+
+/* False for the jobs that only talk to other programs and servers. */
+bool hypervisor_needs_root(enum hv_kind kind);
 
 /* Carry out one job; blocks. Fills all of *ret (job, kind and err included). */
 void hypervisor_call(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);

@@ -8,8 +8,11 @@
 #include <unistd.h>
 
 #include "agent/io/host/boot.h"
+#include "proto/base/hash.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
+#include "proto/canon.h"
 #include "tls/pki/file.h"
 
 #define HOOK_DIRECTORY "/etc/libvirt/hooks/qemu.d"
@@ -119,6 +122,28 @@ int start_gate_store(const char *state_dir, const char *uuids, struct err *err)
                   file_write(list, uuids, strlen(uuids), FILE_KEY_MODE, FILE_ANY_GROUP, err) < 0))
         return -(int)err->code;
     return end_boot(state_dir, err) < 0 ? -(int)err->code : install_hook(state_dir, err);
+}
+
+json_t *start_gate_take_files(const char *state_dir)
+{
+    glob_t found = {0};
+    json_t *overrides = json_array(), *deferred = json_array();
+    _cleanup_(freep) char *pattern = start_gate_path(state_dir, "", "*");
+    bool any = glob(pattern, 0, NULL, &found) == 0;
+    for (size_t i = 0; any && i < found.gl_pathc; i++) {
+        const char *path = found.gl_pathv[i], *name = strrchr(path, '/') + 1;
+        if (starts_with(name, START_GATE_DEFERRED) &&
+            uuid_is_valid(name + strlen(START_GATE_DEFERRED)))
+            json_array_append_new(deferred, json_string(name + strlen(START_GATE_DEFERRED)));
+        if (!starts_with(name, START_GATE_USED))
+            continue;
+        _cleanup_json_ json_t *fields = json_load_file(path, 0, NULL);
+        if (json_is_object(fields))
+            json_array_append(overrides, fields);
+        unlink(path);
+    }
+    globfree(&found);
+    return json_pack("{s:o, s:o}", "overrides", overrides, "deferred", deferred);
 }
 
 int start_gate_override(const char *state_dir, const char *vm, const char *user, struct err *err)

@@ -6,6 +6,7 @@
 #ifndef SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
 #define SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
 
+#include <jansson.h>
 #include <stdbool.h>
 
 #include "agent/setup/daemons.h"
@@ -13,9 +14,8 @@
 
 #define START_GATE_ARGUMENT "--start-gate-hook"
 
-/* In the agent's state directory. */
-#define START_GATE_SOCKET "start-gate.sock"
-#define START_GATE_DIRECTORY "start-gate"
+#define START_GATE_SOCKET "start-gate.sock" /* among the agent's own files */
+#define START_GATE_DIRECTORY "start-gate"   /* in the state directory */
 /* Prefixes of files in that directory: overrides that are not in the audit log yet, and starts that
  * were refused during the boot. */
 #define START_GATE_USED "used-"
@@ -26,6 +26,9 @@
 
 /* Stores the list of protected UUIDs and installs the hook. uuids NULL: removes both. */
 int start_gate_store(const char *state_dir, const char *uuids, struct err *err);
+
+/* Returns {"overrides": [AUDIT FIELDS], "deferred": [UUID]}, and removes the overrides' files. */
+json_t *start_gate_take_files(const char *state_dir);
 
 /* Lets the VM with this name or UUID pass the gate once, within ten minutes. */
 int start_gate_override(const char *state_dir, const char *vm, const char *user, struct err *err);

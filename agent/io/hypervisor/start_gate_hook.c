@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "agent/io/base/state_file.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "proto/base/hash.h"
 #include "proto/base/shell.h"
@@ -87,7 +88,8 @@ static bool ask_agent(const char *state_dir, const char *line, time_t timeout_s,
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     const struct timeval timeout = {.tv_sec = timeout_s};
     size_t len = 0;
-    snprintf(address.sun_path, sizeof address.sun_path, "%s/" START_GATE_SOCKET, state_dir);
+    _cleanup_(freep) char *directory = state_file_agent_directory(state_dir);
+    snprintf(address.sun_path, sizeof address.sun_path, "%s/" START_GATE_SOCKET, directory);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return false;

@@ -10,6 +10,7 @@
 
 #include "agent/io/base/background.h"
 #include "agent/io/integrations/webhook.h"
+#include "proto/base/file_read.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 
@@ -40,7 +41,7 @@ static int to_file(const char *path, const char *checkpoint, struct err *err)
 {
     _cleanup_(freep) char *line = xasprintf("%s\n", checkpoint);
     size_t len = strlen(line);
-    int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
+    int fd = file_open(path, O_WRONLY | O_APPEND | O_CREAT);
     ssize_t n = fd >= 0 ? write(fd, line, len) : -1;
     int error = n < 0 ? errno : n != (ssize_t)len ? ENOSPC : 0;
     if (error == 0 && fdatasync(fd) < 0 && errno != EINVAL) /* a pipe has nothing to sync */

@@ -170,13 +170,29 @@ void libvirt_peer_end(struct libvirt_peer *peer)
     pthread_mutex_unlock(&lv->lock);
 }
 
+/* A VM must not count as the other copy of itself, under another name of this host. */
+static int check_other_host(virConnectPtr peer, const char *name, struct err *err)
+{
+    char own[HV_NAME_MAX] = "";
+    _cleanup_(freep) char *other = virConnectGetHostname(peer);
+    if (other == NULL)
+        return libvirt_error(err, "reading the host name of %s", name);
+    gethostname(own, sizeof own - 1);
+    size_t len = strlen(own); /* libvirt adds the domain to a short name */
+    if (strncasecmp(own, other, len) == 0 && (other[len] == '\0' || other[len] == '.'))
+        return err_set(err, ERR_CONFLICT, "%s is this host", name);
+    return 0;
+}
+
 int libvirt_look_remote(struct hypervisor *hv, const struct hv_move *move, struct hv_seen *ret,
                         struct err *err)
 {
     _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
+    const char *key = move->confirms ? move->uuid : move->to; /* several VMs at a time */
     if (libvirt_check_name("host", move->to, "", err) < 0 ||
-        libvirt_peer_begin((struct libvirt *)hv, move->to, move->to, LIBVIRT_PEER_LOOK, &peer,
-                           err) < 0)
+        libvirt_peer_begin((struct libvirt *)hv, move->to, key, LIBVIRT_PEER_LOOK, &peer, err) < 0)
+        return -(int)err->code;
+    if (move->confirms && check_other_host(peer.conn, move->to, err) < 0)
         return -(int)err->code;
     return libvirt_look_on(peer.conn, move->uuid, ret, err);
 }

@@ -172,8 +172,7 @@ int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_res
     _cleanup_call_ struct libvirt_call call = {0};
     if (libvirt_begin((struct libvirt *)hv, &call, &ret->err) < 0)
         return -(int)ret->err.code;
-    /* A restart uses a definition that a host has signed. */
-    if (job->definition != NULL && !job->move.restarts && !job->move.privileged &&
+    if (job->definition != NULL && !job->move.privileged &&
         libvirt_check_privileges(call.conn, job->move.vm, job->definition, &ret->err) < 0)
         return -(int)ret->err.code;
     if (job->kind == HV_DESCRIBE)

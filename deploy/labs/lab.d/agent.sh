@@ -33,16 +33,41 @@ END
     [ ! -e "$STATE/agent.extra" ] || sed "s/@HOST@/$host/g; s/@N@/${host#hv}/g" "$STATE/agent.extra"
 }
 
+# hostd_start HOST: does what the two units do before the agent starts. A loop restarts skein-hostd, as systemd would.
+# The agent's user may be unable to reach the build directory, so the directory is mounted. skein-hostd runs from its real
+# path, because the start gate runs the same program right after a boot.
+hostd_start() {
+    # shellcheck disable=SC2016
+    in_host "$1" sh -ec '
+        mkdir -p /run/skein-build
+        ! mountpoint -q /run/skein-build || umount -l /run/skein-build
+        mount --bind "$1" /run/skein-build
+        chown skein: /run/skein
+        ln -sf "$1/bin/skein-hostd" /run/skein-hostd.program
+        /run/skein-hostd.program --prepare
+        if [ -e /run/hostd.pid ]; then
+            kill -9 "$(cat /run/hostd.pid)" 2>/dev/null || : # it may be of another build
+            exit
+        fi
+        setsid sh -c "while sleep 0.05; do /run/skein-hostd.program & echo \$! >/run/hostd.pid; wait; done" \
+            </dev/null >>/var/log/skein/agent.log 2>&1 9>&- &' - "$(build_folder)" || die "cannot prepare skein-hostd on $1"
+}
+
 agent_start() {
-    local host=$1 own=$STATE/hosts/$1
+    local host=$1 own=$STATE/hosts/$1 program=("$(build_folder)/bin/skein-agent")
     need_power "$host"
     ! host_process "$host" agent >/dev/null || die "the agent of $host is already running"
     agent_conf "$host" >"$own/etc/skein/agent.conf"
     touch "$own/agent.wanted"
+    if [ -e "$STATE/hostd" ]; then
+        hostd_start "$host"
+        program=(setpriv --reuid skein --regid skein --clear-groups --no-new-privs --bounding-set -all
+            env SKEIN_USE_HOSTD=1 /run/skein-build/bin/skein-agent)
+    fi
     # shellcheck disable=SC2016
     in_host "$host" sh -c '
         rm -f /run/skein/agent.sock # of one that was killed
-        setsid sh -c '\''echo $$ >/run/agent.pid; exec "$0" -c /etc/skein/agent.conf'\'' "$1" \
+        setsid sh -c '\''echo $$ >/run/agent.pid; exec "$@" -c /etc/skein/agent.conf'\'' - "$@" \
             </dev/null >>/var/log/skein/agent.log 2>&1 9>&- &
         agent=$!
         for i in $(seq 500); do
@@ -50,7 +75,7 @@ agent_start() {
             [ -d "/proc/$agent" ] || exit 1
             sleep 0.02
         done
-        exit 1' - "$(build_folder)/bin/skein-agent" ||
+        exit 1' - "${program[@]}" ||
         die "the agent of $host did not start: $(tail -n 1 "$own/var/log/skein/agent.log")"
 }
 

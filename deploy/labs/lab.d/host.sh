@@ -25,6 +25,7 @@ auth_tls = "none"
 auth_unix_rw = "none"
 auth_unix_ro = "none"
 unix_sock_group = "root"
+unix_sock_rw_perms = "$([ -e "$STATE/hostd" ] && echo 0700 || echo 0777)"
 tls_allowed_dn_list = [ $(<"$STATE/names") ]
 host_uuid = "$1"
 keepalive_interval = 2
@@ -131,7 +132,7 @@ libvirtd_start() {
     host_wait "$1"
 }
 
-# process_kill HOST libvirtd|agent
+# process_kill HOST libvirtd|agent|hostd
 process_kill() {
     local pid
     need_power "$1"
@@ -179,8 +180,8 @@ cmd_power() {
 }
 
 cmd_kill() {
-    (($# == 2 || $# == 3)) || usage "kill expects HOST and agent, libvirtd or power"
-    [[ $2 =~ ^(agent|libvirtd|power)$ ]] || usage "kill expects agent, libvirtd or power, not '$2'"
+    (($# == 2 || $# == 3)) || usage "kill expects HOST and agent, hostd, libvirtd or power"
+    [[ $2 =~ ^(agent|hostd|libvirtd|power)$ ]] || usage "kill expects agent, hostd, libvirtd or power, not '$2'"
     [ "${3---silent}" = --silent ] || usage "kill: unknown argument '$3'"
     need_power "$1"
     [ $# -eq 2 ] || link_set "$1" down mesh migration

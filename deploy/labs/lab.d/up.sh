@@ -56,7 +56,7 @@ start_lab() {
 }
 
 cmd_up() {
-    local count="" agents="" witness="" build="" extra="" disk="" debian13=${SKEIN_LAB_DEBIAN13-} all host programs
+    local count="" agents="" witness="" hostd="" build="" extra="" disk="" debian13=${SKEIN_LAB_DEBIAN13-} all host programs
     while [ $# -gt 0 ]; do
         case $1 in
         --agents)
@@ -66,6 +66,11 @@ cmd_up() {
             ;;
         --witness)
             witness=1
+            shift
+            continue
+            ;;
+        --hostd)
+            hostd=1
             shift
             continue
             ;;
@@ -97,6 +102,7 @@ cmd_up() {
     echo "$count" >"$STATE/count"
     mapfile -t all < <(hosts)
     agent_settings "$build" "$extra"
+    [ -z "$hostd" ] || touch "$STATE/hostd"
     build_programs & # like all that runs here in the background, it holds the lock until it ends
     programs=$!
     lab_pki_roots

@@ -6,9 +6,12 @@ hooked_agents() {
     local real
     real=$(readlink -f "${SKEIN_BUILD:-$REPO/build}")
     mkdir -p "$WORK/hooked/bin"
-    ln -sf "$real/bin/skein" "$WORK/hooked/bin/skein"
-    printf '#!/bin/sh\nexec env LD_PRELOAD=%s %s "$@"\n' "$real/tests/journal-stop.so" "$real/bin/skein-agent" \
-        >"$WORK/hooked/bin/skein-agent"
+    # Copies, because the agent's user may be unable to follow a link into the build directory.
+    cp -r "$real/lib" "$real/tests/journal-stop.so" "$WORK/hooked"
+    cp "$real"/bin/{skein,skein-hostd} "$WORK/hooked/bin"
+    cp "$real/bin/skein-agent" "$WORK/hooked/bin/agent"
+    # shellcheck disable=SC2016
+    printf '%s\n' '#!/bin/sh' 'exec env "LD_PRELOAD=${0%/*}/../journal-stop.so" "${0%/*}/agent" "$@"' >"$WORK/hooked/bin/skein-agent"
     chmod +x "$WORK/hooked/bin/skein-agent"
 }
 
@@ -66,7 +69,7 @@ certificates_return() {
 
 # database_held HOST: as by a backup, until it is killed
 database_held() {
-    lab exec "$1" sh -c 'sqlite3 /var/lib/skein/skein.db ".timeout 60000" "BEGIN EXCLUSIVE" ".shell sleep 60" \
+    lab exec "$1" sh -c 'sqlite3 "$(find /var/lib/skein -name skein.db)" ".timeout 60000" "BEGIN EXCLUSIVE" ".shell sleep 60" \
         </dev/null >/dev/null 2>&1 9>&- & echo $! >/run/skein/backup.pid'
 }
 
@@ -95,7 +98,7 @@ fault_begin() {
     esac
     for host in $hurt; do
         case $what in
-        agent | libvirtd | power) lab kill "$host" "$what" ;;
+        agent | hostd | libvirtd | power) lab kill "$host" "$what" ;;
         daemons) lab kill "$host" agent && lab kill "$host" libvirtd ;;
         qemu) lab exec "$host" pkill -KILL -f "guest=$4," || : ;; # it may not be there yet, or no more
         power-silent | power-dead) lab kill "$host" power --silent ;;
@@ -117,6 +120,7 @@ fault_end() {
     for host in $hurt; do
         case $what in
         agent | libvirtd) lab start "$host" "$what" ;;
+        hostd) wait_until 5 fails agent_lives "$host" && lab start "$host" agent ;; # the agent ends with it
         daemons) lab start "$host" libvirtd && lab start "$host" agent ;;
         power*) lab start "$host" power ;;
         link* | deaf | mute | slow) lab link "$host" up ;;

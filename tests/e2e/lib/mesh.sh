@@ -2,12 +2,12 @@
 # mesh.sh - what tests with agents on real hypervisors share. Source lib.sh and lab.sh first.
 
 # agents_of_own N [TEXT]: a lab of N hosts with agents, whose configuration gets TEXT; a planner is elected. AGENT_DISK: MiB
-# that they have for their state.
+# that they have for their state. AGENT_HOSTD=1: they are unprivileged and use skein-hostd, as in the packages.
 agents_of_own() {
     local n=$1 text=${2-}
     printf '%s\n' "policies = { active = [ \"thermal_relief\" ]; evaluate_interval_s = 1; };" \
         "capacity = { cpu_overcommit = 8.0; };" "$text" >"$WORK/agent.extra"
-    lab_of_own "$n" --agents --agent-config "$WORK/agent.extra" ${AGENT_DISK:+--agent-disk "$AGENT_DISK"}
+    lab_of_own "$n" --agents --agent-config "$WORK/agent.extra" ${AGENT_DISK:+--agent-disk "$AGENT_DISK"} ${AGENT_HOSTD:+--hostd}
     PEOPLE=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB/people
     at_exit keep_logs
     wait_until 20 has_planner hv1

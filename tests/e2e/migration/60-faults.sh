@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Moves on real hosts, one after the other, each met by a fault at a chosen state of its journal: an agent, a libvirtd or
+# Moves on real hosts, one after the other, each met by a fault at a chosen state of its journal: an agent, its skein-hostd, a libvirtd or
 # both killed or stopped, the guest's QEMU killed where it arrives, a link cut or slowed, a host's power lost, an agent's disk
 # full or its database held by a backup, certificates expired, an operator who does it himself. Nothing may be lost or
 # doubled or left over, and every move comes to a definite end.
@@ -15,10 +15,10 @@ set -eu
 
 moves=7 seed=1 minutes=1000 zstd=
 STATES=(received reserved started running ending finished ended)
-FAULTS=(source-agent destination-agent source-libvirtd destination-libvirtd source-link destination-link
+FAULTS=(source-agent destination-agent source-hostd destination-hostd source-libvirtd destination-libvirtd source-link destination-link
     source-link-mesh destination-link-migration destination-hang destination-power destination-power-silent
     destination-power-dead source-power)
-MORE=(both-{agent,libvirtd,daemons} destination-qemu source-power-silent {source,destination}-{mute,deaf,slow,disk,backup,certificate,hang-long} # for more than a few moves
+MORE=(both-{agent,hostd,libvirtd,daemons} destination-qemu source-power-silent {source,destination}-{mute,deaf,slow,disk,backup,certificate,hang-long} # for more than a few moves
     operator-{abort,destroy,migrate})
 [ "${SKEIN_TEST_FORM-}" != nightly ] || moves=200 seed=$(od -An -N2 -tu2 /dev/urandom | tr -d ' ')
 while [ $# -gt 0 ]; do
@@ -196,7 +196,7 @@ one_move() { # NUMBER STATE FAULT
 REAL=$(readlink -f "${SKEIN_BUILD:-$REPO/build}")
 hooked_agents
 export SKEIN_BUILD=$WORK/hooked
-AGENT_DISK=64 agents_of_own 3
+AGENT_DISK=64 AGENT_HOSTD=1 agents_of_own 3
 guest=nomad third=hv3
 lab guest add "$guest" --host hv1 --memory 96 --dirty 2 --wset 48 ${zstd:+--tag skein.migration=zstd,parallel=2}
 lab guest add settler --host hv3 --memory 64

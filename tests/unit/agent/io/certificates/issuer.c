@@ -141,7 +141,7 @@ static int set_up(void **state)
     s->voters[0] = xstrdup("hv1");
     s->config = (struct config){
         .host = (char *)(uintptr_t) "hv1",
-        .state_dir = path_in(&s->world, "state"),
+        .host_dir = path_in(&s->world, "state"),
         .mesh_listen = (char *)(uintptr_t) "10.0.0.1:7440",
         .mesh_seeds = s->seeds,
         .n_mesh_seeds = 1,
@@ -166,7 +166,7 @@ static int tear_down(void **state)
     identity_free(s->olga);
     for (size_t i = 0; i < JOIN_USES; i++)
         key_freep(&s->keys[i]);
-    free(s->config.state_dir);
+    free(s->config.host_dir);
     free(s->config.issuer_cert);
     free(s->config.issuer_key);
     free(s->seeds[0]);

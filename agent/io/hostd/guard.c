@@ -1,0 +1,272 @@
+/* guard.c - sorts the jobs, and checks those that belong to no plan. */
+#include <stdio.h>
+
+#include "agent/core/orders/cluster_command.h"
+#include "agent/core/orders/leftover_release.h"
+#include "agent/core/orders/roll_turn.h"
+#include "agent/io/hostd/guard_priv.h"
+#include "proto/base/clock.h"
+#include "proto/base/log.h"
+#include "proto/base/texts.h"
+
+void guard_lock(struct guard *g)
+{
+    struct err err;
+    pthread_mutex_lock(&g->lock);
+    if (g->store != NULL && trust_reload(g->store, clock_wall(), &err) < 0)
+        log_err(&err, "the previous roster stays in use");
+}
+
+void guard_unlock(struct guard *g)
+{
+    pthread_mutex_unlock(&g->lock);
+}
+
+/* ---- shared checks ---- */
+
+int check_consent(const struct check *c, struct ha_consent *ret, struct err *err)
+{
+    const struct node_conf *conf = &c->guard->conf;
+    struct ha_consent unused;
+    return ha_consent_verify(conf->trust, conf->cluster_uuid, c->job->command, c->wall,
+                             ret != NULL ? ret : &unused, err);
+}
+
+int check_attempt(struct check *c, const char *use, struct err *err)
+{
+    if (ledger_begin(c->guard->ledger, use, err) < 0)
+        return -(int)err->code;
+    snprintf(c->attempt, sizeof c->attempt, "%s", use);
+    return 0;
+}
+
+int check_other_copy(const struct check *c, bool must_run, struct err *err)
+{
+    _cleanup_(hv_result_done) struct hv_result r;
+    const struct hv_move *move = &c->job->move;
+    struct hv_job look = {.kind = HV_LOOK_REMOTE, .move = *move};
+    look.move.confirms = true;
+    hypervisor_call(c->guard->hv, &look, &r);
+    if (r.err.code != ERR_OK)
+        return err_set(err, ERR_CONFLICT, "cannot confirm that %s has VM %s: %s", move->to,
+                       move->vm, r.err.msg);
+    /* A copy in post-copy still needs the memory on this host. */
+    bool runs = (r.seen.state == SKEIN__VM_STATE__VM_RUNNING || hv_paused_by_user(&r.seen)) &&
+                !starts_with(r.seen.reason, HV_REASON_POSTCOPY);
+    if (!r.seen.present || (must_run && !runs))
+        return err_set(err, ERR_CONFLICT, "VM %s is not %s on %s", move->vm,
+                       must_run ? "running" : "defined", move->to);
+    return 0;
+}
+
+/* ---- signed commands; all of these are locked ---- */
+
+static int open_command(const struct check *c, msec wall, struct trust_command *ret,
+                        struct err *err)
+{
+    const struct node_conf *conf = &c->guard->conf;
+    const Skein__Vote *vote = c->job->command;
+    if (vote == NULL)
+        return err_set(err, ERR_DENIED, "it has neither an approved plan nor a signed command");
+    return command_open(conf->trust, conf->cluster_uuid, vote->envelope.data, vote->envelope.len,
+                        wall, ret, err);
+}
+
+static int use_once(struct check *c, const struct trust_command *t, const char *subject,
+                    bool permanent, struct err *err)
+{
+    ledger_name(t->digest, subject, permanent, c->completes);
+    return check_attempt(c, c->completes, err);
+}
+
+/* A guest may ignore a shutdown request, so the request can be repeated until the command expires.
+ * A start must work while the clock is wrong, so its use is never forgotten instead. */
+static int check_cluster_command(struct check *c, struct err *err)
+{
+    _cleanup_(trust_command_done) struct trust_command t = {0};
+    struct cluster_command command;
+    struct hv_job *job = c->job;
+    bool starts = job->kind == HV_START;
+    msec at = job->command != NULL ? (msec)MIN(job->command->at_ms, (uint64_t)TIME_MAX) : 0;
+    if (open_command(c, starts ? at : MAX(c->wall, at), &t, err) < 0 ||
+        cluster_command_read(&t, &command, err) < 0)
+        return -(int)err->code;
+    if (command.verb != (starts ? CLUSTER_START : CLUSTER_SHUTDOWN) ||
+        (job->kind == HV_STANDBY && !(job->power_off && command.power_off)))
+        return err_set(err, ERR_DENIED, "the signed command requests something else");
+    if (job->kind == HV_SHUTDOWN)
+        return 0;
+    return use_once(c, &t, starts ? job->move.uuid : "power", starts, err);
+}
+
+/* Only a VM that is already defined starts without a plan. */
+static int check_start(struct check *c, struct err *err)
+{
+    struct hv_job *job = c->job;
+    if (job->definition != NULL || job->move.restarts || job->move.autostart)
+        return err_set(err, ERR_DENIED, "it has no approved plan");
+    if (job->command == NULL && ledger_take_deferred_start(c->guard->ledger, job->move.uuid))
+        return 0;
+    return check_cluster_command(c, err);
+}
+
+static int check_release(const struct check *c, struct err *err)
+{
+    _cleanup_(trust_command_done) struct trust_command t = {0};
+    const char *host = c->guard->conf.host;
+    const struct hv_move *move = &c->job->move;
+    struct leftover_release r;
+    if (open_command(c, c->wall, &t, err) < 0 || leftover_release_read(&t, host, &r, err) < 0)
+        return -(int)err->code;
+    if (strcmp(r.path, move->left) != 0 || strcmp(r.uuid, move->uuid) != 0 ||
+        r.since != move->released || strcmp(r.runs_on, move->to[0] != '\0' ? move->to : host) != 0)
+        return err_set(err, ERR_DENIED, "the signed command releases another file");
+    return 0;
+}
+
+/* The voters' decision that a host is lost has no signature, so the consent allows any host. */
+static int check_power_off(struct check *c, struct err *err)
+{
+    _cleanup_(trust_command_done) struct trust_command t = {0};
+    _cleanup_(ha_command_done) struct ha_command drill = {0};
+    const struct hv_job *job = c->job;
+    struct ha_consent consent;
+    struct err not_a_drill;
+    if (open_command(c, c->wall, &t, &not_a_drill) == 0 &&
+        ha_command_read(&t, &drill, &not_a_drill) == 0 && drill.verb == HA_DRILL) {
+        if (strcmp(drill.host, job->move.to) != 0)
+            return err_set(err, ERR_DENIED, "the signed drill is for host %s", drill.host);
+        return use_once(c, &t, job->fence->device, false, err);
+    }
+    if (check_consent(c, &consent, err) < 0)
+        return -(int)err->code;
+    if (consent.n_fencers > 0 &&
+        !texts_contain_n(consent.fencers, consent.n_fencers, c->guard->conf.host))
+        return err_set(err, ERR_DENIED, "this host is not one of the fencers");
+    return 0;
+}
+
+static int check_command(struct check *c, struct err *err)
+{
+    const struct hv_job *job = c->job;
+    int rc;
+    guard_lock(c->guard);
+    if (job->kind == HV_FENCE && job->fence->op == FENCE_OP_OFF)
+        rc = check_power_off(c, err);
+    else if (job->kind == HV_FENCE || job->kind == HV_FORGET)
+        rc = check_consent(c, NULL, err);
+    else if (job->kind == HV_DISK_TIDY)
+        rc = check_release(c, err);
+    else if (job->kind == HV_START)
+        rc = check_start(c, err);
+    else
+        rc = check_cluster_command(c, err);
+    guard_unlock(c->guard);
+    return rc;
+}
+
+/* ---- all jobs ---- */
+
+/* No user signs the removal of an obsolete copy, so the other copy must really exist. */
+static int check_forget(struct check *c, struct err *err)
+{
+    enum hv_forget what = c->job->move.forget;
+    if (what == HV_FORGET_NOTHING || c->job->definition != NULL)
+        return err_set(err, ERR_INVALID, "the job is malformed");
+    if (what != HV_FORGET_DEFINITION && check_command(c, err) < 0)
+        return -(int)err->code;
+    if (what == HV_FORGET_DEFINITION || what == HV_FORGET_COPY)
+        return check_other_copy(c, what == HV_FORGET_COPY, err);
+    return 0;
+}
+
+static int check_job(struct check *c, struct err *err)
+{
+    const struct hv_job *job = c->job;
+    switch (job->kind) {
+    case HV_OBSERVE:
+    case HV_LOOK:
+    case HV_LOOK_REMOTE:
+    case HV_PRECHECK:
+    case HV_EXAMINE:
+    case HV_BASELINE:
+    case HV_PROGRESS:
+    case HV_DESCRIBE:
+    case HV_DISK_LOOK:
+    case HV_DEFINITION:
+    case HV_TELL:
+    case HV_GATE: /* the start gate and the firewall only restrict what works without Skein */
+    case HV_OPEN:
+    case HV_CLOSE:
+        return 0;
+    case HV_ADMIT: /* of a migration, it can create files */
+        return job->move.starts ? 0 : check_planned(c, err);
+    case HV_FENCE:
+        if (job->fence->op == FENCE_OP_OFF || job->fence->op == FENCE_OP_LEASE)
+            return check_command(c, err);
+        return 0;
+    case HV_FORGET:
+        return check_forget(c, err);
+    case HV_START:
+    case HV_SHUTDOWN:
+    case HV_STANDBY:
+        return job->action != NULL ? check_planned(c, err) : check_command(c, err);
+    case HV_DISK_TIDY:
+        return job->move.released != 0 ? check_command(c, err) : check_planned(c, err);
+    case HV_MIGRATE:
+    case HV_TUNE:
+    case HV_POSTCOPY:
+    case HV_ABORT:
+    case HV_TIDY:
+    case HV_RESUME:
+    case HV_DISCARD:
+    case HV_HANDOVER:
+    case HV_AUTOSTART:
+    case HV_TRANSFER:
+    case HV_SUSPEND:
+    case HV_DISK_COPY:
+    case HV_DISK_PIVOT:
+    case HV_DISK_ABORT:
+    case HV_WAKE:
+        return check_planned(c, err);
+    case HV_ASK:
+    case HV_MANAGER:
+    case HV_REACH:
+    case HV_KINDS:
+        break;
+    }
+    return err_set(err, ERR_DENIED, "it does not need root");
+}
+
+void guard_run(struct guard *g, struct hv_job *job, msec wall, struct hv_result *ret)
+{
+    struct check c = {.guard = g, .job = job, .wall = wall};
+    *ret = (struct hv_result){.job = job->id, .kind = job->kind};
+    if (check_job(&c, &ret->err) < 0) {
+        err_wrap(&ret->err, "skein-hostd on %s refuses the job", g->conf.host);
+        if (ret->err.code != ERR_CONFLICT) /* the agent retries those while a host is down */
+            log_warn("%s", ret->err.msg);
+        return;
+    }
+    hypervisor_call(g->hv, job, ret);
+    pthread_mutex_lock(&g->lock);
+    if (ret->err.code != ERR_OK && c.attempt[0] != '\0')
+        ledger_failed(g->ledger, c.attempt);
+    else if (ret->err.code == ERR_OK && c.completes[0] != '\0')
+        ledger_succeeded(g->ledger, c.completes);
+    guard_unlock(g);
+}
+
+/* roll_program.h starts the program only once for each signature. */
+int guard_roll(struct guard *g, const Skein__RollAsk *ask, msec wall, struct roll_task *ret,
+               struct err *err)
+{
+    guard_lock(g);
+    int rc =
+        roll_turn_verify(g->conf.trust, g->conf.cluster_uuid, g->conf.host, wall, ask, ret, err);
+    guard_unlock(g);
+    if (rc < 0 || !ret->works || ret->not_now.code != ERR_OK)
+        return rc;
+    hypervisor_check_idle(g->hv, &ret->not_now);
+    return 0;
+}

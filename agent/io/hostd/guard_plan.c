@@ -1,0 +1,273 @@
+/* guard_plan.c - checks the jobs that belong to an action of a plan. */
+#include <stdio.h>
+
+#include "agent/core/ha/restart.h"
+#include "agent/core/ha/signed.h"
+#include "agent/core/orders/admin.h"
+#include "agent/core/permits/verify.h"
+#include "agent/io/hostd/guard_priv.h"
+#include "proto/base/texts.h"
+
+#define TYPE(name) (1u << PLAN_##name)
+#define COPY_DIGITS 12 /* as in execution/disk.c */
+
+enum side { SOURCE, DESTINATION, EITHER };
+
+enum stage {
+    FOLLOWS, /* finishes or undoes an action, and needs only its grant */
+    REPEATS, /* needs valid signatures each time */
+    BEGINS   /* needs valid signatures that have not been used */
+};
+
+static const struct rule {
+    unsigned types; /* of the actions that have this job */
+    enum side side;
+    enum stage stage;
+    bool completes; /* after its success, the action cannot begin again */
+} rules[HV_KINDS] = {
+    [HV_ADMIT] = {TYPE(MIGRATE), DESTINATION, REPEATS, false},
+    [HV_MIGRATE] = {TYPE(MIGRATE), SOURCE, BEGINS, true},
+    [HV_TUNE] = {TYPE(MIGRATE), SOURCE, FOLLOWS, false},
+    [HV_POSTCOPY] = {TYPE(MIGRATE), SOURCE, FOLLOWS, false},
+    [HV_ABORT] = {TYPE(MIGRATE), SOURCE, FOLLOWS, false},
+    [HV_RESUME] = {TYPE(MIGRATE), SOURCE, FOLLOWS, false},
+    [HV_DISCARD] = {TYPE(MIGRATE), SOURCE, FOLLOWS, false},
+    [HV_TRANSFER] = {TYPE(MIGRATE), SOURCE, FOLLOWS, false},
+    [HV_HANDOVER] = {TYPE(MIGRATE), EITHER, FOLLOWS, false},
+    [HV_AUTOSTART] = {TYPE(MIGRATE), EITHER, FOLLOWS, false},
+    [HV_TIDY] = {TYPE(MIGRATE) | TYPE(START), EITHER, FOLLOWS, false},
+    [HV_START] = {TYPE(START), SOURCE, BEGINS, true},
+    [HV_SHUTDOWN] = {TYPE(SHUTDOWN), SOURCE, BEGINS, true},
+    [HV_SUSPEND] = {TYPE(SUSPEND), SOURCE, BEGINS, true},
+    [HV_DISK_COPY] = {TYPE(COPY_STORAGE), SOURCE, BEGINS, false},
+    [HV_DISK_PIVOT] = {TYPE(COPY_STORAGE), SOURCE, FOLLOWS, true},
+    [HV_DISK_ABORT] = {TYPE(COPY_STORAGE), SOURCE, FOLLOWS, false},
+    [HV_DISK_TIDY] = {TYPE(COPY_STORAGE) | TYPE(MIGRATE), EITHER, FOLLOWS, false},
+    [HV_STANDBY] = {TYPE(STANDBY), SOURCE, BEGINS, true},
+    [HV_WAKE] = {TYPE(WAKE), SOURCE, REPEATS, false},
+};
+
+/* ---- signatures ---- */
+
+static void permit_digest(const Skein__Permit *p, char ret[HASH_HEX_SIZE])
+{
+    ret[0] = '\0';
+    if (p == NULL || p->digest == NULL || p->action == NULL || p->id == NULL)
+        return;
+    _cleanup_(freep) char *text = xasprintf("%s\n%s\n%s", p->digest, p->action, p->id);
+    hash_domain_hex("skein.grant/1", text, strlen(text), ret);
+}
+
+/* Approval rules and power policies depend on the VM's tags, which the agent could misreport. */
+static bool needs_tags(const struct check *c)
+{
+    const struct hv_job *job = c->job;
+    bool needed = job->kind == HV_SHUTDOWN || (job->kind == HV_START && job->definition == NULL);
+    guard_lock(c->guard);
+    const struct gate_rules *gates = trust_gates(c->guard->conf.trust);
+    for (size_t i = 0; gates != NULL && i < gates->n; i++)
+        needed = needed || gates->rules[i].n_tags > 0;
+    guard_unlock(c->guard);
+    return needed && job->kind != HV_ADMIT;
+}
+
+/* No user has signed such a plan, and the agent's key has signed the definition. Only a seal shows
+ * that a privileged definition comes from a host's libvirt. */
+static int take_restart(const struct check *c, const struct plan_move *move, struct err *err)
+{
+    const struct guard *g = c->guard;
+    struct hv_job *job = c->job;
+    _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
+    struct err unsealed;
+    if (host_signed_open(g->conf.trust, job->action->definition, &skein__vm_definition__descriptor,
+                         c->wall, &m, err) < 0)
+        return -(int)err->code;
+    const Skein__VmDefinition *d = (const Skein__VmDefinition *)m;
+    if (d->xml.len == 0 || d->vm == NULL || d->vm->uuid == NULL ||
+        strcmp(d->vm->uuid, move->uuid) != 0)
+        return err_set(err, ERR_DENIED, "the signed definition is not that of VM %s", move->vm);
+    job->definition = xasprintf("%.*s", (int)d->xml.len, d->xml.data);
+    job->move.restarts = true;
+    job->move.autostart = d->vm->autostart;
+    job->move.console_password = d->console_password;
+    job->move.privileged = g->store != NULL && trust_seal(g->store, d, c->wall, &unsealed) == 0;
+    return 0;
+}
+
+static int take_start(const struct check *c, const struct plan_body *body,
+                      const struct plan_move *move, const struct gate_verdict *verdict,
+                      struct err *err)
+{
+    struct hv_job *job = c->job;
+    free(TAKE_PTR(job->definition));
+    if (plan_class_has_ha_consent(body->class))
+        return take_restart(c, move, err);
+    job->definition = copy_or_null(move->definition);
+    job->move.restarts = job->move.console_password = false;
+    job->move.autostart = move->autostart;
+    job->move.privileged = verdict->has_threshold && plan_class_is_asked_for(body->class);
+    return 0;
+}
+
+/* An agent can make up any plan that a standing approval covers, so its actions are limited. */
+static int check_standing(const struct check *c, const struct plan_body *body,
+                          const struct plan_move *move, const struct gate_verdict *verdict,
+                          struct err *err)
+{
+    if (plan_class_has_ha_consent(body->class)) /* the plan's parser limits these */
+        return check_consent(c, NULL, err);
+    bool drains =
+        strcmp(body->class, "drain") == 0 || strcmp(body->policy, ADMIN_DRAIN_POLICY) == 0;
+    if (verdict->order[0] != '\0' && plan_move_stops(move) && !drains &&
+        !plan_move_is_policy_power(body, move))
+        return err_set(err, ERR_DENIED, "standing order %s does not approve stopping VM %s",
+                       verdict->order_name, move->vm);
+    return 0;
+}
+
+/* Locked. vm may be NULL. */
+static int verify_signatures(const struct check *c, const Skein__VmDetail *vm, struct grant *ret,
+                             struct err *err)
+{
+    const struct node_conf *conf = &c->guard->conf;
+    const Skein__StartAction *a = c->job->action;
+    const struct step step = {.now = {.wall = c->wall}, .conf = conf};
+    const struct verify_facts known = {.vm = vm, .signatures_only = true};
+    _cleanup_(plan_body_freep) struct plan_body *body = NULL;
+    const struct plan_move *move;
+    struct gate_verdict verdict;
+    if (verify_action(&step, &a->body, a->approvals, a->n_approvals, a->permit, &known, &verdict,
+                      &body, &move, err) < 0 ||
+        check_standing(c, body, move, &verdict, err) < 0)
+        return -(int)err->code;
+    *ret = (struct grant){.type = move->type,
+                          .is_source = strcmp(a->permit->source, conf->host) == 0,
+                          .move.how = move->how};
+    if (strcmp(move->uuid, c->job->move.uuid) != 0 ||
+        (!ret->is_source && strcmp(move->to, conf->host) != 0))
+        return err_set(err, ERR_DENIED, "action %s of plan %s is for another VM or host", move->id,
+                       body->id);
+    permit_digest(a->permit, ret->permit);
+    if (ret->is_source && !plan_class_has_ha_consent(body->class))
+        ledger_name(body->digest, move->id, false, ret->use);
+    if (move->map != NULL)
+        ret->move.map = *move->map;
+    snprintf(ret->move.uuid, sizeof ret->move.uuid, "%s", move->uuid);
+    snprintf(ret->move.vm, sizeof ret->move.vm, "%s", move->vm);
+    snprintf(ret->move.to, sizeof ret->move.to, "%s", ret->is_source ? move->to : move->from);
+    return c->job->kind == HV_START ? take_start(c, body, move, &verdict, err) : 0;
+}
+
+/* ---- grants ---- */
+
+/* The jobs that follow can remove a definition or a file, so the grant names what they may remove.
+ */
+static int note_leftovers(const struct check *c, struct grant *grant, struct err *err)
+{
+    _cleanup_(hv_result_done) struct hv_result r = {0};
+    if (grant->type == PLAN_START) {
+        hypervisor_call(c->guard->hv, &(struct hv_job){.kind = HV_LOOK, .move = grant->move}, &r);
+        grant->defines = !r.seen.persistent;
+    } else if (grant->type == PLAN_COPY_STORAGE) {
+        const char *copy = c->job->move.copy, *digits = strrchr(copy, '-');
+        if (digits == NULL || !is_hex(digits + 1, COPY_DIGITS))
+            return err_set(err, ERR_DENIED, "\"%s\" is not the name of a disk copy", copy);
+        memcpy(grant->move.copy, copy, sizeof grant->move.copy);
+        hypervisor_call(c->guard->hv, &(struct hv_job){.kind = HV_DISK_LOOK, .move = grant->move},
+                        &r);
+        memcpy(grant->move.left, r.disk.path, sizeof grant->move.left);
+    }
+    *err = r.err;
+    return -(int)err->code;
+}
+
+static int grant_new(const struct check *c, struct grant *ret, struct err *err)
+{
+    _cleanup_(hv_result_done) struct hv_result observed = {0};
+    const Skein__VmDetail *vm = c->job->kind == HV_ADMIT ? c->job->vm : NULL;
+    if (needs_tags(c))
+        hypervisor_call(c->guard->hv, &(struct hv_job){.kind = HV_OBSERVE}, &observed);
+    if (observed.detail != NULL)
+        vm = FIND_POINTER_BY_TEXT(observed.detail->vms, observed.detail->n_vms, uuid,
+                                  c->job->move.uuid);
+    pthread_mutex_lock(&c->guard->lock);
+    int rc = verify_signatures(c, vm, ret, err);
+    guard_unlock(c->guard);
+    return rc < 0 ? rc : note_leftovers(c, ret, err);
+}
+
+/* Locked. A crash can hide the success of an action. The VM's next action shows that it is over. */
+static int replace_grant(const struct check *c, const struct grant *grant, struct err *err)
+{
+    const char *ledger = c->guard->ledger;
+    struct grant old;
+    if (!uuid_is_valid(grant->move.uuid)) /* an action about a host */
+        return 0;
+    bool has_old = ledger_get_grant(ledger, grant->move.uuid, &old);
+    if (has_old && strcmp(old.permit, grant->permit) == 0)
+        return 0;
+    if (has_old && old.use[0] != '\0' && strcmp(old.use, grant->use) != 0)
+        ledger_succeeded(ledger, old.use);
+    return ledger_put_grant(ledger, grant, err);
+}
+
+/* Gives the job the parameters that were approved, whatever the agent has sent. */
+static int apply_grant(const struct check *c, const struct grant *grant, struct err *err)
+{
+    struct hv_job *job = c->job;
+    struct hv_move *move = &job->move;
+    const struct rule *rule = &rules[job->kind];
+    if ((rule->types & 1u << grant->type) == 0 ||
+        (rule->side != EITHER && grant->is_source != (rule->side == SOURCE)))
+        return err_set(err, ERR_DENIED, "the approved action does not include it");
+    if (job->kind != HV_ADMIT)
+        memcpy(move->to, grant->move.to, sizeof move->to);
+    memcpy(move->vm, grant->move.vm, sizeof move->vm);
+    memcpy(move->copy, grant->move.copy, sizeof move->copy);
+    bool lacks_zstd = move->how.zstd_level == 0; /* an earlier attempt may have shown that */
+    move->how = grant->move.how;
+    if (lacks_zstd)
+        move->how.zstd_level = 0;
+    move->map = grant->move.map;
+    job->power_off = false;
+    if (job->kind == HV_HANDOVER)
+        move->arrived = !grant->is_source;
+    if (move->left[0] != '\0' && strcmp(move->left, grant->move.left) != 0)
+        return err_set(err, ERR_DENIED, "%s is not the disk that was copied", move->left);
+    if (job->kind == HV_MIGRATE && move->recover && !migrate_is_postcopy(move->how.mode))
+        return err_set(err, ERR_DENIED, "the approved migration does not use post-copy");
+    if (job->kind == HV_TIDY && grant->type == PLAN_START && !grant->defines)
+        return err_set(err, ERR_DENIED, "VM %s was defined before its start", move->vm);
+    if ((job->kind == HV_TIDY && grant->type == PLAN_MIGRATE) || job->kind == HV_DISCARD)
+        return check_other_copy(c, job->kind == HV_DISCARD, err);
+    return 0;
+}
+
+int check_planned(struct check *c, struct err *err)
+{
+    const struct hv_job *job = c->job;
+    const struct rule *rule = &rules[job->kind];
+    enum stage stage = job->kind == HV_MIGRATE && job->move.recover ? FOLLOWS : rule->stage;
+    char permit[HASH_HEX_SIZE] = "";
+    struct grant grant;
+    if (job->action != NULL)
+        permit_digest(job->action->permit, permit);
+    /* An action that an older version has begun has no grant, and gets one from its signatures. */
+    bool is_granted = stage == FOLLOWS &&
+                      ledger_get_grant(c->guard->ledger, job->move.uuid, &grant) &&
+                      (job->action == NULL || strcmp(permit, grant.permit) == 0);
+    if (!is_granted && job->action == NULL)
+        return err_set(err, ERR_DENIED, "it has no approved plan");
+    if ((!is_granted && grant_new(c, &grant, err) < 0) || apply_grant(c, &grant, err) < 0)
+        return -(int)err->code;
+    if (rule->completes)
+        memcpy(c->completes, grant.use, sizeof c->completes);
+    if (is_granted)
+        return 0;
+    pthread_mutex_lock(&c->guard->lock);
+    int rc = stage == BEGINS && grant.use[0] != '\0' ? check_attempt(c, grant.use, err) : 0;
+    if (rc == 0)
+        rc = replace_grant(c, &grant, err);
+    guard_unlock(c->guard);
+    return rc;
+}

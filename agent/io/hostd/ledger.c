@@ -1,0 +1,121 @@
+#include "agent/io/hostd/ledger.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <time.h>
+
+#include "agent/io/hostd/wire.h"
+#include "proto/base/fd.h"
+#include "proto/base/log.h"
+#include "proto/base/texts.h"
+#include "tls/pki/file.h"
+
+#define KEEP_S (62 * 86400) /* twice the longest life of a signature that expires */
+#define SUCCEEDED 1000      /* as a count of attempts */
+#define PERMANENT "kept-"
+#define TEMPORARY "tmp-"
+
+static int put(const char *directory, const char *name, const void *data, size_t len,
+               struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
+    return file_write(path, data, len, FILE_KEY_MODE, FILE_ANY_GROUP, err);
+}
+
+/* ---- uses ---- */
+
+void ledger_name(const char *digest, const char *subject, bool permanent,
+                 char ret[LEDGER_NAME_SIZE])
+{
+    char hex[HASH_HEX_SIZE];
+    hash_domain_hex(digest, subject, strlen(subject), hex);
+    snprintf(ret, LEDGER_NAME_SIZE, "%s%s", permanent ? PERMANENT : TEMPORARY, hex);
+}
+
+/* A file that cannot be read allows nothing. */
+static long attempts_of(const char *directory, const char *name)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name), *text = NULL;
+    struct err err;
+    if (file_read(path, 16, &text, NULL, &err) == 0)
+        return strtol(text, NULL, 10);
+    return err.code == ERR_NOT_FOUND ? 0 : SUCCEEDED;
+}
+
+static int set_attempts(const char *directory, const char *name, long n, struct err *err)
+{
+    _cleanup_(freep) char *text = xasprintf("%ld\n", n);
+    return put(directory, name, text, strlen(text), err);
+}
+
+int ledger_begin(const char *directory, const char *name, struct err *err)
+{
+    long n = attempts_of(directory, name);
+    if (n >= LEDGER_ATTEMPTS)
+        return err_set(err, ERR_DENIED, "its signature has already been used");
+    return set_attempts(directory, name, n + 1, err);
+}
+
+void ledger_failed(const char *directory, const char *name)
+{
+    struct err err;
+    long n = attempts_of(directory, name);
+    if (n > 0 && n < SUCCEEDED)
+        set_attempts(directory, name, n - 1, &err);
+}
+
+void ledger_succeeded(const char *directory, const char *name)
+{
+    struct err err;
+    if (attempts_of(directory, name) < SUCCEEDED &&
+        set_attempts(directory, name, SUCCEEDED, &err) < 0)
+        log_err(&err, "cannot record that a signature has been used");
+}
+
+/* ---- grants ---- */
+
+/* A grant is stored as its bytes, so a version with another layout ignores it. */
+bool ledger_get_grant(const char *directory, const char *uuid, struct grant *ret)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" TEMPORARY "grant-%s", directory, uuid),
+                          *bytes = NULL;
+    size_t len;
+    if (!uuid_is_valid(uuid) || file_read(path, sizeof *ret, &bytes, &len, NULL) < 0 ||
+        len != sizeof *ret)
+        return false;
+    memcpy(ret, bytes, len);
+    return hostd_clean_move(&ret->move);
+}
+
+int ledger_put_grant(const char *directory, const struct grant *grant, struct err *err)
+{
+    _cleanup_(freep) char *name = xasprintf(TEMPORARY "grant-%s", grant->move.uuid);
+    REQUIRE(uuid_is_valid(grant->move.uuid));
+    return put(directory, name, grant, sizeof *grant, err);
+}
+
+/* ---- deferred starts ---- */
+
+void ledger_defer_start(const char *directory, const char *uuid)
+{
+    _cleanup_(freep) char *name = xasprintf(TEMPORARY "deferred-%s", uuid);
+    struct err err;
+    if (put(directory, name, "", 0, &err) < 0)
+        log_err(&err, "cannot record the deferred start of VM %s", uuid);
+}
+
+bool ledger_take_deferred_start(const char *directory, const char *uuid)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/" TEMPORARY "deferred-%s", directory, uuid);
+    return uuid_is_valid(uuid) && unlink(path) == 0;
+}
+
+void ledger_sweep(const char *directory)
+{
+    struct stat st;
+    FOR_EACH_DIR_ENTRY (e, dir, directory)
+        if (starts_with(e->d_name, TEMPORARY) && fstatat(dirfd(dir), e->d_name, &st, 0) == 0 &&
+            st.st_mtime < time(NULL) - KEEP_S)
+            unlinkat(dirfd(dir), e->d_name, 0);
+}

@@ -1,0 +1,163 @@
+/* impostor - takes the place of a lab host's agent, and asks skein-hostd for one thing.
+ *
+ *   impostor sign BODY REQUESTER APPROVER  print a migration plan with the signatures of two users,
+ *                                          whose files are NAME.key and NAME.pem
+ *   impostor open PATH                     ask for a file
+ *   impostor roll FILE                     ask for a script, under the first signature in FILE
+ *   impostor JOB UUID [OPTION...]          ask for a job: see `kinds`
+ *     to=HOST  left=PATH  xml=FILE  forget=definition|copy  plan=FILE (the output of sign)
+ *
+ * Prints "done", or "refused: REASON". */
+#include <fcntl.h>
+#include <stdio.h>
+
+#include "agent/core/plan/plan.h"
+#include "agent/io/hostd/client.h"
+#include "proto/base/clock.h"
+#include "proto/base/file_read.h"
+#include "proto/base/log.h"
+#include "proto/canon.h"
+#include "proto/codec.h"
+#include "proto/json_read.h"
+#include "tls/signed/envelope.h"
+
+#define FILE_MAX (1 << 20)
+
+static const struct {
+    const char *name;
+    enum hv_kind kind;
+} kinds[] = {{"look", HV_LOOK},         {"migrate", HV_MIGRATE},     {"start", HV_START},
+             {"shutdown", HV_SHUTDOWN}, {"suspend", HV_SUSPEND},     {"forget", HV_FORGET},
+             {"tidy", HV_TIDY},         {"disk-tidy", HV_DISK_TIDY}, {"standby", HV_STANDBY}};
+
+static struct err err;
+
+static void must(int rc)
+{
+    if (rc < 0)
+        log_fatal("%s", err.msg);
+}
+
+static ProtobufCBinaryData bytes_of(const json_t *text)
+{
+    return (ProtobufCBinaryData){json_string_length(text),
+                                 (uint8_t *)xstrdup(json_string_value(text))};
+}
+
+static struct plan_body *parse(const char *text)
+{
+    struct plan_body *body;
+    must(plan_body_parse((const uint8_t *)text, strlen(text), &body, &err));
+    return body;
+}
+
+static json_t *signed_by(const char *user, json_t *command)
+{
+    const uint8_t nonce[ENVELOPE_NONCE_SIZE] = {0};
+    struct identity *identity;
+    struct cluster cluster;
+    char *envelope;
+    must(cluster_load("/etc/pki/skein/cluster.json", &cluster, &err));
+    must(identity_load(xasprintf("%s.pem", user), xasprintf("%s.key", user), NULL, NULL, &identity,
+                       &err));
+    must(envelope_sign(command, identity, &cluster, clock_wall(), 1800000, nonce, &envelope, &err));
+    return json_string(envelope);
+}
+
+static int sign(const char *path, const char *requester, const char *approver)
+{
+    char *text;
+    must(canon_dump(json_load_file(path, 0, NULL), &text, NULL, &err));
+    const struct plan_body *body = parse(text);
+    const struct plan_move *m = body->moves;
+    json_t *request = json_pack("{s:s, s:s, s:s, s:s}", "type", "migrate", "vm", m->vm, "uuid",
+                                m->uuid, "to", m->to);
+    json_t *approval =
+        json_pack("{s:s, s:s, s:s}", "type", "approve", "plan", body->id, "digest", body->digest);
+    return json_dumpf(json_pack("{s:s, s:[o, o]}", "body", text, "approvals",
+                                signed_by(requester, request), signed_by(approver, approval)),
+                      stdout, 0);
+}
+
+/* Each call makes up a new permit. */
+static Skein__StartAction *action_of(const char *path)
+{
+    const json_t *doc = json_load_file(path, 0, NULL);
+    Skein__StartAction *a = codec_new(&skein__start_action__descriptor);
+    CODEC_SET(a, body, bytes_of(json_object_get(doc, "body")));
+    a->approvals = xcalloc(2, sizeof *a->approvals);
+    JSON_EACH (envelope, json_object_get(doc, "approvals"))
+        a->approvals[a->n_approvals++] = bytes_of(envelope);
+    struct plan_body *body = parse((const char *)a->body.data);
+    Skein__Permit *p = a->permit = codec_new(&skein__permit__descriptor);
+    p->id = xasprintf("%032llx", (unsigned long long)clock_wall());
+    p->plan = body->id;
+    p->digest = body->digest;
+    p->action = body->moves->id;
+    p->source = body->moves->from;
+    p->destination = body->moves->to;
+    CODEC_SET(p, issued_at_ms, (uint64_t)clock_wall());
+    CODEC_SET(p, expires_at_ms, p->issued_at_ms + 5000);
+    return a;
+}
+
+static void take_option(struct hv_job *job, const char *option)
+{
+    const char *value = strchr(option, '=') + 1;
+    if (starts_with(option, "to="))
+        snprintf(job->move.to, sizeof job->move.to, "%s", value);
+    else if (starts_with(option, "left="))
+        snprintf(job->move.left, sizeof job->move.left, "%s", value);
+    else if (starts_with(option, "xml="))
+        must(file_read(value, FILE_MAX, &job->definition, NULL, &err));
+    else if (starts_with(option, "forget="))
+        job->move.forget = strcmp(value, "copy") == 0 ? HV_FORGET_COPY : HV_FORGET_DEFINITION;
+    else
+        job->action = action_of(value);
+}
+
+static void ask_for_job(int argc, char **argv)
+{
+    struct hypervisor *hv;
+    struct hv_result result = {0};
+    struct hv_job job = {.kind = FIND_BY_TEXT(kinds, ARRAY_SIZE(kinds), name, argv[1])->kind,
+                         .move = {.vm = "prey", .persistent = true, .privileged = true}};
+    snprintf(job.move.uuid, sizeof job.move.uuid, "%s", argv[2]);
+    for (int i = 3; i < argc; i++)
+        take_option(&job, argv[i]);
+    must(hostd_open_hypervisor(&(struct config){.host = argv[0]}, NULL, &hv, &err));
+    hv->ops->forward(&job, &result);
+    err = result.err;
+}
+
+static void ask_for_roll(const char *path)
+{
+    static struct hv_findings findings;
+    Skein__RollAsk ask = SKEIN__ROLL_ASK__INIT;
+    Skein__Vote vote = SKEIN__VOTE__INIT;
+    size_t len;
+    CODEC_SET(&vote, envelope, action_of(path)->approvals[0]);
+    CODEC_SET(&vote, at_ms, (uint64_t)clock_wall());
+    CODEC_SET(&ask, works, 1);
+    ask.roll = &vote;
+    const uint8_t *packed = codec_pack(&ask.base, &len);
+    hostd_roll(packed, len, &(struct roll_task){0}, &findings, &err);
+}
+
+int main(int argc, char **argv)
+{
+    if (argc == 5 && strcmp(argv[1], "sign") == 0)
+        _exit(sign(argv[2], argv[3], argv[4]) < 0 || fflush(stdout) != 0);
+    if (argc < 3)
+        log_fatal("see the comment at the top of impostor.c");
+    must(hostd_connect(&err));
+    if (strcmp(argv[1], "roll") == 0)
+        ask_for_roll(argv[2]);
+    else if (strcmp(argv[1], "open") != 0)
+        ask_for_job(argc, argv);
+    else if (file_open(argv[2], O_RDONLY) < 0)
+        err_set(&err, ERR_DENIED, "%m");
+    printf("%s%s\n", err.code == ERR_OK ? "done" : "refused: ", err.msg);
+    fflush(stdout);
+    _exit(0);
+}

@@ -1,0 +1,89 @@
+#!/usr/bin/env bash
+# skein-hostd does not trust the agent. A program with the agent's user and files (tests/e2e/programs/impostor.c) takes the
+# place of hv1's agent. It cannot change a VM, run a script, read root's keys or use an approval twice.
+# shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose; the hosts' shells expand their own variables
+set -eu
+. "$(dirname "$0")/../lib/lib.sh"
+. "$E2E/lib/lab.sh"
+. "$E2E/lib/mesh.sh"
+
+AGENT_HOSTD=1 agents_of_own 2
+lab guest add prey --host hv1 --memory 32
+lab guest add idle --host hv1 --memory 32
+virsh_on hv1 destroy idle >/dev/null
+prey=$(virsh_on hv1 domuuid prey | sed -n 1p) idle=$(virsh_on hv1 domuuid idle | sed -n 1p)
+check "the agents see the guest" wait_until 20 guests_seen 1 hv1
+check "the agent is unprivileged" lab exec hv1 sh -c 'status=/proc/$(cat /run/agent.pid)/status
+    grep -Eq "^Uid:(.$(id -u skein)){4}$" $status && grep -Eq "^CapBnd:.0+$" $status'
+listeners() { lab exec hv1 ss -Hlntup; }
+check "only the agent listens on the network" eval 'listeners | has skein-agent && ! listeners | has skein-hostd'
+check "the doctor reads root's files" eval '{ skein_on hv1 doctor -o json || :; } | jq -e "debug | all(.findings[]; .code | test(\"CERT|TRUST|TLS\") | not)"'
+
+FILES=$(mktemp -d /tmp/skein-impostor-XXXXXX)
+at_exit rm -rf "$FILES"
+chmod 755 "$FILES"
+IMPOSTOR=/run/skein-build/tests/impostor
+signed() { lab exec hv1 $IMPOSTOR sign "$FILES/body" "$PEOPLE/$1" "$PEOPLE/$2"; }
+make_plans() {
+    wait_until 10 asked_for prey hv2 hv1
+    skein_on hv1 plan show "$(jq -r .plan "$WORK/asked")" -o json | jq -c .body >"$FILES/body"
+    signed operator approver >"$FILES/approved"
+    signed operator viewer >"$FILES/viewed"
+    jq '.approvals = []' "$FILES/approved" >"$FILES/unsigned"
+    jq '.body |= sub("requested by"; "asked for by")' "$FILES/approved" >"$FILES/altered"
+    virsh_on hv1 dumpxml --inactive idle | sed 's/>idle</>planted</; /<uuid>/d' >"$FILES/planted.xml"
+    chmod 644 "$FILES"/*
+}
+check "users sign a migration of prey to hv2" make_plans
+lab exec hv1 sh -c 'umask 077; mkdir -p /etc/skein/fence; echo secret >/etc/skein/fence/hv2.conf; echo secret >/etc/pki/skein/issuer.key
+    umask 022; mkdir -p /etc/skein/hooks/roll; printf "#!/bin/sh\ntouch /run/ran\n" >/etc/skein/hooks/roll/patch
+    chmod 755 /etc/skein/hooks/roll/patch; touch /var/lib/libvirt/images/spare.raw'
+
+lab agent stop hv1
+as_agent() { lab exec hv1 setpriv --reuid skein --regid skein --clear-groups "$@"; }
+impostor() { as_agent $IMPOSTOR "$@" | tee /dev/stderr; }
+allowed() { impostor "$@" | has -x "done"; }
+refused() { impostor "${@:2}" | has "^refused: .*$1"; } # REASON ARGUMENT...
+
+check "control: it can query a VM" allowed look "$prey"
+check "control: it can read the agent's key" allowed open /etc/pki/skein/host.key
+for file in /etc/pki/{libvirt/private/{client,server}key.pem,qemu/server-key.pem,skein/issuer.key} /etc/skein/fence/hv2.conf \
+    /etc/pki/skein/../libvirt/private/clientkey.pem; do
+    check "it cannot read $file" eval 'lab exec hv1 test -s $file && refused "Permission denied" open $file'
+done
+check "it cannot use libvirt's socket" fails as_agent virsh -c qemu:///system list
+check "it cannot change the roster or the ledger" fails as_agent sh -c \
+    'touch /etc/pki/skein/roster.json || touch /var/lib/skein/hostd/x || mv /var/lib/skein/hostd /var/lib/skein/x'
+
+check "it cannot migrate without a plan" refused "no approved plan" migrate "$prey" to=hv2
+check "nor without signatures" refused "no valid signed request" migrate "$prey" plan="$FILES/unsigned"
+check "nor with a viewer's approval" refused "approv" migrate "$prey" plan="$FILES/viewed"
+check "nor with an altered plan" refused "0 of 1 approvals" migrate "$prey" plan="$FILES/altered"
+check "nor another VM than the plan's" refused "another VM" migrate "$idle" plan="$FILES/approved"
+check "it cannot define a VM" refused "no approved plan" start "$idle" xml="$FILES/planted.xml"
+check "nor under the migration's plan" refused "does not include" start "$prey" xml="$FILES/planted.xml" plan="$FILES/approved"
+check "it cannot start a VM" refused "nor a signed command" start "$idle"
+check "it cannot shut a VM down" refused "nor a signed command" shutdown "$prey"
+check "nor under the migration's plan" refused "does not include" shutdown "$prey" plan="$FILES/approved"
+check "it cannot suspend a VM" refused "no approved plan" suspend "$prey"
+check "it cannot destroy a VM" refused "high availability is disabled" forget "$prey" forget=copy to=hv2
+check "it cannot remove a definition" refused "no approved plan" tidy "$idle" to=hv2
+check "nor as an obsolete copy" refused "not defined on hv2" forget "$idle" forget=definition to=hv2
+check "nor as a copy of itself" refused "is this host" forget "$idle" forget=definition to=hv1-mig
+check "it cannot delete a disk" refused "no approved plan" disk-tidy "$idle" left=/var/lib/libvirt/images/spare.raw
+check "nor under the migration's plan" refused "not the disk" disk-tidy "$prey" left=/var/lib/libvirt/images/spare.raw plan="$FILES/approved"
+check "it cannot put the host into standby" refused "nor a signed command" standby ""
+check "it cannot run a script" refused "refuses the rolling update" roll "$FILES/approved"
+untouched() {
+    guest_is prey hv1
+    [ "$(virsh_on hv1 list --all --name | sort | xargs)" = "idle prey" ]
+    virsh_on hv1 domstate idle | has "shut off"
+    lab exec hv1 sh -c '[ ! -e /run/ran ] && [ -e /var/lib/libvirt/images/spare.raw ]'
+}
+check "nothing has changed" untouched
+
+check "control: the approved migration runs" allowed migrate "$prey" plan="$FILES/approved"
+check "to the plan's destination" guest_is prey hv2
+check "an operator migrates the VM back" migrate_by_virsh prey hv2 hv1
+check "the approval cannot be replayed, with a new permit and a new skein-hostd" refused "already been used" migrate "$prey" plan="$FILES/approved"
+check "the VM stays" guest_is prey hv1

@@ -1,0 +1,53 @@
+#include "tls/signed/seal.h"
+
+#include "proto/canon.h"
+#include "tls/signed/checkpoint.h"
+
+#define SEAL_SCHEMA "skein.seal/1"
+
+static json_t *body_new(const Skein__VmDefinition *d, const char *at)
+{
+    uint8_t hash[HASH_SIZE];
+    char digest[HASH_HEX_SIZE];
+    const uint8_t has_password = d->console_password != 0;
+    struct hash_run *run = hash_begin(SEAL_SCHEMA);
+    hash_more(run, &has_password, sizeof has_password);
+    hash_more(run, d->xml.data, d->xml.len);
+    hash_done(run, hash);
+    hash_hex(hash, digest);
+    return json_pack("{s:s, s:s}", "definition", digest, "at", at);
+}
+
+int seal_make(Skein__VmDefinition *definition, const struct identity *identity, msec now,
+              struct err *err)
+{
+    char at[TIME_TEXT_SIZE], *text;
+    time_format(now, at);
+    _cleanup_json_ json_t *doc = NULL, *body = body_new(definition, at);
+    if (host_signature_make(body, SEAL_SCHEMA, identity, &doc, err) < 0 ||
+        canon_dump(doc, &text, NULL, err) < 0)
+        return -(int)err->code;
+    definition->has_seal = 1;
+    definition->seal = (ProtobufCBinaryData){.data = (uint8_t *)text, .len = strlen(text)};
+    return 0;
+}
+
+int seal_verify(const Skein__VmDefinition *definition, const struct anchor *machines,
+                const struct cluster *cluster, msec now, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    struct subject subject;
+    msec when;
+    if (definition->seal.len == 0)
+        return err_set(err, ERR_UNAUTHENTICATED, "the definition has no seal");
+    if (canon_parse((const char *)definition->seal.data, definition->seal.len, "seal", &doc, err) <
+        0)
+        return -(int)err->code;
+    const json_t *body = json_object_get(doc, "body");
+    const char *at = json_string_value(json_object_get(body, "at"));
+    _cleanup_json_ json_t *expected = at != NULL ? body_new(definition, at) : NULL;
+    if (!json_equal(body, expected) || time_parse(at, &when, err) < 0)
+        return err_set(err, ERR_UNAUTHENTICATED, "the seal belongs to another definition");
+    return host_signature_check(doc, SEAL_SCHEMA, USE_LIBVIRT, machines, cluster, MIN(when, now),
+                                &subject, err);
+}
