@@ -3,7 +3,7 @@ include(GNUInstallDirs)
 set(SKEIN_UNIT_DIR lib/systemd CACHE STRING "The folder of systemd's system units is in it")
 
 install(TARGETS skein skein-sim RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR})
-install(TARGETS skein-agent RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR})
+install(TARGETS skein-agent skein-hostd RUNTIME DESTINATION ${CMAKE_INSTALL_SBINDIR})
 install(TARGETS skein-libvirt skein-curl LIBRARY DESTINATION lib/skein) # where agent/io/base/module.h looks
 install(TARGETS skein-image RUNTIME DESTINATION lib/skein)
 if(TARGET skein-bmc)
@@ -23,10 +23,10 @@ install(CODE "
     endif()")
 install(FILES man/skein.1 man/skein-sim.1 ${CMAKE_CURRENT_BINARY_DIR}/skein-commands.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES man/skein-agent.conf.5 DESTINATION ${CMAKE_INSTALL_MANDIR}/man5)
-install(FILES man/skein-agent.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
+install(FILES man/skein-agent.8 man/skein-hostd.8 DESTINATION ${CMAKE_INSTALL_MANDIR}/man8)
 install(FILES completion/skein DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
 # --prefix may name another place than the build did.
-foreach(unit skein-agent.service skein-shutdown.service skein-report.service skein-report-keep.service)
+foreach(unit skein-agent.service skein-hostd.service skein-shutdown.service skein-report.service skein-report-keep.service)
     install(CODE "
         file(READ \"${CMAKE_CURRENT_SOURCE_DIR}/systemd/${unit}\" text)
         string(REGEX REPLACE \"/usr/(s?bin|lib/skein)/\" \"\${CMAKE_INSTALL_PREFIX}/\\\\1/\" text \"\${text}\")

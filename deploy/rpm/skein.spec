@@ -126,6 +126,7 @@ fi
 %dir %{_sysconfdir}/skein
 %dir %{_sysconfdir}/skein/hooks
 %{_prefix}/sbin/skein-agent
+%{_prefix}/sbin/skein-hostd
 %{_prefix}/lib/skein/fence-ipmitool
 %{_prefix}/lib/skein/fence-snmpget
 %{_prefix}/lib/skein/libvirt-listen
@@ -134,6 +135,7 @@ fi
 %{units}/skein-*
 %{_mandir}/man5/skein-agent.conf.5*
 %{_mandir}/man8/skein-agent.8*
+%{_mandir}/man8/skein-hostd.8*
 
 %changelog
 * Mon Dec 28 2026 Skein maintainers <maintainers@skein.invalid> - 0.4.0-1

@@ -49,9 +49,10 @@ static unsigned journal(const char *directory, const char *host, const json_t *r
         end = begin + 24 * 3600000LL;
     snprintf(since, sizeof since, "@%lld", (long long)(begin - MARGIN_MS) / 1000);
     snprintf(until, sizeof until, "@%lld", (long long)(end + MARGIN_MS) / 1000);
-    const char *const argv[] = {"journalctl",  "--no-pager", "-q",       "--utc", "-u",
-                                "skein-agent", "-u",         "libvirtd", "-u",    "virtqemud",
-                                "--since",     since,        "--until",  until,   NULL};
+    const char *const argv[] = {"journalctl",  "--no-pager", "-q",          "--utc", "-u",
+                                "skein-agent", "-u",         "skein-hostd", "-u",    "libvirtd",
+                                "-u",          "virtqemud",  "--since",     since,   "--until",
+                                until,         NULL};
     struct stat st;
     if (run(argv, path) == 0 && stat(path, &st) == 0 && st.st_size > 0)
         return 0;

@@ -93,6 +93,26 @@ check "guests have run on" eval 'beats hv2 web1; beats hv1 web2'
 
 # ---- within the bounds of the shipped unit
 
+# shellcheck disable=SC2016 # the machine's variables
+check "the agent is unprivileged" sh_on hv1 'status=/proc/$(systemctl show --value -p MainPID skein-agent)/status
+    grep -Eq "^Uid:(.$(id -u skein)){4}$" $status; grep -Eq "^CapBnd:.0+$" $status'
+listeners() { on hv1 ss -Hlntup; }
+check "only the agent listens on the network" eval 'listeners | has skein-agent && ! listeners | has skein-hostd'
+check "its exposure is at most 1.5" on hv1 systemd-analyze security --threshold=15 skein-agent
+note "$(on hv1 systemd-analyze security skein-agent | tail -n 1)" "$(on hv1 systemd-analyze security skein-hostd | tail -n 1)"
+# shellcheck disable=SC2034 # eval reads it
+for unit in skein-hostd skein-agent; do
+    before=$(on hv1 systemctl show --value -p MainPID skein-agent)
+    check "$unit is killed" on hv1 systemctl kill --signal=KILL $unit
+    check "both start again" wait_until 20 eval '[ "$(on hv1 systemctl show --value -p MainPID skein-agent)" != "$before" ] && answers hv1'
+done
+check "the report's archive reads the recorded load" on hv1 systemctl start skein-report-keep
+# A user's own unit starts the agent as root, on the same state.
+check "the agent runs as root in one process" sh_on hv3 'systemctl stop skein-agent
+    systemd-run --unit own -p Type=notify /usr/sbin/skein-agent -c /etc/skein/agent.conf'
+check "with its state" wait_until 20 eval 'answers hv3 && on hv3 skein audit verify && ! on hv3 systemctl is-active skein-hostd'
+check "and goes back to the packaged unit" sh_on hv3 'systemctl stop own; systemctl start skein-agent'
+
 all_run() {
     on hv1 skein policy list -o json | tee "$WORK/policies" |
         jq -e --argjson n "$(wc -l <<<"$POLICIES")" '[.policies[] | select(.state == "ok" and .run.outcome != null)] | length >= $n' ||
