@@ -162,13 +162,13 @@ enum inventory_handling {
     X(SHAREABLE_DISKS, "shareable-disks", "Disks that several VMs write to", VERIFIED, REFUSED,    \
       VERIFIED, REFUSED, DISK_UNSUPPORTED, false, "The disk must be on shared storage.", "-")      \
     X(BLOCK_DEVICES, "block-devices", "Disks that are block devices", VERIFIED, LIBVIRT, VERIFIED, \
-      LIBVIRT, DEVICE_DIFFERS, false, "A block device is never deleted.",                          \
-      "A shared device must have the same identity and size on both hosts. A copy to a local "     \
-      "device requires --accept-loss destination-files.")                                          \
+      LIBVIRT, DEVICE_DIFFERS, false, "Only a copied logical volume is deleted.",                  \
+      "A shared device must have the same identity and size on both hosts. Skein creates logical " \
+      "volumes. A copy to another local device requires --accept-loss destination-files.")         \
     X(NETWORK_DISKS, "network-disks",                                                              \
       "Disks that QEMU reaches over the network, such as RBD, iSCSI and NBD", LIBVIRT, LIBVIRT,    \
       LIBVIRT, REFUSED, NO_DISK_LOCK, false,                                                       \
-      "The VM needs a lock manager lease or an exception (skein except), because RBD's exclusive " \
+      "The VM needs a lease, an exception or storage.unlocked allow, because RBD's exclusive "     \
       "lock does not stop a second writer.",                                                       \
       "The secrets and configuration files must exist.")
 
