@@ -2,8 +2,8 @@
 
 #include "proto/canon.h"
 
-/* Follows the path as far as there are objects. *ret_rest is the remainder of the path, which is
- * empty or begins with a dot unless doc itself is no object. */
+/* Follows the path until it ends or reaches a non-object. *ret_rest is the remainder of the path,
+ * which is empty or begins with a dot, unless doc itself is not an object. */
 static json_t *follow(const json_t *doc, const char *path, const char **ret_rest)
 {
     json_t *value = (json_t *)(uintptr_t)doc;

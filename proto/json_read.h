@@ -18,9 +18,9 @@
 
 /* ---- strict ---- */
 
-/* These functions return 1 and set *ret if the member has the type. They return 0 and leave *ret
- * alone if the member is missing or null. Any other type, also of an object on the path, is
- * ERR_INVALID with a message such as: "vms" is not a list. */
+/* These functions return 1 and set *ret if the member has the expected type. They return 0 and
+ * leave *ret unchanged if the member is missing or null. A wrong type anywhere on the path gives
+ * ERR_INVALID, with a message such as: "vms" is not a list. */
 int json_read_text(const json_t *doc, const char *path, const char **ret, struct err *err);
 int json_read_integer(const json_t *doc, const char *path, int64_t *ret, struct err *err);
 int json_read_flag(const json_t *doc, const char *path, bool *ret, struct err *err);
@@ -59,7 +59,7 @@ msec time_at(const json_t *doc, const char *path);      /* from RFC 3339; wall *
         for (const char *key = ""; key != NULL; key = NULL)                                        \
     json_object_foreach(key##_of_, key, value)
 
-/* For the functions of jansson that only read, but take no constant value. */
+/* Casts away const for jansson functions that only read but take a non-const pointer. */
 static inline json_t *json_unconst(const json_t *value)
 {
     return (json_t *)(uintptr_t)value;
@@ -69,11 +69,11 @@ static inline json_t *json_unconst(const json_t *value)
 
 /* The first object that has this text at the path, or NULL. text may be NULL. */
 json_t *json_find(const json_t *list, const char *path, const char *text);
-/* The first object that equals like in the members a and b, or NULL. */
+/* Returns the first object whose members a and b equal those of `like`, or NULL. */
 json_t *json_find_like(const json_t *list, const json_t *like, const char *a, const char *b);
 /* Is the text an item of the list? text may be NULL. */
 bool json_lists(const json_t *list, const char *text);
-/* The items of a list of texts, to be freed. Any other item appears as "?". */
+/* Joins a list of strings; the caller frees the result. A non-string item appears as "?". */
 char *json_join(const json_t *list, const char *separator);
 
 #endif

@@ -20,7 +20,7 @@ static inline json_t *json_milli(milli value)
     return value != QUANTITY_UNKNOWN ? canon_milli(value) : json_null();
 }
 
-/* The object under this key, which is added if it is missing. */
+/* Returns the object under this key, and creates that object first if it is missing. */
 static inline json_t *json_put_object(json_t *parent, const char *key)
 {
     if (json_object_get(parent, key) == NULL)
@@ -69,7 +69,7 @@ static inline void json_quote(const char *s, size_t len, struct buf *out)
     buf_add(out, "\"", 1);
 }
 
-/* Adds 1 to the member, which begins at 0. */
+/* Increments the member. A missing member counts as 0. */
 static inline void json_count_up(json_t *counts, const char *key)
 {
     json_int_t n = json_integer_value(json_object_get(counts, key));

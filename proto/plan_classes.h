@@ -4,7 +4,7 @@
 
 /* The class of plans that restart protected VMs. The consent to high availability approves them. */
 #define PLAN_CLASS_RECOVERY "recovery"
-/* The same consent approves the migrations that make room for such restarts. */
+/* Enabling high availability also approves the migrations that make room for such restarts. */
 #define PLAN_CLASS_MAKE_ROOM "make-room"
 
 #define PLAN_CLASSES                                                                               \

@@ -48,7 +48,7 @@ void node_week_take(struct node *node, const json_t *week);
 json_t *node_hosts(const struct node *node, struct moment now);
 /* The admin's signature that enables high availability; NULL if it is disabled. */
 const Skein__Vote *node_consent(const struct node *node);
-/* Is every voter known to speak this agent's protocol version? */
+/* Returns true if every voter is known to support this agent's protocol version. */
 bool node_voters_are_current(const struct node *node);
 void node_hosts_take(struct node *node, const json_t *hosts);
 void node_forget_host(struct node *node, const char *host); /* unless it lives */

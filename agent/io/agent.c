@@ -79,8 +79,8 @@ struct moment agent_now(void)
     return (struct moment){.mono = clock_since_power(), .wall = clock_wall()};
 }
 
-/* A voter that does not return after a power cut must not switch features off, so the voters'
- * versions are stored as soon as they are known. */
+/* Stores the voters' versions as soon as they are known. Otherwise a voter that stays down after a
+ * power cut would have an unknown version, which disables features. */
 static void keep_voters_versions(struct agent *a)
 {
     bool are_current = node_voters_are_current(a->node);

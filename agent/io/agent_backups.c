@@ -14,10 +14,10 @@
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
-#define BACKUP_EVERY_MS 3600000 /* without a signed command; VM definitions change too */
+#define BACKUP_EVERY_MS 3600000 /* interval without commands, as VM definitions also change */
 #define KEEP_NEWEST 12
-#define KEEP_DAYS 14                          /* the last backup of each of these days */
-#define TIME_OF_DAY_LEN sizeof "HHMMSSZ.json" /* with the T before it */
+#define KEEP_DAYS 14 /* keep the last backup of each day for this many days */
+#define TIME_OF_DAY_LEN sizeof "HHMMSSZ.json" /* includes the "T" before the time */
 
 /* ---- the mark ---- */
 
@@ -65,7 +65,7 @@ bool backup_is_kept(const char *const *names, size_t n, size_t index)
     return later_days < KEEP_DAYS && !same_day(names[index], names[index + 1]);
 }
 
-/* The backup that was just written stays even if the clock is behind. */
+/* Never deletes the backup that was just written, even if a slow clock makes it look old. */
 static void delete_old(const char *prefix, const char *written)
 {
     glob_t found = {0};
@@ -98,7 +98,7 @@ static int write_backup(const struct agent *a, struct err *err)
     return 0;
 }
 
-/* The empty state that follows a loss must not displace the backups of the lost state. */
+/* After a loss of the state, backups of the new empty state must not replace the old backups. */
 void agent_keep_backup(struct agent *a)
 {
     const struct state *state = node_state(a->node);

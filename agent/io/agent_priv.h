@@ -67,7 +67,7 @@ struct agent {
     } release;
 
     struct {
-        bool is_marked;     /* as a member of the cluster */
+        bool is_marked;     /* the membership marker file exists */
         msec due;           /* mono */
         struct err failure; /* of the last attempt */
     } backups;

@@ -204,8 +204,8 @@ static bool is_comment(const char *text)
     return text[0] == '#' || text[0] == ';';
 }
 
-/* Earlier versions wrote "plug = Outlet #3" and "password = a # b" without quotes. A comment
- * therefore needs a blank after its mark, and after a secret it needs two blanks before. */
+/* Earlier versions wrote "plug = Outlet #3" and "password = a # b" without quotes. A comment marker
+ * therefore usually needs a space after it, but after a secret it needs two spaces before it. */
 static bool starts_comment(const char *key, const char *value, size_t at)
 {
     static const char *const single_words[] = {"agent", "ip", "ipaddr", "ipport", NULL};
@@ -383,7 +383,7 @@ bool fence_device_same_target(const struct fence_device *a, const struct fence_d
     return strcasecmp(x, y) == 0;
 }
 
-/* Agents that differ from fencing.py's defaults in a way that matters. From fence-agents 4.12. */
+/* Fence agents whose behaviour differs from the fencing.py defaults, as of fence-agents 4.12. */
 static const struct agent_traits {
     const char *agent;
     /* The SNMP values for on and off, if the agent reports every other value as off. */
@@ -406,14 +406,14 @@ static struct agent_traits traits_of(const struct fence_device *device)
     return (struct agent_traits){0};
 }
 
-/* A count or a number of seconds. The agent itself reports a malformed value. */
+/* Reads a count or a number of seconds. The fence agent itself reports a malformed value. */
 static msec number_or(const struct fence_device *device, const char *key, const char *fallback)
 {
     long long number = strtoll(option_or(device, key, NULL, fallback), NULL, 10);
     return MIN(MAX(number, 0), FENCE_AGENT_TIMEOUT_MAX_MS / 1000);
 }
 
-/* The base timeout covers the default options. Every wait that the options add extends it. */
+/* The base timeout suffices for the default options. Each configured wait is added to it. */
 static msec timeout_of(const struct fence_device *device, const char *action)
 {
     const char *usual = traits_of(device).power_timeout;

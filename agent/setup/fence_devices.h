@@ -26,12 +26,12 @@
 #define FENCE_FILE_MAX (64u << 10)
 #define FENCE_DEVICES_MAX 4   /* of one host */
 #define FENCE_SECTIONS_MAX 16 /* of one host, counting each part of a device */
-#define FENCE_NAME_MAX 200    /* with the suffix, a name is a file name */
+#define FENCE_NAME_MAX 200    /* the name plus a suffix must fit in a file name */
 #define FENCE_NAME_RULE                                                                            \
     "a device name may contain only letters, digits, '.', '_' and '-', and one '/' before the "    \
     "name of a part"
 #define FENCE_OPTIONS_MAX 32
-#define FENCE_AGENT_TIMEOUT_MS 60000 /* with their default options, the agents give up earlier */
+#define FENCE_AGENT_TIMEOUT_MS 60000 /* longer than the fence agents' own default timeouts */
 #define FENCE_AGENT_TIMEOUT_MAX_MS 600000
 
 struct fence_option {
@@ -74,10 +74,10 @@ struct fence_group {
     size_t n_parts;
 };
 
-/* Returns the number of devices, which are in the order of their first sections. */
+/* Groups the sections into devices, in order of first appearance. Returns the number of devices. */
 size_t fence_devices_group(const struct fence_devices *devices,
                            struct fence_group ret[FENCE_DEVICES_MAX]);
-/* Like fence_device_id(). Adding or removing a part changes the ID, and their order does not. */
+/* Like fence_device_id(). The ID depends on the set of parts, but not on their order. */
 void fence_group_id(const struct fence_group *group, char *ret, size_t size);
 
 /* Identifies the outlet that a device switches, in hexadecimal digits. A new password or timeout
@@ -92,7 +92,7 @@ struct fence_command {
     char *program;
     char *input;
     char *password_variable; /* "NAME=VALUE" for its environment, or NULL */
-    msec timeout;            /* follows the device's options, such as power_timeout and delay */
+    msec timeout; /* derived from the device's options, such as power_timeout and delay */
 };
 
 /* action: "status", "off" or "on". wrappers: the directory of deploy/fence-*, or NULL. */

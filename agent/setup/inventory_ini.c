@@ -77,7 +77,7 @@ static int read_hosts(struct reader *r, char *line)
     const char *separators = line[strcspn(line, "=#")] == '=' ? " \t\r" : " \t\r,";
     bool in_group = r->group != json_object_get(r->groups, "ungrouped");
     json_t *host = NULL;
-    const char *value = NULL; /* of the previous word, if that was a variable */
+    const char *value = NULL; /* the previous word's value, if that word set a variable */
     for (char *word; (word = next_word(&line, separators)) != NULL;) {
         char *equals = strchr(word, '=');
         bool continues_value = equals == NULL && value != NULL && (in_group || value[0] == '\0');

@@ -26,8 +26,8 @@ struct checker {
     int step;
     int *to;               /* [vm] where this step takes it, -1: nowhere */
     int *movers, n_movers; /* VMs of this step */
-    int n_concurrent;      /* those of them that take turns within a drain's concurrency */
-    bool *copies;          /* [vm] with its disk */
+    int n_concurrent; /* number of movers that are scheduled by the drain's concurrency limit */
+    bool *copies;     /* [vm] with its disk */
     bool *standby, *woken; /* [host] */
 };
 
@@ -447,7 +447,7 @@ static bool take_space(struct w_host *host, int i, double mib)
     return host->copied_in[i] <= json_number_value(room);
 }
 
-/* Without a pool for any of its files, the VM's storage names or its mapping give the target. */
+/* If none of the VM's files has a pool, its storage names or site mapping select the target. */
 static bool take_vm_space(struct checker *c, int v, int h, double mib)
 {
     struct w_host *host = &c->w.hosts[h];
@@ -542,7 +542,7 @@ static void check_limits(struct checker *c)
     _cleanup_(freep) int64_t *out = xcalloc((size_t)w->n_hosts + 1, sizeof *out);
     _cleanup_(freep) int *group = xcalloc((size_t)w->n_vms + 1, sizeof *group);
     int64_t total = 0;
-    if (c->n_concurrent == c->n_movers) /* the leader and the hosts limit a rolling step */
+    if (c->n_concurrent == c->n_movers) /* a rolling step's limits are enforced at run time */
         return;
     find_groups(c, group);
     for (int i = 0; i < c->n_movers; i++) {

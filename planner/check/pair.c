@@ -338,7 +338,7 @@ static bool need_met(const struct w_vm *vm, const json_t *host, const char *need
     return is_offered(offers, need);
 }
 
-/* Is it "file/KIND@OF:PATH SIZE" of a read-only file that a disk copy sends to this host? */
+/* Returns true if need ("file/KIND@OF:PATH SIZE") is a read-only file that a disk copy sends. */
 static bool is_sent(const struct w_vm *vm, const json_t *host, const char *need)
 {
     const char *path = strchrnul(need, ':'), *size = strrchr(path, ' ');

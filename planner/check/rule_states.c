@@ -6,7 +6,7 @@
 
 #define NAMED_VMS 4 /* in one message */
 
-/* The host of the rule's i-th VM, or -1 if the VM does not run. */
+/* Returns the host of the rule's i-th VM, or -1 if the VM is not running. */
 static int host_of(const struct world *w, const struct w_rule *r, int i)
 {
     const struct w_vm *vm = &w->vms[r->vms[i]];
@@ -21,7 +21,7 @@ static int count_running(const struct world *w, const struct w_rule *r)
     return n;
 }
 
-/* Does the i-th VM share its domain with a VM from which the rule keeps it apart? */
+/* Returns true if the i-th VM shares a failure domain with a VM that the rule separates it from. */
 static bool has_neighbour(const struct world *w, const struct w_rule *r, int i)
 {
     bool two_groups = rule_is(r, "separate");
@@ -34,7 +34,7 @@ static bool has_neighbour(const struct world *w, const struct w_rule *r, int i)
     return false;
 }
 
-/* A rule that restricts its VMs as a whole, such as affinity, has all running VMs at fault. */
+/* For a rule on the group as a whole, such as affinity, every running VM counts as a violator. */
 static bool is_at_fault(const struct world *w, const struct w_rule *r, int i)
 {
     int host = host_of(w, r, i);
@@ -57,7 +57,7 @@ static bool is_violated(const struct world *w, const struct w_rule *r)
                 return true;
         return false;
     }
-    /* No placement spreads two running VMs over three domains. */
+    /* Cap the minimum: two running VMs can never be spread over three domains. */
     struct w_rule attainable = *r;
     attainable.minimum = MIN(r->minimum, (int64_t)count_running(w, r));
     return world_violations(w, &attainable, NULL) > 0;
@@ -82,7 +82,7 @@ static json_t *describe_violation(const struct world *w, const struct w_rule *r)
     return json_string(text.data != NULL ? text.data : "");
 }
 
-/* The rule holds, so each of its VMs has a host of its own. */
+/* Call only for a satisfied rule, in which case each of its VMs is on a different host. */
 static bool has_no_spare_host(const struct world *w, const struct w_rule *r)
 {
     return r->must && rule_is(r, "anti-affinity") && w->n_hosts > 1 &&

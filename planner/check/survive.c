@@ -86,7 +86,7 @@ static bool has_local_pool(const struct loss *x, int vm, int host)
            world_copy_target(v, json_object_get(x->w->hosts[host].json, "storage")) >= 0;
 }
 
-/* Keeping hosts awake does not help a VM that no other host could run, even if it were empty. */
+/* Returns true if no other host could run the VM even when empty, so spare hosts would not help. */
 static bool is_tied(const struct loss *x, int vm)
 {
     const struct w_vm *v = &x->w->vms[vm];

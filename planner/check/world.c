@@ -94,7 +94,7 @@ static void read_vm(const struct world *w, const json_t *o, struct w_vm *v)
         v->resident = MAX(MIN(amount(o, "memory_used_mib", true), v->memory), 0);
 }
 
-/* The free memory, and the memory that the host's VMs would free by leaving. */
+/* Computes each host's physical memory for VMs: the free memory plus what its VMs occupy. */
 static void measure_physical(struct world *w)
 {
     bool overcommits = false;
@@ -111,7 +111,7 @@ static void measure_physical(struct world *w)
         overcommits = overcommits || h->physical >= 0;
     }
     for (struct w_vm *vm = w->vms; vm < w->vms + w->n_vms && !overcommits; vm++)
-        vm->resident = 0; /* the capacity already guarantees physical memory */
+        vm->resident = 0; /* without overcommit, the capacity check covers physical memory */
 }
 
 static bool tags_fit(const json_t *have, const json_t *want)

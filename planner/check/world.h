@@ -114,10 +114,10 @@ bool world_moves_as_one(const struct w_rule *r);
 
 bool world_same_domain(const struct world *w, const struct w_rule *r, int a, int b);
 
-/* Would the VMs of any k occupied hosts fit on the others that are up? No, too, where there are too
- * many sets of k to look at each and it cannot be shown of all at once. with_rules: within the must
- * rules (restart_limits.h). If any host can enter standby, VMs that no other host could ever run
- * are left out. */
+/* Returns true if the VMs of any k occupied hosts fit on the remaining hosts that are up. Also
+ * returns false if there are too many sets of k hosts to check and no general bound proves it.
+ * with_rules also applies the must rules (restart_limits.h). If any host can enter standby, VMs
+ * that no other host could ever run are ignored. */
 bool world_survives(struct world *w, int64_t k, bool with_rules);
 
 /* Does the VM have a blocker that its accepted losses do not lift? */

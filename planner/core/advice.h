@@ -22,9 +22,9 @@ struct advice_hooks {
  *               "local_vms",                                     VMs with a local disk
  *               "loss": {"vms": [NAME...], "missing_mib"},       VMs that could not restart
  *               "works": {"moves", "ms", "stays": [NAME...]},    its drain
- *               "estimated": true}],                             if these two come from a greedy
- * pass "stuck": [{"vm", "host", "code", "message", "relax"}],      VMs that no other host would
- * take "differences": [{"what", "on": [HOST...], "not_on": [HOST...]}]} */
+ *               "estimated": true}],                             both are greedy estimates
+ *    "stuck": [{"vm", "host", "code", "message", "relax"}],      VMs that no other host accepts
+ *    "differences": [{"what", "on": [HOST...], "not_on": [HOST...]}]} */
 int advice_make(struct model *m, const struct advice_hooks *hooks, json_t **ret, struct err *err);
 
 /* The part of it that adds "loss", "works" and "stuck" to advice["hosts"]. */

@@ -139,7 +139,7 @@ static void assess_all_greedily(struct assessment *a)
 
 /* ---- full plans ---- */
 
-/* The names of the VMs in an outcome's list. *ret_mib is their memory. */
+/* Returns the names of the VMs in an outcome's list, and their total memory in *ret_mib. */
 static json_t *names_of(const struct model *m, const json_t *list, int64_t *ret_mib)
 {
     json_t *names = json_array();

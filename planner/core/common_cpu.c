@@ -8,7 +8,7 @@
 
 #define VMS_NAMED 10 /* in the sentence */
 
-/* Hosts with the same CPU model and features answer alike, so one of each class is enough. */
+/* Selects one host per CPU class, because hosts with the same model and features are equivalent. */
 static int distinct_hosts(const struct model *m, const struct model_host **ret)
 {
     int n = 0;

@@ -262,7 +262,7 @@ static void prepare(struct packing *p, const bool *chosen, bool reserve)
 struct outcome {
     int *at;
     int freed;
-    double moves; /* less the moves that the idle power of the freed hosts is worth */
+    double moves; /* number of moves, minus a credit for the freed hosts' idle power */
 };
 
 /* Pack one set, and keep the result if it is the best so far. Returns whether every host that the

@@ -64,7 +64,7 @@ static int by_size(const void *a, const void *b)
     return by_moves(a, b);
 }
 
-/* Idle power counts only if it is known of every donor. */
+/* Idle power is considered only if it is known for every candidate host. */
 static void weigh_by_power(struct donors *d)
 {
     const struct model_host *hosts = d->x->l->m->hosts;

@@ -10,7 +10,7 @@ struct donor {
     int host, n_vms;
     int64_t cost; /* of moving all its VMs */
     double size;  /* its capacity of the scarcest resource */
-    double moves; /* its VMs, less the moves that its idle power is worth */
+    double moves; /* number of VMs to move, minus a credit for the host's idle power */
 };
 
 struct donors {
@@ -28,7 +28,7 @@ enum donors_order {
     DONORS_SMALLEST      /* which leaves the most slack for packing */
 };
 
-/* Packing fills the hosts that are in use, and the empty hosts that stay awake in any case. */
+/* Packing may fill hosts that are in use, and empty hosts that must stay awake anyway. */
 bool donors_may_receive(const struct solve *x, int host);
 
 void donors_init(struct donors *d, struct solve *x);

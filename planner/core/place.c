@@ -529,8 +529,8 @@ static void search(struct place_job *job, const struct place_policies *policies,
 struct waking {
     struct place_job *job;
     const struct place_policies *policies;
-    int home; /* of a shut-off VM, if that host is in standby; else MODEL_NONE */
-    int host; /* of the first VM with the chosen hosts awake; or MODEL_NONE */
+    int home; /* the shut-off VM's host, if that host is in standby; else MODEL_NONE */
+    int host; /* the first VM's host once the chosen hosts are awake; or MODEL_NONE */
 };
 
 /* Returns 0 if all VMs fit with these hosts awake, and 1 otherwise. */
@@ -555,8 +555,8 @@ static int64_t try_woken(void *ctx, const bool *wake, int64_t accepted _unused_)
     return 0;
 }
 
-/* Adds "wake" to a refusal if the VMs fit after hosts have woken. The definition of a shut-off VM
- * is on its host, so that host wakes in any case. */
+/* Adds "wake" to a refusal if the VMs would fit after waking hosts. A shut-off VM's own host is
+ * always woken, because that host has the VM's definition. */
 static void offer_wake(struct place_job *job, const struct place_policies *policies, json_t *answer)
 {
     const struct model *m = job->base;

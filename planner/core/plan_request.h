@@ -1,8 +1,8 @@
 /* plan_request.h - a request for a plan. Pure.
  *
  * A request travels as a JSON object, from a client to the leader and from the leader to the
- * worker. planner/worker/plan/planning.h answers it. A preview is the same request as the real
- * plan, plus the changes that the user has not signed yet, and its answer is not stored. */
+ * worker. planner/worker/plan/planning.h handles it. A preview uses the same request as the real
+ * plan, plus the changes that the user has not signed yet. Its result is not stored. */
 #ifndef SKEIN_PLANNER_CORE_PLAN_REQUEST_H
 #define SKEIN_PLANNER_CORE_PLAN_REQUEST_H
 
@@ -42,7 +42,7 @@ enum plan_kind {
 #define X(name, text, members, required) PLAN_KIND_##name,
     PLAN_KINDS(X)
 #undef X
-    /* The plan for a goal of the planner, without a policy. Only offline commands make this
+    /* A plan for a built-in planner goal, without a policy. Only offline commands make this
      * request, so it has no JSON form. */
     PLAN_KIND_GOAL,
 };
@@ -51,21 +51,21 @@ enum plan_kind {
  * Everything is borrowed from the JSON object. */
 struct plan_request {
     enum plan_kind kind;
-    bool preview; /* the answer is only shown, so it has an outcome instead of a plan */
+    bool preview; /* display only: the result is an outcome document instead of a plan */
 
     /* The subjects. */
     const json_t *hosts; /* [NAME] */
     const json_t *moves; /* [{"vm": UUID, "to": NAME}] */
     const json_t *order; /* of a site drain, as site_waves.h describes it */
 
-    /* The check of restarts, which is also part of a drain's outcome if it has `vms`. */
+    /* Input for the HA restart check. A drain request with `vms` also runs this check. */
     const json_t *vms;      /* [UUID]: only these VMs restart */
-    const json_t *host_cpu; /* [UUID]: these VMs boot with the CPU of any host that starts them */
+    const json_t *host_cpu; /* [UUID]: VMs whose CPU model derives from the host starting them */
     /* {UUID: {"code", "reason", "remedy"}}: obstacles to a restart that a snapshot does not show */
     const json_t *obstacles;
-    bool every_host; /* otherwise only the hosts with the most memory to restart fail */
+    bool every_host; /* false: simulate only the hosts with the most VM memory to restart */
     /* Changes that the leader makes to the snapshot before the check. */
-    const json_t *rule;   /* a placement rule, in place of a rule of the same name */
+    const json_t *rule;   /* a placement rule; replaces any rule with the same name */
     const json_t *placed; /* [VM as in a snapshot]: each one runs on its "host" */
 
     /* The options of a drain. A rolling update has the fallbacks too. */
@@ -75,15 +75,15 @@ struct plan_request {
     bool shut_off;           /* also choose hosts for the VMs that are shut off */
 
     /* The terms of a rolling update. */
-    const json_t *waiting; /* [NAME] of the hosts that have not had their turn */
+    const json_t *waiting; /* [NAME] of the hosts that have not been updated yet */
     int64_t parallel;      /* the largest number of hosts in a wave */
-    int64_t n_plus;        /* this many further hosts may fail meanwhile */
+    int64_t n_plus;        /* additional host failures to tolerate during the update */
 
     /* The options of migrations. */
     const json_t *parameters; /* model/migration.h; includes the deadline */
     bool copy_storage;        /* local disks may be copied, whatever the parameters say */
 
-    const struct plan_goal *goal; /* of the kind GOAL, whose sources are `hosts`; see planning.h */
+    const struct plan_goal *goal; /* for the kind GOAL, which empties `hosts`; see planning.h */
 
     const char *class, *reason; /* for the plan's body */
 };
@@ -91,10 +91,10 @@ struct plan_request {
 /* Checks the members and their types. The names are checked later, against the snapshot. */
 int plan_request_read(const json_t *doc, struct plan_request *ret, struct err *err);
 
-/* Does the drain policy take part in the answer? */
+/* Returns true if handling the request involves the drain policy. */
 bool plan_request_uses_drain_policy(const struct plan_request *request);
 
-/* Can a preview of this request take minutes? It then consists of many searches. */
+/* Returns true if a preview of this request needs many searches, and can take minutes. */
 bool plan_request_is_long(const struct plan_request *request);
 
 /* Does this list of strings contain the name? Both may be NULL. */

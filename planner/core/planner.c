@@ -21,8 +21,7 @@
 /* The default budget, in evaluations. */
 #define DEFAULT_EFFORT 5000000
 #define DEFAULT_EFFORT_PER_HOST 2000
-/* A lost reserve does not wait many seconds for a search that fails, if waking a host is possible.
- */
+/* Limits the search for a lost N+k reserve if a host can be woken, as a failing search is slow. */
 #define EFFORT_BEFORE_WAKING 100000
 
 const char *planner_mode_name(enum planner_mode mode)
@@ -575,8 +574,8 @@ static int run_with_power(const struct planner_problem *p, struct planner_result
     return rc;
 }
 
-/* Packs once more, with the light rules between failure domains as firm rules. That plan replaces
- * *r if it costs no host. The effort is shared as in spare_moves(). */
+/* Packs again, treating low-weight anti-affinity between failure domains as firm. The new plan
+ * replaces *r if it frees as many hosts. The effort budget is shared with the first search. */
 static int keep_domains_apart(const struct planner_problem *p, struct planner_result **r,
                               struct err *err)
 {
@@ -603,8 +602,8 @@ static int keep_domains_apart(const struct planner_problem *p, struct planner_re
     return 0;
 }
 
-/* A migration that hardly converges is the last choice, and a VM whose cooldown is overridden
- * moves only if no rested VM does as well. To be freed. */
+/* Returns a penalty for each VM, which the caller frees. A VM that barely converges is the last
+ * choice. A VM whose cooldown is overridden moves only if no other VM is as suitable. */
 static uint8_t *count_extra_moves(const struct planner_problem *p)
 {
     enum { HARDLY_CONVERGES = 9, IN_COOLDOWN = 1 };

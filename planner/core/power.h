@@ -17,7 +17,7 @@ bool *power_in_vain(const struct solve *x, const struct planner_result *r);
 /* As many hosts go on standby, by fewer moves. */
 bool power_saves_moves(const struct planner_result *r, const struct planner_result *than);
 
-/* As many hosts go on standby. If none does, as few hosts stay in use. */
+/* True if r puts no fewer hosts in standby and, if `than` puts none there, uses no more hosts. */
 bool power_saves_as_much(const struct planner_result *r, const struct planner_result *than);
 
 bool power_has_standby(const struct planner_result *r);

@@ -6,12 +6,12 @@
 #include "planner/core/plan/applied.h"
 #include "proto/base/util.h"
 
-/* Evaluations for one search that makes room. The leader runs it in its main loop. */
+/* Evaluation budget of one make-room search, which the leader runs in its main loop. */
 #define ROOM_EFFORT 200000
 
 struct search {
     const struct recovery_problem *p;
-    struct model *m; /* a copy, in which hosts are woken on trial */
+    struct model *m; /* a copy of the model, in which hosts are woken tentatively */
     bool *failed;    /* [n_vms] */
 };
 
@@ -32,7 +32,7 @@ void recovery_done(struct recovery *r)
     *r = (struct recovery){0};
 }
 
-/* A start is subject to none of the obstacles to a migration. */
+/* A restart is a fresh start, so migration blockers and holds do not apply. */
 static void mark_failed(struct search *x, int v)
 {
     struct model_vm *vm = &x->m->vms[v];
@@ -69,7 +69,7 @@ static int by_priority(const void *a, const void *b)
     return (x < y) - (x > y);
 }
 
-/* Takes result. Its actions for failed VMs are their starts. */
+/* Takes ownership of result, in which an action for a failed VM means a start of that VM. */
 static void read_result(const struct search *x, struct planner_result *result, struct recovery *ret)
 {
     size_t vms = (size_t)x->m->n_vms + 1;
@@ -124,7 +124,7 @@ void recovery_explain(const struct recovery *r, int vm, struct fit_refusal *ret)
         fit_refuse(ret, FIT_MEMORY, "VMs with a higher priority need the capacity");
         return;
     }
-    if (whole->n_rules == 1) /* its message is about a migration */
+    if (whole->n_rules == 1) /* that refusal's message would describe a migration */
         whole = nearest;
     *ret = whole->why;
     if (whole->why.code == FIT_NO_HOST)
@@ -179,7 +179,7 @@ static bool can_be_woken(const struct search *x, int host)
     return h->state == HOST_STANDBY && wakes && x->p->may_wake != NULL && x->p->may_wake[host];
 }
 
-/* Wakes one host after the other, and keeps each one that lets more VMs restart. */
+/* Tries waking the hosts one at a time, and keeps each host that lets more VMs restart. */
 static int try_waking(struct search *x, struct recovery *best, struct err *err)
 {
     for (int h = 0; h < x->m->n_hosts && best->n_missing > 0; h++) {
@@ -197,8 +197,8 @@ static int try_waking(struct search *x, struct recovery *best, struct err *err)
     return 0;
 }
 
-/* A woken host may be late or may not come at all, so a VM that fits on a running host starts there
- * at once. This applies only if that leaves no further VM down. */
+/* A woken host may come up late or not at all, so a VM that fits on a running host starts there
+ * immediately, unless that would leave more VMs down. */
 static int prefer_running_hosts(struct search *x, const struct recovery *running,
                                 struct recovery *best, struct err *err)
 {
@@ -221,7 +221,7 @@ static int prefer_running_hosts(struct search *x, const struct recovery *running
 
 /* ---- migrations that make room ---- */
 
-/* Neither a start nor a migration without an approval may copy disks. */
+/* Rejects hosts that need a disk copy, which neither a start nor an unapproved migration may do. */
 static void judge_without_copies(void *ctx, int vm, int host, struct planner_verdict *ret)
 {
     const struct search *x = ctx;
@@ -234,8 +234,8 @@ static void judge_without_copies(void *ctx, int vm, int host, struct planner_ver
     }
 }
 
-/* Reduces the drain to its migrations. A start waits for them if VMs must leave its host, or if
- * the result without migrations lacks it. */
+/* Removes the starts from the drain result, leaving the migrations. A start must wait for them if
+ * VMs have to leave its host, or if the start is impossible without migrations. */
 static void keep_migrations(const struct search *x, struct planner_result *drain,
                             const struct recovery *without, struct recovery *r)
 {
@@ -274,9 +274,9 @@ static void judge_only_chosen(void *ctx, int vm, int host, struct planner_verdic
     *ret = (struct planner_verdict){.reject = to[vm] != host, .code = "POLICY"};
 }
 
-/* A drain accepts the rule violations that the VMs had on their failed host, and a restart does
- * not. The restart search therefore repeats the drain's starts, and r loses those that it refuses.
- * *ret_violations is the number of violated rules after the migrations, before any start. */
+/* A drain tolerates rule violations that existed on the failed host, but a restart does not. The
+ * restart search therefore rechecks the drain's starts, and refused starts are removed from r.
+ * *ret_violations is the number of violated rules after the migrations and before any start. */
 static int confirm_starts(const struct search *x, struct recovery *r, int64_t *ret_violations,
                           struct err *err)
 {
@@ -370,7 +370,7 @@ int recovery_run(const struct recovery_problem *p, struct recovery *ret, struct 
         return 0;
     if (try_migrating(&x, ret, err) < 0)
         return -(int)err->code;
-    /* A host that is too small for a failed VM can still take the VMs that make room. */
+    /* A host that is too small for a failed VM can still receive VMs that move to make room. */
     if (ret->n_missing > 0 && wake_all(&x))
         return try_migrating(&x, ret, err);
     return 0;

@@ -1,8 +1,8 @@
-/* recovery.h - where the VMs of failed hosts restart, and what has to happen first. Pure.
+/* recovery.h - chooses hosts for the VMs of failed hosts, and makes room if needed. Pure.
  *
- * The leader's restarts and the check whether VMs would restart both use this search, so they
- * agree. The search tries the running hosts, then also the hosts in standby, and then also the
- * migration of running VMs. It never stops a VM. If not all VMs fit, their priorities decide. */
+ * Real restarts and the HA capacity check both use this search, so their results agree. The search
+ * tries the running hosts, then also the hosts in standby, and then also the migration of running
+ * VMs. It never stops a VM. If not all VMs fit, their priorities decide. */
 #ifndef SKEIN_PLANNER_CORE_RECOVERY_H
 #define SKEIN_PLANNER_CORE_RECOVERY_H
 
@@ -14,7 +14,7 @@ struct recovery_problem {
     int n_sources;
     const bool *may_wake;    /* [n_hosts] NULL: no host */
     const bool *may_migrate; /* [n_vms] to make room; NULL: no VM */
-    bool is_forecast;        /* faster: any host that fits will do, and all hosts are woken */
+    bool is_forecast; /* faster mode: accept any host that fits, and wake all hosts at once */
     /* As in struct planner_problem. Scores count only if `ranks` is set. */
     void (*judge)(void *ctx, int vm, int host, struct planner_verdict *ret);
     void *judge_ctx;
@@ -32,14 +32,14 @@ struct recovery {
     struct planner_result *room;
     int64_t *missing; /* the priorities of the VMs that stay down, the highest first */
     int n_missing;
-    struct planner_result *explained; /* the search that has the refusals */
+    struct planner_result *explained; /* the search result that holds the refusals */
 };
 
-/* *ret begins as zeros, and needs recovery_done() in any case. */
+/* *ret must be zeroed. Call recovery_done() on it even after a failure. */
 int recovery_run(const struct recovery_problem *p, struct recovery *ret, struct err *err);
 void recovery_done(struct recovery *r);
 
-/* Positive if a leaves less important VMs down than b, or fewer; 0 if both are equally good. */
+/* Positive if a is better than b (it leaves lower-priority or fewer VMs down); 0 if equal. */
 int recovery_compare(const struct recovery *a, const struct recovery *b);
 
 /* Why a VM stays down. The code is that of the host which comes closest to taking the VM. */

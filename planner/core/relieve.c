@@ -14,7 +14,7 @@
 #include "proto/base/util.h"
 
 #define RELIEF_STEPS 400
-/* Hosts that room_make() may examine, for one VM and for one source. */
+/* How many hosts the search for room may examine: per VM, and in total per source host. */
 #define ROOM_EACH 2000
 #define ROOM_ALL 10000
 
@@ -187,8 +187,8 @@ static int64_t placed_load(const struct relief *r)
     return sum;
 }
 
-/* Before a host wakes for a VM that fits nowhere, other VMs make room for it on the hosts that are
- * awake. Returns the load that leaves in this way. */
+/* Before waking a host for a VM that fits nowhere, tries to make room by moving other VMs between
+ * running hosts. Returns the load that this removes from the source. */
 static int64_t place_by_making_room(struct relief *r, int64_t need)
 {
     struct solve *x = r->x;

@@ -144,8 +144,8 @@ static bool put(struct restart *r, const struct unit *u, int host, bool last)
     return false;
 }
 
-/* The state's cost, plus the cost of the judge's scores for these n of restart.vms. state_put()
- * leaves that part out. */
+/* Returns the state's cost plus the policy's score costs, which the state does not track, for the n
+ * VMs in r->vms that start at index first. */
 static int64_t cost_with_scores(const struct restart *r, int first, int n)
 {
     const struct state *s = r->x->s;

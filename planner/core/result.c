@@ -177,7 +177,7 @@ void result_add_actions(const struct lower *l, const struct sequence *q, struct 
         end = count_ends(q, first, out, in, 1);
         for (int i = first; i < end; i++) {
             const struct sequence_move *move = &q->moves[i];
-            if (move->is_rolling) /* tuning_choose() predicts its share of the links */
+            if (move->is_rolling) /* its share of the links is predicted later, by tuning */
                 add_action(l, move, 1, 1, &r->actions[i]);
             else
                 add_action(l, move, out[move->from], in[move->to], &r->actions[i]);

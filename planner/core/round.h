@@ -11,9 +11,8 @@
 #include "planner/core/model/model.h"
 #include "planner/core/plan_request.h"
 
-/* For the drain of the hosts that are draining in it: a should rule that keeps their VMs off those
- * that wait, and the limit n_plus. Fails unless the snapshot's hosts and VMs are lists of objects.
- */
+/* Adds a should rule that keeps the draining hosts' VMs off the hosts that still await the update,
+ * and sets the limit n_plus. Fails unless the snapshot's hosts and VMs are lists of objects. */
 int round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus, struct err *err);
 
 /* The same for a model, with the request's waiting hosts and n_plus. */

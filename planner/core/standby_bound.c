@@ -57,8 +57,8 @@ static int largest_first(const void *a, const void *b)
     return (x->capacity < y->capacity) - (x->capacity > y->capacity);
 }
 
-/* The capacity that is left after the largest `losses` hosts fail, if only the largest `awake` of
- * the hosts that may sleep are awake. */
+/* Returns the remaining capacity if only the `awake` largest standby-capable hosts stay awake, and
+ * the `losses` largest awake hosts then fail. */
 static int64_t capacity_left(const struct share *sorted, int n, int awake, int64_t losses)
 {
     int64_t sum = 0;

@@ -1,4 +1,4 @@
-/* standby_bound.h - the most hosts that could be in standby, to compare real savings with. Pure.
+/* standby_bound.h - an upper bound on the hosts in standby, as a baseline for savings. Pure.
  *
  * The hosts that cannot enter standby, and then the largest other hosts, stay awake until
  * - the VMs have at most 90 % of their memory and use at most 85 % of their cores, and
@@ -10,12 +10,12 @@
 
 #include "planner/core/model/model.h"
 
-/* What keeps a host awake, whatever the load is. The first one that applies counts. */
+/* Reasons why a host stays awake regardless of load. The first one that applies is reported. */
 enum standby_obstacle {
     STANDBY_POSSIBLE,
     STANDBY_OUT_OF_SERVICE, /* it is neither up nor in standby, and adds no capacity */
     STANDBY_VOTER,
-    STANDBY_NOT_ALLOWED, /* by its configuration, or by the tag standby=never */
+    STANDBY_NOT_ALLOWED, /* forbidden by its configuration or by the tag standby=never */
     STANDBY_UNTESTED,    /* it has not passed a wake test */
     STANDBY_OBSTACLES
 };

@@ -19,8 +19,8 @@ enum planner_should tiers_first_pass(const struct planner_problem *p);
 /* How much of a goal that may break should rules is not reached; 0 for all other goals. */
 int64_t tiers_unmet(const struct planner_problem *p, const struct planner_result *r);
 
-/* A copy of the model's rules in which each light anti-affinity between failure domains is firm, or
- * NULL if there is no such rule. To be freed. */
+/* Returns a copy of the model's rules in which low-weight anti-affinity between failure domains is
+ * firm, or NULL if there is no such rule. The caller frees the copy. */
 struct model_rule *tiers_with_firm_domains(const struct model *m);
 
 #endif

@@ -11,15 +11,15 @@
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
-/* Trials that may be spent on removing hosts from a sufficient choice. A trial can be a whole
- * search, so a fleet with more than SMALL_PAIRS pairs of a VM and a host gets fewer trials. */
+/* The number of trials for dropping unneeded hosts from a sufficient set. A trial can be a full
+ * search, so a cluster with more than SMALL_PAIRS (VM, host) pairs gets fewer trials. */
 #define SMALL_PAIRS 100000
 #define TRIALS_SMALL 48
 #define TRIALS_LARGE 6
 
 /* ---- which hosts wake ---- */
 
-/* Waking a host must not release VMs that the snapshot shows as running on that host. */
+/* A standby host that still shows running VMs is not woken, as those VMs would become movable. */
 static bool can_be_woken(const struct model *m, const struct model_host *h)
 {
     if (h->state != HOST_STANDBY || h->implausible != NULL || h->can_wake != TRI_YES)
@@ -100,7 +100,7 @@ static bool take_first(struct choice *c, int n, int64_t accepted)
     return take_if_within(c, accepted);
 }
 
-/* Chooses the shortest beginning of the order that helps most, and returns its length. */
+/* Selects the shortest prefix of the wake order that helps the most, and returns its length. */
 static int take_shortest(struct choice *c, int asleep)
 {
     int enough = 0, too_few = 0;
@@ -119,8 +119,8 @@ static int take_shortest(struct choice *c, int asleep)
     return enough;
 }
 
-/* A thrifty host may be too small or incompatible. Tries without ever smaller groups of the first
- * n hosts, the hungriest first. */
+/* A low-power host may be too small or incompatible. Tries dropping groups of the first n hosts, in
+ * decreasing group size, starting with the hosts that draw the most power. */
 static void drop_useless(struct choice *c, int n)
 {
     bool is_small = (int64_t)c->m->n_hosts * c->m->n_vms <= SMALL_PAIRS;
@@ -146,7 +146,7 @@ int64_t wake_choose(const struct model *m, int64_t shortfall, wake_trial *trial,
     _cleanup_(freep) bool *tried = xcalloc((size_t)m->n_hosts + 1, sizeof *tried);
     struct choice c = {m, trial, ctx, order, ret, tried, shortfall};
     int n = take_shortest(&c, wake_order(m, order));
-    drop_useless(&c, n - 1); /* the last host is needed, or the choice would be shorter */
+    drop_useless(&c, n - 1); /* the last host is needed, or a shorter prefix would have won */
     return c.shortfall;
 }
 
@@ -202,7 +202,7 @@ static void say_why(const struct model_host *h, bool asked, const struct planner
                  r->n_plus);
 }
 
-/* The hosts wake in r's first step, which is a new step unless it already wakes hosts. */
+/* Adds the wake actions to r's first step. A new step is inserted unless that step wakes hosts. */
 static void add_wakes(const struct model *m, const bool *wake, bool asked, struct planner_result *r)
 {
     struct planner_action *all = xcalloc((size_t)(r->n_actions + m->n_hosts) + 1, sizeof *all);
@@ -229,7 +229,7 @@ static void add_wakes(const struct model *m, const bool *wake, bool asked, struc
         r->makespan_ms = sat_add(r->makespan_ms, longest);
 }
 
-/* The VMs that found no host. What a limit holds back moves in a later plan. */
+/* Counts the VMs that found no host. VMs that a limit defers to a later plan do not count. */
 static int64_t missing(const struct planner_result *r)
 {
     int64_t n = 0;
@@ -242,8 +242,8 @@ static int64_t missing(const struct planner_result *r)
     return n;
 }
 
-/* The load that still has to leave the sources. A VM that found no host does not count if other VMs
- * bring the relief. */
+/* Returns the load that must still leave the sources. A VM that found no host does not count if
+ * moving other VMs removes enough load. */
 static int64_t missing_relief(const struct planner_problem *p, const struct planner_result *r)
 {
     int64_t sum = 0;
@@ -260,12 +260,12 @@ static int64_t missing_relief(const struct planner_problem *p, const struct plan
 struct waking {
     const struct planner_problem *p;
     struct planner_result **r; /* the best plan so far, without its wake actions */
-    bool *woken;               /* [n_hosts] the hosts that this plan takes as up */
+    bool *woken;               /* [n_hosts] the hosts that this plan assumes to be awake */
     struct err *err;
     int rc;
 };
 
-/* A drain also lacks the VMs whose moves were left out to keep the reserve. */
+/* For a drain, the shortfall includes the VMs that stay in order to keep the N+k reserve. */
 static int64_t plan_shortfall(const struct planner_problem *p, const struct planner_result *r)
 {
     int64_t n = p->mode == PLANNER_RELIEVE ? missing_relief(p, r) : missing(r);
@@ -294,7 +294,7 @@ static int64_t try_plan(void *ctx, const bool *wake, int64_t accepted)
     return shortfall;
 }
 
-/* The host failures that could not be tolerated after the plan, with and without the rules. */
+/* Returns by how many host failures the plan misses N+k, summed with and without the rules. */
 static int64_t reserve_shortfall(void *ctx, const bool *wake, int64_t accepted _unused_)
 {
     const struct waking *w = ctx;
@@ -316,7 +316,7 @@ static int64_t reserve_shortfall(void *ctx, const bool *wake, int64_t accepted _
     return shortfall;
 }
 
-/* The plan is made again, because it may as well use the hosts that wake for the reserve. */
+/* Wakes hosts to restore the N+k reserve, and then plans again so that they can receive VMs. */
 static void wake_for_reserve(struct waking *w)
 {
     const struct model *m = w->p->model;
@@ -353,7 +353,7 @@ int wake_first(const struct planner_problem *p, struct planner_result **r, struc
     struct planner_problem with = *p;
     for (int h = 0; h < m->n_hosts; h++)
         if (m->hosts[h].state != p->model->hosts[h].state)
-            m->hosts[h].needed_for = "plan"; /* the same plan must not put it into standby again */
+            m->hosts[h].needed_for = "plan"; /* keeps this plan from putting it back in standby */
     with.model = m;
     with.wake = NULL;
     int rc = planner_run(&with, r, err);

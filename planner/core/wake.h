@@ -1,9 +1,8 @@
-/* wake.h - the rule for power that every job uses. Pure.
+/* wake.h - decides which hosts in standby to wake, for all kinds of plans. Pure.
  *
  * A host in standby wakes if the job cannot succeed without it, and only then. Hosts that draw less
  * power wake first. A host stays up for a minimum time after it has woken, and while a job needs
- * it.
- */
+ * it. */
 #ifndef SKEIN_PLANNER_CORE_WAKE_H
 #define SKEIN_PLANNER_CORE_WAKE_H
 
@@ -15,12 +14,12 @@
 bool wake_can(const struct model *m, int host);
 bool wake_is_possible(const struct model *m); /* for any host */
 
-/* How much a job lacks if the hosts of `wake` ([n_hosts]) are up; 0 if it lacks nothing. A result
- * of at most `accepted` makes these hosts the current choice. */
+/* Returns the job's shortfall if the hosts in `wake` ([n_hosts]) are up, or 0 if there is none. If
+ * the result is at most `accepted`, these hosts become the current choice. */
 typedef int64_t wake_trial(void *ctx, const bool *wake, int64_t accepted);
 
-/* Chooses few and thrifty hosts that reduce the job's shortfall as far as all hosts would.
- * ret ([n_hosts]) begins as false. Returns the remaining shortfall. */
+/* Chooses a small set of low-power hosts that reduces the shortfall as much as waking all hosts
+ * would. ret ([n_hosts]) must be all false on entry. Returns the remaining shortfall. */
 int64_t wake_choose(const struct model *m, int64_t shortfall, wake_trial *trial, void *ctx,
                     bool *ret);
 
@@ -37,13 +36,13 @@ int wake_first(const struct planner_problem *p, struct planner_result **r, struc
 
 /* ---- which hosts stay up ---- */
 
-/* h->needed_for, which is not NULL, for a message. */
+/* Describes h->needed_for, which must not be NULL, for use in a message. */
 const char *wake_job_name(const struct model_host *h);
 
 /* Has the host woken recently, does a job need it, or does its tag forbid standby? */
 bool wake_keeps_up(const struct model *m, int host, msec now);
 
-/* Does a drain have VMs left to move? Any host may then be needed for them or for the reserve. */
+/* True if a drain still has VMs to move. Any host may then be needed for them or for N+k. */
 bool wake_drain_waits(const struct model *m, msec now);
 
 #endif

@@ -22,7 +22,7 @@ struct fleet_host {
     bool has_curve;
     msec wake_ms;
     msec woken_at;     /* wall; 0: not during the replay */
-    int64_t power_day; /* days since 1970 on which its power state last changed */
+    int64_t power_day; /* day of the last power state change, in days since 1970 */
     int power_changes; /* on that day */
     double celsius, inlet, limit, celsius_per_watt; /* NAN: not known */
     double celsius_before, trend; /* at the sample before; degrees a minute since, NAN: not known */

@@ -47,7 +47,7 @@ int trace_recorded_add(struct trace **t, const char *text, size_t len, const cha
 #define PLANETLAB_SAMPLES 288 /* of five minutes */
 #define PLANETLAB_HOSTS 800
 
-/* One VM's file: 288 integers, percent of its CPU. Returns 1 if more text follows. */
+/* Parses one VM's file of 288 CPU percentages. Returns 1 if more text follows. */
 int planetlab_parse(const char *text, size_t len, const char *what, int ret[PLANETLAB_SAMPLES],
                     struct err *err);
 

@@ -51,8 +51,8 @@ void worker_limits_scale(struct worker_limits *l, size_t snapshot_len)
 {
     int64_t more = (int64_t)(snapshot_len >> 22);
     l->search_ms = (1 + more) * l->lua_ms;
-    /* CPU time varies with the load, so this limit must stay far above what a sound policy needs.
-     * A snapshot without optional fields has four times as many VMs in each MiB. */
+    /* CPU time varies with the load, so this limit must be far above what a correct policy needs. A
+     * snapshot without optional fields holds four times as many VMs per MiB. */
     l->lua_ms += (msec)(snapshot_len >> 20) * l->lua_ms;
     l->run_ms += more * l->run_ms / 4;
     l->lua_mib += (size_t)more * l->lua_mib / 8;

@@ -1,4 +1,4 @@
-/* clock.h - the time in milliseconds. Cores must not use it, because they are given the time. */
+/* clock.h - clocks in milliseconds. Pure cores must not use them; they take the time as input. */
 #ifndef SKEIN_PROTO_BASE_CLOCK_H
 #define SKEIN_PROTO_BASE_CLOCK_H
 
@@ -14,8 +14,8 @@ static inline msec clock_read(clockid_t id)
     return (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-/* For the waits of this process and its children. Like timers, this clock stops while the machine
- * is suspended. */
+/* For timeouts in this process and its children. Like timers, this clock stops while the machine is
+ * suspended. */
 static inline msec clock_mono(void)
 {
     return clock_read(CLOCK_MONOTONIC);
@@ -27,7 +27,7 @@ static inline msec clock_since_power(void)
     return clock_read(CLOCK_BOOTTIME);
 }
 
-/* Since 1970. Only this clock can go back. */
+/* Milliseconds since 1970. This is the only clock that can go backwards. */
 static inline msec clock_wall(void)
 {
     return clock_read(CLOCK_REALTIME);

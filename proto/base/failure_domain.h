@@ -7,7 +7,7 @@
 /* Trims each level and drops empty levels, so that "dc1 / rack1/" is "dc1/rack1". To be freed. */
 char *failure_domain_read(const char *text);
 
-/* Is domain the same as parent, or below it? Both are read as above. domain can be NULL. */
+/* Returns true if domain equals parent or is below it, after trimming. domain can be NULL. */
 bool failure_domain_within(const char *domain, const char *parent);
 
 #endif

@@ -114,7 +114,7 @@ json_t *host_list_read(const char *text)
     return hosts;
 }
 
-/* Does the range produce the first len bytes of text? */
+/* Returns true if the first len bytes of text are one of the range's values. */
 static bool range_contains(const struct range *r, const char *text, size_t len)
 {
     long value = 0;
@@ -168,7 +168,7 @@ char *host_of_address(const char *text)
     if (host[0] == '[')
         return xasprintf("%.*s", (int)strcspn(host + 1, "]"), host + 1);
     char *colon = strchr(host, ':');
-    if (colon != NULL && strchr(colon + 1, ':') == NULL) /* an IPv6 address has several */
+    if (colon != NULL && strchr(colon + 1, ':') == NULL) /* IPv6 addresses have several colons */
         *colon = '\0';
     return xstrdup(host);
 }

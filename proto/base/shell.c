@@ -9,7 +9,7 @@
 #include "proto/base/tidy.h"
 
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS "+,-./:=@_"
-/* Remedies have 256 bytes, and some of them contain a VM's quoted name twice. */
+/* A remedy is limited to 256 bytes, and some remedies contain a VM's quoted name twice. */
 #define QUOTED_NAME_MAX 64
 
 static void add_word(struct buf *line, const char *word, size_t len)
@@ -28,7 +28,7 @@ static void add_word(struct buf *line, const char *word, size_t len)
     buf_adds(line, "'");
 }
 
-/* spec is the text after "%". Returns the text after the conversion. */
+/* Formats one integer. spec points just after the "%". Returns the rest of the format. */
 static const char *add_integer(struct buf *line, const char *spec, va_list *args)
 {
     size_t n = strspn(spec, "lz");
@@ -54,7 +54,7 @@ static const char *add_integer(struct buf *line, const char *spec, va_list *args
     return spec + n + 1;
 }
 
-/* spec is the text after "%". Returns the text after the conversion. */
+/* Formats one argument. spec points just after the "%". Returns the rest of the format. */
 static const char *add_conversion(struct buf *line, const char *spec, va_list *args)
 {
     size_t max = SIZE_MAX;
@@ -112,7 +112,7 @@ static bool is_usable_name(const char *name)
     _cleanup_(freep) char *shown = text_escape(name);
     _cleanup_(buf_done) struct buf quoted = {0};
     add_word(&quoted, name, strlen(name));
-    /* A name that another host has escaped or tidied contains "\u" or "?". */
+    /* A name that another host has escaped or sanitised contains "\u" or "?". */
     bool is_altered =
         strcmp(shown, name) != 0 || strstr(name, "\\u") != NULL || strchr(name, '?') != NULL;
     return name[0] != '-' && name[strspn(name, DIGITS)] != '\0' && !is_altered &&

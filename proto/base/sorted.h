@@ -17,12 +17,11 @@ static inline int compare_int64(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-/* A binary search among n items. is_before is an expression of the index i, and must hold for the
- * items up to some index only. The result is the first index for which it does not hold, or n. This
- * is the position of a key that is present, and the place to insert a key that is not. For example:
+/* A binary search among n items. is_before is an expression in the index i that must be true for a
+ * prefix of the items. The result is the first index for which it is false, or n. This is the
+ * position of a key that is present, and the place to insert a key that is not. For example:
  *
- *   size_t at = LOWER_BOUND(i, n_hosts, strcmp(hosts[i].name, name) < 0);
- */
+ *   size_t at = LOWER_BOUND(i, n_hosts, strcmp(hosts[i].name, name) < 0); */
 #define LOWER_BOUND(i, n, is_before)                                                               \
     ({                                                                                             \
         __typeof__((n) + 0) low_ = 0, high_ = (n);                                                 \

@@ -18,14 +18,14 @@ static inline bool ends_with(const char *text, const char *suffix)
     return n >= len && strcmp(text + n - len, suffix) == 0;
 }
 
-/* Has the text from 1 to max bytes, all of which are among the characters? */
+/* Returns true if the text has 1 to max bytes, all of which occur in `characters`. */
 static inline bool consists_of(const char *text, const char *characters, size_t max)
 {
     size_t n = strspn(text, characters);
     return n > 0 && n <= max && text[n] == '\0';
 }
 
-/* Has the text exactly n lower-case hexadecimal digits? */
+/* Returns true if the text consists of exactly n lower-case hexadecimal digits. */
 static inline bool is_hex(const char *text, size_t n)
 {
     return text != NULL && strlen(text) == n && strspn(text, DIGITS "abcdef") == n;

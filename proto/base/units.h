@@ -43,7 +43,7 @@ static inline int64_t sat_mul(int64_t a, int64_t b)
 int time_parse(const char *text, msec *ret_wall, struct err *err);
 /* Shows milliseconds only if they are not 0. Returns ret. */
 const char *time_format(msec wall, char ret[TIME_TEXT_SIZE]);
-/* The time as an argument of a call. The text is valid until the end of the enclosing block. */
+/* Formats a time for use as a call argument. The text is valid until the enclosing block ends. */
 #define TIME_TEXT(wall) time_format(wall, (char[TIME_TEXT_SIZE]){""})
 
 #endif

@@ -52,7 +52,7 @@ void array_reserve(void **array, size_t *cap, size_t need, size_t item_size);
 #define ARRAY_RESERVE(array, cap, need)                                                            \
     array_reserve((void **)&(array), &(cap), (need), sizeof *(array))
 
-/* Stores the value behind the n items of a growing array, and returns its address. */
+/* Appends the value to a growing array of n items, and returns the new item's address. */
 #define ARRAY_APPEND(array, n, cap, ...)                                                           \
     ({                                                                                             \
         __typeof__(*(array)) new_item_ = __VA_ARGS__;                                              \
@@ -61,7 +61,7 @@ void array_reserve(void **array, size_t *cap, size_t need, size_t item_size);
         &(array)[(n)++];                                                                           \
     })
 
-/* The same at the index at, from which the other items move up. */
+/* The same, but inserts the value at index `at` and shifts the later items up. */
 #define ARRAY_INSERT(array, n, cap, at, ...)                                                       \
     ({                                                                                             \
         __typeof__(*(array)) new_item_ = __VA_ARGS__;                                              \
@@ -96,7 +96,7 @@ void array_reserve(void **array, size_t *cap, size_t need, size_t item_size);
          *item _unused_,                                                                           \
              *const *item##_end_ = LIST_END(item##_first_, list(__VA_ARGS__, &item##_first_));     \
          item##_end_ != item##_first_ && (item = *--item##_end_, true);)
-/* Evaluating count sets first. An empty list can be NULL, to which nothing may be added. */
+/* Evaluating count sets first. An empty list can be NULL, so pointer arithmetic is skipped. */
 #define LIST_END(first, count)                                                                     \
     ({                                                                                             \
         first = NULL;                                                                              \

@@ -10,9 +10,8 @@
 #include "tls/pki/revoked.h"
 
 #define RSA_BITS 3072 /* as strong as P-256 */
-/* A new certificate is valid on a host whose clock is this late. After a power cut, a clock can be
- * wrong by hours. A short-lived certificate gets less, because its renewal counts from its start.
- */
+/* Certificates are backdated by this much, because a clock can be hours slow after a power cut.
+ * Short-lived ones are backdated less, because their renewal time is computed from their start. */
 #define CLOCK_SKEW_S (25 * 3600)
 #define CLOCK_SKEW_SHORT_S 300
 #define SHORT_DAYS 14

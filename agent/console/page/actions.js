@@ -15,7 +15,7 @@ export async function moveCommand(vm, to) {
   const command = { type: 'migrate', vm: vm.name, uuid: vm.uuid, to }
   if (isShutOff(vm)) return { ...command, start: true }
   /** @type {{moves?: {uuid: string}[]}} */
-  const { moves = [] } = await call('/v1/previews', { kind: 'moves', moves: [{ vm: vm.uuid, to }] }).catch(() => ({})) // the request then gets the refusal
+  const { moves = [] } = await call('/v1/previews', { kind: 'moves', moves: [{ vm: vm.uuid, to }] }).catch(() => ({})) // if the preview fails, the real request reports the refusal
   const others = moves.map((move) => move.uuid).filter((uuid) => uuid !== vm.uuid)
   return others.length > 0 ? { ...command, with: others } : command
 }

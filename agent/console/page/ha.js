@@ -26,7 +26,7 @@ import { badge, card, figures, hostLink, listed, longTable, orderButton, pageBut
  * @typedef {{enabled: boolean, consent: Consent | null, hosts: HaHost[], vms: HaVm[], fencing: {host: string, fencers: unknown[]}[]}} Ha
  */
 
-const PER_COMMAND = 200 // VMs, as the voters accept them
+const PER_COMMAND = 200 // the maximum number of VMs that the voters accept in one command
 
 /** Undefined if the leader is unavailable or too old. @param {string} host @returns {Promise<Ha | undefined>} */
 export const haOfHost = (host) => call(`/v1/ha?host=${encodeURIComponent(host)}`).catch(() => undefined)

@@ -23,7 +23,7 @@ export async function release(view, holds, uuid) {
   const [first] = own
   if (!first) return
   const metadata = own.find((hold) => hold.source === 'metadata')
-  // The release has to be remembered for as long as the cooldown would have lasted.
+  // The release must stay in effect until the cooldown would have ended.
   const cooldown = own.find((hold) => hold.source === 'cooldown')?.until
   const seconds = cooldown ? Math.min(Math.max(Math.ceil((Date.parse(cooldown) - Date.now()) / 1000), 1), RELEASE_MAX_S) : undefined
   await submit(view, '/v1/holds', { type: first.source ? 'release-all' : 'release', vm: first.vm, uuid, seconds, metadata_until: metadata?.until ?? undefined })

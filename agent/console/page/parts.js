@@ -8,7 +8,7 @@ import { seal } from './sign.js'
 /** @typedef {import('./dom.js').Child} Child @typedef {import('./types.js').View} View */
 
 const ROWS = 12 // of a long list that are shown unfolded
-const NAMED = 30 // hosts or VMs in one cell
+const NAMED = 30 // the maximum number of hosts or VMs that one cell lists
 
 export const ACCEPTED = 'Signed, and accepted by the voters.'
 

@@ -98,7 +98,7 @@ export async function policyPage(view) {
   const version = callBehind('/v1/previews', versionRequest(name, {}), view.redraw, 60_000)
   const policy = await readPolicy(name)
   if (version === undefined || version instanceof Error) return [title, unready(version)]
-  const last = (policy.mode === 'shadow' ? policy.shadow : null) ?? policy.active ?? policy.shadow ?? policy.retired // as the leader chooses it
+  const last = (policy.mode === 'shadow' ? policy.shadow : null) ?? policy.active ?? policy.shadow ?? policy.retired // the version that ran last, selected as the leader does
   const set = { ...policy.configured_params, ...last?.params }
   const all = Object.entries(version.parameters).sort(([a], [b]) => byName(a, b)).map(([key, declared]) => ({ key, declared, value: String(set[key] ?? declared.default) }))
   /** @param {import('./forms.js').Entered} entered */

@@ -15,7 +15,7 @@ import { tagChange, tagText } from './tags.js'
 /** @typedef {{title: string, value: (vm: Vm) => string | number, cell?: (vm: Vm) => Child}} Column */
 
 const PAGE = 50
-const SIGNED_MAX = 100 // VMs in one action that needs a signature for each VM
+const SIGNED_MAX = 100 // the maximum number of VMs in an action that needs one signature per VM
 const FIELDS = `name,uuid,host,state,availability,protected,owner,tags,vcpus,cpu_used_cores,memory_mib,hold_until,${KEEPERS}`
 
 /** @type {Column[]} */

@@ -216,7 +216,7 @@ enum place {
     PLANNER,        /* the planner; the others hand on */
     BETTER,         /* the planner knows more; without one, what is known here */
     SHELL,          /* the agent's shell: it never comes here */
-    SIGNED_COMMAND, /* a row of command_types.h; the planner proposes the command */
+    SIGNED_COMMAND, /* a route from command_types.h; the leader proposes the signed command */
 };
 
 #define SIGNED(verb, type, route, ...) {"POST", route, SIGNED_COMMAND, NULL, NULL},

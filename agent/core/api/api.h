@@ -62,7 +62,7 @@ void api_relayed(struct api *api, struct api_context *c, const char *from, uint6
  * answers for the agent that was asked. */
 void api_reply(struct api *api, struct api_context *c, const char *from, const Skein__Reply *reply);
 void api_proposed(struct api *api, struct api_context *c, uint64_t token, const struct err *err);
-/* True if the evaluation with this token was a preview. */
+/* Handles a worker's result. Returns true if the token belongs to a preview. */
 bool api_preview_heard(struct api *api, struct api_context *c, uint64_t token,
                        const struct err *failure, const struct evaluated *evaluated);
 void api_evaluated(struct api *api, struct api_context *c, uint64_t token,

@@ -65,7 +65,7 @@ struct api {
     struct call *calls;
     size_t n, cap;
     struct api_placements *placements; /* NULL until the first request */
-    struct api_previews *previews;     /* NULL while there is none */
+    struct api_previews *previews;     /* NULL while no preview exists */
     struct hush guesses;               /* of tokens */
 };
 

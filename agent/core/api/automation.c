@@ -66,7 +66,7 @@ static void check_admin_certificate(const struct api_context *c, json_t *health)
                                     TIME_TEXT(s.not_after))));
 }
 
-/* An upgrade does not replace a stored policy, so the admin is told about the new behaviour. */
+/* An upgrade does not replace a stored policy, so warn the admin if the stored one is outdated. */
 static void check_night_policy(const struct library *library, json_t *health)
 {
     const Skein__PolicyRecord *r = library_find(library, "night_consolidation");
@@ -102,7 +102,7 @@ void api_check_automation(const struct api_context *c, json_t *health)
     for (size_t i = 0; i < n; i++) {
         const Skein__PolicyRecord *r = library_find(library, list[i].policy);
         if (r != NULL && r->switched_to != NULL)
-            continue; /* the order is not meant to cover anything now */
+            continue; /* the policy is off or in shadow mode, so its standing order is unused */
         if (list[i].state == AUTOMATION_OK || automation_is_superseded(list, n, i))
             continue;
         _cleanup_(freep) char *key = xasprintf("%d %s", (int)list[i].state, list[i].policy);

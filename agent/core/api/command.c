@@ -156,7 +156,7 @@ static int check_start(const struct api_context *c, const char *name, struct err
     return 0;
 }
 
-/* This comes before the checks of the disks, whose remedies could damage the backup. */
+/* Run this before the disk checks, whose suggested fixes could damage a running backup. */
 static int check_no_backup(const Skein__VmDetail *vm, struct err *err)
 {
     struct blocker b;
@@ -289,7 +289,7 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
             return err_set(err, ERR_UNAVAILABLE,
                            "not all voters support a rule with \"%s\" yet: upgrade their agents",
                            later[i].field);
-    /* A rule can still be changed after one of its hosts or VMs has gone. */
+    /* The existing rule may name hosts or VMs that were removed; that must not block a change. */
     const Skein__Rule *old = rulebook_find(state_rulebook(c->state), rule->name);
     _cleanup_json_ json_t *before =
         old != NULL ? json_loadb((const char *)old->rule.data, old->rule.len, 0, NULL) : NULL;
@@ -322,12 +322,12 @@ static int check_token(const struct api_context *c, const struct tokens_command 
 
 /* ---- the families of command_types.h ---- */
 
-/* Reads a verified command, and checks it against the fleet if this agent is the leader. Sets
- * call->answer to the response for the case that the voters apply the command. */
+/* Parses a verified command and, on the leader, checks the command against the cluster. Sets
+ * call->answer to the response that is sent if the voters apply the command. */
 typedef int admit_function(const struct api_context *c, const struct trust_command *t,
                            struct call *call, struct err *err);
 
-/* The members that most responses begin with. key may be NULL. */
+/* Builds the JSON members that most responses share. key may be NULL. */
 static json_t *receipt(const struct trust_command *t, const char *key, const char *value)
 {
     json_t *o = json_pack("{s:s, s:s}", "order", command_type(t), "person", t->person);
@@ -336,7 +336,7 @@ static json_t *receipt(const struct trust_command *t, const char *key, const cha
     return o;
 }
 
-/* Prepares no answer, because the response reports what became of the plan. */
+/* Leaves call->answer unset, because the response reports the plan's state after the command. */
 static int admit_vote(const struct api_context *c, const struct trust_command *t, struct call *call,
                       struct err *err)
 {
@@ -444,7 +444,7 @@ static const struct {
     const char *refusal;
 } versions[] = {COMMAND_FAMILIES(VERSIONS)};
 
-/* A voter that cannot judge a command would refuse what the other voters apply. */
+/* Refuses a command that an older voter would reject while the other voters apply it. */
 static int check_versions(const struct api_context *c, const struct trust_command *t,
                           struct err *err)
 {

@@ -16,13 +16,13 @@ const char *api_ha_obstacle(const struct api_context *c, const Skein__VmRecord *
 
 /* ---- api/ha_waits.c ---- */
 
-/* True if the protected VM is down, and something is in the way of its restart. */
+/* Returns true if the protected VM is down and its restart is blocked. *ret_why is the reason. */
 bool api_ha_waits(const struct api_context *c, const Skein__VmRecord *vm, struct err *ret_why);
 
 /* ---- api/ha_protection.c ---- */
 
 void api_put_protection(const struct api_context *c, json_t *ha); /* into GET /v1/ha */
-/* Adds "at_risk" to the status' summary of high availability, and the findings. */
+/* Adds "at_risk" to the HA summary of the status, and adds the related findings to health. */
 void api_check_protection(const struct api_context *c, json_t *summary, json_t *health);
 void api_protection_metrics(const struct api_context *c, struct buf *b);
 

@@ -67,7 +67,7 @@ static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h
 {
     _cleanup_(names_done) struct names names = {0};
     const struct view_host *seen = view_find(c->view, h->host);
-    if (!remembered_host(seen, c->step->conf)) /* its next statement closes the loss */
+    if (!remembered_host(seen, c->step->conf)) /* the host's next report ends the loss */
         return 0;
     FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, state_ha(c->state), h->host)
         if (vm->protect && ha_holder(vm, h->host) != NULL)
@@ -126,7 +126,7 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
                           health_finding(CHECK_VMS_DOWN, vms[0]->host, api_text(text.data)));
 }
 
-/* A VM that is about to be restarted counts as down instead. */
+/* Reports one host's panicked and I/O-paused VMs, except those that are awaiting a restart. */
 static void check_faults_on_host(const struct api_context *c, Skein__VmRecord *const *vms, size_t n,
                                  json_t *health)
 {

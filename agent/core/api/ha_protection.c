@@ -1,4 +1,4 @@
-/* api/ha_protection.c - shows the leader's check whether the protected VMs would restart. */
+/* api/ha_protection.c - reports whether the protected VMs could restart after a host failure. */
 #include "agent/core/api/ha.h"
 #include "agent/core/api/metrics.h"
 #include "agent/core/base/health.h"
@@ -9,13 +9,13 @@
 #define NAMED_VMS 10 /* in one finding */
 #define FINDINGS_MAX 10
 
-/* NULL: the VM was not checked. Otherwise its shortfall, or JSON's null. */
+/* Returns why the VM could not restart, JSON null if it could, or NULL if it was not checked. */
 static json_t *verdict_of(const struct protection *p, const Skein__VmRecord *vm)
 {
     return p != NULL && protection_covers(vm) ? json_object_get(p->vms, vm->uuid) : NULL;
 }
 
-/* The shortfalls of the VMs that are still protected and running, as a new list. */
+/* Returns a new list of the predicted restart failures of VMs that are still protected and run. */
 static json_t *list_shortfalls(const struct api_context *c, const struct protection *p)
 {
     const json_t *all = json_object_get(p->outcome, "shortfalls");
@@ -41,7 +41,7 @@ static void put_vm(const struct api_context *c, const struct protection *p, json
                                      "shortfall", verdict, "start_after", order));
 }
 
-/* Will a check soon cover a VM that the last check did not cover? */
+/* Returns true if a protected VM has not been checked yet and the next check is expected soon. */
 static bool is_pending(const struct api_context *c, const struct protection *p)
 {
     if (p->is_slow || p->failure.code != ERR_OK)
@@ -72,8 +72,7 @@ void api_put_protection(const struct api_context *c, json_t *ha)
 
 /* ---- findings and metrics ---- */
 
-/* One finding for the shortfalls of one host, which begin at *at. The first one gives the remedy.
- */
+/* Builds one finding from one host's entries, starting at *at. The first entry gives the remedy. */
 static json_t *host_finding(const json_t *shortfalls, size_t *at)
 {
     const json_t *first = json_array_get(shortfalls, *at);

@@ -44,7 +44,7 @@ static int explain_attempt(const struct api_context *c, const struct plan *p,
     return 0;
 }
 
-/* The newest attempt during this outage that has met an obstacle. */
+/* Sets err from the most recent restart attempt of this outage that failed or was blocked. */
 static int explain_attempts(const struct api_context *c, const Skein__VmRecord *vm, struct err *err)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, c->state) {

@@ -1,4 +1,4 @@
-/* api/holds.c - one list of everything that keeps policies from moving a VM for a while. */
+/* api/holds.c - lists the holds and cooldowns that temporarily stop policies from moving a VM. */
 #include "agent/core/api/api_priv.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/state/backoff.h"
@@ -7,7 +7,7 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
-/* Takes reason. until is 0 if the end is not known. Returns the row, which the list owns. */
+/* Takes ownership of reason. until is 0 if unknown. Returns the new row, which the list owns. */
 static json_t *add_row(json_t *list, const json_t *vm, const char *source, msec until,
                        json_t *reason)
 {
@@ -20,7 +20,7 @@ static json_t *add_row(json_t *list, const json_t *vm, const char *source, msec 
     return row;
 }
 
-/* The snapshot has only the latest end of the VM's holds. */
+/* Adds a row for each hold on the VM. The snapshot contains only the latest expiry time. */
 static void add_holds(const struct api_context *c, const json_t *vm, json_t *list)
 {
     const struct moment *now = &c->step->now;

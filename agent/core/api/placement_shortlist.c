@@ -8,8 +8,7 @@
 #define GROWTH 5    /* of the list, each time the policies object to all of its hosts */
 #define SHARE_MAX 4 /* a list has at most one in this many of the cluster's hosts */
 #define WARM_NEIGHBOUR_CELSIUS 70
-/* From these percentages on, a host may be short of memory. Both are below the defaults of balance.
- */
+/* A host may be short of memory at these percentages, which are below balance's defaults. */
 #define SHORT_MEMORY_USE 75
 #define SHORT_MEMORY_PRESSURE 5
 
@@ -67,8 +66,8 @@ static const struct model_host *warmest_neighbour(const struct model *m, const s
     return warmest;
 }
 
-/* balance lowers its memory limit for all destinations while any host is short of memory. So the
- * policies see the host with the highest memory use and the host with the highest pressure. */
+/* The balance policy lowers its memory limit for all destinations if any host is short of memory.
+ * Policies must therefore see the hosts with the highest memory use and pressure. */
 static void add_hosts_short_of_memory(json_t *names, const struct model *m)
 {
     const struct model_host *fullest = NULL, *most_pressed = NULL;

@@ -202,8 +202,8 @@ static void reserve(struct api_context *c, const struct place_job *job, const js
     json_object_set_new(answer, "reserved_seconds", json_integer((terms.until - now + 999) / 1000));
 }
 
-/* The client can then preview whether the protected VMs would still restart. In a large cluster,
- * that would take far longer than the placement. */
+/* Adds the placed VMs to the response, so that the client can preview their effect on HA restarts.
+ * This is skipped in a large cluster, where the preview takes far longer than the placement. */
 static void describe_placed(const struct api_context *c, const struct place_job *job, size_t n,
                             json_t *answer)
 {

@@ -4,7 +4,7 @@
  * A forecast can take longer than an API call may. The caller then gets {"pending": true} and
  * repeats the request, which picks up the same preview.
  *
- * The kind "version" plans nothing. The worker loads a policy with other parameters, so that a
+ * The kind "version" makes no plan. The worker loads a policy with other parameters, so that a
  * client without Lua, such as the console, can check a version before a user signs it. */
 #include "agent/core/api/api_priv.h"
 #include "agent/core/fleet/site_refusals.h"
@@ -18,7 +18,7 @@
 
 #define QUEUE_MAX 64
 #define REQUEST_MAX (512u << 10) /* bytes; enough for the UUIDs of 13,000 VMs */
-#define PENDING_MARGIN_MS 3000   /* a caller is told to ask again this long before its deadline */
+#define PENDING_MARGIN_MS 3000   /* reply "pending" this long before the caller's deadline */
 #define RETURN_MS 10000          /* a preview is kept this long for its caller's next request */
 /* A new leader gets this long to receive the VMs of all hosts. */
 #define REPORTS_WAIT_MS 6000
@@ -26,14 +26,14 @@
 struct preview {
     json_t *request; /* as the caller sent it */
     bool is_forecast;
-    json_t *source; /* of the kind "version": the policy's text with the new parameters */
+    json_t *source; /* for the kind "version": the policy source with the new parameters */
     struct caller caller;
     bool has_caller;
-    msec since;      /* mono: the first call arrived */
-    msec kept_until; /* mono; applies while there is no caller */
-    uint64_t token;  /* of the worker's run; 0: it has not begun, or it has ended */
+    msec since;      /* mono: when the first request arrived */
+    msec kept_until; /* mono: when the preview expires if no caller is waiting */
+    uint64_t token;  /* identifies the worker's job; 0 if no job is running */
     bool has_ended;
-    json_t *outcome; /* or NULL, and `failure` says why */
+    json_t *outcome; /* the result; NULL if the preview failed (see `failure`) */
     struct err failure;
 };
 
@@ -90,7 +90,7 @@ static int version_evaluation(const struct api_context *c, struct preview *p,
     return 0;
 }
 
-/* The caller's request with the members that the leader adds to the real request. */
+/* Returns a copy of the request, plus the members that the leader adds for a real plan. */
 static json_t *complete(const struct api_context *c, const json_t *asked)
 {
     json_t *request = json_deep_copy(asked), *order = json_object_get(request, "order");
@@ -138,11 +138,11 @@ static void begin(struct preview *p, struct api_context *c)
         p->token = effect_evaluate(c->step, OWNER_API, e);
 }
 
-/* Returns true if the preview is not needed any more. */
+/* Advances the preview and replies to its caller. Returns true if the preview can be freed. */
 static bool tend(struct api_previews *all, struct preview *p, struct api_context *c)
 {
     msec now = c->step->now.mono;
-    if (!p->has_caller) /* a run in the worker keeps its place until it ends */
+    if (!p->has_caller) /* keep the preview until its job in the worker has ended */
         return now >= p->kept_until && p->token == 0;
     if (!api_leads(c) && !p->has_ended && p->token == 0) {
         err_set(&p->failure, ERR_UNAVAILABLE, "the leader changed during the preview; try again");

@@ -22,7 +22,7 @@
 #include "proto/json_write.h"
 #include "proto/local_hold.h"
 
-#define NAMED_VMS 10   /* with a finding of their own, if many have the same problem */
+#define NAMED_VMS 10   /* maximum number of VMs that get separate findings for the same problem */
 #define NAMED_HOSTS 10 /* in one line */
 
 /* about: the host, plan or policy; a code is said once of each. */
@@ -335,7 +335,7 @@ static void check_copies(const struct api_context *c, json_t *health)
     free(items);
 }
 
-/* Both hosts of a migration have the definition for a moment. */
+/* During a migration, the VM is briefly defined on both the source and the destination. */
 static bool is_in_running_plan(const struct api_context *c, const char *uuid)
 {
     struct plan *const *plans;

@@ -16,7 +16,7 @@ static int open_token(const struct api_context *c, const Skein__Token *token,
                         token->vote->envelope.len, c->step->now.wall, ret, err);
 }
 
-/* The issuer checks the same. The leader's check keeps the token from being spent in vain. */
+/* The certificate issuer checks this too. Checking first keeps the token from being wasted. */
 static int check_threshold(const struct api_context *c, const Skein__Token *token, struct err *err)
 {
     const struct node_conf *conf = c->step->conf;
@@ -30,7 +30,7 @@ static int check_threshold(const struct api_context *c, const Skein__Token *toke
                                   c->step->now.wall, err);
 }
 
-/* An open token that lacks approvals shows the terms that an approval must repeat. */
+/* Adds the token's approvals and, if more are needed, the command that an approver must sign. */
 static void add_approvals(const struct api_context *c, const Skein__Token *token, json_t *o)
 {
     _cleanup_(trust_command_done) struct trust_command create = {0};

@@ -1,4 +1,4 @@
-/* handover.h - the end of a migration of a VM whose disks have no lock. Pure.
+/* handover.h - safely completes the migration of a VM that has no disk locks. Pure.
  *
  * If the destination's last reply is lost, libvirt resumes the source although the destination may
  * be running, and relies on a lock to stop one of them. Without a lock, Skein therefore migrates
@@ -13,14 +13,14 @@
 #include "agent/core/base/hv.h"
 
 enum handover_step {
-    HANDOVER_NOTHING, /* no copy is waiting, or libvirt has not finished */
-    HANDOVER_RESUME,  /* the migration has ended the source: resume the copy */
+    HANDOVER_NOTHING, /* no paused copy exists, or libvirt has not finished */
+    HANDOVER_RESUME,  /* the migration stopped the VM on the source: resume the copy */
     HANDOVER_DISCARD, /* the VM is still active on the source: remove the copy */
-    HANDOVER_UNCLEAR, /* the source has stopped, but may have run after the copy was made */
+    HANDOVER_UNCLEAR, /* the source VM has stopped, but may have run after it was copied */
 };
 
-/* Has a migration ended the VM on the source? This counts as proof only right after the migration,
- * because the VM may later leave for a third host. persistent: the VM had a definition there. */
+/* Returns true if a migration has stopped the VM on the source. This is valid only right after the
+ * migration, as the VM may later move to a third host. persistent: the source had a definition. */
 bool handover_source_has_ended(const struct hv_seen *source, bool persistent);
 
 enum handover_step handover_decide(const struct hv_seen *source, const struct hv_seen *destination,

@@ -75,19 +75,19 @@ enum hv_kind {
     HV_PROGRESS,    /* source: of the running job -> progress */
     HV_TUNE,        /* source: allow the running job a pause of move.first_downtime_ms, and
                      * move.bandwidth_mib_s */
-    HV_POSTCOPY, /* source: the running job's guest goes on at the destination now, and the rest of
-                  * its memory follows; no way back from there */
-    HV_ABORT,    /* source: abort the running job; ends HV_MIGRATE with ERR_CANCELLED. One that was
-                  * switched to post-copy only loses its connection, and can be recovered */
-    HV_TIDY,     /* source: remove the definition that a finished migration left behind; refuses
-                  * unless the VM is shut off here */
-    HV_RESUME,   /* source: a VM that an unfinished migration left paused goes on here; refuses
-                  * unless that is why it is paused. One that goes on already gets its disks back
-                  * (HV_REASON_UNPAUSED) */
-    HV_DISCARD,  /* source: remove such a VM, which was seen running at the destination; refuses
-                  * likewise */
-    HV_HANDOVER, /* take the step of base/handover.h, if the VM's states still call for one. move.to
-                  * is the other host, and move.arrived is set on the destination */
+    HV_POSTCOPY,  /* source: the running job's guest goes on at the destination now, and the rest of
+                   * its memory follows; no way back from there */
+    HV_ABORT,     /* source: abort the running job; ends HV_MIGRATE with ERR_CANCELLED. One that was
+                   * switched to post-copy only loses its connection, and can be recovered */
+    HV_TIDY,      /* source: remove the definition that a finished migration left behind; refuses
+                   * unless the VM is shut off here */
+    HV_RESUME,    /* source: a VM that an unfinished migration left paused goes on here; refuses
+                   * unless that is why it is paused. One that goes on already gets its disks back
+                   * (HV_REASON_UNPAUSED) */
+    HV_DISCARD,   /* source: remove such a VM, which was seen running at the destination; refuses
+                   * likewise */
+    HV_HANDOVER,  /* resume or remove the paused copy if still necessary (base/handover.h). move.to
+                   * is the other host; move.arrived is set on the destination */
     HV_AUTOSTART, /* destination: a VM that arrived starts with its host, as it did where it came
                    * from: libvirt does not carry that over. Refuses unless it is active here */
     HV_TRANSFER,  /* source: finish the transfer of the VM's state that HV_MIGRATE began: deliver it
@@ -123,8 +123,8 @@ enum hv_kind {
     HV_MANAGER, /* holder of another manager's credentials: call -> facts, carried */
     HV_TELL,    /* this host's part of what its manager knows is now facts */
     HV_DEFINITION, /* the definition of move.uuid, for the VM inventory -> definition */
-    HV_REACH, /* leader: OK if each ADDRESS:PORT in the job's definition, which blanks separate,
-               * accepts a TCP connection */
+    HV_REACH, /* leader: succeeds if every ADDRESS:PORT in the job's definition (a space-separated
+               * list) accepts a TCP connection */
     HV_KINDS
 };
 
@@ -164,8 +164,8 @@ struct hv_move {
     bool persistent;                     /* define at the destination, undefine here */
     struct migration_choice how;
     struct site_map map;
-    bool unlocked;            /* it may leave although no lock guards its disks */
-    bool handover;            /* it arrives paused, and is resumed afterwards (base/handover.h) */
+    bool unlocked;            /* the VM may migrate without disk locks */
+    bool handover;            /* the VM arrives paused and is resumed later (base/handover.h) */
     bool discards;            /* HANDOVER: remove the paused copy instead of resuming it */
     bool recover;             /* goes on with a post-copy that broke */
     bool starts;              /* ADMIT: the VM is started, not migrated */
@@ -259,13 +259,13 @@ struct hv_findings {
 struct hv_job {
     uint64_t id;
     enum hv_kind kind;
-    msec begin_by_mono;         /* later it is not begun: ERR_UNAVAILABLE; 0: at any time */
-    struct hv_move move;        /* all kinds but OBSERVE; of STANDBY and WAKE only to */
-    bool power_off;             /* STANDBY: the host powers off instead, even if VMs are active */
-    char mac[HV_MAC_SIZE];      /* WAKE; "": not known */
-    Skein__VmDetail *vm;        /* ADMIT: what will arrive; owned by the job */
-    char *definition;           /* DESCRIBE, START: domain XML or NULL; owned by the job */
-    char *questions;            /* ASK: as hook_questions makes them; owned by the job */
+    msec begin_by_mono;    /* later it is not begun: ERR_UNAVAILABLE; 0: at any time */
+    struct hv_move move;   /* all kinds but OBSERVE; of STANDBY and WAKE only to */
+    bool power_off;        /* STANDBY: power off instead of suspending, even if VMs are active */
+    char mac[HV_MAC_SIZE]; /* WAKE; "": not known */
+    Skein__VmDetail *vm;   /* ADMIT: what will arrive; owned by the job */
+    char *definition;      /* DESCRIBE, START: domain XML or NULL; owned by the job */
+    char *questions;       /* ASK: as hook_questions makes them; owned by the job */
     struct manager_call *call;  /* MANAGER; likewise */
     struct fence_call *fence;   /* FENCE; likewise */
     Skein__ManagerFacts *facts; /* TELL; likewise */

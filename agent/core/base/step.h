@@ -185,7 +185,7 @@ struct evaluation {
     char *source; /* its text; owned */
     size_t source_len;
     bool shadow;       /* nothing is done with the answer: it can wait */
-    bool is_trial;     /* no snapshot: only try the policy; the outcome is its manifest */
+    bool is_trial;     /* only test the policy, without a snapshot; the result is its manifest */
     json_t *request;   /* planner/core/plan_request.h; owned. NULL asks for the policy's plan */
     char *validate;    /* no plan: does the policy still allow these moves (JSON)? Owned, or NULL */
     const char *class; /* "placement" if `validate` describes a placement instead */
@@ -283,7 +283,7 @@ struct evaluated {
     /* What the policy asks to be wanted before it becomes a plan; see node_conf. */
     unsigned agreement;
     msec hold;
-    msec cooldown; /* of the policy, between two migrations of a VM */
+    msec cooldown; /* the policy's minimum time between two migrations of a VM */
 };
 
 struct event {

@@ -18,8 +18,8 @@
 #define EXEC_TIDY_PATIENCE 60000   /* to get a definition removed that is only in the way */
 #define EXEC_STOOD_STILL 1000      /* without a tick */
 #define EXEC_WATCH_EVERY 10000     /* between looks at what an operator must see to */
-#define EXEC_HANDOVER_AGAIN 3000   /* between tries to resume or remove a paused copy */
-#define EXEC_HANDOVER_RECENT 60000 /* since STARTED: too short to fail and leave another way */
+#define EXEC_HANDOVER_AGAIN 3000   /* between attempts to resume or remove a paused copy */
+#define EXEC_HANDOVER_RECENT 60000 /* after STARTED; too short for a failure and a second move */
 #define EXEC_KEEP (24 * 3600000LL) /* a reported end is remembered: permits live minutes */
 
 /* So long both sides must show the same before "it stayed". */
@@ -35,12 +35,12 @@
 
 struct action_way;
 
-/* For a handover: the first state of the VM on the source after the migration's job. */
+/* For a handover: the VM's state on the source when first observed after the migration job. */
 enum source_end {
     SOURCE_END_UNSEEN,
-    SOURCE_END_WATCHED,  /* not seen yet, but this process has adopted the job */
-    SOURCE_END_PROVEN,   /* the migration has ended the VM, so the copy may run */
-    SOURCE_END_UNPROVEN, /* the VM went on, or was seen too late */
+    SOURCE_END_WATCHED,  /* not observed yet, but this process has adopted the migration job */
+    SOURCE_END_PROVEN,   /* the migration stopped the source VM, so the copy may run */
+    SOURCE_END_UNPROVEN, /* the source VM kept running, or was observed too late */
 };
 
 /* What was last seen on one side. */
@@ -62,7 +62,7 @@ enum settled {
     SETTLED_STOPPED,  /* it did not move, and is shut off, paused or crashed here */
     SETTLED_HALTED,   /* the migration left it paused here, and nothing of it is there */
     SETTLED_DOUBLE,   /* it runs there; what the migration left paused here is in the way */
-    SETTLED_HANDOVER, /* a paused copy waits there to be resumed or removed (base/handover.h) */
+    SETTLED_HANDOVER, /* the destination has a paused copy to resume or remove (base/handover.h) */
     SETTLED_BROKEN,   /* post-copy broke: its memory is on both hosts, and it can go on */
     SETTLED_LOST,     /* post-copy broke, and what had gone on there is gone */
     SETTLED_ELSEWHERE,
@@ -161,7 +161,7 @@ struct action {
     enum settled agreed;
     msec agreed_mono;
     msec repair_mono;   /* when it was last tried; 0: never */
-    msec handover_mono; /* of the last HV_HANDOVER; 0: none */
+    msec handover_mono; /* when the last HV_HANDOVER job was issued; 0: never */
     enum source_end source_end;
     uint64_t disks_job; /* asked to give it back its disks; 0: not now */
     bool disks_back;    /* it has been */
@@ -312,7 +312,7 @@ int restart_verify(const struct exec *e, const struct step *s, const struct plan
 void restart_take(struct action *a, const Skein__VmDefinition *d, const Skein__StartAction *start);
 /* True once the voters have made this host the VM's holder. A refusal ends the action. */
 bool restart_claim(const struct exec *e, struct action *a, struct step *s);
-/* Call it before the action takes a result. */
+/* Keeps the definition of a restarted VM that may have run. Call before the result is handled. */
 void restart_keep_definition(const struct exec *e, struct action *a, const struct step *s,
                              const struct hv_result *result);
 void restart_end_claim(const struct exec *e, struct action *a);

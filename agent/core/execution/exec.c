@@ -395,7 +395,7 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     a->record->deadline_mono_ms = (uint64_t)deadline;
     a->order = budget_order_of(&verdict);
     take_parameters(a, move);
-    if (lacks_zstd) /* libvirt does not report whether QEMU was built with it */
+    if (lacks_zstd) /* libvirt does not report whether QEMU was built with zstd */
         a->move.how.zstd_level = 0;
     a->move.privileged = verdict.has_threshold;
     if (definition != NULL)
@@ -428,7 +428,7 @@ static void report_tick(const struct exec *e, struct action *a, struct step *s)
     a->tries++;
 }
 
-/* Takes the step that an answer has made possible. The link would idle until the next tick. */
+/* Advances a migration right after a job result, so the link is not idle until the next tick. */
 static void hurry(const struct exec *e, struct action *a, struct step *s)
 {
     if (a->type != PLAN_MIGRATE || a->loaded)
@@ -447,7 +447,7 @@ void exec_hv(struct exec *e, struct step *s, const struct hv_result *result)
         bool known = a->way != NULL ? a->way->hv(e, a, s, result)
                                     : settle_hv(a, s, result) || transfer_hv(a, s, result) ||
                                           move_hv(e, a, s, result);
-        if (known && i < e->n && e->actions[i] == a) /* the answer may have removed the action */
+        if (known && i < e->n && e->actions[i] == a) /* the result may have freed the action */
             hurry(e, a, s);
         if (known)
             return;

@@ -8,7 +8,7 @@
 
 /* A guest that is still booting misses the request to shut down, so the request is repeated. */
 #define REPEAT_MS 10000
-/* Clients can still fetch the result, and the voters stay until the other hosts have the news. */
+/* These delays let clients fetch the result, and let the voters inform the other hosts first. */
 #define POWER_OFF_DELAY_MS 3000
 #define POWER_OFF_DELAY_VOTER_MS 8000
 
@@ -23,7 +23,7 @@ static void verify(struct parking *p, struct step *s, const Skein__ClusterPower 
     struct cluster_command c = {0};
     struct err err;
     bool starts = power->stage == POWER_STAGE(STARTING);
-    /* An expired shutdown must stop nothing. A start must not depend on this host's clock. */
+    /* An expired shutdown command must not stop VMs. A start must work even with a wrong clock. */
     msec wall = starts ? (msec)power->vote->at_ms : MAX(s->now.wall, (msec)power->vote->at_ms);
     const ProtobufCBinaryData *envelope = &power->vote->envelope;
     int rc = command_open(s->conf->trust, s->conf->cluster_uuid, envelope->data, envelope->len,
@@ -40,7 +40,7 @@ static void verify(struct parking *p, struct step *s, const Skein__ClusterPower 
     p->next_attempt = json_object();
 }
 
-/* A host that has booted since the shutdown began must not go down again. */
+/* A shutdown applies only to the agent instances that it lists, so a rebooted host stays up. */
 static bool takes_part(const struct step *s, const Skein__ClusterPower *power)
 {
     for (size_t i = 0; i < power->n_agents; i++)

@@ -7,10 +7,10 @@
 
 /* Begins as zeros. */
 struct parking {
-    uint64_t index;       /* of the command that is being followed; 0: none */
-    bool is_signed;       /* the command is valid for this host */
-    bool powers_off;      /* the command asks for the power-off, which has not been ordered yet */
-    msec power_off_mono;  /* 0: the cluster is not down yet */
+    uint64_t index;       /* log index of the command being executed; 0: none */
+    bool is_signed;       /* this host has verified the command's signature */
+    bool powers_off;      /* the command requests a power-off that has not been issued yet */
+    msec power_off_mono;  /* when to power off; 0: the cluster is not down yet */
     uint64_t job;         /* 0: none is running */
     struct hv_move vm;    /* of that job */
     json_t *next_attempt; /* owned: UUID to mono */

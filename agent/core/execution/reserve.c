@@ -13,9 +13,9 @@
 #define RECOVERY (3600 * 1000)
 /* A request is checked for at most this long: the source asks again while the permit lives. */
 #define CHECK_PATIENCE 15000
-/* The source's agent has this long to resume a paused copy before this host tries, and again. */
+/* How long the destination waits for the source to resume a paused copy, and between retries. */
 #define HANDOVER_PATIENCE 2000
-/* So long after its arrival, a VM that the source lacks cannot have left for a third host. */
+/* Within this time after its arrival, a VM cannot have migrated from the source to a third host. */
 #define HANDOVER_WINDOW 20000
 
 struct reserve *reserve_new(const struct view *view, const struct state *state)
@@ -576,8 +576,8 @@ static void hold_revive(struct step *s, struct hold *h)
     h->deadline_mono = s->now.mono + left;
 }
 
-/* A VM must not stay paused because the source's agent has died (base/handover.h).
- * Returns false if it is too late for this host to resume the VM. */
+/* Resumes the paused copy from the destination, in case the source's agent has died. Returns false
+ * if it is too late to do so safely (base/handover.h). */
 static bool completes_handover(struct step *s, struct hold *h)
 {
     msec left = h->awaited_mono + HANDOVER_WINDOW - s->now.mono;

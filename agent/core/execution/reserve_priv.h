@@ -39,8 +39,8 @@ struct hold {
     msec job_mono;             /* since when */
     msec deadline_mono;        /* of the checking; held: when the reservation ends */
     msec since_mono;           /* held since; 0: from the journal, before the first tick */
-    msec awaited_mono;         /* when the VM was last seen not to have arrived; 0: never */
-    msec handover_mono;        /* of the next HV_HANDOVER; 0: no paused copy was seen yet */
+    msec awaited_mono;         /* when the VM was last observed as not yet arrived; 0: never */
+    msec handover_mono;        /* when the next HV_HANDOVER is due; 0: no paused copy seen yet */
     struct budget_order order; /* the standing order that approves it, if it is one */
     char *asker;               /* owned; whom to answer, */
     uint64_t request;          /* and to what; 0: nobody waits */

@@ -64,9 +64,9 @@ bool restart_claim(const struct exec *e, struct action *a, struct step *s)
     return granted > 0;
 }
 
-/* A failed start removes the definition that it has created. A restarted VM may have run and ended
- * again, however. Its record then names this host, and the removal would delete the VM from the
- * inventory. */
+/* A failed start normally undefines the VM that it defined. However, a restarted VM may have run
+ * and stopped again. The inventory then records the VM on this host, and undefining the VM would
+ * delete it from the inventory. */
 void restart_keep_definition(const struct exec *e, struct action *a, const struct step *s,
                              const struct hv_result *result)
 {

@@ -166,7 +166,7 @@ static bool stands_still(const struct hv_seen *v)
     return v->present && (paused || v->state == SKEIN__VM_STATE__VM_CRASHED);
 }
 
-/* After a call that has succeeded, a paused VM is one that a user has paused since. */
+/* If the migration call succeeded, the VM was resumed, so a paused VM was paused by a user. */
 static enum handover_step handover_step_of(const struct action *a)
 {
     bool has_resumed = a->migrate != 0 && a->outcome.code == ERR_OK;
@@ -437,7 +437,7 @@ static void stayed_alone(struct action *a, struct step *s)
     action_undone(a, s, &err);
 }
 
-/* The action stays open to observation, so that settle_watch() removes the copy. */
+/* The action remains under observation, so that the paused copy is removed later. */
 static void stayed_with_paused_copy(struct action *a, struct step *s)
 {
     struct err err;
@@ -478,7 +478,7 @@ static void hand_over(struct action *a, struct step *s)
         return;
     action_audit(a, s, step == HANDOVER_RESUME ? "move.resume" : "move.discard");
     a->move.discards = step == HANDOVER_DISCARD;
-    action_job(a, s, HV_HANDOVER); /* the next round shows the result */
+    action_job(a, s, HV_HANDOVER); /* the next poll shows the result */
     a->handover_mono = MAX(s->now.mono, (msec)1);
 }
 
@@ -638,7 +638,7 @@ static void conclude(struct action *a, struct step *s)
     case SETTLED_HANDOVER:
         hand_over(a, s);
         break;
-    case SETTLED_ALONE: /* without a lock or a handover, the disks may be in use over there */
+    case SETTLED_ALONE: /* without a lock or a handover, the destination may be using the disks */
         if (a->move.handover) {
             if (has_its_disks(a, s) && sure && is_restored(a, s))
                 stayed_with_paused_copy(a, s);

@@ -1,4 +1,4 @@
-/* concurrency.h - how many migrations a drain may run at once where no limit is configured. Pure.
+/* concurrency.h - the number of concurrent migrations in a drain if no limit is configured. Pure.
  *
  * Each host announces its own bound (HostCapability.drain_concurrency). The planner stays within
  * the lowest bound, and the leader, the source and the destination each apply their own bound
@@ -11,7 +11,7 @@
 /* The lowest bound of this host and all reachable hosts; 0 if one of them announces none. */
 unsigned concurrency_of_fleet(const struct view *view, const struct node_conf *conf);
 
-/* One of the limits in conf, raised to the concurrency that was planned for this migration. */
+/* Returns `limit`, a limit from conf, raised to the concurrency planned for this migration. */
 unsigned concurrency_limit(const struct node_conf *conf, unsigned limit,
                            const struct migration_choice *how);
 

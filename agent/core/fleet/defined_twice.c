@@ -14,16 +14,16 @@ static const char *label_of(const Skein__VmDetail *vm)
     return vm->name != NULL ? vm->name : vm->uuid;
 }
 
-/* After a restart by HA, the old host removes its definition by itself. */
+/* After an HA restart, the previous host removes its stale definition automatically. */
 static bool is_superseded(const struct ha *ha, const char *uuid, const char *host)
 {
     const Skein__VmRecord *record = ha_vm(ha, uuid);
     return record != NULL && ha_is_superseded(record, host);
 }
 
-/* The hosts' own times rely on their clocks, and an older agent reports no time. The inventory
- * names a host also for a VM that has never been seen running. Both sources must therefore agree.
- */
+/* A host's last-run time depends on its clock, and older agents report none. The inventory records
+ * a host even for a VM that was never seen running. Neither is reliable alone, so both must
+ * agree. */
 static bool last_ran_on(const struct ha *ha, const Skein__VmDetail *vm, const char *host)
 {
     const Skein__VmRecord *record = ha_vm(ha, vm->uuid);
@@ -65,7 +65,7 @@ static bool is_listed(const struct view_host *host, const Skein__VmDetail *vm)
            !vm->leaving;
 }
 
-/* Sorted by UUID. Most VMs run, so this list is much shorter than the list of all VMs. */
+/* Lists the shut-off VMs, sorted by UUID. Most VMs are running, so the list is short. */
 static struct definition *list_shut_off(const struct view *view, const struct ha *ha, size_t *ret_n)
 {
     struct definition *list = NULL;
@@ -84,7 +84,7 @@ static struct definition *list_shut_off(const struct view *view, const struct ha
     return list;
 }
 
-/* bsearch() returns the same entry for the same UUID, so each VM is marked once. */
+/* Marks the VMs that another host also defines. bsearch() always picks the same entry per UUID. */
 static void mark_twins(const struct view *view, const struct ha *ha, struct definition *list,
                        size_t n)
 {

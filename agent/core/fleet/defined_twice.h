@@ -10,14 +10,14 @@
 
 /* Everything is borrowed from the view. */
 struct defined_twice {
-    const Skein__VmDetail *vm; /* the copy that counts (view_vm) */
+    const Skein__VmDetail *vm; /* the authoritative copy, as view_vm() selects it */
     const char *host;          /* of that copy */
     const char *other;         /* a host with another definition, which is shut off */
     bool is_certain;           /* the VM is active on host, or is known to have last run there */
 };
 
-/* Returns each such VM once, sorted by UUID, and at most max of them. *ret_total counts all. The
- * caller frees the array. Unreachable hosts and the VMs of other managers are left out. */
+/* Returns up to max VMs with several definitions, sorted by UUID; *ret_total is the full count. The
+ * caller frees the array. Unreachable hosts and the VMs of other managers are ignored. */
 size_t defined_twice_find(const struct view *view, const struct ha *ha, size_t max,
                           struct defined_twice **ret, size_t *ret_total);
 
@@ -26,8 +26,8 @@ size_t defined_twice_find(const struct view *view, const struct ha *ha, size_t m
 int defined_twice_check_start(const struct view *view, const struct ha *ha, const char *uuid,
                               const char *to, const char **ret, struct err *err);
 
-/* An offline migration may replace the other definition, but must not leave it behind: the VM would
- * then have run on none of its hosts but the outdated one. Returns ERR_CONFLICT in that case. */
+/* Returns ERR_CONFLICT if an offline migration would leave the VM's other definition in place. The
+ * outdated host would then be the only host that both defines the VM and has run it. */
 int defined_twice_check_offline(const struct view *view, const struct ha *ha, const char *uuid,
                                 const char *to, struct err *err);
 

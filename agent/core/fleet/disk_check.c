@@ -28,7 +28,7 @@ bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice 
            (how->disks[0] == '\0' || list_has_word(how->disks, ',', or_empty(disk->target)));
 }
 
-/* The backing files of a disk that is copied are merged into it, or stay as they are. */
+/* Only shared or read-only disks need this: a copied disk's backing files are merged or reused. */
 bool disk_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
                      const struct migration_choice *how)
 {
@@ -487,8 +487,8 @@ static bool is_absent(const Skein__HostCapability *host, const char *path)
     return texts_contain_n(host->offers, host->n_offers, absent);
 }
 
-/* If the destination can neither create nor compare the file, the VM's needs decide whether the VM
- * can run without it. */
+/* If the destination can neither create the file nor compare its checksum, the check of the VM's
+ * requirements decides whether the VM can run without the file. */
 int disk_check_sent_file(const struct disk_move *move, const Skein__DiskImage *disk,
                          const Skein__DiskLayer *layer, const struct disk_target *target,
                          const Skein__HostCapability *to, enum disk_preparation *ret,
@@ -570,7 +570,7 @@ bool disk_is_in_directory(const char *path, const char *directory)
     return strncmp(path, directory, n) == 0 && path[n] == '/' && strchr(path + n + 1, '/') == NULL;
 }
 
-/* The caller frees *ret_user, from which the result borrows. */
+/* The result points into *ret_user, which the caller frees. */
 static struct disk_target reported_target(const struct disk_move *move, const char *path,
                                           const Skein__HostCapability *to,
                                           Skein__VmDetail *const *vms, size_t n_vms,

@@ -12,8 +12,8 @@
 /* A host's offer while it saves a kept disk of the VM with this UUID under another name. */
 #define DISK_SAVING_OFFER "saving:%s"
 
-/* The largest read-only file that travels with a disk copy. libvirtd may queue a whole upload in
- * memory, and the upload has no progress report. */
+/* The largest read-only file that is transferred with a disk copy. libvirtd may buffer a whole
+ * upload in memory, and an upload reports no progress. */
 #define DISK_SENT_FILE_MAX (UINT64_C(256) << 20)
 
 /* One migration of one VM. */
@@ -35,7 +35,7 @@ enum disk_preparation { DISK_CREATE, DISK_REPLACE, DISK_REUSE };
 
 /* Does the migration copy this disk, to another host or to another pool? */
 bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice *how);
-/* Does the migration bring this read-only file of the disk to a destination that lacks it? */
+/* Returns true if the migration sends this read-only file to a destination that lacks the file. */
 bool disk_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
                      const struct migration_choice *how);
 bool disk_sends_files(const Skein__VmDetail *vm, const struct migration_choice *how);
@@ -55,7 +55,7 @@ bool disk_is_in_directory(const char *path, const char *directory);
 /* The backing file that the copy must have, or NULL for a self-contained copy. */
 const Skein__DiskLayer *disk_copy_backing(const Skein__DiskImage *disk,
                                           const struct migration_choice *how);
-/* Would a destination whose QEMU allocates holes refuse the copy as too large? */
+/* Returns true if the copy is too large for a destination whose QEMU does not keep it sparse. */
 bool disk_needs_holes(const Skein__DiskImage *disk, const struct migration_choice *how);
 /* The space that the copy occupies, at least 1. */
 uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choice *how);
@@ -70,8 +70,8 @@ int disk_check_secrets(const struct disk_move *move, const Skein__HostCapability
 int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk,
                       const struct disk_target *target, enum disk_preparation *ret,
                       struct err *err);
-/* The same for a read-only file, whose checksum to offers if it has the file. *ret is DISK_REUSE if
- * the destination has nothing to prepare. */
+/* Checks the destination of a read-only file. If the host `to` has the file, `to` reports its
+ * checksum. *ret is DISK_REUSE if the destination has nothing to prepare. */
 int disk_check_sent_file(const struct disk_move *move, const Skein__DiskImage *disk,
                          const Skein__DiskLayer *layer, const struct disk_target *target,
                          const Skein__HostCapability *to, enum disk_preparation *ret,

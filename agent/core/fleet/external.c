@@ -11,7 +11,7 @@
 #define NAME_MAX_LEN 63
 #define VALUE_MAX 1e12
 #define PLACEHOLDER                                                                                \
-    "none" /* the documented label of a series that keeps a result from being empty */
+    "none" /* the documented label of a dummy series that prevents an empty result */
 
 static const struct {
     const char *prefix;

@@ -24,10 +24,10 @@ int external_read(enum external_scope scope, const json_t *data, json_t **ret, s
 
 struct view;
 
-/* Returns new "values": the result of external_read(), with each series also under the host's name
- * or the VM's UUID (label_index.h). *problem continues a sentence about the query. A series that
- * matches nothing is a problem only while a host or VM has no value, because Prometheus can
- * monitor other machines too. */
+/* Returns a new "values" object: the result of external_read(), with each series also keyed by host
+ * name or VM UUID (label_index.h). *problem is a sentence fragment that follows the query's name.
+ * An unmatched series is a problem only if a host or VM has no value, because Prometheus can also
+ * monitor other machines. */
 json_t *external_match(enum external_scope scope, json_t *series, const struct view *view,
                        struct err *problem);
 

@@ -38,7 +38,7 @@ static const json_t *get(const json_t *index, enum alias alias, const char *name
     return json_object_get(index, key);
 }
 
-/* NULL if the name has no DNS domain. To be freed. */
+/* Returns the name without its DNS domain, or NULL if it has none. The caller frees the result. */
 static char *without_domain(const char *name)
 {
     if (strchr(name, '.') == NULL || address_is_ip(name))

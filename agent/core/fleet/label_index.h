@@ -1,4 +1,4 @@
-/* label_index.h - finds the host or VM that a label of Prometheus or Alertmanager means. Pure. */
+/* label_index.h - maps a Prometheus or Alertmanager label to a host or VM. Pure. */
 #ifndef SKEIN_AGENT_CORE_FLEET_LABEL_INDEX_H
 #define SKEIN_AGENT_CORE_FLEET_LABEL_INDEX_H
 

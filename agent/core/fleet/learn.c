@@ -114,7 +114,7 @@ static uint64_t rate_mbps(const struct lessons *l, size_t at, bool out, uint64_t
 {
     if (l->items[at].move->how.between_sites)
         setup = SITE_SETUP_MS;
-    else if (l->items[at].move->how.concurrent > 0) /* the others use the link meanwhile */
+    else if (l->items[at].move->how.concurrent > 0) /* setup overlaps other migrations */
         setup = 0;
     uint64_t took = l->items[at].ms, ms = MAX(took - MIN(took, setup), took / 2);
     return carried_mib(l, at, out) * 8389 / MAX(ms, (uint64_t)1); /* 2^20 * 8 / 1000 */

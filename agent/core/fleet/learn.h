@@ -23,8 +23,8 @@ struct learnt_vm {
     const char *uuid;     /* borrowed from the state */
     uint64_t ms, mib;     /* means */
     uint32_t downtime_ms; /* the longest */
-    unsigned n;           /* the moves that these figures describe, which did not use zstd */
-    uint64_t zstd_mib;    /* the mean of the moves that used zstd */
+    unsigned n;        /* number of migrations in these statistics, which exclude zstd migrations */
+    uint64_t zstd_mib; /* mean amount of data sent by the migrations that used zstd */
     unsigned n_zstd;
 };
 
@@ -46,8 +46,8 @@ void learnt_done(struct learnt *l);
 const struct learnt_vm *learnt_vm(const struct learnt *l, const char *uuid);     /* or NULL */
 const struct learnt_link *learnt_link(const struct learnt *l, const char *host); /* or NULL */
 
-/* Into a snapshot's lists: moved_ms, moved_mib, moved_zstd_mib, moved_downtime_ms of VMs;
- * measured_out_mbps, measured_in_mbps and measured_setup_ms of hosts. */
+/* Adds measurements to a snapshot. VMs get moved_ms, moved_mib, moved_zstd_mib and
+ * moved_downtime_ms. Hosts get measured_out_mbps, measured_in_mbps and measured_setup_ms. */
 void learn_put(const struct state *state, const struct moment *now, json_t *vms, json_t *hosts);
 
 #endif

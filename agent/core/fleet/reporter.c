@@ -348,8 +348,8 @@ void reporter_revision(struct reporter *r, uint64_t revision)
     r->outdated = r->outdated || revision > 0;
 }
 
-/* Revisions are log indexes. If the voters have lost their state, the log starts again, possibly
- * with the same leader and term. The known revisions would then hide every later one. */
+/* Revisions are log indexes. If the voters lose their state, the log restarts, possibly with the
+ * same leader and term. Reset the cached revisions then, or all new ones would look outdated. */
 void reporter_bulletin(struct reporter *r, const Skein__Bulletin *bulletin)
 {
     if (r->synced != NULL && bulletin->index < r->synced->revision) {

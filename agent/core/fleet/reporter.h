@@ -24,7 +24,7 @@ const struct ha_consent *reporter_consent(const struct reporter *r);
 const Skein__Vote *reporter_consent_vote(const struct reporter *r); /* its signature */
 /* Why this host does not accept the consent that the voters have; NULL if it does. */
 const char *reporter_consent_problem(const struct reporter *r);
-/* The shutdown or start of the whole cluster, not verified; NULL if there is none. */
+/* Returns the cluster shutdown or start in progress, or NULL. Its signature is not verified. */
 const Skein__ClusterPower *reporter_cluster_power(const struct reporter *r);
 /* The records, as of the leader's last reply, of the VMs that are defined on this host or that name
  * this host. They have no definitions. Borrowed until the next event. */

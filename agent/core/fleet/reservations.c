@@ -262,7 +262,7 @@ uint64_t reservations_planned_version(const struct reservations *r)
     return r->planned_version;
 }
 
-/* The planned migrations whose VMs are not among the items, as a new list. */
+/* Returns a new list of the planned migrations whose VMs have no other reservation. */
 static json_t *only_planned(const struct reservations *r)
 {
     _cleanup_json_ json_t *rest = json_copy(r->planned);
@@ -357,7 +357,7 @@ static json_t *describe(const struct reservation *x, struct moment now)
     return row;
 }
 
-/* Its ID is the beginning of the plan's ID. */
+/* Describes the reservation of a planned migration. Its ID is a prefix of the plan's ID. */
 static json_t *describe_planned(const json_t *item, struct moment now)
 {
     char id[RESERVATION_ID_SIZE];

@@ -50,9 +50,9 @@ void reservations_hold(struct reservations *r, const char *uuid, const char *hos
 void reservations_end_plan(struct reservations *r, const char *plan);
 /* The ID of the plan that holds the VM's reservation, or NULL. */
 const char *reservations_holder(const struct reservations *r, const json_t *vm);
-/* The migrations of open plans, as {UUID: {"host", "plan", "vm"}}; takes by_uuid. The lists below
- * include those whose VMs have no other reservation. version is the caller's own; it begins as 0.
- */
+/* Sets the migrations of open plans: {UUID: {"host", "plan", "vm"}}. Takes ownership of by_uuid.
+ * The lists below include them unless the VM has another reservation. version is an opaque tag, at
+ * first 0. */
 void reservations_set_planned(struct reservations *r, json_t *by_uuid, uint64_t version);
 uint64_t reservations_planned_version(const struct reservations *r);
 size_t reservations_count(const struct reservations *r);
@@ -79,8 +79,8 @@ json_t *reservations_describe(struct reservations *r, const struct view *view, s
 int reservations_release(struct reservations *r, const struct view *view, struct moment now,
                          const char *name, json_t **ret, struct err *err);
 
-/* A refused placement needs this host awake until that time. This is not replicated, because the
- * client repeats its request. The time 0 ends the need. */
+/* Keeps the host awake until the given time for a refused placement; 0 cancels the request. This is
+ * not replicated, because the client repeats its request. */
 void reservations_want_host(struct reservations *r, const char *host, msec until);
 bool reservations_wants_host(const struct reservations *r, const char *host, msec now);
 

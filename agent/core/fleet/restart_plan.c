@@ -14,7 +14,7 @@
 /* The planner restarts the VMs of whole hosts, and allows none to return to its host. A VM
  * therefore waits on a stand-in for its last host, which has this suffix. */
 #define FAILED_SUFFIX " (failed)"
-#define HOME_SCORE 100000 /* the highest score of a verdict */
+#define HOME_SCORE 100000 /* the highest score that a host can be given */
 #define TAG_WEIGHT_MAX ((milli)1000000000)
 
 /* ---- the snapshot ---- */
@@ -33,7 +33,7 @@ static json_t *stand_in_for(const json_t *hosts, const char *name)
     return host;
 }
 
-/* stand_ins: {last host: the name of its stand-in}. The result is borrowed from that object. */
+/* Returns the name of the placeholder for last_host, borrowed from stand_ins ({host: name}). */
 static const char *waiting_place(json_t *hosts, json_t *stand_ins, const char *last_host)
 {
     if (json_object_get(stand_ins, last_host) == NULL) {
@@ -108,7 +108,7 @@ void restart_plan_prepare(json_t *snapshot, const struct restart_vm *vms, size_t
 /* ---- the search ---- */
 
 struct search {
-    struct model *m;        /* a VM on a stand-in is running if it takes part in the search */
+    struct model *m; /* a VM on a placeholder host is marked running if the search must place it */
     struct restart_vm **of; /* [n_vms] NULL: the VM is not interrupted */
     bool *overruled;        /* [n_vms] the policies left it without a host */
     bool *may_migrate;      /* [n_vms] or NULL */
@@ -228,14 +228,14 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
 /* ---- one attempt ---- */
 
 enum reach_of_attempt {
-    ONLY_STARTS,  /* on running hosts, and each host takes its own VMs back */
-    KEEP_HOMES,   /* also wake hosts and migrate VMs */
-    RELEASE_HOMES /* and a VM may lose its own host */
+    ONLY_STARTS,  /* use only running hosts; a VM restarts on its own host if that is up */
+    KEEP_HOMES,   /* also wake hosts and migrate running VMs */
+    RELEASE_HOMES /* also restart a VM elsewhere although its own host is available */
 };
 
 struct attempt {
     struct model *m;
-    struct recovery r; /* `to` also has the VMs that stay on their own hosts */
+    struct recovery r; /* r.to also includes the VMs that restart on their own hosts */
 };
 
 static void attempt_done(struct attempt *a)
@@ -244,7 +244,7 @@ static void attempt_done(struct attempt *a)
     model_free(TAKE_PTR(a->m));
 }
 
-/* Takes *other, and leaves zeros there. */
+/* Moves *other into *a, and zeroes *other. */
 static void attempt_replace(struct attempt *a, struct attempt *other)
 {
     attempt_done(a);
@@ -252,7 +252,7 @@ static void attempt_replace(struct attempt *a, struct attempt *other)
     *other = (struct attempt){0};
 }
 
-/* The host that takes the VM back in this search, or MODEL_NONE. */
+/* Returns the VM's own host if this search restarts the VM there, or else MODEL_NONE. */
 static int home_of(const struct search *x, int v)
 {
     const struct restart_vm *vm = x->of[v];
@@ -261,8 +261,8 @@ static int home_of(const struct search *x, int v)
     return model_find_host(x->m, vm->host);
 }
 
-/* A VM that no search could place on its own host keeps that host, for example if the host is
- * cordoned or if the VM uses one of its devices. */
+/* Returns false if the search could not choose the VM's own host again, for example because the
+ * host is cordoned or the VM uses one of its devices. Such a VM stays assigned to that host. */
 static bool can_release(const struct search *x, int v, int home)
 {
     return fit_may_leave(x->m, v, NULL) == FIT_OK &&
@@ -309,7 +309,7 @@ static bool starts_at_once(const struct attempt *a, int v)
 
 /* ---- the best attempt ---- */
 
-/* Starting a VM on another host than its own is better than migrating a running VM. */
+/* Prefers restarting a VM on a different host to migrating a running VM to make room. */
 static int find_best(struct search *x, struct attempt *ret, struct err *err)
 {
     _cleanup_(attempt_done) struct attempt other = {0};
@@ -419,8 +419,8 @@ static bool overrule_for_missing(struct search *x, const struct attempt *plain,
     return any;
 }
 
-/* Replaces *best with an attempt that follows the policies, if that one starts the same VMs. The
- * policies have no say while a VM waits for a host to wake or for migrations. */
+/* Replaces *best with a placement that follows the policies, if both start the same VMs. Policies
+ * are ignored while any VM waits for a host to wake or for migrations. */
 static void follow_policies(struct search *x, struct attempt *best)
 {
     struct err err;
@@ -469,7 +469,7 @@ static void take_host(const struct search *x, const struct attempt *best, int v)
     }
 }
 
-/* The plan is named after the most important VM that it serves. */
+/* Builds the make-room plan. Its reason names the highest-priority VM that needs the room. */
 static int describe_room(const struct search *x, const struct attempt *best, json_t **ret,
                          struct err *err)
 {

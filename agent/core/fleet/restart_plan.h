@@ -1,8 +1,8 @@
 /* restart_plan.h - chooses the hosts on which interrupted VMs restart. Pure.
  *
- * The search runs in the agent, so a failing policy cannot block a restart. It keeps capacity and
- * must rules, gives up N+1, and places the VMs by priority (planner/core/recovery.h). It avoids the
- * hosts that policies refuse only if that leaves no further VM without a host. */
+ * The search runs in the agent, so a failing policy cannot block a restart. The search respects
+ * capacity and must rules, ignores N+1, and places the VMs by priority (planner/core/recovery.h).
+ * Hosts that policies refuse are avoided unless a VM would then be left without a host. */
 #ifndef SKEIN_AGENT_CORE_FLEET_RESTART_PLAN_H
 #define SKEIN_AGENT_CORE_FLEET_RESTART_PLAN_H
 
@@ -16,15 +16,15 @@
 struct restart_vm {
     const Skein__VmRecord *record;
     Skein__VmDefinition *definition;
-    /* Before the search: the host that takes its own VM back, or NULL. The search takes that host
-     * away only if this lets a more important VM run, or more VMs. After the search: the host on
-     * which the VM can start now, or NULL. Owned. */
+    /* Input: the VM's own host if that host can restart the VM, or NULL. The search chooses another
+     * host only if a higher-priority VM, or more VMs, can then run. Output: the host on which the
+     * VM can start now, or NULL. Owned. */
     char *host;
-    bool must_fit;    /* its own host may have been filled since, so that host is only preferred */
-    bool planned;     /* an earlier plan starts it on host */
-    bool postponed;   /* it takes no part in this search */
+    bool must_fit;    /* the VM's own host may have filled up, so that host is only preferred */
+    bool planned;     /* an earlier plan already starts the VM on `host` */
+    bool postponed;   /* the VM is excluded from this search */
     bool expected;    /* it may soon be due, so less important VMs leave capacity for it */
-    bool awaits_room; /* it can start when other VMs have been migrated */
+    bool awaits_room; /* the VM can start once other VMs have been migrated */
     bool chosen;      /* the search has chosen host */
     const json_t *unwanted; /* {host: reason}, by the policies; or NULL */
     json_t *excluded;       /* {host: reason}; owned, or NULL */
@@ -39,7 +39,7 @@ struct restart_terms {
     const json_t
         *tag_rules; /* further should rules (planner/worker/evaluate/restart_tag_rules.h) */
     const json_t *unwakeable; /* {host: true} */
-    const json_t *immobile;   /* {UUID: true}: not migrated to make room; NULL: no VM is */
+    const json_t *immobile;   /* {UUID: true}: VMs not to migrate; NULL: migrate no VM at all */
 };
 
 /* What has to happen before the remaining VMs can start. Both members are owned. */
@@ -50,12 +50,12 @@ struct restart_needs {
 
 void restart_needs_done(struct restart_needs *needs);
 
-/* Chooses hosts on the prepared snapshot's text. *ret begins as zeros. */
+/* Chooses a host for each VM, from the JSON text of the prepared snapshot. *ret must be zeroed. */
 int restart_plan_place(const char *snapshot, size_t len, struct restart_vm *vms, size_t n,
                        const struct restart_terms *terms, struct restart_needs *ret,
                        struct err *err);
 
-/* Does the VM boot with the CPU of whichever host starts it? */
+/* Returns true if the VM's CPU model is derived from the host that starts the VM. */
 bool restart_takes_host_cpu(const Skein__VmDefinition *d);
 
 /* Runs the plan checker on the chosen hosts. A VM whose start is rejected loses its host, and gets

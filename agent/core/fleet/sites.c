@@ -17,7 +17,7 @@
 #define SITES_PREFIX "sites."
 #define LINKS_PREFIX "links."
 #define LINK_MAX_MBPS 10000000
-#define LINK_ZONES_SINCE 14 /* the first VIEW_SPEAKS that reads a zone in a link's windows */
+#define LINK_ZONES_SINCE 14 /* first protocol version that supports time zones in link windows */
 #define ARRIVAL_MS 60000    /* a host reports a VM that has arrived well within this time */
 
 /* ---- settings ---- */

@@ -22,7 +22,7 @@ bool sites_is_setting(const char *key);
 /* Checks the key, and the value unless it is NULL. */
 int sites_check_setting(const char *key, const char *value, struct err *err);
 
-/* Refuses changes that an older leader would ignore, which would leave a link always open. */
+/* Refuses link settings that an older leader would ignore, allowing migrations at any time. */
 int sites_check_voters(json_t *changes, const struct view *view, const struct node_conf *conf,
                        struct err *err);
 

@@ -25,7 +25,7 @@ struct state;
 json_t *snapshot_make(const struct view *view, const struct state *state, const struct step *s,
                       uint64_t seed);
 
-/* Only the hosts, the VMs and the users' rules that are in force; a new reference. */
+/* Returns a new snapshot with only the hosts, the VMs and the active user-defined rules. */
 json_t *snapshot_for_rules(const struct view *view, const struct state *state,
                            const struct step *s);
 

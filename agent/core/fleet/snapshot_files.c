@@ -7,8 +7,8 @@
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
-/* The leader makes snapshots in its main loop. A host that has a file of the same name is checked
- * in this many cases. The destination itself refuses in all others, after the approval. */
+/* Limits the (VM, host) pairs that are checked for file name conflicts, because snapshots are built
+ * in the main loop. The destination detects any other conflict, but only after the approval. */
 #define PAIRS_MAX 5000
 
 static const struct migration_choice full_copy = {.storage = MIGRATE_STORAGE_ALL};
@@ -40,7 +40,7 @@ static json_t *add_file(json_t *o, const char *disk, const char *path, const cha
 
 static void add_read_only(const Skein__VmDetail *vm, const Skein__HostCapability *home, json_t *o)
 {
-    /* A migration transfers snapshots only if it copies nothing. */
+    /* A migration transfers VM snapshots only if no disk is copied. */
     if (texts_contain_n(vm->state_items, vm->n_state_items, inventory_name(ITEM_SNAPSHOTS)) &&
         vm->local_disk_mib == 0)
         return;
@@ -83,7 +83,7 @@ static void add_disks(const Skein__VmDetail *vm, const Skein__HostCapability *ho
 
 /* Everything is borrowed from the view. */
 struct snapshot_file {
-    const char *key; /* "/NAME" of a file in any directory, or an offer "digest:PATH CHECKSUM" */
+    const char *key; /* "/NAME" (a file's base name) or "digest:PATH CHECKSUM" (a host's offer) */
     const struct view_host *host;
 };
 
@@ -122,7 +122,7 @@ static void index_host(struct snapshot_files *f, const struct view_host *host)
         }
 }
 
-/* The first item whose key is not before this one. */
+/* Returns the position of the first item whose key is >= key. Builds the index on first use. */
 static size_t index_find(struct snapshot_files *f, const char *key)
 {
     for (size_t i = 0; !f->is_indexed && i < view_count(f->view); i++)
@@ -186,7 +186,7 @@ static void check_other_contents(struct snapshot_files *f, const struct subject 
             check_host(f, s, f->items[i].host);
 }
 
-/* Refuses what even a destination with every pool and no files would refuse. */
+/* Refuses a copy that would fail even on an ideal destination, with all pools and no files. */
 static int check_source(const Skein__VmDetail *vm, struct err *err)
 {
     const struct disk_move move = {vm, &full_copy, "the destination", NULL};

@@ -1,5 +1,5 @@
-/* snapshot_files.h - tells the planner which files a disk copy brings, and which copies the hosts
- * would refuse (disk_check.h). Pure. */
+/* snapshot_files.h - tells the planner which files a disk copy transfers, and which disk copies the
+ * hosts would refuse (disk_check.h). Pure. */
 #ifndef SKEIN_AGENT_CORE_FLEET_SNAPSHOT_FILES_H
 #define SKEIN_AGENT_CORE_FLEET_SNAPSHOT_FILES_H
 
@@ -7,13 +7,13 @@
 
 #include "agent/core/fleet/view.h"
 
-/* The files of all hosts, which are indexed when they are first needed. Initialize view only. */
+/* An index of the files on all hosts, built on first use. The caller sets only `view`. */
 struct snapshot_files {
     const struct view *view;
     struct snapshot_file *items;
     size_t n, cap;
     bool is_indexed;
-    size_t pairs; /* of a VM and a host that were checked */
+    size_t pairs; /* number of (VM, host) pairs checked so far */
 };
 
 void snapshot_files_done(struct snapshot_files *files);

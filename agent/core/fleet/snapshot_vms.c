@@ -173,9 +173,9 @@ static const struct moved *history_find(const struct history *h, const char *uui
     return h->n > 0 ? bsearch(&key, h->items, h->n, sizeof *h->items, by_uuid) : NULL;
 }
 
-/* Until when it is left alone: by its own metadata, by somebody's order, or because somebody has
- * just moved it where it is. A VM that a drain has taken from the host that a user chose is free to
- * return. released: the world time of the VM's last release, or 0. */
+/* Sets the end of the VM's hold, which comes from its metadata, a user's command or a recent manual
+ * migration. A manual migration no longer counts once a drain has moved the VM off the chosen host.
+ * released is the world time at which the VM's holds were last released, or 0. */
 static void put_hold(json_t *o, const char *host, uint64_t released, const Skein__VmDetail *vm,
                      const struct moved *moved, const struct state *state, const struct moment *now)
 {

@@ -77,9 +77,9 @@ const struct view_host *view_at(const struct view *view, size_t i); /* sorted by
              host##_index_ < view_count(view) && (host = view_at(view, host##_index_++), true);)
 const struct view_host *view_find(const struct view *view, const char *host);
 
-/* The VM's copy that counts: a running one before a paused, crashed or stopped one, then the one
- * that ran last, then the one seen last. A domain that is only being received never counts. NULL
- * when it is nowhere. */
+/* Returns the VM's authoritative copy, or NULL. A running copy is preferred to a paused, crashed or
+ * stopped one, then the copy that ran last, then the copy seen last. The target domain of an
+ * incoming migration is never returned. */
 const Skein__VmDetail *view_vm(const struct view *view, const char *uuid,
                                const struct view_host **ret_host);
 
@@ -110,7 +110,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_TIMELINE 13       /* Entry.manual_move */
 #define VIEW_SPEAKS_SITES 13          /* the standing order "site-drain" */
 #define VIEW_SPEAKS_MAKE_ROOM 14      /* plans of the class make-room */
-#define VIEW_SPEAKS_GROUP_REQUESTS 14 /* the command "migrate" with "with" */
+#define VIEW_SPEAKS_GROUP_REQUESTS 14 /* "migrate" commands for a group of VMs ("with") */
 #define VIEW_SPEAKS_SWITCHES 14       /* policy switches and pauses, "rule-set", "release-all" */
 #define VIEW_SPEAKS_HA_RULES 14       /* Entry.with_ha_rules */
 #define VIEW_SPEAKS_THRESHOLDS 14     /* "token-approve", and starts with "privileged" */
@@ -118,8 +118,8 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_SEALS 14          /* VmDefinition.seal */
 #define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolls with "fallback" or "fallbacks" */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
-/* For a feature that sources and destinations verify too: all voters and all reachable hosts must
- * speak the version. The error names the feature, and ends with the alternative to an upgrade. */
+/* Checks that all voters and all reachable hosts support the protocol version, for a feature that
+ * sources and destinations also verify. The error names the feature and ends with `alternative`. */
 int view_check_all_speak(const struct view *view, const struct node_conf *conf, unsigned version,
                          const char *feature, const char *alternative, struct err *err);
 

@@ -102,7 +102,7 @@ int ha_consent_verify(const struct trust *trust, const char *cluster_uuid, const
     _cleanup_(ha_command_done) struct ha_command c = {0};
     if (vote == NULL)
         return err_set(err, ERR_DENIED, "high availability is disabled");
-    /* The voters have accepted the consent, so a clock that is behind must not reject it. */
+    /* The voters accepted this signature, so a slow local clock must not cause its rejection. */
     wall = MAX(wall, (msec)MIN(vote->at_ms, (uint64_t)TIME_MAX));
     if (command_open(trust, cluster_uuid, vote->envelope.data, vote->envelope.len, wall, &t, err) <
             0 ||

@@ -7,7 +7,7 @@
 #include "proto/base/shell.h"
 
 #define CRASH_RESTARTS_MAX 10
-/* Hosts that fail within this time have a common cause, such as a rack's power supply. */
+/* Hosts that fail within this time are assumed to share a cause, such as a rack's power supply. */
 #define COMMON_CAUSE_MS 60000
 
 /* ---- settings ---- */
@@ -56,7 +56,7 @@ static bool are_within(uint64_t a, uint64_t b, msec period)
 
 /* ---- failures of hosts ---- */
 
-/* Only these rules record a host's boot ID. */
+/* A boot ID or failure is recorded only under struct ha_rules, so either one shows their use. */
 bool ha_rules_are_in_use(const struct ha *ha)
 {
     for (size_t i = 0; i < ha->n_hosts; i++)
@@ -84,8 +84,8 @@ static bool was_interrupted_on(const Skein__VmRecord *vm, const char *host)
     return FIND_POINTER_BY_TEXT(vm->interruptions, vm->n_interruptions, host, host) != NULL;
 }
 
-/* The VM cannot be the cause if the quorum was lost then or later, or if a host failed at the same
- * time on which the VM did not run. */
+/* An interruption does not count against the VM if the quorum was lost at that time or later, or if
+ * a host that did not run the VM failed at the same time. */
 static bool counts_against(const struct ha *ha, const Skein__VmRecord *vm,
                            const Skein__VmInterruption *event)
 {

@@ -14,16 +14,16 @@
 #define HA_ON_PANIC_DEFAULT "alert"
 
 struct ha_rules {
-    size_t crash_restarts; /* per hour on the VM's own host; one on another host follows; 0: none */
+    size_t crash_restarts; /* restarts per hour on the same host, then one elsewhere; 0: none */
     bool restarts_panicked;
     bool after_outage; /* the quorum has only just returned */
 };
 
-/* True once an entry has followed these rules. From then on, every voter must know them. */
+/* True once a log entry has used these rules. From then on, every voter must support them. */
 bool ha_rules_are_in_use(const struct ha *ha);
-/* An invalid setting has its default value. */
+/* Reads the rules from the settings. An invalid setting falls back to its default. */
 struct ha_rules ha_rules_read(const struct settings *settings);
-/* key is one of the two keys above. */
+/* Validates the value of one of the two settings above. */
 int ha_check_setting(const char *key, const char *text, struct err *err);
 
 /* True if the VM is down because it crashed on a healthy host, and its crashes were counted. */

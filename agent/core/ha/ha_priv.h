@@ -72,18 +72,18 @@ void ha_drop_holder(Skein__VmRecord *vm, const char *host);
 /* The holder's copy has ended without a shutdown. */
 void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__ProofKind proof,
                   msec at);
-/* The copy on this healthy holder has crashed. False if the VM is not to be restarted. */
+/* Records that the VM crashed on a healthy host. Returns false if the VM will not be restarted. */
 bool ha_interrupt_by_crash(Skein__VmRecord *vm, const char *host, struct ha_time now);
 
 /* ---- failures.c ---- */
 
 void ha_note_failure(Skein__HostRecord *host, struct ha_time now);
 void ha_note_outage(struct ha *ha, struct ha_time now);
-/* ERR_DENIED if the VM may be the cause of its interruptions. */
+/* Returns ERR_DENIED if the VM itself may be causing the host failures that interrupted it. */
 int ha_check_interruptions(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
-/* False if the VM is not to be restarted after this crash. */
+/* Counts a crash of the VM. Returns false if the VM must not be restarted again. */
 bool ha_count_crash(Skein__VmRecord *vm, struct ha_time now);
-/* Makes a VM without holders due for a restart, as if an operator had asked for it. */
+/* Schedules a restart of a VM that has no holders, as if an operator had requested the restart. */
 void ha_request_restart(struct ha *ha, const char *uuid, struct ha_time now);
 
 #endif

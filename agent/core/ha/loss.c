@@ -58,8 +58,8 @@ static void set_interrupted(Skein__VmRecord *vm, msec at)
         HA_SET(vm->holders[i], runs, 0);
 }
 
-/* A stopped VM has a holder only if a user has started it, and the host may have failed before it
- * could report that. */
+/* A VM that is recorded as stopped has a holder only if a user started the VM. The host may have
+ * failed before reporting that start. */
 void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__ProofKind proof,
                   msec at)
 {
@@ -75,13 +75,13 @@ void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__Pro
     set_interrupted(vm, at);
 }
 
-/* As above, the VM may have crashed before its host could report a user's start. */
+/* A VM recorded as stopped can crash too, if its host had not yet reported a user's start. */
 bool ha_interrupt_by_crash(Skein__VmRecord *vm, const char *host, struct ha_time now)
 {
     if (vm->state == HA_RECORD(INTERRUPTED) || ha_is_superseded(vm, host) ||
         !ha_count_crash(vm, now))
         return false;
-    forget_interruptions(vm, INT64_MAX); /* the VM has run since */
+    forget_interruptions(vm, INT64_MAX); /* the VM has run since those interruptions */
     add_former_host(vm, host);
     add_former_host(vm, vm->host);
     set_interrupted(vm, now.at);
@@ -255,7 +255,7 @@ static int check_vms(const struct ha *ha, const struct ha_command *c, struct err
                            "VM %s is not protected, so Skein does not start it; to define it on "
                            "another host yourself, run: %s",
                            vm->name, SHELL("skein ha definition %s", shell_vm(vm->name, vm->uuid)));
-        /* The holder destroys a panicked guest when its record is interrupted. */
+        /* A panicked VM may restart: its holder destroys it once it is marked interrupted. */
         if (c->verb == HA_RESTART && vm->n_holders == 1 && ha_fault(vm) == HA_FAULT(PANIC))
             continue;
         if (vm->protect && check_not_held(ha, vm, err) < 0)

@@ -14,9 +14,9 @@ void ha_definition_digest(const Skein__HostSigned *definition, char ret[HASH_HEX
 int ha_check_start(const struct ha *ha, const char *uuid, const char *host, const char *digest,
                    struct err *err);
 
-/* False for the starts and wakes of a recovery plan, which must work while clocks are wrong. Their
- * permits have a lifetime but no date of expiry. A late start is safe, because the destination must
- * first become the VM's only holder, and a late wake does no harm. */
+/* Returns false for the start and wake actions of a recovery plan, which must work even if clocks
+ * are wrong. Their permits have a duration instead of an expiry time. A late start is safe, because
+ * the destination must first become the VM's only holder. A late wake-up is harmless. */
 bool ha_depends_on_clocks(const struct plan_body *body, const struct plan_move *move);
 
 #endif

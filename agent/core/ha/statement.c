@@ -308,7 +308,7 @@ static bool holds_vms_of_other_boot(const struct ha *ha, const char *host, uint6
     return false;
 }
 
-/* A host can fail and return without a loss, for example while the voters have no quorum. */
+/* Detects a reboot that was never recorded as a host loss, for example during a loss of quorum. */
 static void note_boot(const struct ha *ha, Skein__HostRecord *h, uint64_t boot, struct ha_time now)
 {
     if (now.rules == NULL || h->boot == boot)
@@ -330,7 +330,7 @@ int ha_apply_statement(struct ha *ha, const char *host, const Skein__HostStateme
     HA_SET(h, revision, now.index);
     HA_SET(h, loss, 0);
     HA_SET(h, lost_at_ms, 0);
-    if (m->n_claims == 0 && m->n_vms < HA_STATEMENT_REPORTS_MAX) /* no report is left out */
+    if (m->n_claims == 0 && m->n_vms < HA_STATEMENT_REPORTS_MAX) /* the report is complete */
         HA_SET(h, unheard, 0);
     for (size_t i = 0; i < m->n_vms; i++)
         apply_report(ha, host, m->boot, m->vms[i], now);

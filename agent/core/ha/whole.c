@@ -21,7 +21,7 @@ static void expect_report(struct ha *ha, const char *host, uint64_t sequence)
 static void adopt_vm(struct ha *ha, const Skein__VmRecord *old)
 {
     Skein__VmRecord record = *old;
-    /* A former host destroys its copy of the VM, but the VM may have returned to that host. */
+    /* Former hosts destroy their copies, but the VM may have moved back to one since the backup. */
     record.n_former_hosts = 0;
     record.n_interruptions = 0;
     HA_SET(&record, parking, HA_PARKING(NONE));
@@ -89,7 +89,7 @@ static void mark_vm(struct ha *ha, const char *uuid, Skein__Parking mark, struct
 void ha_park_running(struct ha *ha, struct ha_time now)
 {
     FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, ha) {
-        if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* its manager stops and starts it */
+        if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* left to the VM's manager */
             continue;
         if (vm->state == HA_RECORD(RUNNING) || vm->parking == HA_PARKING(START))
             mark_vm(ha, vm->uuid, HA_PARKING(WAIT), now);

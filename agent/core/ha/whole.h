@@ -2,8 +2,8 @@
  * and a planned shutdown and start. Part of the replicated state, like ha.h.
  *
  * A backup does not say where a VM runs now. A restored record is therefore unverified until a host
- * reports that the VM runs, and each host is unheard until it has reported all its VMs. An
- * unverified VM does not start while a host is unheard and not proven to be off. */
+ * reports that the VM runs, and each host is marked `unheard` until it has reported all its VMs. An
+ * unverified VM does not start while any such host may still be powered on. */
 #ifndef SKEIN_AGENT_CORE_HA_WHOLE_H
 #define SKEIN_AGENT_CORE_HA_WHOLE_H
 
@@ -11,20 +11,20 @@
 
 #define HA_PARKING(mark) SKEIN__PARKING__PARKING_##mark
 
-/* Adds the consent of the backup, and the records of the VMs that no host has reported. Does
- * nothing if high availability is enabled, because the inventory is then newer than the backup.
- * hosts lists the names of further hosts on which a VM may be running. */
+/* Restores the HA authorization and the records of the VMs that no host has reported. Does nothing
+ * if high availability is enabled, because the inventory is then newer than the backup. hosts names
+ * additional hosts on which a VM may be running. */
 void ha_adopt_backup(struct ha *ha, const struct ha *backup, const json_t *hosts,
                      struct ha_time now);
 bool ha_is_unheard(const Skein__HostRecord *host);
 
-/* Refuses the start of a protected VM that waits for an unheard host or for the cluster's start. */
+/* Refuses to start a protected VM that must wait for a host's report or for the cluster start. */
 int ha_check_whole(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
 
 /* Marks the running VMs for a shutdown. A stopped VM keeps the mark of an earlier shutdown. */
 void ha_park_running(struct ha *ha, struct ha_time now);
-/* Changes the mark of a marked VM. With HA_PARKING(START), a protected VM instead loses its mark
- * and becomes due for a restart. */
+/* Changes the shutdown mark of a VM that has one. With HA_PARKING(START), a protected VM's mark is
+ * cleared instead, and its restart is scheduled. */
 void ha_set_parking(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now);
 /* Makes every host fetch its records again. */
 void ha_announce(struct ha *ha, struct ha_time now);

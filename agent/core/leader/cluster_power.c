@@ -9,8 +9,8 @@
 #define KEY "cluster power"
 #define LOOK_EVERY_MS 300
 #define LOOK_MS_PER_HOST 5
-#define UUIDS_MAX 2000 /* in each list of a step */
-/* After so long without progress, a start leaves the remaining VMs to the operator. */
+#define UUIDS_MAX 2000 /* maximum length of each VM list in one step */
+/* After this time without progress, a cluster start leaves the remaining VMs to the operator. */
 #define GIVE_UP_MS 600000
 
 struct round {
@@ -28,7 +28,7 @@ static void add_uuid(char **list, size_t *n, const Skein__VmRecord *vm)
         list[(*n)++] = vm->uuid;
 }
 
-/* A record alone is not enough, because its host may have lost power since. */
+/* The inventory record is not enough, because the VM's host may have lost power since. */
 static bool is_seen_running(const struct round *r, const Skein__VmRecord *vm)
 {
     const struct view_host *h = view_find(r->view, vm->host);
@@ -39,7 +39,7 @@ static bool is_seen_running(const struct round *r, const Skein__VmRecord *vm)
 
 /* ---- shutdown ---- */
 
-/* {name or UUID: true} of the VMs that a running VM names in its start order. */
+/* Returns {name or UUID: true} for the VMs that a running VM depends on in its start order. */
 static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, size_t n)
 {
     json_t *needed = json_object();
@@ -54,7 +54,7 @@ static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, s
     return needed;
 }
 
-/* Counts also the VMs without a mark, such as those that a user has started meanwhile. */
+/* Includes VMs that the shutdown did not mark, such as those that a user started afterwards. */
 static bool any_vm_runs(const struct round *r)
 {
     FOR_EACH_VIEW_HOST (h, r->view)
@@ -80,7 +80,7 @@ static void plan_shutdown(struct round *r)
     msec elapsed = r->s->now.wall - (msec)r->power->vote->at_ms;
     msec timeout = (msec)r->power->timeout_ms;
     _cleanup_json_ json_t *needed = elapsed < timeout / 2 ? list_needed(r, vms, n) : NULL;
-    bool is_recorded = true; /* a VM that is recorded as running would count as interrupted */
+    bool is_recorded = true; /* no reachable host holds a VM; HA would see it as interrupted */
     if (r->power->n_agents == 0)
         list_agents(r);
     for (size_t i = 0; i < n; i++) {
@@ -96,8 +96,8 @@ static void plan_shutdown(struct round *r)
 
 /* ---- start ---- */
 
-/* The protected VMs are handed to the recovery together, which places them by priority and applies
- * their start order. */
+/* Protected VMs always pass, because HA recovery receives them together, places them by priority
+ * and applies their start order. */
 static bool may_start(const struct round *r, const Skein__VmRecord *vm)
 {
     const struct start_order_context c = {r->d->start_order, r->s, r->view, r->state,

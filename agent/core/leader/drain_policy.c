@@ -1,6 +1,6 @@
-/* leader/drain_policy.c - which policy answers drains.
+/* leader/drain_policy.c - selects the policy that plans drains.
  *
- * Exactly one policy does, and the first of these that is active is that policy:
+ * The drain policy is the first active policy in this list:
  *   1. the policy that the cluster setting policies.drain names;
  *   2. the user's most recently promoted policy that empties draining hosts;
  *   3. maintenance_drain.
@@ -17,7 +17,7 @@ static bool is_default(const struct evaluator *e)
     return strcmp(e->policy, ADMIN_DRAIN_POLICY) == 0;
 }
 
-/* A policy of the class "drain" has that word as a string in its text. */
+/* A cheap filter: the source of a policy of the class "drain" must contain that string literal. */
 static bool may_have_drain_class(const char *source, size_t len)
 {
     static const char *const spellings[] = {"\"drain\"", "'drain'", "[[drain]]"};
@@ -74,7 +74,7 @@ static const char *choose(const struct leader *d, const struct state *state)
     return newest != NULL ? newest->policy : ADMIN_DRAIN_POLICY;
 }
 
-/* The previous drain policy is not evaluated any more, so nothing else would replace its plan. */
+/* Supersedes the waiting plans of the previous drain policy, which is no longer evaluated. */
 static void supersede_others(struct leader *d, struct step *s, const struct state *state)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, state) {

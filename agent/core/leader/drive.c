@@ -119,8 +119,7 @@ void leader_found_cause(const struct drive *v, Skein__ActionState state, enum er
 
 /* ---- actions under a permit ---- */
 
-/* The leader times a restart with its monotonic clock, because its date may be wrong or may jump.
- */
+/* Restarts are timed with the leader's monotonic clock, because the wall clock may be wrong. */
 static bool is_restart(const struct drive *v)
 {
     return v->i->move->definition_digest != NULL;
@@ -342,8 +341,8 @@ static void note_permit(const struct drive *v)
     r->answered = v->s->now.mono;
 }
 
-/* A restart gets no second permit, and does not wait for its host to return. The next recovery
- * plan takes the VM over as soon as the inventory shows that no host holds it. */
+/* A restart is not retried with a second permit, and does not wait for its destination to return.
+ * The next recovery plan restarts the VM as soon as the inventory shows that it has no holder. */
 static bool restart_has_failed(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;

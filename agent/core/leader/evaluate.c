@@ -135,7 +135,7 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
     return 0;
 }
 
-/* NULL if the snapshot cannot be written. */
+/* Returns NULL if the snapshot cannot be built. */
 static struct evaluation *new_evaluation(const struct leader *d, struct step *s,
                                          const struct view *view, const struct state *state,
                                          const struct purpose *purpose, struct err *err)
@@ -243,8 +243,8 @@ static struct evaluation *copy_question(struct question *q, const struct step *s
     return question;
 }
 
-/* The policies of one tick share the snapshot *shared, because a snapshot of a large cluster delays
- * all requests. Only alerts, drains and a policy's own plan make the policies' snapshots differ. */
+/* Policies evaluated in the same tick share the snapshot in *shared, because building a large one
+ * delays all requests. A policy needs its own only for alerts, drains or its own open plan. */
 static void ask(const struct leader *d, struct evaluator *e, struct step *s,
                 const struct view *view, const struct state *state, struct question **shared)
 {

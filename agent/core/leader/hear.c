@@ -54,8 +54,8 @@ static void return_instead(const struct plan *p, const struct plan_item *item,
         report->state = PENDING;
 }
 
-/* The back-off of restarts and the history compare these times with the leader's clock. An action
- * has ended between its permit and now, so any other time comes from a clock that differs. */
+/* Corrects a report from a host whose clock is wrong, which shows as an end time before the permit
+ * or in the future. The restart back-off and the history compare these times with the leader's. */
 static void use_own_clock(const struct step *s, const struct plan *p, const struct plan_item *item,
                           Skein__ActionReport *report)
 {
@@ -66,7 +66,7 @@ static void use_own_clock(const struct step *s, const struct plan *p, const stru
     report->started_at_ms = now - MIN(ended - MIN(report->started_at_ms, ended), now);
     report->ended_at_ms = now;
     if (report->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
-        report->message = (char *)""; /* the host has computed the outage from its own clock */
+        report->message = (char *)""; /* its outage duration came from the wrong clock */
 }
 
 bool leader_vm_is_live(const Skein__VmDetail *vm)

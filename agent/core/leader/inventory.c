@@ -11,10 +11,9 @@
 #define UNHEARD_HOST_MS 10000
 /* Leaves room in the Raft queue for plans when a large cluster reports all at once. */
 #define PROPOSALS_MAX 256
-/* An ordinary election is shorter than this. */
+/* A time without a leader counts as an outage from this length on. Elections are shorter. */
 #define OUTAGE_MS 10000
-/* After an outage, the hosts report their reboots and the leader opens its losses within this time.
- */
+/* Time after an outage for hosts to report reboots and for the leader to record lost hosts. */
 #define AFTER_OUTAGE_MS (2 * (msec)UNHEARD_HOST_MS)
 
 void leader_note_outage(struct leader *d, const struct step *s, const char *leader)
@@ -61,7 +60,7 @@ static int check_can_sync(const struct leader *d, const struct view *view,
                        "the VM inventory requires Skein 0.3.0 or later on all voters");
     if (d->conf->trust->follow != NULL && state_roots(state) == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the voters have not agreed on a roster yet");
-    /* An empty inventory would open the start gates of all hosts. */
+    /* With an empty inventory, the start gates would let any host start any VM. */
     if (state_lost_at(state) != 0 && ha_consent(state_ha(state)) == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the cluster has lost its state");
     return 0;

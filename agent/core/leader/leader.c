@@ -232,7 +232,7 @@ static bool drain_taken_back(const struct leader *d, const struct state *state,
     for (size_t i = 0; i < p->body->n_moves; i++)
         if (admin_drains(state_admin(state), p->body->moves[i].from))
             return false;
-    /* A plan that only wakes hosts serves a rolling update. */
+    /* A plan that only wakes hosts is still needed while a rolling update is in progress. */
     return p->body->moves[p->body->n_moves - 1].type != PLAN_WAKE ||
            roll_is_over(state_roll(state));
 }
@@ -346,7 +346,7 @@ void leader_hurry(struct leader *d, struct step *s, const struct view *view,
             waiting = plans[i];
             n_waiting++;
         }
-    /* Among several plans, the regular tick gives the free places to the most urgent one. */
+    /* If several plans wait, the regular tick assigns the migration slots by urgency. */
     if (n_waiting != 1 || plan_count(waiting, SKEIN__ACTION_STATE__ACTION_RUNNING) > 0 ||
         !plan_body_only_moves(waiting->body))
         return;

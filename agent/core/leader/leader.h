@@ -83,7 +83,7 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
 
 void leader_roll_said(struct leader *d, struct step *s, const struct state *state, const char *host,
                       const Skein__RollSaid *said);
-/* The members that a rolling update adds to the request for a drain; a new reference, or NULL. */
+/* Returns the members that a rolling update adds to a drain request (a new reference), or NULL. */
 json_t *leader_roll_terms(const struct state *state);
 /* What a host of the roll waits for, or (NULL) the roll as a whole; "": nothing is to be said. */
 const char *leader_roll_news(const struct leader *d, const struct step *s,
@@ -94,21 +94,21 @@ const char *leader_site_drain_obstacle(const struct leader *d, const char *diges
 
 #define LEADER_DRAIN_SETTING "policies.drain"
 
-/* The name of the policy that answers drains. */
+/* Returns the name of the policy that plans drains. */
 const char *leader_drain_policy(const struct leader *d);
 /* False while the worker tries a new policy that may become the drain policy. */
 bool leader_knows_drain_policy(const struct leader *d);
-/* Refuses the approval of a user's own drain. The voters do that only for maintenance_drain. */
+/* Refuses a user's approval of their own drain. The voters check only maintenance_drain. */
 int leader_check_drain_approval(const struct leader *d, const struct state *state,
                                 const struct gate_vote *vote, struct err *err);
 
-/* The work for the worker that answers a planning request (planner/core/plan_request.h) on the
- * current snapshot. Plans and previews both come from this function. request is borrowed. */
+/* Builds the worker's job for a planning request (planner/core/plan_request.h) on the current
+ * snapshot. Both plans and previews use this function. request is borrowed. */
 int leader_request_evaluation(const struct leader *d, struct step *s, const struct view *view,
                               const struct state *state, json_t *request, struct evaluation **ret,
                               struct err *err);
 
-/* As in planner/check/rule_states.h; borrowed. NULL: the rule is off, or not checked yet. */
+/* Returns the rule's state (planner/check/rule_states.h), borrowed; NULL if off or unchecked. */
 const json_t *leader_rule_state(const struct leader *d, const char *rule);
 
 /* Why nothing is happening, in one line; "" while something is. */

@@ -106,7 +106,7 @@ struct question {
     json_t *refused;   /* owned; of the last outcome, or NULL */
 };
 
-/* The worker's trial of a version, for leader/drain_policy.c. */
+/* The worker's test run of a policy version, for leader/drain_policy.c. */
 struct drain_trial {
     char digest[HASH_HEX_SIZE]; /* of the version */
     uint64_t token;             /* awaited; 0: none */
@@ -126,7 +126,7 @@ struct evaluator {
     char heard[HASH_HEX_SIZE]; /* the snapshot that was answered last ... */
     json_t *moves;             /* ... and the answer: [{"vm", "uuid", "from", "to", "reason"}], or
                                 * NULL; owned */
-    msec cooldown;             /* as the version last declared it */
+    msec cooldown;             /* as last declared by this policy version */
     struct shadow shadow;
     struct drain_trial trial;
     bool implicit;        /* the drains' policy, where the configuration does not name it: it ... */
@@ -196,7 +196,7 @@ struct leader_roll {
     char id[ROLL_ID_SIZE];
     struct roll_watch *hosts; /* as the roll has them; owned */
     msec look_at, wave_at;    /* mono: not before */
-    uint64_t token;           /* of the request for the next hosts; 0: none is awaited */
+    uint64_t token;           /* identifies the pending request for the next hosts; 0: none */
     msec asked;               /* mono */
     msec stuck_since;         /* mono: no host can be next; 0: not so */
     char waits[400];          /* why none is */
@@ -214,9 +214,9 @@ struct leader_recovery {
     msec hurried_at;  /* mono: since then, the leader has made ... */
     unsigned hurried; /* ... this many extra ticks */
     json_t *waiting;  /* {UUID: why no host can take the VM}; owned, or NULL */
-    json_t *waking;   /* {host: since when it is being woken, mono}; owned, or NULL */
-    json_t *short_of_room; /* {UUID: true}: they wait for the last make-room plan; owned, or NULL */
-    msec no_room_until;    /* mono: no plan makes room before then */
+    json_t *waking;   /* {host: when its wake-up began, mono}; owned, or NULL */
+    json_t *short_of_room; /* {UUID: true}: VMs awaiting the make-room plan; owned, or NULL */
+    msec no_room_until;    /* mono: no make-room plan is proposed before this time */
 };
 
 struct leader {
@@ -249,8 +249,8 @@ struct leader {
     msec led_until;     /* mono: it last planned then; 0: never */
     msec trusted_since; /* mono: older details are of an earlier time as planner: VMs have moved */
     msec began;         /* mono: leads since then */
-    msec leader_lost;   /* mono: this agent last knew a leader then; 0: it never did */
-    msec outage_ended;  /* mono: it learned of a leader then, after a long time without one */
+    msec leader_lost;   /* mono: when this agent last knew of a leader; 0: never */
+    msec outage_ended;  /* mono: when a leader appeared after a long time without one */
     msec voters_at;     /* mono: when it is looked again who should vote */
     struct leader_absence absences[GROUP_VOTERS_MAX];
     size_t n_absences;
@@ -261,7 +261,7 @@ struct leader {
     struct leader_roll roll;
 
     struct {
-        uint64_t index;            /* of the shutdown or start */
+        uint64_t index;            /* log index of the cluster shutdown or start */
         msec look_at, progress_at; /* mono */
     } cluster_power;
 
@@ -277,7 +277,7 @@ struct leader {
 /* What a snapshot is taken for. */
 struct purpose {
     const char *policy;                 /* or NULL */
-    const struct plan_request *request; /* NULL: the policy's own plan, or its validation */
+    const struct plan_request *request; /* NULL when making or validating a policy's plan */
     bool drains;                        /* the policy is the drain policy */
     bool asked;                         /* a user has named the VM */
 };
@@ -291,20 +291,20 @@ void leader_rule_changed(struct leader *d, const char *rule);
 /* ---- leader/drain_policy.c ---- */
 
 void leader_choose_drain_policy(struct leader *d, struct step *s, const struct state *state);
-/* True if the evaluation with this token was the trial of a version. */
+/* Handles a worker's result. Returns true if the token belongs to a policy version's test run. */
 bool leader_drain_trial_heard(struct leader *d, struct step *s, const struct state *state,
                               uint64_t token, const struct evaluated *answer);
 const struct evaluator *leader_drain_evaluator(const struct leader *d); /* never NULL */
 bool leader_is_drain_policy(const struct leader *d, const char *policy);
-/* Is it a policy for drains, but not the one that answers them? It is then not evaluated. */
+/* Returns true for a drain-class policy other than the selected one. It is not evaluated. */
 bool leader_drain_policy_is_idle(const struct leader *d, const struct evaluator *e);
-/* Why this plan competes with the drain policy, or NULL; to be freed. */
+/* Returns why the plan conflicts with the drain policy, or NULL. The caller frees the text. */
 char *leader_drain_objection(const struct leader *d, const struct state *state,
                              const struct plan_body *body);
 
 /* ---- leader/planned.c ---- */
 
-/* Updates the reservations that placements see for the migrations of open plans. */
+/* Updates the capacity that is reserved for the migrations of open plans, for use by placements. */
 void leader_reserve_planned(const struct leader *d, const struct view *view,
                             const struct state *state);
 /* Adds the capacity that other plans reserve to the snapshot for a new plan. */
@@ -383,8 +383,8 @@ void leader_evaluators_reset(struct leader *d, struct step *s);
 void leader_evaluate_now(struct leader *d); /* policies are asked at the next tick */
 void leader_evaluate(struct leader *d, struct step *s, const struct view *view,
                      const struct state *state);
-/* With a seed, and a snapshot frozen now: for that policy; asked: a person
- * named the VM. NULL: q says why not. */
+/* Builds an evaluation of the policy with a seed and a fresh snapshot. asked is true if a user
+ * named the VM. Returns NULL on failure, with the reason in q. */
 struct evaluation *leader_question_make(const struct leader *d, struct question *q, struct step *s,
                                         const struct view *view, const struct state *state,
                                         const char *policy, bool asked);
@@ -523,7 +523,7 @@ void leader_validations_forget(struct leader *d, const struct state *state);
 
 void leader_inventory_committed(struct step *s, const struct state *state, const struct proposal *p,
                                 const struct err *err);
-/* Call it before d->leader changes. */
+/* Tracks periods without a leader. Call this before d->leader changes. */
 void leader_note_outage(struct leader *d, const struct step *s, const char *leader);
 void leader_open_losses(struct leader *d, struct step *s, const struct view *view,
                         const struct state *state);
@@ -552,10 +552,10 @@ bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evalua
 
 void leader_check_protection(struct leader *d, struct step *s, const struct view *view,
                              const struct state *state);
-/* True if the evaluation with this token was that check. */
+/* Handles a worker's result. Returns true if the token belongs to the HA restart check. */
 bool leader_protection_heard(struct leader *d, const struct step *s, uint64_t token,
                              const struct err *err, const struct evaluated *answer);
-/* Makes the request's changes "rule" and "placed" in the snapshot. */
+/* Applies the request's hypothetical changes, "rule" and "placed", to the snapshot. */
 void leader_protection_assume(json_t *snapshot, const struct plan_request *request);
 void leader_protection_clear(struct leader *d);
 
@@ -569,7 +569,7 @@ void leader_told_clear(struct leader *d);
 
 void leader_roll(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state);
-/* True if the evaluation with this token was the request for the next hosts. */
+/* Handles a worker's result. Returns true if the token is that of the next-hosts request. */
 bool leader_roll_heard(struct leader *d, struct step *s, const struct view *view,
                        const struct state *state, uint64_t token, const struct err *err,
                        const struct evaluated *answer);

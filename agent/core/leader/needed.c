@@ -23,7 +23,7 @@ static bool is_due(const struct plan_item *item)
     return item->move->type != PLAN_STANDBY && !plan_action_ended(plan_item_state(item));
 }
 
-/* The source of a live migration cannot enter standby anyway. */
+/* Only an offline migration counts: a host with running VMs cannot enter standby anyway. */
 static bool needs_source(const struct plan_move *m)
 {
     return m->type == PLAN_MIGRATE && m->how.mode == MIGRATE_OFFLINE;
@@ -45,7 +45,7 @@ static bool awaits_update(const Skein__RollHost *h)
 
 /* ---- snapshots ---- */
 
-/* powers: the "power" object of each host, by name. A later call overrides an earlier one. */
+/* Records what the host is needed for; the last call wins. powers is {host: "power" object}. */
 static void mark(json_t *powers, const char *host, const char *job)
 {
     json_t *power = json_object_get(powers, host);
@@ -63,7 +63,7 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         for (size_t k = 0; is_open(p) && k < p->body->n_moves; k++) {
             const struct plan_move *m = p->items[k].move;
-            /* A policy must propose its waiting wake-up again, or that plan is superseded. */
+            /* Do not mark the host, or the policy would stop proposing this pending wake-up. */
             bool keeps_mark = m->type == PLAN_WAKE && p->body->policy[0] != '\0';
             if (is_due(&p->items[k]) && !keeps_mark)
                 mark(powers, m->to, "plan");
@@ -75,7 +75,7 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
             mark(powers, roll->hosts[i]->host, "roll");
 }
 
-/* Takes the plans in the order of their age, so that each host's last wake-up counts. */
+/* Processes the plans from oldest to newest, so each host's most recent wake-up wins. */
 static void mark_wakes(const struct step *s, const struct state *state, json_t *powers,
                        json_t *failed)
 {
@@ -147,7 +147,7 @@ int leader_check_standby(const struct step *s, const struct state *state, const 
     return 0;
 }
 
-/* Of two plans that are about to act, the older one goes first. */
+/* If two plans are about to change the host's power state, the older plan goes first. */
 int leader_check_wake(const struct state *state, const struct plan *p, const char *host,
                       struct err *err)
 {
@@ -219,7 +219,7 @@ static bool awaits_woken_host(const struct leader *d, const struct step *s, cons
     return awaits;
 }
 
-/* Would this standing order approve a plan of its policy that wakes the hosts now? */
+/* Returns true if the standing order would now approve its policy's plan to wake these hosts. */
 static bool approves_wake(const struct step *s, const struct state *state,
                           const struct automation *a, const json_t *hosts)
 {
@@ -235,7 +235,7 @@ static bool approves_wake(const struct step *s, const struct state *state,
     return window_open(o.windows, o.n_windows, s->now.wall);
 }
 
-/* The worker lists the policies that wake hosts for placements. */
+/* Returns true if a standing order approves the wake-up for one of the policies in `wake`. */
 static bool wakes_automatically(const struct step *s, const struct state *state, const json_t *wake)
 {
     _cleanup_(freep) struct automation *orders = NULL;

@@ -1,5 +1,5 @@
-/* needed.h - the leader's part of the rule for power (planner/core/wake.h): the hosts that open
- * plans, a rolling update and placements need awake. Pure.
+/* needed.h - tracks the hosts that must be awake for open plans, a rolling update or placements.
+ * This is the leader's part of power management (planner/core/wake.h). Pure.
  *
  * The leader only marks these hosts in its snapshots. The drain policy wakes a host for a rolling
  * update, and a consolidating policy wakes a host for a placement, so each wake-up is approved like
@@ -29,8 +29,8 @@ bool leader_host_sleeps(const struct step *s, const struct view *view, const str
 bool leader_roll_needs_wake(const struct step *s, const struct view *view,
                             const struct state *state);
 
-/* wake: that member of a placement's response. Asks for its hosts to be woken, and adds "automatic"
- * and, once a plan wakes the hosts, "plan" and "plan_state". */
+/* Requests a wake-up of the hosts in `wake`, a member of a placement response. Adds "automatic" to
+ * `wake`, and also "plan" and "plan_state" once a plan wakes the hosts. */
 void leader_wake_for_placement(const struct leader *d, const struct step *s,
                                const struct view *view, const struct state *state, json_t *wake);
 

@@ -16,7 +16,7 @@
 #define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
 
 #define STARTS_PER_HOST 4
-/* Longer than the time from a permit to the migration's first data, also on busy hosts. */
+/* Upper bound on the time from a permit to the start of the data transfer, even on busy hosts. */
 #define PREPARATION_MS 3000
 
 enum place leader_find_vm(const struct drive *v, const char **ret_host)
@@ -132,7 +132,7 @@ static bool hosts_reachable(const struct drive *v)
  */
 struct places {
     unsigned total, out, in;
-    unsigned ending; /* those of `out` that will end before another migration is prepared */
+    unsigned ending; /* outgoing migrations that will end before a new one is prepared */
 };
 
 static bool is_ending(const Skein__Progress *p)

@@ -1,7 +1,7 @@
 /* leader/planned.c - the capacity that open plans reserve for their migrations.
  *
- * These reservations follow from the replicated plans, so they are not stored. A migration that has
- * begun needs none, because every snapshot lists it as in flight. */
+ * These reservations are derived from the replicated plans, so they are not stored. A migration
+ * that has begun needs none, because every snapshot lists it as in flight. */
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/placement.h"
 #include "agent/core/leader/placement_model.h"
@@ -34,7 +34,7 @@ static json_t *vm_json(const Skein__VmDetail *vm, const struct plan_move *move)
                      canon_milli(vm->cpu_used_millicores), "tags", tags);
 }
 
-/* Changes whenever the set of reserving migrations changes. */
+/* Returns a hash that changes whenever the set of migrations that reserve capacity changes. */
 static uint64_t fingerprint(const struct state *state)
 {
     uint64_t hash = 1;
@@ -48,7 +48,7 @@ static uint64_t fingerprint(const struct state *state)
     return hash;
 }
 
-/* A VM that is part of several plans is reserved for the newest one. */
+/* If several plans migrate the same VM, the newest plan gets the reservation. */
 void leader_reserve_planned(const struct leader *d, const struct view *view,
                             const struct state *state)
 {
@@ -64,7 +64,7 @@ void leader_reserve_planned(const struct leader *d, const struct view *view,
             const Skein__VmDetail *vm = find_vm(view, move);
             const struct view_host *source = view_find(view, move->from);
             if (source != NULL && view_reachable(source) && !leader_has_report(d, source))
-                current = 0; /* a new leader repeats this when the source has reported */
+                current = 0; /* forces another update, until the source has reported its VMs */
             if (vm != NULL)
                 json_object_set_new(by_uuid, move->uuid,
                                     json_pack("{s:s, s:s, s:o}", "host", move->to, "plan",
@@ -75,7 +75,7 @@ void leader_reserve_planned(const struct leader *d, const struct view *view,
 
 /* ---- for other plans ---- */
 
-/* An optimiser's plan gives way to all other plans until it is approved (leader/compose.c). */
+/* A plan of the class "optimise" reserves no capacity until it is approved (leader/compose.c). */
 static bool binds_other_plans(const struct plan *p)
 {
     return !plan_state_ended(p->state) &&
@@ -90,7 +90,7 @@ bool leader_policy_reserves(const struct state *state, const char *policy)
     return false;
 }
 
-/* Is the new plan about this VM? The VM's earlier reservation would then be in its own way. */
+/* Returns true if the new plan concerns this VM, whose old reservation must then be ignored. */
 static bool is_subject(const struct state *state, const struct purpose *purpose,
                        const struct plan_move *move)
 {
@@ -110,7 +110,7 @@ void leader_put_planned(const struct view *view, const struct state *state,
 {
     _cleanup_json_ json_t *list = json_array();
     if (purpose->request != NULL && purpose->request->kind == PLAN_KIND_RESTART)
-        return; /* a restart after a failure overrides every plan */
+        return; /* an HA restart ignores the reservations of all plans */
     json_array_extend(list, json_object_get(snapshot, "reservations"));
     FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
         if (!binds_other_plans(p) ||

@@ -9,21 +9,21 @@
 #include "proto/json_write.h"
 #include "proto/refusals.h"
 
-/* Hosts report networks and files without a log entry, so the check is also repeated by time. */
+/* The check also runs periodically, because network and file changes create no log entry. */
 #define REPEAT_MS 20000
-#define PAUSE_MS 2000        /* between two checks, at least */
-#define PAUSE_MS_PER_HOST 50 /* a snapshot takes time in the main loop */
-#define PAUSE_FACTOR 5       /* times the duration of the last check, which bounds the CPU use */
+#define PAUSE_MS 2000        /* minimum pause between two checks */
+#define PAUSE_MS_PER_HOST 50 /* building a snapshot blocks the main loop */
+#define PAUSE_FACTOR 5       /* pause as a multiple of the last check's duration; limits CPU use */
 #define SLOW_MS 2000
 #define FAILURES_REPORTED 3
 
 struct leader_protection {
     struct protection last;
-    uint64_t token;       /* of the running check; 0: none */
-    json_t *asked;        /* [UUID] of its VMs; owned */
+    uint64_t token;       /* identifies the running check; 0: none */
+    json_t *asked;        /* [UUID] of the VMs in the running check; owned */
     msec began;           /* mono */
     msec pause_until;     /* mono */
-    uint64_t fingerprint; /* of the cluster when the last check began */
+    uint64_t fingerprint; /* hash of the cluster state when the last check began */
     unsigned failures;    /* in a row */
 };
 
@@ -54,8 +54,7 @@ static bool is_placed(const json_t *request, const Skein__VmRecord *vm)
     return vm->protect && json_find(json_object_get(request, "placed"), "uuid", vm->uuid) != NULL;
 }
 
-/* Hosts report only the files that running VMs use, so it is not known which hosts have this one.
- */
+/* Hosts report only the files that running VMs use, so this medium's availability is unknown. */
 static json_t *medium_obstacle(const Skein__VmRecord *vm, const Skein__VmDefinition *d)
 {
     return json_pack(
@@ -69,7 +68,7 @@ static json_t *medium_obstacle(const Skein__VmRecord *vm, const Skein__VmDefinit
                            shell_vm(vm->name, vm->uuid), d->local_medium_drive)));
 }
 
-/* order and orders are NULL, or orders receives the start orders of the VMs. */
+/* If order is not NULL, the start order of each VM is added to orders. */
 static void add_vms(const struct state *state, json_t *request, struct start_order *order,
                     json_t *orders)
 {
@@ -161,7 +160,7 @@ void leader_protection_assume(json_t *snapshot, const struct plan_request *reque
 
 /* ---- the continuous check ---- */
 
-/* Covers every log entry, and the hosts and VMs that come and go without one. */
+/* Changes with every log entry, and when a host's reachability or number of VMs changes. */
 static uint64_t fingerprint_of(const struct view *view, const struct state *state)
 {
     uint64_t sum = state_index(state);
@@ -207,7 +206,7 @@ void leader_check_protection(struct leader *d, struct step *s, const struct view
     if (d->protection == NULL)
         d->protection = xcalloc(1, sizeof *d->protection);
     struct leader_protection *p = d->protection;
-    /* A check can stand behind a user's forecast, and then take as long itself. */
+    /* A check can be queued behind a user's forecast, and can then take as long as a forecast. */
     if (p->token != 0 && now - p->began >= 3 * (msec)PLAN_REQUEST_LONG_MS)
         p->token = 0;
     if (p->token != 0 || now < p->pause_until || !leader_knows_fleet(d, s, view))

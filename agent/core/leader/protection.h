@@ -1,4 +1,4 @@
-/* leader/protection.h - would the protected VMs restart if their host failed?
+/* leader/protection.h - checks whether the protected VMs could restart if their host failed.
  *
  * The leader has its worker repeat this check after every change, and keeps the last outcome. The
  * outcome is only reported. A real restart never depends on it. */
@@ -10,10 +10,10 @@
 /* The last outcome. All members are owned by the leader, and are NULL before the first check. */
 struct protection {
     json_t *outcome;    /* of planning_restart() */
-    json_t *vms;        /* {UUID: its shortfall, or null} of the VMs that were checked */
+    json_t *vms;        /* {UUID: why the VM could not restart, or null} for each checked VM */
     json_t *orders;     /* {UUID: start_order_describe()} of the VMs that have a start order */
     msec at;            /* wall */
-    bool is_slow;       /* a check takes so long that no caller should wait for the next one */
+    bool is_slow;       /* checks are too slow for a caller to wait for the next one */
     struct err failure; /* set if several checks in a row have failed */
 };
 
@@ -26,9 +26,9 @@ static inline bool protection_covers(const Skein__VmRecord *vm)
     return vm->protect && vm->state == HA_RECORD(RUNNING);
 }
 
-/* Adds the protected VMs to the request for a preview that can report shortfalls. */
+/* Adds the protected VMs to a preview request, so the preview can predict failed HA restarts. */
 void leader_protection_complete(const struct state *state, json_t *request);
-/* Removes from that preview's outcome the shortfalls that exist without the previewed change. */
+/* Removes the predicted restart failures that would also occur without the previewed change. */
 void leader_protection_keep_new(const struct leader *d, const json_t *request, json_t *outcome);
 
 #endif

@@ -1,5 +1,5 @@
-/* leader/recover_attempts.c - what earlier recovery plans and the VM's record mean for its next
- * restart. */
+/* leader/recover_attempts.c - derives the constraints on a VM's next restart from earlier recovery
+ * plans and from the VM's record. */
 #include "agent/core/ha/failures.h"
 #include "agent/core/leader/recover_priv.h"
 #include "proto/base/sorted.h"

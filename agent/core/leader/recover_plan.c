@@ -98,7 +98,7 @@ static void drop_expected(struct recovery_round *r)
     r->n_vms = kept;
 }
 
-/* A VM that waits for other VMs has taken part in the search, which keeps its capacity free. */
+/* Holds back VMs that depend on other VMs. The search included them, so their capacity is kept. */
 static void apply_start_order(struct recovery_round *r)
 {
     const struct start_order_context c = {.order = r->d->start_order,

@@ -57,9 +57,9 @@ uint32_t recovery_priority(const struct restart_vm *vm);
  * leader's list of the hosts that are being woken. */
 json_t *recovery_unwakeable_hosts(const struct recovery_round *r);
 json_t *recovery_immobile_vms(const struct recovery_round *r);
-/* Postpones the VMs that lacked capacity, for as long as a plan is making room. */
+/* Postpones the VMs that lacked capacity while a make-room plan is in progress. */
 void recovery_await_room(struct recovery_round *r);
-/* Proposes this body of a plan that makes room, unless there is such a plan. */
+/* Proposes the make-room plan in doc, unless such a plan already exists. */
 void recovery_make_room(struct recovery_round *r, const struct question *q, const json_t *doc);
 
 /* ---- recover_plan.c ---- */

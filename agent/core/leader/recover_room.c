@@ -1,15 +1,15 @@
-/* leader/recover_room.c - gains capacity for restarts: wakes hosts, and migrates running VMs.
+/* leader/recover_room.c - frees capacity for restarts by waking hosts and migrating VMs.
  *
- * The migrations are a plan of their own, so holds, approval rules and the circuit breaker apply to
+ * The migrations form a separate plan, so holds, approval rules and the circuit breaker apply to
  * them as to any migration, and delay no other restart. */
 #include "agent/core/leader/recover_priv.h"
 #include "agent/core/state/backoff.h"
 #include "proto/plan_classes.h"
 
 #define ROOM_KEY "make room"
-#define AVOID_MS 600000   /* after a wake action or a migration has failed */
-#define REJECTED_MS 60000 /* after the plan checker has rejected the migrations */
-/* A host is late after this multiple of its measured wake time. */
+#define AVOID_MS 600000   /* back-off after a failed wake-up or migration */
+#define REJECTED_MS 60000 /* back-off after the plan checker has rejected the migrations */
+/* A wake-up times out after this multiple of the host's measured wake time. */
 #define WAKE_FACTOR 3
 #define WAKE_LEAST_MS 30000
 #define WAKE_UNMEASURED_MS 300000
@@ -24,7 +24,7 @@ static msec wake_timeout(const struct recovery_round *r, const char *host)
     return MAX(WAKE_FACTOR * (msec)power->wake_ms, (msec)WAKE_LEAST_MS);
 }
 
-/* The wake action of a late host continues, so the host can still come and take VMs. */
+/* A wake action continues after this timeout, so a slow host can still come up and take VMs. */
 json_t *recovery_unwakeable_hosts(const struct recovery_round *r)
 {
     json_t *hosts = json_object(), *waking = json_object();
@@ -96,7 +96,7 @@ static bool is_under_way(const struct recovery_round *r, const struct plan *p)
     return is && may_migrate(r);
 }
 
-/* During the migrations, a less important VM could take the capacity as it becomes free. */
+/* Without this wait, a lower-priority VM could take the capacity that the migrations free. */
 void recovery_await_room(struct recovery_round *r)
 {
     struct plan *const *plans;
@@ -115,7 +115,7 @@ void recovery_await_room(struct recovery_round *r)
     }
 }
 
-/* Also a plan that has just ended, because its hosts may not have reported the result yet. */
+/* Includes a plan that has just ended, because its hosts may not have reported the result yet. */
 static const struct plan *find_open_plan(const struct recovery_round *r)
 {
     struct plan *const *plans;

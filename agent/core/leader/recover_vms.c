@@ -6,7 +6,7 @@
 #define UNREPORTED_MS 10000  /* a host may not have reported a VM that it has just started */
 #define UNRECORDED_MS 30000  /* a rebooted host can get VMs before its own are recorded as down */
 #define EXPECTED_MS 300000   /* how long capacity is kept for the VMs of an unreachable host */
-#define HOME_KEPT_MS 3600000 /* a host may have been filled in any way after this time */
+#define HOME_KEPT_MS 3600000 /* after this downtime, assume that the VM's host may be full */
 #define PRIORITY_DEFAULT 50  /* as in the planner's model */
 
 static struct restart_vm *add_vm(struct recovery_round *r, const Skein__VmRecord *record)
@@ -50,7 +50,7 @@ static bool home_is_returning(const struct recovery_round *r, const struct resta
            json_object_get(vm->excluded, name) == NULL;
 }
 
-/* {host: when a plan that gave it the VM of another host last changed (wall)} */
+/* Returns {host: wall time of the last change to an HA plan that sent another host's VM there}. */
 static json_t *list_filled_hosts(const struct recovery_round *r)
 {
     json_t *hosts = json_object();
@@ -67,8 +67,8 @@ static json_t *list_filled_hosts(const struct recovery_round *r)
     return hosts;
 }
 
-/* A host takes its own VMs back without a check of its capacity, unless other VMs may have arrived
- * since they went down. */
+/* Returns true if the capacity of the VM's own host must be checked, which is only needed if other
+ * VMs may have arrived there since this VM went down. */
 static bool must_fit(const struct recovery_round *r, const json_t *filled,
                      const Skein__VmRecord *vm)
 {
@@ -152,7 +152,7 @@ static void add_expected_of_host(struct recovery_round *r, const char *host, uin
             strcmp(vms[i]->host, host) != 0 || !may_be_down(r, vms[i]))
             continue;
         size_t first, end = recovery_find_attempts(r, vms[i]->uuid, &first);
-        bool is_listed = false; /* as a VM that is being started */
+        bool is_listed = false; /* the VM is already listed as being started */
         for (size_t k = 0; first < end && k < r->n_vms; k++)
             is_listed = is_listed || r->vms[k].record == vms[i];
         struct restart_vm *vm = is_listed ? NULL : add_vm(r, vms[i]);

@@ -112,7 +112,7 @@ static void add_move(json_t *moves, const char *uuid, const char *to)
     json_array_append_new(moves, json_pack("{s:s, s:s}", "vm", uuid, "to", to));
 }
 
-/* The VMs that left this host for its drain return. */
+/* Builds the request that migrates the drained VMs back to this host. */
 static json_t *return_request(const Skein__HostAdmin *home)
 {
     json_t *moves = json_array();
@@ -165,7 +165,7 @@ static json_t *users_request(const struct state *state, const Skein__RequestReco
     return doc;
 }
 
-/* Takes request. NULL if there is no snapshot; the outcome of the question then says why. */
+/* Takes ownership of request. Returns NULL, and records the reason, if the snapshot fails. */
 static struct evaluation *evaluation_for(struct leader *d, struct step *s, const struct view *view,
                                          const struct state *state, json_t *request)
 {

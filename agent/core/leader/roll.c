@@ -235,7 +235,7 @@ static bool tend_waiting(const struct rolling *v, Skein__RollHost *h, struct rol
     return there;
 }
 
-/* The drain policy wakes the host (leader/needed.h). Returns false, because the roll waits. */
+/* Waits for the drain policy to wake the host (leader/needed.h). Always returns false. */
 static bool tend_sleeping(const struct rolling *v, Skein__RollHost *h, struct roll_watch *w)
 {
     snprintf(w->message, sizeof w->message, "the host is in standby, and is being woken");
@@ -325,7 +325,7 @@ static void ask_for_wave(const struct rolling *v)
     r->token = effect_evaluate(v->s, OWNER_LEADER, e);
 }
 
-/* The backup of a VM on a host that has no other obstacle, or NULL. */
+/* Returns the BACKUP entry of a host whose drain is blocked only by backups, or NULL. */
 static const json_t *find_backup(const json_t *blocked)
 {
     _cleanup_json_ json_t *hindered = json_object();
@@ -343,7 +343,7 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
     const json_t *hosts = json_object_get(wave, "hosts");
     Skein__RollStep step = SKEIN__ROLL_STEP__INIT;
     char *names[ROLL_HOSTS_MAX];
-    /* The worker is not trusted, so only waiting hosts are taken from its answer. */
+    /* The worker is not trusted, so accept only hosts that are still waiting for the update. */
     for (size_t i = 0; i < v->roll->n_hosts && step.n_hosts < v->terms->parallel; i++)
         if (v->roll->hosts[i]->stage == ROLL_STAGE(WAITS) &&
             plan_request_names(hosts, v->roll->hosts[i]->host))
@@ -375,7 +375,7 @@ bool leader_roll_heard(struct leader *d, struct step *s, const struct view *view
     _cleanup_json_ json_t *wave =
         answer != NULL && answer->outcome != NULL ? json_loads(answer->outcome, 0, NULL) : NULL;
     begin_wave(&v, wave, err->msg);
-    d->roll.look_at = s->now.mono + LOOK_MS; /* the voters apply the step meanwhile */
+    d->roll.look_at = s->now.mono + LOOK_MS; /* gives the voters time to apply the step */
     return true;
 }
 

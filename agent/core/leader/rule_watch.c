@@ -1,5 +1,5 @@
-/* leader/rule_watch.c - whether the placement rules hold, for skein rule list and the status. The
- * answer does not depend on any policy. */
+/* leader/rule_watch.c - checks whether the placement rules are satisfied, for skein rule list and
+ * the status. The result does not depend on any policy. */
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
 #include "planner/check/rule_states.h"

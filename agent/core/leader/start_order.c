@@ -12,17 +12,17 @@
 
 #define TIMEOUT_DEFAULT_S 300
 #define TIMEOUT_MAX_S 86400
-#define ANSWER_VALID_MS 5000 /* outlasts the planning of a restart */
+#define ANSWER_VALID_MS 5000 /* a probe result stays valid longer than a restart takes to plan */
 #define PROBE_LOST_MS 30000  /* a probe without a result is repeated after this time */
 #define FORGET_MS 120000     /* far longer than the time between two checks of a waiting VM */
 
 /* A VM that waits, or that another VM waits for. All times are mono, and 0 stands for never. */
 struct entry {
     char uuid[UUID_SIZE];
-    uint64_t outage; /* the record's down_since_ms; another outage begins another entry */
+    uint64_t outage; /* the record's down_since_ms; a new outage resets the entry */
     msec used;
     msec waits_since;
-    msec held_at;   /* its last check, if it had to wait then */
+    msec held_at;   /* time of the last check, if that check made the VM wait */
     bool timed_out; /* this was audited */
     uint64_t probe; /* the token of the job; 0: none is running */
     msec probed, answered;
@@ -53,7 +53,7 @@ void start_order_free(struct start_order *o)
 
 /* ---- the tags ---- */
 
-/* A tag that was signed during the outage is not in the stored definition. */
+/* Prefers a signed tag, because a tag set during the outage is not in the stored definition. */
 static const char *tag_of(const struct state *state, const Skein__VmDetail *vm, const char *key)
 {
     const char *value = tags_get(state_settings(state), TAG_VM, vm->uuid, key);
@@ -92,7 +92,7 @@ static void index_names(struct start_order *o, const struct state *state)
     }
 }
 
-/* [UUID] of the VMs that the tag names, as a new reference. A name stands for every VM that has it.
+/* Returns a new list of the UUIDs of the VMs in the tag. A name matches every VM with that name.
  * problem may be NULL. */
 static json_t *list_named(struct start_order *o, const struct state *state,
                           const Skein__VmDetail *vm, struct err *problem)
@@ -113,7 +113,7 @@ static json_t *list_named(struct start_order *o, const struct state *state,
     return uuids;
 }
 
-/* The detail in the VM's stored definition, or NULL. It belongs to *ret_definition. */
+/* Returns the VM details from the stored definition, or NULL. *ret_definition owns the result. */
 static const Skein__VmDetail *read_detail(const Skein__VmRecord *record,
                                           ProtobufCMessage **ret_definition)
 {
@@ -125,7 +125,7 @@ static const Skein__VmDetail *read_detail(const Skein__VmRecord *record,
     return ((const Skein__VmDefinition *)*ret_definition)->vm;
 }
 
-/* Is the goal this VM, or one that this VM waits for, directly or through other VMs? */
+/* Returns true if uuid equals goal, or if the VM uuid depends on goal directly or indirectly. */
 static bool leads_to(struct start_order *o, const struct state *state, const char *uuid,
                      const char *goal)
 {
@@ -145,7 +145,7 @@ static bool leads_to(struct start_order *o, const struct state *state, const cha
     return false;
 }
 
-/* The named VMs, without those that wait for this VM in turn. */
+/* Lists the VMs that this VM depends on, except those that would form a dependency cycle. */
 static json_t *list_awaited(struct start_order *o, const struct state *state,
                             const Skein__VmDetail *vm, struct err *problem)
 {
@@ -223,7 +223,7 @@ static int check_answers(const struct start_order_context *c, const Skein__VmRec
                    addresses.data);
 }
 
-/* A VM that Skein will not start is not waited for. */
+/* Returns 0 if the dependency is ready, or if Skein is not going to start that VM. */
 static int check_ready(const struct start_order_context *c, const Skein__VmRecord *record,
                        struct entry *e, struct err *err)
 {
@@ -257,7 +257,7 @@ int start_order_check(const struct start_order_context *c, const Skein__VmRecord
     JSON_EACH (item, awaited) {
         const Skein__VmRecord *other = ha_vm(state_ha(c->state), json_string_value(item));
         struct entry *e = entry_of(c, other);
-        /* In a chain, the timeout begins when the VM before this one has stopped waiting. */
+        /* In a dependency chain, the timeout starts only when the dependency stops waiting. */
         if (check_ready(c, other, e, &why) < 0 && e->held_at != 0 && now - e->held_at < FORGET_MS)
             own->waits_since = now;
     }

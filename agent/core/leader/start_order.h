@@ -1,8 +1,8 @@
-/* leader/start_order.h - a VM that waits for other VMs before it starts.
+/* leader/start_order.h - delays the start of a VM until the VMs it depends on are ready.
  *
  * The VM tag ha.after names the other VMs. Such a VM is ready when it runs and accepts connections
  * at each of its `answers` addresses, which the leader probes. No VM waits longer than its timeout.
- * Only this leader remembers the waiting times, so a new leader begins them again. */
+ * The timers are not replicated, so they restart under a new leader. */
 #ifndef SKEIN_AGENT_CORE_LEADER_START_ORDER_H
 #define SKEIN_AGENT_CORE_LEADER_START_ORDER_H
 
@@ -29,7 +29,7 @@ struct start_order_context {
     struct step *step;
     const struct view *view;
     const struct state *state;
-    /* Will Skein start this VM, which does not run and is not down? NULL: no such VM. */
+    /* Returns true if Skein will start this VM, which was stopped on purpose. May be NULL. */
     bool (*is_coming)(const struct state *state, const Skein__VmRecord *vm);
 };
 
@@ -38,7 +38,7 @@ struct start_order_context {
 int start_order_check(const struct start_order_context *c, const Skein__VmRecord *record,
                       const Skein__VmDetail *vm, struct err *err);
 
-/* Takes the result of any job. Returns true if it is a probe that has succeeded. */
+/* Accepts the result of any job. Returns true if the job was a successful probe. */
 bool start_order_heard(struct start_order *o, const struct step *s, const struct hv_result *result);
 
 #endif

@@ -433,7 +433,7 @@ static bool waits_for_link(const struct drive *v)
     return true;
 }
 
-/* A backup script can commit its overlay only to the same disk of the running VM. */
+/* Returns true if the action would stop the VM or move its disks while a backup is running. */
 static bool disturbs_backup(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -446,7 +446,7 @@ static bool disturbs_backup(const struct drive *v)
     return false;
 }
 
-/* A start that brings its own definition does not depend on the stored ones. */
+/* A start action that includes a definition does not use the definitions stored on the hosts. */
 static int check_definitions(const struct drive *v, struct err *err)
 {
     const struct plan_move *m = v->i->move;

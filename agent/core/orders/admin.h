@@ -27,7 +27,7 @@
 #define ADMIN_FREEZE_MAX_S (30 * 86400)
 #define ADMIN_HOLD_MAX_S (365 * 86400)
 #define ADMIN_RELEASE_MIN_S                                                                        \
-    86400                /* a release is kept at least as long as failed migrations count */
+    86400 /* minimum lifetime of a release: as long as failed migrations are counted */
 #define ADMIN_ID_SIZE 13 /* of a freeze */
 #define ADMIN_DRAIN_POLICY                                                                         \
     "maintenance_drain" /* what empties hosts; moves only while they drain                         \
@@ -70,8 +70,8 @@ struct admin_command {
     bool keeps_ha;                 /* freeze: fencing and restarts continue */
     char id[HASH_HEX_SIZE];        /* unfreeze: a freeze's, or "" for every one */
     char vm[256], uuid[UUID_SIZE]; /* hold, release, except, include */
-    msec metadata_until;           /* release-all: the hold in the VM's metadata; 0: none */
-    unsigned without;              /* except: a bit for each */
+    msec metadata_until; /* release-all: expiry of the hold in the VM's metadata; 0: none */
+    unsigned without;    /* except: a bit for each */
 };
 
 /* Reads what was verified: well formed, a role that may give it. */
@@ -106,8 +106,8 @@ void admin_stayed(struct admin *a, const struct plan_move *m);
 
 #define ADMIN_SHUTDOWN "shutdown" /* a why; the others are ids of rolls */
 
-/* A host that is up or cordoned is drained until it is given back: then it is as before, and what
- * left stays where it is. Giving back does nothing where people have ordered something since.
+/* Drains a host that is up or cordoned until the host is given back. Giving it back restores its
+ * previous state, unless a user has changed the state since, and does not migrate the VMs back.
  * fallbacks may be NULL. */
 void admin_take(struct admin *a, const char *host, const Skein__Vote *vote, const char *why,
                 const struct fallbacks *fallbacks, msec at);
@@ -134,14 +134,14 @@ const Skein__Vote *admin_orderer(const struct admin *a, const struct plan_body *
 /* That is in force at wall, or NULL. */
 const Skein__Freeze *admin_freeze(const struct admin *a, msec wall);
 const Skein__Hold *admin_hold(const struct admin *a, const char *uuid, msec wall);
-/* The VM's last "release-all", or NULL. It ends every hold and cooldown that began before its
- * since_ms, and the hold in the VM's metadata that it names. a may be NULL. */
+/* Returns the VM's last "release-all", or NULL. A release ends every hold and cooldown that began
+ * before its since_ms, and also the metadata hold that the release names. a may be NULL. */
 const Skein__Hold *admin_release(const struct admin *a, const char *uuid, msec wall);
 
-/* The holds that a VM's host reports and that no release has ended; world time, 0: none. */
+/* The end times (world time; 0: none) of the unreleased holds that the VM's host reports. */
 struct reported_holds {
     uint64_t metadata_ms; /* from the VM's metadata */
-    uint64_t moved_ms;    /* after a migration outside Skein */
+    uint64_t moved_ms;    /* the hold that follows a migration made outside Skein */
 };
 
 struct reported_holds admin_reported_holds(const struct admin *a, const Skein__VmDetail *vm,

@@ -14,9 +14,9 @@ struct cluster_command {
     enum cluster_verb verb;
     char reason[COMMAND_REASON_MAX];
 
-    /* A backup is larger than a command, so a restore consists of parts. */
+    /* A backup exceeds the size limit of a command, so a restore is sent in parts. */
     const char *part;
-    size_t offset, size;      /* of the part in the file, and of the whole file */
+    size_t offset, size;      /* the part's offset in the file, and the size of the whole file */
     const json_t *hosts;      /* the names of the cluster's current hosts; may be NULL */
     bool replace, unverified; /* the options of skein cluster restore */
 

@@ -37,7 +37,7 @@ const char *command_type(const struct trust_command *c)
 #define ROW(verb, type, route, roles, since, members) {verb, type, route, roles, members},
 #define FAMILY(family, ROWS, admit, apply) [family] = (const struct command_row[]){ROWS(ROW){0}},
 
-/* The rows of each family, up to a row without a type. */
+/* The table of each command family. A row with a NULL type ends each table. */
 static const struct command_row *const families[] = {COMMAND_FAMILIES(FAMILY)};
 
 const struct command_row *command_rows(enum command_family family)

@@ -31,23 +31,23 @@ struct command_row {
     const char *members;
 };
 
-/* The rows of a family, up to a row without a type. A verb is the index of its row. */
+/* Returns the family's table, which is indexed by verb and ends with a row whose type is NULL. */
 const struct command_row *command_rows(enum command_family family);
 /* Returns NULL if the type is NULL or unknown. ret_family may be NULL. */
 const struct command_row *command_find(const char *type, enum command_family *ret_family);
 
-/* The first step of every reader: checks the command against its row, which must be of this family,
- * and copies the reason. Returns the verb. ERR_DENIED means that the signer lacks the role. */
+/* Every command parser calls this first. Checks the command against its row in the family's table,
+ * and copies the reason. Returns the verb, or ERR_DENIED if the signer lacks the role. */
 int command_begin(const struct trust_command *c, enum command_family family,
                   char ret_reason[COMMAND_REASON_MAX], struct err *err);
 /* Sets ERR_UNSUPPORTED for a type that the caller cannot handle. */
 int command_unknown(const char *type, struct err *err);
 
-/* Refuses a member that the row of this type does not list. All that is signed has to be
- * understood: a limit that a version ignores would make the command mean more than the user said,
- * and a misspelt member would mean nothing. */
+/* Refuses any member that the table does not list for this command type. Signed members must never
+ * be ignored: an ignored limit would authorize more than the user intended, and a misspelt member
+ * would silently have no effect. */
 int command_members(const json_t *command, const char *type, struct err *err);
-/* The same of an object in it. members are separated by spaces. */
+/* The same check for the nested object under key. members is a space-separated list. */
 int command_part(const json_t *command, const char *key, const char *members, struct err *err);
 /* The same of an object in a list of it, which is called name. */
 int command_item(const json_t *item, const char *name, const char *members, struct err *err);

@@ -22,7 +22,7 @@
 #define BY_OPERATOR (TRUST_OPERATOR | TRUST_ADMIN)
 #define BY_ANY_SIGNER (TRUST_OPERATOR | TRUST_APPROVER | TRUST_ADMIN)
 
-/* A version of fleet/view.h, and the refusal while a voter is older. */
+/* Each macro gives a protocol version (fleet/view.h) and the error shown if a voter is older. */
 #define SINCE_ALWAYS 0, NULL
 #define SINCE_ROLLS                                                                                \
     VIEW_SPEAKS_ROLLS, "not all voters support rolling updates yet: upgrade their agents"
@@ -92,7 +92,7 @@
     X(ADMIN_EXCEPT, "except", "/v1/exceptions", BY_ADMIN, SINCE_ALWAYS, "vm uuid seconds without") \
     X(ADMIN_INCLUDE, "include", "/v1/exceptions", BY_ADMIN, SINCE_ALWAYS, "vm uuid")
 
-/* Any signer may revert, which leads back to a version that an admin promoted, or to none. */
+/* Any signer may revert, because that restores a version that an admin promoted, or no version. */
 #define LIBRARY_COMMANDS(X) \
     X(LIBRARY_SHADOW, "policy-shadow", "/v1/policies", BY_OPERATOR, SINCE_ALWAYS, \
       "policy digest source") \
@@ -150,7 +150,7 @@
       "timeout_seconds power_off force") \
     X(CLUSTER_START, "cluster-start", "/v1/cluster", BY_ANY_SIGNER, SINCE_ALWAYS, "")
 
-/* The shell of one agent executes these commands, and they never enter the log.
+/* The I/O layer of one agent executes these commands, which are never replicated.
  * /v1/config/test also accepts a "config-set", whose values it tests without storing them. */
 #define SHELL_COMMANDS(X) \
     X(SHELL_TEST_SETTINGS, "config-test", "/v1/config/test", BY_OPERATOR, SINCE_ALWAYS, "version") \
@@ -172,7 +172,7 @@
     X(FAMILY_CLUSTER, CLUSTER_COMMANDS, api_admit_cluster, state_apply_cluster) \
     X(FAMILY_SHELL, SHELL_COMMANDS, NULL, NULL)
 
-/* Expands a row to its first column, which makes an enum of a list. */
+/* Expands a row to its first column, to generate an enum from a table. */
 #define COMMAND_CONSTANT(constant, ...) constant,
 
 enum command_family { COMMAND_FAMILIES(COMMAND_CONSTANT) FAMILY_COUNT };
@@ -180,7 +180,7 @@ enum gate_verb { GATE_VERBS(COMMAND_CONSTANT) };
 enum admin_verb { ADMIN_COMMANDS(COMMAND_CONSTANT) };
 enum library_verb { LIBRARY_COMMANDS(COMMAND_CONSTANT) };
 enum rulebook_verb { RULEBOOK_COMMANDS(COMMAND_CONSTANT) };
-/* Nobody signs TOKENS_USE, because the token's secret is the proof. */
+/* TOKENS_USE is not a signed command, because the token's secret authenticates the request. */
 enum tokens_verb { TOKENS_COMMANDS(COMMAND_CONSTANT) TOKENS_USE };
 enum roll_verb { ROLL_COMMANDS(COMMAND_CONSTANT) };
 enum ha_verb { HA_COMMANDS(COMMAND_CONSTANT) };

@@ -4,7 +4,7 @@
 
 #include "agent/core/orders/command.h"
 
-#define FALLBACKS_MAX 64 /* VMs with a fallback of their own */
+#define FALLBACKS_MAX 64 /* maximum number of VMs with an individual fallback */
 
 struct vm_fallback {
     char uuid[UUID_SIZE], vm[256], what[16];
@@ -12,7 +12,7 @@ struct vm_fallback {
 
 /* Each fallback is "wait", "skip", "shutdown" or "suspend". */
 struct fallbacks {
-    char all[16]; /* of the VMs that are not listed */
+    char all[16]; /* the default for VMs that are not in `vms` */
     struct vm_fallback vms[FALLBACKS_MAX];
     size_t n;
 };

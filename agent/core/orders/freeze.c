@@ -21,7 +21,7 @@ const Skein__Freeze *admin_freeze_of_plan(const struct admin *a, const struct pl
     return admin_freeze(a, wall);
 }
 
-/* This freeze is always the first one, so messages name it. It does not count for the limit. */
+/* The shutdown freeze is stored first, so that messages name it. It is exempt from the limit. */
 void admin_freeze_for_shutdown(struct admin *a, const Skein__Vote *vote)
 {
     if (a->n_freezes > 0 && a->freezes[0]->shutdown) {

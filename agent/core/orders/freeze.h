@@ -9,8 +9,8 @@ const Skein__Freeze *admin_freeze_of_ha(const struct admin *a, msec wall);
 /* The active freeze that stops this plan, or NULL. */
 const Skein__Freeze *admin_freeze_of_plan(const struct admin *a, const struct plan_body *body,
                                           msec wall);
-/* Sets the freeze of a cluster shutdown, which neither expires nor ends with skein unfreeze. A NULL
- * vote ends that freeze. */
+/* Starts the freeze for a cluster shutdown, or ends that freeze if vote is NULL. The freeze does
+ * not expire, and skein unfreeze does not end it. */
 void admin_freeze_for_shutdown(struct admin *a, const Skein__Vote *vote);
 
 #endif

@@ -54,7 +54,7 @@ static int read_how(const json_t *command, struct gate_vote *v, struct err *err)
     return 0;
 }
 
-/* The VMs of a group share the parameters, so no parameter may describe a single VM. */
+/* All VMs of a group use the same parameters, so VM-specific parameters are not allowed. */
 static bool suits_group(const char *parameters)
 {
     struct migration_choice how;
@@ -463,7 +463,7 @@ static int judge_rules(const struct gate_rules *rules, const struct gate_facts *
     return rc;
 }
 
-/* The author counts too, because the author has signed the definition itself. */
+/* Counts the admins who signed. The requester counts too, having signed the VM definition. */
 static int judge_threshold(const struct gate_rules *rules, const struct gate_vote *author,
                            const struct plan_body *body, const struct ballots *b,
                            struct gate_verdict *ret, struct err *err)

@@ -39,7 +39,7 @@ const char *gate_verb_name(enum gate_verb v); /* "approve" */
 bool gate_asks_for_power(enum gate_verb v);   /* a wake test, a wake-up or a standby */
 bool gate_asks_for_plan(enum gate_verb v);    /* a request, not a word about a plan that there is */
 
-#define GATE_GROUP_MAX 31 /* further VMs in one request for a migration */
+#define GATE_GROUP_MAX 31 /* maximum number of additional VMs in one migration request */
 
 /* A verified command about a plan, or a request for a move. */
 struct gate_vote {
@@ -52,16 +52,16 @@ struct gate_vote {
     bool rollback;                                  /* approve: putting things back included */
     char vm[256], uuid[UUID_SIZE], to[256];         /* migrate; drill: to, the host */
     char parameters[GATE_PARAMETERS_MAX];           /* migrate: how, as JSON; "": as is best */
-    char with[GATE_GROUP_MAX][UUID_SIZE]; /* migrate: the VMs that go along to the same host */
+    char with[GATE_GROUP_MAX][UUID_SIZE]; /* migrate: other VMs that move to the same host */
     size_t n_with;
-    bool privileged; /* migrate: the start waits for the roster's threshold of admins */
+    bool privileged; /* migrate: the start needs the roster's threshold of admin signatures */
     char reason[GATE_REASON_MAX];      /* may be empty */
     char ticket[GATES_TICKET_MAX + 1]; /* approve; may be empty */
     struct order order;                /* order; order-remove: its id is in digest */
 };
 
-/* Does the plan migrate the request's VM, and otherwise only VMs that the request names, each once,
- * to the requested host and in the requested way? */
+/* Returns true if the plan migrates the requested VM and no VM outside the request. Each VM must
+ * migrate once, to the requested host and with the requested parameters. */
 bool gate_covers_moves(const struct gate_vote *request, const struct plan_body *body);
 
 /* Reads a command that was verified: known type, all fields well formed, a role that may give it.
@@ -89,7 +89,7 @@ struct gate_verdict {
     unsigned order_moves_per_hour;
     msec open_until;    /* open: when the approvals that count have expired */
     bool one_person;    /* who asked for it approved it, as the roster allows */
-    bool has_threshold; /* the roster's threshold of admins has requested or approved the plan */
+    bool has_threshold; /* enough admins (the roster's threshold) requested or approved the plan */
 };
 
 /* What gate rules ask about VMs and hosts, which a body does not say. */
@@ -130,7 +130,7 @@ int gate_judge(const struct gate_rules *rules, const struct gate_facts *facts,
 
 /* Does the plan do only what the command "drill", "wake" or "standby" asks of this host? */
 bool gate_is_power_plan(const char *verb, const struct plan_body *body, const char *host);
-const char *gate_power_class(const char *verb); /* of the plan that answers such a request */
+const char *gate_power_class(const char *verb); /* the plan class for such a request */
 
 /* May moves of this plan begin at wall, by the rules' windows? begun: the plan has (whoever acts
  * cannot tell, and says yes). 0, or ERR_UNAVAILABLE, which passes with time. */

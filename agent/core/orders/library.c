@@ -65,7 +65,7 @@ static int read_source(const json_t *command, struct library_command *c, struct 
     return 0;
 }
 
-/* Any signer may stop a policy. Switching it on can put a standing order into effect again. */
+/* Any signer may stop a policy. Switching it on needs more, as that can revive a standing order. */
 static int read_switch(const json_t *command, struct library_command *c, struct err *err)
 {
     if (command_text(command, "policy", true, c->policy, sizeof c->policy, err) < 0 ||
@@ -238,8 +238,8 @@ static int check_room(const struct library *l, bool is_new, size_t more, struct 
     return 0;
 }
 
-/* Retired versions count towards the limit, but give way instead of causing a refusal. Older voters
- * keep no retired versions, and must accept the same commands. */
+/* Drops retired versions that exceed the size limit, instead of refusing the command. Older voters
+ * keep no retired versions, and all voters must accept the same commands. */
 static void drop_retired_beyond_limit(struct library *l)
 {
     size_t bytes = bytes_in_use(l);

@@ -63,7 +63,7 @@ const Skein__PolicyRecord *library_find(const struct library *l, const char *nam
 const Skein__Vote *library_pause(const struct library *l);
 /* Has the policy been switched to this state, which is "off" or "shadow"? r may be NULL. */
 bool library_is_switched(const Skein__PolicyRecord *r, const char *to);
-/* 0 if a plan of this policy and class may run. A pause does not stop drains. */
+/* Returns 0 if a plan of this policy and class may run. Pausing policies does not stop drains. */
 int library_check_plan(const struct library *l, const char *policy, const char *class,
                        struct err *err);
 /* Changes with every change; for those who keep something about it. */

@@ -101,7 +101,7 @@ static bool names_class(const struct order *o, const char *class)
     return texts_contain_n(o->classes, o->n_classes, class) || o->n_classes == 0;
 }
 
-/* Whichever version of the policy is active; it may wake hosts for room. */
+/* A rolling update approves wake-ups and the evacuation of its hosts, for any policy version. */
 static int roll_covers(const struct order *o, const struct plan_body *body, struct err *err)
 {
     for (size_t i = 0; i < body->n_moves; i++) {

@@ -41,7 +41,7 @@ struct order {
     unsigned moves_per_hour; /* 0: it approves nothing */
     char alerts_from[129];   /* a person, or "" */
     bool rollback, until_revoked;
-    bool shuts_down, suspends; /* of a roll: a fallback stops VMs; admin_check_move() knows which */
+    bool shuts_down, suspends;    /* rolling update: a fallback may shut down or suspend some VMs */
     char rolled[ROLL_NAMES_SIZE]; /* of a roll or a site drain: the hosts to empty; else "" */
     char to_hosts[ORDER_SITE_NAMES_SIZE]; /* of a site drain: its destinations; else "" */
 };

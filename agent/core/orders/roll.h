@@ -37,7 +37,7 @@ struct roll_terms {
     msec timeout;       /* of a host's drain, and again of its program until it is well */
     msec away;          /* a host may be silent */
     msec settle;        /* it has to stay well */
-    bool has_fallbacks; /* the command has one of the two members */
+    bool has_fallbacks; /* the command has "fallback" or "fallbacks" */
     struct fallbacks fallbacks;
 };
 

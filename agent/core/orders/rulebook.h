@@ -52,7 +52,7 @@ size_t rulebook_rules(const struct rulebook *b, Skein__Rule *const **ret);
 const Skein__Rule *rulebook_find(const struct rulebook *b, const char *name); /* or NULL */
 /* "off" or "should" while the rule is suspended; otherwise NULL. */
 const char *rulebook_suspension(const Skein__Rule *r, msec wall);
-/* The rule as plans have to keep it now; a new reference, or NULL while the rule is off. */
+/* Returns the rule with any suspension applied (a new reference), or NULL if the rule is off. */
 json_t *rulebook_in_force(const Skein__Rule *r, msec wall);
 
 /* 0, or refused and nothing changed. */

@@ -215,7 +215,7 @@ int settings_check(const struct trust_command *c, struct err *err)
     char reason[COMMAND_REASON_MAX];
     if (strcmp(command_type(c), SETTINGS_VERB) != 0)
         return err_set(err, ERR_INVALID, "command: the type is not \"" SETTINGS_VERB "\"");
-    /* If the signer has no role at all, check_value() names the role that the first key needs. */
+    /* ERR_DENIED is ignored here, because the per-key check below names the required role. */
     int rc = command_begin(c, FAMILY_SETTINGS, reason, err);
     if (rc < 0 && rc != -ERR_DENIED)
         return rc;

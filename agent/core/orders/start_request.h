@@ -23,11 +23,11 @@ int start_request_read(const json_t *command, char ret[START_PARAMETERS_SIZE], s
 /* parameters may be NULL. */
 bool start_request_is(const char *parameters);
 
-/* The parameters of the request that this plan answers. False if the plan is neither a single start
- * nor an offline migration followed by the start of that VM. Hosts may wake before either. */
+/* Derives the request parameters from the plan. Returns false unless the plan is a single start, or
+ * an offline migration followed by a start of that VM. Wake actions may precede either. */
 bool start_request_of(const struct plan_body *body, char ret[START_PARAMETERS_SIZE]);
 
-/* A user's plan that wakes a host may wait for this wake-up or standby of another plan. */
+/* Returns true if a user's plan that wakes a host may wait for `other`, a wake-up or standby. */
 bool start_request_shares_wake(const struct plan_body *body, const struct plan_move *other);
 
 /* If the request or the plan starts a VM: does the plan do exactly what was requested? */

@@ -12,17 +12,17 @@
  * this, because all versions must apply a command identically. */
 int storage_check_command(const struct trust_command *c, struct err *err);
 
-/* The VM's tag, or else the setting itself as settings_get() returns it; NULL if neither is set. */
+/* Returns the VM's tag if set, or else the value of the cluster setting, or else NULL. */
 const char *storage_rule_of(const struct settings *settings, const Skein__VmDetail *vm,
                             const char *key);
 
 enum storage_local storage_local_of(const struct settings *settings, const Skein__VmDetail *vm);
 
-/* May the VM migrate although no lock guards its disks, by the rule or by an admin's exception? */
+/* Returns true if storage.unlocked or an admin's exception lets the VM migrate without locks. */
 bool storage_allows_unlocked(const struct settings *settings, const struct admin *orders,
                              const Skein__VmDetail *vm, msec wall);
 
-/* The blocker (planner/core/model/blocker.h) of a VM that may not. */
+/* Returns the blocker (planner/core/model/blocker.h) for a VM that may not migrate unlocked. */
 const char *storage_unlocked_blocker(const struct settings *settings, const Skein__VmDetail *vm);
 
 #endif

@@ -47,8 +47,8 @@ int tokens_read(const struct trust_command *c, struct tokens_command *ret, struc
 int tokens_names(const json_t *command, const char *key, const char *ret[TOKENS_NAMES_MAX],
                  size_t *ret_n, struct err *err);
 
-/* Have as many admins as the roster's threshold signed the terms of this "token-create"? An
- * approval counts only if trust accepts it now. ERR_DENIED names the command that adds one. */
+/* Checks that the roster's threshold of admins has signed this "token-create". Only approvals that
+ * are still valid count. The message of ERR_DENIED shows the command that adds an approval. */
 int tokens_check_threshold(const struct trust *trust, const char *cluster_uuid,
                            const struct trust_command *create, const json_t *approvals, msec wall,
                            struct err *err);

@@ -2,8 +2,8 @@
 
 #include "agent/core/orders/storage.h"
 
-/* A signed command asks for these plans, including their copies: a migration, a rollback or a site
- * drain. */
+/* Returns true if a signed command requested the plan and its disk copies: a migration, a rollback
+ * or a site drain. */
 static bool is_requested(const struct plan_body *body, const struct plan_move *move)
 {
     if (body->policy[0] != '\0')

@@ -41,7 +41,7 @@ int verify_orders(const struct step *s, const struct state *state, const struct 
 /* The latest monotonic moment to start under a permit that is valid now: a wall clock that is set
  * back meanwhile cannot prolong it. */
 msec verify_start_by(const struct step *s, const Skein__Permit *permit);
-/* The same, also for an action that does not depend on clocks (ha/restart.h). */
+/* The same, but also handles actions that do not depend on wall clocks (ha/restart.h). */
 msec verify_action_start_by(const struct step *s, const struct plan_body *body,
                             const struct plan_move *move, const Skein__Permit *permit);
 

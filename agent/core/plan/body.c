@@ -281,7 +281,7 @@ static int read_asks(const json_t *list, struct plan_body *b, struct err *err)
     return 0;
 }
 
-/* A live migration within a site, which copies no disk and loses nothing. */
+/* Returns true for a live migration within a site, with no disk copy and no accepted data loss. */
 static bool is_plain_migration(const struct plan_move *m)
 {
     return m->type == PLAN_MIGRATE && m->how.mode != MIGRATE_OFFLINE &&

@@ -10,7 +10,7 @@
 #include "proto/json_read.h"
 
 #define IMAGE_BYTES_MAX (128u << 20) /* as for a Raft snapshot */
-#define COMPRESSION_LEVEL 1          /* the agent's loop waits for the compression */
+#define COMPRESSION_LEVEL 1          /* fastest level, because compression blocks the main loop */
 
 /* Most of these files contain keys that must not leave their machine, so the backup only lists
  * them. */

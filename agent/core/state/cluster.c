@@ -5,7 +5,7 @@
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/state_priv.h"
 
-/* The record is created on its first use, so that the image of other clusters stays as it was. */
+/* The record is created on first use, so the state image is unchanged until a cluster needs it. */
 Skein__ClusterRecord *state_cluster_record(struct state *st)
 {
     if (st->cluster == NULL) {

@@ -2,8 +2,8 @@
  * earlier state, its restore from a backup, and a planned shutdown and start.
  *
  * A shutdown freezes the cluster and marks the running VMs (ha/whole.h). The leader then commits
- * steps that say which VMs are due (leader/cluster_power.c), and each host stops or starts its own
- * VMs (execution/parking.c). */
+ * steps that list the next VMs (leader/cluster_power.c), and each host stops or starts its own VMs
+ * (execution/parking.c). */
 #ifndef SKEIN_AGENT_CORE_STATE_CLUSTER_H
 #define SKEIN_AGENT_CORE_STATE_CLUSTER_H
 
@@ -11,8 +11,8 @@
 
 #define POWER_STAGE(stage) SKEIN__POWER_STAGE__POWER_##stage
 
-/* When the voters began this state after losing the earlier one. 0 if nothing was lost, or if an
- * admin has restored a backup or accepted the loss. */
+/* Returns when the voters started over after losing their state. Returns 0 if nothing was lost, or
+ * if an admin has restored a backup or accepted the loss. */
 msec state_lost_at(const struct state *st);
 
 /* The shutdown or start that is in progress, or NULL. */

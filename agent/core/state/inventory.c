@@ -36,7 +36,7 @@ static void note_host(struct state *st, const char *event, const char *host, con
                         st->last.at);
 }
 
-/* Call it before the report is applied. */
+/* Records a crash, panic or I/O error in the timeline. Call this before the report is applied. */
 static void note_vm_failure(struct state *st, const char *host, uint64_t boot,
                             const Skein__VmReport *r)
 {

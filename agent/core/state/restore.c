@@ -64,9 +64,9 @@ void state_end_loss(struct state *st, msec issued_at)
     CODEC_SET(st->cluster, not_before_ms, (uint64_t)MIN(issued_at, st->last.at));
 }
 
-/* ---- what the backup may not bring back ---- */
+/* ---- state that a restore must not bring back ---- */
 
-/* A drain may have ended since the backup, and would evacuate its host again. */
+/* A drain may have ended since the backup. Restoring that drain would evacuate the host again. */
 static void turn_drains_into_cordons(Skein__StateImage *m)
 {
     size_t kept = 0;

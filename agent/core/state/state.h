@@ -111,7 +111,7 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
 
 /* Plans are borrowed until the next state_apply or state_restore. NULL: none, or not unique. */
 struct plan *state_plan(const struct state *st, const char *id_or_unique_prefix);
-/* Oldest first. A state that is NULL has no plans. */
+/* Returns the plans, oldest first. If st is NULL, there are no plans. */
 size_t state_plans(const struct state *st, struct plan *const **ret);
 #define FOR_EACH_PLAN(item, st) FOR_EACH_OF (struct plan, item, state_plans, st)
 #define FOR_EACH_PLAN_NEWEST_FIRST(item, st)                                                       \
@@ -145,7 +145,7 @@ void state_learn(struct state *st, const Skein__Bulletin *bulletin, msec wall);
 size_t state_requests(const struct state *st, Skein__RequestRecord *const **ret);
 const Skein__RequestRecord *state_request(const struct state *st, const char *nonce);
 bool state_request_open(const Skein__RequestRecord *r); /* it has neither a plan nor a refusal */
-/* Does the signed request name further VMs, and cover all migrations of this plan? */
+/* Returns true if the signed request names a group of VMs and covers all the plan's migrations. */
 bool state_request_covers_group(const struct state *st, const Skein__RequestRecord *r,
                                 const struct plan_body *body, msec wall);
 

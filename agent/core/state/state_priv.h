@@ -191,7 +191,7 @@ void state_expire_upload(struct state *st); /* of a restore whose client has giv
 void state_end_loss(struct state *st, msec issued_at);
 int state_check_signed_after_restore(const struct state *st, const struct trust_command *c,
                                      struct err *err);
-/* False for the order of a rolling update or a site drain, which approves only that one job. */
+/* Returns false for the order of a rolling update or site drain, which covers only that job. */
 bool state_order_outlasts_restore(const Skein__Vote *vote, struct order *ret);
 
 /* ---- state/voters.c ---- */

@@ -126,7 +126,7 @@ static void set_cause(Skein__TimelineRecord *r, const struct plan *p, const stru
     r->reason = label(why);
 }
 
-/* A policy's plans are superseded or expire all the time, which is no event. */
+/* Superseded and expired plans are routine for policies, so the history does not record them. */
 static bool was_given_up(const struct plan *p)
 {
     return plan_state_ended(p->state) && p->state != SKEIN__PLAN_STATE__PLAN_SUPERSEDED &&
@@ -196,7 +196,7 @@ void timeline_note_command(struct timeline *t, const struct admin_command *c, ms
     }
 }
 
-/* "role=db, room removed". Returns false if the command changes no tag of this host or UUID. */
+/* Appends text like "role=db, room removed". Returns false if no tag of the subject changes. */
 static bool describe_tags(const json_t *command, const char *subject, struct buf *text)
 {
     const char *key;
@@ -215,7 +215,7 @@ static bool describe_tags(const json_t *command, const char *subject, struct buf
     return text->len > 0;
 }
 
-/* A removal names only the order's ID, so its policy comes from the record of the addition. */
+/* A removal gives only the order's ID, so look up the policy in the record that added the order. */
 static void describe_order(const struct state *st, const json_t *command, struct buf *text)
 {
     const struct timeline *t = st->timeline;
@@ -236,8 +236,8 @@ static void describe_order(const struct state *st, const json_t *command, struct
     }
 }
 
-/* What the command has changed, and the signer's reason; to be freed. The values of settings can be
- * secrets, so only their keys appear. */
+/* Returns a description of the change and the signer's reason, which the caller frees. Settings are
+ * listed by key only, because their values can be secrets. */
 static char *describe_command(const struct state *st, const json_t *command, const char *subject)
 {
     struct buf text = {0};

@@ -16,16 +16,16 @@ struct timeline *timeline_new(void);
 void timeline_free(struct timeline *t);
 const struct timeline *state_timeline(const struct state *st); /* never NULL */
 
-/* The record of one action, new; NULL if it has not started, unless its plan was cancelled, was
- * rejected or has failed. */
+/* Returns a new record for the action. Returns NULL for an action that has not started, unless its
+ * plan was cancelled, was rejected or has failed. */
 Skein__TimelineRecord *timeline_record_of(const struct plan *p, const struct plan_item *item);
 void timeline_keep_plan(struct timeline *t, const struct plan *p);
 void timeline_note_command(struct timeline *t, const struct admin_command *c, msec at);
-/* Any other signed command, after it was applied. */
+/* Records any other signed command. Call this after the command was applied. */
 void timeline_note_signed(struct state *st, const struct trust_command *c);
 void timeline_note_roots(struct state *st); /* the roster or the revocation list has changed */
 
-/* A failure, or a step in its handling that no user has signed. vm may be NULL. */
+/* A failure, or an automatic step in the response to a failure. vm may be NULL. */
 struct timeline_event {
     const char *event, *host, *reason;
     const Skein__VmRecord *vm;

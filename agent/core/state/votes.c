@@ -562,11 +562,11 @@ static int apply_command(struct state *st, const struct trust_command *c,
     enum command_family family;
     if (command_find(command_type(c), &family) == NULL || apply_functions[family] == NULL)
         return command_unknown(command_type(c), err);
-    /* Even a command that is refused removes what has expired, on the voters of every version. */
+    /* Expire old entries even if the command is refused, as voters of all versions do. */
     if (family == FAMILY_ADMIN)
         admin_expire(st->admin, st->last.at);
     if (check_unused(st, c, err) < 0) {
-        /* The audit log names the plan of a repeated command. */
+        /* Record the plan ID, so that the audit log shows it for a replayed command. */
         set_text(st->last.plan, sizeof st->last.plan,
                  json_string_value(json_object_get(c->command, "plan")));
         return -(int)err->code;

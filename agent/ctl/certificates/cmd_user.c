@@ -25,7 +25,7 @@ struct job {
     struct admin_request by;
     json_t *result;  /* for -o json */
     FILE *to;        /* for progress and advice */
-    bool unattended; /* the terminal is not asked for the passphrase of the root keys */
+    bool unattended; /* never prompt for the passphrase of the root keys */
 };
 
 /* ---- shared steps ---- */

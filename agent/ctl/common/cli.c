@@ -12,7 +12,7 @@
 #include "proto/base/hash.h"
 
 #define OPTIONS_MAX 24
-#define OPERANDS_NAMED_MAX 4 /* a command that allows more operands takes a list */
+#define OPERANDS_NAMED_MAX 4 /* a command that accepts more operands treats them as a list */
 #define AMOUNT_MAX 1000000000000
 
 /* ---- options ---- */

@@ -60,7 +60,7 @@ struct cli_option {
     const char **text; /* ... or with one; both: the value may be left out (--name=VALUE) */
 };
 
-/* The common options and these; between min and max operands. Commands use declare.h instead. */
+/* Parses the common options, `options`, and min to max operands. Commands use declare.h instead. */
 int cli_parse(struct cli *cli, int argc, char **argv, const struct cli_option *options, int min,
               int max);
 /* How many of argv, from argv[1] on, are options that every command takes, with their values. */

@@ -115,7 +115,7 @@ static int read_current(char **ret, struct err *err)
     struct err why;
     if (home[0] == '\0')
         return 0;
-    /* Without its context, a command would go to the local agent, which can be another cluster. */
+    /* Fail on an invalid file: the fallback, the local agent, may belong to another cluster. */
     if (file_read_text(path, DOCUMENT_MAX, &name, NULL, &why) < 0)
         return why.code == ERR_INVALID ? err_set(err, why.code, "%s", why.msg) : 0;
     text_trim(name);

@@ -17,7 +17,7 @@ static int help_column(const struct cli_row *rows)
     return column;
 }
 
-/* A label that reaches the column gets a line of its own. */
+/* If the label extends into the help column, the help text starts on the next line. */
 static void add_entry(struct buf *help, const struct cli_row *row, int column)
 {
     if ((int)strlen(row->label) + 2 < column)

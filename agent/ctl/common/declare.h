@@ -23,7 +23,7 @@
 
 struct cli_settings {
     const char *name; /* "plan show" */
-    unsigned formats; /* of -o, besides the table */
+    unsigned formats; /* the formats that -o accepts in addition to the table */
     int min, max;     /* operands */
     bool local;       /* as in struct cli */
     int column;       /* where the help of the options begins; 0: after the longest label */
@@ -39,15 +39,15 @@ enum cli_row_kind {
     CLI_ROW_SIGNER, /* variable is a struct sign_args, which must name a key */
 };
 
-/* A part of the help, in the order in which it is printed. Use the macros below. */
+/* One row of a command's help; rows are printed in order. Use the macros below. */
 struct cli_row {
     enum cli_row_kind kind;
-    const char *label; /* "-n, --limit N", which also names the option; NULL: help is plain text */
-    const char *help;  /* of an option: lines without indentation; NULL: the option is not listed */
+    const char *label; /* "-n, --limit N", which also defines the option; NULL: plain help text */
+    const char *help;  /* the option's help, without indentation; NULL hides the option */
     void *variable;
-    bool *given;          /* not NULL: the value is optional, as in --wait[=SECONDS] */
-    const char *fallback; /* the text without the option */
-    int usual, max;       /* the number without the option, and its limit */
+    bool *given;          /* if not NULL, the value is optional, as in --wait[=SECONDS] */
+    const char *fallback; /* default value of a text option */
+    int usual, max;       /* default and maximum value of a numeric option */
     char letter;          /* a short form that the help does not show */
 };
 
@@ -68,7 +68,7 @@ struct cli_row {
     {CLI_ROW_OF(to), label, help, .variable = &(to), .letter = (short_form)}
 #define CHECK_SIGNER(sign) {CLI_ROW_SIGNER, .variable = &(sign)} /* see SIGNED_BY in sign.h */
 
-/* An entry in the list of options that declares nothing, such as "-o json". */
+/* A help entry that is listed with the options but defines none, such as "-o json". */
 #define HELP_ENTRY(label, text) {CLI_ROW_HELP, label, .help = (text)}
 #define HELP_TEXT(text) {CLI_ROW_HELP, .help = (text)}
 #define EXAMPLES(text) HELP_TEXT("\nExamples:\n" text)

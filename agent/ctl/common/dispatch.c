@@ -14,7 +14,7 @@
 static void print_help(FILE *to, const char *prefix, const struct command *table, size_t n,
                        const char *footer)
 {
-    if (table[0].summary == NULL) { /* one text for all: the footer, or the first command's help */
+    if (table[0].summary == NULL) { /* all commands share the footer or the first command's help */
         if (footer != NULL)
             fputs(footer, to);
         else

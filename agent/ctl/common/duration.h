@@ -10,10 +10,10 @@
 /* Whole seconds from 1 to max; ERR_INVALID names what. */
 int duration_parse(const char *what, const char *text, int64_t max, int64_t *ret, struct err *err);
 
-/* Reads the start of a period that ends now: a duration, "today", "yesterday", a time of day, one
- * of these words with a time of day, or a date with an optional time and zone. A time of day alone
- * is its latest occurrence. The default zone is the process's local zone, as in journalctl.
- * *ret is the length of the period in seconds, from 1 to max. */
+/* Parses the start of a period that ends now: a duration, "today" or "yesterday" with an optional
+ * time, a time of day, or a date with an optional time and zone. A time of day alone means its most
+ * recent occurrence. The default zone is the local zone, as in journalctl. *ret is the length of
+ * the period in seconds, from 1 to max. */
 int since_parse(const char *what, const char *text, msec now, int64_t max, int64_t *ret,
                 struct err *err);
 

@@ -66,7 +66,7 @@ int finding_check_ha_signer(const struct cli *cli, const char *user, bool is_una
     if (is_unattended)
         return err_wrap(err, "enable high availability yourself first, or use skein user");
     fprintf(stderr, "warning: %s\n", err->msg);
-    /* A script that withdraws a stolen key must not be held up. */
+    /* Prompt only on a terminal, so a script that revokes a stolen key is never blocked. */
     bool asks = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
     if (asks && sign_ask(cli, &(struct sign_args){0}, "Continue?") != 0)
         return err_set(err, ERR_CANCELLED, "first run skein ha enable as another admin");

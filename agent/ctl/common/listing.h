@@ -7,15 +7,15 @@
 
 struct listing {
     const char *route;
-    const char *member;                 /* the list of objects in the response */
-    const struct table_column *columns; /* -o name prints the path of the first column */
+    const char *member;                 /* name of the response member that holds the list */
+    const struct table_column *columns; /* -o name prints only the first column's value */
     size_t n;
     void (*footer)(const json_t *response); /* prints remarks below the table; may be NULL */
 };
 
 /* Returns the exit status. */
 int listing_show(const struct cli *cli, const struct listing *listing);
-/* Shows the object whose "name" is the first operand. noun is the word of its commands. */
+/* Shows the object whose "name" is the first operand. noun is the command group, like "rule". */
 int listing_show_one(const struct cli *cli, const struct listing *listing, const char *noun);
 
 #endif

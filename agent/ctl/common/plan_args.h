@@ -45,8 +45,7 @@ struct plan_args {
     const char *typed_params[CLI_MANY_MAX + 1];
 };
 
-/* Completes the options that the command's declaration has stored. Returns 0, or the exit status.
- */
+/* Converts and validates the parsed options. Returns 0 or the exit status. */
 int plan_args_read(struct plan_args *a, const struct cli *cli);
 void plan_args_done(struct plan_args *a);
 

@@ -9,7 +9,7 @@
 #include "planner/worker/worker.h"
 #include "proto/canon.h"
 
-#define OLD_DRAIN_POLICY "maintenance_drain" /* an old leader knows no other */
+#define OLD_DRAIN_POLICY "maintenance_drain" /* the only drain policy of an old leader */
 #define REQUEST_BYTES_MAX (256u << 10)       /* safely below the limit of POST /v1/previews */
 
 /* An old leader returns the refusals of a site drain together with the snapshot. */
@@ -28,7 +28,7 @@ static int fetch_snapshot(const struct cli *cli, json_t *order, char **ret, size
     return canon_dump(snapshot, ret, ret_len, err);
 }
 
-/* The active version, or the shipped one if the cluster stores none. The text is borrowed. */
+/* Uses the active version, or the shipped one if none is stored. The policy text is borrowed. */
 static void fetch_drain_policy(const struct cli *cli, json_t **ret_record,
                                struct worker_request *task)
 {

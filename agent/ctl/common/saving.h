@@ -8,7 +8,7 @@
 /* Returns the cluster's current snapshot, or NULL if the agent does not provide one. */
 struct model *standby_ask_model(const struct cli *cli);
 
-/* Returns why no host can enter standby, with the remedies, or NULL if a host can. To be freed. */
+/* Returns why no host can enter standby and how to fix that, or else NULL. The caller frees it. */
 char *standby_why_none(const struct model *m);
 
 #endif

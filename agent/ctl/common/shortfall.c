@@ -31,7 +31,7 @@ void shortfall_print(FILE *to, const json_t *outcome, const char *change)
         fprintf(to, "warning: %s\n", json_string_value(warning));
 }
 
-/* A warning is not worth a second wait, or a search on this machine if the leader is old. */
+/* This is only for a warning, so do not retry, and do not plan locally if the leader is old. */
 json_t *shortfall_ask(const struct cli *cli, const char *member, const json_t *value)
 {
     _cleanup_json_ json_t *request = json_pack("{s:s, s:O}", "kind", "restart", member, value);

@@ -4,18 +4,18 @@
 
 #include "agent/ctl/common/cli.h"
 
-/* One sentence for each of the first shortfalls of a preview, as a new list. The texts are not
- * escaped for a terminal. change: such as "after this drain". */
+/* Returns a new list of warnings for the first few restart failures that a preview predicts. The
+ * texts are not escaped for a terminal. change is a phrase such as "after this drain". */
 json_t *shortfall_warnings(const json_t *outcome, const char *change);
 
 /* Prints these sentences as warnings. */
 void shortfall_print(FILE *to, const json_t *outcome, const char *change);
 
-/* The leader's preview of restarts after a change, which is the request's member "rule" or
- * "placed". Returns a new reference, or NULL if the leader cannot answer. */
+/* Asks the leader to preview HA restarts after a change. member is "rule" or "placed", and value
+ * describes the change. Returns a new reference, or NULL if the leader cannot answer. */
 json_t *shortfall_ask(const struct cli *cli, const char *member, const json_t *value);
 
-/* Prints the warnings about a placement rule that is not in force yet to stderr. */
+/* Warns on stderr if a proposed placement rule would prevent HA restarts. */
 void shortfall_warn_of_rule(const struct cli *cli, const json_t *rule);
 
 #endif

@@ -125,7 +125,7 @@ static void warn_of_expiry(const struct signer *s)
             TIME_TEXT(subject.not_after), SHELL("skein user renew %s", s->name));
 }
 
-/* Without a known cluster, the agent that cli names is asked. */
+/* If known is NULL, the cluster's identity is fetched from the agent. */
 static int open_signer(const struct cli *cli, const struct cluster *known,
                        const struct sign_args *args, struct signer **ret, struct err *err)
 {

@@ -10,12 +10,12 @@
 struct sign_args {
     const char *key, *certificate, *passphrase_file, *reason, *lifetime;
     int lifetime_default, lifetime_max; /* seconds; 0: an hour, a week */
-    int backdate; /* seconds: the signature is also valid for a clock that is this late */
+    int backdate; /* seconds by which the signature is backdated, for slow clocks */
     bool yes;     /* what would be asked is not */
 };
 
-/* The rows (declare.h) of a command that signs. With SIGNED_BY, the body runs only if there is a
- * key. A command that does not always sign uses SIGNING_OPTIONS, and calls sign_check() itself. */
+/* The options (declare.h) of a command that signs. With SIGNED_BY, the body runs only if a key is
+ * given. A command that does not always sign uses SIGNING_OPTIONS and calls sign_check(). */
 #define SIGNING_OPTIONS(a)                                                                         \
     OPTION("--key FILE", (a).key,                                                                  \
            "your private key: a PEM file or a pkcs11: URL (SKEIN_KEY;\n"                           \
@@ -51,7 +51,7 @@ struct signer; /* opaque: an opened key, and the cluster it signs for */
 /* Loads the key and asks the agent which cluster it serves; refuses a certificate of another. */
 int sign_open(const struct cli *cli, const struct sign_args *args, struct signer **ret,
               struct err *err);
-/* The same without an agent. */
+/* The same for a known cluster, without contacting an agent. */
 int sign_open_for(const struct cluster *cluster, const struct sign_args *args, struct signer **ret,
                   struct err *err);
 void sign_close(struct signer *signer);

@@ -3,7 +3,7 @@
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
 
-/* The blocker of a VM whose tag refuses recommends another command. */
+/* Does not match if a VM tag overrides the setting, as that blocker suggests another command. */
 bool storage_setting_lifts(const char *blocker)
 {
     return blocker != NULL && strstr(blocker, STORAGE_COMMAND_UNLOCKED) != NULL;

@@ -19,7 +19,7 @@ bool storage_setting_lifts(const char *blocker);
 /* vms: a list as in a snapshot. VMs of other managers do not count. */
 struct storage_needs storage_needs_count(const json_t *vms);
 
-/* Key to value; a new reference, which may be empty. */
+/* Returns the required settings as a new {key: value} object, which may be empty. */
 json_t *storage_needs_settings(const struct storage_needs *needs);
 
 /* "skein config set ...", to be freed; NULL if values is empty. */

@@ -28,7 +28,7 @@ typedef char key[HASH_HEX_SIZE];
 struct console_server {
     const struct cli *cli;
     struct console_user user;
-    pthread_mutex_t roster_lock; /* the identity directory takes one change at a time */
+    pthread_mutex_t roster_lock; /* serializes changes to the identity directory */
     struct MHD_Daemon *daemon;
     unsigned port;
     pthread_mutex_t lock; /* of the keys */

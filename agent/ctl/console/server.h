@@ -15,7 +15,7 @@ struct console_user {
     const char *directory; /* the identity directory; NULL: the console cannot change users */
 };
 
-/* port 0: any that is free. All is borrowed. */
+/* Port 0 selects any free port. All arguments are borrowed. */
 int console_server_open(const struct cli *cli, const struct console_user *user, unsigned port,
                         struct console_server **ret, struct err *err);
 void console_server_close(struct console_server *s); /* NULL is fine */

@@ -39,7 +39,7 @@ static void add_planners(const struct cli *cli, const char *uuid, const char *to
         fprintf(stderr, "skein doctor: skipped the checks that need the leader: %s\n", err.msg);
 }
 
-/* Mixed CPUs are no fault of one host, so this advice is not a finding. It needs the leader. */
+/* Mixed CPU models concern the whole cluster, so this is advice, not a finding. Needs a leader. */
 static void add_common_cpu(const struct cli *cli, json_t *answer)
 {
     _cleanup_json_ json_t *snapshot = NULL;

@@ -25,7 +25,7 @@ static void keep_vms_of(json_t *vms, const char *host)
             json_array_remove(vms, i);
 }
 
-/* host NULL: the whole list. */
+/* If host is not NULL, lists only the VMs on that host. */
 static int show_list(const struct cli *cli, const char *key, const struct fleet_view *view,
                      const char *host, struct err *err)
 {
@@ -87,7 +87,7 @@ CLI_COMMAND(
     return show_list(cli, "vms", &fleet_vms, a.host, err);
 }
 
-/* The host or VM of the first operand, as its list has it; a new reference. */
+/* Returns a new reference to the list entry of the host or VM that the first operand names. */
 static int find_item(const struct cli *cli, bool is_host, json_t **ret, struct err *err)
 {
     _cleanup_(subject_ref_done) struct subject_ref subject = {0};

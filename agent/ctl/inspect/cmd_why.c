@@ -6,9 +6,9 @@
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/plan/plan_view.h"
 
-#define REASONS_MAX 9   /* the command is the tenth line */
-#define DETAILS_MAX 3   /* lines from one list, such as a plan's refusals */
-#define RECORDS_MAX 200 /* of the history that are searched */
+#define REASONS_MAX 9   /* leaves the tenth line for the suggested command */
+#define DETAILS_MAX 3   /* maximum lines from one list, such as a plan's refusals */
+#define RECORDS_MAX 200 /* number of history records that are searched */
 
 /* ---- the answer ---- */
 
@@ -109,7 +109,7 @@ bool why_policy_is_on(const json_t *policy)
 json_t *why_last_event(const struct why *w, const char *key, const char *id, const char *event)
 {
     _cleanup_json_ json_t *doc = NULL;
-    struct err ignored; /* the answer then lacks this line */
+    struct err ignored; /* on failure, the output omits this line */
     if (cli_fetch(w->cli, &doc, &ignored, "/v1/timeline?limit=%d&%s=%s", RECORDS_MAX, key, id) < 0)
         return NULL;
     for (size_t i = json_array_size(json_at(doc, "records")); i-- > 0;) {
@@ -228,7 +228,7 @@ static void why_rule(struct why *w, const json_t *rule)
 
 /* ---- the subject ---- */
 
-/* The name, if the word has this prefix or none of the five; otherwise NULL. */
+/* Strips prefix from word. Returns word if it has no kind prefix, or NULL if it has another. */
 static const char *name_of_kind(const char *word, const char *prefix)
 {
     static const char *const prefixes[] = {"vm/", "host/", "plan/", "policy/", "rule/"};
@@ -238,7 +238,7 @@ static const char *name_of_kind(const char *word, const char *prefix)
     return word;
 }
 
-/* A word that is no host or VM. err already says so. */
+/* Explains a policy, rule or plan. On entry, err says that the word is neither a host nor a VM. */
 static int explain_other(struct why *w, const char *word, struct err *err)
 {
     _cleanup_json_ json_t *rules = NULL;

@@ -43,8 +43,7 @@ static void add_lacks(const struct model *m, const struct planner_move *move, js
     _cleanup_json_ json_t *told = json_copy(findings);
     if (from == MODEL_NONE || from == move->to)
         return;
-    /* The hypervisor reports a local disk, but not a read-only file that only a copy would bring.
-     */
+    /* The hypervisor's check reports local disks, but not read-only files that need a copy. */
     bool copies = fit_has_local_disk(&m->vms[move->vm], &m->hosts[from]);
     for (enum fit_code c; (c = fit_next(m, move->vm, from, move->to, copies, &at, &why)) != FIT_OK;)
         if (strncmp(fit_code_name(c), "UNKNOWN_", 8) != 0 && !is_refused(told, fit_code_name(c)))
@@ -79,8 +78,8 @@ static void add_rest(const char *why, json_t *findings)
                       "advice", 1));
 }
 
-/* Previews the request of skein migrate, with the VM's local disks copied. Of a VM that is shut
- * off, only the definition would move. */
+/* Previews skein migrate for the VM, with a copy of its local disks. For a shut-off VM, the preview
+ * is an offline migration, which moves only the definition. */
 static int add_refusals(const struct cli *cli, const json_t *snapshot, const struct model_vm *vm,
                         const char *to, json_t *findings, struct err *err)
 {

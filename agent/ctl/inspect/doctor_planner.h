@@ -6,9 +6,9 @@
 
 #include "agent/ctl/common/cli.h"
 
-/* Adds to findings (code, evidence, remedy, advice) what rules, room, people's orders and shared
- * storage forbid, by this skein.snapshot/1. Only what is known counts; a code that is there already
- * is not said twice. cli is as in preview_ask_about(). */
+/* Adds the planner's refusals to findings (code, evidence, remedy, advice): rules, capacity,
+ * operator commands and shared storage, according to the snapshot. Refusals due to unknown data and
+ * duplicate codes are skipped. cli is as in preview_ask_about(). */
 int doctor_add_planners(const struct cli *cli, const json_t *snapshot, const char *uuid,
                         const char *to, json_t *findings, struct err *err);
 

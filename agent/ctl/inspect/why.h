@@ -16,17 +16,17 @@ struct why {
     char *command;             /* owned; the next step, or NULL */
 };
 
-/* Adds a line, unless the answer is full. */
+/* Adds a line to the output, unless the line limit has been reached. */
 void why_say(struct why *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* The measured load of an item of GET /v1/hosts, as a phrase. */
 void why_load(const json_t *host, char ret[WHY_LOAD_SIZE]);
-/* The first suggestion stays, because it belongs to the decisive reason. */
+/* Suggests a command. Only the first suggestion is kept, because it matches the main reason. */
 void why_suggest(struct why *w, const char *command);
 /* Adds the health findings about this name, and suggests the command of the first remedy. */
 void why_findings(struct why *w, const char *about);
 /* Adds "SUBJECT: MESSAGE (possible if: RELAX)", and suggests a command that lifts the refusal. */
 void why_refusal(struct why *w, const char *subject, const json_t *refusal);
-/* Adds a freeze or a pause of the policies. Returns true if there is one. */
+/* Adds a line if the cluster is frozen or the policies are paused, and returns true if so. */
 bool why_brakes(struct why *w);
 /* Does the policy propose plans? policy is an item of w->policies. */
 bool why_policy_is_on(const json_t *policy);

@@ -1,4 +1,4 @@
-/* why_host.c - why a host is in its state, and why a host that is up is awake. */
+/* why_host.c - explains a host's state, and why a running host is not in standby. */
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/policy/policy_values.h"

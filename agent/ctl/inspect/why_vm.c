@@ -64,7 +64,7 @@ static bool say_plan(struct why *w, const struct subject *s)
     return false;
 }
 
-/* A cooldown belongs to one policy, which names it if the cooldown matters. */
+/* Skips cooldowns, because each policy reports its own cooldown when that is relevant. */
 static bool say_holds(struct why *w, const struct subject *s)
 {
     bool held = false;
@@ -87,7 +87,7 @@ static bool is_about_waiting(const json_t *refusal)
     return strcmp(code, "HOLD") == 0 || strcmp(code, "BACK_OFF") == 0;
 }
 
-/* Returns the number of hosts that could take the VM apart from its holds, or a negative code. */
+/* Returns the number of hosts that could take the VM if holds are ignored, or a negative error. */
 static int say_hosts(struct why *w, const struct subject *s, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL, *refusals = json_array();
@@ -117,7 +117,7 @@ static int say_hosts(struct why *w, const struct subject *s, struct err *err)
     return possible;
 }
 
-/* A policy that enforces rules is always triggered, and says when it has nothing to repair. */
+/* A policy that enforces rules is always triggered, so also match its nothing-to-do outcomes. */
 static bool is_idle(const char *outcome)
 {
     return strstr(outcome, "not triggered") == outcome ||
@@ -125,7 +125,7 @@ static bool is_idle(const char *outcome)
            strstr(outcome, "there are no rules") != NULL;
 }
 
-/* A policy's outcome can also be about the cooldowns of other VMs. */
+/* Shows this VM's cooldown, because a policy's outcome may refer to the cooldowns of other VMs. */
 static void say_cooldown(struct why *w, const struct subject *s)
 {
     JSON_EACH (hold, s->holds) {

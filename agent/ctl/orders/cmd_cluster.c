@@ -1,4 +1,4 @@
-/* skein cluster shutdown and start. The agents do the work, and these commands only follow it. */
+/* skein cluster shutdown and start. The agents do the work; these commands only show progress. */
 #include "agent/ctl/orders/cmd_cluster.h"
 
 #include <unistd.h>
@@ -11,7 +11,7 @@
 #include "proto/canon.h"
 
 #define POLL_US 300000
-#define TIMEOUT_MAX_S 2700 /* as the voters accept it */
+#define TIMEOUT_MAX_S 2700 /* the maximum that the voters accept */
 #define GRACE_MS 15000     /* for the leader's last step after the timeout */
 #define NAMES_SHOWN 10
 
@@ -36,7 +36,7 @@ int cluster_report(const struct cli *cli, const json_t *doc, const char *text)
 typedef int poll_function(const struct cli *cli, const json_t *vms, json_t *pending,
                           struct err *err);
 
-/* An error can be an election, so the wait continues until the deadline. */
+/* An error may only mean that an election is in progress, so keep polling until the deadline. */
 static int wait_for(const struct cli *cli, poll_function *poll, const json_t *vms, const char *what,
                     msec deadline, struct err *err)
 {

@@ -5,7 +5,7 @@
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
-#define FILE_BYTES_MAX (64u << 20) /* as the voters accept it */
+#define FILE_BYTES_MAX (64u << 20) /* the maximum that the voters accept */
 #define PART_BYTES (96u << 10)     /* fits into a signed command, together with 1,000 host names */
 
 static void describe(const json_t *file, FILE *to)

@@ -244,8 +244,8 @@ static bool is_link_setting(const char *key, const char *field)
     return strncmp(key, "links.", strlen("links.")) == 0 && strcmp(strrchr(key, '.'), field) == 0;
 }
 
-/* A link's limits are signed in the form that agents of all versions read, because an agent ignores
- * a value that it cannot read. Time zones get their rules here, as in --windows. */
+/* Converts a link's limits to a form that all agent versions can parse, because an agent ignores
+ * values that it cannot parse. Time zone names are expanded to their rules, as for --windows. */
 static int normalise_value(const char *key, char **value, struct err *err)
 {
     _cleanup_(buf_done) struct buf text = {0};

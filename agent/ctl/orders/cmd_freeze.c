@@ -17,7 +17,7 @@
 
 /* ---- listing ---- */
 
-/* The table of skein hold --list has only the holds that a user has signed. */
+/* Prints the holds that the main table omits, which lists only holds that a user has signed. */
 static void print_other_holds(const json_t *response)
 {
     _cleanup_json_ json_t *others = json_array();

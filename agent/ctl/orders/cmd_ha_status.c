@@ -274,7 +274,7 @@ static int fetch_checked(const struct cli *cli, const char *host, json_t **ret, 
     }
 }
 
-/* A leader of version 0.3.0 does not check the capacity. */
+/* A version 0.3.0 leader does not report restart capacity, so compute it with a preview. */
 static int add_capacity(const struct cli *cli, json_t *ha, struct err *err)
 {
     const json_t *vms = json_object_get(ha, "vms");

@@ -117,7 +117,7 @@ static int losses_read(const char *list, struct migration_choice *c, struct err 
     return 0;
 }
 
-/* Adds the VMs that must rules take along to the command. Returns false if there are none. */
+/* Adds the VMs that must migrate together with this VM to the command. Returns false if none. */
 static bool add_group(const struct cli *cli, json_t *command)
 {
     _cleanup_json_ json_t *preview = NULL, *with = json_array();
@@ -138,8 +138,8 @@ static bool add_group(const struct cli *cli, json_t *command)
     return json_array_size(with) > 0;
 }
 
-/* A signature must name every VM of the plan. If the leader refuses the request because a rule
- * takes further VMs along, a second request names them. Takes command. */
+/* The signature must cover every VM in the plan. If the leader refuses the request because an
+ * affinity rule adds other VMs, a second request includes them. Takes ownership of command. */
 static int post_request(const struct cli *cli, const struct signer *signer, json_t *command,
                         json_t **ret, struct err *err)
 {
@@ -149,7 +149,7 @@ static int post_request(const struct cli *cli, const struct signer *signer, json
     if (rc == 0 || strstr(err->msg, "RULE_AFFINITY") == NULL || !add_group(cli, group))
         return rc;
     int again = sign_post(cli, signer, TAKE_PTR(group), "/v1/migrations", ret, &second);
-    /* The first refusal explains the limits of a group, and is all that an older leader has. */
+    /* Keep the first error, which explains the group limits. Older leaders reject groups. */
     if (again == -ERR_INVALID)
         return rc;
     if (again < 0)

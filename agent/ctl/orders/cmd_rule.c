@@ -151,7 +151,7 @@ static int vms_of(const struct cli *cli, const char *text, json_t **ret, struct 
     return 0;
 }
 
-/* A selector has no alternatives, so "role=db,web" would select nothing. */
+/* A selector accepts only one value per key, so "role=db,web" would match nothing. */
 static int tags_of(const char *option, const char *text, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *tags = json_object();
@@ -197,7 +197,7 @@ static int set_tags(json_t *rule, const char *field, const char *option, const c
     return rc;
 }
 
-/* The members of a rule that the options give, without its enforcement. */
+/* Builds the rule's JSON members from the options, except for "enforcement". */
 static int members_of(const struct cli *cli, const struct rule_args *a, json_t **ret,
                       struct err *err)
 {
@@ -321,7 +321,7 @@ static CLI_COMMAND(
 
 /* ---- set ---- */
 
-/* A rule names its VMs, and its hosts, either one by one or by tags. */
+/* A rule selects VMs and hosts either by name or by tag, so setting one form removes the other. */
 static void replace_members(json_t *rule, json_t *changes)
 {
     static const char *const excludes[][2] = {{"vms", "select"},
@@ -335,7 +335,7 @@ static void replace_members(json_t *rule, json_t *changes)
     json_object_update(rule, changes);
 }
 
-/* current is the rule's item of GET /v1/rules. Without an option for it, a suspension goes on. */
+/* current is the rule's entry in GET /v1/rules. A suspension continues unless an option ends it. */
 static json_t *set_command(const struct rule_args *a, const json_t *current, json_t *changes,
                            int64_t seconds)
 {

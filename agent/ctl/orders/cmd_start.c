@@ -97,12 +97,12 @@ static int read_present_tags(const struct cli *cli, const char *uuid, json_t *ta
     return 0;
 }
 
-/* Takes command. The tags come first, so that the VM never runs without its rules. */
+/* Takes ownership of command. Sets the tags first, so placement rules apply from the VM's start. */
 static int request_start(const struct cli *cli, const struct signer *signer, json_t *command,
                          json_t *tags, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *owned = command, *before = json_object();
-    struct err ignored; /* the tags then stay listed for a VM that does not exist */
+    struct err ignored; /* if the undo fails, tags remain for a VM that does not exist */
     const char *uuid = text_of(command, "uuid");
     if (read_present_tags(cli, uuid, tags, before, err) < 0 ||
         sign_tags(cli, signer, uuid, tags, err) < 0)

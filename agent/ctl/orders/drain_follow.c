@@ -163,7 +163,7 @@ static void say_seen(struct watch *w, const struct seen *s)
 
 /* ---- is it over? ---- */
 
-/* Adds the backup that the drain has waited for to the error. */
+/* If the drain was waiting for a backup, adds that backup to the error message. */
 static int name_backup(const struct seen *s, struct err *err)
 {
     if (s->backup == NULL)

@@ -1,4 +1,4 @@
-/* drain_preview.c - what a drain would do, before anybody signs. */
+/* drain_preview.c - shows what a drain would do before the user signs the command. */
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/shortfall.h"
 #include "agent/ctl/orders/drain.h"

@@ -42,7 +42,7 @@ static int read_definition(const char *vm, char **ret, struct err *err)
     return err_wrap(err, "cannot find VM %s on this host (skein vms shows its host)", vm);
 }
 
-/* libvirt gives only a running VM an ID, in the first line of its definition. */
+/* Only a running domain has an id attribute, which is in the first line of its XML. */
 static bool is_running(const char *definition)
 {
     const char *id = strstr(definition, " id='");

@@ -1,8 +1,8 @@
 /* local_hold.h - skein hold --local: a hold that a script on the VM's host sets without a key.
  *
  * The hold is domain metadata (proto/local_hold.h), so it needs neither the agent nor a quorum.
- * libvirt does not change metadata during a migration. A hold that was set therefore precedes every
- * migration that could still move the VM. */
+ * libvirt does not change metadata during a migration. If setting the hold succeeds, any migration
+ * that could still move the VM therefore starts after the hold. */
 #ifndef SKEIN_AGENT_CTL_ORDERS_LOCAL_HOLD_H
 #define SKEIN_AGENT_CTL_ORDERS_LOCAL_HOLD_H
 
@@ -15,7 +15,7 @@ int local_hold_set(const char *vm, msec until, const char *reason, struct err *e
 /* Succeeds also if the VM has no local hold. */
 int local_hold_release(const char *vm, struct err *err);
 
-/* Until that time, the overlays that the running VM has now do not count as a backup. */
+/* Until the given time, the running VM's current overlays are not treated as a sign of a backup. */
 int local_hold_ignore_overlays(const char *vm, msec until, struct err *err);
 
 #endif

@@ -55,7 +55,7 @@ CLI_PLAIN_COMMAND(
         cli, &(struct listing){"/v1/holds", "all", columns, ARRAY_SIZE(columns), print_footer});
 }
 
-/* The release has to be remembered for as long as the last cooldown would have lasted. */
+/* The release must stay in effect until the longest cooldown would have ended. */
 static json_t *release_command(const json_t *vm, const json_t *rows)
 {
     const json_t *cooldown = json_find(rows, "source", "cooldown");

@@ -122,7 +122,7 @@ CLI_COMMAND(
     return vote(cli, &verbs[0], &a, err);
 }
 
-/* The other commands know these options only to name the command that accepts them. */
+/* Other commands declare these options only so that their error can name the right command. */
 #define APPROVAL_OPTIONS(a)                                                                        \
     OPTION("--rollback", (a).rollback, NULL), OPTION("--ticket TEXT", (a).ticket, NULL)
 

@@ -7,7 +7,7 @@
 /* Reads a domain XML file: {"request", "definition"}; a new reference. Prints warnings. */
 int placement_read_xml(const char *path, json_t **ret, struct err *err);
 
-/* Adds the values of --tag, which end with NULL, to the "tags" of a placement request. */
+/* Adds the NULL-terminated list of --tag values to the "tags" of a placement request. */
 int placement_put_tags(json_t *request, const char *const *lists, struct err *err);
 
 /* POST /v1/placements. The response's "host" is null if nothing fits. */

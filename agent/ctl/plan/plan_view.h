@@ -26,7 +26,7 @@ bool plan_has_ended(const char *state);
 /* Whose approval the policy asks for before that action of the body, as words to be freed; else "".
  */
 char *plan_asks_of(const json_t *body, const char *action);
-/* The bytes that an action copies and the files that it deletes, or "". To be freed. */
+/* Describes the data that an action copies and deletes, or returns "". The caller frees it. */
 char *plan_files_text(const json_t *action);
 /* What came of one action, or how far it is: "RUNNING  62 %  1.2 GiB, ~8 s left". */
 #define PLAN_ACTION_TEXT_SIZE 2400 /* a message of the longest, and what was seen */

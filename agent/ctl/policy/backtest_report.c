@@ -95,7 +95,7 @@ static json_t *figures(const struct replay *r)
     return all;
 }
 
-/* The host hours in standby that the load permits, with the hosts and VMs of the first snapshot. */
+/* Adds the upper bound on standby host-hours for this load, using the first snapshot's cluster. */
 static int add_standby_bound(const struct trace *t, const struct replay *r, json_t *results,
                              struct err *err)
 {

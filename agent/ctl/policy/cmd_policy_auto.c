@@ -58,7 +58,7 @@ struct auto_args {
     bool upgrade, reset;
 };
 
-/* The version with which a policy is switched on: the one that it ran last. */
+/* Returns the stage of the version that ran last, which is used when the policy is switched on. */
 static const char *last_stage(const json_t *record)
 {
     if (strcmp(text_of(record, "mode"), "shadow") == 0 && text_at(record, "shadow.digest") != NULL)
@@ -186,13 +186,13 @@ static bool names_file(const char *operand)
     return strchr(operand, '/') != NULL || (suffix != NULL && strcmp(suffix, ".lua") == 0);
 }
 
-/* The last step of auto and manual, for a policy that was off or in shadow mode. */
+/* Switches on a policy that was off or in shadow mode, as the last step of auto and manual. */
 static int switch_on(const struct cli *cli, const struct signer *signer, const json_t *record,
                      const struct policy_version *v, struct err *err)
 {
     _cleanup_json_ json_t *all = NULL, *answer = NULL;
     struct err ignored;
-    /* The new version replaces the shadow version, whose parameters would otherwise come back. */
+    /* Drop the old shadow version, or its parameters would be used again later. */
     const char *shadow = text_of(record, "shadow.digest");
     if (v->name != NULL && strcmp(last_stage(record), "shadow") == 0 &&
         strcmp(shadow, v->digest) != 0 &&

@@ -350,7 +350,7 @@ static int operand_check(const struct cli *cli, bool *ret_file)
     return 0;
 }
 
-/* A policy that is off would not evaluate its new shadow version. */
+/* Switches a policy that is off to shadow mode, so that its new shadow version is evaluated. */
 static int shadow_if_off(const struct cli *cli, const struct sign_args *sign, const char *name,
                          struct err *err)
 {
@@ -436,7 +436,7 @@ static void tell_shadow(const struct cli *cli, const struct policy_version *v)
                SHELL("skein policy revert --shadow %s", v->name));
 }
 
-/* Only one policy answers drains (agent/core/leader/drain_policy.c). */
+/* Tells the user whether this policy now plans drains (agent/core/leader/drain_policy.c). */
 static void tell_drains(const struct policy_version *v)
 {
     if (strcmp(v->class, "drain") != 0 || strcmp(v->name, "maintenance_drain") == 0)

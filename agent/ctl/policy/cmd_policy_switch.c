@@ -1,4 +1,4 @@
-/* skein policy off, pause, resume: stop one policy or all of them, and keep everything else. */
+/* skein policy off, pause, resume: stop or resume policies without changing their configuration. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/order_limits.h"
@@ -15,7 +15,7 @@ int policy_switch(const struct cli *cli, const struct signer *signer, const char
     return sign_post(cli, signer, command, "/v1/policies", &answer, err);
 }
 
-/* The policy that put a host into standby would also have woken it. */
+/* A stopped policy no longer wakes the hosts that it put into standby, so tell the user. */
 static void note_standby(const struct cli *cli)
 {
     _cleanup_json_ json_t *doc = NULL;

@@ -79,7 +79,7 @@ static int begin(const struct explain_vm *x, json_t **ret, struct err *err)
 
 /* ---- what one policy says ---- */
 
-/* VMs on different hosts can have the same name. */
+/* Compares UUIDs if possible, because VMs on different hosts can have the same name. */
 static bool is_about(const json_t *o, const json_t *vm)
 {
     const char *key = text_at(o, "uuid") != NULL ? "uuid" : "vm";
@@ -107,7 +107,7 @@ static const json_t *refusal_of(const json_t *body, const json_t *vm)
     return NULL;
 }
 
-/* Does the plan refuse VMs, but not this one? Its reason is then about those VMs. */
+/* Returns true if the plan refuses only other VMs, so its reason does not apply to this VM. */
 static bool refuses_only_others(const json_t *body, const json_t *vm)
 {
     bool others = false;

@@ -315,7 +315,7 @@ int fleet_setup(struct inventory *hosts, const struct fleet_options *o, struct e
 
 /* ---- undo ---- */
 
-/* After apt remove, only the copy that the package has left in the undo record exists. */
+/* After apt remove, skein is gone, so run the copy that the package saved with the undo record. */
 #define UNDO(how)                                                                                  \
     "kept=" HOST_UNDO "/program; if [ ! -e " HOST_UNDO " ]; then echo nothing to undo; "           \
     "elif [ -e $kept/loader ] && ! command -v skein >/dev/null; then "                             \

@@ -44,8 +44,8 @@ static const char from_archive[] =
     "[ -e \"$1\" ] || { echo \"there are no packages for $PRETTY_NAME\" >&2; exit 1; }; " //
     INSTALL("\"$@\"");
 
-/* Standard input has the source without its suite. A source that does not work is removed again,
- * because it would fail every later apt update on the host. */
+/* Standard input is the apt source entry without its Suites line. A source that does not work is
+ * removed again, because it would make every later apt update on the host fail. */
 static const char from_new_repository[] = DETECT
     "[ $format = deb ] || { echo \"$PRETTY_NAME does not use apt\" >&2; exit 1; }; "
     "file=/etc/apt/sources.list.d/skein.sources; "
@@ -77,7 +77,7 @@ static int read_repository(const struct fleet_options *o, struct buf *ret, struc
         char *line = strsep(&rest, "\n");
         line += strspn(line, " \t");
         line[strcspn(line, "\r")] = '\0';
-        buf_addf(ret, " %s\n", line[0] != '\0' ? line : "."); /* a dot is an empty line */
+        buf_addf(ret, " %s\n", line[0] != '\0' ? line : "."); /* "." stands for a blank line */
     }
     return 0;
 }

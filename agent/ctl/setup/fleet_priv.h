@@ -57,7 +57,7 @@ const char *fleet_admin_with_key(const struct fleet *f);
 
 /* Prints the storage settings that the options ask for. */
 void fleet_show_storage(const struct fleet *f);
-/* Stores them. For a new cluster, also proposes the settings that its VMs need. */
+/* Applies these settings. For a new cluster, also proposes the settings that its VMs need. */
 int fleet_set_storage(const struct ssh *ssh, const struct fleet *f, struct err *err);
 
 /* ---- fleet_known.c ---- */

@@ -11,7 +11,7 @@
 #include "agent/ctl/setup/fleet_priv.h"
 #include "proto/canon.h"
 
-#define ATTEMPTS 15 /* a second apart, while the new cluster settles */
+#define ATTEMPTS 15 /* one second apart, while the new cluster starts up */
 
 static json_t *ask(const struct ssh *ssh, const struct fleet *f, const char *command)
 {
@@ -22,7 +22,7 @@ static json_t *ask(const struct ssh *ssh, const struct fleet *f, const char *com
     return answer;
 }
 
-/* A new leader learns the number of each host's VMs before their details. */
+/* Retries until the list is complete: a new leader receives VM counts before the VM details. */
 static json_t *list_vms(const struct ssh *ssh, const struct fleet *f)
 {
     _cleanup_json_ json_t *status = ask(ssh, f, "skein status -o json " HOST_SOCKET);

@@ -176,7 +176,7 @@ int services_start(const struct services *s, struct undo *undo, struct err *err)
     return rc == 0 && s->agent ? systemctl("restart", AGENT, NULL, err) : rc;
 }
 
-/* A purge undoes the setup after the package's units are gone. */
+/* On a purge, the undo runs after the package's units have been removed. */
 static bool is_installed(const char *unit)
 {
     return run_succeeds((const char *const[]){"systemctl", "cat", unit, NULL});

@@ -12,8 +12,8 @@ struct table; /* opaque */
 /* How a column shows the value at its path. */
 enum table_unit {
     CELL_TEXT,
-    CELL_STATE, /* a text in the colour of its meaning */
-    CELL_LIST,  /* texts with commas between them */
+    CELL_STATE, /* text, coloured according to the state */
+    CELL_LIST,  /* a comma-separated list */
     CELL_AGO,   /* a time, as "14 s ago" */
     /* The following units are aligned to the right. */
     CELL_NUMBER,
@@ -23,27 +23,27 @@ enum table_unit {
     CELL_MS,
 };
 
-/* A view is an array of columns. A column takes its cells from a path or from a function. */
+/* A table is defined by an array of columns. Cells come from a JSON path or from a function. */
 struct table_column {
     const char *name; /* of the first column NULL: no headings */
     const char *path; /* in the row's object */
     enum table_unit unit;
     const char *absent; /* shown for a missing text or an empty list; NULL: "-" */
     const char *prefix; /* precedes each cell, such as "~" */
-    int most;           /* bytes of a text that are shown; 0: all */
-    /* With join, the cell combines the values of both paths. Without it, other is the path of a
-     * text that replaces a missing one. join and cell return a text to be freed. */
+    int most;           /* maximum bytes of text to show; 0: no limit */
+    /* If join is set, it combines the values at path and other. Otherwise other is a fallback path
+     * for a missing text. join and cell return allocated text, which the caller frees. */
     const char *other;
     char *(*join)(const char *value, const char *other);
     char *(*cell)(const json_t *row);
 
-    bool left, right; /* the alignment, whatever the unit is */
+    bool left, right; /* override the unit's default alignment */
     bool wide;        /* only with -o wide */
     bool cut;         /* shortened where the terminal is narrow */
     bool wrap;        /* or continued on the next line, if there is room for that */
 };
 
-/* Prints a line for each object of rows, which must be tidy (text.h). */
+/* Prints one line for each object in rows, whose strings must already be sanitised (text.h). */
 void table_show(FILE *to, const struct table_column *columns, size_t n, const json_t *rows,
                 bool wide);
 

@@ -1,6 +1,6 @@
-/* text.h - JSON into words: actions, quantities with units, text that is safe to
- * print. Names and reasons come from policies, guests and other hosts: a terminal must not obey
- * them. */
+/* text.h - formats JSON values for display: actions, quantities with units and sanitised text.
+ * Names and reasons come from policies, guests and other hosts, so they must not be able to send
+ * control sequences to a terminal. */
 #ifndef SKEIN_AGENT_CTL_SHOW_TEXT_H
 #define SKEIN_AGENT_CTL_SHOW_TEXT_H
 
@@ -54,7 +54,7 @@ const char *text_number(int64_t value, char ret[TEXT_SIZE]);  /* "4" */
 const char *text_age(msec age, char ret[TEXT_SIZE]);          /* "0 s", "14 s": no fractions */
 const char *text_ago(msec at, msec now, char ret[TEXT_SIZE]); /* "14 s ago" */
 
-/* The same as arguments of a call. Each text is valid until the end of the enclosing block. */
+/* The same functions for use as call arguments. Each text lives until the enclosing block ends. */
 #define MIB_TEXT(mib) text_mib(mib, (char[TEXT_SIZE]){""})
 #define MS_TEXT(ms) text_ms(ms, (char[TEXT_SIZE]){""})
 #define MILLI_TEXT(value) text_milli(value, (char[TEXT_SIZE]){""})

@@ -29,10 +29,10 @@ int survey_policy(const char *path, const struct survey_input *in, json_t **ret,
 /* The plan of the shipped policy balance. */
 int survey_balance(const struct survey_input *in, json_t **ret, struct err *err);
 
-/* The plan of the shipped policy consolidation, with "hosts" (those that enter standby), "watts",
- * "assumed" (SURVEY_IDLE_WATTS was used) "voters" (their number) and "bound" (standby_bound.h).
- * "host_hours", "kwh" and "wake_ups" are those of one night after which all hosts wake. Sets what
- * the model does not know about voters and standby to what an installation would have. */
+/* Returns the shipped consolidation policy's plan, plus "hosts" (entering standby), "watts",
+ * "assumed" (SURVEY_IDLE_WATTS was used), "voters" (a count) and "bound" (standby_bound.h).
+ * "host_hours", "kwh" and "wake_ups" cover one night, after which all hosts wake. Unknown voter and
+ * standby properties in the model are set to those of a typical installation. */
 int survey_night(const struct survey_input *in, json_t **ret, struct err *err);
 
 /* Plans with the shipped policy maintenance_drain; for advice_hooks.plan. */

@@ -74,7 +74,7 @@ static json_t *stuck_set(const json_t *advice)
     return set;
 }
 
-/* To the next host, with the link to itself. */
+/* Estimates the time to copy the VM to the next host, with no other traffic on the link. */
 static int64_t copy_ms(const struct model *m, int vm)
 {
     struct migration_choice how;

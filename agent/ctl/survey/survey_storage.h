@@ -7,8 +7,7 @@
 
 #include "agent/ctl/survey/survey_policy.h"
 
-/* Returns the snapshot with the missing settings in *ret (to be freed), or NULL if none is missing.
- */
+/* Sets *ret to a snapshot copy with the missing settings added (caller frees), or NULL if none. */
 int survey_storage_assume(const struct survey_input *in, char **ret, size_t *ret_len,
                           struct err *err);
 

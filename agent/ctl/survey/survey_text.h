@@ -28,7 +28,7 @@ int64_t survey_percent(milli part, milli whole);
 
 /* Why no host could enter standby, as a sentence; to be freed. */
 char *survey_no_standby(const json_t *advice);
-/* The saving of one night beside its bound, as a sentence. To be freed. */
+/* Returns a sentence that compares one night's saving with its upper bound. The caller frees it. */
 char *survey_night_hours(const json_t *night);
 
 /* "hv1, hv2 and 3 more"; to be freed. */

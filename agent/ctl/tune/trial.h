@@ -17,7 +17,7 @@ struct tuning { /* everything is borrowed */
     const char *ticket;                    /* may be NULL */
     const char *vm, *uuid, *home;
     const volatile sig_atomic_t *interrupted;
-    msec until; /* clock_mono(); from then on nothing leaves home */
+    msec until; /* clock_mono(); after this time, no VM leaves its original host */
 };
 
 /* Why nothing more is to leave home; NULL: go on. */

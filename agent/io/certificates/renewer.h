@@ -21,8 +21,8 @@ struct renewer_conf {
     void (*done)(void *arg, const struct err *err);
     /* Has another root taken the place of that below which they stand? NULL: never. */
     bool (*superseded)(void *arg);
-    /* Does the host take part in a migration? The reload after a renewal can crash libvirtd, which
-     * would interrupt the migration, so the renewal waits if it can. NULL: never. */
+    /* Returns true if the host is migrating a VM. The reload after a renewal can crash libvirtd and
+     * interrupt the migration, so the renewal is postponed if possible. May be NULL. */
     bool (*migrating)(void *arg);
     msec (*wall)(void); /* NULL: the clock */
     int (*renew)(const struct renewal *r,

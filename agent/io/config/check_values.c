@@ -17,7 +17,7 @@
 #include "proto/codec.h"
 #include "proto/json_read.h"
 
-/* From these factors on, the operator has probably written a percentage. */
+/* A factor this large probably means that the operator entered a percentage. */
 #define MEMORY_OVERCOMMIT_UNUSUAL 10
 #define CPU_OVERCOMMIT_UNUSUAL 100
 
@@ -183,7 +183,7 @@ int config_check_issuers(const struct config *c, struct err *err)
     return 0;
 }
 
-/* The other agents drop a message that contains such a text, and then consider this host dead. */
+/* Other agents drop messages that contain invalid text, and would then consider this host dead. */
 static int check_sent_text(const char *key, const char *text, const char *path, struct err *err)
 {
     if (codec_text_ok(text, CODEC_NAME_MAX))
@@ -210,7 +210,7 @@ static int check_sent_texts(const struct config *c, const char *path, struct err
     return rc;
 }
 
-/* Host names are compared exactly, so "HV01" would be a host that never comes up. */
+/* Host names are case-sensitive, so "HV01" for hv01 would name a host that never joins. */
 static int check_member(const struct config *c, const char *key, const char *name, const char *path,
                         struct err *err)
 {

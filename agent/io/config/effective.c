@@ -344,7 +344,7 @@ static void describe_drain_policy(struct effective *e, json_t *values, struct er
                 LEADER_DRAIN_SETTING);
 }
 
-/* The settings that the core reads from the store, and that agent.conf does not have. */
+/* Settings that exist only in the replicated state and have no equivalent in agent.conf. */
 static const struct {
     const char *key, *fallback;
     int (*check)(const char *key, const char *text, struct err *err);

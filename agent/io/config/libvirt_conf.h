@@ -23,8 +23,8 @@ enum libvirt_kind libvirt_find_kind(const char *root);
 bool libvirt_setting(const char *directory, const char *file, const char *key, char *ret,
                      size_t size);
 
-/* Does libvirt's lock manager, as directory's files have it, keep other hosts from the block device
- * that a VM here uses? mounts is the host's mount table, or NULL if that cannot be read. */
+/* Returns true if libvirt's lock manager, as configured in directory, keeps other hosts from using
+ * the block device. mounts is the host's mount table, or NULL if that cannot be read. */
 struct device;
 bool libvirt_locks_devices(const char *directory, const char *mounts, const struct device *device);
 

@@ -282,7 +282,7 @@ static int work(struct recover *r, FILE *to, struct err *err)
                 warning);
         return 0;
     }
-    /* The same voters need a recovery only if the other voters have lost their logs. */
+    /* With an unchanged voter list, recovery is needed only if the other voters lost their logs. */
     if (r->conf->from == NULL && is_new && r->conf->out == NULL)
         return err_set(err, ERR_CONFLICT,
                        "the Raft log already belongs to the voters in raft.voters; list the new "

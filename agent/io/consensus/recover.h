@@ -25,9 +25,8 @@ struct recover_conf {
     msec wall;
 };
 
-/* Prints what is held and what was, or would be, done. ERR_CONFLICT: the agent runs, or the log has
- * these voters and no out is given. ERR_NOT_FOUND: there is no log. ERR_INVALID: the configuration.
- */
+/* Prints the stored state and the actions taken or planned. ERR_CONFLICT: the agent is running, or
+ * the voters are unchanged and out is unset. ERR_NOT_FOUND: no log. ERR_INVALID: bad config. */
 int recover_run(const struct recover_conf *conf, FILE *to, struct err *err);
 
 #endif

@@ -33,7 +33,7 @@ static uint64_t read_number(node_t element, const char *name)
     return number;
 }
 
-/* A script wanted the VM held, so a hold whose time cannot be parsed lasts until its release. */
+/* A hold with an unparsable expiry time lasts until it is released, which is the safe choice. */
 static void read_hold(node_t root, msec now, struct backup_xml *ret)
 {
     node_t hold = find_metadata(root, LOCAL_HOLD_URI);
@@ -47,7 +47,7 @@ static void read_hold(node_t root, msec now, struct backup_xml *ret)
         return;
     ret->hold_reason = text_label(reason, REASON_MAX);
     for (char *c = ret->hold_reason; (c = strchr(c, ';')) != NULL;)
-        *c = ','; /* a semicolon would begin the blocker's remedy */
+        *c = ','; /* in a blocker's text, a semicolon starts the remedy */
 }
 
 static uint64_t last_ignored_index(node_t root, msec now)

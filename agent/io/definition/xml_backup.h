@@ -6,8 +6,7 @@
  * libvirt numbers the images of a running VM in the order in which it opens them (the attribute
  * "index"), and opens an existing chain from the top down. An image with a higher number than its
  * backing file was therefore added while the VM ran. libvirt keeps the numbers across its own
- * restarts, so the agent needs no record of its own. A linked clone has its overlay from its start.
- */
+ * restarts, so the agent needs no record of its own. A linked clone starts with its overlay. */
 #ifndef SKEIN_AGENT_IO_DEFINITION_XML_BACKUP_H
 #define SKEIN_AGENT_IO_DEFINITION_XML_BACKUP_H
 
@@ -22,10 +21,10 @@ struct backup_overlay {
 };
 
 struct backup_xml {
-    bool is_held;                    /* by a local hold that has not expired */
+    bool is_held;                    /* the VM has a local hold that has not expired */
     msec hold_until;                 /* wall; TIME_MAX if the time cannot be parsed */
     char *hold_reason;               /* owned; or NULL */
-    struct backup_overlay *overlays; /* without those that an operator has told Skein to ignore */
+    struct backup_overlay *overlays; /* excludes overlays that an operator told Skein to ignore */
     size_t n_overlays;
 };
 

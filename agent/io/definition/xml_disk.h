@@ -41,8 +41,7 @@ int disk_chains_parse(const char *text, struct disk_chains *ret, struct err *err
 void disk_chains_done(struct disk_chains *chains);
 const struct disk_chain *disk_chains_find(const struct disk_chains *chains, const char *target);
 
-/* Returns a disk that has path in any layer other than the top layer of the disk target, or NULL.
- */
+/* Returns a disk whose chain contains path, or NULL. The top layer of disk `target` is ignored. */
 const struct disk_chain *disk_chains_find_other_use(const struct disk_chains *chains,
                                                     const char *target, const char *path);
 

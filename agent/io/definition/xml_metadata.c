@@ -163,9 +163,9 @@ static void metadata_element(struct domain_xml *d, node_t n)
     }
 }
 
-/* ---- metadata in a form that is nearly right ---- */
+/* ---- slightly malformed metadata ---- */
 
-/* A hold applies wherever it is written, because ignoring it would move the VM. */
+/* A hold is honoured even in the wrong place, because ignoring it could let the VM migrate. */
 static void read_hold_attributes(struct domain_xml *d, node_t n)
 {
     for (const xmlAttr *a = n->properties; a != NULL; a = a->next) {

@@ -17,7 +17,7 @@ static void set_child(xmlNode *root, const char *name, const char *text)
     xmlNodeSetContent(child, (const xmlChar *)text);
 }
 
-/* libvirt accepts capitals, and dashes and spaces anywhere. */
+/* Normalises the UUID, in which libvirt accepts upper case, dashes and spaces, or adds one. */
 static void complete_uuid(xmlNode *root, const char *generated)
 {
     _xml_text_ typed = xml_content(xml_child(root, "uuid"));

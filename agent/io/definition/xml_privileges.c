@@ -21,7 +21,7 @@ static const struct {
     {"shmem", "shared memory of the host", NULL},
 };
 
-/* Paths with these prefixes are harmless in an element's attribute, or with "" in its text. */
+/* Allowed path prefixes for each element and attribute. The attribute "" means the element text. */
 static const struct {
     const char *element, *attribute, *prefix;
 } harmless_paths[] = {
@@ -76,7 +76,7 @@ static int check_path(node_t element, const char *attribute, const char *path,
                    shown != NULL ? shown : "?");
 }
 
-/* libvirt also accepts relative paths, so some names count whatever their values are. */
+/* libvirt also accepts relative paths, so some attributes are treated as paths by name alone. */
 static bool is_path_attribute(node_t element, const xmlAttr *attribute, const char *value)
 {
     static const char *const paths[] = {"file",     "dir",        "path",    "socket",

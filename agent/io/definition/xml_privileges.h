@@ -2,7 +2,7 @@
  * the definition, access to the host. libvirt grants QEMU every file that a definition names. Pure.
  *
  * Paths are checked wherever they occur, so that an element of a later libvirt version cannot hide
- * one. A few harmless paths, such as firmware and /dev/urandom, are accepted by their elements. */
+ * one. A few harmless paths, such as firmware and /dev/urandom, are allowed per element. */
 #ifndef SKEIN_AGENT_IO_DEFINITION_XML_PRIVILEGES_H
 #define SKEIN_AGENT_IO_DEFINITION_XML_PRIVILEGES_H
 
@@ -10,10 +10,10 @@
 
 #include "proto/base/err.h"
 
-/* What the host knows. format is NULL if the definition states none. */
+/* Callbacks that query the host. format is NULL if the definition specifies none. */
 struct privileges_host {
     void *arg;
-    /* Is the file in a storage pool, with all files to which its header refers? */
+    /* Returns true if the file and all files that its header refers to are in storage pools. */
     bool (*file_is_in_pool)(void *arg, const char *path, const char *format);
     bool (*volume_is_in_pool)(void *arg, const char *pool, const char *volume, const char *format);
     bool (*has_emulator)(void *arg, const char *path);

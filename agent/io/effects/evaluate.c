@@ -29,7 +29,7 @@ enum {
     URGENT,
     PATIENT,
     PLACEMENT, /* only while URGENT is busy */
-    PREVIEW,   /* any user may ask for a preview, so previews delay no real plan */
+    PREVIEW,   /* a separate lane, so that previews from any user never delay a real plan */
     FORECAST,  /* a preview that can take minutes */
     LANES
 };
@@ -100,7 +100,7 @@ static int body_of(const struct worker_result *result, struct evaluated *ret, st
     return rc < 0 ? rc : canon_dump(result->body, &ret->body, &ret->body_len, err);
 }
 
-/* A request has a plan, a reason why there is none, or only an outcome. */
+/* A planning result is a plan, a reason why there is no plan, or just an outcome document. */
 static int outcome_of(const struct worker_result *result, struct evaluated *ret, struct err *err)
 {
     const char *nothing = json_string_value(json_object_get(result->notes, "nothing"));

@@ -1,6 +1,6 @@
-/* evaluate.h - carries out EFFECT_EVALUATE in worker processes, which the loop watches. Policies
- * that optimise and versions in shadow run one after the other, and beside them all other work,
- * which therefore never waits for an optimiser. */
+/* evaluate.h - runs EFFECT_EVALUATE in worker processes that the main loop monitors. Optimising
+ * policies and shadow versions run one at a time. All other work runs in parallel with them, and
+ * therefore never waits for an optimising policy. */
 #ifndef SKEIN_AGENT_IO_EFFECTS_EVALUATE_H
 #define SKEIN_AGENT_IO_EFFECTS_EVALUATE_H
 

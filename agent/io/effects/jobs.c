@@ -10,7 +10,7 @@
 #define MIGRATE_THREADS 4
 #define MANAGER_THREADS 4 /* a look, which may be long, and the moves beside it */
 #define MANAGER_TIMEOUT (MANAGER_CALL_MS + 10000)
-#define REACH_THREADS 8  /* a silent guest must delay neither queries nor fencing */
+#define REACH_THREADS 8  /* a separate pool, so probes of guests never delay queries or fencing */
 #define FENCE_THREADS 16 /* an unreachable device occupies one for up to a minute */
 #define ABANDONED_MAX 8
 #define QUERY_TIMEOUT 10000

@@ -30,11 +30,11 @@ struct device {
     bool scsi;     /* a SCSI disk, or a multipath map of SCSI disks */
     char id[192];  /* "naa.600…"; "vg-lv:HEX"; "": it has none that can be relied on */
     char why[160]; /* shared, without an id: why */
-    /* Of a local logical volume without snapshots that is neither thin, cached nor mirrored, and
-     * which lvcreate can therefore reproduce. They are "" and 0 for any other device. */
+    /* Set only for a plain local logical volume (no snapshots; not thin, cached or mirrored), which
+     * lvcreate can reproduce. For any other device, these are "" and 0. */
     char volume_path[264]; /* "/dev/VG/LV" */
     char volume_uuid[33];
-    uint64_t written; /* sectors, since the volume was activated */
+    uint64_t written; /* sectors written since the volume was activated */
 
     uint64_t sectors; /* of 512 bytes; 0: not known */
 };

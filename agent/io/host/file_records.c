@@ -46,8 +46,8 @@ struct stamp {
     uint64_t bytes;
 };
 
-/* A logical volume has no modification time, so the kernel's count of its writes stands in for
- * that. The count restarts at a boot, after which a sealed volume counts as modified. */
+/* A logical volume has no modification time, so use the kernel's count of written sectors. The
+ * count resets at boot, so a sealed volume counts as modified after a reboot. */
 static bool read_volume_stamp(struct stamp *s)
 {
     struct device device;

@@ -1,10 +1,9 @@
 /* file_records.h - the durable record of the files that migrations create or leave on this host.
  *
- * A path proves nothing, so a record also holds the file's inode and birth time. Once no VM writes
- * to the file, the record is sealed with the size and modification time. A logical volume has its
- * UUID and its count of writes instead. Every change is synced to
- * files.json in the state directory before the function returns. The records belong to the process
- * and are thread-safe. */
+ * A path can be reused, so a record also holds the file's inode and birth time. Once no VM writes
+ * to the file, the record is sealed with the size and modification time. For a logical volume, the
+ * UUID and the write count are used instead. Every change is synced to files.json in the state
+ * directory before the function returns. The records belong to the process and are thread-safe. */
 #ifndef SKEIN_AGENT_IO_HOST_FILE_RECORDS_H
 #define SKEIN_AGENT_IO_HOST_FILE_RECORDS_H
 
@@ -41,8 +40,8 @@ struct file_record {
     msec obsolete_since; /* wall clock; in memory only */
     bool obsolete;       /* the VM is known to have a newer copy, so the file can be deleted */
     char keep[160];      /* why Skein must never delete or overwrite the file; "": no reason */
-    /* OLD_DISK: the path or file name of the VM's copy. DISK_COPY: the checksum that a read-only
-     * file will have when the source has sent it. "": unknown */
+    /* OLD_DISK: the path or file name of the VM's new copy. DISK_COPY: the expected checksum of a
+     * read-only file that the source is sending. "" if unknown. */
     char copy[512];
     msec since; /* wall clock */
 };

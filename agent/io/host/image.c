@@ -15,7 +15,7 @@
 #include "proto/base/util.h"
 
 #define CACHE_SLOTS 1021
-#define SETTLED_S 2 /* a later write certainly changes a timestamp that is older than this */
+#define SETTLED_S 2 /* once a timestamp is this old, any new write is certain to change it */
 
 struct request {
     int fd;
@@ -36,7 +36,7 @@ static void set_boolean(bool *value)
     *value = byte != 0;
 }
 
-/* A guest may have taken the parser over, so its answer is input too. */
+/* A malicious image may have compromised the parser, so treat the parser's output as untrusted. */
 static void sanitise(struct image *image)
 {
     bool *const booleans[] = {&image->readable, &image->encrypted, &image->lazy_refcounts,
@@ -81,7 +81,7 @@ static bool run_parser(const struct request *r, struct image *ret)
     return answered;
 }
 
-/* ---- earlier results: the agent reads every image at each observation ---- */
+/* ---- result cache: the agent reads every image at each observation ---- */
 
 struct cached {
     uint8_t key[HASH_SIZE];

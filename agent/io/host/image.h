@@ -20,7 +20,7 @@ struct image {
     bool readable;      /* a regular file whose header was read; if not, all else is zero */
     char format[8];     /* "raw" or "qcow2"; "" for any other format */
     bool encrypted;     /* with LUKS */
-    bool blank;         /* it is certain that the image holds no data and no snapshot */
+    bool blank;         /* the image is known to contain no data and no snapshot */
     uint64_t capacity;  /* bytes, as the guest sees the disk */
     uint64_t allocated; /* bytes that the file occupies */
     uint64_t
@@ -40,12 +40,12 @@ enum image_flags {
     IMAGE_LUKS = 1,     /* the definition says that this raw file is encrypted */
     IMAGE_ESTIMATE = 2, /* also fill compressed and hidden_holes, which reads up to 16 clusters */
     IMAGE_BLANK = 4,    /* also fill blank */
-    IMAGE_BY_HEADER = 8 /* an earlier result is good enough while the header is the same */
+    IMAGE_BY_HEADER = 8 /* reuse a cached result while the header is unchanged */
 };
 
-/* format is that of the VM's definition. NULL detects qcow2 and LUKS by their headers, which is
- * only safe if the result is used to refuse something: a guest can write any header to a raw disk.
- * Returns false if the parser has failed, so that the image's references are unknown. */
+/* format comes from the VM's definition. NULL probes for qcow2 and LUKS, which is safe only if the
+ * result is used to refuse an operation, because a guest can write any header to a raw disk.
+ * Returns false if the parser failed, in which case the files that the image uses are unknown. */
 bool image_read(const char *path, const char *format, unsigned flags, struct image *ret);
 
 #endif

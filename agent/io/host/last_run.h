@@ -8,13 +8,13 @@
 
 #include "proto/base/units.h"
 
-/* The VM is running now. */
+/* Records that the VM is running now. */
 void last_run_note(const char *state_dir, const char *uuid);
 
-/* Returns the wall clock of the last note, or 0. */
+/* Returns the wall-clock time of the last record, or 0. */
 msec last_run_read(const char *state_dir, const char *uuid);
 
-/* The VM is no longer defined on this host. */
+/* Deletes the record. Call this when the VM is no longer defined on this host. */
 void last_run_forget(const char *state_dir, const char *uuid);
 
 #endif

@@ -8,8 +8,8 @@
 #include "proto/base/fd.h"
 #include "proto/base/util.h"
 
-/* qemu-img and qemu-nbd are readers. RHEL calls its emulator qemu-kvm, and Debian has a link kvm.
- */
+/* qemu-img and qemu-nbd must not match. The emulator is qemu-kvm on RHEL, and also kvm on
+ * Debian. */
 static bool is_emulator(const char *pid)
 {
     static const char *const names[] = {"qemu-system-", "qemu-kvm\n", "kvm\n"};

@@ -12,7 +12,7 @@
 
 struct unapplied_edit {
     const char *uuid, *vm;
-    const char *why;             /* the edit was not applied */
+    const char *why;             /* why the edit was not applied */
     const char *before, *edited; /* the definitions, as libvirt formats them */
 };
 

@@ -6,12 +6,12 @@
 #include "agent/core/fleet/view.h"
 #include "agent/core/orders/storage.h"
 
-/* Adds advice if running VMs of the host need a setting that no admin has decided yet. */
+/* Adds advice if the host's running VMs need a storage setting that has not been set yet. */
 void doctor_storage_of_host(const struct settings *settings, const struct admin *orders,
                             const struct view_host *host, msec wall, struct hv_findings *f);
 
-/* Completes the hypervisor's findings on a VM's local disks, which ignore the settings.
- * vm may be NULL. */
+/* Adjusts the hypervisor's findings about a VM's local disks for the storage settings, which the
+ * hypervisor does not know. vm may be NULL. */
 void doctor_storage_of_vm(const struct settings *settings, const Skein__VmDetail *vm,
                           struct hv_findings *f);
 

@@ -118,7 +118,7 @@ static int run_agent(const struct fence_device *device, enum fence_op op, bool *
     return fence_command_result(device, status, output, op == FENCE_OP_STATUS ? ret_on : NULL, err);
 }
 
-/* A power-on is tried on every part, because one working feed is enough for the host. */
+/* Power-on continues after a part fails, because one working power feed is enough for the host. */
 static int run_parts(const struct fence_group *group, enum fence_op op, bool *ret_on,
                      struct err *err)
 {

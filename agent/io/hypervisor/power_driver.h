@@ -25,8 +25,8 @@ void power_driver_free(struct power_driver *p);         /* NULL is fine */
 
 /* 0: it was ordered, or is over. What the command says on its standard error is the message. */
 int power_driver_standby(const struct power_driver *p, const char *host, struct err *err);
-/* Runs COMMAND off HOST with the driver "command". With another driver, it asks systemd for the
- * power-off if owns_machine is true. */
+/* With the driver "command", runs COMMAND off HOST. With any other driver, asks systemd to power
+ * off, but only if owns_machine is true. */
 int power_driver_off(const struct power_driver *p, const char *host, bool owns_machine,
                      struct err *err);
 int power_driver_wake(const struct power_driver *p, const char *host, const char *mac,

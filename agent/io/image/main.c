@@ -1,4 +1,4 @@
-/* skein-image - parses the header of one disk image, in a process that can do nothing else.
+/* skein-image - parses the header of one disk image, in a sandboxed process.
  *
  * usage: skein-image PATH qcow2|raw FLAGS
  *

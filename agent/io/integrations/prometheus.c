@@ -136,8 +136,8 @@ struct query {
     struct background *running; /* or NULL */
     msec started_at, due_at;
     struct err failure;     /* of the last request */
-    json_t *series;         /* of the last successful request, by label; or NULL */
-    uint64_t matched_fleet; /* fleet_size() when the series were matched; 0: they are new */
+    json_t *series;         /* result of the last successful request, by label; or NULL */
+    uint64_t matched_fleet; /* fleet_size() at the last matching; 0: not matched yet */
     struct err mismatch;
 };
 

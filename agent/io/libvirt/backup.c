@@ -15,7 +15,7 @@
 #define REMEDY "wait for the backup to finish (if none is running, see skein hold --help)"
 
 /* An overlay that belongs to a libvirt snapshot can be permanent, and migrates with the snapshot's
- * metadata. It counts as a backup only while a program reads the file below it. */
+ * metadata. Such an overlay indicates a backup only while a process has its backing file open. */
 static bool is_backup(const struct backup_overlay *overlay, const struct state_strings *snapshots,
                       bool is_local)
 {
@@ -24,11 +24,11 @@ static bool is_backup(const struct backup_overlay *overlay, const struct state_s
     return is_local && overlay->backing != NULL && readers_exist(overlay->backing);
 }
 
-/* snapshots holds the files of further snapshots, and receives those of the VM's own. */
+/* Appends the files of the VM's own snapshots to `snapshots`, which may already list others. */
 static const struct backup_overlay *find_overlay(virDomainPtr dom, const struct backup_xml *b,
                                                  struct state_strings *snapshots, bool is_local)
 {
-    struct err ignored; /* without the list, every overlay counts */
+    struct err ignored; /* on failure, every overlay is treated as a backup */
     if (b->n_overlays > 0)
         state_read_snapshot_files(dom, snapshots, &ignored);
     for (size_t i = 0; i < b->n_overlays; i++)
@@ -51,7 +51,7 @@ static char *find_evidence(virDomainPtr dom, const char *text, struct state_stri
                            bool is_local)
 {
     _cleanup_(backup_xml_done) struct backup_xml b = {0};
-    struct err ignored; /* a definition that cannot be parsed is a blocker by itself */
+    struct err ignored; /* an unparsable definition already blocks the migration */
     if (backup_xml_parse(text, clock_wall(), &b, &ignored) < 0)
         return NULL;
     if (b.is_held)
@@ -100,7 +100,7 @@ int backup_check(struct libvirt *lv, virDomainPtr dom, struct err *err)
     _cleanup_(freep) char *evidence = find_evidence(dom, text, &snapshots, libvirt_is_local(lv));
     if (evidence == NULL)
         return 0;
-    libvirt_forget(lv, uuid, false); /* the leader waits as soon as it sees the blocker */
+    libvirt_forget(lv, uuid, false); /* refresh the VM's details, so the leader sees the blocker */
     return err_set_cause(err, ERR_UNAVAILABLE, "BACKUP",
                          "BACKUP: VM \"%s\" must stay as it is: %s; " REMEDY, virDomainGetName(dom),
                          evidence);
@@ -126,7 +126,7 @@ void backup_abort_migration(struct libvirt *lv, virConnectPtr conn, const Skein_
     if (!state_is_blocked_by(vm, FIT_BACKUP) || !transfer_is_migrating(lv, vm->uuid) ||
         libvirt_domain(conn, vm->uuid, &dom, &err) < 0 || libvirt_seen(dom, &seen, &err) < 0)
         return;
-    /* Any other job is the backup's own. libvirt refuses this abort after a switch to post-copy. */
+    /* Abort only a migration, not the backup's own job. libvirt refuses this during post-copy. */
     if (!seen.job || seen.job_name[0] != '\0' || backup_check(lv, dom, &err) == 0 ||
         strcmp(err.cause, "BACKUP") != 0)
         return;

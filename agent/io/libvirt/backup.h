@@ -23,8 +23,8 @@ int backup_check(struct libvirt *lv, virDomainPtr dom, struct err *err);
  * the backup's snapshot to complete, and then migrate the VM with the new overlay. */
 int backup_check_start(struct libvirt *lv, virDomainPtr dom, struct err *err);
 
-/* Aborts this agent's migration of a VM that is being backed up. libvirt lets no snapshot or hold
- * begin during a migration, but one can begin between the last check and the migration. */
+/* Aborts this agent's migration of a VM that is being backed up. libvirt blocks new snapshots and
+ * holds during a migration, but one can be created between the last check and the migration. */
 void backup_abort_migration(struct libvirt *lv, virConnectPtr conn, const Skein__VmDetail *vm);
 
 #endif

@@ -74,7 +74,7 @@ const struct host_pool *leftovers_pool_of(const struct host_pools *pools, const 
  * the UUID except, which may be NULL, does not count. The caller frees *ret. */
 int leftovers_find_user(virConnectPtr conn, const struct host_pools *pools, const char *path,
                         const char *except, char **ret, struct err *err);
-/* The same, but only VMs count. */
+/* The same, but considers only VMs as users of the file. */
 int leftovers_find_vm(virConnectPtr conn, const struct host_pools *pools, const char *path,
                       const char *except, char **ret, struct err *err);
 /* Deletes the file without any check. A file that does not exist is not an error. */
@@ -89,8 +89,7 @@ int leftovers_delete_unused(virConnectPtr conn, const struct host_pools *pools,
 int leftovers_remove(virConnectPtr conn, const struct host_pools *pools, struct file_record *record,
                      struct err *err);
 
-/* Adds the directories of the host's pools to its capability, and that it accepts read-only files.
- */
+/* Adds the pool directories to the host's capability, and announces support for read-only files. */
 void leftovers_offer_directories(const struct host_pools *pools, Skein__HostCapability *cap);
 
 /* What one observation keeps for the next. */

@@ -103,8 +103,8 @@ static int record_disk(const Skein__VmDetail *vm, const Skein__DiskImage *disk,
                        keep, copy, err);
 }
 
-/* Only a file that the VM has brought to the destination is the VM's own. A file that both hosts
- * had, a backing file, and a file that another VM uses stay on this host. */
+/* Sends a read-only file, and records the source's copy for deletion. The file is kept if the
+ * destination already had it, if it is a backing file, if another VM uses it, or between sites. */
 static int send_file(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
                      const Skein__DiskLayer *layer, const struct hv_move *move, struct err *err)
 {
@@ -229,7 +229,7 @@ int disks_discard(virConnectPtr conn, const char *uuid, struct err *err)
 
 struct copy {
     Skein__DiskImage disk;        /* owns only its path; a read-only file is an empty raw image */
-    const char *digest;           /* of a read-only file; otherwise NULL */
+    const char *digest;           /* checksum of a read-only file; NULL for a disk */
     const struct host_pool *pool; /* NULL: none */
     enum disk_preparation preparation;
     uint64_t freed_mib;      /* occupied by the file that is at the path now */
@@ -279,7 +279,7 @@ static int check_device(const struct disk_move *move, const Skein__DiskImage *di
     return 0;
 }
 
-/* A new volume would change the metadata of a volume group that other hosts use too. */
+/* Refuses a shared volume group: a new volume would change metadata that other hosts use. */
 static int check_volume_group(const struct disk_move *move, const struct copy *copy,
                               struct err *err)
 {
@@ -412,8 +412,8 @@ static void add_escaped(struct buf *b, const char *before, const char *text, con
     buf_addf(b, "%s%s%s", before, escaped, after);
 }
 
-/* libvirt rounds the capacity up to whole KiB if qemu-img creates the image, but not if it resizes
- * it. */
+/* libvirt rounds the capacity up to whole KiB on creation with qemu-img, but not on a resize. The
+ * image is therefore created with a rounded-down capacity and then resized. */
 static uint64_t initial_capacity(const Skein__DiskImage *disk)
 {
     if (disk->device || disk_is_raw_file(disk))
@@ -426,7 +426,7 @@ static char *volume_xml(const Skein__DiskImage *disk, const Skein__DiskLayer *ba
 {
     struct buf b = {0};
     add_escaped(&b, "<volume><name>", strrchr(disk->path, '/') + 1, "</name>");
-    /* A logical volume with a smaller allocation would be a sparse snapshot volume. */
+    /* If allocation were less than capacity, libvirt would create a sparse snapshot volume. */
     buf_addf(&b, "<capacity>%" PRIu64 "</capacity><allocation>%" PRIu64 "</allocation>",
              initial_capacity(disk), disk->device ? disk->capacity_bytes : 0);
     if (disk->device) {
@@ -554,8 +554,8 @@ static int prepare_all(virConnectPtr conn, const struct host_pools *pools,
     return rc;
 }
 
-/* libvirt lists a volume that another host has created only after a refresh of the pool. A pool
- * that cannot be read is stopped by a refresh, so no pool is refreshed without need. */
+/* libvirt lists a volume that another host has created only after a pool refresh. A refresh stops a
+ * pool that cannot be read, so refresh only if the volume is missing. */
 static void discover_volume(virConnectPtr conn, const char *pool_name, const char *path)
 {
     const char *slash = path != NULL ? strrchr(path, '/') : NULL;

@@ -279,8 +279,8 @@ static void describe_holes(const struct context *c, const struct disk_chain *cha
         !(chain->discards && libvirt >= DISKS_DETECT_ZEROES_SINCE);
 }
 
-/* The agent cannot open a device, so it cannot know what a qcow2 or LUKS header there holds. Other
- * paths to the volume, such as those in /dev/disk/by-id, would not lead to a new volume. */
+/* Only raw volumes qualify, because the agent cannot open a device to read a qcow2 or LUKS header.
+ * Aliases such as those in /dev/disk/by-id are excluded: they would not match a new volume. */
 static void describe_logical_volume(const struct device *device, Skein__DiskImage *disk)
 {
     if (device == NULL || device->volume_path[0] == '\0' || disk->path == NULL || disk->encrypted ||

@@ -16,8 +16,8 @@
 #define BEFORE "before"
 #define EDITED "edited"
 
-/* An edit that no transfer has taken for this long is reported. The transfer normally follows the
- * migration within seconds. */
+/* An edit that has not been transferred within this time is reported. The transfer normally follows
+ * the migration within seconds. */
 #define UNCLAIMED_MS (5 * 60000)
 
 /* Keeps an observation from dropping the record of a migration that begins at the same time. It is
@@ -127,7 +127,7 @@ static bool is_unclaimed(const struct libvirt *lv, const char *uuid)
     return stat(path, &st) == 0 && clock_wall() - (msec)st.st_mtime * 1000 >= UNCLAIMED_MS;
 }
 
-/* No migration of the VM is running. A VM that has stayed on this host still has its edit. */
+/* Call only if the VM is not migrating. If the VM stayed on this host, its edit was not lost. */
 static void drop_record(struct libvirt *lv, const char *uuid, bool has_stayed)
 {
     struct err err;
@@ -143,7 +143,7 @@ static void drop_record(struct libvirt *lv, const char *uuid, bool has_stayed)
     pthread_mutex_unlock(&record_lock);
 }
 
-/* A migration that began before the agent restarted is known only by its job. */
+/* A migration that began before the agent restarted is visible only as a libvirt job. */
 static void observe_record(struct libvirt *lv, virConnectPtr conn, const char *uuid)
 {
     _cleanup_dom_ virDomainPtr dom = NULL;
@@ -181,7 +181,7 @@ static bool uses_path(const struct disk_chains *chains, const char *path)
     return false;
 }
 
-/* On the destination, the path of a new local disk names no file, or a file with other data. */
+/* Refuses an edit that adds a local disk: on the destination, that path is missing or differs. */
 static int check_new_disks(virConnectPtr here, const char *before, const char *edited,
                            struct err *err)
 {
@@ -209,7 +209,7 @@ static size_t count_line(const char *text, const char *line)
     return n;
 }
 
-/* libvirt sorts the controllers when the destination reads a definition. */
+/* Ignores the order of lines, because the destination's libvirt reorders the controllers. */
 static bool have_same_lines(const char *a, const char *b)
 {
     _cleanup_(freep) char *copy = xstrdup(a);

@@ -14,7 +14,7 @@ static int connect_peer(struct libvirt *lv, const struct hv_move *move, enum lib
     return libvirt_peer_begin(lv, move->to, key, use, ret, err);
 }
 
-/* Both agents may try, so a VM that is running already is no error. */
+/* Both agents may try to resume the VM, so a VM that is already running is not an error. */
 static int resume(virConnectPtr destination, const struct hv_move *move, struct err *err)
 {
     _cleanup_dom_ virDomainPtr dom = NULL;
@@ -30,7 +30,7 @@ static int resume(virConnectPtr destination, const struct hv_move *move, struct 
     return 0;
 }
 
-/* The definition goes too, because nothing would stop a start of the VM from it. */
+/* Also undefines the copy, because no lock would prevent a second start from that definition. */
 static int discard(virConnectPtr destination, const struct hv_move *move, struct err *err)
 {
     _cleanup_dom_ virDomainPtr dom = NULL;
@@ -115,7 +115,7 @@ void handover_fence(const struct handover *h, virDomainPtr dom, const struct hv_
     struct err ignored;
     if (json_object_size(h->ceph_clients) == 0 || !is_running(dom))
         return;
-    /* An earlier connection has a keepalive, but a new one would wait for a stopped libvirtd. */
+    /* Use only the existing connection: a new one has no keepalive and could hang on libvirtd. */
     bool is_gone = h->destination != NULL &&
                    libvirt_look_on(h->destination, move->uuid, &there, &ignored) == 0 &&
                    (!there.present || there.state == SKEIN__VM_STATE__VM_STOPPED);

@@ -19,8 +19,8 @@ void handover_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *
 /* After a successful migration: resumes the VM on the destination. */
 int handover_resume(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
                     struct err *err);
-/* After a failed migration: if the VM runs on, and the destination may keep a copy, blocklists the
- * Ceph clients of that copy. The copy then cannot write even if a user resumes it. */
+/* After a failed migration, blocklists the destination's Ceph clients if the VM still runs on the
+ * source and a copy may remain. The copy then cannot write even if a user resumes it. */
 void handover_fence(const struct handover *h, virDomainPtr dom, const struct hv_move *move);
 void handover_done(struct handover *h);
 

@@ -21,9 +21,9 @@ int host_file_compare(virConnectPtr conn, const char *path, enum host_file_state
 int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, const char *path,
                      bool replace, struct err *err);
 
-/* Copies this machine's file into the empty file at the same path in one of conn's pools, and
- * compares the two. Returns 1 if it has done so, and 0 if conn's host has no such file or one of
- * the right size. Fails like host_file_upload(), and for a file of any other size. */
+/* Uploads a local file into the empty file at the same path in one of conn's pools, and verifies
+ * the copy. Returns 1 after an upload, and 0 if the remote file is missing or already has the right
+ * size. Fails like host_file_upload(), and also if the remote file has any other size. */
 int host_file_fill(struct libvirt *lv, const char *uuid, virConnectPtr conn, const char *path,
                    struct err *err);
 

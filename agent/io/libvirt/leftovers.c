@@ -271,7 +271,7 @@ static const char *reason_to_keep(const struct host_pools *pools, const struct f
         return NULL;
     if (probe_is_shared(pools->mounts, record->path))
         return "it is on shared storage, and other hosts may use it";
-    /* Only a migration to another host notes the copy, after it has checked the volume's format. */
+    /* Only a migration to another host sets record->copy, after checking the volume's format. */
     if (files_is_below(record->path, "/dev") && record->copy[0] != '\0' &&
         stat(record->path, &st) == 0 && S_ISBLK(st.st_mode))
         return NULL;

@@ -425,7 +425,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     if (rc < 0)
         handover_fence(&handover, dom, move);
     *ret = self.stats;
-    if (move->handover && self.paused_at != 0) /* libvirt's figure ends before the handover */
+    if (move->handover && self.paused_at != 0) /* libvirt's downtime excludes the handover */
         ret->downtime_ms = MAX(ret->downtime_ms, (uint32_t)(start + took - self.paused_at));
     ret->elapsed_ms = (uint64_t)took;
     if (self.disk_mib >= disks.capacity_mib)

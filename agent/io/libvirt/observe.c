@@ -48,7 +48,7 @@ struct known {
     bool fetch;            /* the XML is out of date */
     unsigned id;           /* libvirt's number of this life; UINT_MAX while not running */
     bool was_running;      /* here: it cannot be incoming any more */
-    bool run_noted;        /* last_run_note() was called in this life */
+    bool run_noted;        /* this run of the domain has been recorded (host/last_run.h) */
     bool leaving;          /* a migration began, and has not been seen to end */
     bool autostart, persistent;
     char unreadable[128]; /* why its definition cannot be read; "" */
@@ -521,7 +521,7 @@ static Skein__VmDetail *detail_unreadable(const struct known *k, virDomainPtr do
     return vm;
 }
 
-/* A later run begins later, so one note for each run orders the runs on different hosts. */
+/* One timestamp per run is enough to tell which host ran the VM most recently. */
 static void fill_last_run(const struct observer *o, struct known *k, Skein__VmDetail *vm)
 {
     bool runs = vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->paused_by_user;

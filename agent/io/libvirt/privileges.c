@@ -1,4 +1,4 @@
-/* libvirt/privileges.c - this host's answers for definition/xml_privileges.h. */
+/* libvirt/privileges.c - implements the host callbacks of definition/xml_privileges.h. */
 #include <errno.h>
 #include <unistd.h>
 
@@ -15,7 +15,7 @@ struct known_host {
     char *capabilities;
 };
 
-/* Is the file directly in the directory of a pool? A link must not lead out of the pools. */
+/* Returns true if the file, after resolving symbolic links, is directly in a pool's directory. */
 static bool is_pool_file(const struct known_host *host, const char *path)
 {
     _cleanup_(freep) char *real = host_follow(&host->pools, path);
@@ -43,8 +43,8 @@ static bool is_pool_device(const struct known_host *host, const char *path)
     return is_block;
 }
 
-/* A guest can write a qcow2 header that names any file of the host to its raw disk. libvirt would
- * follow that header for a second VM, so the whole chain must be in the pools. */
+/* A guest can write a qcow2 header to its raw disk that names any host file as the backing file.
+ * libvirt would follow that header for a second VM, so the whole chain must be in the pools. */
 static bool file_is_in_pool(void *arg, const char *path, const char *format)
 {
     struct image image, overlay;

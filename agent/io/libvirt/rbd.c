@@ -173,7 +173,7 @@ json_t *rbd_list_clients(virDomainPtr dom)
     return clients;
 }
 
-/* client is IP:PORT/NONCE. Any doubt counts as this host, whose clients must keep their access. */
+/* client is IP:PORT/NONCE. Returns false if in doubt, so local clients are never blocklisted. */
 static bool is_on_other_host(const char *client)
 {
     const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM};

@@ -1,4 +1,4 @@
-/* rbd.h - shuts another host's Ceph client out, with the programs of the package ceph-common. */
+/* rbd.h - blocklists another host's Ceph clients, using the tools from ceph-common. */
 #ifndef SKEIN_AGENT_IO_LIBVIRT_RBD_H
 #define SKEIN_AGENT_IO_LIBVIRT_RBD_H
 

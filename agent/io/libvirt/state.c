@@ -297,7 +297,7 @@ static void follow_links(const struct host_pools *pools, struct disk_chains *cha
 }
 
 /* After a pool move, libvirt updates only the persistent disk with the same target name. Any other
- * use of the file in the persistent definition would get the old file at the next start. */
+ * persistent disk that refers to the file would use the old file at the next start. */
 static void describe_next_sources(virDomainPtr dom, const char *text,
                                   const struct host_pools *pools, Skein__VmDetail *vm)
 {

@@ -72,7 +72,7 @@ int transfer_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
                    struct err *err);
 /* Is this process carrying out a migration of the VM? */
 bool transfer_is_migrating(struct libvirt *lv, const char *uuid);
-/* Adds the files of the snapshots whose metadata a migration has removed for the moment. */
+/* Adds the files of the snapshots whose metadata a migration has temporarily removed. */
 void transfer_read_snapshot_files(const struct libvirt *lv, const char *uuid,
                                   struct state_strings *files);
 bool transfer_is_pending(const struct libvirt *lv, const char *uuid);

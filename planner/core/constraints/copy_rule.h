@@ -8,7 +8,7 @@
 /* Does the VM have a local disk that this problem may copy? */
 bool copy_rule_allows(const struct planner_problem *p, int vm);
 
-/* fit_compatible() under that rule. A refused copy names the command that would allow it. */
+/* fit_compatible() with storage.local applied. A refusal names the command that allows the copy. */
 enum fit_code copy_rule_fit(const struct planner_problem *p, int vm, int host,
                             struct fit_refusal *ret);
 

@@ -321,7 +321,7 @@ static enum fit_code check_width(const struct model *m, const struct model_vm *v
     if (vm->state == VM_STOPPED || vm->vcpus == QUANTITY_UNKNOWN || h->cores == QUANTITY_UNKNOWN ||
         sat_mul(vm->vcpus, 1000) <= h->cores || (home > 0 && home <= h->cores))
         return FIT_OK;
-    if (ret == NULL) /* the search asks often, and needs no text */
+    if (ret == NULL) /* fast path for the search, which needs no message */
         return FIT_VCPUS;
     enum fit_code c =
         fit_refuse(ret, FIT_VCPUS, "%s has %" PRId64 " vCPUs, more than %s has cores (%" PRId64 ")",

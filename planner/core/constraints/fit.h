@@ -23,7 +23,7 @@ struct fit_refusal {
 /* When the cooldown after a VM's last migration ends. moves_24h may be QUANTITY_UNKNOWN. */
 msec fit_cooldown_end(msec last_move, int64_t moves_24h, msec cooldown_ms);
 
-/* Sets the remedy "relax NAMES", with the command that suspends the rule if a user has added it. */
+/* Sets the remedy "relax NAMES". For a user-defined rule, adds the command that suspends it. */
 enum fit_code fit_relax_rule(struct fit_refusal *ret, enum fit_code code,
                              const struct model_rule *rule, const char *names);
 

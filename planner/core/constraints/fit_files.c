@@ -14,7 +14,7 @@ static bool is_about(const char *text, const char *kind, const char *path)
            strrchr(text, ' ') == text + n + strlen(path);
 }
 
-/* A host's answer about one path is newer than its list of files. */
+/* An "absent:" entry overrides the host's file list, because the entry is more recent. */
 static bool has_file(const struct model_host *h, const char *path)
 {
     bool is_listed = false;
@@ -31,7 +31,7 @@ const struct model_storage *fit_files_pool(const struct model_file *file,
                                            const struct model_host *h)
 {
     const struct site_map_host offers = {h->name, h->offers.items, (size_t)h->offers.n};
-    /* Only the copy of a writable volume follows its pool into another directory. */
+    /* Only a writable pool volume may get a different directory on the destination. */
     bool keeps_path = file->pool == NULL || file->read_only == TRI_YES;
     for (int i = 0; i < h->n_storage && file->directory != NULL; i++) {
         const struct model_storage *s = &h->storage[i];
@@ -128,7 +128,7 @@ static enum fit_code refuse_as_agent(const char *text, struct fit_refusal *ret)
     return fit_relax(ret, code, NULL, QUANTITY_UNKNOWN, NULL, "%s", remedy + 2);
 }
 
-/* Without a pool, the copy can still use an image that was created by hand. */
+/* Without a pool, the copy can still use an image that was pre-created on the destination. */
 static enum fit_code check_disk(const struct model_vm *vm, const struct model_file *file,
                                 const struct model_host *h, struct fit_refusal *ret)
 {
@@ -173,7 +173,7 @@ enum fit_code fit_files_check(const struct model_vm *vm, const struct model_host
 
 void fit_files_accept_losses(struct model_vm *vm, inventory_set accepted)
 {
-    if (accepted != 0) /* the request was checked with exactly these losses */
+    if (accepted != 0) /* the request was already checked with these accepted losses */
         vm->copy_refusals.n = 0;
     for (int i = 0; i < vm->n_files; i++) {
         struct model_file *f = &vm->files[i];

@@ -1,7 +1,7 @@
 /* fit_files.h - the part of fit.h that checks where the files of a disk copy would be created.
  *
- * A copy keeps the path of each file, or its pool if the VM names the file as a volume. The
- * mappings and refusals between sites are in fit_sites.h and site_waves.c. */
+ * Each file keeps its path, or its pool if the VM refers to the file as a pool volume. The mappings
+ * and refusals between sites are in fit_sites.h and site_waves.c. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_FIT_FILES_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_FIT_FILES_H
 
@@ -22,11 +22,11 @@ bool fit_files_need_copy(const struct model_vm *vm, const struct model_host *fro
 /* Refuses a copy within a site for which the host has no pool, or which an agent would refuse. */
 enum fit_code fit_files_check(const struct model_vm *vm, const struct model_host *from,
                               const struct model_host *h, struct fit_refusal *ret);
-/* Is the need that of a read-only file which a disk copy can bring to the host? */
+/* Returns true if the need is a read-only file that a disk copy can send to the host. */
 bool fit_files_meet(const struct model_vm *vm, const struct model_need *need,
                     const struct model_host *from, const struct model_host *h);
 
-/* A part of fit_accept_losses(). With destination-files, a disk needs no pool. */
+/* Part of fit_accept_losses(). If destination-files is accepted, a disk needs no pool. */
 void fit_files_accept_losses(struct model_vm *vm, inventory_set accepted);
 
 #endif

@@ -79,8 +79,8 @@ static bool same_storage(const struct model *m, const struct model_vm *a, const 
                   (size_t)a->storage.n * sizeof *a->storage.items) == 0;
 }
 
-/* One VM for each list of storages and directories that VMs with local disks have: where disks are
- * copied to depends on nothing else. */
+/* Keeps one representative VM for each combination of storages and directories of local disks,
+ * because the destination of a disk copy depends on nothing else. */
 static void add_disk_kind(struct lower *l, int v)
 {
     const struct model *m = l->m;
@@ -99,7 +99,7 @@ static bool is_lost(const struct planner_problem *p, int vm)
            ARRAY_CONTAINS(p->sources, p->n_sources, p->model->vms[vm].host);
 }
 
-/* Makes room for the further resources, and sets the demands for huge pages and pools. */
+/* Extends the demand array to all resources, and sets the demands for huge pages and pools. */
 static void widen_demands(struct lower *l)
 {
     struct instance *in = &l->in;

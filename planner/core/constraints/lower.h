@@ -24,7 +24,7 @@ enum lower_resource {
 #define LOWER_PLENTY ((int64_t)1 << 60) /* a capacity that is no limit */
 
 struct lower_pool {
-    const char *directory, *name; /* on the hosts that have its files now; each may be NULL */
+    const char *directory, *name; /* as on the hosts that hold the files now; each may be NULL */
 };
 
 struct lower {
@@ -41,7 +41,7 @@ struct lower {
     int first_pool;
     int first_limit;           /* the resource of p->limits[0] */
     int64_t *promised;         /* [host * R + r] of the capacity, to moves under way: taken off */
-    int64_t *resident_at_home; /* [host] MiB that its VMs occupied in the snapshot */
+    int64_t *resident_at_home; /* [host] MiB that the host's VMs occupy in the snapshot */
     bool *runs;                /* [vm] it has a host, and holds resources */
     bool *arrives;             /* [vm] it runs, and is being migrated to another host */
     int *numa_vms, n_numa_vms; /* those bound to NUMA nodes */

@@ -27,7 +27,7 @@ static inline void add_strings(struct class_key *key, const struct model_strings
     add_pointer(key, NULL);
 }
 
-/* VMs share a class if their disks go to the same pools, and no host treats one file specially. */
+/* VMs share a class if their disks use the same pools and no file needs per-host handling. */
 static void add_file(struct class_key *key, const struct model_vm *vm,
                      const struct model_file *file)
 {

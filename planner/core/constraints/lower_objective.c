@@ -217,7 +217,7 @@ static bool has_must_rule(const struct model *m, int vm)
     return false;
 }
 
-/* Does a rolling update prefer this host, because it will not drain the host later? */
+/* Returns true if a rolling update prefers this host, because it will not drain the host later. */
 static bool roll_prefers(const struct model *m, int host)
 {
     for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++) {
@@ -237,7 +237,7 @@ bool lower_is_return(const struct lower *l, int vm, int host)
     if (l->p->no_return_ms == 0 || v->previous_host != l->m->hosts[host].name /* interned */ ||
         v->last_move == QUANTITY_UNKNOWN || l->p->now - v->last_move >= l->p->no_return_ms)
         return false;
-    if (roll_prefers(l->m, host)) /* on any waiting host, the VM would have to move again */
+    if (roll_prefers(l->m, host)) /* on a host not yet updated, the VM would have to move again */
         return false;
     return l->p->mode != PLANNER_ENFORCE || !has_must_rule(l->m, vm);
 }

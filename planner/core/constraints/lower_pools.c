@@ -10,7 +10,7 @@ static const char *pool_name(const struct lower *l, const struct model_vm *vm,
     return pool != NULL ? pool->name : file->pool;
 }
 
-/* Files can reach the same pool on another host by their directory or by their pool's name. */
+/* Files map to the same pool on another host if they share a directory or a pool name. */
 static int find_resource(const struct lower *l, const struct model_vm *vm,
                          const struct model_file *file, int end)
 {
@@ -56,7 +56,7 @@ void lower_pools_demand(const struct lower *l, const struct model_vm *vm, int64_
     }
 }
 
-/* A host without the pool takes such a file only into an image that was created by hand. */
+/* A host without the pool can receive such a file only into a pre-created image. */
 int64_t lower_pools_free(const struct lower *l, const struct model_host *h, int resource)
 {
     const struct model_storage *least = NULL, *other = NULL;

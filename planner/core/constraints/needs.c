@@ -174,7 +174,7 @@ struct names {
     const char *vm, *host, *of, *value;
 };
 
-/* quote: the text is a remedy, whose names can be arguments of a command. */
+/* If quote is set, the text is a remedy, so names are quoted for use as shell arguments. */
 static void expand(const char *text, const struct names *names, bool quote, char ret[FIT_TEXT_MAX])
 {
     const struct {

@@ -76,7 +76,7 @@ static bool is_common(const char *model)
 
 int processor_rank(const char *model)
 {
-    /* The year in which the first model of each line in cpu_lines appeared, less 2000. */
+    /* The release year, minus 2000, of the first model of each line in cpu_lines. */
     static const int first_years[ARRAY_SIZE(cpu_lines)] = {3, 11, 17, 6, 15};
     int line = 0, place = cpu_place(model, &line);
     const char *version = strstr(model, "-v");

@@ -29,7 +29,7 @@ int64_t survive_most(struct lower *l, const struct state *s, int64_t asked);
 /* The same, counting only losses after which the must rules hold. Users are told this number. */
 int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t asked);
 
-/* Would the reserve leave out a tied VM, and does it? */
+/* Whether the N+k reserve may exclude tied VMs, and whether it excludes any. */
 bool survive_may_leave_out(const struct model *m);
 bool survive_leaves_out(struct lower *l, const struct state *s, int k);
 

@@ -46,10 +46,10 @@ struct survive {
     int *used, n_used; /* hosts that took some */
     int *took;         /* [host] how many */
     int64_t turns;
-    int *chosen;         /* [k] hosts lost just now */
-    int *worst, n_worst; /* [k] whose loss was last found too much: looked at first */
-    uint8_t *tied;      /* [vm] 0: not asked, else 1 + survive_is_tied(); NULL: no VM is left out */
-    uint8_t **by_class; /* [class][host] used instead of `answers`, or NULL */
+    int *chosen;             /* [k] hosts lost just now */
+    int *worst, n_worst;     /* [k] whose loss was last found too much: looked at first */
+    uint8_t *tied;           /* [vm] cache: 0 unknown, else 1 + is tied; NULL: no VM is excluded */
+    uint8_t **by_class;      /* [class][host] used instead of `answers`, or NULL */
     struct answers *answers; /* [vm]; NULL: too many */
     uint8_t *answer;         /* their memory */
 };
@@ -74,7 +74,7 @@ static inline int64_t memory_left(const struct survive *x, int host)
 /* Is the VM compatible with the host, and do run-on and not-on allow it there? */
 bool survive_may_run(const struct survive *x, int vm, int host);
 
-/* Is the VM left out of the reserve (see survive.h)? */
+/* Returns true if the VM is excluded from the N+k reserve (see survive.h). */
 bool survive_is_tied(const struct survive *x, int vm);
 
 /* With x->lost lost and x->restarted placed, can the VM restart on the host? */

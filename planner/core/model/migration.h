@@ -50,10 +50,10 @@ bool migrate_is_postcopy(enum migrate_mode mode); /* it may be switched to post-
 #define MIGRATION_PAUSE_MAX_MS 2000000 /* QEMU allows no longer one (MAX_MIGRATE_DOWNTIME) */
 #define MIGRATION_DEADLINE_MAX_S (7 * 86400)
 #define MIGRATION_ZSTD_LEVEL_MAX 20 /* QEMU's upper limit */
-/* The most migrations that a drain runs at once if no limit is configured. */
+/* The maximum number of concurrent migrations in a drain if no limit is configured. */
 #define MIGRATION_CONCURRENT_MAX 8
-/* So many of these copy from one host. The other places are for migrations that are about to end,
- * so that their successors are prepared while the link is still busy. */
+/* How many concurrent migrations may copy from one host. The remaining slots are for migrations
+ * that are about to finish, so the next ones are prepared while the link is still busy. */
 #define MIGRATION_COPYING(concurrent) ((concurrent) > 4 ? (concurrent) / 2 : 2)
 #define MIGRATION_DISKS_SIZE 128
 #define MIGRATION_POOL_SIZE 128
@@ -81,8 +81,8 @@ struct migration_choice {
     bool between_sites;
     uint32_t link_mbps; /* the budget of the link between the sites; 0: none. Set by the planner. */
     uint32_t zstd_level; /* compresses the memory on each multifd connection; 0: no zstd */
-    /* In a rolling step, which exceeds the default limits: the most migrations that run at once.
-     * Otherwise 0. Set by the planner. */
+    /* Set by the planner: the maximum number of concurrent migrations in a rolling step (a step
+     * that exceeds the default limits). 0 in any other step. */
     uint32_t concurrent;
 };
 
@@ -133,7 +133,7 @@ void migration_write(const struct migration_choice *c, json_t *parameters);
 /* The parameters of a request to move in this way; a limit of 0 is left to the planner. */
 json_t *migration_request(const struct migration_choice *c);
 
-/* The offer of a host that accepts small read-only files with a disk copy. */
+/* The capability string of a host that accepts small read-only files with a disk copy. */
 #define MIGRATION_ACCEPTS_FILES "accepts:files"
 
 /* Since version 9.1, QEMU allocates the holes of a raw image that it copies, unless the disk has

@@ -158,7 +158,7 @@ struct model_host {
     int64_t wake_seconds;
     msec last_wake_proof;
     msec woken_at;          /* when Skein last woke the host, unless that was a wake test */
-    const char *needed_for; /* "plan", "roll" or "placement": the host must be awake; or NULL */
+    const char *needed_for; /* what needs the host awake: "plan", "roll", "placement" or NULL */
 
     struct model_storage *storage;
     int n_storage;
@@ -191,11 +191,11 @@ struct model_need {
 struct model_file {
     const char *disk, *path; /* "vda" */
     const char *directory;   /* of path */
-    const char *pool;        /* if the VM names the file as a volume of this pool; or NULL */
+    const char *pool;        /* the pool, if the VM refers to the file as a volume; or NULL */
     int64_t mib;
-    enum tri read_only;   /* TRI_YES: it is copied only to a host that lacks it */
+    enum tri read_only;   /* TRI_YES: the file is copied only if the destination lacks it */
     enum tri deleted;     /* TRI_YES: the source deletes its file after the copy */
-    enum tri needs_holes; /* TRI_YES: a host refuses it if migration_qemu_fills_holes() */
+    enum tri needs_holes; /* TRI_YES: refused if the destination's QEMU loses sparseness */
 };
 
 /* The sites to which a VM may go. The caller of the planner widens it; a snapshot cannot. */
@@ -249,7 +249,7 @@ struct model_vm {
     const char *drain_fallback; /* its host's drain says that of it alone; or NULL */
     int64_t moves_24h;
     int64_t moved_ms, moved_mib, moved_downtime_ms; /* its newest moves: means, and the longest */
-    int64_t moved_zstd_mib; /* the mean of its newest compressed moves, which moved_mib omits */
+    int64_t moved_zstd_mib; /* mean MiB sent by recent zstd migrations (not in moved_mib) */
     int keep_rule;          /* the first must rule of type keep that names it, or MODEL_NONE */
     bool in_flight; /* being moved right now: it stays out of any plan, and counts on both hosts */
     int in_flight_to; /* host or MODEL_NONE */

@@ -50,7 +50,7 @@ int storage_check_setting(const char *key, const char *text, struct err *err)
     return 0;
 }
 
-/* Rolling updates and host shutdowns are drains, so their plans have the class "drain". */
+/* Rolling updates and host shutdowns also match, because their plans have the class "drain". */
 static bool empties_or_refills_host(const struct storage_job *job)
 {
     return strcmp(job->class, "drain") == 0 || strcmp(job->class, "restore") == 0 ||

@@ -18,9 +18,9 @@
 
 /* Which jobs may copy a VM's local disks. */
 enum storage_local {
-    STORAGE_LOCAL_UNSET,  /* only a job that asks for copies itself, such as an edited policy */
+    STORAGE_LOCAL_UNSET,  /* only jobs that explicitly request copies, such as an edited policy */
     STORAGE_LOCAL_STAY,   /* no job */
-    STORAGE_LOCAL_DRAIN,  /* drains, returns and the relief of a critically hot host */
+    STORAGE_LOCAL_DRAIN,  /* drains, restores and the relief of a critically hot host */
     STORAGE_LOCAL_ALWAYS, /* every job */
 };
 
@@ -33,7 +33,7 @@ bool storage_is_setting(const char *key);
 /* key is one of the two settings. ERR_INVALID lists the valid values. */
 int storage_check_setting(const char *key, const char *text, struct err *err);
 
-/* A job that the cluster plans by itself. A user's request for a copy needs no rule. */
+/* A job that Skein plans automatically. A user's explicit copy request is exempt from the rule. */
 struct storage_job {
     const char *class; /* of the plan */
     bool is_urgent;    /* the policy regards the VM's host as critical */

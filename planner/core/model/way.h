@@ -1,9 +1,8 @@
-/* way.h - a way of migrating in a few words, "xbzrle,bandwidth=50": what skein tune tries, and what
- * a VM asks for itself by the tag WAY_TAG. Pure.
+/* way.h - migration settings as a short list, such as "xbzrle,bandwidth=50". skein tune tests such
+ * lists, and a VM can request one with the tag WAY_TAG. Pure.
  *
  * The words: precopy (the default), postcopy, postcopy-after-precopy, no-auto-converge, xbzrle,
- * zstd, zstd=LEVEL, parallel=CONNECTIONS, bandwidth=MIB_S; in any case, between commas or blanks.
- */
+ * zstd, zstd=LEVEL, parallel=CONNECTIONS, bandwidth=MIB_S; any case, comma- or space-separated. */
 #ifndef SKEIN_PLANNER_CORE_MODEL_WAY_H
 #define SKEIN_PLANNER_CORE_MODEL_WAY_H
 

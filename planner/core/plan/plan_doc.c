@@ -89,7 +89,7 @@ static bool copies_file(const struct model *m, const struct planner_action *a,
            fit_files_sends(&m->vms[a->vm], file, &m->hosts[a->to]);
 }
 
-/* The source keeps its files after a move to another site, and if the copy may overwrite a file. */
+/* The source keeps its files after a move between sites, or if the copy may overwrite a file. */
 static void put_files(json_t *o, const struct model *m, const struct planner_action *a)
 {
     const struct model_vm *vm = &m->vms[a->vm];

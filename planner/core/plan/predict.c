@@ -21,12 +21,12 @@
  * Measured with one to eight migrations on links of 50 and 200 Mbit/s. */
 #define QUEUED_KIB 1024
 #define MAX_ROUNDS 30
-#define HARDLY_CONVERGES_COPIES 3 /* of the memory; a quiet VM sends it about once */
+#define HARDLY_CONVERGES_COPIES 3 /* times the memory; an idle VM sends it about once */
 /* From here one connection does not fill the link (QEMU copies about 1 GiB/s in one thread). */
 #define PARALLEL_FROM_MIB_S 1200
 
-/* What zstd leaves of memory that holds programs and text, in thousandths, and how much one core
- * compresses per second. Levels above 1 are predicted as level 3. */
+/* The zstd compression ratio for typical guest memory, in thousandths, and the throughput of one
+ * core. All levels above 1 are modelled as level 3. */
 #define ZSTD_RATIO 330
 #define ZSTD_HIGHER_LEVEL_PERCENT 92
 #define ZSTD_CORE_MIB_S 200
@@ -55,7 +55,7 @@ static int64_t link_kib_s(const struct model_host *h)
     return sat_mul(stated_mbps(h), 1000000 / 8 * LINK_EFFICIENCY_PCT / 100) / 1024;
 }
 
-/* What moves measured is what TLS and framing left of it. It replaces an assumed speed. */
+/* A measured rate already excludes TLS and framing overhead. It replaces an assumed link speed. */
 static int64_t measured_kib_s(const struct model_host *h, int64_t measured_mbps)
 {
     if (measured_mbps == QUANTITY_UNKNOWN || measured_mbps == 0)
@@ -76,8 +76,8 @@ static int64_t allowed_mib_s(const struct model *m, int from, int to)
     return link != NULL ? MIN(mib_s, (int64_t)site_budget_mib_s(link->mbps)) : mib_s;
 }
 
-/* A migration, and how many migrations use its source and its destination on average while it runs.
- * The numbers are thousandths and include the migration itself. */
+/* A migration's hosts, and the average number of migrations that share its source (out) and its
+ * destination (in). The numbers are in thousandths and include the migration itself. */
 struct route {
     const struct model *m;
     int from, to;
@@ -251,8 +251,8 @@ static bool host_supports_zstd(const struct model_host *h)
            !starts_with(h->qemu, "9.");
 }
 
-/* A VM keeps its QEMU when the host is upgraded. Older machine types send zero pages in another
- * way (hw_compat_8_2), and QEMU 9 cannot run newer ones. */
+/* Detects VMs that may still run on QEMU 9 after a host upgrade. Older machine types send zero
+ * pages differently (hw_compat_8_2), and QEMU 9 cannot run newer machine types. */
 static bool has_machine_of_qemu_9(const struct model_vm *vm)
 {
     static const char *const marks[] = {"-9.", "-rhel9.6", "-rhel10.0", "-oracular", "-plucky"};
@@ -310,7 +310,7 @@ static bool converges(const struct model_vm *vm, int64_t kib_s, const struct mig
     return precopy(guest_of(vm, kib_s), kib_s, how->downtime_ms, false).converged;
 }
 
-/* Of the memory of a live move at that rate. */
+/* Estimates the memory transfer of a live migration at the given rate. */
 static void estimate_memory(const struct model_vm *vm, int64_t kib_s, int64_t setup,
                             const struct migration_choice *how, struct planner_estimate *ret)
 {
@@ -340,7 +340,7 @@ static milli spare_cores(const struct model_host *h)
     return MAX(h->cores - h->used_cores, (milli)SPARE_MILLICORES_LEAST);
 }
 
-/* How much memory the hosts' spare CPUs compress for this migration. A connection uses one core. */
+/* Returns the compression rate that the hosts' spare CPUs allow. Each connection uses one core. */
 static int64_t zstd_kib_s(struct route r, const struct migration_choice *how)
 {
     milli source = sat_mul(spare_cores(&r.m->hosts[r.from]), 1000) / r.out;
@@ -357,12 +357,12 @@ static int64_t zstd_ratio(const struct model_vm *vm, int64_t raw_mib, uint32_t l
     int64_t ratio = ZSTD_RATIO;
     if (vm->moved_zstd_mib != QUANTITY_UNKNOWN && vm->moved_zstd_mib > 0)
         ratio = MAX(sat_mul(vm->moved_zstd_mib, 1000) / MAX(raw_mib, 1), (int64_t)LEARN_LEAST);
-    if (ratio >= 10 * ZSTD_HIGHER_LEVEL_PERCENT) /* no level compresses this memory */
+    if (ratio >= 10 * ZSTD_HIGHER_LEVEL_PERCENT) /* the memory is incompressible */
         return 1000;
     return level > 1 ? ratio * ZSTD_HIGHER_LEVEL_PERCENT / 100 : ratio;
 }
 
-/* Of a live move. zstd compresses the memory, but not the disks. */
+/* Estimates a live migration. zstd compresses the memory, but not the disks. */
 static void estimate(const struct model_vm *vm, struct route r, int64_t kib_s,
                      const struct migration_choice *how, struct planner_estimate *ret)
 {
@@ -426,7 +426,7 @@ static struct route route_in_step(const struct model *m, const struct planner_ac
     for (const struct planner_action *other = step; other < step + n; other++) {
         if (other->type != PLAN_MIGRATE)
             continue;
-        /* The VMs of a rolling step differ in size, and a smaller one leaves the link earlier. */
+        /* A smaller VM finishes earlier, so it shares the link for only part of the time. */
         milli weight = 1000;
         if (a->how.concurrent > 0)
             weight = MIN(sat_mul(data_kib(m, other), 1000) / data_kib(m, a), weight);
@@ -449,7 +449,7 @@ void predict_again(const struct model *m, const struct planner_action *step, int
 }
 
 /* A rolling step lasts until its busiest source has sent everything, or until all migrations have
- * had their turn in one of the step's places. */
+ * passed through the step's concurrency slots, whichever is later. */
 static int64_t rolling_ms(const struct model *m, const struct planner_action *step, int n)
 {
     _cleanup_(freep) int64_t *sending = xcalloc((size_t)m->n_hosts + 1, sizeof *sending);

@@ -16,29 +16,29 @@ void predict_move(const struct model *m, int vm, int from, int to, bool copy_sto
                   int64_t out_count, int64_t in_count, struct migration_choice *ret_how,
                   struct planner_estimate *ret);
 
-/* Updates the estimate of a migration whose settings have changed. It is one of the n actions of
- * the step, or a copy of one. */
+/* Updates the estimate of a migration whose settings have changed. a is one of the step's n
+ * actions, or a copy of one. */
 void predict_again(const struct model *m, const struct planner_action *step, int n,
                    struct planner_action *a);
 
-/* The same, with so many migrations on each of its links. */
+/* The same, assuming that `sharing` migrations use each of its links. */
 void predict_shared(const struct model *m, int64_t sharing, struct planner_action *a);
 
 bool predict_supports_zstd(const struct model *m, const struct model_vm *vm, int from, int to);
 bool predict_has_own_way(const struct model_vm *vm); /* in its tag (model/way.h) */
-/* False if the action's bandwidth limit is only the assumed speed of a link. */
+/* Returns false if the action's bandwidth limit comes only from an assumed link speed. */
 bool predict_knows_link(const struct model *m, const struct planner_action *a);
 
-/* The duration of a step of n > 0 migrations. They take turns in a rolling step, and on a link with
- * a budget. */
+/* Returns the duration of a step of n > 0 migrations. In a rolling step, and on a link with a
+ * bandwidth budget, not all of them run at once. */
 int64_t predict_step_ms(const struct model *m, const struct planner_action *step, int n);
 
 /* With so many migrations on its links, would it end within its downtime limit, and without slowing
  * the guest down? */
 bool predict_converges(const struct model *m, const struct planner_action *a, int64_t sharing);
 
-/* Does the VM write so fast that a migration over its host's link would need throttling, or would
- * send its memory several times over? */
+/* Returns true if the VM dirties memory so fast that a migration over its host's link would need
+ * throttling, or would send the memory several times. */
 bool predict_hardly_converges(const struct model *m, int vm);
 
 /* As predict_move(), for a way that a person chose, alone on its links; *how as predict_move() left

@@ -122,6 +122,6 @@ int64_t rule_changes_n_plus(const struct model *m, const struct planner_result *
     int64_t with_rules = any_must ? survive_most_with_rules(p.l, p.s, kept) : kept;
     if (with_rules < kept && with_rules < survive_most(p.l, p.s, kept))
         kept = with_rules;
-    /* A plan does not promise a reserve that covers only some of the VMs. */
+    /* Report no N+k reserve if the reserve covers only some of the VMs. */
     return kept > 0 && survive_leaves_out(p.l, p.s, (int)kept) ? 0 : kept;
 }

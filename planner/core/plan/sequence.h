@@ -11,7 +11,7 @@
 
 struct sequence_move {
     int vm, from, to, step;
-    bool is_rolling; /* its step exceeds the limits, and the migrations take turns */
+    bool is_rolling; /* the step exceeds the limits, so its migrations are queued */
     bool parking;    /* a stop on the way */
 };
 

@@ -77,7 +77,7 @@ static bool within_limits(const struct step *t, int from, int to)
            t->outflow[from] < k->outflow_per_host;
 }
 
-/* Does the move allow `more` VMs from `from` to `to` beside it? */
+/* Returns true if move m can share its step with `more` further VMs going from `from` to `to`. */
 static bool may_share(const struct step *t, struct step_move m, int from, int to, int more)
 {
     if (t->is_rolling || !within_limits(t, from, to))

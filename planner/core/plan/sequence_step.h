@@ -33,7 +33,7 @@ struct step {
     struct step_entry *entered; /* domains that a set's VMs come to */
     size_t n_entered, cap_entered;
     bool alone;      /* a move that touches a host kept for some VMs: it goes by itself */
-    bool is_rolling; /* it exceeds the model's limits, so its migrations take turns */
+    bool is_rolling; /* the step exceeds the model's limits, so its migrations are queued */
 };
 
 void step_init(struct step *t, struct lower *l, struct state *s, msec deadline_ms);

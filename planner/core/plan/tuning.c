@@ -8,13 +8,13 @@
 #define SHORT_MIGRATION_MS 60000
 /* A link that is neither configured nor measured may be this many times slower than assumed. */
 #define GUESSED_LINK_MARGIN 5
-/* A setting that costs CPU time must shorten the predicted time to this share. */
+/* A setting that costs CPU time must cut the predicted duration to at most this percentage. */
 #define WORTHWHILE_PERCENT 97
 #define CLEARLY_FASTER_PERCENT 60 /* the same, for a source that is too hot or too busy */
 /* A host's CPU usage includes only its VMs, so a higher zstd level needs a wide margin. */
 #define HIGHER_LEVEL_IDLE_MILLICORES 4000
-/* xbzrle pays only if pages are sent again, and its one thread must keep up with the link. */
-#define XBZRLE_FROM_PERCENT 150 /* of the VM's memory that is predicted to be sent */
+/* xbzrle helps only if pages are resent, and if its single thread can keep up with the link. */
+#define XBZRLE_FROM_PERCENT 150 /* predicted transfer, as a percentage of the VM's memory */
 #define XBZRLE_MAX_MIB_S 300
 
 /* ---- concurrency ---- */
@@ -26,7 +26,7 @@ int64_t tuning_concurrency(const struct planner_problem *p)
     return MAX(p->model->limits.drain_concurrency, (int64_t)0);
 }
 
-/* A pre-copy migration with zstd, if that is possible and faster. */
+/* Predicts a pre-copy migration on a shared link, with zstd if that is supported and faster. */
 static struct planner_action predict_sharing(const struct planner_problem *p, int vm, int from,
                                              int to, int64_t sharing)
 {
@@ -34,7 +34,7 @@ static struct planner_action predict_sharing(const struct planner_problem *p, in
     struct planner_action plain = {.vm = vm, .from = from, .to = to};
     predict_move(m, vm, from, to, copy_rule_allows(p, vm), sharing, sharing, &plain.how,
                  &plain.estimate);
-    plain.how.mode = MIGRATE_PRECOPY; /* sharing must not be the cause of post-copy */
+    plain.how.mode = MIGRATE_PRECOPY; /* never switch to post-copy because of link sharing */
     if (!predict_supports_zstd(m, &m->vms[vm], from, to) || predict_has_own_way(&m->vms[vm]))
         return plain;
     struct planner_action compressed = plain;
@@ -43,7 +43,7 @@ static struct planner_action predict_sharing(const struct planner_problem *p, in
     return compressed.estimate.ms < plain.estimate.ms ? compressed : plain;
 }
 
-/* Without a prediction of convergence, only the limits decide. */
+/* If convergence cannot be predicted, only the fixed limits determine the concurrency. */
 static bool is_predictable(const struct model *m, int vm, int from, int to)
 {
     return m->hosts[from].site == m->hosts[to].site && !m->vms[vm].carried &&
@@ -68,7 +68,7 @@ static bool converges_among(const struct planner_problem *p, int vm, int from, i
     return predict_converges(m, &shared, sharing * (is_guess ? GUESSED_LINK_MARGIN : 1));
 }
 
-/* A rolling step runs at least limits.total migrations in the cluster, as an ordinary step may. */
+/* A rolling step's concurrency is at least limits.total, the limit of an ordinary step. */
 bool tuning_may_roll(const struct planner_problem *p, int vm, int from, int to)
 {
     int64_t lowest = p->model->limits.total;
@@ -76,7 +76,7 @@ bool tuning_may_roll(const struct planner_problem *p, int vm, int from, int to)
            is_predictable(p->model, vm, from, to) && converges_among(p, vm, from, to, lowest);
 }
 
-/* Of a rolling step: the highest concurrency if its migrations are short and all converge. */
+/* A rolling step gets the maximum concurrency if its migrations are short and all converge. */
 static int64_t choose_concurrency(const struct planner_problem *p,
                                   const struct planner_action *step, int n)
 {
@@ -155,7 +155,7 @@ void tuning_choose(const struct planner_problem *p, struct planner_action *step,
     uint32_t concurrent = is_rolling ? (uint32_t)choose_concurrency(p, step, n) : 0;
     for (struct planner_action *a = step; a < step + n; a++) {
         a->how.concurrent = concurrent;
-        /* A link whose speed is only assumed does not limit a drain. */
+        /* Do not cap a drain's bandwidth at a link speed that is only assumed. */
         if (is_automatic && !predict_knows_link(m, a) && !predict_has_own_way(&m->vms[a->vm]))
             a->how.bandwidth_mib_s = 0;
         if (is_automatic)

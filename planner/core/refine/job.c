@@ -197,8 +197,8 @@ static void find_needs(struct job *j, int *asked)
     }
 }
 
-/* Unless a weight says what a watt is worth, a host counts with the idle power that it draws above
- * the thriftiest host. A host without VMs counts as the hungriest. */
+/* Sets the value of emptying each host. Without a weight per watt, the value grows with the host's
+ * idle power above that of the most efficient host. An empty host counts as the least efficient. */
 static void find_worths(struct job *j)
 {
     const struct lower *l = j->l;

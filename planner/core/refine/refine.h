@@ -8,7 +8,7 @@
 
 #include "planner/core/plan/sequence.h"
 
-/* In packing, a host that draws this much more when idle is worth one more migration. */
+/* When packing, saving this many watts of idle power justifies one more migration. */
 #define PLANNER_WATTS_PER_MOVE 10
 
 struct refine_conf {

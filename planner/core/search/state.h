@@ -79,8 +79,8 @@ int64_t state_cost_delta(struct state *s, int vm, int host);
 /* The change of soft rules' cost alone. */
 int64_t state_soft_delta(const struct state *s, int vm, int host);
 
-/* Two VMs changing places: room for both, counting that they go; the change of cost, soft rules
- * left out. If a set has both VMs, the rules must be judged by making the moves. */
+/* For swapping two VMs: whether each fits once the other has left, and the change in cost without
+ * soft rules. If a set contains both VMs, check the rules by actually making the moves. */
 bool state_swap_fits(const struct state *s, int v, int w);
 int64_t state_swap_delta(struct state *s, int v, int w);
 

@@ -109,7 +109,7 @@ static void explain_nothing(struct evaluation *e)
     struct planner_result *r = e->result;
     if (r->n_actions > 0 || !e->triggered)
         return;
-    /* Without the policy's answers, the search cannot tell whether a migration would help. */
+    /* If filter and score calls were skipped, the search may have missed a useful migration. */
     if (e->policy.pairs_not_asked > 0)
         sandbox_text(r->reason, sizeof r->reason,
                      "the search found no migration before it reached the limit of calls to filter "

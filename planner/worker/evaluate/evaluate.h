@@ -57,7 +57,7 @@ struct evaluation {
     bool at_stale;         /* the two may differ */
     bool depends_on_state; /* a pair was refused in a state other than the snapshot */
     int64_t causes_work;   /* spent on finding that out */
-    int64_t search_lua_ns; /* CPU time of the questions during the search */
+    int64_t search_lua_ns; /* CPU time of the policy's hook calls during the search */
     bool lua_ran_late;     /* the clock ended the questions, not their budget */
     struct pair *refused;  /* in projected states of earlier rounds */
     size_t n_refused, cap_refused;

@@ -42,8 +42,8 @@ int evaluation_propose_nothing(struct evaluation *e, const char *reason, struct 
 /* An error when the policy's time is over. */
 int evaluation_fail_if_spent(const struct evaluation *e, struct err *err);
 
-/* Whatever its trigger says, a policy wakes the hosts that its job needs, also for the snapshot's
- * N+k reserve. That plan replaces a packing, but not the migrations of a drain. */
+/* Wakes the hosts that the policy's job or the N+k reserve needs, even if the policy was not
+ * triggered. The wake plan replaces a consolidation plan, but not the migrations of a drain. */
 int evaluation_wake_for_job(struct evaluation *e, struct err *err);
 
 #endif

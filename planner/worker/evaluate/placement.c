@@ -242,8 +242,8 @@ static void take_vetoes(struct consultation *c)
     json_object_set_new(c->terms, "vetoes", vetoes);
 }
 
-/* Does the policy have any means to reject a host or to lower its rank? An objective without limits
- * for a shortlist can have limits for the whole cluster. */
+/* Returns true if the policy can reject a host or lower its rank. Any objective counts, because it
+ * may set limits for the whole cluster even if it sets none for a shortlist. */
 static bool judges_hosts(const struct evaluation *e)
 {
     return e->policy.shares_rules || e->policy.has[HOOK_FILTER] || e->policy.has[HOOK_RULES] ||

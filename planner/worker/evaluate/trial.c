@@ -91,8 +91,8 @@ static bool never_looks_at_window(const struct evaluation *e)
     return e->policy.has_schedule && strstr(e->req->policy, "window") == NULL;
 }
 
-/* Is the policy triggered, with the trial's source among its sources, if that host has this state?
- * Each answer needs a sandbox of its own, because a policy can remember the first. */
+/* Returns true if the policy triggers and selects the test host as a source when that host has this
+ * state. Each call uses a new sandbox, because a policy could remember an earlier call. */
 static bool takes_source(const struct worker_request *req, struct sandbox_clock *clock,
                          enum host_state state)
 {

@@ -121,7 +121,7 @@ static int plan_start(struct power_plan *p, int v, struct err *err)
     return 0;
 }
 
-/* The VMs start in the next plan. */
+/* Plans only the wake actions. The VMs start in the next plan. */
 static int plan_wakes(const struct power_plan *p, struct err *err)
 {
     struct evaluation *e = p->e;

@@ -4,7 +4,7 @@
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/base/texts.h"
 
-/* The job whose hosts this policy wakes, as in a host's needed_for; or NULL. */
+/* Returns the needed_for value of the hosts that this policy wakes, or NULL. */
 static const char *job_served(const struct policy *p)
 {
     if (p->goal == PLANNER_CONSOLIDATE)

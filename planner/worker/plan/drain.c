@@ -11,7 +11,7 @@ static const char *own_fallback(const struct plan_request *request, const struct
     return text_at(json_find(request->fallbacks, "uuid", vm->id), "fallback");
 }
 
-/* Makes the changes that the signed command makes to a snapshot (agent/core/fleet/snapshot.c). */
+/* Applies the drain to the model as the signed command would (agent/core/fleet/snapshot.c). */
 static int assume_draining(struct model *m, const struct plan_request *request, struct err *err)
 {
     JSON_EACH (item, request->hosts) {
@@ -40,7 +40,7 @@ int drain_evaluate(const struct planning *p, struct drain *ret, struct err *err)
     ret->model = planning_copy(p->model);
     if (assume_draining(ret->model, p->request, err) < 0)
         return -(int)err->code;
-    /* A rolling update evaluates the policy many times, and each time has the policy's limit. */
+    /* A rolling update evaluates the policy many times, and each run gets the full CPU limit. */
     if (p->clock != NULL)
         p->clock->used_ns = 0;
     ret->e = (struct evaluation){.req = p->task, .clock = p->clock, .model = ret->model};
@@ -59,7 +59,7 @@ void drain_done(struct drain *d)
 
 /* ---- the outcome ---- */
 
-/* A refusal of all hosts explains more than a refusal of one host. NULL if there is none. */
+/* Returns the VM's refusal or NULL, preferring one that covers all hosts to one for one host. */
 static const struct planner_refusal *refusal_of(const struct planner_result *r, int vm)
 {
     const struct planner_refusal *found = NULL;
@@ -79,7 +79,7 @@ static const struct planner_action *action_of(const struct planner_result *r, in
     return NULL;
 }
 
-/* A drain does not stop a VM for an obstacle that can pass. */
+/* A drain does not stop a VM because of a temporary obstacle. */
 static const char *fallback_taken(const struct plan_request *request, const struct model_vm *vm,
                                   bool is_stopped)
 {

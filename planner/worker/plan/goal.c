@@ -1,4 +1,4 @@
-/* goal.c - the plan for one of the planner's goals, without a policy. */
+/* goal.c - makes a plan for a built-in planner goal, without a policy. */
 #include "planner/worker/plan/planning_priv.h"
 
 /* The snapshot lists the VMs of a failed host as crashed. For the search they are running VMs that

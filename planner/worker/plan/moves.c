@@ -1,5 +1,5 @@
-/* moves.c - plans whose subjects and destinations are named: a user's request, a restore, a
- * rollback and a wake test. */
+/* moves.c - plans for explicitly named VMs and hosts: a user's request, a restore, a rollback and a
+ * wake test. */
 #include <stdio.h>
 
 #include "planner/core/wake.h"
@@ -168,7 +168,7 @@ static int move_live(const struct named_moves *x, json_t **ret, struct err *err)
     const struct planning *p = x->p;
     _cleanup_(planner_result_freep) struct planner_result *result = NULL;
     bool is_restore = has_class(p, "restore");
-    /* A VM with a local disk has left with a copy, so it returns with one. */
+    /* A VM whose local disks were copied when it left needs another copy to return. */
     bool copies_back = is_restore || has_class(p, "rollback");
     const struct planner_problem problem = {
         .model = x->model,
@@ -210,7 +210,7 @@ int planning_moves(const struct planning *p, json_t **ret, struct err *err)
     struct model_vm *first = &x.model->vms[x.moves[0].vm];
     if (x.how.accepted != 0) /* only a request for one VM has parameters */
         fit_accept_losses(first, x.how.accepted);
-    /* A VM that moved while it was shut off, and is still shut off, returns in the same way. */
+    /* A VM that was migrated offline and is still shut off is also rolled back offline. */
     if (has_class(p, "rollback") && x.n == 1 && first->state == VM_STOPPED)
         x.how = (struct migration_choice){.mode = MIGRATE_OFFLINE};
     if (x.how.mode == MIGRATE_OFFLINE)
@@ -220,7 +220,7 @@ int planning_moves(const struct planning *p, json_t **ret, struct err *err)
 
 /* ---- standby, wake-up and the wake test ---- */
 
-/* Why a user cannot wake the host, or put it into standby; or NULL. To be freed. */
+/* Returns why the host cannot be woken or put into standby, or NULL. The caller frees the text. */
 static char *power_obstacle(const struct model_host *h, bool wakes)
 {
     if (wakes && h->state == HOST_OFFLINE)
@@ -261,8 +261,8 @@ static int change_power(const struct planning *p, struct planner_action *action,
     return fixed_plan(&as_user, p->model, action, 1, ret, err);
 }
 
-/* The host enters standby and wakes. A host that is in standby already only wakes. A request of the
- * class "wake" or "standby" asks for that action alone, and gets a plan of the class "user". */
+/* Plans a wake test: standby and then a wake-up, or only the wake-up if the host is in standby. A
+ * request of the class "wake" or "standby" gets only that action, in a "user" plan. */
 int planning_drill(const struct planning *p, json_t **ret, struct err *err)
 {
     if (json_array_size(p->request->hosts) != 1)

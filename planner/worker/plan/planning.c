@@ -84,7 +84,7 @@ json_t *planning_moves_json(const struct model *m, const struct planner_result *
     return list;
 }
 
-/* The names of rules, and of VMs within sentences, may contain any character. */
+/* Sanitises strings, because rule names and VM names inside messages may contain any character. */
 static void repair_strings(json_t *value)
 {
     if (json_is_string(value)) {

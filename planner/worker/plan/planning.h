@@ -1,4 +1,4 @@
-/* planning.h - the one function that answers a planning request (planner/core/plan_request.h). */
+/* planning.h - the entry point that handles planning requests (planner/core/plan_request.h). */
 #ifndef SKEIN_PLANNER_WORKER_PLAN_PLANNING_H
 #define SKEIN_PLANNER_WORKER_PLAN_PLANNING_H
 

@@ -42,14 +42,14 @@ int planning_find_host(const struct model *m, const json_t *name, int *ret, stru
 
 /* These functions return new references. */
 
-/* A string without the characters that the worker's parent refuses. */
+/* Returns a JSON string without the characters that the worker's parent process rejects. */
 json_t *planning_text(const char *text);
 /* The migrations: [{"vm", "uuid", "from", "to", "ms", "downtime_ms", "mib", "step"}]. */
 json_t *planning_moves_json(const struct model *m, const struct planner_result *r);
-/* An answer without a plan. Takes outcome. */
+/* Returns a result that has no plan. Takes ownership of outcome. */
 json_t *planning_outcome(json_t *outcome);
 json_t *planning_nothing(const char *why);
-/* An answer with the plan of a request that has no policy. A preview gets {"moves"} instead. */
+/* Returns a result with the plan for a request without a policy. A preview gets {"moves"}. */
 int planning_plan(const struct planning *p, const struct model *m, const struct planner_result *r,
                   json_t **ret, struct err *err);
 
@@ -60,8 +60,8 @@ struct drain {
     struct evaluation e;
 };
 
-/* Evaluates the drain policy as if the hosts of p's request were draining. *ret begins as zeros,
- * and needs drain_done() in any case. */
+/* Evaluates the drain policy as if the hosts in p's request were draining. *ret must be zeroed, and
+ * needs drain_done() even after a failure. */
 int drain_evaluate(const struct planning *p, struct drain *ret, struct err *err);
 void drain_done(struct drain *d);
 /* The VMs that stay on the request's hosts, as in the outcome of planning_drain(). */
@@ -70,8 +70,8 @@ json_t *drain_wakes(const struct drain *d); /* [NAME] of the hosts that the plan
 
 /* ---- restart.c ---- */
 
-/* The outcome of planning_restart() for a model that planning_copy() has made, and which this
- * function changes. hosts: [NAME] of the hosts that fail in turn, or NULL for all. */
+/* Computes the outcome of planning_restart() on m, which must come from planning_copy() and is
+ * modified. hosts is [NAME] of the hosts to fail one at a time, or NULL for all hosts. */
 int planning_check_restarts(const struct plan_request *request, struct model *m,
                             const json_t *hosts, json_t **ret, struct err *err);
 

@@ -1,7 +1,7 @@
 /* policy.c - the plan of a policy. */
 #include "planner/worker/plan/planning_priv.h"
 
-/* The pairs that the task asks about, or NULL. */
+/* Explains the (VM, host) pairs that the task asks about. Leaves *ret unset if there are none. */
 static int explain_pairs(struct evaluation *e, json_t **ret, struct err *err)
 {
     const struct worker_request *req = e->req;

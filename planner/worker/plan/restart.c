@@ -1,20 +1,20 @@
-/* restart.c - would the VMs of a failed host restart? Each host fails alone, and the search is the
- * one that the leader runs after a real failure. */
+/* restart.c - checks whether the VMs of a failed host could restart. Host failures are simulated
+ * one at a time, with the same search that the leader runs after a real failure. */
 #include "planner/core/constraints/processor.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/recovery.h"
 #include "planner/worker/plan/planning_priv.h"
 #include "proto/base/shell.h"
 
-#define HOSTS_PREVIEWED_MAX 64 /* those with the most memory to restart */
-/* A host whose VMs do not fit at once takes far longer. A warning needs only a few of them. */
+#define HOSTS_PREVIEWED_MAX 64 /* the hosts with the most VM memory to restart are checked */
+/* A host whose VMs do not fit directly is far slower to check. A few suffice for a warning. */
 #define HARD_HOSTS_FOR_WARNING 8
 
 struct check {
     struct model *m;
     bool *restarts; /* [n_vms] */
     bool *host_cpu; /* [n_vms] */
-    bool *all;      /* true for each VM and each host */
+    bool *all;      /* an all-true array, usable for VMs and for hosts */
     const json_t *obstacles;
     json_t *shortfalls;
     int hard_hosts;
@@ -41,7 +41,7 @@ static bool *mark_listed(const struct model *m, const json_t *uuids)
     return listed;
 }
 
-/* Running migrations count as finished, and reservations do not hold against a restart. */
+/* Treats running migrations as finished and drops reservations, which do not block a restart. */
 static struct model *settled(struct model *m)
 {
     _cleanup_(freep) int *at = xcalloc((size_t)m->n_vms + 1, sizeof *at);
@@ -82,7 +82,7 @@ static const struct model_host *find_closed_host(const struct model *m, int fail
     return NULL;
 }
 
-/* The planner's advice is for a migration. A restart neither copies files nor accepts losses. */
+/* Removes the advice that applies only to migrations: a restart cannot copy or accept losses. */
 static json_t *advice_for_restart(const char *advice)
 {
     static const char copy[] = "use --copy-storage, or ";
@@ -140,7 +140,7 @@ static void add_shortfall(struct check *c, const struct recovery *r, int v)
     json_array_append_new(c->shortfalls, shortfall);
 }
 
-/* As the leader describes a VM that is down (agent/core/fleet/restart_plan.c). */
+/* Models the VM as down, in the same way as the leader (agent/core/fleet/restart_plan.c). */
 static void assume_down(const struct check *c, int v)
 {
     struct model_vm *vm = &c->m->vms[v];

@@ -1,9 +1,9 @@
 /* roll.c - the next hosts of a rolling update, and the forecast of all its waves.
  *
- * The hosts of a wave share a failure domain. Without them, the drain policy must find a host for
- * every VM, n_plus must hold, and the voters must keep their quorum. VMs prefer hosts that have had
- * their turn (round.h), so only the VMs of the first hosts move twice. The hosts with the fewest
- * VMs therefore go first. */
+ * The hosts of a wave share a failure domain. With those hosts out, the drain policy must find a
+ * host for every VM, n_plus must hold, and the voters must keep their quorum. VMs prefer updated
+ * hosts (round.h), so only the VMs of the first hosts move twice. The hosts with the fewest VMs
+ * therefore go first. */
 #include "planner/core/constraints/lower.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/round.h"
@@ -13,7 +13,7 @@ struct wave {
     json_t *hosts;   /* [NAME] */
     json_t *blocked; /* why other hosts were passed over */
     json_t *moves;   /* as planning_moves_json() */
-    json_t *stopped; /* the VMs that their fallback stops, as drain_blocked() */
+    json_t *stopped; /* VMs that a fallback stops, in the format of drain_blocked() */
     json_t *woken;   /* [NAME] */
     int64_t ms;
 };
@@ -36,7 +36,7 @@ static void block_host(json_t *blocked, const char *host, const char *code, cons
                                              "vm", "code", code, "message", message));
 }
 
-/* One or two voters have no quorum without one of them, so the cluster waits for that voter. */
+/* With one or two voters, losing any voter loses the quorum, so one at a time is allowed anyway. */
 static bool voters_remain(const struct model *m, const json_t *hosts)
 {
     int all = 0, gone = 0, there = 0;
@@ -58,7 +58,7 @@ static bool is_stopped(const json_t *vm)
     return strcmp(fallback, "shutdown") == 0 || strcmp(fallback, "suspend") == 0;
 }
 
-/* Adds the VMs that the drain stops to `stopped` instead. */
+/* Returns what blocks the drain. VMs that a fallback stops are added to `stopped` instead. */
 static json_t *obstacles_of(const struct plan_request *request, const struct drain *d,
                             json_t *stopped)
 {
@@ -113,7 +113,7 @@ static int by_vms(const void *a, const void *b, void *model)
     return more != 0 ? more : p - q;
 }
 
-/* Lists the waiting hosts that are available, and blocks the others. Returns their number. */
+/* Lists the available waiting hosts and returns their number. Adds the others to `blocked`. */
 static size_t line_up(const struct model *m, const json_t *waiting, json_t *blocked, int *ret)
 {
     size_t n = 0;
@@ -132,7 +132,7 @@ static size_t line_up(const struct model *m, const json_t *waiting, json_t *bloc
     return n;
 }
 
-/* The wave has no hosts if none can be drained. It needs wave_done() in any case. */
+/* wave->hosts is empty if no host can be drained. Call wave_done() even after a failure. */
 static int next_wave(const struct planning *p, struct wave *wave, struct err *err)
 {
     const struct model *m = p->model;
@@ -190,7 +190,7 @@ static int index_of_vm(const struct model *m, const json_t *move)
     return model_find_vm(m, text_or(move, "uuid", text_at(move, "vm")));
 }
 
-/* The model as the hosts will report it after the wave. It borrows only from `original`. */
+/* Returns the predicted model after the wave. The result borrows only from `original`. */
 static struct model *after_wave(const struct model *original, const struct model *before,
                                 const struct wave *wave, msec now)
 {
@@ -254,7 +254,7 @@ static int forecast(const struct planning *p, json_t **ret, struct err *err)
     _cleanup_(model_freep) struct model *awake = planning_copy(p->model);
     for (struct model_host *h = awake->hosts; h < awake->hosts + awake->n_hosts; h++)
         if (h->state == HOST_STANDBY && plan_request_names(waiting, h->name))
-            h->state = HOST_UP; /* the roll wakes its hosts first */
+            h->state = HOST_UP; /* a rolling update first wakes its hosts */
     rest.model = awake;
     request.waiting = waiting;
     rest.request = &request;

@@ -34,7 +34,7 @@ static bool rules_allow(const struct model *m, int vm, int host, struct fit_refu
     return true;
 }
 
-/* A filter may fail on a VM that has no measurements. Such a failure is no objection. */
+/* A filter may raise an error for a VM without measurements, which does not count as a refusal. */
 static bool policy_allows(struct evaluation *e, int vm, int host, struct fit_refusal *why)
 {
     struct planner_verdict verdict = {0};
@@ -47,7 +47,7 @@ static bool policy_allows(struct evaluation *e, int vm, int host, struct fit_ref
     return false;
 }
 
-/* [host] the memory that is not allocated to VMs; to be freed. */
+/* Returns each host's memory in MiB that is not allocated to VMs. The caller frees the array. */
 static int64_t *free_memory(const struct model *m)
 {
     int64_t *mib = xcalloc((size_t)m->n_hosts + 1, sizeof *mib);

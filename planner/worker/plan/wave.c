@@ -69,7 +69,7 @@ static json_t *blocked_json(const struct model *m, const struct site_waves *wave
     return list;
 }
 
-/* The model's string for a site of the order, or NULL if no host is in that site. */
+/* Returns the model's interned name of the site in order[key], or NULL if that site has no host. */
 static const char *find_site(const struct model *m, const json_t *order, const char *key)
 {
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)

@@ -91,8 +91,8 @@ int64_t sandbox_counted(const struct sandbox *sb);
 
 /* The CPU time that counts against Lua's limit so far. */
 int64_t sandbox_used_ns(const struct sandbox *sb);
-/* Takes the time since an earlier result of sandbox_used_ns() off the clock, and returns it. This
- * is for work that has a budget of its own. */
+/* Subtracts the time used since earlier_ns, a result of sandbox_used_ns(), from the Lua CPU time,
+ * and returns that amount. Use this for work that has its own budget. */
 int64_t sandbox_refund(struct sandbox *sb, int64_t earlier_ns);
 
 /* The time is over, or the memory was; every further call fails with the same message. */

@@ -119,8 +119,8 @@ static void tie(const struct builder *b, const json_t *group, json_t *vms)
     }
 }
 
-/* Whatever the scheduling policy is, the engine migrates VMs every minute to repair non-enforcing
- * rules too. A plan that breaks a rule shows the rule's name, so the name carries the warning. */
+/* Under any scheduling policy, oVirt migrates VMs every minute to repair even non-enforcing rules.
+ * The warning is put in the rule's name, which a plan shows if it breaks the rule. */
 static char *rule_name(const json_t *group, const char *prefix, bool must)
 {
     const char *warning = must ? "" : ", which oVirt repairs with its own migrations";
