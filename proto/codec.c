@@ -378,7 +378,7 @@ void *codec_new(const ProtobufCMessageDescriptor *descriptor)
     return message;
 }
 
-Skein__Tag *codec_tag(const char *key, const char *value)
+Skein__Tag *codec_new_tag(const char *key, const char *value)
 {
     Skein__Tag *tag = codec_new(&skein__tag__descriptor);
     tag->key = xstrdup(key);

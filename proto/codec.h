@@ -50,7 +50,7 @@ ProtobufCMessage *codec_copy(const ProtobufCMessage *message);
 /* An empty message, such as codec_new(&skein__tag__descriptor). It is freed like a copy. */
 void *codec_new(const ProtobufCMessageDescriptor *descriptor);
 /* A tag with copies of both texts. */
-Skein__Tag *codec_tag(const char *key, const char *value);
+Skein__Tag *codec_new_tag(const char *key, const char *value);
 /* Frees a list of n pointers to messages, and the messages. */
 void codec_free_list(void *list, size_t n);
 /* Do both say the same? Unknown fields are not looked at. */

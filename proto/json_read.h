@@ -70,9 +70,9 @@ static inline json_t *json_unconst(const json_t *value)
 /* The first object that has this text at the path, or NULL. text may be NULL. */
 json_t *json_find(const json_t *list, const char *path, const char *text);
 /* Returns the first object whose members a and b equal those of `like`, or NULL. */
-json_t *json_find_like(const json_t *list, const json_t *like, const char *a, const char *b);
+json_t *json_find_match(const json_t *list, const json_t *like, const char *a, const char *b);
 /* Is the text an item of the list? text may be NULL. */
-bool json_lists(const json_t *list, const char *text);
+bool json_has_text(const json_t *list, const char *text);
 /* Joins a list of strings; the caller frees the result. A non-string item appears as "?". */
 char *json_join(const json_t *list, const char *separator);
 

@@ -243,7 +243,7 @@ static void proposed(struct node *node, struct step *s, const struct event *even
     if (err->code == ERR_OK && leader_is_recovering(node->duty, s, node->state))
         leader_tick(node->duty, s, node->view, node->state);
     else if (err->code == ERR_OK)
-        leader_hurry(node->duty, s, node->view, node->state);
+        leader_advance_plan_now(node->duty, s, node->view, node->state);
 }
 
 static void hypervisor_answered(struct node *node, struct step *s, const struct hv_result *result)
@@ -329,14 +329,14 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
         hypervisor_answered(node, s, event->result);
         break;
     case EVENT_EVALUATED:
-        if (api_preview_heard(node->api, &context, event->token, &event->err, event->evaluated))
+        if (api_on_preview_result(node->api, &context, event->token, &event->err, event->evaluated))
             break;
         if (token_owner(event->token) == OWNER_API)
             api_evaluated(node->api, &context, event->token, &event->err, event->evaluated);
         else
             leader_evaluated(node->duty, s, node->view, node->state, event->token, &event->err,
                              event->evaluated);
-        leader_hurry(node->duty, s, node->view, node->state);
+        leader_advance_plan_now(node->duty, s, node->view, node->state);
         break;
     case EVENT_API:
         if (start_gate_is_token(event->token))
@@ -409,7 +409,7 @@ json_t *node_hosts(const struct node *node, struct moment now)
     return view_hosts(node->view, node->conf->host, now);
 }
 
-bool node_voters_are_current(const struct node *node)
+bool node_voters_are_upgraded(const struct node *node)
 {
     return view_voters_speak(node->view, node->conf, VIEW_SPEAKS);
 }

@@ -49,7 +49,7 @@ json_t *node_hosts(const struct node *node, struct moment now);
 /* The admin's signature that enables high availability; NULL if it is disabled. */
 const Skein__Vote *node_consent(const struct node *node);
 /* Returns true if every voter is known to support this agent's protocol version. */
-bool node_voters_are_current(const struct node *node);
+bool node_voters_are_upgraded(const struct node *node);
 void node_hosts_take(struct node *node, const json_t *hosts);
 void node_forget_host(struct node *node, const char *host); /* unless it lives */
 

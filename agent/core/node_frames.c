@@ -129,7 +129,7 @@ static void bulletin_received(struct node *node, struct step *s, const char *fro
     uint8_t hash[HASH_SIZE];
     if (step_votes(node->conf, s->conf->host) || strcmp(from, node->leader) != 0)
         return;
-    reporter_bulletin(node->reporter, bulletin);
+    reporter_on_bulletin(node->reporter, bulletin);
     Skein__Bulletin copy = *bulletin; /* the index alone is no news */
     copy.has_index = copy.has_inventory_revision = 0;
     _cleanup_(freep) uint8_t *bytes = codec_pack(&copy.base, &len);

@@ -83,7 +83,7 @@ struct moment agent_now(void)
  * power cut would have an unknown version, which disables features. */
 static void keep_voters_versions(struct agent *a)
 {
-    bool are_current = node_voters_are_current(a->node);
+    bool are_current = node_voters_are_upgraded(a->node);
     if (are_current && !a->voters_were_current)
         agent_keep_hosts(a);
     a->voters_were_current = are_current;
@@ -139,7 +139,7 @@ static void tidy(uv_timer_t *timer)
     if (week != NULL)
         state_file_write(a->config->state_dir, STATE_FILE_WEEK, week);
     agent_keep_hosts(a);
-    agent_keep_backup(a);
+    agent_rotate_backups(a);
     malloc_trim(0);
 }
 
@@ -419,7 +419,7 @@ static int open_all(struct agent *a, struct err *err)
     if (hostd_is_used())
         trust_set_keeper(a->trust, hostd_keep_roots);
     a->node_conf = node_conf_new(a->config, a->trust, a->incarnation);
-    agent_open_backups(a);
+    agent_read_member_marker(a);
     agent_open_settings(a);
     agent_open_checks(a);
     if ((rc = open_stores(a, err)) < 0 || (rc = open_node(a, err)) < 0)

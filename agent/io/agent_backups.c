@@ -21,7 +21,7 @@
 
 /* ---- the mark ---- */
 
-void agent_open_backups(struct agent *a)
+void agent_read_member_marker(struct agent *a)
 {
     _cleanup_(freep) char *path = xasprintf("%s/" MEMBER_FILE, a->config->tls_directory);
     _cleanup_(freep) char *uuid = NULL;
@@ -32,7 +32,7 @@ void agent_open_backups(struct agent *a)
     own->has_was_member = own->was_member = a->backups.is_marked;
 }
 
-void agent_mark_member(struct agent *a)
+void agent_write_member_marker(struct agent *a)
 {
     if (a->backups.is_marked ||
         (state_roots(node_state(a->node)) == NULL && !node_is_synced(a->node)))
@@ -87,9 +87,9 @@ static int write_backup(const struct agent *a, struct err *err)
     _cleanup_(freep) char *directory = state_file_backups_directory(a->config->host_dir);
     _cleanup_(freep) char *prefix = xasprintf("%s/%s-", directory, a->config->cluster);
     _cleanup_(freep) char *path = xasprintf("%s%s.json", prefix, stamp);
-    _cleanup_json_ json_t *hosts = view_names(node_view(a->node)), *file = NULL;
+    _cleanup_json_ json_t *hosts = view_host_names(node_view(a->node)), *file = NULL;
     if (file_make_directory(directory, 0700, err) < 0 ||
-        backup_make(node_state(a->node), hosts, wall, &file, err) < 0)
+        backup_create(node_state(a->node), hosts, wall, &file, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *text = json_dumps(file, JSON_INDENT(1));
     if (file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, err) < 0)
@@ -99,11 +99,11 @@ static int write_backup(const struct agent *a, struct err *err)
 }
 
 /* After a loss of the state, backups of the new empty state must not replace the old backups. */
-void agent_keep_backup(struct agent *a)
+void agent_rotate_backups(struct agent *a)
 {
     const struct state *state = node_state(a->node);
     struct err err = {0};
-    agent_mark_member(a);
+    agent_write_member_marker(a);
     if (!step_votes(a->node_conf, a->config->host) || state_roots(state) == NULL ||
         state_lost_at(state) != 0 || clock_since_power() < a->backups.due)
         return;

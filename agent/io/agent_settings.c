@@ -229,7 +229,7 @@ void agent_settings_report(const struct agent *a, Skein__HostChecks *checks)
     checks->settings = xcalloc(json_object_size(compared), sizeof(Skein__Tag *));
     json_object_foreach(compared, key, value)
     {
-        checks->settings[checks->n_settings++] = codec_tag(key, json_string_value(value));
+        checks->settings[checks->n_settings++] = codec_new_tag(key, json_string_value(value));
     }
     for (size_t i = 0; i < ARRAY_SIZE(problems); i++)
         if (problems[i]->code != ERR_OK)
@@ -257,7 +257,7 @@ static json_t *values_after(const struct agent *a, json_t *changes)
 static int check_changes(const struct agent *a, json_t *changes, struct err *err)
 {
     if (effective_check(a->config, changes, err) < 0 ||
-        sites_check_voters(changes, node_view(a->node), a->node_conf, err) < 0)
+        sites_check_voter_versions(changes, node_view(a->node), a->node_conf, err) < 0)
         return -(int)err->code;
     _cleanup_json_ json_t *values = values_after(a, changes);
     effective_free(effective_new(a->config, values, err));
@@ -293,7 +293,7 @@ static int check_test(const struct agent *a, const struct trust_command *c, stru
 {
     const char *wanted = json_string_value(json_object_get(c->command, "version"));
     char reason[COMMAND_REASON_MAX];
-    int rc = command_begin(c, FAMILY_SHELL, reason, err);
+    int rc = command_validate(c, FAMILY_SHELL, reason, err);
     if (rc == -ERR_DENIED)
         return err_set(err, ERR_DENIED, "%s has no role that may send a test notification",
                        c->person);

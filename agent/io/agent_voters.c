@@ -17,7 +17,7 @@ static void follow_agreed(struct agent *a)
 {
     if (!a->stopping && a->roots != NULL)
         agent_roots_agreed(a->roots, state_roots(node_state(a->node)));
-    agent_mark_member(a);
+    agent_write_member_marker(a);
 }
 
 static int raft_send(void *arg, const char *host, const uint8_t *bytes, size_t len)

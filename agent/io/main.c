@@ -195,7 +195,7 @@ static int run(struct args *a)
         rc = override_gate(config, a->override, &err);
     } else if (rc >= 0) {
         log_init("skein-agent", a->debug ? LOG_LEVEL_DEBUG : config_log_level(config));
-        config_warn(config);
+        config_log_warnings(config);
         rc = a->recovers ? recover_now(&a->recover, config, &err)
              : a->notices
                  ? notifier_try(&config->notices, config->cluster, config->host, stdout, &err)

@@ -80,7 +80,7 @@ static Skein__HostCapability *own_capability(const struct config *config, const 
         c->failure_domain = xstrdup(config->failure_domain);
     c->tags = xcalloc(config->n_tags, sizeof *c->tags);
     for (size_t i = 0; i < config->n_tags; i++)
-        c->tags[c->n_tags++] = codec_tag(config->tags[i].key, config->tags[i].value);
+        c->tags[c->n_tags++] = codec_new_tag(config->tags[i].key, config->tags[i].value);
     if (config->migration_mbps > 0) {
         CODEC_SET(c, migration_mbps, (uint32_t)config->migration_mbps);
     } else if (config->migration_bandwidth_mib_s > 0) {

@@ -35,7 +35,7 @@ static const struct shape {
 static void set_tag(Skein__Tag ***tags, size_t *n, const char *key, const char *value)
 {
     *tags = xcalloc(1, sizeof **tags);
-    (*tags)[(*n)++] = codec_tag(key, value);
+    (*tags)[(*n)++] = codec_new_tag(key, value);
 }
 
 static void give_storage(Skein__HostCapability *c)

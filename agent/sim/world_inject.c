@@ -206,7 +206,7 @@ static void settings_status(const struct host *h, Skein__SimHostStatus *s)
         s->failure_domain = xstrdup(c->failure_domain);
     s->tags = xcalloc(c->n_tags, sizeof *s->tags);
     for (; s->n_tags < c->n_tags; s->n_tags++)
-        s->tags[s->n_tags] = codec_tag(c->tags[s->n_tags]->key, c->tags[s->n_tags]->value);
+        s->tags[s->n_tags] = codec_new_tag(c->tags[s->n_tags]->key, c->tags[s->n_tags]->value);
     CODEC_SET(s, migration_mbps, (uint32_t)lround(h->link_mib_s / MIB_PER_MBIT));
     CODEC_SET(s, cpu_overcommit_milli, h->settings->cpu_overcommit_milli);
     CODEC_SET(s, memory_overcommit_milli, h->settings->memory_overcommit_milli);

@@ -166,7 +166,7 @@ static Skein__Tag **copy_tags(const struct model_tags *tags, size_t *n)
 {
     Skein__Tag **list = xcalloc((size_t)tags->n, sizeof *list);
     for (*n = 0; *n < (size_t)tags->n; ++*n)
-        list[*n] = codec_tag(tags->items[*n].key, tags->items[*n].value);
+        list[*n] = codec_new_tag(tags->items[*n].key, tags->items[*n].value);
     return list;
 }
 

@@ -460,7 +460,7 @@ static bool take_vm_space(struct checker *c, int v, int h, double mib)
     json_decref(translated);
     for (size_t i = 0; i < json_array_size(files) && !is_mapped; i++) {
         const json_t *file = json_array_get(files, i);
-        int pool = world_file_target(file, host->json);
+        int pool = world_find_target_pool(file, host->json);
         has_pool = has_pool || pool >= 0;
         if (pool >= 0 && !take_space(host, pool, json_number_value(json_object_get(file, "mib"))))
             fits = false;

@@ -20,7 +20,7 @@ static bool has_all(const json_t *have, const json_t *want)
     if (json_array_size(want) > 0 && !json_is_array(have))
         return false;
     JSON_EACH (v, want) {
-        if (!json_is_string(v) || !json_lists(have, json_string_value(v)))
+        if (!json_is_string(v) || !json_has_text(have, json_string_value(v)))
             return false;
     }
     return true;
@@ -87,7 +87,7 @@ static bool sees_all(const json_t *have, const json_t *home, const json_t *witho
         return false;
     JSON_EACH (v, home) {
         const char *word = json_string_value(v);
-        if (word != NULL && !json_lists(without, word) && !json_lists(have, word))
+        if (word != NULL && !json_has_text(without, word) && !json_has_text(have, word))
             return false;
     }
     return true;
@@ -98,7 +98,7 @@ static bool named_runs(const json_t *vm, const json_t *cpu, const char *want)
     const json_t *usable = json_object_get(cpu, "usable_models");
     const char *have = text(cpu, "model");
     bool usual = json_is_array(usable)
-                     ? json_lists(usable, want)
+                     ? json_has_text(usable, want)
                      : have != NULL && (strcmp(have, want) == 0 || later(have, want));
     return usual && has_all(json_object_get(cpu, "features"), json_object_get(vm, "cpu_features"));
 }
@@ -225,7 +225,7 @@ int world_copy_target(const json_t *vm, const json_t *storages)
     return best;
 }
 
-int world_file_target(const json_t *file, const json_t *host)
+int world_find_target_pool(const json_t *file, const json_t *host)
 {
     const char *path = text(file, "path"), *pool = text(file, "pool");
     const char *name = path != NULL ? strrchr(path, '/') : NULL;
@@ -235,7 +235,7 @@ int world_file_target(const json_t *file, const json_t *host)
         _cleanup_(freep) char *directory =
             xasprintf("directory:%s %.*s", storage_name(s), (int)(name - path), path);
         if (pool != NULL ? strcmp(pool, storage_name(s)) == 0
-                         : json_lists(json_object_get(host, "offers"), directory))
+                         : json_has_text(json_object_get(host, "offers"), directory))
             return (int)i;
     }
     return -1;
@@ -326,13 +326,14 @@ static bool need_met(const struct w_vm *vm, const json_t *host, const char *need
     if (starts_with(need, "stale/"))
         return colon == NULL || name == NULL || strcmp(colon + 1, name) != 0;
     bool next_start = starts_with(need + strcspn(need, "@:"), "@+");
-    if (next_start && json_lists(vm->accepted, "next-start"))
+    if (next_start && json_has_text(vm->accepted, "next-start"))
         return true;
     if (starts_with(need, "rules"))
-        return (!next_start && json_lists(vm->accepted, "network-filters")) ||
+        return (!next_start && json_has_text(vm->accepted, "network-filters")) ||
                digest_agrees(offers, need);
     if (starts_with(need, "segment"))
-        return (!next_start && json_lists(vm->accepted, "networks")) || digest_agrees(offers, need);
+        return (!next_start && json_has_text(vm->accepted, "networks")) ||
+               digest_agrees(offers, need);
     if (starts_with(need, "value"))
         return digest_agrees(offers, need);
     return is_offered(offers, need);
@@ -343,13 +344,13 @@ static bool is_sent(const struct w_vm *vm, const json_t *host, const char *need)
 {
     const char *path = strchrnul(need, ':'), *size = strrchr(path, ' ');
     if (!starts_with(need, "file") || size == NULL ||
-        !json_lists(json_object_get(host, "offers"), "accepts:files"))
+        !json_has_text(json_object_get(host, "offers"), "accepts:files"))
         return false;
     JSON_EACH (file, json_object_get(vm->json, "files")) {
         const char *own = text(file, "path");
         if (json_is_true(json_object_get(file, "read_only")) && own != NULL &&
             strlen(own) == (size_t)(size - path - 1) && starts_with(path + 1, own))
-            return world_file_target(file, host) >= 0;
+            return world_find_target_pool(file, host) >= 0;
     }
     return false;
 }
@@ -371,7 +372,7 @@ static bool is_accepted(const struct w_vm *vm, const char *blocker)
     snprintf(item, sizeof item, "%.*s", (int)strcspn(blocker, ":"), blocker);
     for (char *c = item; *c != '\0'; c++)
         *c = (char)(*c == '_' ? '-' : tolower((unsigned char)*c));
-    return json_lists(vm->accepted, item);
+    return json_has_text(vm->accepted, item);
 }
 
 bool world_is_blocked(const struct w_vm *vm)
@@ -393,7 +394,7 @@ static const char *libvirt_problem(const json_t *vm, const json_t *host, const j
         return "both hosts have the same host UUID";
     if (locks != NULL && locks_from != NULL && strcmp(locks, locks_from) != 0)
         return "the hosts use different lock managers";
-    if (json_lists(json_object_get(host, "saved_images"), text(vm, "name")))
+    if (json_has_text(json_object_get(host, "saved_images"), text(vm, "name")))
         return "the destination has an old managed save image of the VM";
     return NULL;
 }
@@ -479,7 +480,7 @@ static const char *lasting_problem(const struct world *w, const struct w_vm *vm,
     if (!stopped && !has_all(json_object_get(there, "networks"), json_object_get(o, "networks")))
         return "the destination lacks a network that the VM needs";
     const char *machine = text(o, "machine");
-    if (machine != NULL && !json_lists(json_object_get(there, "machines"), machine))
+    if (machine != NULL && !json_has_text(json_object_get(there, "machines"), machine))
         return "the destination does not support the VM's machine type";
     if (!stopped && is_too_wide(w, vm, there))
         return "the VM has more vCPUs than the host has cores";
@@ -488,7 +489,7 @@ static const char *lasting_problem(const struct world *w, const struct w_vm *vm,
     return NULL;
 }
 
-bool world_never_runs(const struct world *w, int v, int h)
+bool world_is_incompatible(const struct world *w, int v, int h)
 {
     const struct w_vm *vm = &w->vms[v];
     json_t *translated = site_pairs_translate(w, vm->json, vm->home, h);

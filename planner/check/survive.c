@@ -97,7 +97,7 @@ static bool is_tied(const struct loss *x, int vm)
         if (h == v->home || (memory >= 0 && taken(x, vm, MEMORY) > memory) ||
             !restart_limits_allow_host(x->limits, vm, h))
             continue;
-        if (may_run(x, vm, h) || (has_local_pool(x, vm, h) && !world_never_runs(x->w, vm, h)))
+        if (may_run(x, vm, h) || (has_local_pool(x, vm, h) && !world_is_incompatible(x->w, vm, h)))
             return false;
     }
     return true;

@@ -61,7 +61,7 @@ static void read_host(const json_t *o, struct w_host *h)
 
                          .json = o};
     if (text_at(o, "failure_domain") != NULL)
-        h->domain = failure_domain_read(text_at(o, "failure_domain"));
+        h->domain = failure_domain_normalize(text_at(o, "failure_domain"));
     double pools = pools_mib(o, &known, &plausible);
     plausible = plausible && !zero(cpu, "cores") && !exceeds(cpu, "used_cores", "cores") &&
                 !zero(memory, "total_mib") && !exceeds(memory, "used_mib", "total_mib") &&

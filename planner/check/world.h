@@ -80,7 +80,7 @@ int world_vm(const struct world *w, const char *name, const char *uuid); /* -1: 
 const char *world_incompatible(const struct world *w, int vm, int source, int host, bool copy);
 
 /* Is the VM incompatible with the host even if that host is up and empty? */
-bool world_never_runs(const struct world *w, int vm, int host);
+bool world_is_incompatible(const struct world *w, int vm, int host);
 
 /* Are the two hosts in one site? restart: the first host's failover site counts too. */
 bool world_site_allows(const struct world *w, int source, int host, bool restart);
@@ -95,7 +95,7 @@ int world_processor(const struct world *w, int h);
  * -1: there is none. */
 int world_copy_target(const json_t *vm, const json_t *storages);
 /* The index of the host's local pool in which one of a VM's "files" would be created, or -1. */
-int world_file_target(const json_t *file, const json_t *host);
+int world_find_target_pool(const json_t *file, const json_t *host);
 
 /* Violations of one rule, with every VM at w->vms[].at; to, where given, is [n_vms] the hosts that
  * VMs are also at (-1: none), because they are on their way: rules that hold on both ends. */

@@ -37,7 +37,7 @@ static const char *best_model(const struct model *m, const struct model_strings 
     const char *best = NULL;
     int best_rank = 0;
     for (int i = 0; i < candidates->n; i++) {
-        int rank = processor_rank(candidates->items[i]);
+        int rank = processor_model_rank(candidates->items[i]);
         if (rank > best_rank && is_usable_everywhere(m, candidates->items[i])) {
             best = candidates->items[i];
             best_rank = rank;
@@ -76,7 +76,7 @@ json_t *common_cpu_advice(const struct model *m)
     return json_pack("{s:s, s:o, s:o}", "model", model, "xml", xml, "vms", vms);
 }
 
-char *common_cpu_sentence(const json_t *advice)
+char *common_cpu_format_advice(const json_t *advice)
 {
     const json_t *vms = json_object_get(advice, "vms");
     size_t n = json_array_size(vms);

@@ -13,6 +13,6 @@
 json_t *common_cpu_advice(const struct model *m);
 
 /* The advice as one sentence that ends with the XML. The caller frees it. */
-char *common_cpu_sentence(const json_t *advice);
+char *common_cpu_format_advice(const json_t *advice);
 
 #endif

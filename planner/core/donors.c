@@ -24,7 +24,7 @@ static int64_t loss(const struct donors *d, int host, int r)
     return d->x->s->use[cell(d->x->s->in, host, r)] + free_on(d->x->s, host, r);
 }
 
-bool donors_may_receive(const struct solve *x, int host)
+bool donors_is_valid_target(const struct solve *x, int host)
 {
     return x->s->n_on[host] > 0 || (x->p->power && x->p->awake != NULL && x->p->awake[host]);
 }
@@ -35,7 +35,7 @@ static void take_stock(struct donors *d)
     for (int r = 0; r < s->in->n_resources; r++) {
         int64_t used = 0;
         for (int h = 0; h < s->in->n_hosts; h++)
-            if (donors_may_receive(d->x, h)) {
+            if (donors_is_valid_target(d->x, h)) {
                 used = sat_add(used, s->use[cell(s->in, h, r)]);
                 d->spare[r] = sat_add(d->spare[r], free_on(s, h, r));
             }

@@ -29,7 +29,7 @@ enum donors_order {
 };
 
 /* Packing may fill hosts that are in use, and empty hosts that must stay awake anyway. */
-bool donors_may_receive(const struct solve *x, int host);
+bool donors_is_valid_target(const struct solve *x, int host);
 
 void donors_init(struct donors *d, struct solve *x);
 void donors_done(struct donors *d);

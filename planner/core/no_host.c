@@ -136,7 +136,7 @@ static bool explain_conflict(struct solve *x, int vm, int least)
     memcpy(r->rules, rules, (size_t)r->n_rules * sizeof *rules);
     r->passes = members_may_move(x, vm, rules, n);
     _cleanup_(freep) char *any = xasprintf("%s%s", n == 1 ? "" : "one of ", names);
-    fit_relax_rule(&r->why, FIT_RULES_CONFLICT, &x->l->m->rules[rules[0]], any);
+    fit_suggest_relax_rule(&r->why, FIT_RULES_CONFLICT, &x->l->m->rules[rules[0]], any);
     return true;
 }
 

@@ -404,8 +404,8 @@ static void require_n_plus(struct search *q)
                               json_sprintf("the cluster already lacks its N+%" PRId64
                                            " reserve, so the placement %s",
                                            asked, kept));
-    } else if (x->n_hosts <= SMALL_CLUSTER && survive_may_leave_out(x->m) &&
-               survive_leaves_out(x->l, x->s, (int)q->n_plus)) {
+    } else if (x->n_hosts <= SMALL_CLUSTER && survive_may_skip_vms(x->m) &&
+               survive_skips_any_vm(x->l, x->s, (int)q->n_plus)) {
         json_array_append_new(x->job->warnings,
                               json_sprintf("the N+%" PRId64 " reserve leaves out the VMs that no "
                                            "other host could run",
@@ -540,7 +540,7 @@ static int64_t try_woken(void *ctx, const bool *wake, int64_t accepted _unused_)
     struct place_job *job = w->job;
     for (int h = 0; h < job->base->n_hosts; h++)
         job->model->hosts[h].state = wake[h] || h == w->home ? HOST_UP : job->base->hosts[h].state;
-    place_job_forget_lowering(job);
+    place_job_drop_cache(job);
     size_t n_warnings = json_array_size(job->warnings);
     _cleanup_(search_done) struct search q = {0};
     search_init(&q, job, w->policies);
@@ -562,10 +562,10 @@ static void offer_wake(struct place_job *job, const struct place_policies *polic
     const struct model *m = job->base;
     struct waking w = {job, policies, MODEL_NONE, MODEL_NONE};
     _cleanup_(freep) bool *wake = xcalloc((size_t)m->n_hosts + 1, sizeof *wake);
-    if (job->kind == PLACE_START && wake_can(m, m->vms[job->existing].host))
+    if (job->kind == PLACE_START && wake_is_allowed(m, m->vms[job->existing].host))
         w.home = m->vms[job->existing].host;
     if ((w.home == MODEL_NONE || try_woken(&w, wake, 0) > 0) &&
-        wake_choose(m, 1, try_woken, &w, wake) > 0)
+        wake_choose_hosts(m, 1, try_woken, &w, wake) > 0)
         return;
     json_t *names = json_array();
     for (int h = 0; h < m->n_hosts; h++)

@@ -445,7 +445,7 @@ struct lower *place_job_lower(struct place_job *job)
     return w->l;
 }
 
-void place_job_forget_lowering(struct place_job *job)
+void place_job_drop_cache(struct place_job *job)
 {
     if (job->lowering == NULL)
         return;
@@ -456,7 +456,7 @@ void place_job_forget_lowering(struct place_job *job)
 
 void place_job_done(struct place_job *job)
 {
-    place_job_forget_lowering(job);
+    place_job_drop_cache(job);
     model_free(job->model);
     free(job->reserved_host);
     free(job->previous_host);

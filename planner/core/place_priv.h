@@ -35,8 +35,8 @@ struct placing {
 
 /* ---- place_job.c ---- */
 
-struct lower *place_job_lower(struct place_job *job);  /* the job owns the result */
-void place_job_forget_lowering(struct place_job *job); /* after a change to the model */
+struct lower *place_job_lower(struct place_job *job); /* the job owns the result */
+void place_job_drop_cache(struct place_job *job);     /* after a change to the model */
 /* The destination of the VM's running or reserved migration, or MODEL_NONE. */
 int place_job_destination(const struct place_job *job, int vm);
 

@@ -167,13 +167,13 @@ bool plan_request_uses_drain_policy(const struct plan_request *request)
     return request->kind == PLAN_KIND_DRAIN || request->kind == PLAN_KIND_ROLL;
 }
 
-bool plan_request_is_long(const struct plan_request *request)
+bool plan_request_is_slow(const struct plan_request *request)
 {
     return request->kind == PLAN_KIND_ROLL || request->kind == PLAN_KIND_WAVE ||
            request->every_host;
 }
 
-bool plan_request_names(const json_t *names, const char *name)
+bool plan_request_has_name(const json_t *names, const char *name)
 {
-    return json_lists(names, name);
+    return json_has_text(names, name);
 }

@@ -16,7 +16,7 @@
  * choose differently between equally good hosts. */
 #define PLAN_REQUEST_SEED 1
 
-#define PLAN_REQUEST_LONG_MS 600000 /* the time limit if plan_request_is_long() */
+#define PLAN_REQUEST_LONG_MS 600000 /* the time limit if plan_request_is_slow() */
 
 /* X(name, text, the members that the kind may have, the member that it must have) */
 #define PLAN_KINDS(X)                                                                              \
@@ -95,9 +95,9 @@ int plan_request_read(const json_t *doc, struct plan_request *ret, struct err *e
 bool plan_request_uses_drain_policy(const struct plan_request *request);
 
 /* Returns true if a preview of this request needs many searches, and can take minutes. */
-bool plan_request_is_long(const struct plan_request *request);
+bool plan_request_is_slow(const struct plan_request *request);
 
 /* Does this list of strings contain the name? Both may be NULL. */
-bool plan_request_names(const json_t *names, const char *name);
+bool plan_request_has_name(const json_t *names, const char *name);
 
 #endif

@@ -497,7 +497,7 @@ static int64_t effort_of(const struct planner_problem *p)
 {
     if (p->effort > 0)
         return p->effort;
-    if (p->mode == PLANNER_SECURE && p->power && wake_is_possible(p->model))
+    if (p->mode == PLANNER_SECURE && p->power && wake_has_candidate(p->model))
         return EFFORT_BEFORE_WAKING;
     return DEFAULT_EFFORT + (int64_t)DEFAULT_EFFORT_PER_HOST * p->model->n_hosts;
 }
@@ -558,7 +558,7 @@ static int run_with_power(const struct planner_problem *p, struct planner_result
                           struct err *err)
 {
     if (p->wake != NULL)
-        return wake_first(p, ret, err);
+        return wake_hosts_then_plan(p, ret, err);
     struct verdicts verdicts;
     _cleanup_(freep) bool *awake = NULL;
     verdicts_init(&verdicts, p);
@@ -566,7 +566,7 @@ static int run_with_power(const struct planner_problem *p, struct planner_result
     if (awake != NULL && is_done(r) && !(p->empty_spares && power_has_standby(r)))
         spare_moves(p, &verdicts, awake, &r);
     verdicts_done(&verdicts);
-    int rc = p->power ? wake_as_needed(p, &r, err) : 0;
+    int rc = p->power ? wake_replan_if_needed(p, &r, err) : 0;
     if (rc < 0)
         planner_result_free(r);
     else
@@ -580,7 +580,7 @@ static int keep_domains_apart(const struct planner_problem *p, struct planner_re
                               struct err *err)
 {
     struct model firm_model = *p->model;
-    _cleanup_(freep) struct model_rule *rules = tiers_with_firm_domains(p->model);
+    _cleanup_(freep) struct model_rule *rules = tiers_harden_domain_rules(p->model);
     _cleanup_(planner_result_freep) struct planner_result *other = NULL;
     if (rules == NULL)
         return 0;
@@ -610,7 +610,7 @@ static uint8_t *count_extra_moves(const struct planner_problem *p)
 
     uint8_t *extra = xcalloc((size_t)p->model->n_vms + 1, sizeof *extra);
     for (int v = 0; v < p->model->n_vms; v++) {
-        if (predict_hardly_converges(p->model, v))
+        if (predict_converges_slowly(p->model, v))
             extra[v] = HARDLY_CONVERGES;
         if (lower_cooldown(p, v) < p->cooldown_ms &&
             fit_movable(p->model, v, p->now, p->cooldown_ms, p->override_holds, NULL) ==

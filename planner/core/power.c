@@ -36,7 +36,7 @@ static bool may_sleep(const struct solve *x, int host)
     return h->state == HOST_UP && (x->p->awake == NULL || !x->p->awake[host]) &&
            h->implausible == NULL && x->s->n_on[host] == 0 && h->standby_allowed == TRI_YES &&
            h->can_wake == TRI_YES && h->voter != TRI_YES && !is_awaited(x, host) &&
-           !wake_keeps_up(x->l->m, host, x->p->now);
+           !wake_must_stay_awake(x->l->m, host, x->p->now);
 }
 
 /* Of a fleet without VMs so many stay awake nevertheless: for what is started next, and to wake the
@@ -84,7 +84,7 @@ static struct sleeper *find_sleepers(const struct solve *x, const struct planner
 
 void power_add_standby(const struct solve *x, struct planner_result *r)
 {
-    if (wake_drain_waits(x->l->m, x->p->now))
+    if (wake_drain_is_pending(x->l->m, x->p->now))
         return;
     struct survive *survive = r->n_plus > 0 ? survive_new(x->l, x->s, (int)r->n_plus) : NULL;
     int n, step = r->n_steps, spare = spare_hosts(x->l->m, r->n_plus);

@@ -184,7 +184,7 @@ void result_add_actions(const struct lower *l, const struct sequence *q, struct 
         }
         count_ends(q, first, out, in, -1);
         struct planner_action *step = &r->actions[first];
-        tuning_choose(l->p, step, end - first, q->moves[first].is_rolling);
+        tuning_choose_params(l->p, step, end - first, q->moves[first].is_rolling);
         r->makespan_ms = sat_add(r->makespan_ms, predict_step_ms(l->m, step, end - first));
         if (!q->moves[first].is_rolling) /* a rolling step starts with its most urgent VMs */
             qsort(step, (size_t)(end - first), sizeof *step, by_vm);

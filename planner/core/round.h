@@ -16,8 +16,8 @@
 int round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus, struct err *err);
 
 /* The same for a model, with the request's waiting hosts and n_plus. */
-void round_prefer_in_model(struct model *m, const struct plan_request *request);
+void round_add_preference(struct model *m, const struct plan_request *request);
 
-int round_running_vms(const struct model *m, int host);
+int round_count_running_vms(const struct model *m, int host);
 
 #endif

@@ -7,7 +7,7 @@
 #define MEMORY_PCT 90
 #define CPU_PCT 85
 
-enum standby_obstacle standby_obstacle_of(const struct model_host *h)
+enum standby_obstacle standby_find_obstacle(const struct model_host *h)
 {
     const char *tag = model_tag(&h->tags, "standby");
     if (h->state != HOST_UP && h->state != HOST_STANDBY)
@@ -76,7 +76,7 @@ static int most_asleep(const struct model *m, enum resource r, int64_t demand, i
     _cleanup_(freep) struct share *shares = xcalloc((size_t)m->n_hosts + 1, sizeof *shares);
     int n = 0, sleepers = 0;
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
-        enum standby_obstacle obstacle = standby_obstacle_of(h);
+        enum standby_obstacle obstacle = standby_find_obstacle(h);
         if (obstacle != STANDBY_OUT_OF_SERVICE)
             shares[n++] = (struct share){capacity(m, h, r), obstacle == STANDBY_POSSIBLE};
         sleepers += obstacle == STANDBY_POSSIBLE;

@@ -20,7 +20,7 @@ enum standby_obstacle {
     STANDBY_OBSTACLES
 };
 
-enum standby_obstacle standby_obstacle_of(const struct model_host *h);
+enum standby_obstacle standby_find_obstacle(const struct model_host *h);
 
 /* used_cores is the CPU demand of all VMs. If it is QUANTITY_UNKNOWN, the model's values apply. */
 int standby_bound(const struct model *m, milli used_cores);

@@ -97,7 +97,7 @@ enum planner_should tiers_first_pass(const struct planner_problem *p)
     return PLANNER_SHOULD_WEIGH;
 }
 
-struct model_rule *tiers_with_firm_domains(const struct model *m)
+struct model_rule *tiers_harden_domain_rules(const struct model *m)
 {
     struct model_rule *rules = NULL;
     bool has_domains = false;

@@ -30,16 +30,16 @@ static bool can_be_woken(const struct model *m, const struct model_host *h)
     return true;
 }
 
-bool wake_can(const struct model *m, int host)
+bool wake_is_allowed(const struct model *m, int host)
 {
     return can_be_woken(m, &m->hosts[host]) &&
            !text_is(model_tag(&m->hosts[host].tags, "standby"), "keep");
 }
 
-bool wake_is_possible(const struct model *m)
+bool wake_has_candidate(const struct model *m)
 {
     for (int h = 0; h < m->n_hosts; h++)
-        if (wake_can(m, h))
+        if (wake_is_allowed(m, h))
             return true;
     return false;
 }
@@ -67,7 +67,7 @@ static int wake_order(const struct model *m, int *ret)
 {
     int n = 0;
     for (int h = 0; h < m->n_hosts; h++)
-        if (wake_can(m, h))
+        if (wake_is_allowed(m, h))
             ret[n++] = h;
     qsort_r(ret, (size_t)n, sizeof *ret, by_thrift, m->hosts);
     return n;
@@ -139,8 +139,8 @@ static void drop_useless(struct choice *c, int n)
         }
 }
 
-int64_t wake_choose(const struct model *m, int64_t shortfall, wake_trial *trial, void *ctx,
-                    bool *ret)
+int64_t wake_choose_hosts(const struct model *m, int64_t shortfall, wake_trial *trial, void *ctx,
+                          bool *ret)
 {
     _cleanup_(freep) int *order = xcalloc((size_t)m->n_hosts + 1, sizeof *order);
     _cleanup_(freep) bool *tried = xcalloc((size_t)m->n_hosts + 1, sizeof *tried);
@@ -152,7 +152,7 @@ int64_t wake_choose(const struct model *m, int64_t shortfall, wake_trial *trial,
 
 /* ---- plans ---- */
 
-struct planner_action wake_action(const struct model *m, int host)
+struct planner_action wake_make_action(const struct model *m, int host)
 {
     return (struct planner_action){.type = PLAN_WAKE,
                                    .vm = MODEL_NONE,
@@ -212,7 +212,7 @@ static void add_wakes(const struct model *m, const bool *wake, bool asked, struc
         if (!wake[h] || !can_be_woken(m, &m->hosts[h]))
             continue;
         struct planner_action *a = &all[n++];
-        *a = wake_action(m, h);
+        *a = wake_make_action(m, h);
         longest = MAX(longest, a->estimate.ms);
         say_why(&m->hosts[h], asked, r, h, a);
     }
@@ -325,21 +325,22 @@ static void wake_for_reserve(struct waking *w)
         return;
     _cleanup_(freep) bool *more = xcalloc((size_t)m->n_hosts + 1, sizeof *more);
     int64_t shortfall = reserve_shortfall(w, more, 0);
-    if (wake_choose(m, shortfall, reserve_shortfall, w, more) == shortfall)
+    if (wake_choose_hosts(m, shortfall, reserve_shortfall, w, more) == shortfall)
         return;
     for (int h = 0; h < m->n_hosts; h++)
         w->woken[h] = w->woken[h] || more[h];
     try_plan(w, w->woken, plan_shortfall(w->p, r));
 }
 
-int wake_as_needed(const struct planner_problem *p, struct planner_result **r, struct err *err)
+int wake_replan_if_needed(const struct planner_problem *p, struct planner_result **r,
+                          struct err *err)
 {
     const struct model *m = p->model;
     _cleanup_(freep) bool *woken = xcalloc((size_t)m->n_hosts + 1, sizeof *woken);
     struct waking w = {p, r, woken, err, 0};
-    if (!wake_is_possible(m))
+    if (!wake_has_candidate(m))
         return 0;
-    wake_choose(m, plan_shortfall(p, *r), try_plan, &w, woken);
+    wake_choose_hosts(m, plan_shortfall(p, *r), try_plan, &w, woken);
     for (int h = 0; h < m->n_hosts && (*r)->n_plus <= 0; h++)
         woken[h] = woken[h] && receives(*r, h);
     wake_for_reserve(&w);
@@ -347,7 +348,8 @@ int wake_as_needed(const struct planner_problem *p, struct planner_result **r, s
     return w.rc;
 }
 
-int wake_first(const struct planner_problem *p, struct planner_result **r, struct err *err)
+int wake_hosts_then_plan(const struct planner_problem *p, struct planner_result **r,
+                         struct err *err)
 {
     _cleanup_(model_freep) struct model *m = with_woken(p->model, NULL, p->wake);
     struct planner_problem with = *p;
@@ -369,7 +371,7 @@ const char *wake_job_name(const struct model_host *h)
     return strcmp(h->needed_for, "roll") == 0 ? "rolling update" : h->needed_for;
 }
 
-bool wake_keeps_up(const struct model *m, int host, msec now)
+bool wake_must_stay_awake(const struct model *m, int host, msec now)
 {
     const struct model_host *h = &m->hosts[host];
     bool is_recent = h->woken_at != QUANTITY_UNKNOWN && h->woken_at <= now &&
@@ -377,7 +379,7 @@ bool wake_keeps_up(const struct model *m, int host, msec now)
     return is_recent || h->needed_for != NULL || text_is(model_tag(&h->tags, "standby"), "never");
 }
 
-bool wake_drain_waits(const struct model *m, msec now)
+bool wake_drain_is_pending(const struct model *m, msec now)
 {
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
         for (int i = 0; i < h->n_vms && h->state == HOST_DRAINING; i++)

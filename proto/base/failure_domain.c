@@ -3,7 +3,7 @@
 #include "proto/base/tidy.h"
 #include "proto/base/util.h"
 
-char *failure_domain_read(const char *text)
+char *failure_domain_normalize(const char *text)
 {
     struct buf path = {0};
     _cleanup_(freep) char *copy = xstrdup(text);
@@ -21,8 +21,8 @@ bool failure_domain_within(const char *domain, const char *parent)
 {
     if (domain == NULL)
         return false;
-    _cleanup_(freep) char *path = failure_domain_read(domain),
-                          *prefix = failure_domain_read(parent);
+    _cleanup_(freep) char *path = failure_domain_normalize(domain),
+                          *prefix = failure_domain_normalize(parent);
     size_t n = strlen(prefix);
     return n > 0 && strncmp(path, prefix, n) == 0 && (path[n] == '\0' || path[n] == '/');
 }

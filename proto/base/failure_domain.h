@@ -5,7 +5,7 @@
 #include <stdbool.h>
 
 /* Trims each level and drops empty levels, so that "dc1 / rack1/" is "dc1/rack1". To be freed. */
-char *failure_domain_read(const char *text);
+char *failure_domain_normalize(const char *text);
 
 /* Returns true if domain equals parent or is below it, after trimming. domain can be NULL. */
 bool failure_domain_within(const char *domain, const char *parent);

@@ -100,7 +100,7 @@ static int append_host(void *list, const char *name, struct err *err _unused_)
     return json_array_append_new(list, json_string(name));
 }
 
-json_t *host_list_read(const char *text)
+json_t *host_list_parse(const char *text)
 {
     json_t *patterns = names_split(text, NAMES_WORDS), *hosts = json_array();
     for (size_t i = 0; i < json_array_size(patterns); i++) {

@@ -23,7 +23,7 @@ int names_expand(const char *pattern, int (*each)(void *arg, const char *name, s
 
 /* Reads "hv1, hv2 hv[4:6]" into a new array. text can be NULL. A range that would exceed
  * HOST_LIST_MAX names stays one item, which matches no host. */
-json_t *host_list_read(const char *text);
+json_t *host_list_parse(const char *text);
 
 /* The pattern can contain ranges, and the wildcards of fnmatch(3). */
 bool host_pattern_matches(const char *pattern, const char *name);

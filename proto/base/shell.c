@@ -119,7 +119,7 @@ static bool is_usable_name(const char *name)
            quoted.len <= QUOTED_NAME_MAX;
 }
 
-const char *shell_vm(const char *name, const char *uuid)
+const char *shell_vm_arg(const char *name, const char *uuid)
 {
     if (name == NULL || (uuid != NULL && uuid[0] != '\0' && !is_usable_name(name)))
         return uuid;

@@ -23,6 +23,6 @@ struct shell_line shell_line(const char *format, ...) __attribute__((format(prin
 /* Returns the argument that identifies a VM to virsh and skein: its name, or its UUID if the name
  * looks like an option or a domain ID, cannot be displayed, or is too long for a message.
  * Either argument can be NULL. */
-const char *shell_vm(const char *name, const char *uuid);
+const char *shell_vm_arg(const char *name, const char *uuid);
 
 #endif

@@ -204,7 +204,7 @@ void ha_check_waits(struct sim *s, int vm)
                      s->vm_names[vm]);
         return;
     }
-    if (ha_fault(record) == HA_FAULT(PANIC) && !s->ha->restarts_panicked)
+    if (ha_get_vm_fault(record) == HA_FAULT(PANIC) && !s->ha->restarts_panicked)
         return;
     s->counts->crash_limits++;
     if (v->crashes <= HA_CRASH_RESTARTS)

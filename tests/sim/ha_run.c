@@ -38,7 +38,7 @@ static bool waits_for_operator(const struct sim *s, int vm)
         return false;
     if (record->state == HA_RECORD(INTERRUPTED))
         return ha_check_restart(inventory(s), record, &err) == -ERR_DENIED;
-    return record->state == HA_RECORD(CRASHED) || ha_fault(record) == HA_FAULT(PANIC);
+    return record->state == HA_RECORD(CRASHED) || ha_get_vm_fault(record) == HA_FAULT(PANIC);
 }
 
 static void release_waiting_vms(struct sim *s)
@@ -96,7 +96,7 @@ static bool all_are_protected(struct sim *s, int host _unused_)
 
 static bool set_on_panic(struct sim *s, int host _unused_)
 {
-    if (ha_rules_read(state_settings(s->witness)).restarts_panicked)
+    if (ha_read_failure_rules(state_settings(s->witness)).restarts_panicked)
         return true;
     people_command(
         s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values", HA_ON_PANIC_KEY, "restart"));

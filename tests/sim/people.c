@@ -426,7 +426,7 @@ static bool allow(struct sim *s)
     int n = 1 + s->n_hosts + s->n_vms, first = (int)rng_below(&s->rng, (uint64_t)n);
     for (int k = 0; k < n; k++) {
         int i = (first + k) % n, host = i - 1, vm = i - 1 - s->n_hosts;
-        if (i == 0 && state_is_shut_down(s->witness))
+        if (i == 0 && state_cluster_is_shut_down(s->witness))
             people_command(s, json_pack("{s:s}", "type", "cluster-start"));
         else if (i == 0 && s->frozen)
             sign_order(s, admin(), "unfreeze", -1, -1);

@@ -63,8 +63,8 @@ void api_relayed(struct api *api, struct api_context *c, const char *from, uint6
 void api_reply(struct api *api, struct api_context *c, const char *from, const Skein__Reply *reply);
 void api_proposed(struct api *api, struct api_context *c, uint64_t token, const struct err *err);
 /* Handles a worker's result. Returns true if the token belongs to a preview. */
-bool api_preview_heard(struct api *api, struct api_context *c, uint64_t token,
-                       const struct err *failure, const struct evaluated *evaluated);
+bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t token,
+                           const struct err *failure, const struct evaluated *evaluated);
 void api_evaluated(struct api *api, struct api_context *c, uint64_t token,
                    const struct err *failure, const struct evaluated *evaluated);
 void api_tick(struct api *api, struct api_context *c);

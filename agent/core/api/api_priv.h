@@ -100,7 +100,7 @@ api_show api_show_status, api_show_hosts, api_show_vms, api_show_snapshot, api_s
     api_show_freezes, api_show_holds, api_show_exceptions, api_show_policies, api_show_policy,
     api_show_rules, api_show_tokens, api_show_roll;
 api_show api_show_leftovers, api_show_timeline, api_show_tags;
-json_t *api_all_holds(const struct api_context *c); /* with cooldowns; a new reference */
+json_t *api_list_all_holds(const struct api_context *c); /* with cooldowns; a new reference */
 api_show api_show_fence;
 void api_check_fencing(const struct api_context *c, json_t *health);
 
@@ -170,8 +170,8 @@ void api_placements_free(struct api_placements *p);
 
 /* ---- api/previews.c ---- */
 
-void api_preview(struct api *api, struct api_context *c, const struct caller *caller,
-                 const struct api_request *r);
+void api_request_preview(struct api *api, struct api_context *c, const struct caller *caller,
+                         const struct api_request *r);
 void api_previews_tick(struct api *api, struct api_context *c);
 void api_previews_free(struct api_previews *all);
 
@@ -236,9 +236,9 @@ void api_check_guards(const struct api_context *c, json_t *health);
 
 /* ---- api/cluster.c ---- */
 
-api_show api_show_cluster;
-int api_admit_cluster(const struct api_context *c, const struct trust_command *t, struct call *call,
-                      struct err *err);
-void api_check_cluster(const struct api_context *c, json_t *health);
+api_show api_show_cluster_state;
+int api_admit_cluster_command(const struct api_context *c, const struct trust_command *t,
+                              struct call *call, struct err *err);
+void api_check_cluster_state(const struct api_context *c, json_t *health);
 
 #endif

@@ -14,8 +14,8 @@ static size_t list_orders(const struct api_context *c, struct automation **ret)
 
 int api_check_until_revoked(const struct api_context *c, struct err *err)
 {
-    return view_check_all_speak(c->view, c->step->conf, VIEW_SPEAKS_AUTO, "automation levels",
-                                "use skein order add until then", err);
+    return view_require_protocol(c->view, c->step->conf, VIEW_SPEAKS_AUTO, "automation levels",
+                                 "use skein order add until then", err);
 }
 
 /* ---- status ---- */
@@ -71,7 +71,7 @@ static void check_night_policy(const struct library *library, json_t *health)
 {
     const Skein__PolicyRecord *r = library_find(library, "night_consolidation");
     if (r == NULL || r->active == NULL || r->switched_to != NULL ||
-        !shipped_wakes_by_clock(r->name, (const char *)r->active->source.data,
+        !shipped_has_timed_wake(r->name, (const char *)r->active->source.data,
                                 r->active->source.len))
         return;
     json_array_append_new(
@@ -89,7 +89,7 @@ void api_check_automation(const struct api_context *c, json_t *health)
     _cleanup_(freep) struct automation *list = NULL;
     _cleanup_json_ json_t *seen = json_object(); /* a code is reported once for each policy */
     const struct library *library = state_library(c->state);
-    const Skein__Vote *pause = library_pause(library);
+    const Skein__Vote *pause = library_get_pause(library);
     if (pause != NULL && api_leads(c))
         json_array_append_new(
             health,

@@ -12,7 +12,7 @@ static const char *stage_name(const struct state *state)
     static const char *const names[] = {[POWER_STAGE(STOPPING)] = "stopping",
                                         [POWER_STAGE(DOWN)] = "down",
                                         [POWER_STAGE(STARTING)] = "starting"};
-    const Skein__ClusterPower *power = state_cluster_power(state);
+    const Skein__ClusterPower *power = state_get_cluster_power(state);
     if (power == NULL || (size_t)power->stage >= ARRAY_SIZE(names))
         return "running";
     return names[power->stage];
@@ -22,7 +22,7 @@ static json_t *parked_vms(const struct api_context *c)
 {
     Skein__VmRecord *const *vms;
     json_t *list = json_array();
-    size_t n = state_cluster_power(c->state) != NULL ? ha_vms(state_ha(c->state), &vms) : 0;
+    size_t n = state_get_cluster_power(c->state) != NULL ? ha_vms(state_ha(c->state), &vms) : 0;
     for (size_t i = 0; i < n; i++)
         if (vms[i]->parking != HA_PARKING(NONE))
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "name", vms[i]->name,
@@ -31,27 +31,27 @@ static json_t *parked_vms(const struct api_context *c)
     return list;
 }
 
-int api_show_cluster(const struct api_context *c, const struct api_request *r _unused_,
-                     json_t **ret, struct err *err _unused_)
+int api_show_cluster_state(const struct api_context *c, const struct api_request *r _unused_,
+                           json_t **ret, struct err *err _unused_)
 {
     *ret = json_pack("{s:s, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
                      canon_time((uint64_t)state_lost_at(c->state)), "vms", parked_vms(c));
     return 0;
 }
 
-int api_admit_cluster(const struct api_context *c, const struct trust_command *t, struct call *call,
-                      struct err *err)
+int api_admit_cluster_command(const struct api_context *c, const struct trust_command *t,
+                              struct call *call, struct err *err)
 {
     struct cluster_command command;
     if (cluster_command_read(t, &command, err) < 0)
         return -(int)err->code;
     if (command.verb == CLUSTER_BACKUP && api_leads(c)) {
-        _cleanup_json_ json_t *hosts = view_names(c->view);
+        _cleanup_json_ json_t *hosts = view_host_names(c->view);
         if (state_lost_at(c->state) != 0)
             return err_set(err, ERR_CONFLICT,
                            "the cluster has lost its state, so a backup would be empty; see: skein "
                            "cluster restore --help");
-        return backup_make(c->state, hosts, c->step->now.wall, &call->answer, err);
+        return backup_create(c->state, hosts, c->step->now.wall, &call->answer, err);
     }
     call->answer = json_pack("{s:s, s:s}", "order", command_type(t), "person", t->person);
     return 0;
@@ -59,7 +59,7 @@ int api_admit_cluster(const struct api_context *c, const struct trust_command *t
 
 static void check_shut_down(const struct api_context *c, json_t *health)
 {
-    const Skein__ClusterPower *power = state_cluster_power(c->state);
+    const Skein__ClusterPower *power = state_get_cluster_power(c->state);
     const Skein__Vote *vote = power->vote;
     _cleanup_(buf_done) struct buf still_on = {0};
     for (size_t i = 0; power->stage == POWER_STAGE(DOWN) && i < view_count(c->view); i++)
@@ -75,9 +75,9 @@ static void check_shut_down(const struct api_context *c, json_t *health)
                                        vote->reason, still_on.len > 0 ? still_on.data : "")));
 }
 
-void api_check_cluster(const struct api_context *c, json_t *health)
+void api_check_cluster_state(const struct api_context *c, json_t *health)
 {
-    if (state_is_shut_down(c->state))
+    if (state_cluster_is_shut_down(c->state))
         check_shut_down(c, health);
     if (state_lost_at(c->state) != 0) {
         json_array_append_new(
@@ -89,7 +89,7 @@ void api_check_cluster(const struct api_context *c, json_t *health)
                                            TIME_TEXT(state_lost_at(c->state) / 1000 * 1000))));
     }
     FOR_EACH_OF (Skein__HostRecord, h, ha_hosts, state_ha(c->state))
-        if (ha_is_unheard(h) && ha_is_lost(h))
+        if (ha_awaits_host_report(h) && ha_is_lost(h))
             json_array_append_new(
                 health, health_finding_of(health_check(CHECK_RESTORE_WAITS), h->host,
                                           json_sprintf("%s has not reported its VMs since the "

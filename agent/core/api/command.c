@@ -37,8 +37,8 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
     if (h == NULL && state_power(c->state, host) == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", host);
     if (verb != GATE_DRILL &&
-        view_check_all_speak(c->view, c->step->conf, VIEW_SPEAKS_POWER_REQUESTS, "this command",
-                             "wake the host with skein drill", err) < 0)
+        view_require_protocol(c->view, c->step->conf, VIEW_SPEAKS_POWER_REQUESTS, "this command",
+                              "wake the host with skein drill", err) < 0)
         return -(int)err->code;
     if (verb == GATE_WAKE)
         return 0;
@@ -112,7 +112,7 @@ static int check_mode(const Skein__VmDetail *vm, const struct migration_choice *
                        "VM %s does not allow post-copy (postcopy_allowed in its metadata)",
                        vm->name);
     if (how->storage != MIGRATE_STORAGE_NONE && vm->has_local_disk_mib && vm->local_disk_mib == 0 &&
-        !disk_sends_files(vm, how))
+        !disk_copy_sends_any_file(vm, how))
         return err_set(err, ERR_CONFLICT, "VM %s has no local disk; omit --copy-storage", vm->name);
     return 0;
 }
@@ -174,7 +174,7 @@ static int check_no_backup(const Skein__VmDetail *vm, struct err *err)
 static int check_request(const struct api_context *c, const struct gate_vote *vote, struct err *err)
 {
     const struct view_host *from;
-    if (gate_asks_for_power(vote->verb))
+    if (gate_is_power_verb(vote->verb))
         return check_power(c, vote->verb, vote->to, err);
     if (vote->verb == GATE_ORDER)
         return check_standing(c, &vote->order, err);
@@ -182,12 +182,13 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
         return leader_check_drain_approval(c->duty, c->state, vote, err);
     if (vote->verb != GATE_MIGRATE)
         return 0;
-    if (vote->n_with > 0 && view_check_all_speak(c->view, c->step->conf, VIEW_SPEAKS_GROUP_REQUESTS,
-                                                 "requests for VMs that a rule keeps together",
-                                                 "drain the host", err) < 0)
+    if (vote->n_with > 0 &&
+        view_require_protocol(c->view, c->step->conf, VIEW_SPEAKS_GROUP_REQUESTS,
+                              "requests for VMs that a rule keeps together", "drain the host",
+                              err) < 0)
         return -(int)err->code;
-    if (vote->privileged && view_check_all_speak(c->view, c->step->conf, VIEW_SPEAKS_THRESHOLDS,
-                                                 "privileged VMs", "omit --privileged", err) < 0)
+    if (vote->privileged && view_require_protocol(c->view, c->step->conf, VIEW_SPEAKS_THRESHOLDS,
+                                                  "privileged VMs", "omit --privileged", err) < 0)
         return -(int)err->code;
     if (start_request_is(vote->parameters))
         return check_start(c, vote->to, err);
@@ -220,7 +221,7 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
         return err_set(err, ERR_CONFLICT, "VM %s runs on %s already",
                        vote->vm[0] != '\0' ? vote->vm : vote->uuid, vote->to);
     if (how.mode == MIGRATE_OFFLINE &&
-        defined_twice_check_offline(c->view, state_ha(c->state), vote->uuid, to->name, err) < 0)
+        duplicate_vm_check_offline(c->view, state_ha(c->state), vote->uuid, to->name, err) < 0)
         return -(int)err->code;
     return check_mode(vm, &how, err) < 0 ? -(int)err->code
                                          : check_disks(c, vm, &how, from, to, err);
@@ -295,13 +296,13 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
         old != NULL ? json_loadb((const char *)old->rule.data, old->rule.len, 0, NULL) : NULL;
     JSON_EACH (item, json_object_get(doc, "hosts")) {
         if (view_find(c->view, json_string_value(item)) == NULL &&
-            !json_lists(json_at(before, "hosts"), json_string_value(item)))
+            !json_has_text(json_at(before, "hosts"), json_string_value(item)))
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
                            json_string_value(item));
     }
     JSON_EACH (item, json_object_get(doc, "vms")) {
         if (view_vm(c->view, json_string_value(item), &at) == NULL &&
-            !json_lists(json_at(before, "vms"), json_string_value(item)))
+            !json_has_text(json_at(before, "vms"), json_string_value(item)))
             return err_set(err, ERR_NOT_FOUND, "VM %s is not on any known host; try: skein vms",
                            json_string_value(item));
     }
@@ -473,7 +474,7 @@ static int admit(const struct api_context *c, const struct api_request *r, const
 
     const struct command_row *row = command_find(command_type(t), &family);
     if (row == NULL)
-        return command_unknown(command_type(t), err);
+        return command_err_unsupported(command_type(t), err);
     if (strcmp(row->route, route) != 0 || family == FAMILY_SHELL)
         return err_set(err, ERR_INVALID, "a signed \"%s\" command cannot be sent to %s", row->type,
                        r->path);

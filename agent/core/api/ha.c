@@ -51,9 +51,9 @@ static const char *availability_of(const struct api_context *c, const Skein__VmR
         return "stopped";
     if (remembered_host(view_find(c->view, vm->host), c->step->conf))
         return "unknown";
-    if (ha_fault(vm) == HA_FAULT(PANIC))
+    if (ha_get_vm_fault(vm) == HA_FAULT(PANIC))
         return "panicked";
-    return ha_fault(vm) == HA_FAULT(IO_ERROR) ? "io-error" : "running";
+    return ha_get_vm_fault(vm) == HA_FAULT(IO_ERROR) ? "io-error" : "running";
 }
 
 void api_mark_vms(const struct api_context *c, json_t *vms)
@@ -250,7 +250,7 @@ int api_show_ha(const struct api_context *c, const struct api_request *r, json_t
                      (json_int_t)c->step->conf->n_voters, "old_voters", old_hosts(c, true),
                      "old_hosts", old_hosts(c, false), "inventory", inventory, "hosts", list,
                      "fencing", api_fencing_json(c, only), "vms", vms_json(c, only));
-    api_put_protection(c, *ret);
+    api_add_ha_protection(c, *ret);
     return 0;
 }
 
@@ -286,7 +286,7 @@ int api_show_definition(const struct api_context *c, const struct api_request *r
 static int check_selector(const char *selector, struct err *err)
 {
     _cleanup_json_ json_t *list = json_array();
-    if (tag_list_read(selector, list, err) < 0)
+    if (tag_list_parse(selector, list, err) < 0)
         return err_wrap(err, "tags");
     const char *first = json_string_value(json_array_get(list, 0));
     if (strcmp(first, selector) != 0)

@@ -21,10 +21,10 @@ bool api_ha_waits(const struct api_context *c, const Skein__VmRecord *vm, struct
 
 /* ---- api/ha_protection.c ---- */
 
-void api_put_protection(const struct api_context *c, json_t *ha); /* into GET /v1/ha */
+void api_add_ha_protection(const struct api_context *c, json_t *ha); /* into GET /v1/ha */
 /* Adds "at_risk" to the HA summary of the status, and adds the related findings to health. */
-void api_check_protection(const struct api_context *c, json_t *summary, json_t *health);
-void api_protection_metrics(const struct api_context *c, struct buf *b);
+void api_check_ha_protection(const struct api_context *c, json_t *summary, json_t *health);
+void api_write_ha_risk_metrics(const struct api_context *c, struct buf *b);
 
 /* ---- api/ha_health.c ---- */
 

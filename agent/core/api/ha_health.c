@@ -143,7 +143,8 @@ static void check_faults_on_host(const struct api_context *c, Skein__VmRecord *c
     for (size_t k = 0; k < ARRAY_SIZE(kinds); k++) {
         _cleanup_(names_done) struct names names = {0};
         for (size_t i = 0; i < n; i++)
-            if (ha_fault(vms[i]) == kinds[k].fault && vms[i]->state != HA_RECORD(INTERRUPTED))
+            if (ha_get_vm_fault(vms[i]) == kinds[k].fault &&
+                vms[i]->state != HA_RECORD(INTERRUPTED))
                 names_add(&names, vms[i]);
         if (names.n == 0)
             continue;
@@ -247,7 +248,7 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
                                   (json_int_t)coverage.protected_vms, "unprotected",
                                   (json_int_t)coverage.unprotected.n, "down",
                                   (json_int_t)ha_down_vms(ha, &vms)));
-    api_check_protection(c, json_object_get(status, "ha"), health);
+    api_check_ha_protection(c, json_object_get(status, "ha"), health);
 }
 
 void api_ha_metrics(const struct api_context *c, struct buf *b)
@@ -290,5 +291,5 @@ void api_ha_metrics(const struct api_context *c, struct buf *b)
 
     for (size_t i = 0; i < ARRAY_SIZE(gauges); i++)
         metrics_single(b, gauges[i].name, "gauge", gauges[i].help, (double)gauges[i].value);
-    api_protection_metrics(c, b);
+    api_write_ha_risk_metrics(c, b);
 }

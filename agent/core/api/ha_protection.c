@@ -62,7 +62,7 @@ static json_t *capacity_json(const struct api_context *c, const struct protectio
                      integer_of(p->outcome, "hosts_checked"), "shortfalls", shortfalls);
 }
 
-void api_put_protection(const struct api_context *c, json_t *ha)
+void api_add_ha_protection(const struct api_context *c, json_t *ha)
 {
     const struct protection *p = leader_protection(c->duty, c->state);
     JSON_EACH (vm, json_object_get(ha, "vms"))
@@ -125,7 +125,7 @@ static void check_orders(const struct api_context *c, const struct protection *p
     }
 }
 
-void api_check_protection(const struct api_context *c, json_t *summary, json_t *health)
+void api_check_ha_protection(const struct api_context *c, json_t *summary, json_t *health)
 {
     const struct protection *p = leader_protection(c->duty, c->state);
     _cleanup_json_ json_t *shortfalls = p != NULL ? list_shortfalls(c, p) : NULL;
@@ -141,7 +141,7 @@ void api_check_protection(const struct api_context *c, json_t *summary, json_t *
     json_array_append_new(health, health_finding(CHECK_HA_UNCHECKED, "", api_text(text)));
 }
 
-void api_protection_metrics(const struct api_context *c, struct buf *b)
+void api_write_ha_risk_metrics(const struct api_context *c, struct buf *b)
 {
     const struct protection *p = leader_protection(c->duty, c->state);
     _cleanup_json_ json_t *shortfalls = p != NULL ? list_shortfalls(c, p) : NULL;

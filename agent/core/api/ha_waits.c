@@ -14,7 +14,7 @@ static bool is_starting(const struct api_context *c, const Skein__VmRecord *vm,
 static int explain_crash(const Skein__VmRecord *vm, struct err *err)
 {
     const struct shell_line command =
-        shell_line("skein ha restart %s", shell_vm(vm->name, vm->uuid));
+        shell_line("skein ha restart %s", shell_vm_arg(vm->name, vm->uuid));
     if (ha_is_down_by_crash(vm))
         return err_set(err, ERR_DENIED,
                        "VM %s has crashed %zu times within an hour, so Skein no longer restarts "

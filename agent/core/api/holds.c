@@ -82,7 +82,7 @@ static void add_backup(const json_t *vm, json_t *list)
     }
 }
 
-json_t *api_all_holds(const struct api_context *c)
+json_t *api_list_all_holds(const struct api_context *c)
 {
     _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, NULL);
     _cleanup_json_ json_t *duty = leader_status(c->duty);

@@ -229,7 +229,7 @@ int api_show_holds(const struct api_context *c, const struct api_request *r _unu
 {
     Skein__Hold *const *holds;
     size_t n = admin_holds(state_admin(c->state), &holds);
-    *ret = json_pack("{s:o, s:o}", "holds", holds_json(c, holds, n), "all", api_all_holds(c));
+    *ret = json_pack("{s:o, s:o}", "holds", holds_json(c, holds, n), "all", api_list_all_holds(c));
     return 0;
 }
 

@@ -238,7 +238,7 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
         json_object_set_new(answer, "plan", json_string(plan));
     }
     for (size_t i = 0; i < n && seconds > 0; i++) /* the reservation keeps the host awake */
-        reservations_want_host(r, json_string_value(json_array_get(hosts, i)), 0);
+        reservations_keep_awake(r, json_string_value(json_array_get(hosts, i)), 0);
     json_t *wake = json_object_get(answer, "wake");
     if (json_is_object(wake) && w->may_reserve && job->reserve_s > 0)
         leader_wake_for_placement(c->duty, c->step, c->view, c->state, wake);
@@ -274,8 +274,8 @@ static int restrict_start(const struct api_context *c, json_t *request, struct p
                           struct err *err)
 {
     const char *to = json_string_value(json_object_get(request, "host")), *only;
-    if (defined_twice_check_start(c->view, state_ha(c->state), job->base->vms[job->existing].id, to,
-                                  &only, err) < 0)
+    if (duplicate_vm_check_start(c->view, state_ha(c->state), job->base->vms[job->existing].id, to,
+                                 &only, err) < 0)
         return -(int)err->code;
     if (only != NULL) {
         job->only_host = model_find_host(job->base, only);
@@ -402,7 +402,7 @@ static bool serve_from_model(struct api_placements *p, struct api_context *c)
         !job->skip_policies && job->kind != PLACE_EXISTS && json_array_size(policies) > 0;
     /* The policies must also judge the hosts in standby, which are never on a shortlist. */
     if (consults && (!shortlist_begin(&w->shortlist, job) ||
-                     (json_array_size(w->shortlist.hosts) == 0 && wake_is_possible(job->base)))) {
+                     (json_array_size(w->shortlist.hosts) == 0 && wake_has_candidate(job->base)))) {
         place_job_done(job);
         w->needs_cluster = true;
     } else if (!consults || json_array_size(w->shortlist.hosts) == 0) {

@@ -29,7 +29,7 @@ static json_t *version_json(const Skein__PolicyVersion *v, bool with_source)
 static const char *health_word(const Skein__PolicyRecord *r, const json_t *run)
 {
     if (r->switched_to != NULL)
-        return library_is_switched(r, "off") ? "off" : "shadow only";
+        return library_policy_has_state(r, "off") ? "off" : "shadow only";
     if (r->active == NULL)
         return r->shadow != NULL ? "shadow only" : "retired";
     if (run == NULL)
@@ -78,7 +78,7 @@ int api_show_policies(const struct api_context *c, const struct api_request *r _
         if (library_find(state_library(c->state), shipped_name(i)) == NULL)
             json_array_append_new(available, json_string(shipped_name(i)));
     *ret = json_pack("{s:o, s:o, s:o}", "policies", list, "available", available, "paused",
-                     signer_json(library_pause(state_library(c->state))));
+                     signer_json(library_get_pause(state_library(c->state))));
     return 0;
 }
 

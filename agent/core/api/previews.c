@@ -60,7 +60,8 @@ static const Skein__PolicyVersion *current_version(const Skein__PolicyRecord *re
 {
     if (record == NULL)
         return NULL;
-    if (record->shadow != NULL && (record->active == NULL || library_is_switched(record, "shadow")))
+    if (record->shadow != NULL &&
+        (record->active == NULL || library_policy_has_state(record, "shadow")))
         return record->shadow;
     return record->active != NULL ? record->active : record->retired;
 }
@@ -100,10 +101,10 @@ static json_t *complete(const struct api_context *c, const json_t *asked)
     if (site != NULL && to_site != NULL)
         json_object_set_new(order, "refusals",
                             site_refusals(api_settings(c), c->view, site, to_site));
-    _cleanup_json_ json_t *roll = leader_roll_terms(c->state);
+    _cleanup_json_ json_t *roll = leader_roll_drain_options(c->state);
     if (roll != NULL && strcmp(json_string_value(json_object_get(request, "kind")), "drain") == 0)
         json_object_update(request, roll);
-    leader_protection_complete(c->state, request);
+    leader_add_protected_vms(c->state, request);
     return request;
 }
 
@@ -130,8 +131,7 @@ static void begin(struct preview *p, struct api_context *c)
     if (asks_for_version(request))
         rc = version_evaluation(c, p, &e, &p->failure);
     else
-        rc = leader_request_evaluation(c->duty, c->step, c->view, c->state, request, &e,
-                                       &p->failure);
+        rc = leader_build_evaluation(c->duty, c->step, c->view, c->state, request, &e, &p->failure);
     if (rc < 0)
         p->has_ended = true;
     else
@@ -175,8 +175,8 @@ void api_previews_tick(struct api *api, struct api_context *c)
         free(TAKE_PTR(api->previews));
 }
 
-bool api_preview_heard(struct api *api, struct api_context *c, uint64_t token,
-                       const struct err *failure, const struct evaluated *evaluated)
+bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t token,
+                           const struct err *failure, const struct evaluated *evaluated)
 {
     struct api_previews *all = api->previews;
     for (size_t i = 0; all != NULL && i < all->n; i++) {
@@ -192,7 +192,7 @@ bool api_preview_heard(struct api *api, struct api_context *c, uint64_t token,
             json_object_set(p->outcome, "source", p->source);
         if (failure->code == ERR_OK && p->outcome == NULL)
             err_set(&p->failure, ERR_INTERNAL, "the worker returned no preview");
-        leader_protection_keep_new(c->duty, p->request, p->outcome);
+        leader_keep_new_shortfalls(c->duty, p->request, p->outcome);
         api_previews_tick(api, c);
         return true;
     }
@@ -222,7 +222,7 @@ static int read_request(const struct api_request *r, json_t **ret, bool *ret_is_
     if (request.kind == PLAN_KIND_POLICY)
         return err_set(err, ERR_INVALID,
                        "the plan of a policy has no preview; try: skein policy eval");
-    *ret_is_forecast = plan_request_is_long(&request);
+    *ret_is_forecast = plan_request_is_slow(&request);
     *ret = TAKE_PTR(doc);
     return 0;
 }
@@ -252,8 +252,8 @@ static int enqueue(struct api *api, const struct api_context *c, const struct ca
     return 0;
 }
 
-void api_preview(struct api *api, struct api_context *c, const struct caller *caller,
-                 const struct api_request *r)
+void api_request_preview(struct api *api, struct api_context *c, const struct caller *caller,
+                         const struct api_request *r)
 {
     struct err err = {0};
     int rc = api_leads(c) ? enqueue(api, c, caller, r, &err)

@@ -350,7 +350,7 @@ static bool is_in_running_plan(const struct api_context *c, const char *uuid)
 static void check_definitions(const struct api_context *c, json_t *health)
 {
     _cleanup_(freep) struct defined_twice *items = NULL;
-    size_t total, n = defined_twice_find(c->view, state_ha(c->state), NAMED_VMS, &items, &total);
+    size_t total, n = duplicate_vms_find(c->view, state_ha(c->state), NAMED_VMS, &items, &total);
     for (const struct defined_twice *d = items; d < items + n; d++) {
         const char *vm = d->vm->name != NULL ? d->vm->name : d->vm->uuid;
         if (is_in_running_plan(c, d->vm->uuid))
@@ -519,7 +519,7 @@ static void put_orders(const struct api_context *c, json_t *o, json_t *health)
 {
     char until[TIME_TEXT_SIZE];
     Skein__HostAdmin *const *hosts;
-    const Skein__Freeze *f = admin_freeze_of_ha(state_admin(c->state), c->step->now.wall);
+    const Skein__Freeze *f = admin_find_ha_freeze(state_admin(c->state), c->step->now.wall);
     if (f == NULL)
         f = admin_freeze(state_admin(c->state), c->step->now.wall);
     json_t *freezes = NULL;
@@ -597,7 +597,7 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
     put_orders(c, o, health);
     put_roll(c, o, health);
     api_put_sites(c, o, health);
-    api_check_cluster(c, health);
+    api_check_cluster_state(c, health);
     api_check_guards(c, health);
     api_check_fencing(c, health);
     api_check_automation(c, health);
@@ -641,7 +641,7 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
     size_t i;
     json_array_foreach(json_object_get(planner, "health"), i, check)
     {
-        json_t *same = json_find_like(health, check, "code", "about");
+        json_t *same = json_find_match(health, check, "code", "about");
         if (same == NULL)
             json_array_append(health, check);
         else if (json_object_get(check, "vms") != NULL) /* only voters know a host's VMs */

@@ -26,7 +26,7 @@ static int check_threshold(const struct api_context *c, const Skein__Token *toke
         return 0;
     if (open_token(c, token, &create, err) < 0)
         return -(int)err->code;
-    return tokens_check_threshold(conf->trust, conf->cluster_uuid, &create, approvals,
+    return tokens_check_approvals(conf->trust, conf->cluster_uuid, &create, approvals,
                                   c->step->now.wall, err);
 }
 

@@ -316,7 +316,7 @@ bool action_may_begin(struct exec *e, struct action *a, struct step *s)
     struct err err;
     const Skein__Freeze *freeze = admin_freeze(state_admin(e->state), s->now.wall);
     if (a->type == PLAN_START || a->type == PLAN_WAKE) /* voters checked the plan's class */
-        freeze = admin_freeze_of_ha(state_admin(e->state), s->now.wall);
+        freeze = admin_find_ha_freeze(state_admin(e->state), s->now.wall);
     if (freeze == NULL)
         /* else the next tick forgets it, or looks again when the voters have answered */
         return s->now.mono < a->start_by_mono && move_may_begin(e, a, s);

@@ -405,7 +405,7 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
         snprintf(a->mac, sizeof a->mac, "%s", start->target->wake_mac);
     a->asker = xstrdup(from);
     a->asked = id;
-    a->start_by_mono = verify_action_start_by(s, body, move, permit);
+    a->start_by_mono = verify_get_start_deadline(s, body, move, permit);
     move_confirm(e, a, s);
 }
 

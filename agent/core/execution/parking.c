@@ -12,7 +12,7 @@
 #define POWER_OFF_DELAY_MS 3000
 #define POWER_OFF_DELAY_VOTER_MS 8000
 
-void parking_done(struct parking *p)
+void cluster_power_done(struct parking *p)
 {
     json_decref(p->next_attempt);
 }
@@ -90,9 +90,9 @@ static void power_off(struct parking *p, struct step *s, const Skein__Vote *vote
     p->job = effect_job(s, OWNER_GATE, &job);
 }
 
-void parking_tick(struct parking *p, struct step *s, const struct reporter *reporter)
+void cluster_power_tick(struct parking *p, struct step *s, const struct reporter *reporter)
 {
-    const Skein__ClusterPower *power = reporter_cluster_power(reporter);
+    const Skein__ClusterPower *power = reporter_get_cluster_power(reporter);
     if (power == NULL || power->vote == NULL || !takes_part(s, power)) {
         p->index = 0;
         return;
@@ -107,7 +107,7 @@ void parking_tick(struct parking *p, struct step *s, const struct reporter *repo
         order_next_vm(p, s, reporter, power);
 }
 
-bool parking_hv(struct parking *p, struct step *s, const struct hv_result *result)
+bool cluster_power_on_result(struct parking *p, struct step *s, const struct hv_result *result)
 {
     if (result->job != p->job)
         return false;

@@ -16,8 +16,9 @@ struct parking {
     json_t *next_attempt; /* owned: UUID to mono */
 };
 
-void parking_done(struct parking *p);
-void parking_tick(struct parking *p, struct step *s, const struct reporter *reporter);
-bool parking_hv(struct parking *p, struct step *s, const struct hv_result *result); /* its job? */
+void cluster_power_done(struct parking *p);
+void cluster_power_tick(struct parking *p, struct step *s, const struct reporter *reporter);
+bool cluster_power_on_result(struct parking *p, struct step *s,
+                             const struct hv_result *result); /* its job? */
 
 #endif

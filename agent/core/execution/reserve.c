@@ -404,7 +404,7 @@ void reserve_request(struct reserve *r, struct step *s, const char *from, uint64
     h->vm = (Skein__VmDetail *)codec_copy(&q->vm->base);
     hold_wait_for(h, from, id);
     h->deadline_mono =
-        MIN(verify_action_start_by(s, body, move, q->permit), s->now.mono + CHECK_PATIENCE);
+        MIN(verify_get_start_deadline(s, body, move, q->permit), s->now.mono + CHECK_PATIENCE);
     h->confirm = confirm_new(s, OWNER_RESERVE, r->state, r->term, q->permit, h->deadline_mono);
     effect_trace(s, "reserve %s/%s: requested by %s", body->id, move->id, from);
 }

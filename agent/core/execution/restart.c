@@ -18,7 +18,7 @@ int restart_verify(const struct exec *e, const struct step *s, const struct plan
 {
     char digest[HASH_HEX_SIZE];
     _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
-    if (!plan_class_has_ha_consent(body->class))
+    if (!plan_class_is_ha_approved(body->class))
         return 0;
     if (e->reporter == NULL || reporter_consent(e->reporter) == NULL)
         return err_set(err, ERR_UNAVAILABLE, "%s has no valid consent to high availability",

@@ -203,7 +203,7 @@ static void start_tick(struct exec *e, struct action *a, struct step *s)
         if (a->cancelled)
             settle(a, s, "the plan was cancelled");
         else if (s->now.mono >= a->retry_mono &&
-                 admin_freeze_of_ha(state_admin(e->state), s->now.wall) == NULL)
+                 admin_find_ha_freeze(state_admin(e->state), s->now.wall) == NULL)
             call_start(a, s);
     } else if (a->state == EXEC_RUNNING && s->now.mono >= a->deadline_mono) {
         settle(a, s, "the hypervisor did not respond to the start call");

@@ -9,7 +9,7 @@
 #include "agent/core/fleet/view.h"
 
 /* The lowest bound of this host and all reachable hosts; 0 if one of them announces none. */
-unsigned concurrency_of_fleet(const struct view *view, const struct node_conf *conf);
+unsigned concurrency_cluster_max(const struct view *view, const struct node_conf *conf);
 
 /* Returns `limit`, a limit from conf, raised to the concurrency planned for this migration. */
 unsigned concurrency_limit(const struct node_conf *conf, unsigned limit,

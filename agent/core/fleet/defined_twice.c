@@ -102,7 +102,7 @@ static void mark_twins(const struct view *view, const struct ha *ha, struct defi
     }
 }
 
-size_t defined_twice_find(const struct view *view, const struct ha *ha, size_t max,
+size_t duplicate_vms_find(const struct view *view, const struct ha *ha, size_t max,
                           struct defined_twice **ret, size_t *ret_total)
 {
     size_t n, found = 0;
@@ -138,11 +138,11 @@ static int check_unreachable_home(const struct view *view, const struct ha *ha, 
                    "VM %s is defined on %s, but is recorded on %s, which is unreachable; bring %s "
                    "back, or, if the definition and disks on %s are current, run there: %s",
                    label_of(vm), host->name, home->name, home->name, host->name,
-                   SHELL("virsh start %s", shell_vm(vm->name, uuid)));
+                   SHELL("virsh start %s", shell_vm_arg(vm->name, uuid)));
 }
 
-int defined_twice_check_start(const struct view *view, const struct ha *ha, const char *uuid,
-                              const char *to, const char **ret, struct err *err)
+int duplicate_vm_check_start(const struct view *view, const struct ha *ha, const char *uuid,
+                             const char *to, const char **ret, struct err *err)
 {
     struct defined_twice d;
     if (check_unreachable_home(view, ha, uuid, err) < 0)
@@ -152,7 +152,7 @@ int defined_twice_check_start(const struct view *view, const struct ha *ha, cons
         return 0;
     }
     const struct shell_line undefine =
-        shell_line("virsh undefine --keep-nvram --keep-tpm %s", shell_vm(d.vm->name, uuid));
+        shell_line("virsh undefine --keep-nvram --keep-tpm %s", shell_vm_arg(d.vm->name, uuid));
     if (!d.is_certain)
         return err_set(err, ERR_CONFLICT,
                        "VM %s is defined on both %s and %s, and it is not known where the VM last "
@@ -167,8 +167,8 @@ int defined_twice_check_start(const struct view *view, const struct ha *ha, cons
     return 0;
 }
 
-int defined_twice_check_offline(const struct view *view, const struct ha *ha, const char *uuid,
-                                const char *to, struct err *err)
+int duplicate_vm_check_offline(const struct view *view, const struct ha *ha, const char *uuid,
+                               const char *to, struct err *err)
 {
     struct defined_twice d;
     if (view_vm_on(view, to, uuid) != NULL || !examine(view, ha, uuid, &d) || !is_shut_off(d.vm))

@@ -18,17 +18,17 @@ struct defined_twice {
 
 /* Returns up to max VMs with several definitions, sorted by UUID; *ret_total is the full count. The
  * caller frees the array. Unreachable hosts and the VMs of other managers are ignored. */
-size_t defined_twice_find(const struct view *view, const struct ha *ha, size_t max,
+size_t duplicate_vms_find(const struct view *view, const struct ha *ha, size_t max,
                           struct defined_twice **ret, size_t *ret_total);
 
 /* Sets *ret to the only host that may start the shut-off VM, or to NULL if any host may. Returns
  * ERR_CONFLICT if no host may, or if `to` is another host. `to` may be NULL. */
-int defined_twice_check_start(const struct view *view, const struct ha *ha, const char *uuid,
-                              const char *to, const char **ret, struct err *err);
+int duplicate_vm_check_start(const struct view *view, const struct ha *ha, const char *uuid,
+                             const char *to, const char **ret, struct err *err);
 
 /* Returns ERR_CONFLICT if an offline migration would leave the VM's other definition in place. The
  * outdated host would then be the only host that both defines the VM and has run it. */
-int defined_twice_check_offline(const struct view *view, const struct ha *ha, const char *uuid,
-                                const char *to, struct err *err);
+int duplicate_vm_check_offline(const struct view *view, const struct ha *ha, const char *uuid,
+                               const char *to, struct err *err);
 
 #endif

@@ -29,19 +29,19 @@ bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice 
 }
 
 /* Only shared or read-only disks need this: a copied disk's backing files are merged or reused. */
-bool disk_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
-                     const struct migration_choice *how)
+bool disk_copy_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
+                          const struct migration_choice *how)
 {
     return how->storage != MIGRATE_STORAGE_NONE && (disk->shared || disk->read_only) &&
            !layer->shared && or_empty(layer->path)[0] == '/' && layer->size_bytes > 0 &&
            layer->size_bytes <= DISK_SENT_FILE_MAX;
 }
 
-bool disk_sends_files(const Skein__VmDetail *vm, const struct migration_choice *how)
+bool disk_copy_sends_any_file(const Skein__VmDetail *vm, const struct migration_choice *how)
 {
     for (size_t i = 0; i < vm->n_disks; i++)
         for (size_t k = 0; k < vm->disks[i]->n_reads; k++)
-            if (disk_sends_file(vm->disks[i], vm->disks[i]->reads[k], how))
+            if (disk_copy_sends_file(vm->disks[i], vm->disks[i]->reads[k], how))
                 return true;
     return false;
 }
@@ -138,7 +138,7 @@ uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choi
     return fills_capacity(disk) ? full_mib(disk) : MIN(data_mib(disk, how) + zeros, full_mib(disk));
 }
 
-bool disk_needs_holes(const Skein__DiskImage *disk, const struct migration_choice *how)
+bool disk_needs_sparse_copy(const Skein__DiskImage *disk, const struct migration_choice *how)
 {
     return disk_is_raw_file(disk) && !disk->discards &&
            full_mib(disk) > data_mib(disk, how) + GROWTH_TOLERATED_MIB;
@@ -596,7 +596,7 @@ static int check_reported_files(const struct disk_move *move, const Skein__DiskI
         const Skein__DiskLayer *layer = disk->reads[i];
         _cleanup_(freep) char *user = NULL;
         enum disk_preparation preparation;
-        if (!disk_sends_file(disk, layer, move->how))
+        if (!disk_copy_sends_file(disk, layer, move->how))
             continue;
         const struct disk_target target = reported_target(move, layer->path, to, vms, n_vms, &user);
         if (disk_check_sent_file(move, disk, layer, &target, to, &preparation, err) < 0)

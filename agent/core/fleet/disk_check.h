@@ -36,9 +36,9 @@ enum disk_preparation { DISK_CREATE, DISK_REPLACE, DISK_REUSE };
 /* Does the migration copy this disk, to another host or to another pool? */
 bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice *how);
 /* Returns true if the migration sends this read-only file to a destination that lacks the file. */
-bool disk_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
-                     const struct migration_choice *how);
-bool disk_sends_files(const Skein__VmDetail *vm, const struct migration_choice *how);
+bool disk_copy_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
+                          const struct migration_choice *how);
+bool disk_copy_sends_any_file(const Skein__VmDetail *vm, const struct migration_choice *how);
 /* Is the disk an unencrypted raw image in a file? */
 bool disk_is_raw_file(const Skein__DiskImage *disk);
 /* Describes the copy as the destination will have it. The result borrows from disk, except for its
@@ -56,7 +56,7 @@ bool disk_is_in_directory(const char *path, const char *directory);
 const Skein__DiskLayer *disk_copy_backing(const Skein__DiskImage *disk,
                                           const struct migration_choice *how);
 /* Returns true if the copy is too large for a destination whose QEMU does not keep it sparse. */
-bool disk_needs_holes(const Skein__DiskImage *disk, const struct migration_choice *how);
+bool disk_needs_sparse_copy(const Skein__DiskImage *disk, const struct migration_choice *how);
 /* The space that the copy occupies, at least 1. */
 uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choice *how);
 

@@ -130,8 +130,8 @@ static const char *find_subject(enum external_scope scope, const json_t *index, 
     return scope == EXTERNAL_HOST ? label_find_host(index, label) : label_find_vm(index, label);
 }
 
-json_t *external_match(enum external_scope scope, json_t *series, const struct view *view,
-                       struct err *problem)
+json_t *external_match_series(enum external_scope scope, json_t *series, const struct view *view,
+                              struct err *problem)
 {
     json_t *values = json_copy(series), *value;
     const char *label, *unknown = NULL;

@@ -28,8 +28,8 @@ struct view;
  * name or VM UUID (label_index.h). *problem is a sentence fragment that follows the query's name.
  * An unmatched series is a problem only if a host or VM has no value, because Prometheus can also
  * monitor other machines. */
-json_t *external_match(enum external_scope scope, json_t *series, const struct view *view,
-                       struct err *problem);
+json_t *external_match_series(enum external_scope scope, json_t *series, const struct view *view,
+                              struct err *problem);
 
 /* Adds the results that have not expired to the snapshot, its hosts and its VMs. */
 void external_put(json_t *snapshot, json_t *results, msec mono);

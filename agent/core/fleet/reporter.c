@@ -55,7 +55,7 @@ const char *reporter_consent_problem(const struct reporter *r)
     return refused ? r->consent_problem.msg : NULL;
 }
 
-const Skein__ClusterPower *reporter_cluster_power(const struct reporter *r)
+const Skein__ClusterPower *reporter_get_cluster_power(const struct reporter *r)
 {
     return r->synced != NULL ? r->synced->power : NULL;
 }
@@ -350,7 +350,7 @@ void reporter_revision(struct reporter *r, uint64_t revision)
 
 /* Revisions are log indexes. If the voters lose their state, the log restarts, possibly with the
  * same leader and term. Reset the cached revisions then, or all new ones would look outdated. */
-void reporter_bulletin(struct reporter *r, const Skein__Bulletin *bulletin)
+void reporter_on_bulletin(struct reporter *r, const Skein__Bulletin *bulletin)
 {
     if (r->synced != NULL && bulletin->index < r->synced->revision) {
         r->synced->revision = r->all_revision = r->announced = r->applied_digest = 0;

@@ -81,7 +81,7 @@ void reservations_free(struct reservations *r)
     free(r);
 }
 
-void reservations_want_host(struct reservations *r, const char *host, msec until)
+void reservations_keep_awake(struct reservations *r, const char *host, msec until)
 {
     if (r->wanted_hosts == NULL)
         r->wanted_hosts = json_object();
@@ -91,7 +91,7 @@ void reservations_want_host(struct reservations *r, const char *host, msec until
         json_object_del(r->wanted_hosts, host);
 }
 
-bool reservations_wants_host(const struct reservations *r, const char *host, msec now)
+bool reservations_need_host(const struct reservations *r, const char *host, msec now)
 {
     return now < json_integer_value(json_object_get(r->wanted_hosts, host));
 }

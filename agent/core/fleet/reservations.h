@@ -81,8 +81,8 @@ int reservations_release(struct reservations *r, const struct view *view, struct
 
 /* Keeps the host awake until the given time for a refused placement; 0 cancels the request. This is
  * not replicated, because the client repeats its request. */
-void reservations_want_host(struct reservations *r, const char *host, msec until);
-bool reservations_wants_host(const struct reservations *r, const char *host, msec now);
+void reservations_keep_awake(struct reservations *r, const char *host, msec until);
+bool reservations_need_host(const struct reservations *r, const char *host, msec now);
 
 /* ---- replication ---- */
 

@@ -46,7 +46,7 @@ static const char *waiting_place(json_t *hosts, json_t *stand_ins, const char *l
     return text_by_key(stand_ins, last_host);
 }
 
-bool restart_takes_host_cpu(const Skein__VmDefinition *d)
+bool restart_uses_host_cpu(const Skein__VmDefinition *d)
 {
     static const char mode[] = "<cpu mode='host-";
     return processor_is_hosts(d->vm->cpu_model) ||
@@ -71,7 +71,7 @@ static json_t *vm_object(const struct restart_vm *r, const char *host)
     put_milli(o, "cpu_used_cores", true, vm->cpu_used_millicores);
     snapshot_put_needs(o, vm, NULL);
     json_object_del(o, "managed_save");
-    if (restart_takes_host_cpu(r->definition)) {
+    if (restart_uses_host_cpu(r->definition)) {
         json_object_del(o, "cpu_model");
         json_object_del(o, "cpu_features");
         json_object_del(o, "cpu_without");

@@ -114,8 +114,8 @@ int sites_check_setting(const char *key, const char *value, struct err *err)
     return read_setting(key, value, &parsed, err);
 }
 
-int sites_check_voters(json_t *changes, const struct view *view, const struct node_conf *conf,
-                       struct err *err)
+int sites_check_voter_versions(json_t *changes, const struct view *view,
+                               const struct node_conf *conf, struct err *err)
 {
     JSON_EACH_MEMBER (key, value, changes) {
         struct site_key k;
@@ -165,7 +165,7 @@ static size_t match_rank(const json_t *site, const char *host, const char *domai
             rank = MAX(rank, SETTINGS_VALUE_MAX + strlen(item));
     }
     JSON_EACH (element, domains) {
-        _cleanup_(freep) char *item = failure_domain_read(json_string_value(element));
+        _cleanup_(freep) char *item = failure_domain_normalize(json_string_value(element));
         if (failure_domain_within(domain, item))
             rank = MAX(rank, strlen(item));
     }
@@ -334,7 +334,7 @@ json_t *sites_drains(const struct state *state, msec wall)
 const json_t *sites_drain_of(const json_t *drains, const char *host)
 {
     JSON_EACH_MEMBER (site, drain, drains)
-        if (json_lists(json_at(drain, "hosts"), host))
+        if (json_has_text(json_at(drain, "hosts"), host))
             return drain;
     return NULL;
 }
@@ -414,7 +414,7 @@ int sites_verify_waves(const json_t *drain, const struct state *state, const str
     const struct plan *last = NULL;
     FOR_EACH_PLAN (p, state) {
         if (!site_drain_is_wave(p->body) ||
-            !json_lists(json_at(drain, "hosts"), p->body->moves[0].from))
+            !json_has_text(json_at(drain, "hosts"), p->body->moves[0].from))
             continue;
         if (p->changed_at >= since && verify_reports(p, err) < 0)
             return -(int)err->code;

@@ -48,7 +48,7 @@ static void add_read_only(const Skein__VmDetail *vm, const Skein__HostCapability
         const Skein__DiskImage *disk = vm->disks[i];
         for (size_t k = 0; k < disk->n_reads; k++) {
             const Skein__DiskLayer *layer = disk->reads[k];
-            if (!disk_sends_file(disk, layer, &full_copy))
+            if (!disk_copy_sends_file(disk, layer, &full_copy))
                 continue;
             json_t *file = add_file(o, disk->target, layer->path, layer->pool,
                                     (layer->size_bytes + 0xfffff) >> 20,
@@ -58,7 +58,7 @@ static void add_read_only(const Skein__VmDetail *vm, const Skein__HostCapability
     }
 }
 
-void snapshot_files_add_read_only(const Skein__VmDetail *vm, json_t *o)
+void snapshot_add_read_only_files(const Skein__VmDetail *vm, json_t *o)
 {
     add_read_only(vm, NULL, o);
 }
@@ -74,7 +74,7 @@ static void add_disks(const Skein__VmDetail *vm, const Skein__HostCapability *ho
                        !is_in_pool(home, path_of(disk));
         json_t *file = add_file(o, disk->target, path_of(disk), disk->pool,
                                 disk_copy_mib(disk, &full_copy), !is_kept);
-        if (disk_needs_holes(disk, &full_copy))
+        if (disk_needs_sparse_copy(disk, &full_copy))
             json_object_set_new(file, "needs_holes", json_true());
     }
 }
@@ -214,7 +214,7 @@ static void add_refusals(struct snapshot_files *f, const Skein__VmDetail *vm,
         if (disk_is_copied(disk, &full_copy))
             check_namesakes(f, &s, path_of(disk));
         for (size_t k = 0; k < disk->n_reads; k++)
-            if (disk_sends_file(disk, disk->reads[k], &full_copy))
+            if (disk_copy_sends_file(disk, disk->reads[k], &full_copy))
                 check_other_contents(f, &s, disk->reads[k]);
     }
 }

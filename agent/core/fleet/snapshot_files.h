@@ -22,6 +22,6 @@ void snapshot_files_done(struct snapshot_files *files);
 void snapshot_files_add(struct snapshot_files *files, json_t *vms);
 
 /* Adds "files" to one VM, with only the read-only files that a disk copy sends. */
-void snapshot_files_add_read_only(const Skein__VmDetail *vm, json_t *o);
+void snapshot_add_read_only_files(const Skein__VmDetail *vm, json_t *o);
 
 #endif

@@ -242,7 +242,7 @@ static json_t *vm_object(const struct view_host *host, const Skein__VmDetail *vm
     put_manual_move(o, host->name, vm, moved, state, now);
     put_number(o, "moves_24h", true, moved != NULL ? moved->within_day : 0);
     const Skein__Hold *release =
-        admin_release(state != NULL ? state_admin(state) : NULL, vm->uuid, now->wall);
+        admin_last_hold_release(state != NULL ? state_admin(state) : NULL, vm->uuid, now->wall);
     uint64_t released = release != NULL ? in_world(now, release->since_ms) : 0;
     if (release != NULL &&
         time_at(o, "last_move") <= (msec)released) { /* this ends the cooldowns */

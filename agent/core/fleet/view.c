@@ -483,7 +483,7 @@ static json_t *host_kept(const struct view *view, const struct view_host *host, 
     return o;
 }
 
-json_t *view_names(const struct view *view)
+json_t *view_host_names(const struct view *view)
 {
     json_t *names = json_array();
     for (size_t i = 0; i < view->n; i++)
@@ -647,8 +647,8 @@ bool view_voters_speak(const struct view *view, const struct node_conf *conf, un
     return true;
 }
 
-int view_check_all_speak(const struct view *view, const struct node_conf *conf, unsigned version,
-                         const char *feature, const char *alternative, struct err *err)
+int view_require_protocol(const struct view *view, const struct node_conf *conf, unsigned version,
+                          const char *feature, const char *alternative, struct err *err)
 {
     FOR_EACH_VIEW_HOST (h, view)
         if (view_reachable(h) && h->capability != NULL && h->capability->speaks < version)

@@ -43,7 +43,7 @@ void view_member(struct view *view, const char *host, const struct view_member *
  * "heard_ms", "name", "speaks"}]}; a new reference. heard_ms: wall, of those that live to some
  * minutes; absent: never. */
 json_t *view_hosts(const struct view *view, const char *own, struct moment now);
-json_t *view_names(const struct view *view); /* a new list of all hosts' names */
+json_t *view_host_names(const struct view *view); /* a new list of all hosts' names */
 /* What an earlier life knew. Those who do not speak up soon are then known as silent since. */
 void view_recall(struct view *view, const json_t *hosts);
 /* It is no host of ours any more. Nothing where it lives, as far as is known. */
@@ -120,8 +120,8 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
 /* Checks that all voters and all reachable hosts support the protocol version, for a feature that
  * sources and destinations also verify. The error names the feature and ends with `alternative`. */
-int view_check_all_speak(const struct view *view, const struct node_conf *conf, unsigned version,
-                         const char *feature, const char *alternative, struct err *err);
+int view_require_protocol(const struct view *view, const struct node_conf *conf, unsigned version,
+                          const char *feature, const char *alternative, struct err *err);
 
 /* Is it a copy that counts at all; and does copy a count rather than copy b of the same VM? */
 bool view_counts(const Skein__VmDetail *vm);

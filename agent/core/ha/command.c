@@ -10,7 +10,7 @@
 
 const char *ha_verb_name(enum ha_verb verb)
 {
-    return command_rows(FAMILY_HA)[verb].type;
+    return command_family_table(FAMILY_HA)[verb].type;
 }
 
 /* Copies a list of strings into an array of max items of item_size bytes. */
@@ -70,7 +70,7 @@ static int read_subjects(const json_t *command, struct ha_command *c, struct err
 int ha_command_read(const struct trust_command *c, struct ha_command *ret, struct err *err)
 {
     memset(ret, 0, sizeof *ret);
-    int verb = command_begin(c, FAMILY_HA, ret->reason, err);
+    int verb = command_validate(c, FAMILY_HA, ret->reason, err);
     if (verb == -ERR_DENIED) {
         const struct command_row *row = command_find(command_type(c), NULL);
         return err_set(err, ERR_DENIED, "%s may not sign \"%s\": it requires the role %s",

@@ -34,7 +34,7 @@ int ha_check_setting(const char *key, const char *text, struct err *err)
     return read_setting(key, text, &(struct ha_rules){0}, err);
 }
 
-struct ha_rules ha_rules_read(const struct settings *settings)
+struct ha_rules ha_read_failure_rules(const struct settings *settings)
 {
     static const char *const defaults[][2] = {{HA_CRASH_RESTARTS_KEY, HA_CRASH_RESTARTS_DEFAULT},
                                               {HA_ON_PANIC_KEY, HA_ON_PANIC_DEFAULT}};
@@ -57,7 +57,7 @@ static bool are_within(uint64_t a, uint64_t b, msec period)
 /* ---- failures of hosts ---- */
 
 /* A boot ID or failure is recorded only under struct ha_rules, so either one shows their use. */
-bool ha_rules_are_in_use(const struct ha *ha)
+bool ha_uses_failure_rules(const struct ha *ha)
 {
     for (size_t i = 0; i < ha->n_hosts; i++)
         if (ha->hosts[i]->boot != 0 || ha->hosts[i]->failure != 0)
@@ -65,7 +65,7 @@ bool ha_rules_are_in_use(const struct ha *ha)
     return false;
 }
 
-void ha_note_failure(Skein__HostRecord *host, struct ha_time now)
+void ha_record_host_failure(Skein__HostRecord *host, struct ha_time now)
 {
     if (now.rules == NULL)
         return;
@@ -73,7 +73,7 @@ void ha_note_failure(Skein__HostRecord *host, struct ha_time now)
     HA_SET(host, failed_at_ms, (uint64_t)now.at);
 }
 
-void ha_note_outage(struct ha *ha, struct ha_time now)
+void ha_record_quorum_outage(struct ha *ha, struct ha_time now)
 {
     if (now.rules != NULL && now.rules->after_outage)
         ha->outage = now.index;
@@ -106,7 +106,7 @@ static bool counts_against(const struct ha *ha, const Skein__VmRecord *vm,
 
 /* A VM that was on two hosts when they failed may be the cause. An operator who confirms a loss has
  * already made that decision. */
-int ha_check_interruptions(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
+int ha_check_failure_count(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
 {
     const char *first = NULL;
     size_t counted = 0;
@@ -122,7 +122,7 @@ int ha_check_interruptions(const struct ha *ha, const Skein__VmRecord *vm, struc
                            "VM %s was running on both %s and %s when they failed within an hour, "
                            "so it may be the cause; to restart it, run: %s",
                            vm->name, first, event->host,
-                           SHELL("skein ha restart %s", shell_vm(vm->name, vm->uuid)));
+                           SHELL("skein ha restart %s", shell_vm_arg(vm->name, vm->uuid)));
         if (event->proof != HA_PROOF(REQUEST))
             first = event->host;
     }
@@ -130,7 +130,7 @@ int ha_check_interruptions(const struct ha *ha, const Skein__VmRecord *vm, struc
         return err_set(err, ERR_DENIED,
                        "VM %s was interrupted %zu times within an hour; to restart it, run: %s",
                        vm->name, counted,
-                       SHELL("skein ha restart %s", shell_vm(vm->name, vm->uuid)));
+                       SHELL("skein ha restart %s", shell_vm_arg(vm->name, vm->uuid)));
     return 0;
 }
 

@@ -20,9 +20,9 @@ struct ha_rules {
 };
 
 /* True once a log entry has used these rules. From then on, every voter must support them. */
-bool ha_rules_are_in_use(const struct ha *ha);
+bool ha_uses_failure_rules(const struct ha *ha);
 /* Reads the rules from the settings. An invalid setting falls back to its default. */
-struct ha_rules ha_rules_read(const struct settings *settings);
+struct ha_rules ha_read_failure_rules(const struct settings *settings);
 /* Validates the value of one of the two settings above. */
 int ha_check_setting(const char *key, const char *text, struct err *err);
 

@@ -73,7 +73,7 @@ bool ha_is_lost(const Skein__HostRecord *host);
 bool ha_is_proven_lost(const Skein__HostRecord *host);
 
 const Skein__VmHolder *ha_holder(const Skein__VmRecord *vm, const char *host); /* or NULL */
-Skein__VmFault ha_fault(const Skein__VmRecord *vm); /* as a holder has reported it */
+Skein__VmFault ha_get_vm_fault(const Skein__VmRecord *vm); /* as a holder has reported it */
 /* True if the VM was interrupted on this host and belongs to another host now. */
 bool ha_is_superseded(const Skein__VmRecord *vm, const char *host);
 bool ha_record_is_complete(const Skein__VmRecord *vm); /* of a record from another agent */

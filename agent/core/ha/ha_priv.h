@@ -73,14 +73,14 @@ void ha_drop_holder(Skein__VmRecord *vm, const char *host);
 void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__ProofKind proof,
                   msec at);
 /* Records that the VM crashed on a healthy host. Returns false if the VM will not be restarted. */
-bool ha_interrupt_by_crash(Skein__VmRecord *vm, const char *host, struct ha_time now);
+bool ha_handle_vm_crash(Skein__VmRecord *vm, const char *host, struct ha_time now);
 
 /* ---- failures.c ---- */
 
-void ha_note_failure(Skein__HostRecord *host, struct ha_time now);
-void ha_note_outage(struct ha *ha, struct ha_time now);
+void ha_record_host_failure(Skein__HostRecord *host, struct ha_time now);
+void ha_record_quorum_outage(struct ha *ha, struct ha_time now);
 /* Returns ERR_DENIED if the VM itself may be causing the host failures that interrupted it. */
-int ha_check_interruptions(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
+int ha_check_failure_count(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
 /* Counts a crash of the VM. Returns false if the VM must not be restarted again. */
 bool ha_count_crash(Skein__VmRecord *vm, struct ha_time now);
 /* Schedules a restart of a VM that has no holders, as if an operator had requested the restart. */

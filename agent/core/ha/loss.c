@@ -76,7 +76,7 @@ void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__Pro
 }
 
 /* A VM recorded as stopped can crash too, if its host had not yet reported a user's start. */
-bool ha_interrupt_by_crash(Skein__VmRecord *vm, const char *host, struct ha_time now)
+bool ha_handle_vm_crash(Skein__VmRecord *vm, const char *host, struct ha_time now)
 {
     if (vm->state == HA_RECORD(INTERRUPTED) || ha_is_superseded(vm, host) ||
         !ha_count_crash(vm, now))
@@ -116,8 +116,8 @@ bool ha_open_loss(struct ha *ha, const char *host, struct ha_time now)
         return false;
     HA_SET(h, loss, loss_number(now));
     HA_SET(h, lost_at_ms, (uint64_t)now.at);
-    ha_note_failure(h, now);
-    ha_note_outage(ha, now);
+    ha_record_host_failure(h, now);
+    ha_record_quorum_outage(ha, now);
     void_statements(h, now);
     return true;
 }
@@ -133,7 +133,7 @@ void ha_remove_holder(struct ha *ha, const char *uuid, const char *host, Skein__
      * would end the interruption, and the VM would then count as undefined by a user. */
     for (size_t i = 0; i < known->n_holders; i++) {
         const Skein__HostRecord *other = ha_host(ha, known->holders[i]->host);
-        if (other != NULL && other != h && ha_rules_are_in_use(ha))
+        if (other != NULL && other != h && ha_uses_failure_rules(ha))
             void_statements((Skein__HostRecord *)other, now);
     }
     Skein__VmRecord *vm = ha_edit(ha, uuid, host, now);
@@ -254,9 +254,10 @@ static int check_vms(const struct ha *ha, const struct ha_command *c, struct err
             return err_set(err, ERR_CONFLICT,
                            "VM %s is not protected, so Skein does not start it; to define it on "
                            "another host yourself, run: %s",
-                           vm->name, SHELL("skein ha definition %s", shell_vm(vm->name, vm->uuid)));
+                           vm->name,
+                           SHELL("skein ha definition %s", shell_vm_arg(vm->name, vm->uuid)));
         /* A panicked VM may restart: its holder destroys it once it is marked interrupted. */
-        if (c->verb == HA_RESTART && vm->n_holders == 1 && ha_fault(vm) == HA_FAULT(PANIC))
+        if (c->verb == HA_RESTART && vm->n_holders == 1 && ha_get_vm_fault(vm) == HA_FAULT(PANIC))
             continue;
         if (vm->protect && check_not_held(ha, vm, err) < 0)
             return -(int)err->code;

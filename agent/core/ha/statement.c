@@ -15,9 +15,9 @@ static int check_restartable(const struct ha *ha, const Skein__VmRecord *vm, str
     if (vm->state != HA_RECORD(INTERRUPTED))
         return err_set(err, ERR_CONFLICT, "VM %s is recorded as %s on %s", vm->name,
                        ha_state_name(vm->state), vm->host);
-    if (ha_check_whole(ha, vm, err) < 0)
+    if (ha_check_cluster_ready(ha, vm, err) < 0)
         return -(int)err->code;
-    return ha_check_interruptions(ha, vm, err);
+    return ha_check_failure_count(ha, vm, err);
 }
 
 int ha_check_restart(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
@@ -65,7 +65,7 @@ int ha_check_claim(const struct ha *ha, const char *host, const Skein__VmClaim *
                        vm->name, vm->host, vm->host);
     if (claim->kind == HA_CLAIM(INCOMING))
         return 0;
-    if (check_no_other_holder(vm, host, err) < 0 || ha_check_whole(ha, vm, err) < 0)
+    if (check_no_other_holder(vm, host, err) < 0 || ha_check_cluster_ready(ha, vm, err) < 0)
         return -(int)err->code;
     if (claim->kind != HA_CLAIM(RESTART) && ha_is_superseded(vm, host))
         return err_set(err, ERR_CONFLICT,
@@ -189,7 +189,7 @@ static void report_fault(Skein__VmRecord *vm, const char *host, Skein__VmFault f
         return;
     HA_SET(holder, fault, fault);
     if (fault == HA_FAULT(PANIC) && now.rules->restarts_panicked)
-        ha_interrupt_by_crash(vm, host, now);
+        ha_handle_vm_crash(vm, host, now);
 }
 
 /* One host of a migration has released the VM, and the other has not reported yet. The record stays
@@ -216,7 +216,7 @@ static void report_inactive(Skein__VmRecord *vm, const char *host, const Skein__
     bool has_run = holder != NULL && holder->runs, crashed = r->presence == HA_PRESENCE(CRASHED);
     bool defined = (crashed || r->presence == HA_PRESENCE(STOPPED)) && !ha_is_superseded(vm, host);
     if (crashed && holder != NULL)
-        ha_interrupt_by_crash(vm, host, now);
+        ha_handle_vm_crash(vm, host, now);
     ha_drop_holder(vm, host);
     if (vm->state != HA_RECORD(RUNNING) || !is_involved)
         return;
@@ -314,7 +314,7 @@ static void note_boot(const struct ha *ha, Skein__HostRecord *h, uint64_t boot, 
     if (now.rules == NULL || h->boot == boot)
         return;
     if (!ha_is_lost(h) && holds_vms_of_other_boot(ha, h->host, boot))
-        ha_note_failure(h, now);
+        ha_record_host_failure(h, now);
     HA_SET(h, boot, boot);
 }
 
@@ -325,7 +325,7 @@ int ha_apply_statement(struct ha *ha, const char *host, const Skein__HostStateme
         return -(int)err->code;
     Skein__HostRecord *h = &ha_add_host(ha, host)->record;
     note_boot(ha, h, m->boot, now);
-    ha_note_outage(ha, now);
+    ha_record_quorum_outage(ha, now);
     HA_SET(h, sequence, m->sequence);
     HA_SET(h, revision, now.index);
     HA_SET(h, loss, 0);

@@ -161,7 +161,7 @@ static void index_vm(struct ha *ha, Skein__VmRecord *vm, bool included, uint64_t
         index_on_host(ha, vm->former_hosts[i], vm, included, revision);
     if (vm->state == HA_RECORD(INTERRUPTED) || vm->state == HA_RECORD(CRASHED))
         set_include(&ha->down, vm, included);
-    if (ha_fault(vm) != HA_FAULT(NONE))
+    if (ha_get_vm_fault(vm) != HA_FAULT(NONE))
         set_include(&ha->faulty, vm, included);
     if (vm->protect)
         ha->n_protected = included ? ha->n_protected + 1 : ha->n_protected - 1;
@@ -334,7 +334,7 @@ const Skein__VmHolder *ha_holder(const Skein__VmRecord *vm, const char *host)
     return FIND_POINTER_BY_TEXT(vm->holders, vm->n_holders, host, host);
 }
 
-Skein__VmFault ha_fault(const Skein__VmRecord *vm)
+Skein__VmFault ha_get_vm_fault(const Skein__VmRecord *vm)
 {
     for (size_t i = 0; i < vm->n_holders; i++)
         if (vm->holders[i]->fault != HA_FAULT(NONE))

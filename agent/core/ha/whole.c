@@ -32,8 +32,8 @@ static void adopt_vm(struct ha *ha, const Skein__VmRecord *old)
     ha_insert_vm(ha, vm);
 }
 
-void ha_adopt_backup(struct ha *ha, const struct ha *backup, const json_t *hosts,
-                     struct ha_time now)
+void ha_import_backup(struct ha *ha, const struct ha *backup, const json_t *hosts,
+                      struct ha_time now)
 {
     Skein__VmRecord *const *vms;
     if (ha->consent_vote != NULL)
@@ -46,20 +46,20 @@ void ha_adopt_backup(struct ha *ha, const struct ha *backup, const json_t *hosts
         if (ha_vm(ha, vms[i]->uuid) == NULL)
             adopt_vm(ha, vms[i]);
     for (size_t i = 0; i < backup->n_hosts; i++)
-        if (!ha_is_proven_lost(backup->hosts[i]) || json_lists(hosts, backup->hosts[i]->host))
+        if (!ha_is_proven_lost(backup->hosts[i]) || json_has_text(hosts, backup->hosts[i]->host))
             expect_report(ha, backup->hosts[i]->host, backup->hosts[i]->sequence);
     for (size_t i = 0; i < json_array_size(hosts) && ha->n_hosts < HA_HOSTS_MAX; i++)
         expect_report(ha, json_string_value(json_array_get(hosts, i)), 0);
     ha->protected_revision = now.index;
-    ha_announce(ha, now);
+    ha_force_host_resync(ha, now);
 }
 
-bool ha_is_unheard(const Skein__HostRecord *host)
+bool ha_awaits_host_report(const Skein__HostRecord *host)
 {
     return host->unheard && !ha_is_proven_lost(host);
 }
 
-int ha_check_whole(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
+int ha_check_cluster_ready(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
 {
     if (vm->parking != HA_PARKING(NONE))
         return err_set(err, ERR_CONFLICT,
@@ -68,7 +68,7 @@ int ha_check_whole(const struct ha *ha, const Skein__VmRecord *vm, struct err *e
                        vm->name);
     for (size_t i = 0; vm->unverified && i < ha->n_hosts; i++) {
         const char *host = ha->hosts[i]->host;
-        if (ha_is_unheard(ha->hosts[i]))
+        if (ha_awaits_host_report(ha->hosts[i]))
             return err_set(err, ERR_CONFLICT,
                            "VM %s may be running on %s, which has not reported since the cluster "
                            "was restored; start its agent, or if that host is powered off, run: %s",
@@ -86,7 +86,7 @@ static void mark_vm(struct ha *ha, const char *uuid, Skein__Parking mark, struct
     ha_commit(ha, vm, now);
 }
 
-void ha_park_running(struct ha *ha, struct ha_time now)
+void ha_mark_vms_for_shutdown(struct ha *ha, struct ha_time now)
 {
     FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, ha) {
         if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* left to the VM's manager */
@@ -96,7 +96,7 @@ void ha_park_running(struct ha *ha, struct ha_time now)
     }
 }
 
-void ha_set_parking(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now)
+void ha_set_shutdown_mark(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now)
 {
     const Skein__VmRecord *vm = ha_vm(ha, uuid);
     if (vm == NULL || vm->parking == HA_PARKING(NONE))
@@ -110,7 +110,7 @@ void ha_set_parking(struct ha *ha, const char *uuid, Skein__Parking mark, struct
         ha_request_restart(ha, uuid, now);
 }
 
-void ha_announce(struct ha *ha, struct ha_time now)
+void ha_force_host_resync(struct ha *ha, struct ha_time now)
 {
     ha->consent_revision = now.index;
 }

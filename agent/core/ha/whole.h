@@ -14,19 +14,19 @@
 /* Restores the HA authorization and the records of the VMs that no host has reported. Does nothing
  * if high availability is enabled, because the inventory is then newer than the backup. hosts names
  * additional hosts on which a VM may be running. */
-void ha_adopt_backup(struct ha *ha, const struct ha *backup, const json_t *hosts,
-                     struct ha_time now);
-bool ha_is_unheard(const Skein__HostRecord *host);
+void ha_import_backup(struct ha *ha, const struct ha *backup, const json_t *hosts,
+                      struct ha_time now);
+bool ha_awaits_host_report(const Skein__HostRecord *host);
 
 /* Refuses to start a protected VM that must wait for a host's report or for the cluster start. */
-int ha_check_whole(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
+int ha_check_cluster_ready(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
 
 /* Marks the running VMs for a shutdown. A stopped VM keeps the mark of an earlier shutdown. */
-void ha_park_running(struct ha *ha, struct ha_time now);
+void ha_mark_vms_for_shutdown(struct ha *ha, struct ha_time now);
 /* Changes the shutdown mark of a VM that has one. With HA_PARKING(START), a protected VM's mark is
  * cleared instead, and its restart is scheduled. */
-void ha_set_parking(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now);
+void ha_set_shutdown_mark(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now);
 /* Makes every host fetch its records again. */
-void ha_announce(struct ha *ha, struct ha_time now);
+void ha_force_host_resync(struct ha *ha, struct ha_time now);
 
 #endif

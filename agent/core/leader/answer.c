@@ -259,7 +259,7 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
     leader_wanted(e, s);
     if (busy != NULL) {
         text = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
-    } else if ((text = leader_drain_objection(d, state, body)) != NULL ||
+    } else if ((text = leader_find_drain_conflict(d, state, body)) != NULL ||
                (text = leader_gives_way(state, body, NULL)) != NULL) {
         e->disagreed = 0; /* what waits of it gives way as well, or not */
     } else if (find_for_later(state, body, s->now.wall, &later) != NULL) {
@@ -444,8 +444,8 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
     struct evaluator *e = find_evaluator(d, token);
     struct question *q = e != NULL ? &e->q : &d->requests.q;
     if (leader_validation_heard(d, s, state, token, err, answer) ||
-        leader_drain_trial_heard(d, s, state, token, answer) ||
-        leader_roll_heard(d, s, view, state, token, err, answer) || token == 0 ||
+        leader_on_drain_trial(d, s, state, token, answer) ||
+        leader_on_roll_result(d, s, view, state, token, err, answer) || token == 0 ||
         q->token != token || !d->leads)
         return;
     d->explain_at = 0;

@@ -101,7 +101,7 @@ static void plan_shutdown(struct round *r)
 static bool may_start(const struct round *r, const Skein__VmRecord *vm)
 {
     const struct start_order_context c = {r->d->start_order, r->s, r->view, r->state,
-                                          state_is_parked};
+                                          state_vm_starts_with_cluster};
     const Skein__VmDetail *detail = view_vm_on(r->view, vm->host, vm->uuid);
     struct err why;
     return vm->protect || detail == NULL || start_order_check(&c, vm, detail, &why) == 0;
@@ -126,10 +126,10 @@ static void plan_start(struct round *r)
     }
 }
 
-void leader_cluster_power(struct leader *d, struct step *s, const struct view *view,
-                          const struct state *state)
+void leader_tick_cluster_power(struct leader *d, struct step *s, const struct view *view,
+                               const struct state *state)
 {
-    const Skein__ClusterPower *power = state_cluster_power(state);
+    const Skein__ClusterPower *power = state_get_cluster_power(state);
     if (power == NULL || power->stage == POWER_STAGE(DOWN) ||
         s->now.mono < d->cluster_power.look_at || leader_busy(d, KEY) ||
         !leader_knows_fleet(d, s, view))

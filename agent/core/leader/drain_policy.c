@@ -80,7 +80,7 @@ static void supersede_others(struct leader *d, struct step *s, const struct stat
     FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
         if (!plan_state_waits(p->state))
             continue;
-        _cleanup_(freep) char *why = leader_drain_objection(d, state, p->body);
+        _cleanup_(freep) char *why = leader_find_drain_conflict(d, state, p->body);
         if (why != NULL)
             leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, why);
     }
@@ -101,8 +101,8 @@ void leader_choose_drain_policy(struct leader *d, struct step *s, const struct s
     supersede_others(d, s, state);
 }
 
-bool leader_drain_trial_heard(struct leader *d, struct step *s, const struct state *state,
-                              uint64_t token, const struct evaluated *answer)
+bool leader_on_drain_trial(struct leader *d, struct step *s, const struct state *state,
+                           uint64_t token, const struct evaluated *answer)
 {
     for (struct evaluator *e = d->evaluators; e < d->evaluators + d->n_evaluators; e++) {
         if (token == 0 || e->trial.token != token)
@@ -153,8 +153,8 @@ bool leader_drain_policy_is_idle(const struct leader *d, const struct evaluator 
            !leader_is_drain_policy(d, e->policy);
 }
 
-char *leader_drain_objection(const struct leader *d, const struct state *state,
-                             const struct plan_body *body)
+char *leader_find_drain_conflict(const struct leader *d, const struct state *state,
+                                 const struct plan_body *body)
 {
     if (body->policy[0] == '\0' || strcmp(body->class, "drain") != 0 ||
         leader_is_drain_policy(d, body->policy))

@@ -116,10 +116,10 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
                                            : snapshot_begin_for_text(view, state, s, e->seed);
     leader_guards(d, state, doc);
     reservations_put(d->reservations, view, s->now.mono, doc);
-    leader_put_planned(view, state, purpose, doc);
-    leader_put_power(d, s, state, doc);
+    leader_add_reservations(view, state, purpose, doc);
+    leader_add_power_state(d, s, state, doc);
     if (purpose->request != NULL)
-        leader_protection_assume(doc, purpose->request);
+        leader_apply_what_if(doc, purpose->request);
     if (purpose->asked)
         leader_drop_back_off(doc);
     if (policy != NULL)
@@ -186,9 +186,9 @@ static bool is_asked_by_name(const struct plan_request *request)
            (request->class == NULL || strcmp(request->class, "restore") != 0);
 }
 
-int leader_request_evaluation(const struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state, json_t *doc, struct evaluation **ret,
-                              struct err *err)
+int leader_build_evaluation(const struct leader *d, struct step *s, const struct view *view,
+                            const struct state *state, json_t *doc, struct evaluation **ret,
+                            struct err *err)
 {
     struct plan_request request;
     if (plan_request_read(doc, &request, err) < 0)
@@ -250,7 +250,7 @@ static void ask(const struct leader *d, struct evaluator *e, struct step *s,
 {
     bool shares = !leader_is_drain_policy(d, e->policy) &&
                   !sees_alerts(state, e->policy, s->now.wall) &&
-                  !leader_policy_reserves(state, e->policy);
+                  !leader_policy_has_reservation(state, e->policy);
     struct evaluation *question =
         shares && *shared != NULL
             ? copy_question(*shared, s)
@@ -381,7 +381,7 @@ static void ask_shadow(struct leader *d, struct step *s, struct evaluator *activ
 static char *waits_for(const struct leader *d, const struct step *s, const struct evaluator *e,
                        const struct view *view, const struct state *state)
 {
-    const Skein__Vote *pause = library_pause(state_library(state));
+    const Skein__Vote *pause = library_get_pause(state_library(state));
     if (pause != NULL && !leader_is_drain_policy(d, e->policy))
         return xasprintf("paused by %s", pause->person);
     const struct plan *plan = settling(d, s, state, e->policy);

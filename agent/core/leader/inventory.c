@@ -16,7 +16,7 @@
 /* Time after an outage for hosts to report reboots and for the leader to record lost hosts. */
 #define AFTER_OUTAGE_MS (2 * (msec)UNHEARD_HOST_MS)
 
-void leader_note_outage(struct leader *d, const struct step *s, const char *leader)
+void leader_track_outage(struct leader *d, const struct step *s, const char *leader)
 {
     if (d->leader[0] != '\0')
         d->leader_lost = s->now.mono;
@@ -29,7 +29,7 @@ static Skein__Entry entry_with_rules(const struct leader *d, const struct step *
                                      const struct view *view, const struct state *state)
 {
     Skein__Entry entry = SKEIN__ENTRY__INIT;
-    if (!ha_rules_are_in_use(state_ha(state)) &&
+    if (!ha_uses_failure_rules(state_ha(state)) &&
         !view_voters_speak(view, d->conf, VIEW_SPEAKS_HA_RULES))
         return entry;
     entry.has_with_ha_rules = entry.with_ha_rules = 1;
@@ -43,7 +43,7 @@ static void reply_synced(struct step *s, const struct state *state, const char *
     Skein__Reply reply = SKEIN__REPLY__INIT;
     reply.kind_case = SKEIN__REPLY__KIND_INVENTORY;
     reply.inventory = ha_synced(state_ha(state), host, sync);
-    reply.inventory->power = (Skein__ClusterPower *)state_cluster_power(state);
+    reply.inventory->power = (Skein__ClusterPower *)state_get_cluster_power(state);
     effect_reply(s, host, id, &reply, NULL);
     reply.inventory->power = NULL;
     skein__inventory_synced__free_unpacked(reply.inventory, NULL);
@@ -136,7 +136,7 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
                         const struct state *state)
 {
     const struct ha *ha = state_ha(state);
-    if (ha_consent(ha) == NULL || state_is_shut_down(state) || leader_busy(d, "losses"))
+    if (ha_consent(ha) == NULL || state_cluster_is_shut_down(state) || leader_busy(d, "losses"))
         return;
     char *names[LOSSES_PER_ENTRY], *stopped[LOSSES_PER_ENTRY];
     Skein__HostsLost lost = SKEIN__HOSTS_LOST__INIT;

@@ -67,7 +67,7 @@ void leader_role(struct leader *d, struct step *s, uint64_t term, const char *le
         d->trusted_since = s->now.mono;
     if (!d->leads && leads)
         d->began = s->now.mono;
-    leader_note_outage(d, s, leader);
+    leader_track_outage(d, s, leader);
     d->leads = leads;
     d->term = term;
     snprintf(d->leader, sizeof d->leader, "%s", leader);
@@ -293,7 +293,7 @@ static void tend_approved(struct leader *d, struct step *s, const struct view *v
     else if (leader_hooks_vetoed(d, p, &err) < 0)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, err.msg);
     else if (leader_hooks_told(d, s, view, state, p) &&
-             admin_freeze_of_plan(state_admin(state), p->body, s->now.wall) == NULL &&
+             admin_find_plan_freeze(state_admin(state), p->body, s->now.wall) == NULL &&
              state_gate_when(state, p, s->now.wall, &err) == 0 &&
              leader_hour_allows(d, s, view, state, p, &err) == 0 &&
              leader_vms_busy(state, p->body, p, &vm) == NULL)
@@ -334,8 +334,8 @@ static void tend_all(struct leader *d, struct step *s, const struct view *view,
         leader_revisit(d, s, view, state, plans[i]);
 }
 
-void leader_hurry(struct leader *d, struct step *s, const struct view *view,
-                  const struct state *state)
+void leader_advance_plan_now(struct leader *d, struct step *s, const struct view *view,
+                             const struct state *state)
 {
     struct plan *const *plans;
     const struct plan *waiting = NULL;
@@ -421,9 +421,9 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_policies(d, s, state);
     leader_roll(d, s, view, state);
     leader_shutdowns(d, s, view, state);
-    leader_cluster_power(d, s, view, state);
+    leader_tick_cluster_power(d, s, view, state);
     leader_manual_moves(d, s, view, state);
-    leader_watch_rules(d, s, view, state);
+    leader_update_rule_states(d, s, view, state);
     leader_evaluate(d, s, view, state);
     leader_check_protection(d, s, view, state);
     leader_tell_others(d, s, view, state);

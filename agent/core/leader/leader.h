@@ -84,7 +84,7 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
 void leader_roll_said(struct leader *d, struct step *s, const struct state *state, const char *host,
                       const Skein__RollSaid *said);
 /* Returns the members that a rolling update adds to a drain request (a new reference), or NULL. */
-json_t *leader_roll_terms(const struct state *state);
+json_t *leader_roll_drain_options(const struct state *state);
 /* What a host of the roll waits for, or (NULL) the roll as a whole; "": nothing is to be said. */
 const char *leader_roll_news(const struct leader *d, const struct step *s,
                              const struct state *state, const char *host);
@@ -104,9 +104,9 @@ int leader_check_drain_approval(const struct leader *d, const struct state *stat
 
 /* Builds the worker's job for a planning request (planner/core/plan_request.h) on the current
  * snapshot. Both plans and previews use this function. request is borrowed. */
-int leader_request_evaluation(const struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state, json_t *request, struct evaluation **ret,
-                              struct err *err);
+int leader_build_evaluation(const struct leader *d, struct step *s, const struct view *view,
+                            const struct state *state, json_t *request, struct evaluation **ret,
+                            struct err *err);
 
 /* Returns the rule's state (planner/check/rule_states.h), borrowed; NULL if off or unchecked. */
 const json_t *leader_rule_state(const struct leader *d, const char *rule);
@@ -133,8 +133,8 @@ int leader_held_back(const struct leader *d, const struct step *s, const struct 
 
 /* Advances a plan of migrations without waiting for the next tick, if none of its migrations runs.
  * Call it after an entry was committed or a worker has answered. */
-void leader_hurry(struct leader *d, struct step *s, const struct view *view,
-                  const struct state *state);
+void leader_advance_plan_now(struct leader *d, struct step *s, const struct view *view,
+                             const struct state *state);
 
 /* True if the next step of a restart should not wait for the next tick. */
 bool leader_is_recovering(struct leader *d, const struct step *s, const struct state *state);

@@ -284,34 +284,34 @@ struct purpose {
 
 /* ---- leader/rule_watch.c ---- */
 
-void leader_watch_rules(struct leader *d, struct step *s, const struct view *view,
-                        const struct state *state);
-void leader_rule_changed(struct leader *d, const char *rule);
+void leader_update_rule_states(struct leader *d, struct step *s, const struct view *view,
+                               const struct state *state);
+void leader_on_rule_change(struct leader *d, const char *rule);
 
 /* ---- leader/drain_policy.c ---- */
 
 void leader_choose_drain_policy(struct leader *d, struct step *s, const struct state *state);
 /* Handles a worker's result. Returns true if the token belongs to a policy version's test run. */
-bool leader_drain_trial_heard(struct leader *d, struct step *s, const struct state *state,
-                              uint64_t token, const struct evaluated *answer);
+bool leader_on_drain_trial(struct leader *d, struct step *s, const struct state *state,
+                           uint64_t token, const struct evaluated *answer);
 const struct evaluator *leader_drain_evaluator(const struct leader *d); /* never NULL */
 bool leader_is_drain_policy(const struct leader *d, const char *policy);
 /* Returns true for a drain-class policy other than the selected one. It is not evaluated. */
 bool leader_drain_policy_is_idle(const struct leader *d, const struct evaluator *e);
 /* Returns why the plan conflicts with the drain policy, or NULL. The caller frees the text. */
-char *leader_drain_objection(const struct leader *d, const struct state *state,
-                             const struct plan_body *body);
+char *leader_find_drain_conflict(const struct leader *d, const struct state *state,
+                                 const struct plan_body *body);
 
 /* ---- leader/planned.c ---- */
 
 /* Updates the capacity that is reserved for the migrations of open plans, for use by placements. */
-void leader_reserve_planned(const struct leader *d, const struct view *view,
-                            const struct state *state);
+void leader_reserve_for_plans(const struct leader *d, const struct view *view,
+                              const struct state *state);
 /* Adds the capacity that other plans reserve to the snapshot for a new plan. */
-void leader_put_planned(const struct view *view, const struct state *state,
-                        const struct purpose *purpose, json_t *snapshot);
+void leader_add_reservations(const struct view *view, const struct state *state,
+                             const struct purpose *purpose, json_t *snapshot);
 /* Does a plan of this policy reserve capacity in the snapshots of other policies? */
-bool leader_policy_reserves(const struct state *state, const char *policy);
+bool leader_policy_has_reservation(const struct state *state, const char *policy);
 
 /* ---- leader/leader.c ---- */
 
@@ -524,7 +524,7 @@ void leader_validations_forget(struct leader *d, const struct state *state);
 void leader_inventory_committed(struct step *s, const struct state *state, const struct proposal *p,
                                 const struct err *err);
 /* Tracks periods without a leader. Call this before d->leader changes. */
-void leader_note_outage(struct leader *d, const struct step *s, const char *leader);
+void leader_track_outage(struct leader *d, const struct step *s, const char *leader);
 void leader_open_losses(struct leader *d, struct step *s, const struct view *view,
                         const struct state *state);
 void leader_inventory_audit(struct step *s, const struct state *state,
@@ -553,10 +553,10 @@ bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evalua
 void leader_check_protection(struct leader *d, struct step *s, const struct view *view,
                              const struct state *state);
 /* Handles a worker's result. Returns true if the token belongs to the HA restart check. */
-bool leader_protection_heard(struct leader *d, const struct step *s, uint64_t token,
-                             const struct err *err, const struct evaluated *answer);
+bool leader_on_protection_result(struct leader *d, const struct step *s, uint64_t token,
+                                 const struct err *err, const struct evaluated *answer);
 /* Applies the request's hypothetical changes, "rule" and "placed", to the snapshot. */
-void leader_protection_assume(json_t *snapshot, const struct plan_request *request);
+void leader_apply_what_if(json_t *snapshot, const struct plan_request *request);
 void leader_protection_clear(struct leader *d);
 
 /* ---- leader/tell.c ---- */
@@ -570,14 +570,14 @@ void leader_told_clear(struct leader *d);
 void leader_roll(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state);
 /* Handles a worker's result. Returns true if the token is that of the next-hosts request. */
-bool leader_roll_heard(struct leader *d, struct step *s, const struct view *view,
-                       const struct state *state, uint64_t token, const struct err *err,
-                       const struct evaluated *answer);
+bool leader_on_roll_result(struct leader *d, struct step *s, const struct view *view,
+                           const struct state *state, uint64_t token, const struct err *err,
+                           const struct evaluated *answer);
 void leader_roll_clear(struct leader *d);
 /* What the roll asks of a drain enters the snapshot that it is planned from. */
 int leader_roll_prefer(const struct state *state, json_t *snapshot, struct err *err);
-void leader_cluster_power(struct leader *d, struct step *s, const struct view *view,
-                          const struct state *state);
+void leader_tick_cluster_power(struct leader *d, struct step *s, const struct view *view,
+                               const struct state *state);
 void leader_shutdowns(struct leader *d, struct step *s, const struct view *view,
                       const struct state *state);
 

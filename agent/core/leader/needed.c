@@ -58,7 +58,7 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
 {
     const Skein__Roll *roll = active_roll(s, state);
     JSON_EACH_MEMBER (host, power, powers)
-        if (reservations_wants_host(d->reservations, host, s->now.mono))
+        if (reservations_need_host(d->reservations, host, s->now.mono))
             mark(powers, host, "placement");
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         for (size_t k = 0; is_open(p) && k < p->body->n_moves; k++) {
@@ -99,8 +99,8 @@ static void mark_wakes(const struct step *s, const struct state *state, json_t *
         }
 }
 
-void leader_put_power(const struct leader *d, const struct step *s, const struct state *state,
-                      json_t *snapshot)
+void leader_add_power_state(const struct leader *d, const struct step *s, const struct state *state,
+                            json_t *snapshot)
 {
     const json_t *hosts = json_object_get(snapshot, "hosts");
     _cleanup_json_ json_t *powers = json_object(), *failed = json_object();
@@ -189,13 +189,13 @@ bool leader_roll_needs_wake(const struct step *s, const struct view *view,
     const Skein__Roll *roll = active_roll(s, state);
     for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++)
         if (awaits_update(roll->hosts[i]) &&
-            leader_host_sleeps(s, view, state, roll->hosts[i]->host))
+            leader_host_in_standby(s, view, state, roll->hosts[i]->host))
             return true;
     return false;
 }
 
-bool leader_host_sleeps(const struct step *s, const struct view *view, const struct state *state,
-                        const char *host)
+bool leader_host_in_standby(const struct step *s, const struct view *view,
+                            const struct state *state, const char *host)
 {
     const struct view_host *h = view_find(view, host), unseen = {.name = host};
     return snapshot_sleeps(h != NULL ? h : &unseen, state, s);
@@ -209,11 +209,11 @@ static bool awaits_woken_host(const struct leader *d, const struct step *s, cons
     bool awaits = false;
     for (size_t i = 0; i < view_count(view); i++) {
         const char *host = view_at(view, i)->name;
-        if (!reservations_wants_host(d->reservations, host, now) ||
-            leader_host_sleeps(s, view, state, host))
+        if (!reservations_need_host(d->reservations, host, now) ||
+            leader_host_in_standby(s, view, state, host))
             continue;
-        if (reservations_wants_host(d->reservations, host, now + FIRST_REPORT_MS))
-            reservations_want_host(d->reservations, host, now + FIRST_REPORT_MS);
+        if (reservations_need_host(d->reservations, host, now + FIRST_REPORT_MS))
+            reservations_keep_awake(d->reservations, host, now + FIRST_REPORT_MS);
         awaits = true;
     }
     return awaits;
@@ -242,7 +242,7 @@ static bool wakes_automatically(const struct step *s, const struct state *state,
     if (admin_freeze(state_admin(state), s->now.wall) != NULL)
         return false;
     for (size_t i = automation_list(state, s->now.wall, &orders); i-- > 0;)
-        if (json_lists(json_at(wake, "policies"), orders[i].policy) &&
+        if (json_has_text(json_at(wake, "policies"), orders[i].policy) &&
             approves_wake(s, state, &orders[i], json_at(wake, "hosts")))
             return true;
     return false;
@@ -258,7 +258,7 @@ void leader_wake_for_placement(const struct leader *d, const struct step *s,
         if (host == NULL || state_power(state, host) == NULL) /* the worker is not trusted */
             continue;
         if (!awaits)
-            reservations_want_host(d->reservations, host, s->now.mono + PLACEMENT_MS);
+            reservations_keep_awake(d->reservations, host, s->now.mono + PLACEMENT_MS);
         const struct plan *p = plan_waking(state, host);
         if (p != NULL)
             json_object_update_new(wake, json_pack("{s:s, s:s}", "plan", p->body->id, "plan_state",

@@ -11,8 +11,8 @@
 
 /* Sets "woken_at" and "needed_for" of the snapshot's hosts. Clears "can_wake" of a host in standby
  * that could take no VMs, or whose last wake-up has just failed. */
-void leader_put_power(const struct leader *d, const struct step *s, const struct state *state,
-                      json_t *snapshot);
+void leader_add_power_state(const struct leader *d, const struct step *s, const struct state *state,
+                            json_t *snapshot);
 
 /* ERR_CONFLICT if a plan other than p, or a rolling update, needs the host. */
 int leader_check_standby(const struct step *s, const struct state *state, const struct plan *p,
@@ -22,8 +22,8 @@ int leader_check_standby(const struct step *s, const struct state *state, const 
 int leader_check_wake(const struct state *state, const struct plan *p, const char *host,
                       struct err *err);
 
-bool leader_host_sleeps(const struct step *s, const struct view *view, const struct state *state,
-                        const char *host);
+bool leader_host_in_standby(const struct step *s, const struct view *view,
+                            const struct state *state, const char *host);
 
 /* Does a rolling update wait for a host in standby? */
 bool leader_roll_needs_wake(const struct step *s, const struct view *view,

@@ -369,7 +369,7 @@ static bool is_forbidden(const struct drive *v, struct err *err)
 static bool is_frozen(const struct drive *v)
 {
     struct err err;
-    return admin_freeze_of_plan(state_admin(v->state), v->p->body, v->s->now.wall) != NULL ||
+    return admin_find_plan_freeze(state_admin(v->state), v->p->body, v->s->now.wall) != NULL ||
            breaker_check(v->state, v->p->body->class, v->s->now.wall, &err) < 0;
 }
 

@@ -62,7 +62,7 @@ void leader_tend_reservations(const struct leader *d, struct step *s, const stru
                               const struct state *state)
 {
     leader_load_reservations(d, s, state);
-    leader_reserve_planned(d, view, state);
+    leader_reserve_for_plans(d, view, state);
     leader_replicate_reservations(d, s, view, OWNER_LEADER);
 }
 
@@ -100,7 +100,7 @@ static json_t *adapt(json_t *snapshot, const struct leader *d, const struct step
     leader_drop_back_off(snapshot);
     snapshot_put_alerts(snapshot, state, NULL, &s->now);
     hide_unreported(d, view, snapshot);
-    leader_put_power(d, s, state, snapshot);
+    leader_add_power_state(d, s, state, snapshot);
     return snapshot;
 }
 

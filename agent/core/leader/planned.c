@@ -49,8 +49,8 @@ static uint64_t fingerprint(const struct state *state)
 }
 
 /* If several plans migrate the same VM, the newest plan gets the reservation. */
-void leader_reserve_planned(const struct leader *d, const struct view *view,
-                            const struct state *state)
+void leader_reserve_for_plans(const struct leader *d, const struct view *view,
+                              const struct state *state)
 {
     uint64_t current = fingerprint(state);
     if (current == reservations_planned_version(d->reservations))
@@ -82,7 +82,7 @@ static bool binds_other_plans(const struct plan *p)
            (!plan_state_waits(p->state) || strcmp(p->body->class, "optimise") != 0);
 }
 
-bool leader_policy_reserves(const struct state *state, const char *policy)
+bool leader_policy_has_reservation(const struct state *state, const char *policy)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         if (binds_other_plans(p) && strcmp(p->body->policy, policy) == 0)
@@ -101,12 +101,12 @@ static bool is_subject(const struct state *state, const struct purpose *purpose,
         return false;
     if (json_find(request->moves, "vm", move->uuid) != NULL)
         return true;
-    return plan_request_names(request->hosts, move->from) ||
-           plan_request_names(json_object_get(request->order, "hosts"), move->from);
+    return plan_request_has_name(request->hosts, move->from) ||
+           plan_request_has_name(json_object_get(request->order, "hosts"), move->from);
 }
 
-void leader_put_planned(const struct view *view, const struct state *state,
-                        const struct purpose *purpose, json_t *snapshot)
+void leader_add_reservations(const struct view *view, const struct state *state,
+                             const struct purpose *purpose, json_t *snapshot)
 {
     _cleanup_json_ json_t *list = json_array();
     if (purpose->request != NULL && purpose->request->kind == PLAN_KIND_RESTART)

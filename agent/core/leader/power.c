@@ -67,7 +67,8 @@ bool leader_power_is_due(const struct drive *v, const char **ret_why)
 {
     bool standby = v->i->move->type == PLAN_STANDBY;
     *ret_why = standby ? "the host is already in standby" : "the host is already awake";
-    return standby ? !leader_host_sleeps(v->s, v->view, v->state, v->i->move->to) : !is_awake(v);
+    return standby ? !leader_host_in_standby(v->s, v->view, v->state, v->i->move->to)
+                   : !is_awake(v);
 }
 
 int leader_power_agreement(const struct drive *v)

@@ -65,7 +65,7 @@ static json_t *medium_obstacle(const Skein__VmRecord *vm, const Skein__VmDefinit
         "remedy",
         json_sprintf("remove the medium from the definition: %s",
                      SHELL("virsh change-media %s %s --eject --config",
-                           shell_vm(vm->name, vm->uuid), d->local_medium_drive)));
+                           shell_vm_arg(vm->name, vm->uuid), d->local_medium_drive)));
 }
 
 /* If order is not NULL, the start order of each VM is added to orders. */
@@ -87,7 +87,7 @@ static void add_vms(const struct state *state, json_t *request, struct start_ord
         if (!protection_covers(vm) && !is_placed(request, vm))
             continue;
         json_array_append_new(uuids, json_string(vm->uuid));
-        if (restart_takes_host_cpu(d))
+        if (restart_uses_host_cpu(d))
             json_array_append_new(host_cpu, json_string(vm->uuid));
         if (d->local_medium != NULL && d->local_medium_drive != NULL)
             json_object_set_new(obstacles, vm->uuid, medium_obstacle(vm, d));
@@ -97,7 +97,7 @@ static void add_vms(const struct state *state, json_t *request, struct start_ord
     json_object_set_new(request, "host_cpu", host_cpu);
 }
 
-void leader_protection_complete(const struct state *state, json_t *request)
+void leader_add_protected_vms(const struct state *state, json_t *request)
 {
     const struct ha_consent *consent = ha_consent(state_ha(state));
     const char *kind = text_of(request, "kind");
@@ -116,7 +116,7 @@ void leader_protection_complete(const struct state *state, json_t *request)
     }
 }
 
-void leader_protection_keep_new(const struct leader *d, const json_t *request, json_t *outcome)
+void leader_keep_new_shortfalls(const struct leader *d, const json_t *request, json_t *outcome)
 {
     json_t *shortfalls = json_object_get(outcome, "shortfalls");
     bool assumes_change = json_object_get(request, "placed") != NULL ||
@@ -150,7 +150,7 @@ static void assume_placed(json_t *snapshot, const json_t *placed)
     json_put_string(vm, "state", "running");
 }
 
-void leader_protection_assume(json_t *snapshot, const struct plan_request *request)
+void leader_apply_what_if(json_t *snapshot, const struct plan_request *request)
 {
     if (request->rule != NULL)
         assume_rule(snapshot, request->rule);
@@ -189,7 +189,7 @@ static void begin_check(struct leader *d, struct step *s, const struct view *vie
     add_vms(state, request, d->start_order, p->last.orders);
     json_decref(p->asked);
     p->asked = json_incref(json_object_get(request, "vms"));
-    if (leader_request_evaluation(d, s, view, state, request, &e, &err) < 0)
+    if (leader_build_evaluation(d, s, view, state, request, &e, &err) < 0)
         note_failure(p, &err);
     else
         p->token = effect_evaluate(s, OWNER_LEADER, e);
@@ -237,8 +237,8 @@ static void take_outcome(struct leader_protection *p, const struct step *s, json
     p->failures = 0;
 }
 
-bool leader_protection_heard(struct leader *d, const struct step *s, uint64_t token,
-                             const struct err *err, const struct evaluated *answer)
+bool leader_on_protection_result(struct leader *d, const struct step *s, uint64_t token,
+                                 const struct err *err, const struct evaluated *answer)
 {
     struct leader_protection *p = d->protection;
     if (p == NULL || token == 0 || p->token != token)

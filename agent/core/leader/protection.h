@@ -9,7 +9,7 @@
 
 /* The last outcome. All members are owned by the leader, and are NULL before the first check. */
 struct protection {
-    json_t *outcome;    /* of planning_restart() */
+    json_t *outcome;    /* of planning_run_restart() */
     json_t *vms;        /* {UUID: why the VM could not restart, or null} for each checked VM */
     json_t *orders;     /* {UUID: start_order_describe()} of the VMs that have a start order */
     msec at;            /* wall */
@@ -27,8 +27,8 @@ static inline bool protection_covers(const Skein__VmRecord *vm)
 }
 
 /* Adds the protected VMs to a preview request, so the preview can predict failed HA restarts. */
-void leader_protection_complete(const struct state *state, json_t *request);
+void leader_add_protected_vms(const struct state *state, json_t *request);
 /* Removes the predicted restart failures that would also occur without the previewed change. */
-void leader_protection_keep_new(const struct leader *d, const json_t *request, json_t *outcome);
+void leader_keep_new_shortfalls(const struct leader *d, const json_t *request, json_t *outcome);
 
 #endif

@@ -196,7 +196,7 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         break;
     case STATE_RULE:
         audit_rule(s, change);
-        leader_rule_changed(d, change->about);
+        leader_on_rule_change(d, change->about);
         leader_evaluate_now(d);
         break;
     case STATE_SETTINGS:

@@ -76,10 +76,10 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
     d->recovery.next = s->now.mono + REPLAN_MS + (msec)view_count(view) * REPLAN_MS_PER_HOST;
     r.vetoes = TAKE_PTR(d->recovery.vetoes);
     recovery_add_due_vms(&r);
-    if (r.n_vms > 0 && state_is_shut_down(state)) {
+    if (r.n_vms > 0 && state_cluster_is_shut_down(state)) {
         err_set(&err, ERR_DENIED,
                 "the cluster is shut down; to start it, run: skein cluster start");
-    } else if (r.n_vms > 0 && admin_freeze_of_ha(state_admin(state), s->now.wall) != NULL) {
+    } else if (r.n_vms > 0 && admin_find_ha_freeze(state_admin(state), s->now.wall) != NULL) {
         err_set(&err, ERR_DENIED,
                 "the cluster is frozen; to restart the VM, an admin or the "
                 "author of the freeze must run: skein unfreeze");

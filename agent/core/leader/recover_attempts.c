@@ -85,7 +85,7 @@ json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmR
     _cleanup_json_ json_t *failures = json_object();
     /* If no other host takes a VM that keeps crashing, its own host gets another chance. */
     if (ha_is_down_by_crash(vm) &&
-        vm->n_crashes_ms > ha_rules_read(state_settings(r->state)).crash_restarts &&
+        vm->n_crashes_ms > ha_read_failure_rules(state_settings(r->state)).crash_restarts &&
         recovery_is_recent(r, (msec)vm->down_since_ms, (msec)AVOID_FIRST_MS << AVOID_DOUBLINGS))
         json_object_set_new(hosts, vm->host,
                             json_sprintf("the VM has crashed %zu times within an hour, last on %s",
@@ -112,7 +112,7 @@ json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmR
     return hosts;
 }
 
-json_t *recovery_proof_text(const struct recovery_round *r, const Skein__VmRecord *vm)
+json_t *recovery_restart_reason(const struct recovery_round *r, const Skein__VmRecord *vm)
 {
     const Skein__VmInterruption *last =
         vm->n_interruptions > 0 ? vm->interruptions[vm->n_interruptions - 1] : NULL;

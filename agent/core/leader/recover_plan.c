@@ -24,7 +24,7 @@ static json_t *start_action(const struct recovery_round *r, const struct restart
                      json_sprintf("s1-%zu", number), "type", "start", "vm", record->name, "uuid",
                      record->uuid, "from", record->host, "to", vm->host, "definition_digest",
                      digest, "down_since_ms", (json_int_t)record->down_since_ms, "reason",
-                     recovery_proof_text(r, record));
+                     recovery_restart_reason(r, record));
 }
 
 static json_t *list_actions(const struct recovery_round *r, const json_t *wake)
@@ -105,7 +105,7 @@ static void apply_start_order(struct recovery_round *r)
                                           .step = r->s,
                                           .view = r->view,
                                           .state = r->state,
-                                          .is_coming = state_is_parked};
+                                          .is_coming = state_vm_starts_with_cluster};
     for (struct restart_vm *vm = r->vms; vm < r->vms + r->n_vms; vm++) {
         struct err why;
         if (vm->planned || start_order_check(&c, vm->record, vm->definition->vm, &why) == 0 ||
@@ -148,7 +148,7 @@ int recovery_make_plan(struct recovery_round *r, struct err *err)
         drop_expected(r);
         return 0;
     }
-    recovery_await_room(r);
+    recovery_await_capacity(r);
     recovery_add_expected_vms(r);
     qsort(r->vms, r->n_vms, sizeof *r->vms, by_priority);
     int rc = choose_hosts(r, &q, &needs, err);
@@ -164,6 +164,6 @@ int recovery_make_plan(struct recovery_round *r, struct err *err)
     if (json_array_size(actions) > 0 && propose(r, &q, actions, err) < 0)
         return -(int)err->code;
     if (needs.room != NULL)
-        recovery_make_room(r, &q, needs.room);
+        recovery_propose_make_room(r, &q, needs.room);
     return 0;
 }

@@ -39,7 +39,7 @@ bool recovery_is_due(const struct recovery_round *r, const Skein__VmRecord *vm);
 /* {host: reason} of the hosts on which the VM has recently failed to start. */
 json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmRecord *vm);
 /* The reason why the VM may be restarted, for its start action. */
-json_t *recovery_proof_text(const struct recovery_round *r, const Skein__VmRecord *vm);
+json_t *recovery_restart_reason(const struct recovery_round *r, const Skein__VmRecord *vm);
 
 /* ---- recover_vms.c ---- */
 
@@ -58,9 +58,10 @@ uint32_t recovery_priority(const struct restart_vm *vm);
 json_t *recovery_unwakeable_hosts(const struct recovery_round *r);
 json_t *recovery_immobile_vms(const struct recovery_round *r);
 /* Postpones the VMs that lacked capacity while a make-room plan is in progress. */
-void recovery_await_room(struct recovery_round *r);
+void recovery_await_capacity(struct recovery_round *r);
 /* Proposes the make-room plan in doc, unless such a plan already exists. */
-void recovery_make_room(struct recovery_round *r, const struct question *q, const json_t *doc);
+void recovery_propose_make_room(struct recovery_round *r, const struct question *q,
+                                const json_t *doc);
 
 /* ---- recover_plan.c ---- */
 

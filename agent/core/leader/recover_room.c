@@ -97,7 +97,7 @@ static bool is_under_way(const struct recovery_round *r, const struct plan *p)
 }
 
 /* Without this wait, a lower-priority VM could take the capacity that the migrations free. */
-void recovery_await_room(struct recovery_round *r)
+void recovery_await_capacity(struct recovery_round *r)
 {
     struct plan *const *plans;
     for (size_t i = state_plans(r->state, &plans); i-- > 0;) {
@@ -143,7 +143,8 @@ static int propose(const struct recovery_round *r, const struct question *q, con
     return 0;
 }
 
-void recovery_make_room(struct recovery_round *r, const struct question *q, const json_t *doc)
+void recovery_propose_make_room(struct recovery_round *r, const struct question *q,
+                                const json_t *doc)
 {
     const struct plan *open = find_open_plan(r);
     struct err obstacle = {0};

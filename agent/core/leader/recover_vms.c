@@ -57,7 +57,7 @@ static json_t *list_filled_hosts(const struct recovery_round *r)
     struct plan *const *plans;
     for (size_t i = 0, n = state_plans(r->state, &plans); i < n; i++) {
         const struct plan *p = plans[i];
-        for (size_t k = 0; plan_class_has_ha_consent(p->body->class) && k < p->body->n_moves; k++) {
+        for (size_t k = 0; plan_class_is_ha_approved(p->body->class) && k < p->body->n_moves; k++) {
             const struct plan_move *m = &p->body->moves[k];
             msec known = json_integer_value(json_object_get(hosts, m->to));
             if (m->type != PLAN_WAKE && !plan_move_restarts_in_place(m))

@@ -171,7 +171,7 @@ static struct evaluation *evaluation_for(struct leader *d, struct step *s, const
 {
     struct evaluation *e = NULL;
     struct err err;
-    if (leader_request_evaluation(d, s, view, state, request, &e, &err) < 0) {
+    if (leader_build_evaluation(d, s, view, state, request, &e, &err) < 0) {
         leader_outcome(&d->requests.q, s, err.msg);
         d->requests.q.failures++;
     }

@@ -257,7 +257,7 @@ static json_t *waiting_names(const Skein__Roll *roll)
     return names;
 }
 
-json_t *leader_roll_terms(const struct state *state)
+json_t *leader_roll_drain_options(const struct state *state)
 {
     const Skein__Roll *roll = state_roll(state);
     if (roll_count(roll, ROLL_STAGE(DRAINS)) + roll_count(roll, ROLL_STAGE(WORKS)) == 0)
@@ -268,7 +268,7 @@ json_t *leader_roll_terms(const struct state *state)
 
 int leader_roll_prefer(const struct state *state, json_t *snapshot, struct err *err)
 {
-    _cleanup_json_ json_t *terms = leader_roll_terms(state);
+    _cleanup_json_ json_t *terms = leader_roll_drain_options(state);
     if (terms == NULL)
         return 0;
     return round_prefer(snapshot, json_object_get(terms, "waiting"),
@@ -317,7 +317,7 @@ static void ask_for_wave(const struct rolling *v)
         "{s:s, s:o, s:I, s:I}", "kind", "roll", "waiting", waiting_names(v->roll), "parallel",
         (json_int_t)v->terms->parallel, "n_plus", (json_int_t)v->terms->n_plus);
     add_fallbacks(request, &v->terms->fallbacks);
-    if (leader_request_evaluation(v->d, v->s, v->view, v->state, request, &e, &err) < 0) {
+    if (leader_build_evaluation(v->d, v->s, v->view, v->state, request, &e, &err) < 0) {
         be_stuck(v, NULL, err.msg, STUCK_MS);
         return;
     }
@@ -346,7 +346,7 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
     /* The worker is not trusted, so accept only hosts that are still waiting for the update. */
     for (size_t i = 0; i < v->roll->n_hosts && step.n_hosts < v->terms->parallel; i++)
         if (v->roll->hosts[i]->stage == ROLL_STAGE(WAITS) &&
-            plan_request_names(hosts, v->roll->hosts[i]->host))
+            plan_request_has_name(hosts, v->roll->hosts[i]->host))
             names[step.n_hosts++] = v->roll->hosts[i]->host;
     if (step.n_hosts == 0) {
         const json_t *blocked = json_object_get(wave, "blocked"), *backup = find_backup(blocked);
@@ -361,9 +361,9 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
     propose(v, &step, "");
 }
 
-bool leader_roll_heard(struct leader *d, struct step *s, const struct view *view,
-                       const struct state *state, uint64_t token, const struct err *err,
-                       const struct evaluated *answer)
+bool leader_on_roll_result(struct leader *d, struct step *s, const struct view *view,
+                           const struct state *state, uint64_t token, const struct err *err,
+                           const struct evaluated *answer)
 {
     struct rolling v = {d, s, view, state, state_roll(state), state_roll_terms(state), {0}};
     if (token == 0 || token != d->roll.token)
@@ -404,7 +404,7 @@ static bool tend_host(const struct rolling *v, size_t i)
         return h->stage != ROLL_STAGE(DONE) || tend_done(v, h, w);
     if (h->failed || !is_ours(v, h))
         return false;
-    if (h->stage <= ROLL_STAGE(WAITS) && leader_host_sleeps(v->s, v->view, v->state, h->host))
+    if (h->stage <= ROLL_STAGE(WAITS) && leader_host_in_standby(v->s, v->view, v->state, h->host))
         return tend_sleeping(v, h, w);
     if (h->stage == ROLL_STAGE(WAITS))
         return tend_waiting(v, h, w);

@@ -12,14 +12,14 @@ const json_t *leader_rule_state(const struct leader *d, const char *rule)
     return json_object_get(d->rule_states, rule);
 }
 
-void leader_rule_changed(struct leader *d, const char *rule)
+void leader_on_rule_change(struct leader *d, const char *rule)
 {
     json_object_del(d->rule_states, rule);
     d->rules_at = 0;
 }
 
-void leader_watch_rules(struct leader *d, struct step *s, const struct view *view,
-                        const struct state *state)
+void leader_update_rule_states(struct leader *d, struct step *s, const struct view *view,
+                               const struct state *state)
 {
     Skein__Rule *const *rules;
     size_t n_fresh, n_all;

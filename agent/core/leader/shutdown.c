@@ -17,7 +17,7 @@ void leader_shutdowns(struct leader *d, struct step *s, const struct view *view,
         char key[LEADER_KEY_SIZE];
         if (h->summary == NULL || h->gone || !view_fresh(h, s->now, d->conf->stale_after))
             continue;
-        CODEC_SET(&m, begins, h->summary->shuts_down && !state_is_shut_down(state));
+        CODEC_SET(&m, begins, h->summary->shuts_down && !state_cluster_is_shut_down(state));
         if (m.begins ? admin_drains(admin, h->name)
                      : !admin_is_taken(admin, h->name, ADMIN_SHUTDOWN))
             continue;

@@ -275,7 +275,8 @@ int start_order_check(const struct start_order_context *c, const Skein__VmRecord
     return 0;
 }
 
-bool start_order_heard(struct start_order *o, const struct step *s, const struct hv_result *result)
+bool start_order_on_probe(struct start_order *o, const struct step *s,
+                          const struct hv_result *result)
 {
     for (size_t i = 0; i < o->n; i++) {
         struct entry *e = o->entries[i];

@@ -39,6 +39,7 @@ int start_order_check(const struct start_order_context *c, const Skein__VmRecord
                       const Skein__VmDetail *vm, struct err *err);
 
 /* Accepts the result of any job. Returns true if the job was a successful probe. */
-bool start_order_heard(struct start_order *o, const struct step *s, const struct hv_result *result);
+bool start_order_on_probe(struct start_order *o, const struct step *s,
+                          const struct hv_result *result);
 
 #endif

@@ -63,7 +63,7 @@ static void add_wakes(const struct model *m, const json_t *names, const struct m
 {
     JSON_EACH_AT (i, name, names) {
         int host = model_find_host(m, json_string_value(name));
-        ret[i] = wake_action(m, host);
+        ret[i] = wake_make_action(m, host);
         snprintf(ret[i].reason, sizeof ret[i].reason,
                  "%s is in standby, and the start of %s needs it", m->hosts[host].name,
                  vm_label(vm));
@@ -162,9 +162,9 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
         (rc = check_host(d, s, view, text, len, placement, request->uuid, request->to, &vm, &wake,
                          err)) < 0)
         return rc;
-    if (wake != NULL && (rc = view_check_all_speak(view, d->conf, VIEW_SPEAKS_POWER_REQUESTS,
-                                                   "waking a host for a start",
-                                                   "wake the host with skein drill", err)) < 0)
+    if (wake != NULL && (rc = view_require_protocol(view, d->conf, VIEW_SPEAKS_POWER_REQUESTS,
+                                                    "waking a host for a start",
+                                                    "wake the host with skein drill", err)) < 0)
         return rc;
     if (placement != NULL)
         add_shut_off(doc, vm, request->to);
@@ -173,7 +173,7 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
         (rc = make_body(m, request, e, signed_request.command, wake, ret, err)) < 0)
         return rc;
     JSON_EACH (item, wake) /* this plan wakes them, not a policy */
-        reservations_want_host(d->reservations, json_string_value(item), 0);
+        reservations_keep_awake(d->reservations, json_string_value(item), 0);
     q->seed = e->seed;
     memcpy(q->snapshot_digest, m->digest, sizeof q->snapshot_digest);
     struct reservation_terms terms = {.id = (uint32_t)step_random(s)};

@@ -245,7 +245,7 @@ bool leader_validation_heard(struct leader *d, const struct step *s, const struc
                              uint64_t token, const struct err *err, const struct evaluated *answer)
 {
     if (leader_recovery_heard(d, token, answer) ||
-        leader_protection_heard(d, s, token, err, answer))
+        leader_on_protection_result(d, s, token, err, answer))
         return true;
     for (struct validation *x = d->validations; x < d->validations + d->n_validations; x++) {
         if (token == 0 || x->q.token != token)
@@ -453,7 +453,7 @@ static int check_definitions(const struct drive *v, struct err *err)
     const char *only;
     if (m->definition_digest != NULL)
         return 0;
-    return defined_twice_check_start(v->view, state_ha(v->state), m->uuid, m->to, &only, err);
+    return duplicate_vm_check_start(v->view, state_ha(v->state), m->uuid, m->to, &only, err);
 }
 
 /* A host that another plan needs stays awake, and only one plan at a time wakes a host. */

@@ -162,7 +162,7 @@ const Skein__Hold *admin_hold(const struct admin *a, const char *uuid, msec wall
     return h != NULL && (msec)h->until_ms > wall ? h : NULL;
 }
 
-const Skein__Hold *admin_release(const struct admin *a, const char *uuid, msec wall)
+const Skein__Hold *admin_last_hold_release(const struct admin *a, const char *uuid, msec wall)
 {
     const Skein__Hold *h = a != NULL && uuid != NULL ? admin_find_hold(&a->releases, uuid) : NULL;
     return h != NULL && (msec)h->until_ms > wall ? h : NULL;
@@ -176,7 +176,7 @@ struct reported_holds admin_reported_holds(const struct admin *a, const Skein__V
         holds.moved_ms = holds.metadata_ms > vm->own_hold_until_ms ? holds.metadata_ms : 0;
         holds.metadata_ms = vm->own_hold_until_ms;
     }
-    const Skein__Hold *release = admin_release(a, vm->uuid, wall);
+    const Skein__Hold *release = admin_last_hold_release(a, vm->uuid, wall);
     if (release != NULL && release->metadata_until_ms == holds.metadata_ms)
         holds.metadata_ms = 0;
     if (release != NULL && release->since_ms >= vm->manual_move_ms)
@@ -233,7 +233,7 @@ static int check_stop(const struct admin *a, const struct plan_move *m, struct e
 int admin_check_move(const struct admin *a, const struct plan_body *body, const struct plan_move *m,
                      msec made_at, msec wall, struct err *err)
 {
-    const Skein__Freeze *f = admin_freeze_of_plan(a, body, wall);
+    const Skein__Freeze *f = admin_find_plan_freeze(a, body, wall);
     const Skein__HostAdmin *to = admin_find_host(a, m->to);
     if (f != NULL)
         return err_set(err, ERR_CANCELLED, "frozen by %s%s%s", f->vote->person,

@@ -136,7 +136,7 @@ const Skein__Freeze *admin_freeze(const struct admin *a, msec wall);
 const Skein__Hold *admin_hold(const struct admin *a, const char *uuid, msec wall);
 /* Returns the VM's last "release-all", or NULL. A release ends every hold and cooldown that began
  * before its since_ms, and also the metadata hold that the release names. a may be NULL. */
-const Skein__Hold *admin_release(const struct admin *a, const char *uuid, msec wall);
+const Skein__Hold *admin_last_hold_release(const struct admin *a, const char *uuid, msec wall);
 
 /* The end times (world time; 0: none) of the unreleased holds that the VM's host reports. */
 struct reported_holds {

@@ -7,7 +7,7 @@
 
 const char *admin_verb_name(enum admin_verb v)
 {
-    return command_rows(FAMILY_ADMIN)[v].type;
+    return command_family_table(FAMILY_ADMIN)[v].type;
 }
 
 bool admin_is_host_name(const char *name)
@@ -159,7 +159,7 @@ int admin_read(const struct trust_command *t, struct admin_command *ret, struct 
     memcpy(c->key, t->key, sizeof c->key);
     memcpy(c->nonce, t->nonce, sizeof c->nonce);
     memcpy(c->digest, t->digest, sizeof c->digest);
-    int verb = command_begin(t, FAMILY_ADMIN, c->reason, err);
+    int verb = command_validate(t, FAMILY_ADMIN, c->reason, err);
     if (verb < 0)
         return verb;
     c->verb = (enum admin_verb)verb;

@@ -42,7 +42,7 @@ int cluster_command_read(const struct trust_command *t, struct cluster_command *
                          struct err *err)
 {
     *ret = (struct cluster_command){0};
-    int verb = command_begin(t, FAMILY_CLUSTER, ret->reason, err);
+    int verb = command_validate(t, FAMILY_CLUSTER, ret->reason, err);
     if (verb < 0)
         return verb;
     ret->verb = (enum cluster_verb)verb;

@@ -32,16 +32,16 @@ struct command_row {
 };
 
 /* Returns the family's table, which is indexed by verb and ends with a row whose type is NULL. */
-const struct command_row *command_rows(enum command_family family);
+const struct command_row *command_family_table(enum command_family family);
 /* Returns NULL if the type is NULL or unknown. ret_family may be NULL. */
 const struct command_row *command_find(const char *type, enum command_family *ret_family);
 
 /* Every command parser calls this first. Checks the command against its row in the family's table,
  * and copies the reason. Returns the verb, or ERR_DENIED if the signer lacks the role. */
-int command_begin(const struct trust_command *c, enum command_family family,
-                  char ret_reason[COMMAND_REASON_MAX], struct err *err);
+int command_validate(const struct trust_command *c, enum command_family family,
+                     char ret_reason[COMMAND_REASON_MAX], struct err *err);
 /* Sets ERR_UNSUPPORTED for a type that the caller cannot handle. */
-int command_unknown(const char *type, struct err *err);
+int command_err_unsupported(const char *type, struct err *err);
 
 /* Refuses any member that the table does not list for this command type. Signed members must never
  * be ignored: an ignored limit would authorize more than the user intended, and a misspelt member

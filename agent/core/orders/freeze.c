@@ -5,7 +5,7 @@
 
 #define SHUTDOWN_FREEZE_MS ((msec)100 * 365 * 86400 * 1000) /* outlasts any wrong clock */
 
-const Skein__Freeze *admin_freeze_of_ha(const struct admin *a, msec wall)
+const Skein__Freeze *admin_find_ha_freeze(const struct admin *a, msec wall)
 {
     for (size_t i = 0; i < a->n_freezes; i++)
         if ((msec)a->freezes[i]->until_ms > wall && !a->freezes[i]->keeps_ha)
@@ -13,11 +13,11 @@ const Skein__Freeze *admin_freeze_of_ha(const struct admin *a, msec wall)
     return NULL;
 }
 
-const Skein__Freeze *admin_freeze_of_plan(const struct admin *a, const struct plan_body *body,
-                                          msec wall)
+const Skein__Freeze *admin_find_plan_freeze(const struct admin *a, const struct plan_body *body,
+                                            msec wall)
 {
     if (plan_class_is_recovery(body->class))
-        return admin_freeze_of_ha(a, wall);
+        return admin_find_ha_freeze(a, wall);
     return admin_freeze(a, wall);
 }
 

@@ -8,12 +8,12 @@
 
 const char *gate_verb_name(enum gate_verb v)
 {
-    return command_rows(FAMILY_GATE)[v].type;
+    return command_family_table(FAMILY_GATE)[v].type;
 }
 
 static bool has_role(const struct gate_vote *v)
 {
-    return (v->roles & command_rows(FAMILY_GATE)[v->verb].roles) != 0;
+    return (v->roles & command_family_table(FAMILY_GATE)[v->verb].roles) != 0;
 }
 
 static int read_verb(const struct trust_command *c, struct gate_vote *v, struct err *err)
@@ -21,9 +21,9 @@ static int read_verb(const struct trust_command *c, struct gate_vote *v, struct 
     const char *type = command_type(c);
     if (text_is(type, ROLL_TYPE)) { /* to plans it is a standing order */
         v->verb = GATE_ORDER;
-        return command_begin(c, FAMILY_ROLL, v->reason, err);
+        return command_validate(c, FAMILY_ROLL, v->reason, err);
     }
-    int verb = command_begin(c, FAMILY_GATE, v->reason, err);
+    int verb = command_validate(c, FAMILY_GATE, v->reason, err);
     if (verb == -ERR_DENIED && text_is(type, SITE_DRAIN_TYPE))
         return err_set(err, ERR_DENIED, "%s cannot drain a site, which requires the admin role",
                        v->person);
@@ -106,7 +106,7 @@ static int read_command(const json_t *command, struct gate_vote *v, struct err *
         return order_read(command, &v->order, err);
     if (v->verb == GATE_MIGRATE)
         return read_request(command, v, err);
-    if (gate_asks_for_power(v->verb))
+    if (gate_is_power_verb(v->verb))
         return command_text(command, "host", true, v->to, sizeof v->to, err);
     if (v->verb == GATE_ORDER_REMOVE)
         return command_text(command, "order", true, v->digest, sizeof v->digest, err);
@@ -195,7 +195,7 @@ static size_t count_moves_of(const struct plan_body *body, const char *uuid)
     return n;
 }
 
-bool gate_covers_moves(const struct gate_vote *request, const struct plan_body *body)
+bool gate_request_covers_plan(const struct gate_vote *request, const struct plan_body *body)
 {
     for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
         bool named = strcmp(m->uuid, request->uuid) == 0;
@@ -215,25 +215,25 @@ static bool counts(const struct gate_vote *v, const struct plan_body *body, msec
     if (v->verb == GATE_MIGRATE && start_request_concerns(v->parameters, body))
         return start_request_matches(v->parameters, v->uuid, v->to, body);
     if (v->verb == GATE_MIGRATE)
-        return gate_covers_moves(v, body);
+        return gate_request_covers_plan(v, body);
     struct err why;
     if (v->verb == GATE_ORDER)
         return order_covers(&v->order, body, wall, &why) == 0;
-    if (gate_asks_for_power(v->verb))
+    if (gate_is_power_verb(v->verb))
         return gate_is_power_plan(gate_verb_name(v->verb), body, v->to);
     if (v->verb == GATE_ROLLBACK) /* that it names the moves is seen to elsewhere */
         return strcmp(body->class, "rollback") == 0;
     return strcmp(v->digest, body->digest) == 0 && strcmp(v->plan, body->id) == 0;
 }
 
-bool gate_asks_for_power(enum gate_verb verb)
+bool gate_is_power_verb(enum gate_verb verb)
 {
     return verb == GATE_DRILL || verb == GATE_WAKE || verb == GATE_STANDBY;
 }
 
 bool gate_asks_for_plan(enum gate_verb verb)
 {
-    return verb == GATE_MIGRATE || verb == GATE_ROLLBACK || gate_asks_for_power(verb);
+    return verb == GATE_MIGRATE || verb == GATE_ROLLBACK || gate_is_power_verb(verb);
 }
 
 /* Who asked for a plan of class "user", "rollback" or "drill"; NULL when nobody did. */
@@ -452,7 +452,7 @@ static int judge_rules(const struct gate_rules *rules, const struct gate_facts *
 {
     struct err later;
     /* The consent to high availability approves a recovery plan. Voters and hosts check it. */
-    int rc = plan_class_has_ha_consent(body->class) ? 0 : judge_rule(&everyones, body, b, ret, err);
+    int rc = plan_class_is_ha_approved(body->class) ? 0 : judge_rule(&everyones, body, b, ret, err);
     for (size_t i = 0; rules != NULL && i < rules->n; i++)
         if (gate_rule_concerns(&rules->rules[i], body, facts) &&
             judge_rule(&rules->rules[i], body, b, ret, rc < 0 ? &later : err) < 0)
@@ -524,7 +524,7 @@ int gate_judge(const struct gate_rules *rules, const struct gate_facts *facts,
                const struct plan_body *body, const struct gate_vote *votes, size_t n, msec wall,
                struct gate_verdict *ret, struct err *err)
 {
-    *ret = (struct gate_verdict){.needed = plan_class_has_ha_consent(body->class) ? 0 : 1,
+    *ret = (struct gate_verdict){.needed = plan_class_is_ha_approved(body->class) ? 0 : 1,
                                  .open_until = INT64_MAX};
     const struct gate_vote *no = NULL, *left_out = NULL;
     struct ballots ballots = {.n = 0};

@@ -36,7 +36,7 @@
 #define GATE_PARAMETERS_MAX 512
 
 const char *gate_verb_name(enum gate_verb v); /* "approve" */
-bool gate_asks_for_power(enum gate_verb v);   /* a wake test, a wake-up or a standby */
+bool gate_is_power_verb(enum gate_verb v);    /* a wake test, a wake-up or a standby */
 bool gate_asks_for_plan(enum gate_verb v);    /* a request, not a word about a plan that there is */
 
 #define GATE_GROUP_MAX 31 /* maximum number of additional VMs in one migration request */
@@ -62,7 +62,7 @@ struct gate_vote {
 
 /* Returns true if the plan migrates the requested VM and no VM outside the request. Each VM must
  * migrate once, to the requested host and with the requested parameters. */
-bool gate_covers_moves(const struct gate_vote *request, const struct plan_body *body);
+bool gate_request_covers_plan(const struct gate_vote *request, const struct plan_body *body);
 
 /* Reads a command that was verified: known type, all fields well formed, a role that may give it.
  */

@@ -14,7 +14,7 @@ int leftover_release_read(const struct trust_command *c, const char *host,
     const json_t *o = c->command;
     if (command_type(c) == NULL || strcmp(command_type(c), TYPE) != 0)
         return err_set(err, ERR_INVALID, "command: the type is not \"" TYPE "\"");
-    int rc = command_begin(c, FAMILY_SHELL, r.reason, err);
+    int rc = command_validate(c, FAMILY_SHELL, r.reason, err);
     if (rc == -ERR_DENIED)
         return err_set(err, ERR_DENIED,
                        "%s has no role that may release disks; this requires the operator or "

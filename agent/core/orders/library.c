@@ -17,7 +17,7 @@ struct library {
 
 const char *library_verb_name(enum library_verb v)
 {
-    return command_rows(FAMILY_LIBRARY)[v].type;
+    return command_family_table(FAMILY_LIBRARY)[v].type;
 }
 
 /* A letter, then letters, digits, "_" and "-". */
@@ -100,7 +100,7 @@ int library_read(const struct trust_command *t, struct library_command *ret, str
     memcpy(c.person, t->person, sizeof c.person);
     memcpy(c.key, t->key, sizeof c.key);
     memcpy(c.nonce, t->nonce, sizeof c.nonce);
-    int verb = command_begin(t, FAMILY_LIBRARY, c.reason, err);
+    int verb = command_validate(t, FAMILY_LIBRARY, c.reason, err);
     if (verb < 0)
         return verb;
     c.verb = (enum library_verb)verb;
@@ -189,12 +189,12 @@ const Skein__PolicyRecord *library_find(const struct library *l, const char *nam
     return find(l, name);
 }
 
-const Skein__Vote *library_pause(const struct library *l)
+const Skein__Vote *library_get_pause(const struct library *l)
 {
     return l->pause;
 }
 
-bool library_is_switched(const Skein__PolicyRecord *r, const char *to)
+bool library_policy_has_state(const Skein__PolicyRecord *r, const char *to)
 {
     return r != NULL && r->switched_to != NULL && strcmp(r->switched_to, to) == 0;
 }

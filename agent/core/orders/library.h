@@ -60,9 +60,9 @@ void library_free(struct library *l);
 size_t library_records(const struct library *l, Skein__PolicyRecord *const **ret);
 const Skein__PolicyRecord *library_find(const struct library *l, const char *name);
 /* The command that has paused the policies, or NULL. */
-const Skein__Vote *library_pause(const struct library *l);
+const Skein__Vote *library_get_pause(const struct library *l);
 /* Has the policy been switched to this state, which is "off" or "shadow"? r may be NULL. */
-bool library_is_switched(const Skein__PolicyRecord *r, const char *to);
+bool library_policy_has_state(const Skein__PolicyRecord *r, const char *to);
 /* Returns 0 if a plan of this policy and class may run. Pausing policies does not stop drains. */
 int library_check_plan(const struct library *l, const char *policy, const char *class,
                        struct err *err);

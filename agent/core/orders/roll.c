@@ -10,7 +10,7 @@
 
 const char *roll_verb_name(enum roll_verb v)
 {
-    return command_rows(FAMILY_ROLL)[v].type;
+    return command_family_table(FAMILY_ROLL)[v].type;
 }
 
 bool roll_names(const char *hosts, const char *host)
@@ -115,7 +115,7 @@ int roll_read(const struct trust_command *t, struct roll_command *c, struct err 
     memcpy(c->person, t->person, sizeof c->person);
     memcpy(c->key, t->key, sizeof c->key);
     memcpy(c->digest, t->digest, sizeof c->digest);
-    int verb = command_begin(t, FAMILY_ROLL, c->reason, err);
+    int verb = command_validate(t, FAMILY_ROLL, c->reason, err);
     if (verb == -ERR_DENIED && strcmp(command_type(t), ROLL_TYPE) == 0)
         return err_set(err, ERR_DENIED,
                        "%s has no role that may roll: a rolling update approves migrations in "

@@ -15,7 +15,7 @@ struct rulebook {
 
 const char *rulebook_verb_name(enum rulebook_verb v)
 {
-    return command_rows(FAMILY_RULEBOOK)[v].type;
+    return command_family_table(FAMILY_RULEBOOK)[v].type;
 }
 
 /* Never like those of the planner's own rules ("back-off: ..."). */
@@ -76,7 +76,7 @@ int rulebook_read(const struct trust_command *t, struct rulebook_command *ret, s
                                                                   .expires_at = t->expires_at};
     memcpy(c.person, t->person, sizeof c.person);
     memcpy(c.key, t->key, sizeof c.key);
-    int verb = command_begin(t, FAMILY_RULEBOOK, c.reason, err);
+    int verb = command_validate(t, FAMILY_RULEBOOK, c.reason, err);
     if (verb < 0)
         return verb;
     c.verb = (enum rulebook_verb)verb;
@@ -155,7 +155,7 @@ const char *rulebook_suspension(const Skein__Rule *r, msec wall)
     return r->suspended_to;
 }
 
-json_t *rulebook_in_force(const Skein__Rule *r, msec wall)
+json_t *rulebook_effective_rule(const Skein__Rule *r, msec wall)
 {
     const char *suspension = rulebook_suspension(r, wall);
     if (suspension != NULL && strcmp(suspension, "off") == 0)

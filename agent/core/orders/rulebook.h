@@ -53,7 +53,7 @@ const Skein__Rule *rulebook_find(const struct rulebook *b, const char *name); /*
 /* "off" or "should" while the rule is suspended; otherwise NULL. */
 const char *rulebook_suspension(const Skein__Rule *r, msec wall);
 /* Returns the rule with any suspension applied (a new reference), or NULL if the rule is off. */
-json_t *rulebook_in_force(const Skein__Rule *r, msec wall);
+json_t *rulebook_effective_rule(const Skein__Rule *r, msec wall);
 
 /* 0, or refused and nothing changed. */
 int rulebook_apply(struct rulebook *b, const struct rulebook_command *c,

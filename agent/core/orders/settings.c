@@ -216,7 +216,7 @@ int settings_check(const struct trust_command *c, struct err *err)
     if (strcmp(command_type(c), SETTINGS_VERB) != 0)
         return err_set(err, ERR_INVALID, "command: the type is not \"" SETTINGS_VERB "\"");
     /* ERR_DENIED is ignored here, because the per-key check below names the required role. */
-    int rc = command_begin(c, FAMILY_SETTINGS, reason, err);
+    int rc = command_validate(c, FAMILY_SETTINGS, reason, err);
     if (rc < 0 && rc != -ERR_DENIED)
         return rc;
     if (json_object_size(values) == 0)

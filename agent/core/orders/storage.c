@@ -6,7 +6,7 @@
 /* Operators may set tags, but only an admin may lift the lock requirement. */
 static bool exceeds_role(const char *key, const char *value, unsigned roles)
 {
-    return strcmp(key, STORAGE_UNLOCKED_KEY) == 0 && storage_unlocked_read(value) &&
+    return strcmp(key, STORAGE_UNLOCKED_KEY) == 0 && storage_unlocked_parse(value) &&
            (roles & TRUST_ADMIN) == 0;
 }
 
@@ -38,22 +38,23 @@ static const char *tag_of(const struct settings *settings, const Skein__VmDetail
     return NULL;
 }
 
-const char *storage_rule_of(const struct settings *settings, const Skein__VmDetail *vm,
-                            const char *key)
+const char *storage_get_vm_setting(const struct settings *settings, const Skein__VmDetail *vm,
+                                   const char *key)
 {
     const char *tag = tag_of(settings, vm, key);
     return tag != NULL ? tag : settings_get(settings, key);
 }
 
-enum storage_local storage_local_of(const struct settings *settings, const Skein__VmDetail *vm)
+enum storage_local storage_get_local_rule(const struct settings *settings,
+                                          const Skein__VmDetail *vm)
 {
-    return storage_local_read(storage_rule_of(settings, vm, STORAGE_LOCAL_KEY));
+    return storage_local_parse(storage_get_vm_setting(settings, vm, STORAGE_LOCAL_KEY));
 }
 
 bool storage_allows_unlocked(const struct settings *settings, const struct admin *orders,
                              const Skein__VmDetail *vm, msec wall)
 {
-    if (storage_unlocked_read(storage_rule_of(settings, vm, STORAGE_UNLOCKED_KEY)))
+    if (storage_unlocked_parse(storage_get_vm_setting(settings, vm, STORAGE_UNLOCKED_KEY)))
         return true;
     return orders != NULL && vm != NULL && vm->uuid != NULL &&
            admin_excepts(orders, vm->uuid, ADMIN_WITHOUT_DISK_LOCK, wall);

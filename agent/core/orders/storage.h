@@ -13,10 +13,11 @@
 int storage_check_command(const struct trust_command *c, struct err *err);
 
 /* Returns the VM's tag if set, or else the value of the cluster setting, or else NULL. */
-const char *storage_rule_of(const struct settings *settings, const Skein__VmDetail *vm,
-                            const char *key);
+const char *storage_get_vm_setting(const struct settings *settings, const Skein__VmDetail *vm,
+                                   const char *key);
 
-enum storage_local storage_local_of(const struct settings *settings, const Skein__VmDetail *vm);
+enum storage_local storage_get_local_rule(const struct settings *settings,
+                                          const Skein__VmDetail *vm);
 
 /* Returns true if storage.unlocked or an admin's exception lets the VM migrate without locks. */
 bool storage_allows_unlocked(const struct settings *settings, const struct admin *orders,

@@ -19,7 +19,7 @@ struct tokens {
 
 const char *tokens_verb_name(enum tokens_verb v)
 {
-    return command_rows(FAMILY_TOKENS)[v].type;
+    return command_family_table(FAMILY_TOKENS)[v].type;
 }
 
 const char *tokens_event(enum tokens_verb v)
@@ -113,7 +113,7 @@ int tokens_read(const struct trust_command *t, struct tokens_command *ret, struc
     struct tokens_command c = {.roles = t->roles, .expires_at = t->expires_at};
     memcpy(c.person, t->person, sizeof c.person);
     memcpy(c.key, t->key, sizeof c.key);
-    int verb = command_begin(t, FAMILY_TOKENS, c.reason, err);
+    int verb = command_validate(t, FAMILY_TOKENS, c.reason, err);
     if (verb < 0)
         return verb;
     c.verb = (enum tokens_verb)verb;
@@ -137,7 +137,7 @@ static bool has_same_terms(const json_t *a, const json_t *b)
     return true;
 }
 
-int tokens_check_threshold(const struct trust *trust, const char *cluster_uuid,
+int tokens_check_approvals(const struct trust *trust, const char *cluster_uuid,
                            const struct trust_command *create, const json_t *approvals, msec wall,
                            struct err *err)
 {
@@ -152,8 +152,8 @@ int tokens_check_threshold(const struct trust *trust, const char *cluster_uuid,
             command_open(trust, cluster_uuid, (const uint8_t *)json_string_value(envelope),
                          json_string_length(envelope), wall, &t, &ignored) < 0 ||
             tokens_read(&t, &c, &ignored) < 0 || c.verb != TOKENS_APPROVE ||
-            !has_same_terms(create->command, t.command) || json_lists(people, t.person) ||
-            json_lists(keys, t.key))
+            !has_same_terms(create->command, t.command) || json_has_text(people, t.person) ||
+            json_has_text(keys, t.key))
             continue;
         json_array_append_new(people, json_string(t.person));
         json_array_append_new(keys, json_string(t.key));

@@ -49,7 +49,7 @@ int tokens_names(const json_t *command, const char *key, const char *ret[TOKENS_
 
 /* Checks that the roster's threshold of admins has signed this "token-create". Only approvals that
  * are still valid count. The message of ERR_DENIED shows the command that adds an approval. */
-int tokens_check_threshold(const struct trust *trust, const char *cluster_uuid,
+int tokens_check_approvals(const struct trust *trust, const char *cluster_uuid,
                            const struct trust_command *create, const json_t *approvals, msec wall,
                            struct err *err);
 json_t *tokens_approvals_json(const Skein__Token *token); /* a new list of envelopes */

@@ -20,7 +20,7 @@ int storage_check_move(const struct step *s, const struct admin *orders,
         return 0;
     const struct storage_job job = {
         .class = body->class, .is_urgent = body->urgent, .asks_to_copy = true};
-    enum storage_local rule = storage_local_of(s->conf->settings, vm);
+    enum storage_local rule = storage_get_local_rule(s->conf->settings, vm);
     if (move->how.storage != MIGRATE_STORAGE_NONE && !is_requested(body, move) &&
         !storage_local_allows(rule, &job))
         return err_set_cause(err, ERR_DENIED, "LOCAL_DISK",

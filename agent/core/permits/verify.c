@@ -203,8 +203,8 @@ msec verify_start_by(const struct step *s, const Skein__Permit *permit)
     return s->now.mono + MIN(left, life);
 }
 
-msec verify_action_start_by(const struct step *s, const struct plan_body *body,
-                            const struct plan_move *move, const Skein__Permit *permit)
+msec verify_get_start_deadline(const struct step *s, const struct plan_body *body,
+                               const struct plan_move *move, const Skein__Permit *permit)
 {
     if (ha_depends_on_clocks(body, move))
         return verify_start_by(s, permit);

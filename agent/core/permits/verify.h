@@ -42,8 +42,8 @@ int verify_orders(const struct step *s, const struct state *state, const struct 
  * back meanwhile cannot prolong it. */
 msec verify_start_by(const struct step *s, const Skein__Permit *permit);
 /* The same, but also handles actions that do not depend on wall clocks (ha/restart.h). */
-msec verify_action_start_by(const struct step *s, const struct plan_body *body,
-                            const struct plan_move *move, const Skein__Permit *permit);
+msec verify_get_start_deadline(const struct step *s, const struct plan_body *body,
+                               const struct plan_move *move, const Skein__Permit *permit);
 
 /* Refusals that were audited: a request that is repeated every second is told once. */
 #define VERIFY_REFUSALS 32

@@ -203,7 +203,7 @@ static void set_virsh(const struct plan_move *m, json_t *o)
         buf_addf(&b, " --bandwidth %u", m->how.bandwidth_mib_s);
     if (m->how.bandwidth_mib_s > 0 && migrate_is_postcopy(m->how.mode))
         buf_addf(&b, " --postcopy-bandwidth %u", m->how.bandwidth_mib_s);
-    shell_addf(&b, " %s", shell_vm(m->vm, m->uuid));
+    shell_addf(&b, " %s", shell_vm_arg(m->vm, m->uuid));
     shell_addf(&b, " %s", to);
     json_object_set_new(o, "virsh", json_string(b.data));
     buf_done(&b);
@@ -221,7 +221,7 @@ static void set_virsh_in_place(const struct plan_move *m, json_t *o)
         buf_adds(&b, " managedsave --running");
     else
         buf_adds(&b, m->type == PLAN_START ? " start" : " shutdown");
-    shell_addf(&b, " %s", shell_vm(m->vm, m->uuid));
+    shell_addf(&b, " %s", shell_vm_arg(m->vm, m->uuid));
     if (m->type == PLAN_COPY_STORAGE)
         shell_addf(&b, " %s --dest \"$FILE_IN_POOL\" --transient-job --wait --pivot", m->how.disks);
     json_object_set_new(o, "virsh", json_string(b.data));

@@ -68,7 +68,7 @@ static json_t *describe_contents(const struct state *st)
     json_t *orders = json_array();
     for (size_t i = 0; i < st->n_orders; i++) {
         struct order order;
-        if (state_order_outlasts_restore(st->orders[i], &order))
+        if (state_order_survives_restore(st->orders[i], &order))
             json_array_append_new(orders, json_pack("{s:s, s:s}", "policy", order.policy, "person",
                                                     st->orders[i]->person));
     }
@@ -79,8 +79,8 @@ static json_t *describe_contents(const struct state *st)
                      (int)json_object_size(settings_values(st->settings)), "orders", orders);
 }
 
-int backup_make(const struct state *st, const json_t *hosts, msec wall, json_t **ret,
-                struct err *err)
+int backup_create(const struct state *st, const json_t *hosts, msec wall, json_t **ret,
+                  struct err *err)
 {
     const struct node_conf *conf = st->conf;
     _cleanup_(freep) char *state = encode_state(st), *signature = NULL;

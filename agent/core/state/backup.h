@@ -11,8 +11,8 @@
 #define BACKUP_SCHEMA "skein.backup/1"
 
 /* hosts is a list of the names of all hosts. */
-int backup_make(const struct state *st, const json_t *hosts, msec wall, json_t **ret,
-                struct err *err);
+int backup_create(const struct state *st, const json_t *hosts, msec wall, json_t **ret,
+                  struct err *err);
 
 /* Checks that the file is intact and belongs to this cluster. Verifies the signature unless trust
  * is NULL. The caller frees *ret with skein__state_image__free_unpacked(). */

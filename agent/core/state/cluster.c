@@ -27,18 +27,18 @@ void state_set_lost_at(struct state *st, msec at)
     record->has_lost_at_ms = at != 0;
 }
 
-const Skein__ClusterPower *state_cluster_power(const struct state *st)
+const Skein__ClusterPower *state_get_cluster_power(const struct state *st)
 {
     return st->cluster != NULL ? st->cluster->power : NULL;
 }
 
-bool state_is_shut_down(const struct state *st)
+bool state_cluster_is_shut_down(const struct state *st)
 {
-    const Skein__ClusterPower *power = state_cluster_power(st);
+    const Skein__ClusterPower *power = state_get_cluster_power(st);
     return power != NULL && power->stage != POWER_STAGE(STARTING);
 }
 
-bool state_is_parked(const struct state *st _unused_, const Skein__VmRecord *vm)
+bool state_vm_starts_with_cluster(const struct state *st _unused_, const Skein__VmRecord *vm)
 {
     return vm->parking != HA_PARKING(NONE);
 }
@@ -51,7 +51,7 @@ static void set_power(struct state *st, const Skein__ClusterPower *power)
     skein__cluster_power__free_unpacked(TAKE_PTR(record->power), NULL);
     if (power != NULL)
         record->power = (Skein__ClusterPower *)codec_copy(&power->base);
-    ha_announce(st->ha, state_ha_time(st));
+    ha_force_host_resync(st->ha, state_ha_time(st));
 }
 
 /* A second shutdown replaces the first one, so the UPS of every host may send the command. */
@@ -60,7 +60,7 @@ static int apply_power(struct state *st, const struct trust_command *t,
                        struct err *err)
 {
     bool starts = c->verb == CLUSTER_START;
-    if (starts && !state_is_shut_down(st))
+    if (starts && !state_cluster_is_shut_down(st))
         return err_set(err, ERR_CONFLICT, "the cluster is not shut down");
     if (!starts && state_lost_at(st) != 0 && ha_consent(st->ha) == NULL)
         return err_set(err, ERR_CONFLICT,
@@ -74,13 +74,14 @@ static int apply_power(struct state *st, const struct trust_command *t,
     power.stage = starts ? POWER_STAGE(STARTING) : POWER_STAGE(STOPPING);
     power.index = st->index;
     power.timeout_ms = (uint64_t)c->timeout;
-    if (starts && state_cluster_power(st)->stage == POWER_STAGE(STOPPING))
-        power.timeout_ms = state_cluster_power(st)->timeout_ms; /* guests may still be stopping */
+    if (starts && state_get_cluster_power(st)->stage == POWER_STAGE(STOPPING))
+        power.timeout_ms =
+            state_get_cluster_power(st)->timeout_ms; /* guests may still be stopping */
     power.force = c->force;
     set_power(st, &power);
     admin_freeze_for_shutdown(st->admin, starts ? NULL : &vote);
     if (!starts)
-        ha_park_running(st->ha, state_ha_time(st));
+        ha_mark_vms_for_shutdown(st->ha, state_ha_time(st));
     return 0;
 }
 
@@ -105,8 +106,8 @@ static int apply_verb(struct state *st, const struct trust_command *t,
     return 0;
 }
 
-int state_apply_cluster(struct state *st, const struct trust_command *t,
-                        const Skein__EnvelopePut *put, struct err *err)
+int state_apply_cluster_command(struct state *st, const struct trust_command *t,
+                                const Skein__EnvelopePut *put, struct err *err)
 {
     static const char *const events[] = {[CLUSTER_BACKUP] = "cluster.backup",
                                          [CLUSTER_RESTORE] = "cluster.restored",
@@ -126,7 +127,7 @@ int state_apply_cluster(struct state *st, const struct trust_command *t,
 
 int state_apply_cluster_step(struct state *st, const Skein__ClusterStep *step, struct err *err)
 {
-    const Skein__ClusterPower *current = state_cluster_power(st);
+    const Skein__ClusterPower *current = state_get_cluster_power(st);
     if (current == NULL || current->index != step->index || current->stage == POWER_STAGE(DOWN))
         return err_set(err, ERR_STALE, "the step belongs to an earlier shutdown or start");
     bool starts = current->stage == POWER_STAGE(STARTING);
@@ -135,12 +136,13 @@ int state_apply_cluster_step(struct state *st, const Skein__ClusterStep *step, s
     if (power->n_agents == 0 && step->n_agents > 0) {
         power->agents = xmemdup(step->agents, step->n_agents * sizeof *step->agents);
         power->n_agents = step->n_agents;
-        ha_announce(st->ha, now);
+        ha_force_host_resync(st->ha, now);
     }
     for (size_t i = 0; i < step->n_due; i++)
-        ha_set_parking(st->ha, step->due[i], starts ? HA_PARKING(START) : HA_PARKING(STOP), now);
+        ha_set_shutdown_mark(st->ha, step->due[i], starts ? HA_PARKING(START) : HA_PARKING(STOP),
+                             now);
     for (size_t i = 0; i < step->n_done; i++)
-        ha_set_parking(st->ha, step->done[i], HA_PARKING(NONE), now);
+        ha_set_shutdown_mark(st->ha, step->done[i], HA_PARKING(NONE), now);
     st->last.kind = STATE_CLUSTER;
     if (!step->ends)
         return 0;
@@ -150,12 +152,12 @@ int state_apply_cluster_step(struct state *st, const Skein__ClusterStep *step, s
         set_power(st, NULL);
     } else {
         power->stage = POWER_STAGE(DOWN);
-        ha_announce(st->ha, now);
+        ha_force_host_resync(st->ha, now);
     }
     return 0;
 }
 
-int state_cluster_restore(struct state *st, const Skein__ClusterRecord *record, struct err *err)
+int state_load_cluster_record(struct state *st, const Skein__ClusterRecord *record, struct err *err)
 {
     if (record == NULL)
         return 0;

@@ -16,10 +16,10 @@
 msec state_lost_at(const struct state *st);
 
 /* The shutdown or start that is in progress, or NULL. */
-const Skein__ClusterPower *state_cluster_power(const struct state *st);
+const Skein__ClusterPower *state_get_cluster_power(const struct state *st);
 /* True from a shutdown command until the start command. */
-bool state_is_shut_down(const struct state *st);
+bool state_cluster_is_shut_down(const struct state *st);
 /* True if the start of the cluster will start this VM. */
-bool state_is_parked(const struct state *st, const Skein__VmRecord *vm);
+bool state_vm_starts_with_cluster(const struct state *st, const Skein__VmRecord *vm);
 
 #endif

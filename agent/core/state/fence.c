@@ -154,7 +154,7 @@ int state_fence_check(const struct state *st, const char *host, uint64_t loss, m
         return err_set(err, ERR_STALE, "the loss is closed");
     if (!holds_protected_vm(st->ha, host))
         return err_set(err, ERR_DENIED, "it runs no protected VM");
-    if (admin_freeze_of_ha(st->admin, wall) != NULL)
+    if (admin_find_ha_freeze(st->admin, wall) != NULL)
         return err_set(err, ERR_DENIED, "the cluster is frozen");
     return state_fence_granted(st, host, loss)
                ? 0
@@ -346,7 +346,7 @@ int state_apply_fence(struct state *st, const Skein__HostSigned *m, struct err *
     return 0;
 }
 
-void state_fence_forget_cases(struct state *st)
+void state_clear_fence_cases(struct state *st)
 {
     if (st->fence == NULL)
         return;

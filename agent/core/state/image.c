@@ -167,7 +167,7 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
         tokens_restore(fresh->tokens, image, err) < 0 ||
         ha_restore(fresh->ha, image->inventory, err) < 0 ||
         state_fence_restore(fresh, image, err) < 0 ||
-        state_cluster_restore(fresh, image->cluster, err) < 0 ||
+        state_load_cluster_record(fresh, image->cluster, err) < 0 ||
         state_roll_restore(fresh, image->roll, err) < 0)
         return err_wrap(err, "state image");
     timeline_restore(fresh->timeline, image);

@@ -23,7 +23,7 @@ static struct ha_time time_with_rules(const struct state *st, const Skein__Entry
                                       struct ha_rules *rules)
 {
     struct ha_time now = state_ha_time(st);
-    *rules = ha_rules_read(st->settings);
+    *rules = ha_read_failure_rules(st->settings);
     rules->after_outage = entry->after_outage;
     now.rules = entry->with_ha_rules ? rules : NULL;
     return now;
@@ -31,9 +31,9 @@ static struct ha_time time_with_rules(const struct state *st, const Skein__Entry
 
 static void note_host(struct state *st, const char *event, const char *host, const char *reason)
 {
-    timeline_note_event(st->timeline,
-                        &(struct timeline_event){.event = event, .host = host, .reason = reason},
-                        st->last.at);
+    timeline_add_event(st->timeline,
+                       &(struct timeline_event){.event = event, .host = host, .reason = reason},
+                       st->last.at);
 }
 
 /* Records a crash, panic or I/O error in the timeline. Call this before the report is applied. */
@@ -55,7 +55,7 @@ static void note_vm_failure(struct state *st, const char *host, uint64_t boot,
         e.reason = "QEMU paused the VM after an I/O error";
     }
     if (e.event != NULL)
-        timeline_note_event(st->timeline, &e, st->last.at);
+        timeline_add_event(st->timeline, &e, st->last.at);
 }
 
 int state_apply_statement(struct state *st, const Skein__Entry *entry, struct err *err)

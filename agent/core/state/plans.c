@@ -101,7 +101,7 @@ bool state_request_covers_group(const struct state *st, const Skein__RequestReco
     struct err ignored;
     return gate_read(st->conf->trust, st->conf->cluster_uuid, r->vote->envelope.data,
                      r->vote->envelope.len, wall, vote, &ignored) == 0 &&
-           vote->n_with > 0 && gate_covers_moves(vote, body);
+           vote->n_with > 0 && gate_request_covers_plan(vote, body);
 }
 
 static int check_asked(const struct state *st, const struct plan *p, const Skein__RequestRecord *r,
@@ -182,7 +182,7 @@ static bool has_interrupted_vm(const struct state *st)
 static int approve_recovery(const struct state *st, struct plan *p, struct err *err)
 {
     struct err closed;
-    if (!plan_class_has_ha_consent(p->body->class))
+    if (!plan_class_is_ha_approved(p->body->class))
         return 0;
     if (!plan_class_is_recovery(p->body->class) && !has_interrupted_vm(st))
         return err_set(err, ERR_DENIED, "plan %s: no VM is waiting for a restart", p->body->id);

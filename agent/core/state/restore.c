@@ -37,7 +37,7 @@ DEFINE_CLEANUP(Skein__StateImage, image_free)
         EXCHANGE(a, b, n_##member);                                                                \
     } while (0)
 
-bool state_order_outlasts_restore(const Skein__Vote *vote, struct order *ret)
+bool state_order_survives_restore(const Skein__Vote *vote, struct order *ret)
 {
     struct err err;
     return state_read_order(vote, ret, &err) == 0 && ret->rolled[0] == '\0';
@@ -91,7 +91,7 @@ static void drop_ended_orders(const struct state *st, Skein__StateImage *m)
     for (size_t i = 0; i < m->n_orders; i++) {
         Skein__Vote *vote = m->orders[i];
         struct order order;
-        if (state_order_outlasts_restore(vote, &order) &&
+        if (state_order_survives_restore(vote, &order) &&
             !settings_is_revoked(st->settings, vote->key))
             m->orders[kept++] = vote;
         else
@@ -284,8 +284,8 @@ static int restore_file(struct state *st, const json_t *file, const struct clust
     if (state_restore(st, image, err) < 0)
         return -(int)err->code;
     st->last = last;
-    state_fence_forget_cases(st);
-    ha_adopt_backup(st->ha, backup->ha, hosts, state_ha_time(st));
+    state_clear_fence_cases(st);
+    ha_import_backup(st->ha, backup->ha, hosts, state_ha_time(st));
     set_text(st->last.about, sizeof st->last.about, text_of(file, "backup.taken_at"));
     return 0;
 }

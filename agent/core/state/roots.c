@@ -66,7 +66,7 @@ int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *e
     snprintf(st->last.about, sizeof st->last.about, "roster version %llu, revocations %llu",
              (unsigned long long)now->roster_version, (unsigned long long)now->revocations);
     if (!is_first)
-        timeline_note_roots(st);
+        timeline_add_trust_change(st);
     return 0;
 }
 

@@ -130,7 +130,7 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
 int state_apply_fence(struct state *st, const Skein__HostSigned *m, struct err *err);
 int state_begin_fence_drill(struct state *st, const struct ha_command *c,
                             const ProtobufCBinaryData *envelope, struct err *err);
-void state_fence_forget_cases(struct state *st); /* keeps only the verified devices */
+void state_clear_fence_cases(struct state *st); /* keeps only the verified devices */
 void state_fence_clear(struct state *st);
 void state_fence_image(const struct state *st, Skein__StateImage *m);
 int state_fence_restore(struct state *st, const Skein__StateImage *m, struct err *err);
@@ -176,10 +176,11 @@ int state_apply_ha(struct state *st, const struct trust_command *t, const Skein_
 
 Skein__ClusterRecord *state_cluster_record(struct state *st);
 void state_set_lost_at(struct state *st, msec at);
-int state_apply_cluster(struct state *st, const struct trust_command *t,
-                        const Skein__EnvelopePut *put, struct err *err);
+int state_apply_cluster_command(struct state *st, const struct trust_command *t,
+                                const Skein__EnvelopePut *put, struct err *err);
 int state_apply_cluster_step(struct state *st, const Skein__ClusterStep *step, struct err *err);
-int state_cluster_restore(struct state *st, const Skein__ClusterRecord *record, struct err *err);
+int state_load_cluster_record(struct state *st, const Skein__ClusterRecord *record,
+                              struct err *err);
 
 /* ---- state/restore.c ---- */
 
@@ -192,7 +193,7 @@ void state_end_loss(struct state *st, msec issued_at);
 int state_check_signed_after_restore(const struct state *st, const struct trust_command *c,
                                      struct err *err);
 /* Returns false for the order of a rolling update or site drain, which covers only that job. */
-bool state_order_outlasts_restore(const Skein__Vote *vote, struct order *ret);
+bool state_order_survives_restore(const Skein__Vote *vote, struct order *ret);
 
 /* ---- state/voters.c ---- */
 

@@ -290,7 +290,7 @@ static size_t note_tags(struct state *st, const struct trust_command *c)
     return json_object_size(seen);
 }
 
-void timeline_note_signed(struct state *st, const struct trust_command *c)
+void timeline_add_command(struct state *st, const struct trust_command *c)
 {
     /* The record of a migration names the user who requested it and the approvers. */
     if (st->last.kind == STATE_ADMIN || st->last.kind == STATE_ROLL ||
@@ -306,7 +306,7 @@ void timeline_note_signed(struct state *st, const struct trust_command *c)
         note_subject(st, c, command_type(c), host, json_string_value(json_array_get(uuids, i)));
 }
 
-void timeline_note_roots(struct state *st)
+void timeline_add_trust_change(struct state *st)
 {
     Skein__TimelineRecord *r = record_new("roster", st->last.at, NULL);
     r->cause = label("request");
@@ -314,7 +314,7 @@ void timeline_note_roots(struct state *st)
     add(st->timeline, r);
 }
 
-void timeline_note_event(struct timeline *t, const struct timeline_event *e, msec at)
+void timeline_add_event(struct timeline *t, const struct timeline_event *e, msec at)
 {
     Skein__TimelineRecord *r = record_new(e->event, at, NULL);
     r->host = label(e->host);
@@ -343,7 +343,7 @@ static void note_fence(struct state *st)
         _cleanup_(freep) char *why =
             xasprintf("fencer %s %s%s%s", st->last.who, rows[i].text,
                       st->last.reason[0] != '\0' ? ": " : "", st->last.reason);
-        timeline_note_event(
+        timeline_add_event(
             st->timeline,
             &(struct timeline_event){.event = rows[i].event, .host = st->last.about, .reason = why},
             st->last.at);

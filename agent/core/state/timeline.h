@@ -22,8 +22,9 @@ Skein__TimelineRecord *timeline_record_of(const struct plan *p, const struct pla
 void timeline_keep_plan(struct timeline *t, const struct plan *p);
 void timeline_note_command(struct timeline *t, const struct admin_command *c, msec at);
 /* Records any other signed command. Call this after the command was applied. */
-void timeline_note_signed(struct state *st, const struct trust_command *c);
-void timeline_note_roots(struct state *st); /* the roster or the revocation list has changed */
+void timeline_add_command(struct state *st, const struct trust_command *c);
+void timeline_add_trust_change(
+    struct state *st); /* the roster or the revocation list has changed */
 
 /* A failure, or an automatic step in the response to a failure. vm may be NULL. */
 struct timeline_event {
@@ -31,7 +32,7 @@ struct timeline_event {
     const Skein__VmRecord *vm;
 };
 
-void timeline_note_event(struct timeline *t, const struct timeline_event *e, msec at);
+void timeline_add_event(struct timeline *t, const struct timeline_event *e, msec at);
 
 /* In the order of recording, which is not the order of time; borrowed until the next change. */
 size_t timeline_records(const struct timeline *t, Skein__TimelineRecord *const **ret);

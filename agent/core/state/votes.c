@@ -272,7 +272,7 @@ static int apply_request(struct state *st, const struct gate_vote *v,
     r.to = (char *)v->to;
     r.parameters = v->parameters[0] != '\0' ? (char *)v->parameters : NULL;
     r.rolls_back = v->verb == GATE_ROLLBACK ? (char *)v->plan : NULL;
-    r.has_drill = r.drill = gate_asks_for_power(v->verb);
+    r.has_drill = r.drill = gate_is_power_verb(v->verb);
     ARRAY_RESERVE(st->requests, st->cap_requests, st->n_requests + 1);
     st->requests[st->n_requests++] = (Skein__RequestRecord *)codec_copy(&r.base);
     skein__vote__free_unpacked(r.vote, NULL);
@@ -413,7 +413,7 @@ static int apply_vote(struct state *st, const struct gate_vote *v,
     /* A voter of version 0.3.0 would keep the VMs on record. No such voter remains once the rules
      * are in use. */
     if (to == SKEIN__PLAN_STATE__PLAN_REJECTED && strcmp(p->body->class, "restore") == 0 &&
-        ha_rules_are_in_use(st->ha))
+        ha_uses_failure_rules(st->ha))
         for (size_t i = 0; i < p->body->n_moves; i++)
             admin_moved(st->admin, p, &p->body->moves[i]); /* the VM is no longer due to return */
     return 0;
@@ -561,7 +561,7 @@ static int apply_command(struct state *st, const struct trust_command *c,
 {
     enum command_family family;
     if (command_find(command_type(c), &family) == NULL || apply_functions[family] == NULL)
-        return command_unknown(command_type(c), err);
+        return command_err_unsupported(command_type(c), err);
     /* Expire old entries even if the command is refused, as voters of all versions do. */
     if (family == FAMILY_ADMIN)
         admin_expire(st->admin, st->last.at);
@@ -590,7 +590,7 @@ int state_apply_envelope(struct state *st, const Skein__EnvelopePut *put, struct
     int rc = apply_command(st, &c, put, err);
     if (rc == 0) {
         remember_used(st, &c);
-        timeline_note_signed(st, &c);
+        timeline_add_command(st, &c);
     }
     return rc;
 }

@@ -206,7 +206,7 @@ static int revoke_named(struct authority *a, const struct options *o, struct err
                        "%s signed the current roster, which would become invalid; another admin "
                        "must first run: %s",
                        name, SHELL("skein user remove %s", name));
-    if (o->person != NULL && finding_check_ha_signer(o->cli, name, false, err) < 0)
+    if (o->person != NULL && finding_warn_if_ha_signer(o->cli, name, false, err) < 0)
         return -(int)err->code;
     int rc = authority_revoke_named(a, name, o->person != NULL, args_now(), &n, err);
     if (rc < 0)
@@ -228,7 +228,7 @@ static int check_ha_signer_of(const struct cli *cli, const char *path, struct er
     if (name == NULL)
         return 0;
     name[strcspn(name, ",")] = '\0';
-    return finding_check_ha_signer(cli, name + strlen("CN="), false, err);
+    return finding_warn_if_ha_signer(cli, name + strlen("CN="), false, err);
 }
 
 /* One that is on the list already does not hold the others up. */

@@ -247,7 +247,7 @@ static CLI_COMMAND(
         authority_open(o.directory, NULL, args_now(), &a, err) < 0)
         return cli_failed(err);
     user_context_signer(cli, &a, &by);
-    if (o.remove != NULL && finding_check_ha_signer(cli, o.remove, false, err) < 0)
+    if (o.remove != NULL && finding_warn_if_ha_signer(cli, o.remove, false, err) < 0)
         return cli_failed(err);
     return verb->run(&a, &o, &by, err) < 0 ? cli_failed(err) : 0;
 }

@@ -164,7 +164,7 @@ static int run_set(struct job *j, struct err *err)
     person.roles = j->roles;
     if (((j->roles & ROLE_ADMIN) == 0 &&
          ((rc = check_not_own_role(j, old, err)) < 0 ||
-          (rc = finding_check_ha_signer(&j->cli, j->name, j->unattended, err)) < 0)) ||
+          (rc = finding_warn_if_ha_signer(&j->cli, j->name, j->unattended, err)) < 0)) ||
         (rc = authority_roster_change(&j->a, &(struct roster_change){.person = &person}, &j->by,
                                       args_now(), err)) < 0 ||
         (rc = publish(j, "changed the roles of", err)) < 0)
@@ -181,7 +181,7 @@ static int run_remove(struct job *j, struct err *err)
     if (p == NULL)
         return -(int)err->code;
     if ((rc = check_not_own_role(j, p, err)) < 0 ||
-        (rc = finding_check_ha_signer(&j->cli, j->name, j->unattended, err)) < 0 ||
+        (rc = finding_warn_if_ha_signer(&j->cli, j->name, j->unattended, err)) < 0 ||
         (rc = authority_roster_change(&j->a, &(struct roster_change){.remove = j->name}, &j->by,
                                       args_now(), err)) < 0 ||
         (rc = publish(j, "removed user", err)) < 0)

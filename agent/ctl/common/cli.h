@@ -46,7 +46,7 @@ struct cli {
     const char *passphrase_file; /* --passphrase-file, if it also opens tls_key */
     char **operands;
     int n_operands;
-    int n_options; /* how many of the command's own options were given; set by cli_begin */
+    int n_options; /* how many of the command's own options were given; set by cli_parse_command */
 };
 
 /* An option of one command; without a letter '\0'. Ends with a NULL name. */

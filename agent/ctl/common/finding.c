@@ -51,8 +51,8 @@ static void warn_signed(const struct cli *cli, const char *route, const char *li
             list, user, keys.data, command);
 }
 
-int finding_check_ha_signer(const struct cli *cli, const char *user, bool is_unattended,
-                            struct err *err)
+int finding_warn_if_ha_signer(const struct cli *cli, const char *user, bool is_unattended,
+                              struct err *err)
 {
     _cleanup_json_ json_t *ha = NULL;
     struct err unavailable;
@@ -68,7 +68,7 @@ int finding_check_ha_signer(const struct cli *cli, const char *user, bool is_una
     fprintf(stderr, "warning: %s\n", err->msg);
     /* Prompt only on a terminal, so a script that revokes a stolen key is never blocked. */
     bool asks = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
-    if (asks && sign_ask(cli, &(struct sign_args){0}, "Continue?") != 0)
+    if (asks && sign_confirm(cli, &(struct sign_args){0}, "Continue?") != 0)
         return err_set(err, ERR_CANCELLED, "first run skein ha enable as another admin");
     *err = (struct err){0};
     return 0;

@@ -16,7 +16,7 @@ void finding_warn_signer(const struct cli *cli, const char *user, roles kept);
 /* Call this before a change that takes the admin role from the user's key. Warns if that key has
  * enabled high availability. On a terminal it then asks, and fails if the answer is no. It fails
  * at once for an unattended change, whose user does not see this process's terminal. */
-int finding_check_ha_signer(const struct cli *cli, const char *user, bool is_unattended,
-                            struct err *err);
+int finding_warn_if_ha_signer(const struct cli *cli, const char *user, bool is_unattended,
+                              struct err *err);
 
 #endif

@@ -49,9 +49,9 @@ static int take_lists(struct plan_args *a, const struct plan_texts *t)
         rc = cli_param(&a->cli, t->params[i], &a->params);
     for (size_t i = 0; rc == 0 && t->add[i] != NULL; i++)
         rc = add_name(a, &a->add, t->add[i]); /* a file, which may have commas */
-    if (rc != 0 || (rc = take_names(a, &a->drain, t->drain, host_list_read)) != 0 ||
+    if (rc != 0 || (rc = take_names(a, &a->drain, t->drain, host_list_parse)) != 0 ||
         (rc = take_names(a, &a->domains, t->domains, split_at_commas)) != 0 ||
-        (rc = take_names(a, &a->fail, t->fail, host_list_read)) != 0)
+        (rc = take_names(a, &a->fail, t->fail, host_list_parse)) != 0)
         return rc;
     return take_names(a, &a->rules, t->rules, split_at_commas);
 }

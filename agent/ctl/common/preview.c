@@ -76,13 +76,13 @@ static int plan_locally(const struct cli *cli, const json_t *known, json_t *doc,
     return 0;
 }
 
-int preview_ask(const struct cli *cli, json_t *request, json_t **ret, struct err *err)
+int preview_fetch(const struct cli *cli, json_t *request, json_t **ret, struct err *err)
 {
-    return preview_ask_about(cli, NULL, request, ret, err);
+    return preview_with_snapshot(cli, NULL, request, ret, err);
 }
 
-int preview_ask_about(const struct cli *cli, const json_t *snapshot, json_t *request, json_t **ret,
-                      struct err *err)
+int preview_with_snapshot(const struct cli *cli, const json_t *snapshot, json_t *request,
+                          json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = request;
     if (doc == NULL)

@@ -11,8 +11,8 @@ static struct {
     const char *declared, *typed; /* NULL: the command runs under its declared name */
 } current;
 
-int rename_run(const char *declared, const char *typed, int (*run)(int argc, char **argv), int argc,
-               char **argv)
+int alias_run(const char *declared, const char *typed, int (*run)(int argc, char **argv), int argc,
+              char **argv)
 {
     current.declared = declared;
     current.typed = typed;
@@ -30,7 +30,7 @@ static size_t match(const char *text)
     return n;
 }
 
-char *rename_text(const char *text)
+char *alias_rewrite_text(const char *text)
 {
     struct buf out = {0};
     for (const char *at; (at = strstr(text, PROGRAM)) != NULL;) {
@@ -43,7 +43,7 @@ char *rename_text(const char *text)
     return buf_take(&out);
 }
 
-const char *rename_command(const char *name)
+const char *alias_command_name(const char *name)
 {
     static char renamed[64];
     size_t n = match(name);

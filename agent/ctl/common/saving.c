@@ -3,7 +3,7 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
-struct model *standby_ask_model(const struct cli *cli)
+struct model *standby_fetch_snapshot(const struct cli *cli)
 {
     _cleanup_json_ json_t *snapshot = NULL;
     _cleanup_(freep) char *text = NULL;
@@ -16,7 +16,7 @@ struct model *standby_ask_model(const struct cli *cli)
     return m;
 }
 
-char *standby_why_none(const struct model *m)
+char *standby_explain_no_host(const struct model *m)
 {
     static const char *const causes[STANDBY_OBSTACLES] = {
         [STANDBY_POSSIBLE] = "needed for the memory and vCPUs of the VMs and for the N+1 reserve",
@@ -30,7 +30,7 @@ char *standby_why_none(const struct model *m)
     if (standby_bound(m, 0) > 0) /* the CPU load may fall at night */
         return NULL;
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
-        enum standby_obstacle obstacle = standby_obstacle_of(h);
+        enum standby_obstacle obstacle = standby_find_obstacle(h);
         if (counts[obstacle]++ == 0)
             first[obstacle] = h->name;
     }

@@ -6,9 +6,9 @@
 #include "planner/core/standby_bound.h"
 
 /* Returns the cluster's current snapshot, or NULL if the agent does not provide one. */
-struct model *standby_ask_model(const struct cli *cli);
+struct model *standby_fetch_snapshot(const struct cli *cli);
 
 /* Returns why no host can enter standby and how to fix that, or else NULL. The caller frees it. */
-char *standby_why_none(const struct model *m);
+char *standby_explain_no_host(const struct model *m);
 
 #endif

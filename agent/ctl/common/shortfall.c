@@ -32,7 +32,7 @@ void shortfall_print(FILE *to, const json_t *outcome, const char *change)
 }
 
 /* This is only for a warning, so do not retry, and do not plan locally if the leader is old. */
-json_t *shortfall_ask(const struct cli *cli, const char *member, const json_t *value)
+json_t *shortfall_fetch_preview(const struct cli *cli, const char *member, const json_t *value)
 {
     _cleanup_json_ json_t *request = json_pack("{s:s, s:O}", "kind", "restart", member, value);
     _cleanup_(freep) char *body = json_dumps(request, JSON_COMPACT);
@@ -43,8 +43,8 @@ json_t *shortfall_ask(const struct cli *cli, const char *member, const json_t *v
     return outcome;
 }
 
-void shortfall_warn_of_rule(const struct cli *cli, const json_t *rule)
+void shortfall_warn_for_rule(const struct cli *cli, const json_t *rule)
 {
-    _cleanup_json_ json_t *outcome = shortfall_ask(cli, "rule", rule);
+    _cleanup_json_ json_t *outcome = shortfall_fetch_preview(cli, "rule", rule);
     shortfall_print(stderr, outcome, "with this rule");
 }

@@ -13,9 +13,9 @@ void shortfall_print(FILE *to, const json_t *outcome, const char *change);
 
 /* Asks the leader to preview HA restarts after a change. member is "rule" or "placed", and value
  * describes the change. Returns a new reference, or NULL if the leader cannot answer. */
-json_t *shortfall_ask(const struct cli *cli, const char *member, const json_t *value);
+json_t *shortfall_fetch_preview(const struct cli *cli, const char *member, const json_t *value);
 
 /* Warns on stderr if a proposed placement rule would prevent HA restarts. */
-void shortfall_warn_of_rule(const struct cli *cli, const json_t *rule);
+void shortfall_warn_for_rule(const struct cli *cli, const json_t *rule);
 
 #endif

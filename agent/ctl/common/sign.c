@@ -158,8 +158,8 @@ int sign_open(const struct cli *cli, const struct sign_args *args, struct signer
     return open_signer(cli, NULL, args, ret, err);
 }
 
-int sign_open_for(const struct cluster *cluster, const struct sign_args *args, struct signer **ret,
-                  struct err *err)
+int sign_open_offline(const struct cluster *cluster, const struct sign_args *args,
+                      struct signer **ret, struct err *err)
 {
     return open_signer(NULL, cluster, args, ret, err);
 }
@@ -249,7 +249,7 @@ bool confirm(const char *format, ...)
     return strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0;
 }
 
-int sign_ask(const struct cli *cli, const struct sign_args *sign, const char *question)
+int sign_confirm(const struct cli *cli, const struct sign_args *sign, const char *question)
 {
     if (sign->yes)
         return 0;

@@ -41,7 +41,7 @@ int sign_check(const struct cli *cli, struct sign_args *args);
 int sign_check_values(const struct cli *cli, const struct sign_args *args);
 
 /* Asks for confirmation, unless --yes was given. Returns 0 to continue, or the exit status. */
-int sign_ask(const struct cli *cli, const struct sign_args *sign, const char *question);
+int sign_confirm(const struct cli *cli, const struct sign_args *sign, const char *question);
 /* Prints the question and reads the answer from the terminal. */
 bool confirm(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
@@ -52,8 +52,8 @@ struct signer; /* opaque: an opened key, and the cluster it signs for */
 int sign_open(const struct cli *cli, const struct sign_args *args, struct signer **ret,
               struct err *err);
 /* The same for a known cluster, without contacting an agent. */
-int sign_open_for(const struct cluster *cluster, const struct sign_args *args, struct signer **ret,
-                  struct err *err);
+int sign_open_offline(const struct cluster *cluster, const struct sign_args *args,
+                      struct signer **ret, struct err *err);
 void sign_close(struct signer *signer);
 DEFINE_CLEANUP(struct signer, sign_close)
 const char *sign_name(const struct signer *signer);    /* as the certificate says it */

@@ -4,7 +4,7 @@
 #include "proto/json_read.h"
 
 /* Does not match if a VM tag overrides the setting, as that blocker suggests another command. */
-bool storage_setting_lifts(const char *blocker)
+bool storage_is_lock_blocker(const char *blocker)
 {
     return blocker != NULL && strstr(blocker, STORAGE_COMMAND_UNLOCKED) != NULL;
 }
@@ -17,7 +17,7 @@ struct storage_needs storage_needs_count(const json_t *vms)
             continue;
         needs.local += json_number_value(json_object_get(vm, "local_disk_mib")) > 0;
         JSON_EACH (blocker, json_object_get(vm, "blockers"))
-            needs.unlocked += storage_setting_lifts(json_string_value(blocker));
+            needs.unlocked += storage_is_lock_blocker(json_string_value(blocker));
     }
     return needs;
 }

@@ -14,7 +14,7 @@ struct storage_needs {
 };
 
 /* Would storage.unlocked remove this blocker of a VM? blocker may be NULL. */
-bool storage_setting_lifts(const char *blocker);
+bool storage_is_lock_blocker(const char *blocker);
 
 /* vms: a list as in a snapshot. VMs of other managers do not count. */
 struct storage_needs storage_needs_count(const json_t *vms);

@@ -207,7 +207,7 @@ static int change_remotely(const struct change *c, json_t *results, struct err *
     _cleanup_(ssh_close) struct ssh ssh = {0};
     _cleanup_(buf_done) struct buf input = {0};
     _cleanup_(freep) char *command = remote_command(c);
-    _cleanup_json_ json_t *names = host_list_read(c->on);
+    _cleanup_json_ json_t *names = host_list_parse(c->on);
     JSON_EACH (name, names)
         if (inventory_add(&fencers, json_string_value(name), err) < 0)
             return err_wrap(err, "--on");

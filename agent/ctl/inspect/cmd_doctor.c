@@ -78,7 +78,7 @@ static void print_findings(const json_t *answer, const char *none)
         puts(none);
     table_show(stdout, columns, ARRAY_SIZE(columns), findings, false);
     if (json_at(answer, "common_cpu") != NULL) {
-        _cleanup_(freep) char *advice = common_cpu_sentence(json_at(answer, "common_cpu"));
+        _cleanup_(freep) char *advice = common_cpu_format_advice(json_at(answer, "common_cpu"));
         text_tidy(advice);
         printf("\n%s\n", advice);
     }

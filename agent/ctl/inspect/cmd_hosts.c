@@ -115,7 +115,7 @@ CLI_PLAIN_COMMAND(cmd_host_show, (.name = "host show", .formats = CLI_JSON, .min
     }
     json_t *vms = json_at(doc, "vms");
     keep_vms_of(vms, text_of(host, "name"));
-    fleet_print_one(stdout, &fleet_hosts, host);
+    fleet_print_item(stdout, &fleet_hosts, host);
     if (json_array_size(vms) > 0)
         putchar('\n');
     fleet_print(stdout, &fleet_vms, vms, FLEET_BY_NAME, SIZE_MAX, false);
@@ -132,13 +132,13 @@ CLI_PLAIN_COMMAND(cmd_vm_show, (.name = "vm show", .formats = CLI_JSON, .min = 1
         return cli_failed(err);
     if (cli_get(cli, "/v1/holds", &all, err) < 0)
         fprintf(stderr, "warning: the holds are not known: %s\n", err->msg);
-    holds = vm_holds_of(all, text_of(vm, "uuid"));
+    holds = vm_holds_select(all, text_of(vm, "uuid"));
     json_object_set(vm, "holds", holds);
     if (cli->format == CLI_JSON) {
         cli_print_json(vm);
         return 0;
     }
-    fleet_print_one(stdout, &fleet_vms, vm);
+    fleet_print_item(stdout, &fleet_vms, vm);
     if (json_array_size(holds) > 0)
         putchar('\n');
     vm_holds_print(holds);

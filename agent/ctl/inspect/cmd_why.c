@@ -12,7 +12,7 @@
 
 /* ---- the answer ---- */
 
-void why_say(struct why *w, const char *format, ...)
+void why_add_line(struct why *w, const char *format, ...)
 {
     char line[1024];
     va_list ap;
@@ -24,7 +24,7 @@ void why_say(struct why *w, const char *format, ...)
         json_array_append_new(w->lines, json_string(line));
 }
 
-void why_load(const json_t *host, char ret[WHY_LOAD_SIZE])
+void why_format_load(const json_t *host, char ret[WHY_LOAD_SIZE])
 {
     milli temperature = milli_at(host, "temperature.cpu_celsius");
     int n = snprintf(ret, WHY_LOAD_SIZE, "%s of %s cores in use, %s of %s memory allocated",
@@ -55,24 +55,24 @@ static void suggest_from(struct why *w, const char *remedy)
     why_suggest(w, line);
 }
 
-void why_findings(struct why *w, const char *about)
+void why_add_findings(struct why *w, const char *about)
 {
     size_t n = 0;
     JSON_EACH (finding, json_at(w->status, "health")) {
         if (!has_text(finding, "about", about) || n++ >= DETAILS_MAX)
             continue;
-        why_say(w, "%s: %s", text_of(finding, "severity"), text_of(finding, "message"));
+        why_add_line(w, "%s: %s", text_of(finding, "severity"), text_of(finding, "message"));
         suggest_from(w, text_of(finding, "remedy"));
     }
 }
 
-void why_refusal(struct why *w, const char *subject, const json_t *refusal)
+void why_add_refusal(struct why *w, const char *subject, const json_t *refusal)
 {
     const char *relax = text_or(refusal, "relax.text", text_of(refusal, "relax"));
     if (relax[0] == '\0')
-        why_say(w, "%s: %s", subject, text_of(refusal, "message"));
+        why_add_line(w, "%s: %s", subject, text_of(refusal, "message"));
     else
-        why_say(w, "%s: %s; possible if you %s", subject, text_of(refusal, "message"), relax);
+        why_add_line(w, "%s: %s; possible if you %s", subject, text_of(refusal, "message"), relax);
     suggest_from(w, relax);
 }
 
@@ -80,22 +80,22 @@ static void say_refusals(struct why *w, const json_t *refusals)
 {
     for (size_t i = 0; i < MIN(json_array_size(refusals), (size_t)DETAILS_MAX); i++) {
         const json_t *one = json_array_get(refusals, i);
-        why_refusal(w, text_or(one, "vm", text_or(one, "host", "Refused")), one);
+        why_add_refusal(w, text_or(one, "vm", text_or(one, "host", "Refused")), one);
     }
 }
 
-bool why_brakes(struct why *w)
+bool why_add_freeze_or_pause(struct why *w)
 {
     const json_t *freeze = json_array_get(json_at(w->status, "freezes"), 0);
     const char *paused = text_at(w->policies, "paused.person");
     if (freeze != NULL) {
-        why_say(w, "No migration starts, because %s has frozen the cluster until %s.",
-                text_of(freeze, "person"), text_of(freeze, "until"));
+        why_add_line(w, "No migration starts, because %s has frozen the cluster until %s.",
+                     text_of(freeze, "person"), text_of(freeze, "until"));
         why_suggest(w, "skein unfreeze");
     }
     if (paused != NULL) {
-        why_say(w, "No policy acts, because %s paused the policies at %s.", paused,
-                text_of(w->policies, "paused.since"));
+        why_add_line(w, "No policy acts, because %s paused the policies at %s.", paused,
+                     text_of(w->policies, "paused.since"));
         why_suggest(w, "skein policy resume");
     }
     return freeze != NULL || paused != NULL;
@@ -128,8 +128,8 @@ static void say_results(struct why *w, const json_t *plan)
     JSON_EACH (result, json_at(plan, "results"))
         if (!has_text(result, "state", "SUCCEEDED") && text_of(result, "message")[0] != '\0' &&
             n++ < DETAILS_MAX)
-            why_say(w, "Action %s is %s: %s", text_of(result, "action"), text_of(result, "state"),
-                    text_of(result, "message"));
+            why_add_line(w, "Action %s is %s: %s", text_of(result, "action"),
+                         text_of(result, "state"), text_of(result, "message"));
 }
 
 static int why_plan(struct why *w, const char *word, struct err *err)
@@ -142,21 +142,21 @@ static int why_plan(struct why *w, const char *word, struct err *err)
         return -(int)err->code;
     const char *id = text_of(plan, "id"), *policy = text_of(plan, "body.policy.name");
     _cleanup_(freep) char *state = text_state_of(plan);
-    why_say(w, "Plan %s is %s", id, state);
-    why_say(w, "%s%s proposed it: %s", policy[0] != '\0' ? "Policy " : "",
-            policy[0] != '\0' ? policy : text_or(plan, "author", "The leader"),
-            text_of(plan, "body.reason"));
+    why_add_line(w, "Plan %s is %s", id, state);
+    why_add_line(w, "%s%s proposed it: %s", policy[0] != '\0' ? "Policy " : "",
+                 policy[0] != '\0' ? policy : text_or(plan, "author", "The leader"),
+                 text_of(plan, "body.reason"));
     if (json_at(plan, "gate") != NULL && json_array_size(json_at(w->status, "freezes")) > 0)
-        why_brakes(w);
+        why_add_freeze_or_pause(w);
     const json_t *breaker = json_find(json_at(w->status, "health"), "code", "SKEIN_BREAKER_OPEN");
     if (breaker != NULL && policy[0] != '\0' && !plan_has_ended(text_of(plan, "state")))
-        why_say(w, "Policies and drains start no migration, because %s.",
-                text_of(breaker, "message"));
+        why_add_line(w, "Policies and drains start no migration, because %s.",
+                     text_of(breaker, "message"));
     if (text_at(plan, "gate.message") != NULL)
-        why_say(w, "It waits: %s", text_at(plan, "gate.message"));
+        why_add_line(w, "It waits: %s", text_at(plan, "gate.message"));
     if (json_array_size(json_at(plan, "differs")) > 0)
-        why_say(w, "Changed since it was made: %s",
-                json_string_value(json_array_get(json_at(plan, "differs"), 0)));
+        why_add_line(w, "Changed since it was made: %s",
+                     json_string_value(json_array_get(json_at(plan, "differs"), 0)));
     if (has_text(plan, "state", "PENDING_APPROVAL"))
         why_suggest(w, SHELL("skein plan approve %s", id));
     if (has_text(plan, "state", "PAUSED"))
@@ -173,7 +173,7 @@ static bool say_waiting_plan(struct why *w, const char *policy)
     const json_t *plan = json_find(json_at(w->status, "waiting"), "policy", policy);
     if (plan == NULL)
         return false;
-    why_say(w, "Plan %s waits for approval: %s", text_of(plan, "id"), text_of(plan, "reason"));
+    why_add_line(w, "Plan %s waits for approval: %s", text_of(plan, "id"), text_of(plan, "reason"));
     why_suggest(w, SHELL("skein plan approve %s", text_of(plan, "id")));
     return true;
 }
@@ -184,19 +184,19 @@ static void why_policy(struct why *w, const json_t *policy)
     const json_t *run = json_at(policy, why_policy_is_on(policy) ? "run" : "shadow_run");
     const char *reason = text_of(policy, "switched.reason");
     if (text_at(policy, "switched.person") != NULL)
-        why_say(w, "Policy %s is %s, set by %s at %s%s%s", name, mode,
-                text_at(policy, "switched.person"), text_of(policy, "switched.since"),
-                reason[0] != '\0' ? ": " : "", reason);
+        why_add_line(w, "Policy %s is %s, set by %s at %s%s%s", name, mode,
+                     text_at(policy, "switched.person"), text_of(policy, "switched.since"),
+                     reason[0] != '\0' ? ": " : "", reason);
     else
-        why_say(w, "Policy %s is %s.", name, mode);
+        why_add_line(w, "Policy %s is %s.", name, mode);
     if (strcmp(mode, "off") == 0 || strcmp(mode, "shadow") == 0)
         why_suggest(w, SHELL("skein policy manual %s", name));
-    why_brakes(w);
-    why_findings(w, name);
+    why_add_freeze_or_pause(w);
+    why_add_findings(w, name);
     if (!say_waiting_plan(w, name) && text_at(run, "outcome") != NULL)
-        why_say(w, "Last evaluation: %s", text_at(run, "outcome"));
+        why_add_line(w, "Last evaluation: %s", text_at(run, "outcome"));
     if (has_text(policy, "state", "resting"))
-        why_say(w, "It is evaluated only while it is needed, for example by a drain.");
+        why_add_line(w, "It is evaluated only while it is needed, for example by a drain.");
     say_refusals(w, json_at(run, "refused"));
     why_suggest(w, SHELL("skein policy show %s", name));
 }
@@ -206,20 +206,22 @@ static void why_rule(struct why *w, const json_t *rule)
     const char *name = text_of(rule, "name"), *state = text_or(rule, "state", "unknown");
     const json_t *repair = json_find(json_at(w->policies, "policies"), "name", "enforce_rules");
     if (strcmp(state, "off") == 0) {
-        why_say(w, "Rule %s was switched off by %s until %s.", name, text_of(rule, "person"),
-                text_or(rule, "until", "further notice"));
+        why_add_line(w, "Rule %s was switched off by %s until %s.", name, text_of(rule, "person"),
+                     text_or(rule, "until", "further notice"));
         why_suggest(w, SHELL("skein rule set %s --on", name));
         return;
     }
-    why_say(w, "Rule %s (%s, %s): %s%s%s", name, text_of(rule, "mode"), text_of(rule, "rule.type"),
-            state, text_at(rule, "message") != NULL ? ": " : "", text_of(rule, "message"));
-    if (strcmp(state, "violated") == 0 && !why_brakes(w) && !say_waiting_plan(w, "enforce_rules")) {
+    why_add_line(w, "Rule %s (%s, %s): %s%s%s", name, text_of(rule, "mode"),
+                 text_of(rule, "rule.type"), state, text_at(rule, "message") != NULL ? ": " : "",
+                 text_of(rule, "message"));
+    if (strcmp(state, "violated") == 0 && !why_add_freeze_or_pause(w) &&
+        !say_waiting_plan(w, "enforce_rules")) {
         if (why_policy_is_on(repair)) {
-            why_say(w, "Policy enforce_rules: %s",
-                    text_or(repair, "run.outcome", "not evaluated yet"));
+            why_add_line(w, "Policy enforce_rules: %s",
+                         text_or(repair, "run.outcome", "not evaluated yet"));
             say_refusals(w, json_at(repair, "run.refused"));
         } else {
-            why_say(w, "Nothing repairs the rule, because policy enforce_rules is not on.");
+            why_add_line(w, "Nothing repairs the rule, because policy enforce_rules is not on.");
             why_suggest(w, "skein policy manual enforce_rules");
         }
     }
@@ -253,8 +255,8 @@ static int explain_other(struct why *w, const char *word, struct err *err)
         return 0;
     }
     if (policy != NULL && shipped_policy(policy, &len) != NULL) {
-        why_say(w, "Policy %s is off: it is shipped with Skein, but was never switched on.",
-                policy);
+        why_add_line(w, "Policy %s is off: it is shipped with Skein, but was never switched on.",
+                     policy);
         why_suggest(w, SHELL("skein policy shadow %s", policy));
         return 0;
     }

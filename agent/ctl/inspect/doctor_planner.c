@@ -60,7 +60,7 @@ static json_t *without_back_off(const json_t *snapshot, const char *uuid, const 
         const char *name = text_or(rule, "name", "");
         if (strncmp(name, MODEL_BACK_OFF, strlen(MODEL_BACK_OFF)) != 0)
             json_array_append(kept, rule);
-        else if (json_lists(json_at(rule, "vms"), uuid))
+        else if (json_has_text(json_at(rule, "vms"), uuid))
             *ret_rest = name + strlen(MODEL_BACK_OFF);
     }
     json_object_set_new(doc, "rules", kept);
@@ -88,7 +88,7 @@ static int add_refusals(const struct cli *cli, const json_t *snapshot, const str
                                 vm->id, "to", to, "copy_storage", true);
     if (vm->state == VM_STOPPED)
         json_object_set_new(request, "parameters", json_pack("{s:s}", "mode", "offline"));
-    if (preview_ask_about(cli, snapshot, request, &preview, err) < 0)
+    if (preview_with_snapshot(cli, snapshot, request, &preview, err) < 0)
         return -(int)err->code;
     JSON_EACH (one, json_object_get(preview, "refused")) {
         struct fit_refusal why = {0};

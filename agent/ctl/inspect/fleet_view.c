@@ -148,7 +148,7 @@ void fleet_print(FILE *to, const struct fleet_view *view, const json_t *list,
     table_print(t, to);
 }
 
-void fleet_print_one(FILE *to, const struct fleet_view *view, const json_t *item)
+void fleet_print_item(FILE *to, const struct fleet_view *view, const json_t *item)
 {
     table_show_one(to, view->columns, view->n, item);
 }

@@ -19,6 +19,6 @@ void fleet_print(FILE *to, const struct fleet_view *view, const json_t *list,
                  enum fleet_order order, size_t most, bool wide);
 /* Their names alone, a line each. */
 void fleet_print_names(FILE *to, const json_t *list);
-void fleet_print_one(FILE *to, const struct fleet_view *view, const json_t *item);
+void fleet_print_item(FILE *to, const struct fleet_view *view, const json_t *item);
 
 #endif

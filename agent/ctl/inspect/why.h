@@ -17,17 +17,17 @@ struct why {
 };
 
 /* Adds a line to the output, unless the line limit has been reached. */
-void why_say(struct why *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void why_add_line(struct why *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* The measured load of an item of GET /v1/hosts, as a phrase. */
-void why_load(const json_t *host, char ret[WHY_LOAD_SIZE]);
+void why_format_load(const json_t *host, char ret[WHY_LOAD_SIZE]);
 /* Suggests a command. Only the first suggestion is kept, because it matches the main reason. */
 void why_suggest(struct why *w, const char *command);
 /* Adds the health findings about this name, and suggests the command of the first remedy. */
-void why_findings(struct why *w, const char *about);
+void why_add_findings(struct why *w, const char *about);
 /* Adds "SUBJECT: MESSAGE (possible if: RELAX)", and suggests a command that lifts the refusal. */
-void why_refusal(struct why *w, const char *subject, const json_t *refusal);
+void why_add_refusal(struct why *w, const char *subject, const json_t *refusal);
 /* Adds a line if the cluster is frozen or the policies are paused, and returns true if so. */
-bool why_brakes(struct why *w);
+bool why_add_freeze_or_pause(struct why *w);
 /* Does the policy propose plans? policy is an item of w->policies. */
 bool why_policy_is_on(const json_t *policy);
 /* The newest successful record of the history with this event; a new reference, or NULL. */

@@ -9,16 +9,16 @@ static void say_order(struct why *w, const char *name, const json_t *order)
 {
     const json_t *plan = json_array_get(json_at(order, "plans"), 0);
     const char *reason = text_of(order, "reason");
-    why_say(w, "%s set it to %s at %s%s%s", text_of(order, "person"), text_of(order, "state"),
-            text_of(order, "since"), reason[0] != '\0' ? ": " : "", reason);
+    why_add_line(w, "%s set it to %s at %s%s%s", text_of(order, "person"), text_of(order, "state"),
+                 text_of(order, "since"), reason[0] != '\0' ? ": " : "", reason);
     if (plan != NULL) {
-        why_say(w, "Plan %s, which moves its VMs, is %s.", text_of(plan, "id"),
-                text_of(plan, "state"));
+        why_add_line(w, "Plan %s, which moves its VMs, is %s.", text_of(plan, "id"),
+                     text_of(plan, "state"));
         why_suggest(w, SHELL("skein why %s", text_of(plan, "id")));
     }
     JSON_EACH_AT (i, blocked, json_at(order, "blocked"))
         if (i < BLOCKED_NAMED)
-            why_refusal(w, text_of(blocked, "vm"), blocked);
+            why_add_refusal(w, text_of(blocked, "vm"), blocked);
     if (json_array_size(json_at(order, "blocked")) > 0)
         why_suggest(w, SHELL("skein drain --dry-run %s", name));
     why_suggest(w, SHELL("skein restore %s", name));
@@ -35,10 +35,10 @@ static int say_power_policies(struct why *w, const char *name)
             continue;
         const json_t *refusal = json_find(json_at(policy, "run.refused"), "host", name);
         n++;
-        why_say(w, "Policy %s (%s): %s", text_of(policy, "name"), text_of(policy, "mode"),
-                text_or(policy, "run.outcome", "not evaluated yet"));
+        why_add_line(w, "Policy %s (%s): %s", text_of(policy, "name"), text_of(policy, "mode"),
+                     text_or(policy, "run.outcome", "not evaluated yet"));
         if (refusal != NULL && text_at(refusal, "vm") == NULL)
-            why_refusal(w, name, refusal);
+            why_add_refusal(w, name, refusal);
     }
     return n;
 }
@@ -46,16 +46,18 @@ static int say_power_policies(struct why *w, const char *name)
 /* Returns true if the host stays awake whatever the load is. */
 static bool say_obstacle(struct why *w, const struct model_host *host)
 {
-    switch (standby_obstacle_of(host)) {
+    switch (standby_find_obstacle(host)) {
     case STANDBY_VOTER:
-        why_say(w, "It is awake because it is a voter, and voters always stay awake.");
+        why_add_line(w, "It is awake because it is a voter, and voters always stay awake.");
         return true;
     case STANDBY_NOT_ALLOWED:
-        why_say(w, "It is awake because it has the tag standby=never, or its agent.conf does not "
-                   "allow standby (power.driver).");
+        why_add_line(w,
+                     "It is awake because it has the tag standby=never, or its agent.conf does not "
+                     "allow standby (power.driver).");
         return true;
     case STANDBY_UNTESTED:
-        why_say(w, "It is awake because it has not passed a wake test, which needs an empty host.");
+        why_add_line(
+            w, "It is awake because it has not passed a wake test, which needs an empty host.");
         why_suggest(w, host->n_vms > 0 ? SHELL("skein drain %s", host->name)
                                        : SHELL("skein host drill %s", host->name));
         return true;
@@ -69,21 +71,22 @@ static bool say_obstacle(struct why *w, const struct model_host *host)
 
 static void say_awake(struct why *w, const char *name)
 {
-    _cleanup_(model_freep) struct model *m = standby_ask_model(w->cli);
+    _cleanup_(model_freep) struct model *m = standby_fetch_snapshot(w->cli);
     int host = m != NULL ? model_find_host(m, name) : MODEL_NONE, asleep = 0;
     if (host == MODEL_NONE || say_obstacle(w, &m->hosts[host]))
         return;
     _cleanup_json_ json_t *woken = why_last_event(w, "host", name, "wake");
     if (woken != NULL)
-        why_say(w, "It was woken at %.19sZ: %s", text_of(woken, "at"), text_of(woken, "reason"));
-    if (!why_brakes(w) && say_power_policies(w, name) == 0) {
-        why_say(w, "It is awake because no policy that saves power is on.");
+        why_add_line(w, "It was woken at %.19sZ: %s", text_of(woken, "at"),
+                     text_of(woken, "reason"));
+    if (!why_add_freeze_or_pause(w) && say_power_policies(w, name) == 0) {
+        why_add_line(w, "It is awake because no policy that saves power is on.");
         why_suggest(w, "skein policy auto night_consolidation");
     }
     for (int h = 0; h < m->n_hosts; h++)
         asleep += m->hosts[h].state == HOST_STANDBY;
-    why_say(w, "The present load allows at most %d of the %d hosts in standby, and %d are.",
-            standby_bound(m, QUANTITY_UNKNOWN), m->n_hosts, asleep);
+    why_add_line(w, "The present load allows at most %d of the %d hosts in standby, and %d are.",
+                 standby_bound(m, QUANTITY_UNKNOWN), m->n_hosts, asleep);
     if (m->hosts[host].n_vms == 0)
         why_suggest(w, SHELL("skein host standby %s", name));
 }
@@ -100,22 +103,22 @@ int why_host(struct why *w, const char *name, struct err *err)
     const char *state = text_or(host, "state", "unknown");
     if (strcmp(state, "standby") == 0) {
         _cleanup_json_ json_t *slept = why_last_event(w, "host", name, "standby");
-        why_say(w, "%s is in standby.", name);
+        why_add_line(w, "%s is in standby.", name);
         if (slept != NULL)
-            why_say(w, "It entered standby at %.19sZ: %s", text_of(slept, "at"),
-                    text_of(slept, "reason"));
+            why_add_line(w, "It entered standby at %.19sZ: %s", text_of(slept, "at"),
+                         text_of(slept, "reason"));
         why_suggest(w, SHELL("skein host wake %s", name));
         return 0;
     }
 
     int64_t vms = MAX(number_at(host, "vms"), (int64_t)0);
-    why_load(host, load);
+    why_format_load(host, load);
     if (strcmp(state, "offline") == 0)
-        why_say(w, "%s is offline.", name);
+        why_add_line(w, "%s is offline.", name);
     else
-        why_say(w, "%s (%s) runs %lld VM%s: %s.", name, state, (long long)vms, vms == 1 ? "" : "s",
-                load);
-    why_findings(w, name);
+        why_add_line(w, "%s (%s) runs %lld VM%s: %s.", name, state, (long long)vms,
+                     vms == 1 ? "" : "s", load);
+    why_add_findings(w, name);
     if (order != NULL && strcmp(text_of(order, "state"), "up") != 0)
         say_order(w, name, order);
     else if (strcmp(state, "up") == 0)

@@ -20,12 +20,12 @@ static void say_place(struct why *w, const struct subject *s)
     struct err ignored; /* the load is then shown as unknown */
     char load[WHY_LOAD_SIZE];
     cli_call(w->cli, "/v1/hosts", NULL, &hosts, &ignored);
-    why_load(json_find(json_at(hosts, "hosts"), "name", text_of(s->vm, "host")), load);
-    why_say(w, "%s (%s) is on %s, which has %s.", s->name, state, text_or(s->vm, "host", "?"),
-            load);
+    why_format_load(json_find(json_at(hosts, "hosts"), "name", text_of(s->vm, "host")), load);
+    why_add_line(w, "%s (%s) is on %s, which has %s.", s->name, state, text_or(s->vm, "host", "?"),
+                 load);
     if (moved != NULL)
-        why_say(w, "It moved from %s at %.19sZ: %s", text_or(moved, "host", "another host"),
-                text_of(moved, "at"), text_of(moved, "reason"));
+        why_add_line(w, "It moved from %s at %.19sZ: %s", text_or(moved, "host", "another host"),
+                     text_of(moved, "at"), text_of(moved, "reason"));
 }
 
 /* The VM's action in this plan; a new reference, or NULL. */
@@ -51,10 +51,10 @@ static bool say_plan(struct why *w, const struct subject *s)
             _cleanup_json_ json_t *action = action_in(w, id, s->uuid);
             if (action == NULL)
                 continue;
-            why_say(w, "Plan %s (%s) moves it to %s: %s", id, text_of(plan, "state"),
-                    text_to(action, "?"), text_or(action, "reason", text_of(plan, "reason")));
+            why_add_line(w, "Plan %s (%s) moves it to %s: %s", id, text_of(plan, "state"),
+                         text_to(action, "?"), text_or(action, "reason", text_of(plan, "reason")));
             if (json_array_size(json_at(w->status, "freezes")) > 0)
-                why_brakes(w);
+                why_add_freeze_or_pause(w);
             if (strcmp(lists[k], "waiting") == 0)
                 why_suggest(w, SHELL("skein plan approve %s", id));
             why_suggest(w, SHELL("skein why %s", id));
@@ -73,8 +73,9 @@ static bool say_holds(struct why *w, const struct subject *s)
         if (strcmp(text_of(hold, "uuid"), s->uuid) != 0 || strcmp(source, "cooldown") == 0)
             continue;
         held = true;
-        why_say(w, "It is held (%s) until %s%s%s", text_or(hold, "person", source),
-                text_or(hold, "until", "the backup ends"), reason[0] != '\0' ? ": " : "", reason);
+        why_add_line(w, "It is held (%s) until %s%s%s", text_or(hold, "person", source),
+                     text_or(hold, "until", "the backup ends"), reason[0] != '\0' ? ": " : "",
+                     reason);
         if (strcmp(source, "backup") != 0)
             why_suggest(w, SHELL("skein vm release %s", s->argument));
     }
@@ -107,12 +108,12 @@ static int say_hosts(struct why *w, const struct subject *s, struct err *err)
         return err_set(err, ERR_NOT_FOUND, "\"%.64s\" is no other host; try: skein host list",
                        s->destination);
     if (possible == 0 && s->destination == NULL)
-        why_say(w, "It cannot move, because none of the %d other hosts can take it.", asked);
+        why_add_line(w, "It cannot move, because none of the %d other hosts can take it.", asked);
     for (size_t i = 0; possible == 0 && i < MIN(json_array_size(refusals), (size_t)HOSTS_NAMED);
          i++) {
         const json_t *place = json_array_get(refusals, i);
         _cleanup_(freep) char *subject = xasprintf("Not to %s", text_of(place, "host"));
-        why_refusal(w, subject, place);
+        why_add_refusal(w, subject, place);
     }
     return possible;
 }
@@ -131,7 +132,7 @@ static void say_cooldown(struct why *w, const struct subject *s)
     JSON_EACH (hold, s->holds) {
         if (!has_text(hold, "uuid", s->uuid) || !has_text(hold, "source", "cooldown"))
             continue;
-        why_say(w, "Its own cooldown ends by %.19sZ.", text_of(hold, "until"));
+        why_add_line(w, "Its own cooldown ends by %.19sZ.", text_of(hold, "until"));
         why_suggest(w, SHELL("skein vm release %s", s->argument));
     }
 }
@@ -142,7 +143,7 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
     _cleanup_json_ json_t *doc = NULL;
     bool names_cooldown = false;
     if (json_array_size(json_at(w->status, "policies")) == 0) {
-        why_say(w, "It does not move, because no policy is on.");
+        why_add_line(w, "It does not move, because no policy is on.");
         why_suggest(w, "skein policy list");
         return 0;
     }
@@ -150,7 +151,7 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
         return -(int)err->code;
     JSON_EACH (item, json_at(doc, "answers")) {
         if (s->destination != NULL && text_at(item, "code") != NULL)
-            why_refusal(w, text_of(item, "by"), item);
+            why_add_refusal(w, text_of(item, "by"), item);
     }
     for (int idle = 0, said = 0; idle < 2; idle++) {
         JSON_EACH (item, json_at(doc, "policies")) {
@@ -158,11 +159,12 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
             if (is_idle(outcome) != idle)
                 continue;
             if (said++ == 0 && idle)
-                why_say(w, "It stays there because no policy has a reason to act:");
+                why_add_line(w, "It stays there because no policy has a reason to act:");
             if (text_at(item, "to") != NULL)
-                why_say(w, "Policy %s would move it to %s: %s", name, text_at(item, "to"), outcome);
+                why_add_line(w, "Policy %s would move it to %s: %s", name, text_at(item, "to"),
+                             outcome);
             else
-                why_say(w, "Policy %s: %s", name, outcome);
+                why_add_line(w, "Policy %s: %s", name, outcome);
             if (text_at(item, "to") == NULL && strcasestr(outcome, "cooldown") != NULL)
                 names_cooldown = true;
         }
@@ -181,17 +183,17 @@ int why_vm(struct why *w, const char *uuid, const char *destination, struct err 
     const json_t *vm = json_find(json_at(vms, "vms"), "uuid", uuid);
     const char *name = text_or(vm, "name", uuid);
     const struct subject s = {
-        vm, name, uuid, shell_vm(name, uuid), destination, json_at(holds, "all")};
+        vm, name, uuid, shell_vm_arg(name, uuid), destination, json_at(holds, "all")};
     say_place(w, &s);
     if (say_plan(w, &s))
         return 0;
     if (text_at(vm, "availability") != NULL) {
-        why_findings(w, text_of(vm, "host"));
+        why_add_findings(w, text_of(vm, "host"));
         why_suggest(w, "skein ha status");
         return 0;
     }
     if (strcmp(text_of(vm, "state"), "stopped") == 0) {
-        why_say(w, "Policies do not move a VM that is shut off.");
+        why_add_line(w, "Policies do not move a VM that is shut off.");
         why_suggest(w, SHELL("skein vm start %s", s.argument));
         return 0;
     }
@@ -200,7 +202,7 @@ int why_vm(struct why *w, const char *uuid, const char *destination, struct err 
     if (possible < 0)
         return possible;
     bool stopped = say_holds(w, &s);
-    stopped = why_brakes(w) || stopped;
+    stopped = why_add_freeze_or_pause(w) || stopped;
     if (possible == 0)
         why_suggest(w, SHELL("skein doctor %s", s.argument));
     else if (!stopped && say_policies(w, &s, err) < 0)

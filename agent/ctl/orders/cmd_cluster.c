@@ -105,7 +105,7 @@ static int poll_hosts(const struct cli *cli, const json_t *vms, json_t *pending,
         const char *name = text_of(json_array_get(vms, i), "host");
         const json_t *host = json_find(json_at(doc, "hosts"), "name", name);
         bool is_up = flag_at(host, "hypervisor_ok") && flag_at(host, "alive");
-        if (!is_up && !json_lists(pending, name))
+        if (!is_up && !json_has_text(pending, name))
             json_array_append_new(pending, json_string(name));
     }
     return json_array_size(pending) == 0;
@@ -157,9 +157,9 @@ static CLI_COMMAND(
     int64_t seconds;
     if (duration_parse("--timeout", a.timeout, TIMEOUT_MAX_S, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
-    int rc = sign_ask(cli, &a.sign,
-                      a.keeps_hosts ? "Shut down all VMs of the cluster?"
-                                    : "Shut down all VMs and hosts of the cluster?");
+    int rc = sign_confirm(cli, &a.sign,
+                          a.keeps_hosts ? "Shut down all VMs of the cluster?"
+                                        : "Shut down all VMs and hosts of the cluster?");
     if (rc != 0)
         return rc;
     json_t *command =

@@ -134,7 +134,7 @@ static int upload(const struct cli *cli, const struct restore_args *a, const jso
 static int accept_loss(const struct cli *cli, const struct sign_args *sign, struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
-    int rc = sign_ask(cli, sign, "Continue without the lost state?");
+    int rc = sign_confirm(cli, sign, "Continue without the lost state?");
     if (rc != 0)
         return rc;
     if (sign_command(cli, sign, json_pack("{s:s}", "type", "cluster-accept-loss"), CLUSTER_ROUTE,
@@ -181,7 +181,7 @@ CLI_COMMAND(
     describe(file, cli->format == CLI_JSON ? stderr : stdout);
     if (a.dry_run)
         return cluster_report(cli, json_at(file, "backup"), "Nothing was restored.");
-    if ((rc = sign_ask(cli, &a.sign, "Restore this backup?")) != 0)
+    if ((rc = sign_confirm(cli, &a.sign, "Restore this backup?")) != 0)
         return rc;
     if (upload(cli, &a, file, &answer, err) < 0)
         return cli_failed(err);

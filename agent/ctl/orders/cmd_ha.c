@@ -138,9 +138,9 @@ static CLI_COMMAND(
         json_pack("{s:s, s:b, s:[], s:[], s:b}", "type", "ha-enable", "until_revoked", true, "tags",
                   "fencers", "power_on", a.power_on);
     for (size_t i = 0; a.tags[i] != NULL; i++)
-        if (tag_list_read(a.tags[i], json_object_get(command, "tags"), err) < 0)
+        if (tag_list_parse(a.tags[i], json_object_get(command, "tags"), err) < 0)
             return cli_usage(cli, "--tag: %s", err->msg);
-    json_object_set_new(command, "fencers", host_list_read(a.fencers));
+    json_object_set_new(command, "fencers", host_list_parse(a.fencers));
     if (a.timeout != NULL &&
         duration_parse("--fence-timeout", a.timeout, FENCE_TIMEOUT_MAX_S, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
@@ -157,7 +157,7 @@ static CLI_COMMAND(
         fprintf(stderr, "warning: this command replaces all current options: %s\n", previous);
     }
     warn_of_unused_tags(cli, json_object_get(command, "tags"));
-    if ((rc = sign_ask(cli, &a.sign, enable_warning)) != 0)
+    if ((rc = sign_confirm(cli, &a.sign, enable_warning)) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf(
         "High availability is enabled for %s. To see which VMs are protected, run: skein ha status",
@@ -245,7 +245,7 @@ static CLI_COMMAND(
                       ? ", when its agent was stopped. The host itself may still be running"
                       : "",
                   restarted, left, host, host);
-    if ((rc = sign_ask(cli, &sign, question)) != 0)
+    if ((rc = sign_confirm(cli, &sign, question)) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf("Host %s is confirmed to be off. VMs to restart: %s\n"
                                             "To follow the restarts, run: skein ha status",
@@ -272,7 +272,7 @@ static CLI_COMMAND(
     _cleanup_(freep) char *question =
         xasprintf("Delete the records and definitions of the %zu VMs of host %s?",
                   json_array_size(json_object_get(ha, "vms")), cli->operands[0]);
-    if ((rc = sign_ask(cli, &sign, question)) != 0)
+    if ((rc = sign_confirm(cli, &sign, question)) != 0)
         return rc;
     return submit(cli, &sign,
                   json_pack("{s:s, s:s}", "type", "ha-acknowledge", "host", cli->operands[0]),

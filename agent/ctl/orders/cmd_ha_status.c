@@ -285,8 +285,8 @@ static int add_capacity(const struct cli *cli, json_t *ha, struct err *err)
     JSON_EACH (vm, vms)
         if (flag_at(vm, "protected") && !has_text(vm, "availability", "stopped"))
             json_array_append(uuids, json_object_get(vm, "uuid"));
-    if (preview_ask(cli, json_pack("{s:s, s:o}", "kind", "restart", "vms", uuids), &capacity, err) <
-        0)
+    if (preview_fetch(cli, json_pack("{s:s, s:o}", "kind", "restart", "vms", uuids), &capacity,
+                      err) < 0)
         return -(int)err->code;
     json_object_set_new(ha, "capacity", capacity);
     return 0;

@@ -125,7 +125,7 @@ static bool add_group(const struct cli *cli, json_t *command)
     json_t *request =
         json_pack("{s:s, s:[{s:s, s:s}], s:O*}", "kind", "moves", "moves", "vm", uuid, "to",
                   text_of(command, "to"), "parameters", json_at(command, "parameters"));
-    if (preview_ask(cli, request, &preview, &(struct err){0}) < 0)
+    if (preview_fetch(cli, request, &preview, &(struct err){0}) < 0)
         return false;
     JSON_EACH (move, json_at(preview, "moves")) {
         if (strcmp(text_or(move, "uuid", uuid), uuid) == 0)

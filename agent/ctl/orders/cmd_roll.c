@@ -140,7 +140,7 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
     int rc;
     if ((rc = cli_call(cli, "/v1/snapshot", NULL, &snapshot, err)) < 0 ||
         (rc = choose_hosts(cli, a, snapshot, hosts, err)) < 0 ||
-        (rc = preview_ask(cli, forecast_request(command, hosts), &doc, err)) < 0)
+        (rc = preview_fetch(cli, forecast_request(command, hosts), &doc, err)) < 0)
         return rc;
     json_object_set(command, "hosts", hosts);
     text_tidy_json(&doc);

@@ -155,7 +155,7 @@ static int vms_of(const struct cli *cli, const char *text, json_t **ret, struct 
 static int tags_of(const char *option, const char *text, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *tags = json_object();
-    if (tag_list_read_values(text, tags, err) < 0)
+    if (tag_list_parse_values(text, tags, err) < 0)
         return err_wrap(err, "%s", option);
     JSON_EACH_MEMBER (key, value, tags) {
         const char *comma = strchr(json_string_value(value), ',');
@@ -221,7 +221,7 @@ static int members_of(const struct cli *cli, const struct rule_args *a, json_t *
     if (which != NULL)
         json_object_set_new(rule, "vms", which);
     if (a->hosts != NULL)
-        json_object_set_new(rule, "hosts", host_list_read(a->hosts));
+        json_object_set_new(rule, "hosts", host_list_parse(a->hosts));
     *ret = TAKE_PTR(rule);
     return 0;
 }
@@ -303,7 +303,7 @@ static CLI_COMMAND(
         return rc;
     if (rule_of(cli, &args, &command, err) < 0)
         return cli_failed(err);
-    shortfall_warn_of_rule(cli, json_at(command, "rule"));
+    shortfall_warn_for_rule(cli, json_at(command, "rule"));
     if (args.dry_run) {
         rc = subject_check_hosts(cli, json_at(command, "rule.hosts"), err);
         if (rc == 0)
@@ -371,7 +371,7 @@ static int set_rule(const struct cli *cli, const struct rule_args *a, json_t *ch
                        name);
     json_t *command = set_command(a, current, changes, seconds);
     if (json_at(command, "suspend") == NULL)
-        shortfall_warn_of_rule(cli, json_at(command, "rule"));
+        shortfall_warn_for_rule(cli, json_at(command, "rule"));
     if (sign_command(cli, &a->sign, command, "/v1/rules", &answer, err) < 0)
         return -(int)err->code;
     return cli_get(cli, "/v1/rules", ret, err);

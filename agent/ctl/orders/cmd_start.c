@@ -153,14 +153,14 @@ CLI_COMMAND(
     if (a.tags[0] != NULL && a.file == NULL)
         return cli_usage(cli, "--tag is for a new VM; tag a defined VM with skein vm tag");
     _cleanup_json_ json_t *given = json_object();
-    if (placement_put_tags(given, a.tags, err) < 0)
+    if (placement_add_tags(given, a.tags, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     if (a.privileged && a.file == NULL)
         return cli_usage(cli, "--privileged requires --xml");
     if ((rc = wait_check(cli, &a.wait)) != 0 || (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
     if ((a.file != NULL && placement_read_xml(a.file, &xml, err) < 0) ||
-        placement_put_tags(json_at(xml, "request"), a.tags, err) < 0 ||
+        placement_add_tags(json_at(xml, "request"), a.tags, err) < 0 ||
         sign_open(cli, &a.sign, &signer, err) < 0 ||
         make_command(cli, xml, a.host, &command, &placed, err) < 0 ||
         (a.privileged && json_object_set_new(command, "privileged", json_true()) < 0) ||

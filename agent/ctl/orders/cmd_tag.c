@@ -143,7 +143,7 @@ static int read_changes(const struct cli *cli, const char *const *removals, json
             return err_set(err, ERR_INVALID, "a tag is not valid UTF-8");
     for (int i = 0; i < cli->n_operands; i++)
         if (strchr(cli->operands[i], '=') != NULL &&
-            tag_list_read_values(cli->operands[i], changes, err) < 0)
+            tag_list_parse_values(cli->operands[i], changes, err) < 0)
             return -(int)err->code;
     JSON_EACH_MEMBER (key, value, changes) {
         if (json_is_string(value) && check_assignment(key, json_string_value(value), err) < 0)

@@ -37,7 +37,7 @@ void drain_fallbacks_done(struct drain_fallbacks *f);
 /* The VM's own in such a list; NULL: it has none. */
 const char *drain_fallback_of(const json_t *vms, const char *uuid);
 
-/* What the drain policy would plan: the outcome of planning_drain()
+/* What the drain policy would plan: the outcome of planning_run_drain()
  * (planner/worker/plan/planning_priv.h). With include_shut_off, the shut-off VMs have destinations.
  * Names are not escaped. */
 int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsigned concurrency,

@@ -128,7 +128,7 @@ static bool needs_approval(const struct seen *s)
 static void say_seen(struct watch *w, const struct seen *s)
 {
     bool waits = needs_approval(s);
-    if (s->plan != NULL && !json_lists(w->plans, s->plan))
+    if (s->plan != NULL && !json_has_text(w->plans, s->plan))
         json_array_append_new(w->plans, json_string(s->plan));
     bool other = w->plan[0] != '\0' && (s->plan == NULL || strcmp(s->plan, w->plan) != 0);
     if (other) { /* the end of the one that ran */

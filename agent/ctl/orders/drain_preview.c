@@ -24,7 +24,7 @@ int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsign
     for (size_t i = 0; request != NULL && i < hosts->n; i++)
         if (json_array_append_new(names, json_string(hosts->names[i])) < 0)
             json_decref(TAKE_PTR(request));
-    return preview_ask(cli, request, ret, err);
+    return preview_fetch(cli, request, ret, err);
 }
 
 /* ---- for people ---- */
@@ -90,7 +90,7 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
     print_moving(to, preview);
     if (full)
         table_show(to, columns, ARRAY_SIZE(columns), moves, false);
-    plan_print_limit(to, preview, "");
+    plan_print_search_limit(to, preview, "");
     print_sum(to, preview);
     JSON_EACH (one, blocked)
         fprintf(to, "  %s on %s: %s: %s%s%s; fallback: %s\n", text_or(one, "vm", "?"),

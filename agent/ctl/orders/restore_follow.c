@@ -56,12 +56,12 @@ static int list_away(const struct cli *cli, const struct drain_hosts *hosts, con
                 buf_addf(&ret->moves, "%s%s -> %s", ret->n++ > 0 ? separator : "",
                          text_or(vm, "vm", "?"), host);
             else
-                buf_addf(
-                    &ret->held,
-                    "%s does not return to %s now, because it is held until %.19sZ; to let "
-                    "it return, run: %s\n",
-                    text_or(vm, "vm", "?"), host, until,
-                    SHELL("skein vm release %s", shell_vm(text_at(vm, "vm"), text_at(vm, "uuid"))));
+                buf_addf(&ret->held,
+                         "%s does not return to %s now, because it is held until %.19sZ; to let "
+                         "it return, run: %s\n",
+                         text_or(vm, "vm", "?"), host, until,
+                         SHELL("skein vm release %s",
+                               shell_vm_arg(text_at(vm, "vm"), text_at(vm, "uuid"))));
         }
     }
     return ret->n;

@@ -39,7 +39,7 @@ int site_forecast(const struct cli *cli, json_t *order, bool with_shut_off, json
 {
     json_t *request = json_pack("{s:s, s:o, s:b}", "kind", "wave", "order", json_copy(order),
                                 "shut_off", with_shut_off);
-    if (preview_ask(cli, request, ret, err) < 0)
+    if (preview_fetch(cli, request, ret, err) < 0)
         return -(int)err->code;
     put_totals(*ret, "predicted");
     return 0;

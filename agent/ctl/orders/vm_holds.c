@@ -19,7 +19,7 @@ static const struct table_column columns[] = {
     {"REASON", .path = "reason", .absent = "", .wrap = true},
 };
 
-json_t *vm_holds_of(const json_t *response, const char *uuid)
+json_t *vm_holds_select(const json_t *response, const char *uuid)
 {
     json_t *rows = json_array();
     JSON_EACH (row, json_at(response, "all"))
@@ -75,7 +75,7 @@ int vm_holds_release(const struct cli *cli, const struct sign_args *sign, struct
         vm_find_in(vms, cli->operands[0], &vm, err) < 0 ||
         cli_get(cli, "/v1/holds", &holds, err) < 0)
         return cli_failed(err);
-    _cleanup_json_ json_t *rows = vm_holds_of(holds, text_of(vm, "uuid"));
+    _cleanup_json_ json_t *rows = vm_holds_select(holds, text_of(vm, "uuid"));
     const json_t *backup = json_find(rows, "source", "backup");
     JSON_EACH (row, rows)
         if (strcmp(text_of(row, "source"), "backup") != 0)
@@ -99,6 +99,6 @@ int vm_holds_release(const struct cli *cli, const struct sign_args *sign, struct
                 "VM %s stays held, because %s; if no backup is running, run on %s: %s",
                 cli->operands[0], text_of(backup, "reason"), text_of(backup, "host"),
                 SHELL("skein vm release --local %s",
-                      shell_vm(text_at(vm, "name"), text_at(vm, "uuid"))));
+                      shell_vm_arg(text_at(vm, "name"), text_at(vm, "uuid"))));
     return answer != NULL && backup == NULL ? 0 : cli_failed(err);
 }

@@ -5,7 +5,7 @@
 #include "agent/ctl/common/sign.h"
 
 /* The rows of "all" in a response of GET /v1/holds that belong to the VM; a new reference. */
-json_t *vm_holds_of(const json_t *response, const char *uuid);
+json_t *vm_holds_select(const json_t *response, const char *uuid);
 void vm_holds_print(const json_t *rows);
 
 /* Ends the holds and cooldowns of the VM that the first operand names. Returns the exit status. */

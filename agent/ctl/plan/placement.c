@@ -51,7 +51,8 @@ int placement_ask(const struct cli *cli, const json_t *request, json_t **ret, st
     int rc = post_placement(cli, request, ret, err);
     if (rc < 0 || json_at(*ret, "placed") == NULL)
         return rc;
-    _cleanup_json_ json_t *outcome = shortfall_ask(cli, "placed", json_at(*ret, "placed"));
+    _cleanup_json_ json_t *outcome =
+        shortfall_fetch_preview(cli, "placed", json_at(*ret, "placed"));
     _cleanup_json_ json_t *warnings = shortfall_warnings(outcome, "after this placement");
     json_array_extend(json_at(*ret, "warnings"), warnings);
     json_object_del(*ret, "placed");

@@ -407,7 +407,7 @@ void plan_view(FILE *to, const json_t *doc, bool full)
     view_head(to, doc);
     view_steps(to, doc, full);
     plan_print_rules(to, json_object_get(doc, "body"), "");
-    plan_print_limit(to, json_object_get(doc, "body"), "");
+    plan_print_search_limit(to, json_object_get(doc, "body"), "");
     view_hosts(to, doc);
     size_t refused = view_some_refusals(to, doc, NULL, full ? SIZE_MAX : REFUSALS_SHOWN);
     if (!full && refused > REFUSALS_SHOWN)

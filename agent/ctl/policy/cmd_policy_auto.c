@@ -174,8 +174,8 @@ static void warn_if_none_sleeps(const struct cli *cli, const char *policy)
 {
     if (strcmp(policy, "night_consolidation") != 0 && strcmp(policy, "consolidation") != 0)
         return;
-    _cleanup_(model_freep) struct model *m = standby_ask_model(cli);
-    _cleanup_(freep) char *why = m != NULL ? standby_why_none(m) : NULL;
+    _cleanup_(model_freep) struct model *m = standby_fetch_snapshot(cli);
+    _cleanup_(freep) char *why = m != NULL ? standby_explain_no_host(m) : NULL;
     if (why != NULL)
         fprintf(stderr, "warning: %s saves no power yet, because %s\n", policy, why);
 }

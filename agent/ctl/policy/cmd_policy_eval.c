@@ -53,7 +53,7 @@ static void print_waits(const json_t *asked)
 {
     _cleanup_json_ json_t *names = json_array();
     JSON_EACH (one, asked)
-        if (!json_lists(names, text_of(one, "approvers")))
+        if (!json_has_text(names, text_of(one, "approvers")))
             json_array_append_new(names, json_string(text_of(one, "approvers")));
     _cleanup_(freep) char *list = json_join(names, ", ");
     if (json_array_size(asked) > 0)

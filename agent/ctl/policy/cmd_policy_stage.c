@@ -49,7 +49,7 @@ static void print_moves(const json_t *moves, const json_t *others, const char *o
                         const char *both)
 {
     JSON_EACH (m, moves) {
-        const char *sign = json_find_like(others, m, "uuid", "to") != NULL ? both : only;
+        const char *sign = json_find_match(others, m, "uuid", "to") != NULL ? both : only;
         if (sign != NULL)
             printf("  %s %s: %s -> %s  %s\n", sign, text_or(m, "vm", "?"), text_or(m, "from", "?"),
                    text_or(m, "to", "?"), text_of(m, "reason"));

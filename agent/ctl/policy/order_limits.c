@@ -36,7 +36,7 @@ int order_limits_apply(const struct order_limits *l, json_t *command, struct err
     if (l->alerts_from != NULL)
         json_object_set_new(command, "alerts_from", json_string(l->alerts_from));
     if (l->hosts != NULL)
-        json_object_set_new(command, "hosts", host_list_read(l->hosts));
+        json_object_set_new(command, "hosts", host_list_parse(l->hosts));
     return windows_from_option(l->windows, command, err);
 }
 

@@ -133,7 +133,7 @@ void month_hosts_reading(struct month_hosts *m, msec at, const json_t *hosts)
     }
 }
 
-void month_hosts_bound(struct month_hosts *m, msec at, int hosts)
+void month_add_max_standby(struct month_hosts *m, msec at, int hosts)
 {
     if (!month_has(&m->month, at))
         return;

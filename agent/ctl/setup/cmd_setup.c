@@ -105,7 +105,7 @@ static int own_order(const struct setup_args *a, json_t **ret, struct err *err)
     json_object_set_new(hosts, host, json_string(address));
     *ret = json_pack("{s:s, s:s, s:s, s:s, s:O, s:o, s:O}", "schema", "skein.setup/1", "cluster",
                      cluster.name, "host", host, "address", address, "seeds", seeds, "voters",
-                     a->voters != NULL ? host_list_read(a->voters) : first_voters(hosts), "hosts",
+                     a->voters != NULL ? host_list_parse(a->voters) : first_voters(hosts), "hosts",
                      hosts);
     if (files != NULL)
         json_object_set(*ret, "files", files);

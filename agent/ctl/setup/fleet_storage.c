@@ -78,7 +78,7 @@ static int sign_values(const struct fleet *f, json_t *values, char **ret, struct
     if (args.passphrase_file == NULL)
         args.passphrase_file =
             cli_passphrase_file(&(struct cli){.context = own}, own != NULL ? own->key : NULL);
-    if (sign_open_for(&f->authority.cluster, &args, &signer, err) < 0)
+    if (sign_open_offline(&f->authority.cluster, &args, &signer, err) < 0)
         return -(int)err->code;
     return sign_seal(signer, json_pack("{s:s, s:O}", "type", "config-set", "values", values), ret,
                      err);

@@ -18,7 +18,7 @@ static bool needs_copy(const struct model *m, const struct model_vm *vm)
 static bool needs_unlocked(const struct model_vm *vm)
 {
     for (int i = 0; runs(vm) && i < vm->blockers.n; i++)
-        if (storage_setting_lifts(vm->blockers.items[i]))
+        if (storage_is_lock_blocker(vm->blockers.items[i]))
             return true;
     return false;
 }
@@ -38,12 +38,12 @@ static void lift_blockers(json_t *vm)
 {
     json_t *blockers = json_object_get(vm, "blockers");
     for (size_t i = json_array_size(blockers); i-- > 0;)
-        if (storage_setting_lifts(json_string_value(json_array_get(blockers, i))))
+        if (storage_is_lock_blocker(json_string_value(json_array_get(blockers, i))))
             json_array_remove(blockers, i);
 }
 
-int survey_storage_assume(const struct survey_input *in, char **ret, size_t *ret_len,
-                          struct err *err)
+int survey_fill_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
+                                 struct err *err)
 {
     const struct storage_needs needs = missing_settings(in->model);
     _cleanup_json_ json_t *snapshot = NULL;

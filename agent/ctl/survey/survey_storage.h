@@ -8,8 +8,8 @@
 #include "agent/ctl/survey/survey_policy.h"
 
 /* Sets *ret to a snapshot copy with the missing settings added (caller frees), or NULL if none. */
-int survey_storage_assume(const struct survey_input *in, char **ret, size_t *ret_len,
-                          struct err *err);
+int survey_fill_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
+                                 struct err *err);
 
 /* `given` is the snapshot before the assumption, and `advice` describes the snapshot after it.
  * Returns a new reference; the numbers leave out the VMs that cannot move anyway:

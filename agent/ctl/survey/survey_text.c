@@ -45,7 +45,7 @@ char *survey_command(const json_t *move, const json_t *uris)
     buf_adds(&out, "virsh -c");
     add_uri(&out, uris, text_or(move, "from", "?"));
     buf_adds(&out, " migrate --live --persistent --undefinesource");
-    shell_addf(&out, " %s", shell_vm(text_or(move, "vm", "?"), text_at(move, "uuid")));
+    shell_addf(&out, " %s", shell_vm_arg(text_or(move, "vm", "?"), text_at(move, "uuid")));
     add_uri(&out, uris, text_or(move, "to", "?"));
     return buf_take(&out);
 }
@@ -243,7 +243,7 @@ char *survey_no_standby(const json_t *advice)
     return xstrdup("At this load, no host could enter standby.");
 }
 
-char *survey_night_hours(const json_t *night)
+char *survey_format_night_saving(const json_t *night)
 {
     int64_t wakes = number_at(night, "wake_ups");
     return xasprintf("A night of %d hours saves %lld of at most %lld host hours and %s kWh, with "
@@ -269,7 +269,7 @@ static void say_night(const json_t *advice, json_t *to)
             "At this load, %s could enter standby after %zu move%s, which saves about %lld W%s.",
             names, n, plural(n), (long long)number_at(night, "watts"),
             json_is_true(json_object_get(night, "assumed")) ? assumed : ""));
-    say(to, survey_night_hours(night));
+    say(to, survey_format_night_saving(night));
 }
 
 static void say_works(const json_t *hosts, json_t *to)
@@ -322,7 +322,7 @@ json_t *survey_sentences(const json_t *advice)
     say_losses(advice, out);
     say_stuck(json_object_get(advice, "stuck"), out);
     if (json_object_get(advice, "common_cpu") != NULL)
-        say(out, common_cpu_sentence(json_object_get(advice, "common_cpu")));
+        say(out, common_cpu_format_advice(json_object_get(advice, "common_cpu")));
     say_storage(json_object_get(advice, "storage"), out);
     say_balance(advice, out);
     say_night(advice, out);

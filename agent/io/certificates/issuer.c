@@ -288,7 +288,7 @@ static int verify(const struct issuer *s, const struct join_request *r, const js
     if (strcmp(c.host, r->host) != 0 || strcmp(c.role, join_request_role(r)) != 0)
         return err_set(err, ERR_DENIED, "the token is for another host or role");
     if ((rc = check_remembered(s, r, hash, err)) < 0 ||
-        (rc = tokens_check_threshold(trust_of(s->conf.trust), trust_cluster(s->conf.trust)->uuid,
+        (rc = tokens_check_approvals(trust_of(s->conf.trust), trust_cluster(s->conf.trust)->uuid,
                                      ret, json_object_get(answer, "approvals"), wall, err)) < 0)
         return rc;
     if (!c.replace && is_there(s, r->host))

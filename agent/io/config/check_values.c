@@ -266,7 +266,7 @@ static int check_manager(const struct config *c, const char *path, struct err *e
     return 0;
 }
 
-void config_warn(const struct config *c)
+void config_log_warnings(const struct config *c)
 {
     if (c->capacity_memory_overcommit >= MEMORY_OVERCOMMIT_UNUSUAL)
         log_warn("capacity.memory_overcommit = %g is a factor, not a percentage: VMs get %g times "

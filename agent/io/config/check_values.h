@@ -9,6 +9,6 @@ int config_check_values(const struct config *c, const char *path, struct err *er
 
 int config_check_issuers(const struct config *c, struct err *err);
 /* Logs the values that are valid, but probably not what the operator meant. */
-void config_warn(const struct config *c);
+void config_log_warnings(const struct config *c);
 
 #endif

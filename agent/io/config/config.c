@@ -469,7 +469,7 @@ int config_load(const char *path, struct config **ret, struct err *err)
         c->migration_ports = libvirt_migration_ports(LIBVIRT_CONF_DIRECTORY);
     lower_keywords(c);
     _cleanup_(freep) char *typed_domain = c->failure_domain;
-    c->failure_domain = failure_domain_read(typed_domain);
+    c->failure_domain = failure_domain_normalize(typed_domain);
     if (rc >= 0)
         rc = config_check_values(c, path, err);
     config_destroy(&file);

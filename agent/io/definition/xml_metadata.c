@@ -60,7 +60,7 @@ static void metadata_tag(struct domain_xml *d, node_t n)
         return;
     }
     vm->tags = xrealloc(vm->tags, vm->n_tags + 1, sizeof *vm->tags);
-    vm->tags[vm->n_tags++] = codec_tag(name, value);
+    vm->tags[vm->n_tags++] = codec_new_tag(name, value);
 }
 
 static void metadata_answers(struct domain_xml *d, const char *text)

@@ -138,7 +138,7 @@ static struct lane *lane_of_request(struct evaluator *ev, const json_t *doc)
     struct err ignored; /* the worker reports a malformed request */
     if (plan_request_read(doc, &request, &ignored) < 0 || !request.preview)
         return &ev->lanes[URGENT];
-    return &ev->lanes[plan_request_is_long(&request) ? FORECAST : PREVIEW];
+    return &ev->lanes[plan_request_is_slow(&request) ? FORECAST : PREVIEW];
 }
 
 /* A version not seen yet is asked for its class first, which takes some milliseconds. */

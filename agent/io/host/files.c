@@ -212,7 +212,7 @@ void files_offer(const char *mounts, const char *path, Skein__HostCapability *ca
         digest_file(path, digest);
         files_report(path, cap);
     }
-    if (file_record_get(path, &record) && file_record_is_arriving(&record) &&
+    if (file_record_get(path, &record) && file_record_is_incoming(&record) &&
         strcmp(record.copy, digest) != 0)
         snprintf(digest, sizeof digest, NEEDS_DIGEST_PENDING);
     _cleanup_(freep) char *line = xasprintf("digest:%s %s", path, digest);

@@ -11,7 +11,7 @@ static char *path_of(const char *state_dir, const char *uuid)
     return xasprintf("%s/last-run/%s", state_dir, uuid);
 }
 
-void last_run_note(const char *state_dir, const char *uuid)
+void last_run_record(const char *state_dir, const char *uuid)
 {
     if (state_dir == NULL)
         return;
@@ -35,7 +35,7 @@ msec last_run_read(const char *state_dir, const char *uuid)
     return (msec)st.st_mtim.tv_sec * 1000 + st.st_mtim.tv_nsec / 1000000;
 }
 
-void last_run_forget(const char *state_dir, const char *uuid)
+void last_run_delete(const char *state_dir, const char *uuid)
 {
     if (state_dir == NULL)
         return;

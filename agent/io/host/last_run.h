@@ -9,12 +9,12 @@
 #include "proto/base/units.h"
 
 /* Records that the VM is running now. */
-void last_run_note(const char *state_dir, const char *uuid);
+void last_run_record(const char *state_dir, const char *uuid);
 
 /* Returns the wall-clock time of the last record, or 0. */
 msec last_run_read(const char *state_dir, const char *uuid);
 
 /* Deletes the record. Call this when the VM is no longer defined on this host. */
-void last_run_forget(const char *state_dir, const char *uuid);
+void last_run_delete(const char *state_dir, const char *uuid);
 
 #endif

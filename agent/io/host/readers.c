@@ -33,7 +33,7 @@ static bool has_open(const char *pid, const char *path)
     return false;
 }
 
-bool readers_exist(const char *path)
+bool readers_have_file_open(const char *path)
 {
     FOR_EACH_DIR_ENTRY (p, processes, "/proc") {
         long pid = strtol(p->d_name, NULL, 10);

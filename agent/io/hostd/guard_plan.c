@@ -100,7 +100,7 @@ static int take_start(const struct check *c, const struct plan_body *body,
 {
     struct hv_job *job = c->job;
     free(TAKE_PTR(job->definition));
-    if (plan_class_has_ha_consent(body->class))
+    if (plan_class_is_ha_approved(body->class))
         return take_restart(c, move, err);
     job->definition = copy_or_null(move->definition);
     job->move.restarts = job->move.console_password = false;
@@ -114,7 +114,7 @@ static int check_standing(const struct check *c, const struct plan_body *body,
                           const struct plan_move *move, const struct gate_verdict *verdict,
                           struct err *err)
 {
-    if (plan_class_has_ha_consent(body->class)) /* the plan's parser limits these */
+    if (plan_class_is_ha_approved(body->class)) /* the plan's parser limits these */
         return check_consent(c, NULL, err);
     bool drains =
         strcmp(body->class, "drain") == 0 || strcmp(body->policy, ADMIN_DRAIN_POLICY) == 0;
@@ -148,7 +148,7 @@ static int verify_signatures(const struct check *c, const Skein__VmDetail *vm, s
         return err_set(err, ERR_DENIED, "action %s of plan %s is for another VM or host", move->id,
                        body->id);
     permit_digest(a->permit, ret->permit);
-    if (ret->is_source && !plan_class_has_ha_consent(body->class))
+    if (ret->is_source && !plan_class_is_ha_approved(body->class))
         ledger_name(body->digest, move->id, false, ret->use);
     if (move->map != NULL)
         ret->move.map = *move->map;

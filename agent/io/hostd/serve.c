@@ -338,7 +338,7 @@ static Skein__HostDetail *own_detail(const struct config *config)
     cap->tags = xcalloc(config->n_tags + 1, sizeof(Skein__Tag *));
     for (; cap->n_tags < config->n_tags; cap->n_tags++)
         cap->tags[cap->n_tags] =
-            codec_tag(config->tags[cap->n_tags].key, config->tags[cap->n_tags].value);
+            codec_new_tag(config->tags[cap->n_tags].key, config->tags[cap->n_tags].value);
     return own;
 }
 

@@ -199,8 +199,8 @@ static void answer_host(const struct doctor *d, uint64_t token, const struct hv_
         if (all.n < HV_FINDINGS_MAX)
             all.items[all.n++] = result->findings->items[i];
     if (own != NULL)
-        doctor_storage_of_host(node_settings(d->conf.node), state_admin(node_state(d->conf.node)),
-                               own, wall_now(), &all);
+        doctor_check_host_storage(node_settings(d->conf.node),
+                                  state_admin(node_state(d->conf.node)), own, wall_now(), &all);
     answer_findings(d, token, &all);
 }
 
@@ -209,7 +209,7 @@ static void answer_vm(const struct doctor *d, const struct asked *asked,
 {
     struct hv_findings all = *found;
     if (d->conf.node != NULL)
-        doctor_storage_of_vm(node_settings(d->conf.node), own_vm(d, asked->uuid), &all);
+        doctor_check_vm_storage(node_settings(d->conf.node), own_vm(d, asked->uuid), &all);
     answer_findings(d, asked->token, &all);
 }
 

@@ -288,7 +288,7 @@ static void match(struct prometheus *p, struct query *q, const struct view *view
         return;
     q->matched_fleet = size;
     json_object_set_new(json_object_get(p->results, q->key), "values",
-                        external_match(q->scope, q->series, view, &q->mismatch));
+                        external_match_series(q->scope, q->series, view, &q->mismatch));
 }
 
 void prometheus_report(struct prometheus *p, const struct view *view, bool leads,

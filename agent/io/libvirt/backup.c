@@ -21,7 +21,7 @@ static bool is_backup(const struct backup_overlay *overlay, const struct state_s
 {
     if (overlay->path == NULL || !texts_contain_n(snapshots->items, snapshots->n, overlay->path))
         return true;
-    return is_local && overlay->backing != NULL && readers_exist(overlay->backing);
+    return is_local && overlay->backing != NULL && readers_have_file_open(overlay->backing);
 }
 
 /* Appends the files of the VM's own snapshots to `snapshots`, which may already list others. */
@@ -64,7 +64,7 @@ static char *find_evidence(virDomainPtr dom, const char *text, struct state_stri
                      overlay->target);
 }
 
-void backup_describe(virDomainPtr dom, const char *text, bool is_local, Skein__VmDetail *vm)
+void backup_add_blocker(virDomainPtr dom, const char *text, bool is_local, Skein__VmDetail *vm)
 {
     if (vm->manager != NULL) /* the manager knows its own snapshots and backups */
         return;
@@ -89,7 +89,7 @@ bool backup_hide_other_blockers(Skein__VmDetail *vm)
     return true;
 }
 
-int backup_check(struct libvirt *lv, virDomainPtr dom, struct err *err)
+int backup_check_not_running(struct libvirt *lv, virDomainPtr dom, struct err *err)
 {
     char uuid[VIR_UUID_STRING_BUFLEN];
     _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
@@ -106,7 +106,7 @@ int backup_check(struct libvirt *lv, virDomainPtr dom, struct err *err)
                          evidence);
 }
 
-int backup_check_start(struct libvirt *lv, virDomainPtr dom, struct err *err)
+int backup_check_pre_migration(struct libvirt *lv, virDomainPtr dom, struct err *err)
 {
     struct hv_seen seen;
     if (libvirt_seen(dom, &seen, err) < 0)
@@ -115,7 +115,7 @@ int backup_check_start(struct libvirt *lv, virDomainPtr dom, struct err *err)
         return err_set_cause(err, ERR_UNAVAILABLE, "JOB_RUNS",
                              "JOB_RUNS: a %s job is running on VM \"%s\"", seen.job_name,
                              virDomainGetName(dom));
-    return backup_check(lv, dom, err);
+    return backup_check_not_running(lv, dom, err);
 }
 
 void backup_abort_migration(struct libvirt *lv, virConnectPtr conn, const Skein__VmDetail *vm)
@@ -127,7 +127,7 @@ void backup_abort_migration(struct libvirt *lv, virConnectPtr conn, const Skein_
         libvirt_domain(conn, vm->uuid, &dom, &err) < 0 || libvirt_seen(dom, &seen, &err) < 0)
         return;
     /* Abort only a migration, not the backup's own job. libvirt refuses this during post-copy. */
-    if (!seen.job || seen.job_name[0] != '\0' || backup_check(lv, dom, &err) == 0 ||
+    if (!seen.job || seen.job_name[0] != '\0' || backup_check_not_running(lv, dom, &err) == 0 ||
         strcmp(err.cause, "BACKUP") != 0)
         return;
     if (virDomainAbortJob(dom) == 0)

@@ -9,7 +9,7 @@
 
 /* Adds the blocker BACKUP if the VM has a local hold or the overlay of a backup. text is the VM's
  * current definition. is_local: the VM is on this machine. */
-void backup_describe(virDomainPtr dom, const char *text, bool is_local, Skein__VmDetail *vm);
+void backup_add_blocker(virDomainPtr dom, const char *text, bool is_local, Skein__VmDetail *vm);
 
 /* If the VM is being backed up, removes its other blockers. Their remedies could damage the backup,
  * and a permanent blocker would allow a drain to shut the VM down. Returns true in that case. */
@@ -17,11 +17,11 @@ bool backup_hide_other_blockers(Skein__VmDetail *vm);
 
 /* Reads the definition again. Returns ERR_UNAVAILABLE, with the cause BACKUP, if the VM has a local
  * hold or the overlay of a backup. */
-int backup_check(struct libvirt *lv, virDomainPtr dom, struct err *err);
+int backup_check_not_running(struct libvirt *lv, virDomainPtr dom, struct err *err);
 
 /* The last check before a migration. It also refuses while another job runs: libvirt would wait for
  * the backup's snapshot to complete, and then migrate the VM with the new overlay. */
-int backup_check_start(struct libvirt *lv, virDomainPtr dom, struct err *err);
+int backup_check_pre_migration(struct libvirt *lv, virDomainPtr dom, struct err *err);
 
 /* Aborts this agent's migration of a VM that is being backed up. libvirt blocks new snapshots and
  * holds during a migration, but one can be created between the last check and the migration. */

@@ -160,7 +160,7 @@ static int add_disks(const struct domain_xml *d, const struct host_pools *pools,
         return err_set(err, ERR_INVALID,
                        "the disk list \"%s\" must contain only local disks of VM \"%s\"",
                        move->how.disks, move->vm);
-    if (ret->n == 0 && !disk_sends_files(d->vm, &move->how))
+    if (ret->n == 0 && !disk_copy_sends_any_file(d->vm, &move->how))
         return err_set(err, ERR_INVALID, "VM \"%s\" has no local disk; leave out --copy-storage",
                        move->vm);
     return 0;

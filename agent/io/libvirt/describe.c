@@ -374,7 +374,7 @@ void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapab
     }
     describe_devices(dom, pools, d, libvirt);
     state_describe(dom, text, home, pools, d);
-    backup_describe(dom, text, !pools->far, d->vm);
+    backup_add_blocker(dom, text, !pools->far, d->vm);
     needs_done(&n);
 }
 

@@ -45,8 +45,8 @@ void disks_examine(struct subject *s, struct hv_findings *f);
 int disks_leaving(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
                   struct err *err);
 /* Source: adds the migration parameters with which QEMU keeps raw images sparse. */
-int disks_keep_holes(virDomainPtr dom, const struct hv_move *move, virTypedParameterPtr *params,
-                     int *n, int *max, struct err *err);
+int disks_add_sparse_params(virDomainPtr dom, const struct hv_move *move,
+                            virTypedParameterPtr *params, int *n, int *max, struct err *err);
 /* Source: the migration has failed. Drops those records if the VM still runs here. */
 void disks_stayed(virDomainPtr dom, const struct hv_move *move);
 /* Source: libvirt has completed the migration, so the old disk files are obsolete. */
@@ -75,8 +75,8 @@ const struct host_pool *leftovers_pool_of(const struct host_pools *pools, const 
 int leftovers_find_user(virConnectPtr conn, const struct host_pools *pools, const char *path,
                         const char *except, char **ret, struct err *err);
 /* The same, but considers only VMs as users of the file. */
-int leftovers_find_vm(virConnectPtr conn, const struct host_pools *pools, const char *path,
-                      const char *except, char **ret, struct err *err);
+int leftovers_find_vm_using(virConnectPtr conn, const struct host_pools *pools, const char *path,
+                            const char *except, char **ret, struct err *err);
 /* Deletes the file without any check. A file that does not exist is not an error. */
 int leftovers_delete_volume(virConnectPtr conn, const struct host_pool *pool, const char *path,
                             struct err *err);

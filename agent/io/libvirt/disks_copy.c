@@ -113,13 +113,13 @@ static int send_file(struct libvirt *lv, virDomainPtr dom, const struct subject 
     _cleanup_(freep) char *user = NULL;
     if (libvirt_peer_begin(lv, move->to, key, LIBVIRT_PEER_ASK, &peer, err) < 0)
         return -(int)err->code;
-    int sent = host_file_fill(lv, move->uuid, peer.conn, layer->path, err);
+    int sent = host_file_upload_if_empty(lv, move->uuid, peer.conn, layer->path, err);
     if (sent < 0)
         return err_wrap(err, "cannot send a file of VM %s to %s", move->vm, move->to);
     if (sent == 0 || layer->backing || move->how.between_sites)
         return 0;
-    if (leftovers_find_vm(virDomainGetConnect(dom), &s->pools, layer->path, move->uuid, &user,
-                          err) < 0)
+    if (leftovers_find_vm_using(virDomainGetConnect(dom), &s->pools, layer->path, move->uuid, &user,
+                                err) < 0)
         return -(int)err->code;
     if (user != NULL)
         return 0;
@@ -132,7 +132,7 @@ static int send_files(struct libvirt *lv, virDomainPtr dom, const struct subject
     for (size_t i = 0; i < s->d.vm->n_disks; i++) {
         const Skein__DiskImage *disk = s->d.vm->disks[i];
         for (size_t k = 0; k < disk->n_reads; k++)
-            if (disk_sends_file(disk, disk->reads[k], &move->how) &&
+            if (disk_copy_sends_file(disk, disk->reads[k], &move->how) &&
                 send_file(lv, dom, s, disk->reads[k], move, err) < 0)
                 return -(int)err->code;
     }
@@ -157,8 +157,8 @@ int disks_leaving(struct libvirt *lv, virDomainPtr dom, const struct hv_move *mo
     return rc < 0 ? rc : send_files(lv, dom, &s, move, err);
 }
 
-int disks_keep_holes(virDomainPtr dom, const struct hv_move *move, virTypedParameterPtr *params,
-                     int *n, int *max, struct err *err)
+int disks_add_sparse_params(virDomainPtr dom, const struct hv_move *move,
+                            virTypedParameterPtr *params, int *n, int *max, struct err *err)
 {
     _cleanup_(subject_done) struct subject s = {0};
     if (move->how.storage == MIGRATE_STORAGE_NONE || move->recover)
@@ -523,7 +523,7 @@ static int plan_disk(virConnectPtr conn, const struct host_pools *pools,
         return plan_copy(conn, pools, move, copies_add(copies, disk_describe_copy(move, disk, cap)),
                          err);
     for (size_t i = 0; i < disk->n_reads; i++)
-        if (disk_sends_file(disk, disk->reads[i], move->how) &&
+        if (disk_copy_sends_file(disk, disk->reads[i], move->how) &&
             plan_file(conn, pools, cap, move, disk, disk->reads[i], copies, err) < 0)
             return -(int)err->code;
     return 0;

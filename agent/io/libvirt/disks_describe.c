@@ -397,7 +397,7 @@ void disks_refresh(const struct host_pools *pools, Skein__VmDetail *vm)
         check_hung(pools, vm, disk);
         for (size_t k = 0; k < disk->n_reads; k++) {
             refresh_read(vm, disk, disk->reads[k]);
-            if (disk_sends_file(disk, disk->reads[k], &full_copy))
+            if (disk_copy_sends_file(disk, disk->reads[k], &full_copy))
                 sent += to_mib(disk->reads[k]->size_bytes);
         }
         if (!disk_is_copied(disk, &full_copy))

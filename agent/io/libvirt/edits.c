@@ -88,7 +88,8 @@ static int report(const struct libvirt *lv, const char *uuid, const char *vm, co
     return edited != NULL ? unapplied_edits_store(lv->state_dir, &edit, err) : 0;
 }
 
-int edits_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move, struct err *err)
+int edits_start_tracking(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
+                         struct err *err)
 {
     if (lv->state_dir == NULL || !move->persistent)
         return 0;
@@ -156,7 +157,7 @@ static void observe_record(struct libvirt *lv, virConnectPtr conn, const char *u
         drop_record(lv, uuid, seen.present && seen.state != SKEIN__VM_STATE__VM_STOPPED);
 }
 
-void edits_observe(struct libvirt *lv, virConnectPtr conn)
+void edits_save_pending(struct libvirt *lv, virConnectPtr conn)
 {
     glob_t found = {0};
     if (lv->state_dir == NULL)
@@ -265,7 +266,7 @@ static int deliver(struct libvirt *lv, const struct hv_move *move, struct err *e
     return report(lv, move->uuid, move->vm, why.msg, err);
 }
 
-int edits_finish(struct libvirt *lv, const struct hv_move *move, struct err *err)
+int edits_apply_pending(struct libvirt *lv, const struct hv_move *move, struct err *err)
 {
     if (!edits_are_pending(lv, move->uuid))
         return 0;

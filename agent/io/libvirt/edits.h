@@ -14,16 +14,17 @@
 #include "agent/io/libvirt/libvirt.h"
 
 /* Records the definition before a migration. Does nothing for a transient VM. */
-int edits_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move, struct err *err);
+int edits_start_tracking(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
+                         struct err *err);
 
 /* Saves the edits of all migrating VMs, and drops the records of migrations that have ended. Each
  * observation calls this first. libvirt's event for an edit starts an observation. */
-void edits_observe(struct libvirt *lv, virConnectPtr conn);
+void edits_save_pending(struct libvirt *lv, virConnectPtr conn);
 
 bool edits_are_pending(const struct libvirt *lv, const char *uuid);
 
 /* Applies or reports a pending edit if move->arrived, and drops the record. If the destination
  * cannot be reached, the call fails and can be repeated. */
-int edits_finish(struct libvirt *lv, const struct hv_move *move, struct err *err);
+int edits_apply_pending(struct libvirt *lv, const struct hv_move *move, struct err *err);
 
 #endif

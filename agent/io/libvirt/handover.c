@@ -46,7 +46,7 @@ static int discard(virConnectPtr destination, const struct hv_move *move, struct
     return 0;
 }
 
-int libvirt_handover(struct hypervisor *hv, const struct hv_move *move, struct err *err)
+int libvirt_finish_handover(struct hypervisor *hv, const struct hv_move *move, struct err *err)
 {
     struct libvirt *lv = (struct libvirt *)hv;
     _cleanup_call_ struct libvirt_call call = {0};
@@ -109,7 +109,7 @@ int handover_resume(struct libvirt *lv, const struct handover *h, const struct h
     return err_wrap(err, "the VM has arrived, but is still paused");
 }
 
-void handover_fence(const struct handover *h, virDomainPtr dom, const struct hv_move *move)
+void handover_blocklist_dest(const struct handover *h, virDomainPtr dom, const struct hv_move *move)
 {
     struct hv_seen there;
     struct err ignored;

@@ -21,10 +21,11 @@ int handover_resume(struct libvirt *lv, const struct handover *h, const struct h
                     struct err *err);
 /* After a failed migration, blocklists the destination's Ceph clients if the VM still runs on the
  * source and a copy may remain. The copy then cannot write even if a user resumes it. */
-void handover_fence(const struct handover *h, virDomainPtr dom, const struct hv_move *move);
+void handover_blocklist_dest(const struct handover *h, virDomainPtr dom,
+                             const struct hv_move *move);
 void handover_done(struct handover *h);
 
 /* HV_HANDOVER */
-int libvirt_handover(struct hypervisor *hv, const struct hv_move *move, struct err *err);
+int libvirt_finish_handover(struct hypervisor *hv, const struct hv_move *move, struct err *err);
 
 #endif

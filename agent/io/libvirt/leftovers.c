@@ -231,8 +231,8 @@ int leftovers_find_user(virConnectPtr conn, const struct host_pools *pools, cons
     return rc;
 }
 
-int leftovers_find_vm(virConnectPtr conn, const struct host_pools *pools, const char *path,
-                      const char *except, char **ret, struct err *err)
+int leftovers_find_vm_using(virConnectPtr conn, const struct host_pools *pools, const char *path,
+                            const char *except, char **ret, struct err *err)
 {
     _cleanup_(freep) char *real = host_follow(pools, path);
     struct search s = {.conn = conn, .pools = pools, .path = path, .real = real};
@@ -386,7 +386,7 @@ static void update_record(const struct observation *o, struct file_record *r, bo
     const Skein__VmDetail *vm = find_owner(o, r);
     bool active = vm != NULL && vm->state != SKEIN__VM_STATE__VM_STOPPED;
     msec age = clock_wall() - r->since;
-    if (active && file_record_is_arriving(r))
+    if (active && file_record_is_incoming(r))
         flush_file(r->path);
     if (file_record_state(r, NULL) == FILE_GONE || is_back_in_use(o, r)) {
         file_record_forget(r->path);

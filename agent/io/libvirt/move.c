@@ -377,7 +377,7 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
         (running && libvirt_check_ports(move, NULL, err) < 0) ||
         libvirt_copied_disks(dom, move, &disks, err) < 0 || disks_leaving(lv, dom, move, err) < 0 ||
         migrate_params(move, &disks, state, is_shaped, &params, err) < 0 ||
-        disks_keep_holes(dom, move, &params.items, &params.n, &params.max, err) < 0 ||
+        disks_add_sparse_params(dom, move, &params.items, &params.n, &params.max, err) < 0 ||
         site_move_add_definitions(lv, dom, move, &disks, &params.items, &params.n, &params.max,
                                   err) < 0 ||
         (!move->recover && transfer_begin(lv, dom, move, err) < 0))
@@ -423,7 +423,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     else
         disks_stayed(dom, move);
     if (rc < 0)
-        handover_fence(&handover, dom, move);
+        handover_blocklist_dest(&handover, dom, move);
     *ret = self.stats;
     if (move->handover && self.paused_at != 0) /* libvirt's downtime excludes the handover */
         ret->downtime_ms = MAX(ret->downtime_ms, (uint32_t)(start + took - self.paused_at));

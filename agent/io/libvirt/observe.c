@@ -200,7 +200,7 @@ static void known_forget_absent(struct observer *o)
             continue;
         }
         known_note_ports(o, &o->vms[i]);
-        last_run_forget(o->state_dir, o->vms[i].uuid);
+        last_run_delete(o->state_dir, o->vms[i].uuid);
         domain_xml_done(&o->vms[i].xml);
     }
     o->n_vms = kept;
@@ -526,7 +526,7 @@ static void fill_last_run(const struct observer *o, struct known *k, Skein__VmDe
 {
     bool runs = vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->paused_by_user;
     if (runs && !k->run_noted) {
-        last_run_note(o->state_dir, k->uuid);
+        last_run_record(o->state_dir, k->uuid);
         k->run_noted = true;
     } else if (vm->state == SKEIN__VM_STATE__VM_STOPPED) {
         vm->last_run_ms = (uint64_t)last_run_read(o->state_dir, k->uuid);
@@ -688,7 +688,7 @@ static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
     detail->summary = codec_new(&skein__host_summary__descriptor);
     o->local = libvirt_is_local(lv);
     o->state_dir = lv->state_dir;
-    edits_observe(lv, conn);
+    edits_save_pending(lv, conn);
     if (o->local)
         host_load_read(&o->load, clock_mono(), detail->summary);
     if (refresh_host(o, conn, lv->far_mounts, err) < 0 ||

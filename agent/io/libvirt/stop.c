@@ -15,7 +15,8 @@ static int running_domain(const struct libvirt_call *call, const char *uuid, vir
                        seen.job           ? "a job is running on the VM"
                        : !seen.persistent ? "it is transient"
                                           : "the VM is not running");
-    if (backup_check(call->lv, dom, err) < 0) /* a stop would break the backup's block commit */
+    if (backup_check_not_running(call->lv, dom, err) <
+        0) /* a stop would break the backup's block commit */
         return -(int)err->code;
     *ret = TAKE_PTR(dom);
     return 0;

@@ -400,11 +400,12 @@ int transfer_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
     _cleanup_(host_pools_done) struct host_pools pools = {.mounts = probe_mounts()};
     if (pools.mounts == NULL)
         return err_set(err, ERR_IO, "cannot read this host's mount table");
-    if (transfer_check_none_pending(lv, move, err) < 0 || edits_begin(lv, dom, move, err) < 0)
+    if (transfer_check_none_pending(lv, move, err) < 0 ||
+        edits_start_tracking(lv, dom, move, err) < 0)
         return -(int)err->code;
     if (begin(&t, dom, &pools, err) < 0)
         return err_wrap(err, "cannot transfer the state of VM \"%s\" to %s", move->vm, move->to);
-    return backup_check_start(lv, dom, err);
+    return backup_check_pre_migration(lv, dom, err);
 }
 
 /* ---- after the migration ---- */
@@ -547,7 +548,7 @@ static int finish(struct transfer *t, const char *path, struct err *err)
 int libvirt_transfer(struct hypervisor *hv, const struct hv_move *move, struct err *err)
 {
     _cleanup_(transfer_done) struct transfer t = {.lv = (struct libvirt *)hv, .move = move};
-    if (edits_finish(t.lv, move, err) < 0)
+    if (edits_apply_pending(t.lv, move, err) < 0)
         return -(int)err->code;
     if (!has_record(t.lv, move->uuid))
         return 0;

@@ -98,9 +98,9 @@ static void offer(struct conflict *c, int i, int host)
     bool stays = host == now && (!c->l->in.closed[host] || is_fixed(c, vm));
     if (c->n_hosts[i] == HOSTS_MAX || ARRAY_CONTAINS(c->hosts[i], c->n_hosts[i], host))
         return;
-    if (stays ||
-        (!is_fixed(c, vm) && !c->l->in.closed[host] &&
-         (host == c->l->m->vms[vm].host || copy_rule_fit(c->l->p, vm, host, NULL) == FIT_OK)))
+    if (stays || (!is_fixed(c, vm) && !c->l->in.closed[host] &&
+                  (host == c->l->m->vms[vm].host ||
+                   copy_rule_check_host(c->l->p, vm, host, NULL) == FIT_OK)))
         c->hosts[i][c->n_hosts[i]++] = host;
 }
 

@@ -31,7 +31,7 @@ bool copy_rule_allows(const struct planner_problem *p, int v)
     if (!find_job(p, vm, &job))
         return p->copy_storage;
     const char *tag = model_tag(&vm->tags, STORAGE_LOCAL_KEY);
-    return storage_local_allows(tag != NULL ? storage_local_read(tag) : p->model->storage_local,
+    return storage_local_allows(tag != NULL ? storage_local_parse(tag) : p->model->storage_local,
                                 &job);
 }
 
@@ -47,9 +47,9 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
     bool drain_suffices = storage_local_allows(STORAGE_LOCAL_DRAIN, &job);
     const char *value = drain_suffices ? "drain" : "always";
     if (model_tag(&vm->tags, STORAGE_LOCAL_KEY) != NULL)
-        fit_relax(
-            ret, ret->code, ret->unit, ret->amount, ret->subject, "change the VM's tag (%s)",
-            SHELL("skein tag %s " STORAGE_LOCAL_KEY "=%s", shell_vm(vm->name, vm->uuid), value));
+        fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject, "change the VM's tag (%s)",
+                  SHELL("skein tag %s " STORAGE_LOCAL_KEY "=%s", shell_vm_arg(vm->name, vm->uuid),
+                        value));
     else
         fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject, "allow copying disks (%s)",
                   drain_suffices ? STORAGE_COMMAND_DRAIN : STORAGE_COMMAND_ALWAYS);
@@ -57,8 +57,8 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
     snprintf(ret->relax + n, sizeof ret->relax - n, "%s", other);
 }
 
-enum fit_code copy_rule_fit(const struct planner_problem *p, int vm, int host,
-                            struct fit_refusal *ret)
+enum fit_code copy_rule_check_host(const struct planner_problem *p, int vm, int host,
+                                   struct fit_refusal *ret)
 {
     enum fit_code code = fit_compatible(p->model, vm, host, copy_rule_allows(p, vm), ret);
     bool copy_helps = code != FIT_OK && ret != NULL && ret->unit != NULL &&

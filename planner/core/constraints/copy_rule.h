@@ -9,7 +9,7 @@
 bool copy_rule_allows(const struct planner_problem *p, int vm);
 
 /* fit_compatible() with storage.local applied. A refusal names the command that allows the copy. */
-enum fit_code copy_rule_fit(const struct planner_problem *p, int vm, int host,
-                            struct fit_refusal *ret);
+enum fit_code copy_rule_check_host(const struct planner_problem *p, int vm, int host,
+                                   struct fit_refusal *ret);
 
 #endif

@@ -150,8 +150,8 @@ static enum fit_code check_devices(const struct model_vm *vm, struct fit_refusal
                                  "migrate %s with its manager, or detach the device there",
                                  vm_label(vm));
             return fit_relax(ret, c, "device", QUANTITY_UNKNOWN, type, "detach %s from %s (%s)",
-                             type, shell_vm(vm->name, vm->id),
-                             SHELL("virsh detach-device %s", shell_vm(vm->name, vm->id)));
+                             type, shell_vm_arg(vm->name, vm->id),
+                             SHELL("virsh detach-device %s", shell_vm_arg(vm->name, vm->id)));
         }
     return FIT_OK;
 }
@@ -215,8 +215,8 @@ static enum fit_code check_source(const struct model *m, const struct model_vm *
     return FIT_OK;
 }
 
-enum fit_code fit_relax_rule(struct fit_refusal *ret, enum fit_code code,
-                             const struct model_rule *rule, const char *names)
+enum fit_code fit_suggest_relax_rule(struct fit_refusal *ret, enum fit_code code,
+                                     const struct model_rule *rule, const char *names)
 {
     /* The rules of policies and managers are named "KEY=VALUE" and "MANAGER: NAME", and a group of
      * a rule with "each" is named "RULE (KEY=VALUE)". */
@@ -243,7 +243,7 @@ static enum fit_code refuse_kept(const struct model_vm *vm, const struct model_r
     }
     enum fit_code c =
         fit_refuse(ret, FIT_RULE_KEEP, "%s keeps %s on its current host", keep->name, vm_label(vm));
-    return fit_relax_rule(ret, c, keep, keep->name);
+    return fit_suggest_relax_rule(ret, c, keep, keep->name);
 }
 
 enum fit_code fit_may_leave(const struct model *m, int v, struct fit_refusal *ret)
@@ -329,11 +329,11 @@ static enum fit_code check_width(const struct model *m, const struct model_vm *v
     if (vm->carried)
         return fit_relax(ret, c, "vcpus", vm->vcpus - h->cores / 1000, NULL,
                          "choose a larger host");
-    return fit_relax(
-        ret, c, "vcpus", vm->vcpus - h->cores / 1000, NULL,
-        "give %s at most %" PRId64 " vCPUs (%s), or choose a larger host",
-        shell_vm(vm->name, vm->id), h->cores / 1000,
-        SHELL("virsh setvcpus %s %" PRId64 " --live", shell_vm(vm->name, vm->id), h->cores / 1000));
+    return fit_relax(ret, c, "vcpus", vm->vcpus - h->cores / 1000, NULL,
+                     "give %s at most %" PRId64 " vCPUs (%s), or choose a larger host",
+                     shell_vm_arg(vm->name, vm->id), h->cores / 1000,
+                     SHELL("virsh setvcpus %s %" PRId64 " --live", shell_vm_arg(vm->name, vm->id),
+                           h->cores / 1000));
 }
 
 static enum fit_code check_networks(const struct model_vm *vm, const struct model_host *h,
@@ -495,7 +495,7 @@ static enum fit_code check_name(const struct model *m, const struct model_vm *vm
                                      h->name, vm->name, other->id);
         return fit_relax(ret, c, "name", QUANTITY_UNKNOWN, vm->name,
                          "rename one of the two while it is shut off: %s",
-                         SHELL("virsh domrename %s NAME", shell_vm(vm->name, vm->id)));
+                         SHELL("virsh domrename %s NAME", shell_vm_arg(vm->name, vm->id)));
     }
     return FIT_OK;
 }
@@ -560,7 +560,8 @@ static enum fit_code check_needs(const struct fit_crossing *x, int *item, struct
     do {
         c = fit_sites_are_mapped(x) ? fit_sites_check_needs(x, item, ret)
                                     : needs_check(x->vm, x->to, item, ret);
-        is_sent = c != FIT_OK && fit_files_meet(x->vm, &x->vm->needs[*item - 1], x->from, x->to);
+        is_sent =
+            c != FIT_OK && fit_files_satisfy_need(x->vm, &x->vm->needs[*item - 1], x->from, x->to);
     } while (is_sent && x->copy_storage);
     if (is_sent && (c == FIT_MEDIUM || c == FIT_FILE) && ret != NULL) {
         _cleanup_(freep) char *other = xstrdup(ret->relax);

@@ -27,8 +27,8 @@ static bool has_file(const struct model_host *h, const char *path)
     return is_listed;
 }
 
-const struct model_storage *fit_files_pool(const struct model_file *file,
-                                           const struct model_host *h)
+const struct model_storage *fit_files_find_pool(const struct model_file *file,
+                                                const struct model_host *h)
 {
     const struct site_map_host offers = {h->name, h->offers.items, (size_t)h->offers.n};
     /* Only a writable pool volume may get a different directory on the destination. */
@@ -57,7 +57,7 @@ bool fit_files_has_read_only(const struct model_vm *vm)
 static bool accepts_file(const struct model_host *h, const struct model_file *file)
 {
     return texts_contain_n(h->offers.items, h->offers.n, MIGRATION_ACCEPTS_FILES) &&
-           fit_files_pool(file, h) != NULL;
+           fit_files_find_pool(file, h) != NULL;
 }
 
 static bool is_need_of(const struct model_need *need, const struct model_file *file)
@@ -73,8 +73,8 @@ static bool is_met(const struct model_vm *vm, int need, const struct model_host 
     return needs_check(&one, h, &need, NULL) == FIT_OK;
 }
 
-bool fit_files_sends(const struct model_vm *vm, const struct model_file *file,
-                     const struct model_host *h)
+bool fit_files_would_send(const struct model_vm *vm, const struct model_file *file,
+                          const struct model_host *h)
 {
     if (file->read_only != TRI_YES)
         return true;
@@ -97,13 +97,13 @@ bool fit_files_need_copy(const struct model_vm *vm, const struct model_host *fro
                          const struct model_host *h)
 {
     for (int i = 0; i < vm->n_files && may_send(vm, from, h); i++)
-        if (fit_files_sends(vm, &vm->files[i], h))
+        if (fit_files_would_send(vm, &vm->files[i], h))
             return true;
     return fit_has_local_disk(vm, from);
 }
 
-bool fit_files_meet(const struct model_vm *vm, const struct model_need *need,
-                    const struct model_host *from, const struct model_host *h)
+bool fit_files_satisfy_need(const struct model_vm *vm, const struct model_need *need,
+                            const struct model_host *from, const struct model_host *h)
 {
     for (int i = 0; i < vm->n_files; i++)
         if (is_need_of(need, &vm->files[i]))
@@ -139,7 +139,7 @@ static enum fit_code check_disk(const struct model_vm *vm, const struct model_fi
                          "set discard='unmap' on the disk and restart the VM, or use skein migrate "
                          "--accept-loss thin-provisioning");
     }
-    if (file->directory == NULL || fit_files_pool(file, h) != NULL ||
+    if (file->directory == NULL || fit_files_find_pool(file, h) != NULL ||
         (file->pool == NULL && has_file(h, file->path)))
         return FIT_OK;
     if (file->pool != NULL)

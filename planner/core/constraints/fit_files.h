@@ -8,13 +8,13 @@
 #include "planner/core/constraints/fit.h"
 
 /* The local pool in which the host would create the file, or NULL. */
-const struct model_storage *fit_files_pool(const struct model_file *file,
-                                           const struct model_host *h);
+const struct model_storage *fit_files_find_pool(const struct model_file *file,
+                                                const struct model_host *h);
 
 bool fit_files_has_read_only(const struct model_vm *vm);
 /* Would a disk copy send this file, because the host has no identical one? */
-bool fit_files_sends(const struct model_vm *vm, const struct model_file *file,
-                     const struct model_host *h);
+bool fit_files_would_send(const struct model_vm *vm, const struct model_file *file,
+                          const struct model_host *h);
 /* Does a migration that may copy disks have anything to copy? */
 bool fit_files_need_copy(const struct model_vm *vm, const struct model_host *from,
                          const struct model_host *h);
@@ -23,8 +23,8 @@ bool fit_files_need_copy(const struct model_vm *vm, const struct model_host *fro
 enum fit_code fit_files_check(const struct model_vm *vm, const struct model_host *from,
                               const struct model_host *h, struct fit_refusal *ret);
 /* Returns true if the need is a read-only file that a disk copy can send to the host. */
-bool fit_files_meet(const struct model_vm *vm, const struct model_need *need,
-                    const struct model_host *from, const struct model_host *h);
+bool fit_files_satisfy_need(const struct model_vm *vm, const struct model_need *need,
+                            const struct model_host *from, const struct model_host *h);
 
 /* Part of fit_accept_losses(). If destination-files is accepted, a disk needs no pool. */
 void fit_files_accept_losses(struct model_vm *vm, inventory_set accepted);

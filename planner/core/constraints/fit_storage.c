@@ -33,7 +33,7 @@ const struct model_storage *fit_copy_target(const struct model *m, const struct 
     if (best != NULL)
         return best;
     for (int i = 0; i < vm->n_files; i++) { /* the pool with the least space limits the copy */
-        const struct model_storage *s = fit_files_pool(&vm->files[i], h);
+        const struct model_storage *s = fit_files_find_pool(&vm->files[i], h);
         if (s != NULL && vm->files[i].read_only != TRI_YES &&
             (best == NULL || s->free_mib < best->free_mib))
             best = s;

@@ -110,7 +110,7 @@ static void widen_demands(struct lower *l)
         const struct model_vm *vm = &l->m->vms[v];
         int64_t *d = &in->demand[(size_t)v * n];
         memcpy(d, &narrow[(size_t)v * LOWER_PAGES], LOWER_PAGES * sizeof *d);
-        lower_pools_demand(l, vm, d);
+        lower_pools_set_demand(l, vm, d);
         if (l->runs[v] && d[LOWER_MEMORY] == 0 && fit_hugepages(vm) > 0)
             d[page_resource(l, vm->hugepages_kib)] = fit_hugepages(vm);
     }
@@ -211,7 +211,7 @@ static void set_capacity(struct lower *l, int host)
     for (int r = LOWER_PAGES; r < l->first_pool; r++)
         c[r] = free_pages(h, l->page_kib[r]) + there[r];
     for (int r = l->first_pool; r < l->first_limit; r++)
-        c[r] = sat_add(lower_pools_free(l, h, r), there[r]);
+        c[r] = sat_add(lower_pools_free_mib(l, h, r), there[r]);
 }
 
 static void promise(struct lower *l, int host, size_t r, int64_t amount)

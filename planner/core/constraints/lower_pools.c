@@ -6,7 +6,7 @@
 static const char *pool_name(const struct lower *l, const struct model_vm *vm,
                              const struct model_file *file)
 {
-    const struct model_storage *pool = fit_files_pool(file, &l->m->hosts[vm->host]);
+    const struct model_storage *pool = fit_files_find_pool(file, &l->m->hosts[vm->host]);
     return pool != NULL ? pool->name : file->pool;
 }
 
@@ -45,7 +45,7 @@ void lower_pools_add(struct lower *l)
         l->in.n_resources = end;
 }
 
-void lower_pools_demand(const struct lower *l, const struct model_vm *vm, int64_t *demand)
+void lower_pools_set_demand(const struct lower *l, const struct model_vm *vm, int64_t *demand)
 {
     if (l->first_pool == l->first_limit || demand[LOWER_DISK] == 0)
         return;
@@ -57,7 +57,7 @@ void lower_pools_demand(const struct lower *l, const struct model_vm *vm, int64_
 }
 
 /* A host without the pool can receive such a file only into a pre-created image. */
-int64_t lower_pools_free(const struct lower *l, const struct model_host *h, int resource)
+int64_t lower_pools_free_mib(const struct lower *l, const struct model_host *h, int resource)
 {
     const struct model_storage *least = NULL, *other = NULL;
     for (int k = 0; k < l->n_disk_kinds; k++) {
@@ -65,7 +65,7 @@ int64_t lower_pools_free(const struct lower *l, const struct model_host *h, int 
         for (const struct model_file *file = vm->files; file < vm->files + vm->n_files; file++) {
             if (find_resource(l, vm, file, l->first_limit) != resource)
                 continue;
-            const struct model_storage *pool = fit_files_pool(file, h);
+            const struct model_storage *pool = fit_files_find_pool(file, h);
             if (pool == NULL)
                 other = fit_copy_target(l->m, vm, h);
             else if (least == NULL || pool->free_mib < least->free_mib)

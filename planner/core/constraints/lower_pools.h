@@ -11,8 +11,8 @@
 /* Appends the resources from l->first_pool on, if any. Requires l->disk_kinds. */
 void lower_pools_add(struct lower *l);
 /* Moves the VM's demand from LOWER_DISK to the pools. */
-void lower_pools_demand(const struct lower *l, const struct model_vm *vm, int64_t *demand);
+void lower_pools_set_demand(const struct lower *l, const struct model_vm *vm, int64_t *demand);
 /* The free space in MiB of that resource on the host. */
-int64_t lower_pools_free(const struct lower *l, const struct model_host *h, int resource);
+int64_t lower_pools_free_mib(const struct lower *l, const struct model_host *h, int resource);
 
 #endif

@@ -75,8 +75,8 @@ int64_t physical_capacity_mib(const struct model_host *h, int64_t resident_mib)
     return MIN(sat_add(available_mib(h), resident_mib), h->total_mib);
 }
 
-enum fit_code physical_refuse(const struct model_vm *vm, const struct model_host *h,
-                              int64_t available, struct fit_refusal *ret)
+enum fit_code physical_memory_refuse(const struct model_vm *vm, const struct model_host *h,
+                                     int64_t available, struct fit_refusal *ret)
 {
     int64_t used = physical_resident_mib(vm);
     fit_refuse(ret, FIT_MEMORY,
@@ -92,7 +92,7 @@ enum fit_code physical_check_resident(const struct model_vm *vm, const struct mo
 {
     if (physical_resident_mib(vm) <= available_mib(h))
         return FIT_OK;
-    return physical_refuse(vm, h, available_mib(h), ret);
+    return physical_memory_refuse(vm, h, available_mib(h), ret);
 }
 
 int64_t physical_least_available_mib(const struct model *m)

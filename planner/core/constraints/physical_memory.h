@@ -29,8 +29,8 @@ int64_t physical_resident_mib(const struct model_vm *vm);
 int64_t physical_capacity_mib(const struct model_host *h, int64_t resident_mib);
 
 /* Refuses the VM, because the host has only `available` MiB of physical memory left. */
-enum fit_code physical_refuse(const struct model_vm *vm, const struct model_host *h,
-                              int64_t available, struct fit_refusal *ret);
+enum fit_code physical_memory_refuse(const struct model_vm *vm, const struct model_host *h,
+                                     int64_t available, struct fit_refusal *ret);
 
 /* A VM that uses at most this much passes physical_check_resident() on every host. */
 int64_t physical_least_available_mib(const struct model *m);

@@ -13,7 +13,7 @@
 bool processor_is_hosts(const char *cpu_model);
 
 /* A newer x86 model has a higher rank. The rank of an unknown model is 0. */
-int processor_rank(const char *model);
+int processor_model_rank(const char *model);
 
 /* from: where it would come from. */
 enum fit_code processor_check(const struct model *m, const struct model_vm *vm,

@@ -154,7 +154,7 @@ static void remember_answers(struct survive *x)
                                          .there = &x->answer[(2 * v + 1) * hosts]};
 }
 
-bool survive_may_leave_out(const struct model *m)
+bool survive_may_skip_vms(const struct model *m)
 {
     for (int h = 0; h < m->n_hosts; h++)
         if (m->hosts[h].can_wake == TRI_YES)
@@ -187,7 +187,7 @@ static struct survive *look_with(struct lower *l, const struct state *s, int k, 
                           .took = xcalloc(hosts, sizeof(int)),
                           .chosen = xcalloc((size_t)k + 1, sizeof(int)),
                           .worst = xcalloc((size_t)k + 1, sizeof(int))};
-    if (survive_may_leave_out(l->m))
+    if (survive_may_skip_vms(l->m))
         x->tied = xcalloc(vms, sizeof *x->tied);
     if (!by_class)
         remember_answers(x);
@@ -305,12 +305,12 @@ int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t 
     return most(l, s, asked, true);
 }
 
-bool survive_leaves_out(struct lower *l, const struct state *s, int k)
+bool survive_skips_any_vm(struct lower *l, const struct state *s, int k)
 {
     struct survive *x = look(l, s, k, true);
     bool any = false;
     for (int v = 0; v < s->in->n_vms && !any; v++)
-        any = s->at[v] >= 0 && survive_is_tied(x, v);
+        any = s->at[v] >= 0 && survive_vm_is_host_bound(x, v);
     survive_free(x);
     return any;
 }

@@ -30,8 +30,8 @@ int64_t survive_most(struct lower *l, const struct state *s, int64_t asked);
 int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t asked);
 
 /* Whether the N+k reserve may exclude tied VMs, and whether it excludes any. */
-bool survive_may_leave_out(const struct model *m);
-bool survive_leaves_out(struct lower *l, const struct state *s, int k);
+bool survive_may_skip_vms(const struct model *m);
+bool survive_skips_any_vm(struct lower *l, const struct state *s, int k);
 
 /* Is the loss of k survivable for every VM, also for the tied ones, and within the must rules? */
 bool survive_is_whole(struct lower *l, const struct state *s, int k);

@@ -83,7 +83,7 @@ static bool has_other_host(const struct survive *x, int vm)
     return false;
 }
 
-bool survive_is_tied(const struct survive *x, int vm)
+bool survive_vm_is_host_bound(const struct survive *x, int vm)
 {
     if (x->tied == NULL || x->l->m->vms[vm].home == MODEL_NONE)
         return false;
@@ -291,7 +291,7 @@ static void list_vms(struct survive *x, const int *lost, int n_lost, bool with_t
     x->n_vms = 0;
     for (int i = 0; i < n_lost; i++)
         for (int v = x->head[lost[i]]; v >= 0; v = x->next[v])
-            if (with_tied || !survive_is_tied(x, v))
+            if (with_tied || !survive_vm_is_host_bound(x, v))
                 x->vms[x->n_vms++] = v;
     if (x->n_vms > 0)
         qsort_r(x->vms, (size_t)x->n_vms, sizeof *x->vms, survive_by_size, x);

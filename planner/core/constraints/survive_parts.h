@@ -75,7 +75,7 @@ static inline int64_t memory_left(const struct survive *x, int host)
 bool survive_may_run(const struct survive *x, int vm, int host);
 
 /* Returns true if the VM is excluded from the N+k reserve (see survive.h). */
-bool survive_is_tied(const struct survive *x, int vm);
+bool survive_vm_is_host_bound(const struct survive *x, int vm);
 
 /* With x->lost lost and x->restarted placed, can the VM restart on the host? */
 bool survive_can_take(const struct survive *x, int vm, int host);

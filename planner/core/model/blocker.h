@@ -28,7 +28,7 @@ static inline void blocker_expand(const char *text, size_t len, const char *vm, 
     }
 }
 
-/* A remedy contains commands, so it identifies the VM as shell_vm() does. uuid can be NULL. */
+/* A remedy contains commands, so it identifies the VM as shell_vm_arg() does. uuid can be NULL. */
 static inline void blocker_read_vm(const char *text, const char *vm, const char *uuid,
                                    struct blocker *ret)
 {
@@ -40,7 +40,8 @@ static inline void blocker_read_vm(const char *text, const char *vm, const char 
     blocker_expand(said, mend != NULL ? (size_t)(mend - said) : strlen(said), vm, ret->said);
     ret->remedy[0] = '\0';
     if (mend != NULL)
-        blocker_expand(mend + 2, strlen(mend + 2), SHELL("%s", shell_vm(vm, uuid)), ret->remedy);
+        blocker_expand(mend + 2, strlen(mend + 2), SHELL("%s", shell_vm_arg(vm, uuid)),
+                       ret->remedy);
 }
 
 static inline void blocker_read(const char *text, const char *vm, struct blocker *ret)

@@ -213,7 +213,7 @@ static int read_failure_domain(struct fields_ctx *c, const struct jnode *v, cons
     int rc = fields_string(c, v, w, domain);
     if (rc < 0)
         return rc;
-    _cleanup_(freep) char *path = failure_domain_read(*domain);
+    _cleanup_(freep) char *path = failure_domain_normalize(*domain);
     *domain = intern(&c->strings, path, strlen(path));
     return 0;
 }

@@ -94,7 +94,7 @@ bool shipped_differs(const char *name, const char *source, size_t len)
     return len - skip != shipped_len || memcmp(source + skip, shipped, shipped_len) != 0;
 }
 
-bool shipped_wakes_by_clock(const char *name, const char *source, size_t len)
+bool shipped_has_timed_wake(const char *name, const char *source, size_t len)
 {
     return strcmp(name, "night_consolidation") == 0 &&
            memmem(source, len, "wake_before", strlen("wake_before")) != NULL &&

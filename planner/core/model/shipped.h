@@ -25,6 +25,6 @@ const char *shipped_nearest(const char *name);
 bool shipped_differs(const char *name, const char *source, size_t len);
 
 /* Is this a version of night_consolidation before 0.4.0, which wakes all hosts every morning? */
-bool shipped_wakes_by_clock(const char *name, const char *source, size_t len);
+bool shipped_has_timed_wake(const char *name, const char *source, size_t len);
 
 #endif

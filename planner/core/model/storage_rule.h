@@ -25,8 +25,8 @@ enum storage_local {
 };
 
 /* text may be NULL. An unknown word counts as "stay" or "refuse". */
-enum storage_local storage_local_read(const char *text);
-bool storage_unlocked_read(const char *text);            /* true for "allow" */
+enum storage_local storage_local_parse(const char *text);
+bool storage_unlocked_parse(const char *text);           /* true for "allow" */
 const char *storage_local_name(enum storage_local rule); /* NULL if the rule is not set */
 
 bool storage_is_setting(const char *key);

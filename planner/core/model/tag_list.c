@@ -46,7 +46,7 @@ static int read_item(const char *item, json_t *list, struct err *err)
     return 0;
 }
 
-int tag_list_read(const char *text, json_t *list, struct err *err)
+int tag_list_parse(const char *text, json_t *list, struct err *err)
 {
     do {
         text += strspn(text, SEPARATORS);
@@ -59,10 +59,10 @@ int tag_list_read(const char *text, json_t *list, struct err *err)
     return 0;
 }
 
-int tag_list_read_values(const char *text, json_t *tags, struct err *err)
+int tag_list_parse_values(const char *text, json_t *tags, struct err *err)
 {
     _cleanup_json_ json_t *list = json_array();
-    int rc = tag_list_read(text, list, err);
+    int rc = tag_list_parse(text, list, err);
     for (size_t i = 0; rc == 0 && i < json_array_size(list); i++) {
         const char *item = json_string_value(json_array_get(list, i)), *equals = strchr(item, '=');
         if (equals == NULL)

@@ -8,9 +8,9 @@
 
 /* Appends "KEY=VALUE" or "KEY" to the array for each item of the text, without the spaces around
  * keys and values. A value can contain commas, as in "home=hv1,hv2". */
-int tag_list_read(const char *text, json_t *list, struct err *err);
+int tag_list_parse(const char *text, json_t *list, struct err *err);
 
 /* Adds the items to the object. Each item needs a value, and a key cannot have two values. */
-int tag_list_read_values(const char *text, json_t *tags, struct err *err);
+int tag_list_parse_values(const char *text, json_t *tags, struct err *err);
 
 #endif

@@ -61,7 +61,7 @@ static void take_disk(const struct model *m, struct model_host *h, const struct 
 {
     bool has_pool = false;
     for (int i = 0; i < vm->n_files && m->hosts[vm->host].site == h->site; i++) {
-        const struct model_storage *pool = fit_files_pool(&vm->files[i], h);
+        const struct model_storage *pool = fit_files_find_pool(&vm->files[i], h);
         has_pool = has_pool || pool != NULL;
         take_space(pool, vm->files[i].mib);
     }

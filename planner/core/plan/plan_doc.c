@@ -86,7 +86,7 @@ static bool copies_file(const struct model *m, const struct planner_action *a,
     if (a->type == PLAN_COPY_STORAGE)
         return strcmp(file->disk, a->how.disks) == 0;
     return a->type == PLAN_MIGRATE && a->how.storage != MIGRATE_STORAGE_NONE &&
-           fit_files_sends(&m->vms[a->vm], file, &m->hosts[a->to]);
+           fit_files_would_send(&m->vms[a->vm], file, &m->hosts[a->to]);
 }
 
 /* The source keeps its files after a move between sites, or if the copy may overwrite a file. */

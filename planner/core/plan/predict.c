@@ -45,7 +45,7 @@ static int64_t stated_mbps(const struct model_host *h)
     return states_link(h) ? h->migration_mbps : UNKNOWN_LINK_MBPS;
 }
 
-bool predict_knows_link(const struct model *m, const struct planner_action *a)
+bool predict_knows_link_speed(const struct model *m, const struct planner_action *a)
 {
     return states_link(&m->hosts[a->from]) || states_link(&m->hosts[a->to]) || a->how.between_sites;
 }
@@ -275,7 +275,7 @@ static bool read_own_way(const struct model_vm *vm, struct migration_choice *ret
     return text != NULL && way_read(text, ret, &err) == 0;
 }
 
-bool predict_has_own_way(const struct model_vm *vm)
+bool predict_has_migration_tag(const struct model_vm *vm)
 {
     struct migration_choice own;
     return read_own_way(vm, &own);
@@ -406,7 +406,7 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
     estimate(vm, r, kib_s, how, ret);
 }
 
-void predict_shared(const struct model *m, int64_t sharing, struct planner_action *a)
+void predict_on_shared_link(const struct model *m, int64_t sharing, struct planner_action *a)
 {
     const struct route r = route_of(m, a->from, a->to, sharing, sharing);
     estimate(&m->vms[a->vm], r, capped(share_kib_s(r), &a->how), &a->how, &a->estimate);
@@ -508,7 +508,7 @@ bool predict_converges(const struct model *m, const struct planner_action *a, in
     return migrate_is_postcopy(a->how.mode) || converges(vm, kib_s, &a->how);
 }
 
-bool predict_hardly_converges(const struct model *m, int v)
+bool predict_converges_slowly(const struct model *m, int v)
 {
     const struct model_vm *vm = &m->vms[v];
     if (vm->dirty_mib_s == QUANTITY_UNKNOWN || vm->host == MODEL_NONE ||

@@ -22,12 +22,12 @@ void predict_again(const struct model *m, const struct planner_action *step, int
                    struct planner_action *a);
 
 /* The same, assuming that `sharing` migrations use each of its links. */
-void predict_shared(const struct model *m, int64_t sharing, struct planner_action *a);
+void predict_on_shared_link(const struct model *m, int64_t sharing, struct planner_action *a);
 
 bool predict_supports_zstd(const struct model *m, const struct model_vm *vm, int from, int to);
-bool predict_has_own_way(const struct model_vm *vm); /* in its tag (model/way.h) */
+bool predict_has_migration_tag(const struct model_vm *vm); /* in its tag (model/way.h) */
 /* Returns false if the action's bandwidth limit comes only from an assumed link speed. */
-bool predict_knows_link(const struct model *m, const struct planner_action *a);
+bool predict_knows_link_speed(const struct model *m, const struct planner_action *a);
 
 /* Returns the duration of a step of n > 0 migrations. In a rolling step, and on a link with a
  * bandwidth budget, not all of them run at once. */
@@ -39,7 +39,7 @@ bool predict_converges(const struct model *m, const struct planner_action *a, in
 
 /* Returns true if the VM dirties memory so fast that a migration over its host's link would need
  * throttling, or would send the memory several times. */
-bool predict_hardly_converges(const struct model *m, int vm);
+bool predict_converges_slowly(const struct model *m, int vm);
 
 /* As predict_move(), for a way that a person chose, alone on its links; *how as predict_move() left
  * it. A limit that he set bounds what it would have been. */

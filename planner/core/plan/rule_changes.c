@@ -114,7 +114,7 @@ int64_t rule_changes_n_plus(const struct model *m, const struct planner_result *
     bool any_must = false;
     for (int i = 0; i < m->n_rules; i++)
         any_must |= m->rules[i].must;
-    if (r->n_plus_kept == 0 || (!any_must && !survive_may_leave_out(m)))
+    if (r->n_plus_kept == 0 || (!any_must && !survive_may_skip_vms(m)))
         return r->n_plus_kept;
     _cleanup_(placement_done) struct placement p;
     placement_init(&p, m);
@@ -123,5 +123,5 @@ int64_t rule_changes_n_plus(const struct model *m, const struct planner_result *
     if (with_rules < kept && with_rules < survive_most(p.l, p.s, kept))
         kept = with_rules;
     /* Report no N+k reserve if the reserve covers only some of the VMs. */
-    return kept > 0 && survive_leaves_out(p.l, p.s, (int)kept) ? 0 : kept;
+    return kept > 0 && survive_skips_any_vm(p.l, p.s, (int)kept) ? 0 : kept;
 }

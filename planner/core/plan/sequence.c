@@ -70,7 +70,7 @@ static bool at_target(const struct worker *w, int b)
 
 static void fill_step(struct worker *w)
 {
-    int64_t most = w->limits->total, concurrency = tuning_concurrency(w->l->p);
+    int64_t most = w->limits->total, concurrency = tuning_max_concurrency(w->l->p);
     if (concurrency > 0)
         most = MAX(most, (int64_t)TUNING_STEP_MAX);
     for (int i = 0; i < w->n_pending && w->step.total - w->step.turns < most; i++) {

@@ -81,18 +81,18 @@ static bool within_limits(const struct step *t, int from, int to)
 static bool may_share(const struct step *t, struct step_move m, int from, int to, int more)
 {
     if (t->is_rolling || !within_limits(t, from, to))
-        return tuning_may_roll(t->l->p, m.vm, m.from, m.to);
+        return tuning_allows_rolling(t->l->p, m.vm, m.from, m.to);
     int out = t->vms_out[m.from] + (m.from == from ? more : 0);
     int in = t->vms_in[m.to] + (m.to == to ? more : 0);
     return (m.from != from && m.to != to) ||
-           tuning_may_share(t->l->p, m.vm, m.from, m.to, MAX(out, in));
+           tuning_may_share_link(t->l->p, m.vm, m.from, m.to, MAX(out, in));
 }
 
 /* Without configured limits, a drain's predictions decide which migrations share a step. */
 static bool allows_one_more(const struct step *t, int b, int from, int to)
 {
     int size = block_size(t->l, b);
-    if (tuning_concurrency(t->l->p) == 0 || t->n_moves == 0)
+    if (tuning_max_concurrency(t->l->p) == 0 || t->n_moves == 0)
         return within_limits(t, from, to);
     if (t->is_rolling && t->n_moves >= TUNING_STEP_MAX)
         return false;

@@ -19,7 +19,7 @@
 
 /* ---- concurrency ---- */
 
-int64_t tuning_concurrency(const struct planner_problem *p)
+int64_t tuning_max_concurrency(const struct planner_problem *p)
 {
     if (p->mode != PLANNER_DRAIN || p->deadline_ms != 0)
         return 0;
@@ -35,11 +35,11 @@ static struct planner_action predict_sharing(const struct planner_problem *p, in
     predict_move(m, vm, from, to, copy_rule_allows(p, vm), sharing, sharing, &plain.how,
                  &plain.estimate);
     plain.how.mode = MIGRATE_PRECOPY; /* never switch to post-copy because of link sharing */
-    if (!predict_supports_zstd(m, &m->vms[vm], from, to) || predict_has_own_way(&m->vms[vm]))
+    if (!predict_supports_zstd(m, &m->vms[vm], from, to) || predict_has_migration_tag(&m->vms[vm]))
         return plain;
     struct planner_action compressed = plain;
     compressed.how.zstd_level = 1;
-    predict_shared(m, sharing, &compressed);
+    predict_on_shared_link(m, sharing, &compressed);
     return compressed.estimate.ms < plain.estimate.ms ? compressed : plain;
 }
 
@@ -50,7 +50,8 @@ static bool is_predictable(const struct model *m, int vm, int from, int to)
            m->vms[vm].dirty_mib_s != QUANTITY_UNKNOWN;
 }
 
-bool tuning_may_share(const struct planner_problem *p, int vm, int from, int to, int64_t sharing)
+bool tuning_may_share_link(const struct planner_problem *p, int vm, int from, int to,
+                           int64_t sharing)
 {
     if (!is_predictable(p->model, vm, from, to))
         return true;
@@ -64,15 +65,15 @@ static bool converges_among(const struct planner_problem *p, int vm, int from, i
 {
     const struct model *m = p->model;
     const struct planner_action shared = predict_sharing(p, vm, from, to, sharing);
-    bool is_guess = !predict_knows_link(m, &shared) && m->hosts[from].measured_out_mbps <= 0;
+    bool is_guess = !predict_knows_link_speed(m, &shared) && m->hosts[from].measured_out_mbps <= 0;
     return predict_converges(m, &shared, sharing * (is_guess ? GUESSED_LINK_MARGIN : 1));
 }
 
 /* A rolling step's concurrency is at least limits.total, the limit of an ordinary step. */
-bool tuning_may_roll(const struct planner_problem *p, int vm, int from, int to)
+bool tuning_allows_rolling(const struct planner_problem *p, int vm, int from, int to)
 {
     int64_t lowest = p->model->limits.total;
-    return lowest <= tuning_concurrency(p) && lowest > MIGRATION_COPYING(lowest) &&
+    return lowest <= tuning_max_concurrency(p) && lowest > MIGRATION_COPYING(lowest) &&
            is_predictable(p->model, vm, from, to) && converges_among(p, vm, from, to, lowest);
 }
 
@@ -80,7 +81,7 @@ bool tuning_may_roll(const struct planner_problem *p, int vm, int from, int to)
 static int64_t choose_concurrency(const struct planner_problem *p,
                                   const struct planner_action *step, int n)
 {
-    int64_t most = tuning_concurrency(p), sum_ms = 0;
+    int64_t most = tuning_max_concurrency(p), sum_ms = 0;
     for (const struct planner_action *a = step; a < step + n; a++) {
         if (!converges_among(p, a->vm, a->from, a->to, MIN(most, (int64_t)n)))
             return p->model->limits.total;
@@ -137,7 +138,7 @@ static void choose_compression(const struct planner_problem *p, const struct pla
 {
     const struct model *m = p->model;
     if (p->how != NULL || a->how.mode != MIGRATE_PRECOPY || a->how.between_sites ||
-        m->vms[a->vm].carried || predict_has_own_way(&m->vms[a->vm]))
+        m->vms[a->vm].carried || predict_has_migration_tag(&m->vms[a->vm]))
         return;
     if (predict_supports_zstd(m, &m->vms[a->vm], a->from, a->to))
         choose_zstd(p, step, n, a);
@@ -147,16 +148,17 @@ static void choose_compression(const struct planner_problem *p, const struct pla
 
 /* ---- a step ---- */
 
-void tuning_choose(const struct planner_problem *p, struct planner_action *step, int n,
-                   bool is_rolling)
+void tuning_choose_params(const struct planner_problem *p, struct planner_action *step, int n,
+                          bool is_rolling)
 {
     const struct model *m = p->model;
-    bool is_automatic = tuning_concurrency(p) > 0;
+    bool is_automatic = tuning_max_concurrency(p) > 0;
     uint32_t concurrent = is_rolling ? (uint32_t)choose_concurrency(p, step, n) : 0;
     for (struct planner_action *a = step; a < step + n; a++) {
         a->how.concurrent = concurrent;
         /* Do not cap a drain's bandwidth at a link speed that is only assumed. */
-        if (is_automatic && !predict_knows_link(m, a) && !predict_has_own_way(&m->vms[a->vm]))
+        if (is_automatic && !predict_knows_link_speed(m, a) &&
+            !predict_has_migration_tag(&m->vms[a->vm]))
             a->how.bandwidth_mib_s = 0;
         if (is_automatic)
             predict_again(m, step, n, a);

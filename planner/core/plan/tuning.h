@@ -12,16 +12,17 @@
 
 /* Returns the concurrency to which the model's limits may be raised. The result is 0 unless the
  * problem is a drain without a deadline in a cluster without configured limits. */
-int64_t tuning_concurrency(const struct planner_problem *p);
+int64_t tuning_max_concurrency(const struct planner_problem *p);
 
 /* Returns false if the migration converges alone, but not when `sharing` migrations use a link. */
-bool tuning_may_share(const struct planner_problem *p, int vm, int from, int to, int64_t sharing);
+bool tuning_may_share_link(const struct planner_problem *p, int vm, int from, int to,
+                           int64_t sharing);
 
 /* Returns true if the migration may join a rolling step, in which migrations queue for slots. */
-bool tuning_may_roll(const struct planner_problem *p, int vm, int from, int to);
+bool tuning_allows_rolling(const struct planner_problem *p, int vm, int from, int to);
 
 /* Completes the settings of the n migrations of one step, and updates their estimates. */
-void tuning_choose(const struct planner_problem *p, struct planner_action *step, int n,
-                   bool is_rolling);
+void tuning_choose_params(const struct planner_problem *p, struct planner_action *step, int n,
+                          bool is_rolling);
 
 #endif

@@ -88,7 +88,7 @@ static int l_native_windows(lua_State *L)
     lua_newtable(L);
     for (lua_Integer n = 1; list[strspn(list, " ;")] != '\0'; n++) {
         struct window window;
-        size_t len = window_length(list);
+        size_t len = window_text_length(list);
         char *text = window_normalise(lua_pushlstring(L, list, len));
         bool ok = window_parse(text, &window, &(struct err){0}) == 0 && !window.has_zone;
         free(text);

@@ -170,7 +170,7 @@ static bool is_urgent(const struct evaluation *e)
     return false;
 }
 
-void evaluation_complete(struct evaluation *e)
+void evaluation_add_reasons(struct evaluation *e)
 {
     add_refusals(e);
     if (e->triggered && e->unguarded[0] != '\0')
@@ -204,7 +204,7 @@ static void name_repaired_rules(json_t *body)
 
 int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
 {
-    evaluation_complete(e);
+    evaluation_add_reasons(e);
     struct plan_origin origin = {.policy_name = e->policy.name,
                                  .policy_digest = e->policy.digest,
                                  .tzdata = tzdata_version_used(),

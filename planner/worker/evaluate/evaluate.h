@@ -98,7 +98,7 @@ int evaluation_sandbox(const struct worker_request *req, struct sandbox_clock *c
                        struct sandbox_coverage *coverage, struct sandbox **ret, struct err *err);
 
 /* Adds the policy's refusals and explanations to the result of a finished evaluation. */
-void evaluation_complete(struct evaluation *e);
+void evaluation_add_reasons(struct evaluation *e);
 /* The same, and returns the plan's body; a new reference. */
 int evaluation_body(struct evaluation *e, json_t **ret, struct err *err);
 

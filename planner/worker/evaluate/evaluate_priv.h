@@ -44,6 +44,6 @@ int evaluation_fail_if_spent(const struct evaluation *e, struct err *err);
 
 /* Wakes the hosts that the policy's job or the N+k reserve needs, even if the policy was not
  * triggered. The wake plan replaces a consolidation plan, but not the migrations of a drain. */
-int evaluation_wake_for_job(struct evaluation *e, struct err *err);
+int evaluation_wake_hosts(struct evaluation *e, struct err *err);
 
 #endif

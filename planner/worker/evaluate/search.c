@@ -109,7 +109,7 @@ static void ask_as_shown(struct evaluation *e, int vm, int host, struct planner_
     sandbox_count(e->sandbox, false);
     if (!ret->reject && guards_refuse(e->guards, API_SNAPSHOT, vm, host, ret))
         note_guarded(e, vm, host, ret);
-    e->search_lua_ns += sandbox_refund(e->sandbox, before);
+    e->search_lua_ns += sandbox_refund_cpu_time(e->sandbox, before);
 }
 
 /* A refusal says whether the plan's other moves are its cause, as long as that is cheap to find. */
@@ -192,7 +192,7 @@ bool evaluation_is_compatible(const struct evaluation *e, int vm, int host)
                                       .copy_storage = e->objective.copy_storage,
                                       .job_class = e->policy.class,
                                       .urgent = e->objective.urgent};
-    return copy_rule_fit(&p, vm, host, NULL) == FIT_OK;
+    return copy_rule_check_host(&p, vm, host, NULL) == FIT_OK;
 }
 
 void evaluation_problem(struct evaluation *e, struct planner_problem *p)

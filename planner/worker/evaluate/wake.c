@@ -12,7 +12,7 @@ static const char *job_served(const struct policy *p)
     return strcmp(p->class, "drain") == 0 ? "roll" : NULL;
 }
 
-int evaluation_wake_for_job(struct evaluation *e, struct err *err)
+int evaluation_wake_hosts(struct evaluation *e, struct err *err)
 {
     const struct model *m = e->model;
     const char *job = job_served(&e->policy);
@@ -20,7 +20,7 @@ int evaluation_wake_for_job(struct evaluation *e, struct err *err)
         (e->result->n_actions > 0 && e->policy.goal != PLANNER_CONSOLIDATE))
         return 0;
     _cleanup_(freep) bool *wake = xcalloc((size_t)m->n_hosts + 1, sizeof *wake);
-    bool any = !e->triggered && m->limits.n_plus > 0 && wake_is_possible(m);
+    bool any = !e->triggered && m->limits.n_plus > 0 && wake_has_candidate(m);
     for (int h = 0; h < m->n_hosts; h++) {
         wake[h] = m->hosts[h].state == HOST_STANDBY && text_is(m->hosts[h].needed_for, job);
         any = any || wake[h];

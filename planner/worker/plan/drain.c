@@ -31,13 +31,13 @@ static int assume_draining(struct model *m, const struct plan_request *request, 
         m->limits.drain_concurrency = MIN(m->limits.drain_concurrency, request->concurrency);
     }
     if (request->waiting != NULL)
-        round_prefer_in_model(m, request);
+        round_add_preference(m, request);
     return 0;
 }
 
 int drain_evaluate(const struct planning *p, struct drain *ret, struct err *err)
 {
-    ret->model = planning_copy(p->model);
+    ret->model = planning_copy_model(p->model);
     if (assume_draining(ret->model, p->request, err) < 0)
         return -(int)err->code;
     /* A rolling update evaluates the policy many times, and each run gets the full CPU limit. */
@@ -46,7 +46,7 @@ int drain_evaluate(const struct planning *p, struct drain *ret, struct err *err)
     ret->e = (struct evaluation){.req = p->task, .clock = p->clock, .model = ret->model};
     if (evaluation_run(&ret->e, err) < 0)
         return -(int)err->code;
-    evaluation_complete(&ret->e);
+    evaluation_add_reasons(&ret->e);
     return 0;
 }
 
@@ -107,19 +107,19 @@ static json_t *blocked_vm(const struct plan_request *request, const struct drain
         message = r->reason;
     }
     return json_pack("{s:s, s:s?, s:s, s:o, s:s, s:s?, s:o}", "vm", vm_label(vm), "uuid", vm->uuid,
-                     "host", d->model->hosts[vm->host].name, "code", planning_text(code), "message",
-                     message, "relax", relax, "fallback",
-                     planning_text(fallback_taken(request, vm, action_of(r, v) != NULL)));
+                     "host", d->model->hosts[vm->host].name, "code", planning_sanitize_text(code),
+                     "message", message, "relax", relax, "fallback",
+                     planning_sanitize_text(fallback_taken(request, vm, action_of(r, v) != NULL)));
 }
 
-json_t *drain_blocked(const struct plan_request *request, const struct drain *d)
+json_t *drain_list_blocked_vms(const struct plan_request *request, const struct drain *d)
 {
     const struct model *m = d->model;
     json_t *list = json_array();
     for (int v = 0; v < m->n_vms; v++) {
         const struct model_vm *vm = &m->vms[v];
         if (vm->host == MODEL_NONE || vm->in_flight || !vm_takes_resources(vm) ||
-            !plan_request_names(request->hosts, m->hosts[vm->host].name))
+            !plan_request_has_name(request->hosts, m->hosts[vm->host].name))
             continue;
         const struct planner_action *action = action_of(d->e.result, v);
         if (action == NULL || action->type != PLAN_MIGRATE)
@@ -141,8 +141,8 @@ static json_t *moving_json(const struct model *m, const json_t *hosts)
         if (!vm->in_flight)
             continue;
         const char *from = host_name(m, vm->host), *to = host_name(m, vm->in_flight_to);
-        bool arrives = plan_request_names(hosts, to);
-        if (arrives || plan_request_names(hosts, from))
+        bool arrives = plan_request_has_name(hosts, to);
+        if (arrives || plan_request_has_name(hosts, from))
             json_array_append_new(list, json_pack("{s:s, s:s?, s:s?, s:b}", "vm", vm_label(vm),
                                                   "from", from, "to", to, "arrives", arrives));
     }
@@ -155,12 +155,12 @@ static json_t *hosts_json(const struct model *m, const json_t *hosts)
     JSON_EACH (host, hosts) {
         int h = model_find_host(m, json_string_value(host));
         json_array_append_new(list, json_pack("{s:s, s:i}", "host", m->hosts[h].name, "vms",
-                                              round_running_vms(m, h)));
+                                              round_count_running_vms(m, h)));
     }
     return list;
 }
 
-json_t *drain_wakes(const struct drain *d)
+json_t *drain_list_woken_hosts(const struct drain *d)
 {
     const struct model *m = d->model;
     const struct planner_result *r = d->e.result;
@@ -193,7 +193,7 @@ static int add_shortfalls(const struct plan_request *request, const struct drain
     return 0;
 }
 
-int planning_drain(const struct planning *p, json_t **ret, struct err *err)
+int planning_run_drain(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(drain_done) struct drain d = {0};
     if (drain_evaluate(p, &d, err) < 0)
@@ -201,16 +201,16 @@ int planning_drain(const struct planning *p, json_t **ret, struct err *err)
     const struct model *m = d.model;
     const struct planner_result *r = d.e.result;
     const json_t *hosts = p->request->hosts;
-    json_t *shut_off = planning_shut_off(m, hosts);
+    json_t *shut_off = planning_list_shut_off(m, hosts);
     if (p->request->shut_off)
         planning_place_shut_off(m, NULL, &d.e, shut_off);
     _cleanup_json_ json_t *outcome = json_pack(
         "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:s}", "policy", d.e.policy.name, "hosts",
         hosts_json(m, hosts), "moving", moving_json(m, hosts), "moves", planning_moves_json(m, r),
-        "wakes", drain_wakes(&d), "blocked", drain_blocked(p->request, &d), "shut_off", shut_off,
-        "ms", (json_int_t)r->makespan_ms, "stopped_by", r->stopped_by);
+        "wakes", drain_list_woken_hosts(&d), "blocked", drain_list_blocked_vms(p->request, &d),
+        "shut_off", shut_off, "ms", (json_int_t)r->makespan_ms, "stopped_by", r->stopped_by);
     if (p->request->vms != NULL && add_shortfalls(p->request, &d, outcome, err) < 0)
         return -(int)err->code;
-    *ret = planning_outcome(TAKE_PTR(outcome));
+    *ret = planning_reply_outcome(TAKE_PTR(outcome));
     return 0;
 }

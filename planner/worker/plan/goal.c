@@ -11,11 +11,11 @@ static void assume_restart(struct model *m, struct model_host *h)
             m->vms[h->vms[k]].state = VM_RUNNING;
 }
 
-int planning_goal(const struct planning *p, json_t **ret, struct err *err)
+int planning_run_goal(const struct planning *p, json_t **ret, struct err *err)
 {
     const struct plan_request *request = p->request;
     enum planner_mode mode = request->goal->mode;
-    _cleanup_(model_freep) struct model *m = planning_copy(p->model);
+    _cleanup_(model_freep) struct model *m = planning_copy_model(p->model);
     _cleanup_(planner_result_freep) struct planner_result *result = NULL;
     int n = (int)json_array_size(request->hosts);
     _cleanup_(freep) int *sources = xcalloc((size_t)n + 1, sizeof *sources);
@@ -42,5 +42,5 @@ int planning_goal(const struct planning *p, json_t **ret, struct err *err)
         .seed = planning_seed(p)};
     if (planner_run(&problem, &result, err) < 0)
         return -(int)err->code;
-    return planning_plan(p, m, result, ret, err);
+    return planning_reply_plan(p, m, result, ret, err);
 }

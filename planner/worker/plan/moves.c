@@ -73,7 +73,7 @@ static int fixed_plan(const struct planning *p, const struct model *m,
                                           .stopped_by = "",
                                           .before = none,
                                           .after = none};
-    return planning_plan(p, m, &result, ret, err);
+    return planning_reply_plan(p, m, &result, ret, err);
 }
 
 /* ---- moving a disk ---- */
@@ -101,7 +101,7 @@ static int move_disk(const struct named_moves *x, json_t **ret, struct err *err)
     const struct planner_move at = x->moves[0];
     _cleanup_(freep) char *obstacle = disk_obstacle(x);
     if (obstacle != NULL) {
-        *ret = planning_nothing(obstacle);
+        *ret = planning_reply_no_plan(obstacle);
         return 0;
     }
     struct planner_action copy = {
@@ -114,14 +114,15 @@ static int move_disk(const struct named_moves *x, json_t **ret, struct err *err)
 
 static json_t *refusal_json(const char *code, const struct fit_refusal *why)
 {
-    return json_pack("{s:s, s:o, s:o}", "code", code, "message", planning_text(why->message),
-                     "relax", planning_text(why->relax));
+    return json_pack("{s:s, s:o, s:o}", "code", code, "message",
+                     planning_sanitize_text(why->message), "relax",
+                     planning_sanitize_text(why->relax));
 }
 
 /* Takes refused. */
 static json_t *refused_answer(const char *why, json_t *refused)
 {
-    json_t *answer = planning_nothing(why);
+    json_t *answer = planning_reply_no_plan(why);
     json_object_set_new(json_object_get(answer, "notes"), "refused", refused);
     return answer;
 }
@@ -137,7 +138,7 @@ static int move_offline(const struct named_moves *x, json_t **ret, struct err *e
         obstacle = xasprintf("VM %s is not shut off; an offline migration moves only the "
                              "definition of a VM that is shut off",
                              vm_label(vm));
-        *ret = planning_nothing(obstacle);
+        *ret = planning_reply_no_plan(obstacle);
         return 0;
     }
     if (fit_offline(x->model, at.vm, at.to, &why) != FIT_OK) {
@@ -155,7 +156,7 @@ static int move_offline(const struct named_moves *x, json_t **ret, struct err *e
 static json_t *explain_nothing(const struct planner_result *r)
 {
     if (r->n_refusals == 0)
-        return planning_nothing(r->reason);
+        return planning_reply_no_plan(r->reason);
     json_t *refused = json_array();
     for (int i = 0; i < r->n_refusals; i++)
         json_array_append_new(refused, refusal_json(r->refusals[i].code, &r->refusals[i].why));
@@ -190,14 +191,15 @@ static int move_live(const struct named_moves *x, json_t **ret, struct err *err)
     if (rc < 0)
         return rc;
     if (result->n_actions > 0)
-        return planning_plan(p, x->model, result, ret, err);
+        return planning_reply_plan(p, x->model, result, ret, err);
     *ret = explain_nothing(result);
     return 0;
 }
 
-int planning_moves(const struct planning *p, json_t **ret, struct err *err)
+int planning_run_moves(const struct planning *p, json_t **ret, struct err *err)
 {
-    _cleanup_(named_moves_done) struct named_moves x = {.p = p, .model = planning_copy(p->model)};
+    _cleanup_(named_moves_done) struct named_moves x = {.p = p,
+                                                        .model = planning_copy_model(p->model)};
     const json_t *parameters = p->request->parameters;
     if ((parameters != NULL && migration_read(parameters, "parameters", &x.how, err) < 0) ||
         find_moves(&x, err) < 0)
@@ -250,7 +252,7 @@ static int change_power(const struct planning *p, struct planner_action *action,
     _cleanup_(freep) char *obstacle =
         power_obstacle(&p->model->hosts[action->to], action->type == PLAN_WAKE);
     if (obstacle != NULL) {
-        *ret = planning_nothing(obstacle);
+        *ret = planning_reply_no_plan(obstacle);
         return 0;
     }
     snprintf(action->reason, sizeof action->reason, "requested by a user");
@@ -263,7 +265,7 @@ static int change_power(const struct planning *p, struct planner_action *action,
 
 /* Plans a wake test: standby and then a wake-up, or only the wake-up if the host is in standby. A
  * request of the class "wake" or "standby" gets only that action, in a "user" plan. */
-int planning_drill(const struct planning *p, json_t **ret, struct err *err)
+int planning_run_wake_test(const struct planning *p, json_t **ret, struct err *err)
 {
     if (json_array_size(p->request->hosts) != 1)
         return err_set(err, ERR_INVALID, "a wake test is for exactly one host");
@@ -273,7 +275,7 @@ int planning_drill(const struct planning *p, json_t **ret, struct err *err)
     const struct model_host *h = &p->model->hosts[host];
     struct planner_action actions[2] = {
         {.type = PLAN_STANDBY, .vm = MODEL_NONE, .from = MODEL_NONE, .to = host},
-        wake_action(p->model, host)};
+        wake_make_action(p->model, host)};
     if (text_is(p->request->class, "standby"))
         return change_power(p, &actions[0], ret, err);
     if (text_is(p->request->class, "wake"))

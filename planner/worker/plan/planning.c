@@ -6,10 +6,10 @@
 int planning_run(const struct planning *p, json_t **ret, struct err *err)
 {
     static planning_kind *const kinds[] = {
-        [PLAN_KIND_POLICY] = planning_policy, [PLAN_KIND_DRAIN] = planning_drain,
-        [PLAN_KIND_MOVES] = planning_moves,   [PLAN_KIND_DRILL] = planning_drill,
-        [PLAN_KIND_WAVE] = planning_wave,     [PLAN_KIND_ROLL] = planning_roll,
-        [PLAN_KIND_GOAL] = planning_goal,     [PLAN_KIND_RESTART] = planning_restart,
+        [PLAN_KIND_POLICY] = planning_run_policy, [PLAN_KIND_DRAIN] = planning_run_drain,
+        [PLAN_KIND_MOVES] = planning_run_moves,   [PLAN_KIND_DRILL] = planning_run_wake_test,
+        [PLAN_KIND_WAVE] = planning_run_wave,     [PLAN_KIND_ROLL] = planning_run_roll,
+        [PLAN_KIND_GOAL] = planning_run_goal,     [PLAN_KIND_RESTART] = planning_run_restart,
     };
     return kinds[p->request->kind](p, ret, err);
 }
@@ -41,7 +41,7 @@ const char *planning_class(const struct planning *p)
     return p->request->class != NULL ? p->request->class : "user";
 }
 
-struct model *planning_copy(const struct model *m)
+struct model *planning_copy_model(const struct model *m)
 {
     _cleanup_(freep) int *at = xcalloc((size_t)m->n_vms + 1, sizeof *at);
     for (int v = 0; v < m->n_vms; v++)
@@ -59,7 +59,7 @@ int planning_find_host(const struct model *m, const json_t *name, int *ret, stru
     return 0;
 }
 
-json_t *planning_text(const char *text)
+json_t *planning_sanitize_text(const char *text)
 {
     _cleanup_(freep) char *copy = xstrdup(text);
     sandbox_repair_text(copy);
@@ -88,7 +88,7 @@ json_t *planning_moves_json(const struct model *m, const struct planner_result *
 static void repair_strings(json_t *value)
 {
     if (json_is_string(value)) {
-        _cleanup_json_ json_t *repaired = planning_text(json_string_value(value));
+        _cleanup_json_ json_t *repaired = planning_sanitize_text(json_string_value(value));
         json_string_set(value, json_string_value(repaired));
     }
     JSON_EACH (item, value)
@@ -98,25 +98,25 @@ static void repair_strings(json_t *value)
             repair_strings(member);
 }
 
-json_t *planning_outcome(json_t *outcome)
+json_t *planning_reply_outcome(json_t *outcome)
 {
     repair_strings(outcome);
     return json_pack("{s:o}", "notes", outcome);
 }
 
-json_t *planning_nothing(const char *why)
+json_t *planning_reply_no_plan(const char *why)
 {
-    return planning_outcome(json_pack("{s:o}", "nothing", planning_text(why)));
+    return planning_reply_outcome(json_pack("{s:o}", "nothing", planning_sanitize_text(why)));
 }
 
-int planning_plan(const struct planning *p, const struct model *m, const struct planner_result *r,
-                  json_t **ret, struct err *err)
+int planning_reply_plan(const struct planning *p, const struct model *m,
+                        const struct planner_result *r, json_t **ret, struct err *err)
 {
     const struct plan_origin origin = {
         .class = planning_class(p), .reason = p->request->reason, .seed = planning_seed(p)};
     json_t *body = NULL;
     if (p->request->preview) {
-        *ret = planning_outcome(json_pack("{s:o}", "moves", planning_moves_json(m, r)));
+        *ret = planning_reply_outcome(json_pack("{s:o}", "moves", planning_moves_json(m, r)));
         return 0;
     }
     int rc = plan_body_new(m, r, &origin, &body, err);

@@ -92,7 +92,7 @@ static json_t *advice_for_restart(const char *advice)
     _cleanup_(freep) char *text = xstrdup(advice);
     if (loss != NULL)
         text[loss - advice] = '\0';
-    return planning_text(text);
+    return planning_sanitize_text(text);
 }
 
 static json_t *remedy_for(const struct model *m, int failed, const struct fit_refusal *why)
@@ -125,7 +125,8 @@ static json_t *explain(const struct check *c, const struct recovery *r, int v)
         return NULL;
     recovery_explain(r, v, &why);
     return json_pack("{s:s, s:o, s:o}", "code", fit_code_name(why.code), "reason",
-                     planning_text(why.message), "remedy", remedy_for(c->m, vm->host, &why));
+                     planning_sanitize_text(why.message), "remedy",
+                     remedy_for(c->m, vm->host, &why));
 }
 
 static void add_shortfall(struct check *c, const struct recovery *r, int v)
@@ -205,7 +206,7 @@ int planning_check_restarts(const struct plan_request *request, struct model *m,
     check_init(&c, request, m);
     for (int h = 0; h < m->n_hosts; h++) {
         const struct model_host *host = &c.m->hosts[h];
-        if (hosts != NULL && !plan_request_names(hosts, host->name))
+        if (hosts != NULL && !plan_request_has_name(hosts, host->name))
             continue;
         loads[n] = (struct load){.host = h};
         for (int k = 0; k < host->n_vms; k++)
@@ -225,12 +226,12 @@ int planning_check_restarts(const struct plan_request *request, struct model *m,
     return 0;
 }
 
-int planning_restart(const struct planning *p, json_t **ret, struct err *err)
+int planning_run_restart(const struct planning *p, json_t **ret, struct err *err)
 {
-    _cleanup_(model_freep) struct model *m = planning_copy(p->model);
+    _cleanup_(model_freep) struct model *m = planning_copy_model(p->model);
     json_t *outcome = NULL;
     if (planning_check_restarts(p->request, m, p->request->hosts, &outcome, err) < 0)
         return -(int)err->code;
-    *ret = planning_outcome(outcome);
+    *ret = planning_reply_outcome(outcome);
     return 0;
 }

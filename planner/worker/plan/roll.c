@@ -13,7 +13,7 @@ struct wave {
     json_t *hosts;   /* [NAME] */
     json_t *blocked; /* why other hosts were passed over */
     json_t *moves;   /* as planning_moves_json() */
-    json_t *stopped; /* VMs that a fallback stops, in the format of drain_blocked() */
+    json_t *stopped; /* VMs that a fallback stops, in the format of drain_list_blocked_vms() */
     json_t *woken;   /* [NAME] */
     int64_t ms;
 };
@@ -32,8 +32,9 @@ static void wave_done(struct wave *w)
 
 static void block_host(json_t *blocked, const char *host, const char *code, const char *message)
 {
-    json_array_append_new(blocked, json_pack("{s:o, s:n, s:s, s:s}", "host", planning_text(host),
-                                             "vm", "code", code, "message", message));
+    json_array_append_new(blocked,
+                          json_pack("{s:o, s:n, s:s, s:s}", "host", planning_sanitize_text(host),
+                                    "vm", "code", code, "message", message));
 }
 
 /* With one or two voters, losing any voter loses the quorum, so one at a time is allowed anyway. */
@@ -44,7 +45,7 @@ static bool voters_remain(const struct model *m, const json_t *hosts)
         if (h->voter != TRI_YES)
             continue;
         all++;
-        if (plan_request_names(hosts, h->name))
+        if (plan_request_has_name(hosts, h->name))
             gone++;
         else if (h->state != HOST_OFFLINE && h->state != HOST_STANDBY)
             there++;
@@ -64,7 +65,7 @@ static json_t *obstacles_of(const struct plan_request *request, const struct dra
 {
     const struct planner_result *r = d->e.result;
     const char *first = json_string_value(json_array_get(request->hosts, 0));
-    _cleanup_json_ json_t *vms = drain_blocked(request, d);
+    _cleanup_json_ json_t *vms = drain_list_blocked_vms(request, d);
     json_t *blocked = json_array();
     if (r->n_plus_kept < MIN(r->n_plus, d->model->limits.n_plus)) {
         _cleanup_(freep) char *why = xasprintf(
@@ -99,7 +100,7 @@ static int try_hosts(const struct planning *p, json_t *hosts, struct wave *ret, 
                          .stopped = stopped,
                          .blocked = obstacles_of(&request, &d, stopped),
                          .moves = planning_moves_json(d.model, d.e.result),
-                         .woken = drain_wakes(&d),
+                         .woken = drain_list_woken_hosts(&d),
                          .ms = MAX(d.e.result->makespan_ms, (int64_t)0)};
     return 0;
 }
@@ -109,7 +110,7 @@ static int try_hosts(const struct planning *p, json_t *hosts, struct wave *ret, 
 static int by_vms(const void *a, const void *b, void *model)
 {
     int p = *(const int *)a, q = *(const int *)b;
-    int more = round_running_vms(model, p) - round_running_vms(model, q);
+    int more = round_count_running_vms(model, p) - round_count_running_vms(model, q);
     return more != 0 ? more : p - q;
 }
 
@@ -202,7 +203,7 @@ static struct model *after_wave(const struct model *original, const struct model
     struct model *m = applied_new(original, at);
     for (int h = 0; h < m->n_hosts; h++) {
         m->hosts[h].state = before->hosts[h].state;
-        if (plan_request_names(wave->woken, m->hosts[h].name))
+        if (plan_request_has_name(wave->woken, m->hosts[h].name))
             m->hosts[h].state = HOST_UP;
     }
     for (int v = 0; v < m->n_vms; v++) {
@@ -229,7 +230,7 @@ static struct model *after_wave(const struct model *original, const struct model
 static void remove_names(json_t *list, const json_t *names)
 {
     for (size_t i = json_array_size(list); i-- > 0;)
-        if (plan_request_names(names, json_string_value(json_array_get(list, i))))
+        if (plan_request_has_name(names, json_string_value(json_array_get(list, i))))
             json_array_remove(list, i);
 }
 
@@ -237,8 +238,8 @@ static int count_vms(const struct model *m, const json_t *hosts)
 {
     int n = 0;
     for (int h = 0; h < m->n_hosts; h++)
-        if (plan_request_names(hosts, m->hosts[h].name))
-            n += round_running_vms(m, h);
+        if (plan_request_has_name(hosts, m->hosts[h].name))
+            n += round_count_running_vms(m, h);
     return n;
 }
 
@@ -251,9 +252,9 @@ static int forecast(const struct planning *p, json_t **ret, struct err *err)
     struct plan_request request = *p->request;
     struct planning rest = *p;
     json_int_t moves = 0, ms = 0;
-    _cleanup_(model_freep) struct model *awake = planning_copy(p->model);
+    _cleanup_(model_freep) struct model *awake = planning_copy_model(p->model);
     for (struct model_host *h = awake->hosts; h < awake->hosts + awake->n_hosts; h++)
-        if (h->state == HOST_STANDBY && plan_request_names(waiting, h->name))
+        if (h->state == HOST_STANDBY && plan_request_has_name(waiting, h->name))
             h->state = HOST_UP; /* a rolling update first wakes its hosts */
     rest.model = awake;
     request.waiting = waiting;
@@ -273,13 +274,14 @@ static int forecast(const struct planning *p, json_t **ret, struct err *err)
         remove_names(waiting, wave.hosts);
         wave_done(&wave);
     }
-    *ret = planning_outcome(json_pack("{s:O, s:i, s:I, s:I, s:O, s:O}", "waves", waves, "vms",
-                                      count_vms(p->model, p->request->waiting), "moves", moves,
-                                      "ms", ms, "blocked", wave.blocked, "stopped", stopped));
+    *ret =
+        planning_reply_outcome(json_pack("{s:O, s:i, s:I, s:I, s:O, s:O}", "waves", waves, "vms",
+                                         count_vms(p->model, p->request->waiting), "moves", moves,
+                                         "ms", ms, "blocked", wave.blocked, "stopped", stopped));
     return 0;
 }
 
-int planning_roll(const struct planning *p, json_t **ret, struct err *err)
+int planning_run_roll(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(wave_done) struct wave wave = {0};
     if (p->request->preview)
@@ -288,6 +290,6 @@ int planning_roll(const struct planning *p, json_t **ret, struct err *err)
         return -(int)err->code;
     json_t *outcome = wave_json(&wave);
     json_object_set(outcome, "blocked", wave.blocked);
-    *ret = planning_outcome(outcome);
+    *ret = planning_reply_outcome(outcome);
     return 0;
 }

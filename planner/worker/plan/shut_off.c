@@ -2,17 +2,17 @@
  * needed. */
 #include "planner/worker/plan/planning_priv.h"
 
-json_t *planning_shut_off(const struct model *m, const json_t *hosts)
+json_t *planning_list_shut_off(const struct model *m, const json_t *hosts)
 {
     json_t *list = json_array();
     for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++) {
         if (vm_takes_resources(vm) || vm->host == MODEL_NONE ||
-            !plan_request_names(hosts, m->hosts[vm->host].name))
+            !plan_request_has_name(hosts, m->hosts[vm->host].name))
             continue;
-        json_array_append_new(list,
-                              json_pack("{s:s, s:o, s:s, s:b}", "vm", vm_label(vm), "uuid",
-                                        planning_text(vm->id), "host", m->hosts[vm->host].name,
-                                        "autostart", vm->autostart == TRI_YES));
+        json_array_append_new(list, json_pack("{s:s, s:o, s:s, s:b}", "vm", vm_label(vm), "uuid",
+                                              planning_sanitize_text(vm->id), "host",
+                                              m->hosts[vm->host].name, "autostart",
+                                              vm->autostart == TRI_YES));
     }
     return list;
 }
@@ -70,7 +70,7 @@ void planning_place_shut_off(const struct model *m, const json_t *destinations,
         int best = MODEL_NONE;
         for (int h = 0; vm >= 0 && h < m->n_hosts; h++) {
             if (m->hosts[h].state != HOST_UP || (best != MODEL_NONE && mib[h] <= mib[best]) ||
-                (destinations != NULL && !plan_request_names(destinations, m->hosts[h].name)))
+                (destinations != NULL && !plan_request_has_name(destinations, m->hosts[h].name)))
                 continue;
             if (fit_offline(m, vm, h, &why) == FIT_OK && rules_allow(m, vm, h, &why) &&
                 policy_allows(e, vm, h, &why))
@@ -81,7 +81,7 @@ void planning_place_shut_off(const struct model *m, const json_t *destinations,
             mib[best] -= MAX(m->vms[vm].memory_mib, 0);
         } else if (why.code != FIT_OK) {
             _cleanup_(freep) char *text = fit_sentence(fit_code_name(why.code), &why);
-            json_object_set_new(o, "message", planning_text(text));
+            json_object_set_new(o, "message", planning_sanitize_text(text));
         } else {
             json_object_set_new(o, "message", json_string("there is no other host"));
         }

@@ -158,7 +158,7 @@ static json_t *mappings_json(const struct model *m, const struct model_link *lin
 /* The shut-off VMs that get a host in the new site are no longer blocked. */
 static void add_shut_off(struct model *m, const json_t *order, json_t *forecast)
 {
-    json_t *list = planning_shut_off(m, json_object_get(order, "hosts"));
+    json_t *list = planning_list_shut_off(m, json_object_get(order, "hosts"));
     json_t *blocked = json_object_get(forecast, "blocked");
     for (int v = 0; v < m->n_vms; v++)
         m->vms[v].reach = REACH_ANY_SITE;
@@ -205,13 +205,13 @@ static int forecast(const struct planning *p, struct model *m, struct site_waves
                             blocked_json(m, waves, order));
     if (p->request->shut_off)
         add_shut_off(m, order, doc);
-    *ret = planning_outcome(doc);
+    *ret = planning_reply_outcome(doc);
     return 0;
 }
 
-int planning_wave(const struct planning *p, json_t **ret, struct err *err)
+int planning_run_wave(const struct planning *p, json_t **ret, struct err *err)
 {
-    _cleanup_(model_freep) struct model *m = planning_copy(p->model);
+    _cleanup_(model_freep) struct model *m = planning_copy_model(p->model);
     _cleanup_(site_waves_freep) struct site_waves *waves = site_waves_new(m, p->request->order);
     _cleanup_(planner_result_freep) struct planner_result *wave = NULL;
     msec retry_at;
@@ -220,8 +220,8 @@ int planning_wave(const struct planning *p, json_t **ret, struct err *err)
     if (site_waves_next(waves, planning_now(p), &wave, &retry_at, err) < 0)
         return -(int)err->code;
     if (wave != NULL)
-        return planning_plan(p, m, wave, ret, err);
+        return planning_reply_plan(p, m, wave, ret, err);
     _cleanup_(freep) char *why = site_waves_explain(waves, planning_now(p), retry_at);
-    *ret = planning_nothing(why);
+    *ret = planning_reply_no_plan(why);
     return 0;
 }

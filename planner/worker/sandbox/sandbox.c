@@ -437,7 +437,7 @@ int64_t sandbox_used_ns(const struct sandbox *sb)
     return used_ns(sb);
 }
 
-int64_t sandbox_refund(struct sandbox *sb, int64_t earlier_ns)
+int64_t sandbox_refund_cpu_time(struct sandbox *sb, int64_t earlier_ns)
 {
     int64_t refund = used_ns(sb) - earlier_ns;
     if (refund > 0 && !sb->expired)

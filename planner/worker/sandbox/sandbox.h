@@ -93,7 +93,7 @@ int64_t sandbox_counted(const struct sandbox *sb);
 int64_t sandbox_used_ns(const struct sandbox *sb);
 /* Subtracts the time used since earlier_ns, a result of sandbox_used_ns(), from the Lua CPU time,
  * and returns that amount. Use this for work that has its own budget. */
-int64_t sandbox_refund(struct sandbox *sb, int64_t earlier_ns);
+int64_t sandbox_refund_cpu_time(struct sandbox *sb, int64_t earlier_ns);
 
 /* The time is over, or the memory was; every further call fails with the same message. */
 bool sandbox_is_spent(const struct sandbox *sb);

@@ -79,11 +79,11 @@ static void lists_are_searched_and_joined(void **state _unused_)
     _cleanup_json_ json_t *doc = document();
     const json_t *vms = json_at(doc, "vms"), *second = json_array_get(vms, 1);
     assert_ptr_equal(json_find(vms, "to", "hv3"), second);
-    assert_ptr_equal(json_find_like(vms, second, "name", "to"), second);
+    assert_ptr_equal(json_find_match(vms, second, "name", "to"), second);
     assert_null(json_find(vms, "none", ""));
     assert_null(json_find(vms, "to", NULL));
-    assert_true(json_lists(json_at(doc, "texts"), "b"));
-    assert_false(json_lists(json_at(doc, "texts"), "1"));
+    assert_true(json_has_text(json_at(doc, "texts"), "b"));
+    assert_false(json_has_text(json_at(doc, "texts"), "1"));
     _cleanup_(freep) char *some = json_join(json_at(doc, "texts"), ", ");
     _cleanup_(freep) char *none = json_join(NULL, ", ");
     assert_string_equal(some, "a, ?, b");

@@ -8,7 +8,7 @@
 
 static void assert_hosts(const char *text, const char *wanted)
 {
-    _cleanup_json_ json_t *hosts = host_list_read(text);
+    _cleanup_json_ json_t *hosts = host_list_parse(text);
     _cleanup_(freep) char *got = json_dumps(hosts, JSON_COMPACT);
     assert_string_equal(got, wanted);
 }
@@ -40,7 +40,7 @@ static void a_range_matches_the_names_that_it_expands_to(void **state _unused_)
                                         "hv3",  "hv4",  "hv8",  "hv08", "hv10",  "hv11",
                                         "hv12", "hv13", "hv21", "hvb",  "hv:",   "hv1x"};
     for (size_t i = 0; i < ARRAY_SIZE(patterns); i++) {
-        _cleanup_json_ json_t *hosts = host_list_read(patterns[i]);
+        _cleanup_json_ json_t *hosts = host_list_parse(patterns[i]);
         for (size_t k = 0; k < ARRAY_SIZE(names); k++)
             if (host_pattern_matches(patterns[i], names[k]) != contains(hosts, names[k]))
                 fail_msg("%s and %s", patterns[i], names[k]);
@@ -53,7 +53,7 @@ static void a_failure_domain_has_one_form(void **state _unused_)
 {
     static const char *const spellings[] = {"dc1/rack 1/", " dc1 / rack 1 ", "/dc1//rack 1"};
     for (size_t i = 0; i < ARRAY_SIZE(spellings); i++) {
-        _cleanup_(freep) char *path = failure_domain_read(spellings[i]);
+        _cleanup_(freep) char *path = failure_domain_normalize(spellings[i]);
         assert_string_equal(path, "dc1/rack 1");
         assert_true(failure_domain_within("dc1/rack 1/u3", spellings[i]));
         assert_false(failure_domain_within("dc1/rack 10", spellings[i]));

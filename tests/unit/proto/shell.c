@@ -36,9 +36,9 @@ static void the_uuid_replaces_a_name_that_cannot_be_an_argument(void **state _un
     _cleanup_(freep) char *too_long = xasprintf("%100s", "x");
     const char *const names[] = {"-rf", "42", "", "a\nb", "a\\u000ab", "a?b", too_long, NULL};
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        assert_string_equal(shell_vm(names[i], UUID), UUID);
-    assert_string_equal(shell_vm("Windows 11 (test)", UUID), "Windows 11 (test)");
-    assert_string_equal(shell_vm("-rf", NULL), "-rf");
+        assert_string_equal(shell_vm_arg(names[i], UUID), UUID);
+    assert_string_equal(shell_vm_arg("Windows 11 (test)", UUID), "Windows 11 (test)");
+    assert_string_equal(shell_vm_arg("-rf", NULL), "-rf");
 }
 
 int main(void)

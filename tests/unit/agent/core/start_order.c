@@ -133,7 +133,7 @@ static void answer_probe(struct site *t, enum err_code code)
     assert_int_equal(job->kind, HV_REACH);
     assert_string_equal(job->definition, t->address);
     const struct hv_result result = {.job = job->id, .kind = HV_REACH, .err.code = code};
-    assert_int_equal(start_order_heard(t->order, &t->step, &result), code == ERR_OK);
+    assert_int_equal(start_order_on_probe(t->order, &t->step, &result), code == ERR_OK);
 }
 
 static void a_vm_waits_until_the_other_one_runs_and_answers(void **state _unused_)

@@ -15,7 +15,7 @@ static void tags_are_read(void **state _unused_)
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct err err = {0};
         _cleanup_json_ json_t *list = json_array();
-        assert_ok(tag_list_read(cases[i][0], list, &err), &err);
+        assert_ok(tag_list_parse(cases[i][0], list, &err), &err);
         _cleanup_(freep) char *got = json_dumps(list, JSON_COMPACT);
         assert_string_equal(got, cases[i][1]);
     }
@@ -33,7 +33,7 @@ static void mistakes_are_named(void **state _unused_)
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct err err = {0};
         _cleanup_json_ json_t *tags = json_object();
-        assert_err(tag_list_read_values(cases[i][0], tags, &err), &err, ERR_INVALID, cases[i][1]);
+        assert_err(tag_list_parse_values(cases[i][0], tags, &err), &err, ERR_INVALID, cases[i][1]);
     }
 }
 

@@ -73,11 +73,11 @@ const json_t *leader_rule_state(const struct leader *d _unused_, const char *rul
     return NULL;
 }
 
-void leader_protection_complete(const struct state *state _unused_, json_t *request _unused_)
+void leader_add_protected_vms(const struct state *state _unused_, json_t *request _unused_)
 {
 }
 
-void leader_protection_keep_new(const struct leader *d _unused_, const json_t *request _unused_,
+void leader_keep_new_shortfalls(const struct leader *d _unused_, const json_t *request _unused_,
                                 json_t *outcome _unused_)
 {
 }
@@ -168,15 +168,15 @@ const char *leader_roll_news(const struct leader *d _unused_, const struct step 
     return "";
 }
 
-json_t *leader_roll_terms(const struct state *state _unused_)
+json_t *leader_roll_drain_options(const struct state *state _unused_)
 {
     return NULL;
 }
 
-int leader_request_evaluation(const struct leader *d _unused_, struct step *s _unused_,
-                              const struct view *view _unused_, const struct state *state _unused_,
-                              json_t *request _unused_, struct evaluation **ret _unused_,
-                              struct err *err)
+int leader_build_evaluation(const struct leader *d _unused_, struct step *s _unused_,
+                            const struct view *view _unused_, const struct state *state _unused_,
+                            json_t *request _unused_, struct evaluation **ret _unused_,
+                            struct err *err)
 {
     return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
 }

@@ -62,7 +62,7 @@ static const char *start(const struct fleet *f, const char *to)
 {
     static struct err err;
     const char *only;
-    if (defined_twice_check_start(f->view, f->ha, VM, to, &only, &err) < 0)
+    if (duplicate_vm_check_start(f->view, f->ha, VM, to, &only, &err) < 0)
         return err.msg;
     return only != NULL ? only : "any";
 }
@@ -70,7 +70,7 @@ static const char *start(const struct fleet *f, const char *to)
 static size_t findings(const struct fleet *f)
 {
     _cleanup_(freep) struct defined_twice *items = NULL;
-    size_t total, n = defined_twice_find(f->view, f->ha, 10, &items, &total);
+    size_t total, n = duplicate_vms_find(f->view, f->ha, 10, &items, &total);
     assert_int_equal(n, total);
     return n;
 }
@@ -95,8 +95,8 @@ static void the_last_run_counts_and_not_the_last_report(void **state _unused_)
     assert_string_equal(start(&f, "hv2"), "hv2");
     assert_non_null(strstr(start(&f, "hv1"), "starts only on hv2"));
     assert_non_null(strstr(start(&f, "hv3"), "starts only on hv2"));
-    assert_ok(defined_twice_check_offline(f.view, f.ha, VM, "hv1", &err), &err);
-    assert_int_equal(defined_twice_check_offline(f.view, f.ha, VM, "hv3", &err), -ERR_CONFLICT);
+    assert_ok(duplicate_vm_check_offline(f.view, f.ha, VM, "hv1", &err), &err);
+    assert_int_equal(duplicate_vm_check_offline(f.view, f.ha, VM, "hv3", &err), -ERR_CONFLICT);
     report(&f, "hv3", STOPPED, 0);
     assert_string_equal(start(&f, NULL), "hv2");
     assert_int_equal(findings(&f), 1);

@@ -406,7 +406,7 @@ static void a_vm_that_may_kill_hosts_waits(void **arg)
 
 static void use_rules(struct fixture *f)
 {
-    f->rules = ha_rules_read(NULL);
+    f->rules = ha_read_failure_rules(NULL);
     f->now.rules = &f->rules;
 }
 
@@ -667,7 +667,7 @@ static void lose_and_restore(struct fixture *f)
     json_t *hosts = json_pack("[s, s]", "hv2", "hv3");
     f->ha = ha_new();
     struct ha_time now = next_entry(f);
-    ha_adopt_backup(f->ha, backup, hosts, now);
+    ha_import_backup(f->ha, backup, hosts, now);
     json_decref(hosts);
 }
 
@@ -743,13 +743,13 @@ static void a_parked_vm_starts_only_with_the_cluster(void **arg)
     struct fixture *f = *arg;
     report_vm(f, "hv1", DB2, HA_PRESENCE(STOPPED), true);
     struct ha_time now = next_entry(f);
-    ha_park_running(f->ha, now);
+    ha_mark_vms_for_shutdown(f->ha, now);
     report(f, "hv1", HA_PRESENCE(STOPPED));
     f->boot++;
     assert_err(claim(f, "hv1", HA_CLAIM(START)), &f->err, ERR_CONFLICT, "skein cluster start");
     now = next_entry(f);
-    ha_set_parking(f->ha, DB1, HA_PARKING(START), now);
-    ha_set_parking(f->ha, DB2, HA_PARKING(START), now);
+    ha_set_shutdown_mark(f->ha, DB1, HA_PARKING(START), now);
+    ha_set_shutdown_mark(f->ha, DB2, HA_PARKING(START), now);
     restart_on(f, "hv2");
     assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(STOPPED));
 }
@@ -759,7 +759,7 @@ static void a_vm_of_another_manager_is_not_parked(void **arg)
     struct fixture *f = *arg;
     f->obstacle = HA_OBSTACLE_MANAGED;
     report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
-    ha_park_running(f->ha, next_entry(f));
+    ha_mark_vms_for_shutdown(f->ha, next_entry(f));
     assert_int_equal(db1(f)->parking, HA_PARKING(WAIT));
     assert_int_equal(ha_vm(f->ha, DB2)->parking, HA_PARKING(NONE));
 }

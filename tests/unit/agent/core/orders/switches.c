@@ -68,7 +68,7 @@ static int set_rule(struct fixture *f, const char *type, const char *suspend, in
 static void assert_in_force(const struct fixture *f, msec wall, const char *expected)
 {
     _cleanup_json_ json_t *rule =
-        rulebook_in_force(rulebook_find(state_rulebook(f->st), "r"), wall);
+        rulebook_effective_rule(rulebook_find(state_rulebook(f->st), "r"), wall);
     assert_string_equal(rule != NULL ? text_or(rule, "enforcement", "must") : "off", expected);
 }
 
@@ -122,7 +122,7 @@ static void a_release_ends_only_the_holds_that_it_knew(void **unused _unused_)
 
     bulletin->releases[0]->metadata_until_ms = vm.own_hold_until_ms; /* not what was signed */
     admin_learn(learned, bulletin, &test_trust, "cluster", f.now);
-    assert_null(admin_release(learned, UUID, f.now));
+    assert_null(admin_last_hold_release(learned, UUID, f.now));
     skein__bulletin__free_unpacked(bulletin, NULL);
 }
 
