@@ -46,6 +46,7 @@ struct hook {
     uint64_t token; /* 0: the slot is free */
     int host, vm;
     uint64_t boot;
+    bool incoming;
     void (*done)(struct sim *s, const struct hook *hook, bool passed);
     uint64_t job;               /* of the agent's call, if the agent asked for the start ... */
     unsigned life;              /* ... in this life */

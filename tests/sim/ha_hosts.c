@@ -105,12 +105,14 @@ static struct hook *find_hook(struct sim *s, uint64_t token)
     return NULL;
 }
 
-/* Without the agent's answer, the stored list decides. */
+/* Without the agent's answer, the hook refuses the listed VMs and all migrations. */
 static void hook_times_out(struct sim *s, struct later *l)
 {
     struct hook *hook = find_hook(s, l->a);
-    if (hook != NULL)
-        hook_end(s, hook, !s->ha->hosts[hook->host].listed[hook->vm]);
+    if (hook == NULL)
+        return;
+    const struct ha_sim_host *h = &s->ha->hosts[hook->host];
+    hook_end(s, hook, !h->gate || (!h->listed[hook->vm] && !hook->incoming));
 }
 
 static void hook_asks(struct sim *s, struct later *l)
@@ -119,7 +121,7 @@ static void hook_asks(struct sim *s, struct later *l)
     Skein__ApiCall call = SKEIN__API_CALL__INIT;
     if (hook == NULL)
         return;
-    call.method = (char *)(l->b != 0 ? "incoming" : "start");
+    call.method = (char *)(hook->incoming ? "incoming" : "start");
     call.path = s->uuids[hook->vm];
     call.query = (char *)(s->ha->hosts[hook->host].listed[hook->vm] ? "listed" : "");
     struct event event = {.kind = EVENT_API, .token = hook->token, .call = &call};
@@ -134,6 +136,7 @@ void ha_hook(struct sim *s, const struct hook *hook, bool incoming)
     *slot = *hook;
     slot->token = START_GATE_TOKEN | ++s->ha->last_hook;
     slot->boot = h->conf.boot;
+    slot->incoming = incoming;
     s->ha->hosts[hook->host].hooks++;
     bool asks = h->node != NULL && s->ha->hosts[hook->host].gate;
     sim_later(s, asks ? HOOK_TIMEOUT_MS : 5, -1, hook_times_out)->a = slot->token;
@@ -141,7 +144,6 @@ void ha_hook(struct sim *s, const struct hook *hook, bool incoming)
         return;
     struct later *l = sim_later(s, 5, hook->host, hook_asks);
     l->a = slot->token;
-    l->b = incoming;
     l->orphaned = hook_times_out;
 }
 

@@ -231,6 +231,30 @@ static void power_cut_in_freeze(struct sim *s)
     expect_all_run(s, 15000, "all VMs run when the freeze has ended");
 }
 
+/* The destination is cut off, and has missed that the VM became protected. */
+static void migration_to_outdated_gate(struct sim *s)
+{
+    static const msec agent_down_for[] = {0, 1000, MINUTE}; /* it runs, has restarted, is stopped */
+    int to = last_host(s);
+    s->ha->hosts[to].bmc = BMC_DEAD;
+    for (size_t i = 0; i < ARRAY_SIZE(agent_down_for); i++) {
+        uint64_t refused = s->counts->starts_refused;
+        ha_isolate(s, to, 40000);
+        if (agent_down_for[i] != 0)
+            agent_crash(s, &s->hosts[to], agent_down_for[i]);
+        sim_wait(s, 5000);
+        s->ha->hosts[to].listed[0] = false;
+        world_move_by_hand(s, 0, to);
+        sim_wait(s, 30000);
+        expect(s, s->counts->starts_refused > refused && is_at_home(s, 0),
+               "the gate refuses a migration that the voters have not recorded");
+        sim_wait(s, MINUTE);
+    }
+    world_move_by_hand(s, 0, to);
+    sim_wait(s, MINUTE);
+    expect(s, ha_running_on(s, 0) == to, "the VM migrates when the host reaches the voters");
+}
+
 static const struct ha_scenario scenarios[] = {
     {"01-stalled-voters", 6, .play = stalled_voters},
     {"02-restarting-agents", 4, .play = restarting_agents},
@@ -247,6 +271,7 @@ static const struct ha_scenario scenarios[] = {
     {"crash-loop", 3, .play = crash_loop},
     {"host-does-not-wake", 5, .play = host_does_not_wake, .voters = 3, .standby = true},
     {"power-cut-in-freeze", 3, .play = power_cut_in_freeze},
+    {"migration-to-outdated-gate", 4, .play = migration_to_outdated_gate, .voters = 3},
 };
 
 const struct ha_scenario *ha_scenario_at(size_t i)

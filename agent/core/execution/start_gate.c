@@ -16,7 +16,7 @@
 struct request {
     uint64_t token, claim;
     char uuid[UUID_SIZE];
-    bool protect;
+    bool needs_grant; /* the VM is refused if the voters do not answer */
     msec deadline_mono;
 };
 
@@ -83,21 +83,26 @@ void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
         boot_starts_add(&g->boot, call->path);
         return;
     }
-    bool disabled = reporter_is_synced(g->reporter) && reporter_consent(g->reporter) == NULL;
-    bool protect = strcmp(call->query, "listed") == 0 || is_known_as_protected(g, call->path);
-    if (!protect && (disabled || !has_leader)) {
+    bool synced = reporter_is_synced(g->reporter);
+    bool disabled = synced && reporter_consent(g->reporter) == NULL &&
+                    reporter_consent_problem(g->reporter) == NULL;
+    bool incoming = strcmp(call->method, "incoming") == 0;
+    /* Only the voters know whether another host's VM is protected. This host may have been down, in
+     * standby or cut off when the VM became protected. */
+    bool needs_grant = (incoming && !disabled) || strcmp(call->query, "listed") == 0 ||
+                       is_known_as_protected(g, call->path);
+    if (!needs_grant && (disabled || !has_leader)) {
         answer(s, token, call->path, NULL);
         return;
     }
-    msec timeout = protect && reporter_is_synced(g->reporter) ? PROTECTED_TIMEOUT : OTHER_TIMEOUT;
-    bool incoming = strcmp(call->method, "incoming") == 0;
+    msec timeout = needs_grant && synced ? PROTECTED_TIMEOUT : OTHER_TIMEOUT;
     ARRAY_RESERVE(g->requests, g->cap, g->n + 1);
     struct request *r = &g->requests[g->n++];
     *r = (struct request){.token = token,
                           .claim =
                               reporter_claim(g->reporter, s, call->path,
                                              incoming ? HA_CLAIM(INCOMING) : HA_CLAIM(START), 0),
-                          .protect = protect,
+                          .needs_grant = needs_grant,
                           .deadline_mono = s->now.mono + timeout};
     snprintf(r->uuid, sizeof r->uuid, "%s", call->path);
 }
@@ -112,11 +117,11 @@ static bool decide(const struct start_gate *g, struct step *s, const struct requ
     bool is_held_elsewhere = granted < 0 && err.code == ERR_CONFLICT;
     if (granted == 0)
         err_set(&err, ERR_TIMEOUT,
-                "the VM is protected, and %s cannot reach a quorum of voters to learn whether the "
-                "VM runs on another host; to start it anyway, see --override-start-gate in "
+                "%s cannot reach a quorum of voters, which must record the hosts on which a "
+                "protected VM may run; to start the VM anyway, see --override-start-gate in "
                 "skein-agent(8)",
                 s->conf->host);
-    bool passes = granted > 0 || (!r->protect && !is_held_elsewhere);
+    bool passes = granted > 0 || (!r->needs_grant && !is_held_elsewhere);
     answer(s, r->token, r->uuid, passes ? NULL : err.msg);
     reporter_claim_end(g->reporter, r->claim);
     return true;

@@ -1,9 +1,9 @@
 /* start_gate.h - decides whether libvirt may start a VM on this host. Pure.
  *
- * A protected VM passes only after the voters have recorded this host as one of its holders. An
- * unprotected VM passes even if no voter can be reached. The gate also keeps the list of protected
- * VMs on disk, which libvirt's hook uses while the agent is not running, and removes the copies of
- * VMs that were restarted on other hosts (execution/obsolete.h). */
+ * A protected VM, and any incoming migration, passes only after the voters have recorded this host
+ * as a holder. An unprotected VM starts even if no voter can be reached. The gate also keeps the
+ * list of protected VMs on disk, which libvirt's hook uses while the agent is not running, and
+ * removes the copies of VMs that were restarted on other hosts (execution/obsolete.h). */
 #ifndef SKEIN_AGENT_CORE_EXECUTION_START_GATE_H
 #define SKEIN_AGENT_CORE_EXECUTION_START_GATE_H
 

@@ -2,7 +2,7 @@
  *
  * libvirt runs the hook before it starts a VM. The hook asks the agent over a socket
  * (agent/io/agent_start_gate.h), and never calls libvirt. If the agent does not answer, the hook
- * refuses the VMs in the stored list and lets all other VMs start. */
+ * refuses the VMs in the stored list and all incoming migrations, and lets other VMs start. */
 #ifndef SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
 #define SKEIN_AGENT_IO_HYPERVISOR_START_GATE_H
 

@@ -22,7 +22,7 @@
 #define LIST_MAX (16u << 20)
 #define OVERRIDE_S 600
 #define INCOMING_S 60
-#define LISTED_TIMEOUT_S 20 /* longer than the agent waits for the voters */
+#define GRANT_TIMEOUT_S 20 /* longer than the agent waits for the voters */
 #define OTHER_TIMEOUT_S 5
 
 struct gate_vm {
@@ -131,13 +131,14 @@ static int prepare(const struct gate_vm *vm)
 {
     char answer[ERR_MSG_MAX];
     bool incoming = is_incoming(vm), listed = is_listed(vm);
+    bool needs_grant = listed || incoming; /* the list may lack the VMs of other hosts */
     if (use_override(vm, vm->name) || use_override(vm, vm->uuid))
         return 0;
     _cleanup_(freep) char *line = xasprintf("%s %s %s\n", incoming ? "incoming" : "start",
                                             listed ? "listed" : "unlisted", vm->uuid);
-    bool answered = ask_agent(vm->state_dir, line, listed ? LISTED_TIMEOUT_S : OTHER_TIMEOUT_S,
+    bool answered = ask_agent(vm->state_dir, line, needs_grant ? GRANT_TIMEOUT_S : OTHER_TIMEOUT_S,
                               answer, sizeof answer);
-    if (answered ? strcmp(answer, START_GATE_YES) == 0 : !listed)
+    if (answered ? strcmp(answer, START_GATE_YES) == 0 : !needs_grant)
         return 0;
     bool deferred = !incoming && start_gate_is_booting(vm->state_dir);
     if (deferred) {
@@ -147,7 +148,7 @@ static int prepare(const struct gate_vm *vm)
     }
     fprintf(stderr, "Skein's start gate refuses VM %s: %s. ", vm->name,
             answered ? answer
-                     : "the VM is protected, and skein-agent is not responding on this host");
+                     : "the VM may be protected, and skein-agent is not responding on this host");
     if (deferred)
         fputs("Skein will start the VM when it reaches the voters, if the VM still belongs to this "
               "host. ",
