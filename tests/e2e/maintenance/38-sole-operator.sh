@@ -85,8 +85,9 @@ check "a restore does not wait for a held VM" prints "db1 does not return to hv1
 check "but brings back the VM that a user had migrated" guest_on web1 hv1
 
 check "the VM's tag has survived restarts and migrations" prints licence=oracle skein vms -o wide
-check "the history says who moved a VM and why" history_is '[.cause, .person]' \
+check "the history says who moved a VM and why" history_is 'select(.state != "CANCELLED") | [.cause, .person]' \
     '[["drain", "admin"], ["restore", "admin"], ["request", "admin"], ["request", "admin"], ["drain", "admin"], ["restore", "admin"]]' web1
+check "and lists the declined migration" history_is 'select(.state == "CANCELLED").to' '["hv2"]' web1
 check "and what was ordered of a host" history_is 'select(.vm == null).event' '["drain", "restore", "drain", "restore"]' hv1
 check "it finds any name" history_is .to '["hv4"]' "büro 1"
 check "and filters by user" history_is .event '["tag", "tag", "rule-add", "tag"]' --user operator
