@@ -80,7 +80,7 @@ static bool find_in(const char *table, unsigned first, unsigned last, const char
 {
     char line[256];
     bool found = false;
-    _cleanup_(fclosep) FILE *f = fopen(table, "re");
+    FILE *f = fopen(table, "re");
     if (f == NULL)
         return false;
     bool more = fgets(line, sizeof line, f) != NULL; /* the heading */
@@ -95,6 +95,7 @@ static bool find_in(const char *table, unsigned first, unsigned last, const char
         ret->port = port;
         found = is_other(inode, uid, but, ret->program);
     }
+    fclose(f);
     return found;
 }
 
@@ -109,7 +110,7 @@ static size_t add_ports(const char *table, unsigned first, unsigned last, unsign
 {
     char line[256];
     unsigned port, state;
-    _cleanup_(fclosep) FILE *f = fopen(table, "re");
+    FILE *f = fopen(table, "re");
     if (f == NULL)
         return n;
     bool more = fgets(line, sizeof line, f) != NULL; /* the heading */
@@ -119,6 +120,7 @@ static size_t add_ports(const char *table, unsigned first, unsigned last, unsign
         if (more && port >= first && port <= last)
             ret[n++] = port;
     }
+    fclose(f);
     return n;
 }
 

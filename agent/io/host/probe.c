@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "proto/base/fd.h"
 #include "proto/base/texts.h"
 
 #define FILE_MAX (256u << 10) /* /proc/self/mounts of a busy container host is far smaller */
@@ -15,13 +14,19 @@
 /* The file's text, or NULL. */
 char *probe_read_text(const char *path)
 {
-    _cleanup_(fclosep) FILE *f = fopen(path, "re");
+    FILE *f = fopen(path, "re");
     if (f == NULL)
         return NULL;
-    _cleanup_(freep) char *text = xmalloc(FILE_MAX);
+    char *text = xmalloc(FILE_MAX);
     size_t n = fread(text, 1, FILE_MAX - 1, f);
+    bool bad = ferror(f) != 0;
+    fclose(f);
     text[n] = '\0';
-    return ferror(f) == 0 ? xrealloc(TAKE_PTR(text), n + 1, 1) : NULL;
+    if (bad) {
+        free(text);
+        return NULL;
+    }
+    return xrealloc(text, n + 1, 1);
 }
 
 /* Digits with at most two decimals, as the kernel writes averages, in thousandths. */
