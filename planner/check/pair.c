@@ -489,15 +489,6 @@ static const char *lasting_problem(const struct world *w, const struct w_vm *vm,
     return NULL;
 }
 
-bool world_is_incompatible(const struct world *w, int v, int h)
-{
-    const struct w_vm *vm = &w->vms[v];
-    json_t *translated = site_pairs_translate(w, vm->json, vm->home, h);
-    bool is_mapped = translated != NULL;
-    json_decref(translated);
-    return !is_mapped && lasting_problem(w, vm, vm->home, h, true) != NULL;
-}
-
 static const char *pair_problem(const struct world *w, const struct w_vm *vm, int source, int h,
                                 bool copy)
 {

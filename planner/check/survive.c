@@ -79,30 +79,6 @@ static bool may_run(const struct loss *x, int vm, int host)
            (v->at == v->home || world_incompatible(x->w, vm, v->at, host, true) == NULL);
 }
 
-static bool has_local_pool(const struct loss *x, int vm, int host)
-{
-    const json_t *v = x->w->vms[vm].json;
-    return json_number_value(json_object_get(v, "local_disk_mib")) <= 0 ||
-           world_copy_target(v, json_object_get(x->w->hosts[host].json, "storage")) >= 0;
-}
-
-/* Returns true if no other host could run the VM even when empty, so spare hosts would not help. */
-static bool is_tied(const struct loss *x, int vm)
-{
-    const struct w_vm *v = &x->w->vms[vm];
-    if (v->at != v->home)
-        return false;
-    for (int h = 0; h < x->w->n_hosts; h++) {
-        int64_t memory = x->w->hosts[h].memory;
-        if (h == v->home || (memory >= 0 && taken(x, vm, MEMORY) > memory) ||
-            !restart_limits_allow_host(x->limits, vm, h))
-            continue;
-        if (may_run(x, vm, h) || (has_local_pool(x, vm, h) && !world_is_incompatible(x->w, vm, h)))
-            return false;
-    }
-    return true;
-}
-
 static bool can_take(const struct loss *x, int vm, int host)
 {
     if (x->lost[host])
@@ -334,10 +310,7 @@ static int64_t pages_in_snapshot(const struct w_host *host, int64_t kib)
 static void take_stock(struct loss *x)
 {
     const struct world *w = x->w;
-    bool any_can_sleep = false;
     for (int h = 0; h < w->n_hosts; h++) {
-        const json_t *power = json_object_get(w->hosts[h].json, "power");
-        any_can_sleep = any_can_sleep || json_is_true(json_object_get(power, "can_wake"));
         x->left[h * x->n_kinds + MEMORY] = w->hosts[h].memory;
         x->left[h * x->n_kinds + VCPUS] = w->hosts[h].vcpus;
         x->left[h * x->n_kinds + RESIDENT] =
@@ -353,8 +326,7 @@ static void take_stock(struct loss *x)
             x->left[vm->home * x->n_kinds + kind] += taken(x, v, kind);
         if (vm->counts && vm->at >= 0) {
             put(x, v, vm->at, 1);
-            if (!any_can_sleep || !is_tied(x, v))
-                x->all[x->n_all++] = v;
+            x->all[x->n_all++] = v;
         }
     }
 }

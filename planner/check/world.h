@@ -79,9 +79,6 @@ int world_vm(const struct world *w, const char *name, const char *uuid); /* -1: 
  * disk is copied. */
 const char *world_incompatible(const struct world *w, int vm, int source, int host, bool copy);
 
-/* Is the VM incompatible with the host even if that host is up and empty? */
-bool world_is_incompatible(const struct world *w, int vm, int host);
-
 /* Are the two hosts in one site? restart: the first host's failover site counts too. */
 bool world_site_allows(const struct world *w, int source, int host, bool restart);
 
@@ -116,8 +113,7 @@ bool world_same_domain(const struct world *w, const struct w_rule *r, int a, int
 
 /* Returns true if the VMs of any k occupied hosts fit on the remaining hosts that are up. Also
  * returns false if there are too many sets of k hosts to check and no general bound proves it.
- * with_rules also applies the must rules (restart_limits.h). If any host can enter standby, VMs
- * that no other host could ever run are ignored. */
+ * with_rules also applies the must rules (restart_limits.h). */
 bool world_survives(struct world *w, int64_t k, bool with_rules);
 
 /* Does the VM have a blocker that its accepted losses do not lift? */

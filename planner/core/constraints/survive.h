@@ -7,7 +7,7 @@
  *
  * A VM is tied if no other host could run it, even if that host were up and empty. If any host can
  * enter standby, the reserve leaves tied VMs out, because keeping hosts awake does not help them.
- * The checker does the same, but counts a VM that only NUMA, huge pages or a site mapping ties. */
+ * The checker counts all VMs, and then finds no reserve to enforce. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_H
 

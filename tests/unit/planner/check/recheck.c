@@ -133,25 +133,6 @@ static void standby_needs_the_promised_reserve(void **state _unused_)
     expect("11122", "", plain, sleep, "AA");
 }
 
-/* VM a has a network that only h1 has, so its plan promises no reserve. */
-static void standby_keeps_the_reserve_of_the_vms_that_are_not_tied(void **state _unused_)
-{
-    struct err err;
-    struct recheck_action sleep[] = {{.type = RECHECK_STANDBY, .to = "h4"},
-                                     {.type = RECHECK_STANDBY, .to = "h3"}};
-    _cleanup_json_ json_t *snapshot = fleet("11122", "");
-    json_t *hosts = json_object_get(snapshot, "hosts");
-    json_object_set_new(json_array_get(json_object_get(snapshot, "vms"), 0), "networks",
-                        json_pack("[s]", "own"));
-    json_object_set_new(json_array_get(hosts, 0), "networks", json_pack("[s]", "own"));
-    json_object_set_new(json_array_get(hosts, 3), "power", json_pack("{s:b}", "can_wake", true));
-    assert_ok(plan_recheck(snapshot, &(struct recheck_options){.n_plus_asked = 1}, sleep, 2, &err),
-              &err);
-    assert_int_equal(sleep[0].verdict, RECHECK_ALLOWED);
-    assert_string_equal(sleep[1].message,
-                        "with h3 in standby, the cluster would not have its N+1 reserve");
-}
-
 static void a_lost_reserve_stops_optimisation_only(void **state _unused_)
 {
     const char *const full = "1111222333444"; /* 26 GiB; three hosts have 24 */
@@ -177,7 +158,6 @@ int main(void)
         cmocka_unit_test(a_group_moves_whole_or_not_at_all),
         cmocka_unit_test(a_later_step_builds_on_an_earlier_one),
         cmocka_unit_test(standby_needs_the_promised_reserve),
-        cmocka_unit_test(standby_keeps_the_reserve_of_the_vms_that_are_not_tied),
         cmocka_unit_test(a_lost_reserve_stops_optimisation_only),
         cmocka_unit_test(the_approver_sees_a_full_destination),
     };
