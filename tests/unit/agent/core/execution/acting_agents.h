@@ -108,7 +108,7 @@ static inline void do_job(struct world *w, struct host *h, struct effect *x)
                    w->order_delay != 0 ? w->order_delay : between(w, 1, w->faults ? 900 : 10));
         order->to = h->index;
         order->life = h->life;
-        order->job = *x->job;
+        order->job = hv_job_take(x->job);
         return;
     }
     bool slow = x->job->kind == HV_ADMIT && w->admit_takes != 0;
