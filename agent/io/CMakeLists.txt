@@ -52,7 +52,9 @@ add_dependencies(skein-agent skein-libvirt skein-curl)
 # Does the agent's work that needs root. It links no library that its own code does not use.
 add_executable(skein-hostd hostd/main.c)
 target_link_libraries(skein-hostd PRIVATE skein_agent_io skein_version)
-target_link_options(skein-hostd PRIVATE LINKER:--as-needed,--gc-sections)
+if(NOT SKEIN_SANITIZE) # see above
+    target_link_options(skein-hostd PRIVATE LINKER:--as-needed,--gc-sections)
+endif()
 add_dependencies(skein-agent skein-hostd)
 
 # Parses disk images for host/image.h, in a confined process.
