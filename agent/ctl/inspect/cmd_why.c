@@ -58,6 +58,10 @@ static void suggest_from(struct why *w, const char *remedy)
 void why_add_findings(struct why *w, const char *about)
 {
     size_t n = 0;
+    /* A lost host is also unreachable, but only this remedy restarts its VMs. */
+    JSON_EACH (finding, json_at(w->status, "health"))
+        if (has_text(finding, "about", about) && has_text(finding, "code", "SKEIN_HOST_LOST"))
+            suggest_from(w, text_of(finding, "remedy"));
     JSON_EACH (finding, json_at(w->status, "health")) {
         if (!has_text(finding, "about", about) || n++ >= DETAILS_MAX)
             continue;
@@ -154,9 +158,11 @@ static int why_plan(struct why *w, const char *word, struct err *err)
                      text_of(breaker, "message"));
     if (text_at(plan, "gate.message") != NULL)
         why_add_line(w, "It waits: %s", text_at(plan, "gate.message"));
-    if (json_array_size(json_at(plan, "differs")) > 0)
+    if (json_array_size(json_at(plan, "differs")) > 0) {
         why_add_line(w, "Changed since it was made: %s",
                      json_string_value(json_array_get(json_at(plan, "differs"), 0)));
+        why_suggest(w, SHELL("skein plan show %s", id));
+    }
     if (has_text(plan, "state", "PENDING_APPROVAL"))
         why_suggest(w, SHELL("skein plan approve %s", id));
     if (has_text(plan, "state", "PAUSED"))

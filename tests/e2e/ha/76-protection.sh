@@ -40,6 +40,7 @@ check "the tag is corrected" admin tag --yes app ha.after=db,test1
 check "both findings end" wait_until 30 eval '! finding SKEIN_HA_SHORTFALL && ! finding SKEIN_START_ORDER'
 
 sim power hv3 off
+check "skein why offers the confirmation" wait_until 60 prints "try: skein ha confirm hv3" skein why hv3
 check "hv3 is confirmed to be off" wait_until 60 admin ha confirm --yes hv3
 check "its VMs run again" wait_until 60 ha_has 'all(.vms[]; .availability == "running" and .host != "hv3")'
 check "after a migration, and one after the other" wait_until 10 plans '. == [["make-room", "SUCCEEDED"], ["recovery", "SUCCEEDED"], ["recovery", "SUCCEEDED"]]'
