@@ -14,7 +14,8 @@ debian13_root() {
         root_run "$root" "$root/mnt" sh -ec 'apt-get update
             apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-unsafe-io libvirt-daemon \
                 libvirt-daemon-driver-qemu libvirt-daemon-driver-storage libvirt-daemon-driver-secret \
-                libvirt-daemon-plugin-lockd libvirt-clients qemu-system-x86 qemu-utils iproute2
+                libvirt-daemon-plugin-lockd libvirt-clients qemu-system-x86 qemu-block-extra qemu-utils iproute2 \
+                swtpm swtpm-tools
             apt-get clean' >"$root.log" 2>&1 || die "cannot install Debian 13's libvirt; see $root.log"
         touch "$root.ready"
     ) 8>"$root.lock" >&2

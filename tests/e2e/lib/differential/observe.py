@@ -25,8 +25,9 @@ def bitmaps(case: Case, host: Host, path: str, info: Any) -> list[str]:
     status, output = host.attempt(f"virsh qemu-monitor-command {case.name} query-named-block-nodes")
     if status:  # QEMU writes the bitmaps to the image when the VM stops
         return sorted(item["name"] for item in info.get("format-specific", {}).get("data", {}).get("bitmaps", []))
+    # Debian 13's libvirt leaves a temporary bitmap in QEMU's memory after a block commit.
     return sorted({item.get("name", "") for node in json.loads(output)["return"] if node["file"] == path
-                   for item in node.get("dirty-bitmaps", [])} - {""})
+                   for item in node.get("dirty-bitmaps", [])} - {"", "libvirt-tmp-activewrite"})
 
 
 def source_path(disk: ElementTree.Element) -> str:
