@@ -1,5 +1,6 @@
 #include "agent/io/host/listener.h"
 
+#include <dirent.h>
 #include <pwd.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "proto/base/fd.h"
 #include "proto/base/util.h"
 
 #define STATE_LISTEN 10
@@ -18,32 +18,38 @@ static bool holds(const char *pid, const char *link)
     char target[64];
     bool found = false;
     _cleanup_(freep) char *folder = xasprintf("/proc/%s/fd", pid);
-    _cleanup_(closedirp) DIR *d = opendir(folder);
+    DIR *d = opendir(folder);
     for (const struct dirent *e; d != NULL && !found && (e = readdir(d)) != NULL;) {
         ssize_t n = readlinkat(dirfd(d), e->d_name, target, sizeof target - 1);
         target[MAX(n, 0)] = '\0';
         found = strcmp(target, link) == 0;
     }
+    if (d != NULL)
+        closedir(d);
     return found;
 }
 
 static void read_program(const char *pid, char ret[32])
 {
     _cleanup_(freep) char *path = xasprintf("/proc/%s/comm", pid);
-    _cleanup_(fclosep) FILE *f = fopen(path, "re");
+    FILE *f = fopen(path, "re");
     if (f == NULL || fgets(ret, 32, f) == NULL)
         ret[0] = '\0';
     ret[strcspn(ret, "\n")] = '\0';
+    if (f != NULL)
+        fclose(f);
 }
 
 static void find_program(unsigned long inode, char ret[32])
 {
     _cleanup_(freep) char *link = xasprintf("socket:[%lu]", inode);
-    _cleanup_(closedirp) DIR *d = opendir("/proc");
+    DIR *d = opendir("/proc");
     ret[0] = '\0';
     for (const struct dirent *e; d != NULL && ret[0] == '\0' && (e = readdir(d)) != NULL;)
         if (e->d_name[0] >= '1' && e->d_name[0] <= '9' && holds(e->d_name, link))
             read_program(e->d_name, ret);
+    if (d != NULL)
+        closedir(d);
 }
 
 /* Does a program that is called `but...` run as this user? */
@@ -52,7 +58,7 @@ static bool user_runs(unsigned uid, const char *but)
     char program[32];
     struct stat st;
     bool found = false;
-    _cleanup_(closedirp) DIR *d = opendir("/proc");
+    DIR *d = opendir("/proc");
     for (const struct dirent *e; d != NULL && !found && (e = readdir(d)) != NULL;) {
         if (e->d_name[0] < '1' || e->d_name[0] > '9' || fstatat(dirfd(d), e->d_name, &st, 0) < 0 ||
             st.st_uid != uid)
@@ -60,6 +66,8 @@ static bool user_runs(unsigned uid, const char *but)
         read_program(e->d_name, program);
         found = strncmp(program, but, strlen(but)) == 0;
     }
+    if (d != NULL)
+        closedir(d);
     return found;
 }
 

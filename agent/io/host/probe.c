@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "proto/base/texts.h"
+#include "proto/base/util.h"
 
 #define FILE_MAX (256u << 10) /* /proc/self/mounts of a busy container host is far smaller */
 
@@ -132,7 +132,10 @@ static bool type_is_shared(const char *type)
         "fuse.quobyte",
         "acfs",
     };
-    return texts_contain_n(shared, ARRAY_SIZE(shared), type);
+    for (size_t i = 0; i < ARRAY_SIZE(shared); i++)
+        if (strcmp(type, shared[i]) == 0)
+            return true;
+    return false;
 }
 
 /* A field of a mounts line, its octal escapes undone, up to size; returns where it ends. */
@@ -252,7 +255,7 @@ void probe_mount_identity(const struct probe_mount *m, char *ret, size_t size)
         ret[0] = '\0';
 }
 
-static bool file_starts_with(const char *file, const char *start)
+static bool starts_with(const char *file, const char *start)
 {
     _cleanup_(freep) char *text = probe_read_text(file);
     return text != NULL && strncmp(text, start, strlen(start)) == 0;
@@ -266,7 +269,7 @@ bool probe_multipath(const char *sysfs, const char *path, struct probe_multipath
         return false;
     _cleanup_(freep) char *uuid = xasprintf("%s/block%s/dm/uuid", sysfs, name);
     _cleanup_(freep) char *slaves = xasprintf("%s/block%s/slaves", sysfs, name);
-    DIR *dir = file_starts_with(uuid, "mpath-") ? opendir(slaves) : NULL;
+    DIR *dir = starts_with(uuid, "mpath-") ? opendir(slaves) : NULL;
     if (dir == NULL)
         return false;
     *ret = (struct probe_multipath){0};
@@ -275,7 +278,7 @@ bool probe_multipath(const char *sysfs, const char *path, struct probe_multipath
             continue;
         _cleanup_(freep) char *state = xasprintf("%s/%s/device/state", slaves, e->d_name);
         ret->all++;
-        ret->up += file_starts_with(state, "running");
+        ret->up += starts_with(state, "running");
     }
     closedir(dir);
     return true;
