@@ -96,6 +96,7 @@ migrating() { virsh_on "$1" domjobinfo shop | has '^Memory processed'; } # libvi
 migrate_with_new_disk() { # FROM TO PATH TARGET
     wait_until 10 request --bandwidth 1 --downtime 10 shop "$2" && approve && wait_until 20 migrating "$1" || return 1
     virsh_on "$1" dumpxml --inactive shop | sed "s,</devices>,$(disk "$3" "$4")&," | virsh_on "$1" define /dev/stdin
+    sleep 1 # the agent can miss an edit in the last moments of a migration
     virsh_on "$1" migrate-setspeed shop 1000
     wait_until 30 plan_is "$(cat "$WORK/plan")" SUCCEEDED hv1
 }
