@@ -126,7 +126,7 @@ static int put_qemu_end(const struct layout *l, const char *folder, const char *
 
 /* Without this file, QEMU 7.2 and 10.0 generate Diffie-Hellman parameters for every incoming
  * migration, which takes about a quarter of a second of CPU time. An existing file is kept. */
-static int put_dh_parameters(const struct layout *l, const char *folder, struct err *err)
+static int put_dh_parameters(const struct layout *l, const char *directory, struct err *err)
 {
     static const char ffdhe2048[] = /* RFC 7919, appendix A.1 */
         "-----BEGIN DH PARAMETERS-----\n"
@@ -137,7 +137,7 @@ static int put_dh_parameters(const struct layout *l, const char *folder, struct 
         "7MA0BM0oNC9hkXL+nOmFg/+OTxIy7vKBg8P+OxtMb61zO7X8vC7CIAXFjvGDfRaD\n"
         "ssbzSibBsu/6iGtCOGEoXJf//////////wIBAg==\n"
         "-----END DH PARAMETERS-----\n";
-    _cleanup_(freep) char *name = xasprintf("%s/dh-params.pem", folder);
+    _cleanup_(freep) char *name = xasprintf("%s/dh-params.pem", directory);
     _cleanup_(freep) char *path = xasprintf("%s/%s", l->out, name);
     return file_exists(path) ? 0 : put(l, name, ffdhe2048, err);
 }

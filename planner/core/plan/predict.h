@@ -33,8 +33,8 @@ bool predict_knows_link_speed(const struct model *m, const struct planner_action
  * bandwidth budget, not all of them run at once. */
 int64_t predict_step_ms(const struct model *m, const struct planner_action *step, int n);
 
-/* With so many migrations on its links, would it end within its downtime limit, and without slowing
- * the guest down? */
+/* Returns true if the migration ends within its downtime limit and without throttling the guest,
+ * while `sharing` migrations use its links. */
 bool predict_converges(const struct model *m, const struct planner_action *a, int64_t sharing);
 
 /* Returns true if the VM dirties memory so fast that a migration over its host's link would need
