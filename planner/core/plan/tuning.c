@@ -2,6 +2,7 @@
 
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/plan/predict.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 /* Longer migrations gain nothing from a higher concurrency, and each would have less bandwidth. */
@@ -19,9 +20,15 @@
 
 /* ---- concurrency ---- */
 
+/* A drain that waits for approval is planned again as a list of moves, with the same settings. */
+static bool is_drain(const struct planner_problem *p)
+{
+    return p->mode == PLANNER_DRAIN || (p->mode == PLANNER_MOVES && text_is(p->job_class, "drain"));
+}
+
 int64_t tuning_max_concurrency(const struct planner_problem *p)
 {
-    if (p->mode != PLANNER_DRAIN || p->deadline_ms != 0)
+    if (!is_drain(p) || p->deadline_ms != 0)
         return 0;
     return MAX(p->model->limits.drain_concurrency, (int64_t)0);
 }
@@ -142,7 +149,7 @@ static void choose_compression(const struct planner_problem *p, const struct pla
         return;
     if (predict_supports_zstd(m, &m->vms[a->vm], a->from, a->to))
         choose_zstd(p, step, n, a);
-    else if (p->mode == PLANNER_DRAIN && a->how.bandwidth_mib_s <= XBZRLE_MAX_MIB_S)
+    else if (is_drain(p) && a->how.bandwidth_mib_s <= XBZRLE_MAX_MIB_S)
         a->how.xbzrle = resends_pages(m, a);
 }
 
