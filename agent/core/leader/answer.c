@@ -298,14 +298,26 @@ static void hear_nothing(struct leader *d, struct step *s, const struct state *s
     leader_change(d, s, waiting, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, reason);
 }
 
-/* " (VM to HOST: why)"; what is about the whole plan stands in its reason mostly. */
-static void add_refusal(struct buf *text, const char *vm, const char *host, const char *message)
+#define QUOTED_BYTES 100 /* a plan's reason may quote only the beginning of a refusal */
+
+/* Appends " (VM to HOST: message)" for the first refusal. If the reason already quotes a refusal,
+ * appends at most the VM of that refusal, so that the text is about one VM. */
+static void add_refusal(struct buf *text, const json_t *refusals)
 {
-    bool whole = vm == NULL && host == NULL;
-    if (whole && text->data != NULL && strstr(text->data, message) != NULL)
+    JSON_EACH (one, refusals) {
+        const char *message = text_or(one, "message", "refused"), *vm = text_at(one, "vm");
+        if (memmem(text->data, text->len, message, strnlen(message, QUOTED_BYTES)) == NULL)
+            continue;
+        if (vm != NULL && strstr(text->data, vm) == NULL)
+            buf_addf(text, " (%s)", vm);
         return;
-    buf_addf(text, " (%s%s%s%s%s)", or_empty(vm), vm != NULL && host != NULL ? " to " : "",
-             or_empty(host), whole ? "" : ": ", message);
+    }
+    const json_t *first = json_array_get(refusals, 0);
+    const char *vm = text_at(first, "vm"), *host = text_at(first, "host");
+    if (first != NULL)
+        buf_addf(text, " (%s%s%s%s%s)", or_empty(vm), vm != NULL && host != NULL ? " to " : "",
+                 or_empty(host), vm == NULL && host == NULL ? "" : ": ",
+                 text_or(first, "message", "refused"));
 }
 
 /* A body without steps says why in its reason and its refusals. The text is to be freed; NULL: the
@@ -321,10 +333,8 @@ static char *read_nothing(struct question *q, const struct evaluated *answer)
         return NULL;
     struct buf text = {0};
     buf_adds(&text, text_or(body, "reason", "nothing to do"));
-    JSON_EACH_AT (i, one, json_object_get(body, "refused")) {
-        if (i == 0)
-            add_refusal(&text, text_at(one, "vm"), text_at(one, "host"),
-                        text_or(one, "message", "refused"));
+    add_refusal(&text, json_object_get(body, "refused"));
+    JSON_EACH (one, json_object_get(body, "refused")) {
         if (json_find(q->refused, "vm", text_at(one, "vm")) == NULL &&
             json_array_size(q->refused) < REFUSED_MAX) {
             q->refused = q->refused != NULL ? q->refused : json_array();

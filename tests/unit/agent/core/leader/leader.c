@@ -255,6 +255,30 @@ static void a_refusal_of_the_whole_is_said_once(void **state)
     assert_int_equal(json_array_size(json_object_get(policy, "refused")), 1);
 }
 
+static char *worker_two_refused(struct world *w, const struct evaluation *e, size_t *ret_len,
+                                const char **ret_nothing)
+{
+    (void)w, (void)e, (void)ret_nothing;
+    char *text = xstrdup("{\"reason\":\"nothing can be moved: db2 has a local disk\",\"refused\":["
+                         "{\"host\":\"hv2\",\"message\":\"db1 has a local disk\",\"vm\":\"db1\"},"
+                         "{\"host\":null,\"message\":\"db2 has a local disk\",\"vm\":\"db2\"}],"
+                         "\"steps\":[]}");
+    *ret_len = strlen(text);
+    return text;
+}
+
+static void an_outcome_is_about_one_vm(void **state)
+{
+    (void)state;
+    WITH_WORLD(8);
+    w.worker = worker_two_refused;
+    world_run(&w, 12000);
+    _cleanup_json_ json_t *status = leader_status(w.voters[0].d);
+    const json_t *policy = json_array_get(json_object_get(status, "policies"), 0);
+    assert_string_equal(json_string_value(json_object_get(policy, "outcome")),
+                        "nothing can be moved: db2 has a local disk");
+}
+
 static void stale_data_makes_no_plan(void **state)
 {
     (void)state;
@@ -448,6 +472,7 @@ int main(void)
         cmocka_unit_test(snapshots_have_the_planners_digest),
         cmocka_unit_test(an_empty_plan_says_why),
         cmocka_unit_test(a_refusal_of_the_whole_is_said_once),
+        cmocka_unit_test(an_outcome_is_about_one_vm),
         cmocka_unit_test(stale_data_makes_no_plan),
         cmocka_unit_test(a_vm_that_nobody_tells_of_is_waited_for),
         cmocka_unit_test(a_drain_waits_for_the_hosts_own_word),
