@@ -100,11 +100,13 @@ static int check_mode(const Skein__VmDetail *vm, const struct migration_choice *
     if (how->mode == MIGRATE_OFFLINE && !stopped)
         return err_set(err, ERR_CONFLICT, "VM %s is not shut off, so it cannot be migrated offline",
                        vm->name);
-    if (how->mode != MIGRATE_OFFLINE && stopped && vm->local_disk_mib > 0)
+    if (how->mode != MIGRATE_OFFLINE && stopped &&
+        (vm->local_disk_mib > 0 || how->storage != MIGRATE_STORAGE_NONE))
         return err_set(err, ERR_CONFLICT,
-                       "VM %s is shut off and has a local disk; start the VM (virsh start --paused "
-                       "is enough) and use --copy-storage, or copy the disk and definition by hand",
-                       vm->name);
+                       "VM %s is shut off, and Skein copies a local disk only while its VM is "
+                       "active; on the VM's host, run: %s; then run: %s",
+                       vm->name, SHELL("virsh start --paused %s", shell_vm_arg(vm->name, vm->uuid)),
+                       SHELL("skein migrate --copy-storage %s", shell_vm_arg(vm->name, vm->uuid)));
     if (how->mode != MIGRATE_OFFLINE && stopped)
         return err_set(err, ERR_CONFLICT, "VM %s is shut off; try: --mode offline", vm->name);
     if (migrate_is_postcopy(how->mode) && !vm->postcopy_allowed)

@@ -186,6 +186,9 @@ static char *refusal_text(const json_t *answer)
         separator = ", ";
     }
     buf_adds(&text, json_object_size(counts) > 0 ? ")" : "");
+    const char *copy = text_at(json_find(rejected, "code", "LOCAL_DISK"), "relax");
+    if (copy != NULL)
+        buf_addf(&text, "; possible if you %s", copy);
     const char *sleeper = json_string_value(json_array_get(json_at(answer, "wake.hosts"), 0));
     _cleanup_(freep) char *sleepers = json_join(json_at(answer, "wake.hosts"), ", ");
     if (text_at(answer, "wake.plan") != NULL)
@@ -264,8 +267,10 @@ int placement_destination(const struct cli *cli, const json_t *vm, bool copy_sto
         }
     }
     placement_print_hosts(answer, false, stderr);
-    return err_set(err, ERR_CAPACITY, "no other host can take %s",
-                   text_or(answer, "vm.name", uuid));
+    const char *relax = text_at(json_array_get(json_at(answer, "rejected"), 0), "relax");
+    return err_set(err, ERR_CAPACITY, "no other host can take %s%s%s",
+                   text_or(answer, "vm.name", uuid), relax != NULL ? "; possible if you " : "",
+                   or_empty(relax));
 }
 
 void placement_warn_of_rules(const struct cli *cli, const char *uuid, const char *host)

@@ -21,14 +21,16 @@ static void disk_done(struct domain_disk *disk)
 }
 
 /* "rbd" + "vms/disk1" -> "rbd:vms". */
-static char *network_source(node_t source)
+static void read_network_source(struct domain_disk *disk, node_t source)
 {
     _cleanup_(freep) char *protocol = xml_clean_attr(source, "protocol");
     _cleanup_(freep) char *name = xml_clean_attr(source, "name");
     if (protocol == NULL)
-        return NULL;
+        return;
     size_t first = name != NULL ? strcspn(name, "/") : 0;
-    return xasprintf("%s:%.*s", protocol, (int)first, or_empty(name));
+    disk->source = xasprintf("%s:%.*s", protocol, (int)first, or_empty(name));
+    if (name != NULL && name[first] == '/')
+        disk->volume = xstrdup(name + first + 1);
 }
 
 static void read_disk_source(struct domain_disk *disk, node_t n)
@@ -47,7 +49,7 @@ static void read_disk_source(struct domain_disk *disk, node_t n)
         disk->volume = xml_clean_attr(source, "volume");
     } else if (text_is(type, "network")) {
         disk->kind = DISK_NETWORK;
-        disk->source = network_source(source);
+        read_network_source(disk, source);
     } else {
         disk->kind = DISK_OTHER;
     }

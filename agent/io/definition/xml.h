@@ -35,7 +35,7 @@ struct domain_disk {
     char *target; /* "vda" */
     char *path;   /* FILE, BLOCK; or NULL */
     char *pool;   /* VOLUME: the pool's name */
-    char *volume; /* likewise: its name there */
+    char *volume; /* VOLUME: its name in the pool. NETWORK: the rest of the name, or NULL */
     char *source; /* NETWORK: protocol and the name's first part: "rbd:vms", "nbd:disk1" */
     bool readonly, shareable, transient, cdrom;
     bool medium; /* in a drive, or a file that is only read: it is never copied */

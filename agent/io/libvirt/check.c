@@ -85,9 +85,13 @@ static bool is_copied(const struct hv_move *move, const struct domain_disk *disk
            (disks[0] == '\0' || list_has_word(disks, ',', disk->target));
 }
 
-static const char *disk_source(const struct domain_disk *disk, const char *place)
+static const char *local_disk_remedy(const struct domain_xml *d)
 {
-    return disk->path != NULL ? disk->path : disk->source != NULL ? disk->source : place;
+    if (d->active)
+        return "move the disk to a shared pool (skein migrate --storage), or copy it (skein "
+               "migrate --copy-storage)";
+    return "start the VM, because only an active VM's disks are copied (virsh start --paused, then "
+           "skein migrate --copy-storage)";
 }
 
 static const char *lock_remedy(const struct domain_disk *disk)
@@ -111,20 +115,21 @@ static int check_disks(const struct domain_xml *d, const struct host_pools *pool
             continue;
         if (!shared)
             return err_set_cause(err, ERR_INCOMPATIBLE, "LOCAL_DISK",
-                                 "LOCAL_DISK: disk %s of VM \"%s\" (%s) is on this host only; move "
-                                 "the disk to shared storage, or use --copy-storage",
-                                 target, d->vm->name, disk_source(disk, name));
+                                 "LOCAL_DISK: disk %s of VM \"%s\" (%s) is on this host only; %s",
+                                 target, d->vm->name, host_disk_name(disk, name),
+                                 local_disk_remedy(d));
         if (host_disk_unnamed(disk))
             return err_set_cause(err, ERR_INCOMPATIBLE, "DEVICE_UNNAMED",
                                  "DEVICE_UNNAMED: disk %s of VM \"%s\" (%s) is on a shared device "
                                  "that has no unique identifier: %s; %s",
-                                 target, d->vm->name, disk_source(disk, name), disk->device->why,
+                                 target, d->vm->name, host_disk_name(disk, name), disk->device->why,
                                  DEVICE_NAME_REMEDY);
         if (!host_disk_locked(d, disk) && !move->unlocked)
             return err_set_cause(err, ERR_INCOMPATIBLE, "NO_DISK_LOCK",
                                  "NO_DISK_LOCK: no lock guards disk %s of VM \"%s\" (%s), so a "
                                  "second copy of the VM could write to the disk: %s",
-                                 target, d->vm->name, disk_source(disk, name), lock_remedy(disk));
+                                 target, d->vm->name, host_disk_name(disk, name),
+                                 lock_remedy(disk));
     }
     return 0;
 }
@@ -274,23 +279,17 @@ static void examine_disk(const struct hv_move *move, const struct domain_xml *d,
     if (!shared && disk->medium)
         return; /* a medium that the other host has, too, or lacks: the judge says it */
     if (!shared)
-        finding_add(
-            f, "LOCAL_DISK",
-            d->active
-                ? "move the disk to a shared pool (skein migrate --storage), or copy it (skein "
-                  "migrate --copy-storage)"
-                : "start the VM (virsh start --paused is enough) and use skein migrate "
-                  "--copy-storage, or copy the disk and definition by hand",
-            "disk %s (%s) is on this host only", target, disk_source(disk, name));
+        finding_add(f, "LOCAL_DISK", local_disk_remedy(d), "disk %s (%s) is on this host only",
+                    target, host_disk_name(disk, name));
     else if (!host_disk_locked(d, disk) && !move->unlocked)
         finding_add(
             f, "NO_DISK_LOCK", lock_remedy(disk),
             "no lock guards disk %s (%s), so a second copy of the VM could write to the disk",
-            target, disk_source(disk, name));
+            target, host_disk_name(disk, name));
     if (host_disk_unnamed(disk))
         finding_add(f, "DEVICE_UNNAMED", DEVICE_NAME_REMEDY,
                     "disk %s (%s) is on a shared device that has no unique identifier: %s", target,
-                    disk_source(disk, name), disk->device->why);
+                    host_disk_name(disk, name), disk->device->why);
 }
 
 /* It is shut off, and its definition can go; people want to know what comes when it is started. */

@@ -492,6 +492,19 @@ void host_disk_place(const struct host_pools *pools, const struct domain_disk *d
     }
 }
 
+const char *host_disk_name(const struct domain_disk *disk, char place[CODEC_NAME_MAX + 1])
+{
+    const char *pool = disk->source != NULL ? disk->source : disk->pool;
+    if (disk->path != NULL)
+        return disk->path;
+    if (pool == NULL)
+        return place;
+    if (disk->volume == NULL)
+        return pool;
+    snprintf(place, CODEC_NAME_MAX + 1, "%s/%s", pool, disk->volume);
+    return place;
+}
+
 /* QEMU locks image files and block devices itself; but of a block device only this host's kernel
  * knows. Network disks have no lock: RBD's exclusive lock is handed back and forth between live
  * clients, so it does not stop a second writer. */

@@ -3,6 +3,7 @@
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_sites.h"
 #include "planner/core/constraints/needs.h"
+#include "proto/base/shell.h"
 
 static const struct model_storage *find_storage(const struct model_host *h, const char *name)
 {
@@ -70,12 +71,17 @@ enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm 
         return refused;
     if (!copy_storage) {
         enum fit_code c = fit_refuse(ret, FIT_LOCAL_DISK, "%s has a local disk", vm_label(vm));
+        if (ret == NULL)
+            return c;
+        const char *argument = shell_vm_arg(vm->name, vm->uuid);
         if (vm->state == VM_STOPPED)
             return fit_relax(ret, c, "copy_storage", QUANTITY_UNKNOWN, "all",
-                             "start the VM (virsh start --paused is enough) and use "
-                             "--copy-storage, or copy the disk and definition by hand");
-        return fit_relax(ret, c, "copy_storage", QUANTITY_UNKNOWN, "all",
-                         "allow copying the disk of %s", vm_label(vm));
+                             "start the VM, because only an active VM's disks are copied (on %s: "
+                             "%s; then: %s)",
+                             from->name, SHELL("virsh start --paused %s", argument),
+                             SHELL("skein migrate --copy-storage %s", argument));
+        return fit_relax(ret, c, "copy_storage", QUANTITY_UNKNOWN, "all", "copy the disk (%s)",
+                         SHELL("skein migrate --copy-storage %s", argument));
     }
     if (vm->local_disk_mib == QUANTITY_UNKNOWN)
         return fit_refuse(ret, FIT_UNKNOWN_VM_SIZE, "the size of the local disk of %s is not known",

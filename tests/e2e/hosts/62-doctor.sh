@@ -130,6 +130,7 @@ virsh_on hv1 dumpxml plain --inactive | tr -d '\n' | sed \
 virsh_on hv1 define /dev/stdin <"$WORK/odd.xml" >/dev/null
 odd_is_known() { doctor odd hv2 >"$WORK/odd.json" 2>&1 && jq -e .findings "$WORK/odd.json"; }
 check "it is seen" wait_until 20 odd_is_known
+check "a disk is named by its pool and its volume" grep -F "vdx (nowhere/x)" "$WORK/odd.json"
 for code in CPU_MODEL NUMA PINNING NETWORK NWFILTER SECRET STORAGE CACHE_MODE UNSTABLE_PATH DEVICE BLOCKED VIRTUALPORT PORTGROUP MTU SECURITY_MODEL; do
     check "it is found: $code" jq -e --arg code "$code" 'any(.findings[]; .code == $code)' "$WORK/odd.json"
 done
