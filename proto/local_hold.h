@@ -10,10 +10,32 @@
 #ifndef SKEIN_PROTO_LOCAL_HOLD_H
 #define SKEIN_PROTO_LOCAL_HOLD_H
 
+#include <string.h>
+
+#include "proto/base/units.h"
+
 #define LOCAL_HOLD_URI "https://skein.dev/hold/1"
 #define LOCAL_OVERLAYS_URI "https://skein.dev/overlays/1"
 
 /* A drain reports a VM whose backup has not ended after this time. The drain itself continues. */
 #define BACKUP_WAIT_MS (30 * 60000)
+
+/* A host reports a local hold as a blocker with this text, which the hold's end follows. */
+#define LOCAL_HOLD_EVIDENCE "the VM has a local hold until "
+
+/* The end of the local hold that a blocker reports, or 0 if the blocker has none. */
+static inline msec local_hold_end(const char *blocker)
+{
+    const char *at = strstr(blocker, LOCAL_HOLD_EVIDENCE);
+    char text[TIME_TEXT_SIZE] = "";
+    msec end = 0;
+    if (at == NULL)
+        return 0;
+    at += strlen(LOCAL_HOLD_EVIDENCE);
+    size_t len = strcspn(at, " ");
+    if (len < sizeof text)
+        memcpy(text, at, len);
+    return time_parse(text, &end, &(struct err){0}) == 0 ? end : 0;
+}
 
 #endif

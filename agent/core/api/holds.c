@@ -6,6 +6,7 @@
 #include "planner/core/model/blocker.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
+#include "proto/local_hold.h"
 
 /* Takes ownership of reason. until is 0 if unknown. Returns the new row, which the list owns. */
 static json_t *add_row(json_t *list, const json_t *vm, const char *source, msec until,
@@ -78,7 +79,7 @@ static void add_backup(const json_t *vm, json_t *list)
     JSON_EACH (item, blockers) {
         blocker_read(json_string_value(item), text_of(vm, "name"), &b);
         if (strcmp(b.code, "BACKUP") == 0)
-            add_row(list, vm, "backup", 0, api_text(b.said));
+            add_row(list, vm, "backup", local_hold_end(b.said), api_text(b.said));
     }
 }
 

@@ -2,7 +2,9 @@
 
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
+#include "proto/local_hold.h"
 
 /* "role=web,tier=front" */
 static char *tags_cell(const json_t *item)
@@ -63,6 +65,20 @@ static const struct table_column host_columns[] = {
 
 /* ---- VMs ---- */
 
+/* A local hold and a backup are blockers of the VM, and are not part of hold_until. */
+static char *held_cell(const json_t *vm)
+{
+    JSON_EACH (item, json_at(vm, "blockers")) {
+        const char *blocker = or_empty(json_string_value(item));
+        msec end = local_hold_end(blocker);
+        if (end == 0 && starts_with(blocker, "BACKUP: "))
+            return xstrdup("the backup ends");
+        if (end > 0 && (text_at(vm, "hold_until") == NULL || end > time_at(vm, "hold_until")))
+            return xstrdup(TIME_TEXT(end));
+    }
+    return xstrdup(text_of(vm, "hold_until"));
+}
+
 static const struct table_column vm_columns[] = {
     {"VM", .path = "name", .absent = "?"},
     {"HOST", .path = "host"},
@@ -72,7 +88,7 @@ static const struct table_column vm_columns[] = {
     {"MEMORY", .path = "memory_mib", .unit = CELL_MIB},
     {"DIRTY MIB/S", .path = "dirty_mib_s", .unit = CELL_MILLI},
     {"MOVES 24H", .path = "moves_24h", .unit = CELL_NUMBER},
-    {"HELD UNTIL", .path = "hold_until", .absent = ""},
+    {"HELD UNTIL", .cell = held_cell},
     {"OWNER", .path = "owner", .wide = true},
     {"PRIORITY", .path = "priority", .unit = CELL_NUMBER, .wide = true},
     {"UUID", .path = "uuid", .wide = true},

@@ -9,6 +9,7 @@
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
+#include "proto/local_hold.h"
 
 /* The remedies name no command that changes the VM, because Skein cannot know whether the script is
  * still running. */
@@ -42,7 +43,7 @@ static char *hold_evidence(const struct backup_xml *b)
     char until[TIME_TEXT_SIZE] = "its release";
     if (b->hold_until < TIME_MAX)
         time_format(b->hold_until, until);
-    return xasprintf("the VM has a local hold until %s (%s)", until,
+    return xasprintf(LOCAL_HOLD_EVIDENCE "%s (%s)", until,
                      b->hold_reason != NULL ? b->hold_reason : "backup");
 }
 
