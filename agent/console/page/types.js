@@ -85,7 +85,7 @@
  * @property {{person: string, verdict: string, at: string, expires_at?: string, ticket?: string | null}[]} approvals
  * @property {Result[]} results
  * @property {Record<string, Progress>} progress
- * @property {{open: boolean, message: string | null, ticket?: string | null}} [gate]
+ * @property {{open: boolean, message: string | null, ticket?: string | null, delay?: {until: string, reason: string} | null}} [gate]
  * @property {string[]} [differs]
  * @property {Origin[]} [origins]
  *

@@ -10,6 +10,7 @@
 #include "agent/core/fleet/site_refusals.h"
 #include "agent/core/fleet/sites.h"
 #include "agent/core/fleet/snapshot.h"
+#include "agent/core/orders/freeze.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "proto/canon.h"
@@ -262,6 +263,49 @@ static const char *ticket_wanted(const struct gate_rules *rules, const struct pl
     return NULL;
 }
 
+#define MINUTE_MS 60000
+#define WINDOWS_REPEAT_MS ((msec)8 * 86400 * 1000) /* a week, with a margin for summer time */
+
+/* The first time after `from` at which the windows of all rules are open, or `from` if none. */
+static msec next_window(const struct gate_rule *const *rules, size_t n, msec from)
+{
+    for (msec at = from; at < from + WINDOWS_REPEAT_MS; at += MINUTE_MS - at % MINUTE_MS) {
+        size_t open = 0;
+        while (open < n && gate_rule_open(rules[open], false, at))
+            open++;
+        if (open == n)
+            return at;
+    }
+    return from;
+}
+
+/* {"until", "reason"} if a freeze or an approval rule delays the plan's start; otherwise null. */
+static json_t *delay_json(const struct api_context *c, const struct plan *plan, bool is_approved,
+                          const struct gate_rule *const *rules, size_t n)
+{
+    msec now = c->step->now.wall, until = now;
+    const Skein__Freeze *freeze = admin_find_plan_freeze(state_admin(c->state), plan->body, now);
+    const char *reason = NULL;
+    if (plan_state_running(plan->state))
+        return json_null();
+    if (freeze != NULL && !freeze->shutdown) {
+        until = (msec)freeze->until_ms;
+        reason = "the cluster is frozen";
+    }
+    for (size_t i = 0; i < n && !is_approved; i++) {
+        if (now + rules[i]->notice <= until)
+            continue;
+        until = now + rules[i]->notice;
+        reason = "an approval rule has a notice period";
+    }
+    msec opens = next_window(rules, n, until);
+    if (opens > until)
+        reason = "the time window of an approval rule is closed";
+    if (reason == NULL)
+        return json_null();
+    return json_pack("{s:o, s:s}", "until", canon_time((uint64_t)opens), "reason", reason);
+}
+
 /* What the gate says now, by the rules that the voters agreed on, so that people see what is
  * missing: "0 of 1 approvals". */
 static json_t *gate_json(const struct api_context *c, const struct plan *plan)
@@ -277,14 +321,20 @@ static json_t *gate_json(const struct api_context *c, const struct plan *plan)
     if (rc == 0 && !plan_state_ended(plan->state))
         rc = leader_held_back(c->duty, c->step, c->view, c->state, plan, &err);
     json_t *names = json_array();
-    for (size_t i = 0; rules != NULL && i < rules->n; i++)
-        if (gate_rule_concerns(&rules->rules[i], plan->body, &facts))
-            json_array_append_new(names, json_string(rules->rules[i].name));
-    return json_pack("{s:b, s:i, s:i, s:b, s:o, s:s?, s:o}", "open", open, "approvals",
+    const struct gate_rule *concerned[GATES_MAX];
+    size_t n = 0;
+    for (size_t i = 0; rules != NULL && i < rules->n; i++) {
+        if (!gate_rule_concerns(&rules->rules[i], plan->body, &facts))
+            continue;
+        json_array_append_new(names, json_string(rules->rules[i].name));
+        concerned[n++] = &rules->rules[i];
+    }
+    return json_pack("{s:b, s:i, s:i, s:b, s:o, s:s?, s:o, s:o}", "open", open, "approvals",
                      (int)verdict.approvals, "needed", (int)verdict.needed, "one_person",
                      gate_one_person(rules, &facts), "rules", names, "ticket",
                      ticket_wanted(rules, plan->body, &facts), "message",
-                     rc == 0 ? json_null() : api_text(err.msg));
+                     rc == 0 ? json_null() : api_text(err.msg), "delay",
+                     delay_json(c, plan, open, concerned, n));
 }
 
 static json_t *plan_progress(const struct api_context *c, const struct plan *plan)

@@ -25,6 +25,21 @@ void finding_warn(const struct cli *cli, const char *code, const char *about)
     }
 }
 
+void finding_warn_of_freeze(const json_t *status)
+{
+    _cleanup_json_ json_t *freezes = text_tidy_copy(json_at(status, "freezes"));
+    JSON_EACH (freeze, freezes)
+        if (flag_at(freeze, "shutdown"))
+            fputs("warning: no plan starts, because the cluster is shut down; to start it, run: "
+                  "skein cluster start\n",
+                  stderr);
+        else
+            fprintf(stderr,
+                    "warning: no plan starts before %.19sZ, because %s has frozen the cluster; to "
+                    "end the freeze, run: skein unfreeze\n",
+                    text_of(freeze, "until"), text_of(freeze, "person"));
+}
+
 /* Warns if the user has signed an entry of the list that the route returns. */
 static void warn_signed(const struct cli *cli, const char *route, const char *list,
                         const char *user, const char *command)

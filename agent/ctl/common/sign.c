@@ -177,6 +177,11 @@ const char *sign_name(const struct signer *signer)
     return signer->name;
 }
 
+msec sign_lifetime(const struct signer *signer)
+{
+    return signer->lifetime;
+}
+
 const char *sign_cluster(const struct signer *signer)
 {
     return signer->cluster.name;

@@ -57,6 +57,7 @@ int sign_open_offline(const struct cluster *cluster, const struct sign_args *arg
 void sign_close(struct signer *signer);
 DEFINE_CLEANUP(struct signer, sign_close)
 const char *sign_name(const struct signer *signer);    /* as the certificate says it */
+msec sign_lifetime(const struct signer *signer);       /* how long its signatures are valid */
 const char *sign_cluster(const struct signer *signer); /* the name of the cluster it signs for */
 
 /* Adds the reason to command (a type with its fields; taken) and signs it: the envelope, to be

@@ -62,6 +62,8 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
     fflush(stdout);
     if ((rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
+    if (strcmp(verb->type, "approve") == 0)
+        plan_warn_of_expiry(doc, signer);
     if (!args->sign.yes &&
         !confirm("%s plan %.12s as %s?", verb->type, ret_digest, sign_name(signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");

@@ -355,6 +355,9 @@ static void view_approvals(FILE *to, const json_t *doc)
         fprintf(to, "gate: %s\n", gate);
     else if (gate != NULL && flag_at(doc, "gate.open"))
         fprintf(to, "waiting: %s\n", gate);
+    if (text_at(doc, "gate.delay.until") != NULL)
+        fprintf(to, "cannot start before %.19sZ, because %s\n", text_at(doc, "gate.delay.until"),
+                text_of(doc, "gate.delay.reason"));
 }
 
 /* What whoever approves it should know. */

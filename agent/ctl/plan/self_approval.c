@@ -3,12 +3,16 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/finding.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
+
+#define HOUR_MS ((msec)3600 * 1000)
 
 struct self_approval self_approval_open(const struct cli *cli, const struct signer *signer,
                                         const struct sign_args *sign, const struct wait_args *wait)
@@ -18,6 +22,7 @@ struct self_approval self_approval_open(const struct cli *cli, const struct sign
     bool terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) && cli->format != CLI_JSON;
     bool possible =
         cli_call(cli, "/v1/status", NULL, &status, &ignored) == 0 && flag_at(status, "one_person");
+    finding_warn_of_freeze(status);
     return (struct self_approval){.cli = cli,
                                   .signer = signer,
                                   .enabled = possible && (terminal || (sign->yes && wait->given)),
@@ -70,6 +75,26 @@ bool plan_approved_by(const json_t *doc, const char *user)
         if (has_text(vote, "verdict", "approve") && has_text(vote, "person", user))
             return true;
     return false;
+}
+
+void plan_warn_of_expiry(const json_t *doc, const struct signer *signer)
+{
+    if (text_at(doc, "gate.delay.until") == NULL)
+        return;
+    msec start = time_at(doc, "gate.delay.until");
+    long long hours = (start - args_now()) / HOUR_MS + 2; /* rounded up, and an hour to run */
+    JSON_EACH (vote, json_object_get(doc, "approvals"))
+        if (time_at(vote, "expires_at") <= start)
+            fprintf(stderr,
+                    "warning: the signature of %s expires at %.19sZ, before the plan can start; %s "
+                    "must sign a new plan with --lifetime %lldh\n",
+                    text_of(vote, "person"), text_of(vote, "expires_at"), text_of(vote, "person"),
+                    hours);
+    if (args_now() + sign_lifetime(signer) <= start)
+        fprintf(stderr,
+                "warning: your approval expires at %.19sZ, before the plan can start, and the plan "
+                "then expires too; to avoid that, use --lifetime %lldh\n",
+                TIME_TEXT(args_now() + sign_lifetime(signer)), hours);
 }
 
 static FILE *output(const struct self_approval *a)
@@ -146,6 +171,7 @@ bool self_approve_for_hosts(struct self_approval *a, const char *id, const char 
         enum coverage coverage = coverage_of(doc, side, hosts, n_hosts);
         plan_view(output(a), doc, false);
         fflush(output(a));
+        plan_warn_of_expiry(doc, a->signer);
         if (coverage == OTHER_ACTIONS)
             rc = err_set(&err, ERR_DENIED, "the plan has actions that you did not request");
         else if (coverage == OTHER_MIGRATIONS && a->ask &&
@@ -184,6 +210,7 @@ int self_approve_request(struct self_approval *a, const json_t *answer,
         puts(id); /* scripts read the ID from the first line */
     plan_view(output(a), doc, true);
     fflush(stdout);
+    plan_warn_of_expiry(doc, a->signer);
     if (a->ask && !confirm("Run plan %s as %s?", id, sign_name(a->signer))) {
         if (post_vote(a, digest, false, &err) == 0)
             err_set(&err, ERR_CANCELLED, "plan %s was cancelled, and nothing was changed", id);
