@@ -45,9 +45,12 @@ void why_suggest(struct why *w, const char *command)
 /* Remedies have their command at the end, after a colon or in parentheses. */
 static void suggest_from(struct why *w, const char *remedy)
 {
-    const char *command = strstr(remedy, "(skein rule set ");
-    if (command == NULL)
-        command = strstr(remedy, ": skein ");
+    /* Other commands in parentheses may lack their arguments. */
+    static const char *const starts[] = {"(skein rule set ", "(skein config set ", "(skein tag ",
+                                         ": skein "};
+    const char *command = NULL;
+    for (size_t i = 0; command == NULL && i < ARRAY_SIZE(starts); i++)
+        command = strstr(remedy, starts[i]);
     if (command == NULL || strstr(command, "skein why") != NULL)
         return;
     command = strstr(command, "skein ");
@@ -152,6 +155,9 @@ static int why_plan(struct why *w, const char *word, struct err *err)
                  text_of(plan, "body.reason"));
     if (json_at(plan, "gate") != NULL && json_array_size(json_at(w->status, "freezes")) > 0)
         why_add_freeze_or_pause(w);
+    else if (text_at(plan, "gate.delay.until") != NULL)
+        why_add_line(w, "It cannot start before %.19sZ, because %s.",
+                     text_at(plan, "gate.delay.until"), text_of(plan, "gate.delay.reason"));
     const json_t *breaker = json_find(json_at(w->status, "health"), "code", "SKEIN_BREAKER_OPEN");
     if (breaker != NULL && policy[0] != '\0' && !plan_has_ended(text_of(plan, "state")))
         why_add_line(w, "Policies and drains start no migration, because %s.",
@@ -199,8 +205,8 @@ static void why_policy(struct why *w, const json_t *policy)
         why_suggest(w, SHELL("skein policy manual %s", name));
     why_add_freeze_or_pause(w);
     why_add_findings(w, name);
-    if (!say_waiting_plan(w, name) && text_at(run, "outcome") != NULL)
-        why_add_line(w, "Last evaluation: %s", text_at(run, "outcome"));
+    if (!say_waiting_plan(w, name) && (strcmp(mode, "off") != 0 || text_at(run, "outcome") != NULL))
+        why_add_line(w, "Last evaluation: %s", text_or(run, "outcome", "none yet"));
     if (has_text(policy, "state", "resting"))
         why_add_line(w, "It is evaluated only while it is needed, for example by a drain.");
     say_refusals(w, json_at(run, "refused"));

@@ -24,6 +24,18 @@ static void say_order(struct why *w, const char *name, const json_t *order)
     why_suggest(w, SHELL("skein restore %s", name));
 }
 
+/* The VMs that a drain has moved, and that have not returned since the restore. */
+static void say_away(struct why *w, const json_t *order)
+{
+    const json_t *away = json_at(order, "away"), *first = json_array_get(away, 0);
+    if (first == NULL)
+        return;
+    why_add_line(w, "%s has restored it. Drained VMs that are due to return: %zu, such as %s.",
+                 text_of(order, "person"), json_array_size(away), text_of(first, "vm"));
+    why_suggest(w,
+                SHELL("skein why %s", shell_vm_arg(text_at(first, "vm"), text_at(first, "uuid"))));
+}
+
 /* Returns the number of policies that are on and can put hosts into standby. */
 static int say_power_policies(struct why *w, const char *name)
 {
@@ -119,6 +131,8 @@ int why_host(struct why *w, const char *name, struct err *err)
         why_add_line(w, "%s (%s) runs %lld VM%s: %s.", name, state, (long long)vms,
                      vms == 1 ? "" : "s", load);
     why_add_findings(w, name);
+    if (has_text(order, "state", "up"))
+        say_away(w, order);
     if (order != NULL && strcmp(text_of(order, "state"), "up") != 0)
         say_order(w, name, order);
     else if (strcmp(state, "up") == 0)

@@ -1,6 +1,7 @@
 /* why_vm.c - why a VM moved, and why it does not move now. */
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/policy/cmd_policy.h"
+#include "planner/core/model/storage_rule.h"
 
 #define HOSTS_NAMED 2 /* refusals of single hosts */
 
@@ -12,9 +13,16 @@ struct subject {
     const json_t *holds;     /* of all VMs */
 };
 
+/* The leader is the author of the plans that restart VMs after a failure or a shutdown. */
+static bool is_restart(const json_t *start)
+{
+    return has_text(start, "person", "planner");
+}
+
 static void say_place(struct why *w, const struct subject *s)
 {
     _cleanup_json_ json_t *moved = why_last_event(w, "vm", s->uuid, "migrate");
+    _cleanup_json_ json_t *started = why_last_event(w, "vm", s->uuid, "start");
     const char *state = text_or(s->vm, "availability", text_or(s->vm, "state", "unknown"));
     _cleanup_json_ json_t *hosts = NULL;
     struct err ignored; /* the load is then shown as unknown */
@@ -23,9 +31,43 @@ static void say_place(struct why *w, const struct subject *s)
     why_format_load(json_find(json_at(hosts, "hosts"), "name", text_of(s->vm, "host")), load);
     why_add_line(w, "%s (%s) is on %s, which has %s.", s->name, state, text_or(s->vm, "host", "?"),
                  load);
-    if (moved != NULL)
+    bool moved_last = strcmp(text_of(moved, "at"), text_of(started, "at")) > 0;
+    if (started != NULL && (!moved_last || is_restart(started)))
+        why_add_line(w, "%s it on %s at %.19sZ: %s",
+                     is_restart(started) ? "Skein restarted" : "Skein started",
+                     text_of(started, "host"), text_of(started, "at"), text_of(started, "reason"));
+    if (moved_last)
         why_add_line(w, "It moved from %s at %.19sZ: %s", text_or(moved, "host", "another host"),
                      text_of(moved, "at"), text_of(moved, "reason"));
+}
+
+/* Explains what high availability does about a VM that is down or whose host is lost. */
+static void say_outage(struct why *w, const struct subject *s)
+{
+    _cleanup_json_ json_t *ha = NULL;
+    struct err ignored; /* the findings alone are then shown */
+    cli_call(w->cli, "/v1/ha", NULL, &ha, &ignored);
+    const json_t *vm = json_find(json_at(ha, "vms"), "uuid", s->uuid);
+    if (text_at(vm, "waiting") != NULL)
+        why_add_line(w, "Its restart waits: %s", text_at(vm, "waiting"));
+    else if (text_at(vm, "obstacle.reason") != NULL)
+        why_add_line(w, "High availability does not restart it, because %s.",
+                     text_at(vm, "obstacle.reason"));
+    why_add_findings(w, text_of(s->vm, "host"));
+    why_suggest(w, "skein ha status");
+}
+
+/* Returns a new reference to the record of the host that the VM returns to after a drain, or NULL.
+ */
+static json_t *find_home(const struct why *w, const char *uuid)
+{
+    _cleanup_json_ json_t *orders = NULL;
+    struct err ignored; /* on failure, the output omits the return */
+    cli_call(w->cli, "/v1/maintenance", NULL, &orders, &ignored);
+    JSON_EACH (order, json_at(orders, "hosts"))
+        if (json_find(json_at(order, "away"), "uuid", uuid) != NULL)
+            return json_incref(order);
+    return NULL;
 }
 
 /* The VM's action in this plan; a new reference, or NULL. */
@@ -51,8 +93,11 @@ static bool say_plan(struct why *w, const struct subject *s)
             _cleanup_json_ json_t *action = action_in(w, id, s->uuid);
             if (action == NULL)
                 continue;
+            const char *reason = text_or(action, "reason", text_of(plan, "reason"));
+            if (strstr(reason, "is the requested destination") != NULL) /* the plan says by whom */
+                reason = text_or(plan, "reason", reason);
             why_add_line(w, "Plan %s (%s) moves it to %s: %s", id, text_of(plan, "state"),
-                         text_to(action, "?"), text_or(action, "reason", text_of(plan, "reason")));
+                         text_to(action, "?"), reason);
             if (json_array_size(json_at(w->status, "freezes")) > 0)
                 why_add_freeze_or_pause(w);
             if (strcmp(lists[k], "waiting") == 0)
@@ -88,11 +133,42 @@ static bool is_about_waiting(const json_t *refusal)
     return strcmp(code, "HOLD") == 0 || strcmp(code, "BACK_OFF") == 0;
 }
 
-/* Returns the number of hosts that could take the VM if holds are ignored, or a negative error. */
-static int say_hosts(struct why *w, const struct subject *s, struct err *err)
+/* Returns true if storage.local lets policies move the VM, which has a local disk. */
+static bool say_local_disk(struct why *w, const struct subject *s, bool is_return)
+{
+    _cleanup_json_ json_t *snapshot = NULL;
+    struct err ignored; /* the setting then counts as its default */
+    const char *tag = json_string_value(json_object_get(json_at(s->vm, "tags"), STORAGE_LOCAL_KEY));
+    cli_call(w->cli, "/v1/snapshot?fields=storage_local", NULL, &snapshot, &ignored);
+    enum storage_local rule =
+        storage_local_parse(tag != NULL ? tag : text_or(snapshot, "storage_local", "stay"));
+    if (rule == STORAGE_LOCAL_ALWAYS || (rule == STORAGE_LOCAL_DRAIN && is_return))
+        return true;
+    why_add_line(w, "It has a local disk, and %s " STORAGE_LOCAL_KEY " is %s, so %s.",
+                 tag != NULL ? "its tag" : "the setting", storage_local_name(rule),
+                 rule == STORAGE_LOCAL_DRAIN ? "only a drain or a critically hot host moves it"
+                                             : "no drain or policy moves it");
+    why_add_line(w, "To move it once, run: %s",
+                 SHELL("skein migrate --copy-storage %s", s->argument));
+    why_suggest(w, SHELL("skein vm tag %s " STORAGE_LOCAL_KEY "=%s", s->argument,
+                         rule == STORAGE_LOCAL_DRAIN ? "always" : "drain"));
+    return false;
+}
+
+static void say_refusal(struct why *w, const struct subject *s, const json_t *place)
+{
+    _cleanup_(freep) char *subject = xasprintf("Not to %s", text_of(place, "host"));
+    if (has_text(place, "code", "NO_DISK_LOCK"))
+        why_suggest(w, SHELL("skein vm tag %s " STORAGE_UNLOCKED_KEY "=allow", s->argument));
+    why_add_refusal(w, subject, place);
+}
+
+/* Returns the number of hosts that could take the VM if holds are ignored, or a negative error.
+ * is_return: the destination is the host that a drain has moved the VM from. */
+static int say_hosts(struct why *w, const struct subject *s, bool is_return, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL, *refusals = json_array();
-    int possible = 0, asked = 0;
+    int possible = 0, asked = 0, need_copy = 0;
     if (cli_fetch(w->cli, &doc, err, "/v1/vms/%s/places", s->uuid) < 0)
         return -(int)err->code;
     JSON_EACH (place, json_at(doc, "places")) {
@@ -101,21 +177,40 @@ static int say_hosts(struct why *w, const struct subject *s, struct err *err)
         asked++;
         if (text_at(place, "code") == NULL || is_about_waiting(place))
             possible++;
+        else if (has_text(place, "code", "LOCAL_DISK"))
+            need_copy++;
         else if (json_find(refusals, "code", text_at(place, "code")) == NULL)
             json_array_append(refusals, place);
     }
     if (asked == 0 && s->destination != NULL)
         return err_set(err, ERR_NOT_FOUND, "\"%.64s\" is no other host; try: skein host list",
                        s->destination);
-    if (possible == 0 && s->destination == NULL)
+    if (possible > 0)
+        return possible;
+    if (need_copy > 0)
+        return say_local_disk(w, s, is_return) ? need_copy : 0;
+    if (s->destination == NULL)
         why_add_line(w, "It cannot move, because none of the %d other hosts can take it.", asked);
-    for (size_t i = 0; possible == 0 && i < MIN(json_array_size(refusals), (size_t)HOSTS_NAMED);
-         i++) {
-        const json_t *place = json_array_get(refusals, i);
-        _cleanup_(freep) char *subject = xasprintf("Not to %s", text_of(place, "host"));
-        why_add_refusal(w, subject, place);
-    }
-    return possible;
+    for (size_t i = 0; i < MIN(json_array_size(refusals), (size_t)HOSTS_NAMED); i++)
+        say_refusal(w, s, json_array_get(refusals, i));
+    if (json_array_size(refusals) > 0)
+        why_suggest(w, SHELL("skein doctor %s %s", s->argument,
+                             text_of(json_array_get(refusals, 0), "host")));
+    return 0;
+}
+
+/* Explains why the VM has not returned to a host that was drained and then restored. */
+static int say_return(struct why *w, struct subject s, const json_t *home, struct err *err)
+{
+    s.destination = text_of(home, "host");
+    why_add_line(w, "It is due to return to %s, which %s has restored.", s.destination,
+                 text_of(home, "person"));
+    bool held = say_holds(w, &s);
+    int possible = say_hosts(w, &s, true, err);
+    if (possible > 0 && !held)
+        why_add_line(w, "Nothing prevents the return, and the leader will propose a plan for it.");
+    why_suggest(w, "skein plan list");
+    return MIN(possible, 0);
 }
 
 /* A policy that enforces rules is always triggered, so also match its nothing-to-do outcomes. */
@@ -156,7 +251,7 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
     for (int idle = 0, said = 0; idle < 2; idle++) {
         JSON_EACH (item, json_at(doc, "policies")) {
             const char *outcome = text_of(item, "outcome"), *name = text_of(item, "name");
-            if (is_idle(outcome) != idle)
+            if (is_idle(outcome) != idle || strstr(outcome, "other VMs cannot move") == outcome)
                 continue;
             if (said++ == 0 && idle)
                 why_add_line(w, "It stays there because no policy has a reason to act:");
@@ -188,24 +283,40 @@ int why_vm(struct why *w, const char *uuid, const char *destination, struct err 
     if (say_plan(w, &s))
         return 0;
     if (text_at(vm, "availability") != NULL) {
-        why_add_findings(w, text_of(vm, "host"));
-        why_suggest(w, "skein ha status");
+        say_outage(w, &s);
         return 0;
     }
     if (strcmp(text_of(vm, "state"), "stopped") == 0) {
         why_add_line(w, "Policies do not move a VM that is shut off.");
+        if (number_at(vm, "local_disk_mib") > 0)
+            why_add_line(w,
+                         "Its local disk is copied only while it is active. Start it, then run: %s",
+                         SHELL("skein migrate --copy-storage %s", s.argument));
+        else
+            why_add_line(w, "To move its definition, run: %s",
+                         SHELL("skein migrate --mode offline %s", s.argument));
         why_suggest(w, SHELL("skein vm start %s", s.argument));
         return 0;
     }
 
-    int possible = say_hosts(w, &s, err);
+    _cleanup_json_ json_t *home = find_home(w, uuid);
+    const char *home_name = text_at(home, "host");
+    bool is_away = home != NULL && !has_text(vm, "host", home_name) &&
+                   (destination == NULL || strcmp(destination, home_name) == 0);
+    if (is_away && has_text(home, "state", "up"))
+        return say_return(w, s, home, err);
+    if (is_away)
+        why_add_line(w, "It returns to %s when you restore that host, which %s has set to %s.",
+                     home_name, text_of(home, "person"), text_of(home, "state"));
+
+    int possible = say_hosts(w, &s, false, err);
     if (possible < 0)
         return possible;
     bool stopped = say_holds(w, &s);
+    if (is_away)
+        why_suggest(w, SHELL("skein restore %s", home_name));
     stopped = why_add_freeze_or_pause(w) || stopped;
-    if (possible == 0)
-        why_suggest(w, SHELL("skein doctor %s", s.argument));
-    else if (!stopped && say_policies(w, &s, err) < 0)
+    if (possible > 0 && !stopped && say_policies(w, &s, err) < 0)
         return -(int)err->code;
     if (destination != NULL)
         why_suggest(w, SHELL("skein migrate %s %s", s.argument, destination));

@@ -89,13 +89,20 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     if (restore_confirm(&approval, &hosts, err) < 0 ||
         sign_post(cli, signer, TAKE_PTR(owned), "/v1/maintenance", &answer, err) < 0)
         return -(int)err->code;
+    bool follows = approval.enabled || wait->given;
+    _cleanup_json_ json_t *plans = follows ? NULL : restore_find_plans(cli, &hosts);
+    json_object_set(answer, "plans", plans);
     say_done(cli, &orders[3], answer);
-    if (!approval.enabled && cli->format != CLI_JSON)
-        printf("drained VMs migrate back after you approve their plan (see skein plan list); VMs "
-               "that the drain shut down are not started\n");
+    if (!approval.enabled && cli->format != CLI_JSON) {
+        puts("drained VMs migrate back after you approve their plan (see skein plan list); VMs "
+             "that the drain shut down are not started");
+        JSON_EACH (plan, plans)
+            printf("plan %s waits for an approval; try: %s\n", json_string_value(plan),
+                   SHELL("skein plan approve %s", json_string_value(plan)));
+    }
     fflush(stdout);
     self_approval_hint(&approval);
-    return approval.enabled || wait->given ? restore_follow(&approval, &hosts, wait, err) : 0;
+    return follows ? restore_follow(&approval, &hosts, wait, err) : 0;
 }
 
 struct order_args {

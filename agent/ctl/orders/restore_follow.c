@@ -7,6 +7,7 @@
 #include "proto/canon.h"
 
 #define NO_PLAN_MS 30000 /* the leader plans every 5 s, so the remaining VMs cannot return now */
+#define PLANNED_MS 12000 /* the same, plus the leader's wait after a drain's plan has ended */
 
 /* The end of each hold, by the VM's UUID; a new reference. A held VM does not migrate back. */
 static json_t *find_holds(const struct cli *cli)
@@ -108,6 +109,41 @@ static int find_plan(const struct cli *cli, const struct drain_hosts *hosts,
         }
     }
     return rc;
+}
+
+/* Returns true if the host has a plan, which is added to `plans`, or has no VM that can return. */
+static bool is_planned(const struct cli *cli, const char *host, const json_t *holds, json_t *plans)
+{
+    const struct drain_hosts one = {&host, 1};
+    _cleanup_(away_done) struct away away = {0};
+    char id[HASH_HEX_SIZE];
+    struct err ignored; /* the restore is signed, so an error only ends the wait */
+    int rc = list_away(cli, &one, holds, ", ", &away, &ignored);
+    if (rc > 0)
+        rc = find_plan(cli, &one, id, &ignored);
+    if (rc == 0 && away.n > 0)
+        return false;
+    if (rc > 0)
+        json_array_append_new(plans, json_string(id));
+    fputs(or_empty(away.held.data), stderr);
+    return true;
+}
+
+json_t *restore_find_plans(const struct cli *cli, const struct drain_hosts *hosts)
+{
+    _cleanup_json_ json_t *holds = find_holds(cli);
+    json_t *plans = json_array();
+    msec give_up_at = clock_mono() + PLANNED_MS;
+    for (size_t i = 0; i < hosts->n; i++) {
+        bool planned;
+        while (!(planned = is_planned(cli, hosts->names[i], holds, plans)) &&
+               clock_mono() < give_up_at)
+            follow_pause();
+        if (!planned)
+            fprintf(stderr, "note: no plan returns the VMs of %s yet; try: %s\n", hosts->names[i],
+                    SHELL("skein why %s", hosts->names[i]));
+    }
+    return plans;
 }
 
 static int run_plan(struct self_approval *approval, const struct drain_hosts *hosts, const char *id,

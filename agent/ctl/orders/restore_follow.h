@@ -13,4 +13,7 @@ int restore_confirm(const struct self_approval *approval, const struct drain_hos
 int restore_follow(struct self_approval *approval, const struct drain_hosts *hosts,
                    const struct wait_args *wait, struct err *err);
 
+/* Waits briefly for the plans that return the VMs. Returns a new list of their IDs. */
+json_t *restore_find_plans(const struct cli *cli, const struct drain_hosts *hosts);
+
 #endif

@@ -45,5 +45,6 @@ check "hv3 is confirmed to be off" wait_until 60 admin ha confirm --yes hv3
 check "its VMs run again" wait_until 60 ha_has 'all(.vms[]; .availability == "running" and .host != "hv3")'
 check "after a migration, and one after the other" wait_until 10 plans '. == [["make-room", "SUCCEEDED"], ["recovery", "SUCCEEDED"], ["recovery", "SUCCEEDED"]]'
 check "db was first" prints db eval "skein plan show \$(skein plan list -o json | jq -r '.plans | sort_by(.made_at)[1].id')"
+check "skein why names the restart" prints "Skein restarted it on" skein why db
 check "no other VM was restarted" eval "world | jq -e 'all(.guests[] | select(.name | test(\"test\")); .starts == 1)'"
 check "two hosts cannot protect these VMs" wait_until 30 finding SKEIN_HA_SHORTFALL
