@@ -20,7 +20,6 @@
     "Exit status: 0 success, 1 refused or failed, 2 usage error, 3 not supported on this "         \
     "system.\n"
 
-int cmd_why(int argc, char **argv);
 int cmd_vm_show(int argc, char **argv);
 int cmd_vm_tag(int argc, char **argv);
 int cmd_vm_holds(int argc, char **argv);
@@ -35,11 +34,23 @@ RENAMED(vm_start, cmd_start, "start", "vm start")
 RENAMED(vm_hold, cmd_hold, "hold", "vm hold")
 RENAMED(vm_except, cmd_except, "except", "vm except")
 RENAMED(vm_tune, cmd_tune, "tune", "vm tune")
+RENAMED(vm_migrate, cmd_migrate, "migrate", "vm migrate")
+RENAMED(vm_why, cmd_why, "why", "vm why")
+RENAMED(vm_history, cmd_history, "history", "vm history")
+RENAMED(vm_doctor, cmd_doctor, "doctor", "vm doctor")
 RENAMED(host_list, cmd_hosts, "hosts", "host list")
 RENAMED(host_cordon, cmd_cordon, "cordon", "host cordon")
 RENAMED(host_uncordon, cmd_uncordon, "uncordon", "host uncordon")
 RENAMED(host_maintenance, cmd_maintenance, "maintenance", "host maintenance")
 RENAMED(host_drill, cmd_drill, "drill", "host drill")
+RENAMED(host_drain, cmd_drain, "drain", "host drain")
+RENAMED(host_restore, cmd_restore, "restore", "host restore")
+RENAMED(host_why, cmd_why, "why", "host why")
+RENAMED(host_history, cmd_history, "history", "host history")
+RENAMED(host_doctor, cmd_doctor, "doctor", "host doctor")
+RENAMED(plan_why, cmd_why, "why", "plan why")
+RENAMED(plan_report, cmd_report, "report", "plan report")
+RENAMED(approve, cmd_plan_approve, "plan approve", "approve")
 RENAMED(explain, cmd_why, "why", "explain")
 RENAMED(backup, cmd_cluster_backup, "cluster backup", "backup")
 
@@ -60,6 +71,8 @@ static const struct command plan_commands[] = {
     {"list", "List plans, newest first", cmd_plan_list},
     {"show", "Show a plan's actions, reasons and progress", cmd_plan_show},
     {"explain", "Explain why a plan chose these migrations", cmd_plan_explain},
+    {"why", "Explain why a plan waits or has failed", plan_why},
+    {"report", "Compare a plan's predictions with its results", plan_report},
     {NULL, "Control plans", NULL},
     {"approve", "Approve a plan, so that it can run", cmd_plan_approve},
     {"reject", "Reject a plan, so that it never runs", cmd_plan_reject},
@@ -82,6 +95,10 @@ int cmd_plan(int argc, char **argv)
 static const struct command vm_commands[] = {
     {"list", "List VMs with their hosts and resource usage", vm_list},
     {"show", "Show a VM's host, state, tags and holds", cmd_vm_show},
+    {"why", "Explain why a VM moved or does not move", vm_why},
+    {"history", "Show who moved or changed a VM", vm_history},
+    {"migrate", "Migrate a VM to another host", vm_migrate},
+    {"doctor", "List everything that prevents a migration to a host", vm_doctor},
     {"place", "Choose the best host for a new VM", vm_place},
     {"start", "Start a VM, or a new VM with its tags, on the best host", vm_start},
     {"tag", "List, set or remove the tags of VMs", cmd_vm_tag},
@@ -119,6 +136,11 @@ static int host_add(int argc, char **argv)
 static const struct command host_commands[] = {
     {"list", "List hosts with their load and temperatures", host_list},
     {"show", "Show a host's state, load, tags and VMs", cmd_host_show},
+    {"why", "Explain a host's state, and why it is awake", host_why},
+    {"history", "Show what happened on a host", host_history},
+    {"doctor", "Check a host's configuration", host_doctor},
+    {"drain", "Migrate all VMs off a host", host_drain},
+    {"restore", "Return a host to service and migrate its VMs back", host_restore},
     {"add", "Add hosts to the cluster", host_add},
     {"remove", "Remove a host from the cluster", cmd_host_remove},
     {"tag", "List, set or remove the tags of hosts", cmd_host_tag},
@@ -196,6 +218,7 @@ static const struct command commands[] = {
     {"uncordon", "Same as skein host uncordon", cmd_uncordon},
     {"maintenance", "Same as skein host maintenance", cmd_maintenance},
     {"drill", "Same as skein host drill", cmd_drill},
+    {"approve", "Same as skein plan approve", approve},
     {"backup", "Same as skein cluster backup", backup},
     {"explain", "Same as skein why", explain},
 };
@@ -217,17 +240,19 @@ static const char first_screen[] =
     "  migrate  VM [HOST]: migrate a VM\n"
     "  drain    HOST: migrate all VMs off a host\n"
     "  restore  HOST: return a host to service, and migrate its VMs back\n"
+    "  roll     start --program NAME: drain, patch and restore each host in turn\n"
     "  freeze   --for 1h: stop every migration and HA restart; skein unfreeze ends that early\n"
     "  cluster  backup | restore FILE | shutdown | start: back up or switch off the whole cluster\n"
     "\n"
     "Manage (each also has list, and show NAME):\n"
     "  vm       start --xml FILE [--tag KEY=VALUE] | start VM | place --xml FILE\n"
-    "           tag VM... KEY=VALUE | hold VM --for 2h | holds | release VM\n"
+    "           tag VM... (KEY=VALUE | --remove KEY) | hold VM --for 2h | holds | release VM\n"
     "  host     add HOST | remove HOST | tag HOST KEY=VALUE | cordon HOST | maintenance HOST\n"
     "           wake HOST | standby HOST\n"
-    "  rule     add NAME --type anti-affinity (--vms A,B | --select KEY=VALUE) | remove NAME\n"
-    "           set NAME (--must | --should | --off [--for 2h] | --on)\n"
-    "  policy   (off | shadow | manual | auto) NAME|FILE.lua | new NAME\n"
+    "  rule     add NAME --type TYPE (--vms A,B | --select KEY=VALUE) [--hosts A,B]\n"
+    "           set NAME (--must | --should | --off [--for 2h] | --on) | remove NAME\n"
+    "           Types: anti-affinity, affinity, run-on, not-on and more\n"
+    "  policy   (shadow | manual | auto) NAME|FILE.lua [--param KEY=VALUE] | off NAME | new NAME\n"
     "           pause: stop all policies, but not users or HA, until skein policy resume\n"
     "           Shipped: thermal_relief, night_consolidation, balance, enforce_rules and more\n"
     "  plan     approve PLAN | reject PLAN | cancel PLAN\n"
@@ -237,10 +262,11 @@ static const char first_screen[] =
     "  survey   HOST...: assess libvirt hosts without installing anything\n"
     "  setup    HOST...: install Skein over SSH; with --undo, uninstall it\n"
     "  ha       enable | status | confirm HOST: restart the VMs of failed hosts\n"
-    "  config   show | set KEY VALUE; for notifications: set notices.to URL\n"
+    "  config   show | set KEY VALUE; for notifications: set notices.to URL|mail:ADDRESS\n"
     "\n"
+    "In a script, confirm a change with --yes, and follow its plan to the end with --wait.\n"
     "Run \"skein COMMAND --help\" for the options of a command, and \"skein help all\" for all\n"
-    "commands, such as rolling updates, fencing, reports and certificates.\n";
+    "commands, such as fencing, reports and certificates.\n";
 
 static const char footer[] =
     "\n"

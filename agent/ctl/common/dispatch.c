@@ -9,7 +9,37 @@
 #include "proto/base/util.h"
 
 #define COMMANDS_MAX 96
-#define LISTED_MAX 16 /* more are for --help */
+#define LISTED_MAX 20 /* more are for --help */
+
+/* The words that other tools use. A synonym applies if a table has the command but not the word. */
+static const struct synonym {
+    const char *word, *command;
+    bool is_guess; /* the word could mean something else, so the command is only suggested */
+} synonyms[] = {
+    {"ls", "list", false},         {"list", "show", false},     {"list", "status", false},
+    {"get", "show", false},        {"describe", "show", false}, {"status", "show", false},
+    {"show", "status", false},     {"create", "add", false},    {"delete", "remove", false},
+    {"rm", "remove", false},       {"move", "migrate", false},  {"evacuate", "drain", false},
+    {"undrain", "restore", false}, {"disable", "off", false},   {"logs", "history", false},
+    {"enable", "auto", true},      {"set", "auto", true},       {"untag", "tag", true},
+    {"remove", "off", true},
+};
+
+static const struct command *find_command(const struct command *table, size_t n, const char *word)
+{
+    for (size_t i = 0; i < n; i++)
+        if (table[i].name != NULL && strcmp(word, table[i].name) == 0)
+            return &table[i];
+    return NULL;
+}
+
+static const struct synonym *find_synonym(const struct command *table, size_t n, const char *word)
+{
+    for (const struct synonym *s = synonyms; s < synonyms + ARRAY_SIZE(synonyms); s++)
+        if (strcmp(word, s->word) == 0 && find_command(table, n, s->command) != NULL)
+            return s;
+    return NULL;
+}
 
 static void print_help(FILE *to, const char *prefix, const struct command *table, size_t n,
                        const char *footer)
@@ -41,7 +71,8 @@ static int unknown_word(const char *prefix, const struct command *table, size_t 
         if (table[i].name != NULL)
             names[count++] = table[i].name;
     names[count] = NULL;
-    const char *near = NULL;
+    const struct synonym *synonym = find_synonym(table, n, word);
+    const char *near = synonym != NULL ? synonym->command : NULL;
     for (size_t i = 0; i < count && near == NULL; i++) /* a prefix first: "stat" means "status" */
         if (strlen(word) > 1 && strncmp(word, names[i], strlen(word)) == 0)
             near = names[i];
@@ -88,8 +119,13 @@ int commands_run(const char *declared_prefix, const struct command *table, size_
         print_help(stdout, prefix, table, n, footer);
         return 0;
     }
-    for (size_t i = 0; i < n; i++)
-        if (table[i].name != NULL && strcmp(word, table[i].name) == 0)
-            return table[i].run(argc - 1, argv + 1);
+    const struct command *command = find_command(table, n, word);
+    const struct synonym *synonym = find_synonym(table, n, word);
+    if (command == NULL && synonym != NULL && !synonym->is_guess) {
+        command = find_command(table, n, synonym->command);
+        argv[1] = (char *)command->name;
+    }
+    if (command != NULL)
+        return command->run(argc - 1, argv + 1);
     return unknown_word(prefix, table, n, word);
 }

@@ -5,6 +5,7 @@
 #include "agent/ctl/inspect/fleet_view.h"
 #include "agent/ctl/orders/vm_holds.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/model/tag_list.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -25,10 +26,28 @@ static void keep_vms_of(json_t *vms, const char *host)
             json_array_remove(vms, i);
 }
 
-/* If host is not NULL, lists only the VMs on that host. */
-static int show_list(const struct cli *cli, const char *key, const struct fleet_view *view,
-                     const char *host, struct err *err)
+static void keep_tagged(json_t *list, json_t *tags)
 {
+    JSON_EACH_MEMBER (key, value, tags)
+        for (size_t i = json_array_size(list); i-- > 0;)
+            if (!json_equal(json_object_get(json_at(json_array_get(list, i), "tags"), key), value))
+                json_array_remove(list, i);
+}
+
+struct list_args {
+    const char *host, *select; /* NULL: all */
+};
+
+#define SELECT_OPTION(a)                                                                           \
+    OPTION("--select TAGS", (a).select, "list only those with these tags, such as role=db")
+
+static int show_list(const struct cli *cli, const char *key, const struct fleet_view *view,
+                     const struct list_args *a, struct err *err)
+{
+    const char *host = a->host;
+    _cleanup_json_ json_t *tags = json_object();
+    if (a->select != NULL && tag_list_parse_values(a->select, tags, err) < 0)
+        return cli_usage(cli, "--select: %s", err->msg);
     _cleanup_(freep) char *path = xasprintf("/v1/%s", key);
     _cleanup_json_ json_t *doc = NULL;
     if (cli->n_operands > 0)
@@ -43,6 +62,7 @@ static int show_list(const struct cli *cli, const char *key, const struct fleet_
     json_t *list = json_object_get(doc, key);
     if (host != NULL)
         keep_vms_of(list, host);
+    keep_tagged(list, tags);
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else if (cli->format == CLI_NAME)
@@ -56,35 +76,33 @@ static int show_list(const struct cli *cli, const char *key, const struct fleet_
     return 0;
 }
 
-CLI_PLAIN_COMMAND(
-    cmd_hosts, (.name = "hosts", .formats = CLI_JSON | CLI_WIDE | CLI_NAME, .max = 1),
-    "usage: skein hosts [-o table|wide|name|json] [--socket PATH]\n\n"
+CLI_COMMAND(
+    cmd_hosts, struct list_args, a,
+    (.name = "hosts", .formats = CLI_JSON | CLI_WIDE | CLI_NAME, .max = 1),
+    "usage: skein hosts [--select TAGS] [-o table|wide|name|json] [--socket PATH]\n\n"
     "List the hosts with their state, load and temperatures, as this agent sees them. SEEN is the\n"
     "time since the host's last status update. \"*\" marks the leader, and \"-\" means that a\n"
     "value is unknown. MEMORY is the memory in use and the total. ALLOCATED is the maximum memory\n"
-    "of the host's VMs and the host's capacity for VMs; these two decide whether a VM fits.\n",
+    "of the host's VMs and the host's capacity for VMs; these two decide whether a VM fits.\n\n",
+    SELECT_OPTION(a),
     EXAMPLES("  skein hosts\n"
              "  skein hosts -o json | jq '.hosts[] | {name, inlet: .temperature.inlet_celsius}'\n"))
 {
-    return show_list(cli, "hosts", &fleet_hosts, NULL, err);
+    return show_list(cli, "hosts", &fleet_hosts, &a, err);
 }
 
-struct vms_args {
-    const char *host;
-};
-
 CLI_COMMAND(
-    cmd_vms, struct vms_args, a,
+    cmd_vms, struct list_args, a,
     (.name = "vms", .formats = CLI_JSON | CLI_WIDE | CLI_NAME, .max = 1),
-    "usage: skein vms [--host HOST] [-o table|wide|name|json] [--socket PATH]\n\n"
+    "usage: skein vms [--host HOST] [--select TAGS] [-o table|wide|name|json] [--socket PATH]\n\n"
     "List the VMs of all hosts. If no leader is available, only this host's VMs are listed.\n"
     "The state is \"unknown\" if the VM's host is unreachable, and \"down\" if the VM stopped\n"
     "without a shutdown. \"-\" means that a value is unknown.\n\n",
-    OPTION("--host HOST", a.host, "list only the VMs of this host"),
+    OPTION("--host HOST", a.host, "list only the VMs of this host"), SELECT_OPTION(a),
     EXAMPLES("  skein vms\n"
              "  skein vms --host hv1 -o name\n"))
 {
-    return show_list(cli, "vms", &fleet_vms, a.host, err);
+    return show_list(cli, "vms", &fleet_vms, &a, err);
 }
 
 /* Returns a new reference to the list entry of the host or VM that the first operand names. */

@@ -7,6 +7,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/rename.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
@@ -248,9 +249,18 @@ static CLI_COMMAND(
     return cluster_report(cli, answer, "The cluster has started, and all its VMs are running.");
 }
 
+RENAMED(cluster_status, cmd_status, "status", "cluster status")
+RENAMED(cluster_history, cmd_history, "history", "cluster history")
+RENAMED(cluster_freeze, cmd_freeze, "freeze", "cluster freeze")
+RENAMED(cluster_unfreeze, cmd_unfreeze, "unfreeze", "cluster unfreeze")
+
 int cmd_cluster(int argc, char **argv)
 {
     static const struct command commands[] = {
+        {"status", "Show health, plans and running migrations", cluster_status},
+        {"history", "Show who changed what, when and why", cluster_history},
+        {"freeze", "Stop new migrations, fencing and restarts", cluster_freeze},
+        {"unfreeze", "End a freeze", cluster_unfreeze},
         {"backup", "Write the cluster state to a signed file", cmd_cluster_backup},
         {"restore", "Restore the cluster state from a backup", cmd_cluster_restore},
         {"shutdown", "Shut down all VMs and hosts", cmd_shutdown},

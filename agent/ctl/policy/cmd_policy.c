@@ -5,6 +5,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/rename.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/policy_spelling.h"
 #include "agent/ctl/show/table.h"
@@ -146,12 +147,15 @@ static CLI_COMMAND(
     return check_all(cli->n_operands, cli->operands, roster, cli->format == CLI_JSON);
 }
 
+RENAMED(policy_why, cmd_why, "why", "policy why")
+
 int cmd_policy(int argc, char **argv)
 {
     static const struct command commands[] = {
         {NULL, "Look", NULL},
         {"list", "List the policies with their states and last outcomes", cmd_policy_list},
         {"show", "Show a policy's state, parameters and limits", cmd_policy_show},
+        {"why", "Explain why a policy proposes nothing", policy_why},
         {NULL, "Set a policy's state; the policy keeps its parameters", NULL},
         {"off", "Do not evaluate the policy", cmd_policy_off},
         {"shadow", "Evaluate the policy, but propose no plans", cmd_policy_shadow},

@@ -173,8 +173,13 @@ CLI_PLAIN_COMMAND(
     EXAMPLES("  skein policy show thermal_relief\n"))
 {
     _cleanup_json_ json_t *record = NULL, *list = json_array();
-    if (order_limits_record(cli, cli->operands[0], &record, err) < 0 || record == NULL)
+    const char *name = cli->operands[0];
+    size_t len;
+    if (order_limits_record(cli, name, &record, err) < 0 ||
+        (record == NULL && shipped_policy(name, &len) == NULL))
         return cli_failed(err);
+    if (record == NULL) /* a shipped policy that was never switched on */
+        record = json_pack("{s:s, s:s, s:s}", "name", name, "state", "off", "mode", "off");
     json_array_append(list, record);
     policy_values_add(cli, list);
     if (cli->format == CLI_JSON) {

@@ -2,6 +2,7 @@
 
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/text.h"
+#include "planner/core/model/shipped.h"
 #include "planner/worker/worker.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
@@ -16,6 +17,8 @@ static void add_values(json_t *policy, const char *name, const json_t *record)
                                  .policy_len = json_string_length(source)};
     _cleanup_(worker_result_done) struct worker_result r = {0};
     struct err err;
+    if (record == NULL)
+        req.policy = shipped_policy(name, &req.policy_len);
     if (req.policy == NULL || worker_run(&req, &r, &err) < 0)
         return;
     json_object_set(policy, "goal", json_object_get(r.manifest, "goal"));

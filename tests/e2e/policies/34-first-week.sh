@@ -10,14 +10,17 @@ jq -n '{schema: "skein.snapshot/1", cluster: "week", taken_at: "2026-11-22T12:00
         cpu: {cores: 16, used_cores: 1, overcommit: 4, model: "EPYC-Milan"},
         temperature: {inlet_celsius: 24, cpu_celsius: 45, cpu_max_celsius: 90},
         memory: {total_mib: 65536, reserved_mib: 1024, used_mib: 2000}, migration_mbps: 10000, networks: ["br0"],
-        storage: [{name: "ceph", shared: true, free_mib: 900000, total_mib: 1000000}], machines: ["pc-q35-7.2"]}],
-    vms: [["db1", "hv1"], ["db2", "hv1"], ["db3", "hv2"], ["web1", "hv2"]] | to_entries | map({name: .value[0], host: .value[1],
-        uuid: "00000000-0000-4000-8000-00000000000\(.key)", state: "running", persistent: true, vcpus: 1, memory_mib: 512,
+        storage: [{name: "ceph", shared: true, free_mib: 900000, total_mib: 1000000},
+            {name: "local", shared: false, free_mib: 900000, total_mib: 1000000}], machines: ["pc-q35-7.2"]}],
+    vms: [["db1", "hv1"], ["db2", "hv1"], ["db3", "hv2"], ["web1", "hv2"], ["files", "hv3"], ["archive", "hv3"]]
+        | to_entries | map({name: .value[0], host: .value[1],
+        uuid: "00000000-0000-4000-8000-00000000001\(.key)", state: "running", persistent: true, vcpus: 1, memory_mib: 512,
         cpu_used_cores: 0.2, memory_used_mib: 300, dirty_mib_s: 2, wset_mib: 50, storage: ["ceph"], networks: ["br0"],
-        machine: "pc-q35-7.2"} + if .key == 2 then {hold_until: "2099-01-01T00:00:00Z"} else {} end)}' >"$SIM_FOLDER/fleet.json"
+        machine: "pc-q35-7.2"} + if .key == 2 then {hold_until: "2099-01-01T00:00:00Z"} else {} end
+        + if .key >= 4 then {storage: ["local"], local_disk_mib: 100} else {} end + if .key == 5 then {state: "stopped"} else {} end)}' >"$SIM_FOLDER/fleet.json"
 chmod 644 "$SIM_FOLDER/fleet.json"
 check "a cluster starts" sim_of_own --snapshot "$SIM_FOLDER/fleet.json" --policies enforce_rules --evaluate 1 --speed 10
-check "and knows its VMs" wait_until 30 guests_known 4
+check "and knows its VMs" wait_until 30 guests_known 5
 
 # shellcheck disable=SC2046
 admin() { skein "$@" $(as admin) 2>&1; }
@@ -89,9 +92,13 @@ check "and is gone" fails held db3 metadata
 # ---- a drain against the rule, and the return of a VM that a user had migrated
 check "a refusal has the command" why "rule apart" "skein rule set apart --off --for 2h" db3
 check "the rule is relaxed for a while" prints "should until" admin rule set apart --should --for 2h
-check "a host is drained" admin drain hv1
-check "with the held VM" approve drain
-check "the host is restored" admin restore hv1
+preview() { skein drain --dry-run hv1 -o json | jq -c '[.ms, (.moves | map(.step))]'; }
+before=$(preview)
+check "a host is drained" admin host drain hv1
+check "the waiting plan does not change the preview" test "$(preview)" = "$before"
+check "the drain includes the held VM" approve drain
+check "why names the pending return" wait_until 10 why "It returns to hv1 when you restore" "skein restore hv1" web1
+check "the restore names its plan" prints "waits for an approval; try: skein plan approve" admin host restore hv1
 check "the VMs return" approve restore
 check "including the held VM" guest_on web1 hv1
 check "whose hold and cooldown are released" wait_until 10 prints "migration, cooldown" admin vm release web1
@@ -120,6 +127,32 @@ check "with another tag, the VM starts" admin vm start --xml "$SIM_FOLDER/db4.xm
 check "a second start is refused" prints "already" exits 1 admin vm start --xml "$SIM_FOLDER/db4.xml" --tag role=other
 check "after an approval" approve user
 check "and has its tag" wait_until 10 prints "role=cache" skein vm show db4
+
+# ---- local disks
+check "why offers the storage tag" why "no drain or policy moves it" "skein vm tag files storage.local=drain" files
+check "which is set" admin vm tag files storage.local=drain
+check "and lets only drains move the VM" wait_until 10 why "only a drain" "skein vm tag files storage.local=always" files
+check "a migration names the option" prints "skein migrate --copy-storage files" exits 1 admin vm migrate files
+for way in "" "hv1" "hv1 --copy-storage" "hv1 --mode offline"; do
+    # shellcheck disable=SC2086
+    check "a shut-off VM must be started first ($way)" prints "virsh start --paused archive" exits 1 admin migrate archive $way
+done
+
+# ---- a plan that cannot start yet
+check "the cluster is frozen" admin cluster freeze --for 3h
+check "a migration mentions the freeze" prints "admin has frozen the cluster" admin migrate --copy-storage files hv1
+check "and waits" plan_waits user
+# shellcheck disable=SC2046
+check "an approval that ends earlier gets a warning" prints "use --lifetime 4h" skein plan approve --yes "$(cat "$WORK/plan")" $(as approver)
+pki=$SIM_FOLDER/clusters/test/pki
+opens=$(date -u -d '+5 hours' +%H)
+printf '[{"name":"night","classes":["user"],"windows":["%s:00-%s:30"]}]' "$opens" "$opens" >"$SIM_FOLDER/gates.json"
+chmod 644 "$SIM_FOLDER/gates.json"
+check "an approval rule has a time window" skein roster set --directory "$pki" --gates "$SIM_FOLDER/gates.json"
+as_user cp "$pki/roster.json" "$pki/../hosts/hv1/pki/skein/roster.json"
+as_user kill -HUP "$(cut -d ' ' -f 1 "$pki/../hosts/hv1/agent")"
+check "the plan shows when it opens" wait_until 20 prints "T$opens:00:00Z, because the time window" skein plan show "$(cat "$WORK/plan")"
+check "an unused policy shows its parameters" prints "parameter values" skein policy show consolidation
 
 skein history --limit 200 >"$WORK/history"
 for event in policy-switch policy-pause rule-add rule-set release-all tag order; do

@@ -87,6 +87,33 @@ static void test_vms(void **unused _unused_)
            "VM   HOST STATE   VCPUS CPU MEMORY DIRTY MIB/S MOVES 24H HELD UNTIL\n"
            "web1 hv1  running     4   -  8 GiB           -         2 \n",
            "warning: the leader is not responding; showing only this host's data\n");
+    answer_with(
+        "GET", "/v1/vms", 200,
+        "{\"vms\":[{\"name\":\"db1\",\"tags\":{\"role\":\"db\"},\"blockers\":[\"BACKUP: the VM "
+        "has a local hold until 2030-12-24T22:00:00Z (nightly); wait\"]},"
+        "{\"name\":\"web1\",\"blockers\":[\"BACKUP: disk vda got an overlay\"]}]}");
+    assert_int_equal(skein("vm list"), 0);
+    assert_says(" 2030-12-24T22:00:00Z\n");
+    assert_says(" the backup ends\n");
+    expect("vm ls --select role=db -o name", 0, "db1\n", "");
+}
+
+/* A verb of the first help screen also works after its noun, under the name that was typed. */
+static void test_verbs_follow_their_nouns(void **unused _unused_)
+{
+    static const char *const forms[] = {
+        "vm migrate",     "vm why",          "vm history",   "vm doctor",      "host drain",
+        "host restore",   "host why",        "host history", "host doctor",    "plan why",
+        "plan report",    "policy why",      "rule why",     "cluster status", "cluster history",
+        "cluster freeze", "cluster unfreeze"};
+    for (size_t i = 0; i < ARRAY_SIZE(forms); i++) {
+        _cleanup_(freep) char *line = xasprintf("%s --help", forms[i]);
+        _cleanup_(freep) char *usage = xasprintf("usage: skein %s ", forms[i]);
+        assert_int_equal(skein(line), 0);
+        assert_says(usage);
+    }
+    expect_error("rule delete", 2, "skein rule remove: an argument is missing");
+    expect_error("policy enable balance", 2, "did you mean \"auto\"?");
 }
 
 static void test_top(void **unused _unused_)
@@ -644,6 +671,7 @@ int main(void)
         TEST(test_status_stays_short),
         TEST(test_hosts),
         TEST(test_vms),
+        TEST(test_verbs_follow_their_nouns),
         TEST(test_top),
         TEST(test_plan_list),
         TEST(test_plan_show),
