@@ -277,9 +277,12 @@ void ha_list_protected(const struct ha *ha, struct buf *list)
 {
     if (ha->packed.protected_uuids != NULL)
         buf_adds(list, ha->packed.protected_uuids);
-    for (size_t i = 0; i < ha->vms.n; i++)
-        if (ha->vms.items[i]->protect)
-            buf_addf(list, "%s\n", ha->vms.items[i]->uuid);
+    for (size_t i = 0; i < ha->vms.n; i++) {
+        if (!ha->vms.items[i]->protect)
+            continue;
+        buf_adds(list, ha->vms.items[i]->uuid); /* voters do this often, so printf is too slow */
+        buf_adds(list, "\n");
+    }
 }
 
 const Skein__HostRecord *ha_host(const struct ha *ha, const char *host)

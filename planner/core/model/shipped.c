@@ -51,13 +51,9 @@ void shipped_source_free(void *source)
     free(source);
 }
 
-/* If there is no such policy, *ret_near is the most similar name, or NULL. */
-static const char *find(const char *name, size_t *ret_len, const char **ret_near)
+const char *shipped_policy(const char *name, size_t *ret_len)
 {
-    const char *names[ARRAY_SIZE(all) + 1] = {NULL};
-
     for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
-        names[i] = all[i].name;
         size_t n = strlen(all[i].name);
         if (strncmp(name, all[i].name, n) != 0 ||
             (name[n] != '\0' && strcmp(name + n, ".lua") != 0))
@@ -65,22 +61,18 @@ static const char *find(const char *name, size_t *ret_len, const char **ret_near
         *ret_len = all[i].len;
         return (const char *)all[i].source;
     }
-    *ret_near = nearest_word(name, names);
     return NULL;
-}
-
-const char *shipped_policy(const char *name, size_t *ret_len)
-{
-    const char *near;
-    return find(name, ret_len, &near);
 }
 
 const char *shipped_nearest(const char *name)
 {
-    const char *near = NULL;
+    const char *names[ARRAY_SIZE(all) + 1] = {NULL};
     size_t len;
-    find(name, &len, &near);
-    return near;
+    if (shipped_policy(name, &len) != NULL)
+        return NULL;
+    for (size_t i = 0; i < ARRAY_SIZE(all); i++)
+        names[i] = all[i].name;
+    return nearest_word(name, names);
 }
 
 bool shipped_differs(const char *name, const char *source, size_t len)
