@@ -88,8 +88,9 @@ void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
                     reporter_consent_problem(g->reporter) == NULL;
     bool incoming = strcmp(call->method, "incoming") == 0;
     /* Only the voters know whether another host's VM is protected. This host may have been down, in
-     * standby or cut off when the VM became protected. */
-    bool needs_grant = (incoming && !disabled) || strcmp(call->query, "listed") == 0 ||
+     * standby or cut off when the VM became protected. Another manager's VM is never protected. */
+    bool may_be_protected = incoming && !disabled && strcmp(call->query, "managed") != 0;
+    bool needs_grant = may_be_protected || strcmp(call->query, "listed") == 0 ||
                        is_known_as_protected(g, call->path);
     if (!needs_grant && (disabled || !has_leader)) {
         answer(s, token, call->path, NULL);

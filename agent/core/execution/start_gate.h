@@ -25,7 +25,8 @@ struct start_gate *start_gate_new(const struct view *view, const struct state *s
 void start_gate_free(struct start_gate *g);
 
 /* call->path is the VM's UUID, and call->method is "start" or "incoming". call->query is "listed"
- * if the stored list has the VM. The answer (EFFECT_ANSWER) is {} or {"refusal": TEXT}.
+ * if the stored list has the VM, and otherwise "managed" if another manager owns the VM.
+ * The answer (EFFECT_ANSWER) is {} or {"refusal": TEXT}.
  * The method "deferred" reports a start that was refused during the boot, and has no answer. */
 void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
                     const Skein__ApiCall *call, bool has_leader);

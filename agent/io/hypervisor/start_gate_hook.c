@@ -11,6 +11,7 @@
 
 #include "agent/io/base/state_file.h"
 #include "agent/io/hypervisor/start_gate.h"
+#include "planner/core/model/manager.h"
 #include "proto/base/hash.h"
 #include "proto/base/shell.h"
 #include "proto/base/units.h"
@@ -28,16 +29,32 @@
 struct gate_vm {
     const char *state_dir, *name;
     char uuid[UUID_SIZE];
+    bool has_manager; /* another manager owns the VM, so Skein never protects it */
 };
 
+/* The hook has no XML parser. libvirt puts each element of <metadata> on its own line, indented by
+ * four spaces. Any other layout counts as a VM without a manager, which is the safe side. */
+static bool has_manager_metadata(const char *xml)
+{
+    char prefix[32], declared[32], space[64];
+    for (const char *line = xml; (line = strstr(line + 1, "\n    <")) != NULL;) {
+        int n =
+            sscanf(line, " <%31[^: >]:%*[^ >] xmlns:%31[^=]=\"%63[^\"]", prefix, declared, space);
+        if (n == 3 && strcmp(prefix, declared) == 0 && manager_of_space(space) != NULL)
+            return true;
+    }
+    return false;
+}
+
 /* libvirt writes the domain's own <uuid> before any other element with that name. */
-static bool read_uuid(char ret[UUID_SIZE])
+static bool read_domain(struct gate_vm *vm)
 {
     _cleanup_(freep) char *xml = NULL;
     if (file_read_text("-", XML_MAX, &xml, NULL, NULL) < 0 || strstr(xml, "<uuid>") == NULL)
         return false;
-    snprintf(ret, UUID_SIZE, "%s", strstr(xml, "<uuid>") + strlen("<uuid>"));
-    return uuid_is_valid(ret);
+    snprintf(vm->uuid, UUID_SIZE, "%s", strstr(xml, "<uuid>") + strlen("<uuid>"));
+    vm->has_manager = has_manager_metadata(xml);
+    return uuid_is_valid(vm->uuid);
 }
 
 /* Removes the marker file. True if it existed and was at most that old. */
@@ -131,11 +148,13 @@ static int prepare(const struct gate_vm *vm)
 {
     char answer[ERR_MSG_MAX];
     bool incoming = is_incoming(vm), listed = is_listed(vm);
-    bool needs_grant = listed || incoming; /* the list may lack the VMs of other hosts */
+    /* The list may lack the protected VMs of other hosts. */
+    bool needs_grant = listed || (incoming && !vm->has_manager);
+    const char *unlisted = vm->has_manager ? "managed" : "unlisted";
     if (use_override(vm, vm->name) || use_override(vm, vm->uuid))
         return 0;
     _cleanup_(freep) char *line = xasprintf("%s %s %s\n", incoming ? "incoming" : "start",
-                                            listed ? "listed" : "unlisted", vm->uuid);
+                                            listed ? "listed" : unlisted, vm->uuid);
     bool answered = ask_agent(vm->state_dir, line, needs_grant ? GRANT_TIMEOUT_S : OTHER_TIMEOUT_S,
                               answer, sizeof answer);
     if (answered ? strcmp(answer, START_GATE_YES) == 0 : !needs_grant)
@@ -167,7 +186,7 @@ void start_gate_main_if_asked(int argc, char **argv)
     if (argc != 5 || strcmp(argv[1], START_GATE_ARGUMENT) != 0)
         return;
     struct gate_vm vm = {.state_dir = argv[2], .name = argv[3]};
-    if (!read_uuid(vm.uuid)) {
+    if (!read_domain(&vm)) {
         fprintf(stderr, "Skein's start gate cannot read the UUID of VM %s\n", vm.name);
         exit(1);
     }

@@ -135,6 +135,15 @@ check "without the setting, the guest is shown as panicked" wait_until 5 vm_has 
 check "it raises a finding" wait_until 5 prints "stopped by a kernel panic: off1" admin status
 check "the operator restarts it" eval 'admin ha restart off1 && wait_until 10 booted 4 off1'
 
+# ---- migrations to a host whose list of protected VMs is out of date ----
+
+lab agent stop hv3
+witnessed new1 hv2
+check "a VM that may be protected does not arrive" prints "skein-agent is not responding" fails migrate_by_virsh new1 hv2 hv3
+virsh_on hv2 metadata new1 http://openstack.org/xmlns/libvirt/nova/1.1 --key nova --set '<instance/>' --live --config
+check "another manager's VM arrives" migrate_by_virsh new1 hv2 hv3
+lab agent start hv3
+
 check "high availability is disabled" step "skein ha disable"
 check "the hook is gone" wait_until 10 eval '! has_hook hv1 && ! has_hook hv2 && ! has_hook hv3'
 check "the operator's own hook remains" lab exec hv2 test -x /etc/libvirt/hooks/qemu
