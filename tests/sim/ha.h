@@ -18,7 +18,8 @@
 #define HA_DAY ((msec)86400000)
 #define HA_AFTER_VM 1 /* starts after the first VM, in seeds with a start order */
 #define HA_AFTER_TIMEOUT_S 60
-#define HA_CRASH_RESTARTS 4 /* within an hour, by default: three in place and one elsewhere */
+#define HA_GUEST_STOP_MS 20000 /* the longest shutdown of a guest */
+#define HA_CRASH_RESTARTS 4    /* within an hour, by default: three in place and one elsewhere */
 
 enum bmc_kind {
     BMC_WORKS,
@@ -58,6 +59,7 @@ struct ha_sim_vm {
     bool shut_down;           /* by a user, and not started by one since */
     bool shutdown_noticed;    /* the voters have recorded that */
     bool start_requested;     /* a user has tried to start it since */
+    bool is_stopping;         /* the guest has received Skein's request to shut down */
     unsigned restarts;        /* by Skein */
     unsigned crashes;         /* of its process, and panics */
     unsigned crash_restarts;  /* by Skein, since an operator last intervened */

@@ -333,6 +333,28 @@ static void forget(struct sim *s, int host, int vm, enum hv_forget what, struct 
     world_set(s, host, vm, keeps_definition && d.persistent ? stopped : gone);
 }
 
+static void guest_stops(struct sim *s, struct later *l)
+{
+    int vm = (int)l->a, host = (int)l->b;
+    s->ha->vms[vm].is_stopping = false;
+    if (ha_running_on(s, vm) != host)
+        return;
+    SIM_TRACE(s, "%s: %s has shut down as requested", s->hosts[host].name, s->vm_names[vm]);
+    world_set(s, host, vm, stopped);
+}
+
+static void request_shutdown(struct sim *s, int host, int vm, struct err *err)
+{
+    if (ha_running_on(s, vm) != host)
+        err_set(err, ERR_CONFLICT, "the domain is not running");
+    if (err->code != ERR_OK || s->ha->vms[vm].is_stopping)
+        return;
+    s->ha->vms[vm].is_stopping = true;
+    struct later *l = sim_later(s, sim_between(s, 100, HA_GUEST_STOP_MS), -1, guest_stops);
+    l->a = (uint64_t)vm;
+    l->b = (uint64_t)host;
+}
+
 static void store_gate(struct sim *s, int host, const char *list)
 {
     struct ha_sim_host *h = &s->ha->hosts[host];
@@ -392,6 +414,8 @@ static bool carry_out(struct sim *s, const struct later *l, struct hv_result *r)
         return start(s, l, vm, r);
     else if (job->kind == HV_FORGET)
         forget(s, l->host, vm, job->move.forget, &r->err);
+    else if (job->kind == HV_SHUTDOWN)
+        request_shutdown(s, l->host, vm, &r->err);
     else if (job->kind == HV_DESCRIBE)
         describe(s, l->host, vm, r);
     else
@@ -424,7 +448,7 @@ bool ha_job(struct sim *s, struct sim_host *h, struct effect *e)
         return true;
     }
     if (kind != HV_OBSERVE && kind != HV_DEFINITION && kind != HV_DESCRIBE && kind != HV_START &&
-        kind != HV_FORGET && kind != HV_GATE)
+        kind != HV_FORGET && kind != HV_GATE && kind != HV_SHUTDOWN)
         return false;
     struct hv_job job = hv_job_take(e->job);
     bool slow = h->hv_slow_until > s->now;

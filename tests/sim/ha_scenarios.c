@@ -2,6 +2,7 @@
  * docs/development/ha-incidents.md. Every host has a fence device that has passed its drill, and VM
  * number N runs on host N modulo the number of hosts. The invariants apply throughout, and all VMs
  * must run at the end. */
+#include "agent/core/state/cluster.h"
 #include "tests/sim/ha.h"
 
 #define MINUTE ((msec)60000)
@@ -255,6 +256,63 @@ static void migration_to_outdated_gate(struct sim *s)
     expect(s, ha_running_on(s, 0) == to, "the VM migrates when the host reaches the voters");
 }
 
+/* Shuts the cluster down or starts it, and returns as soon as the voters have recorded that. */
+static void switch_cluster(struct sim *s, bool down)
+{
+    for (msec waited = 0; waited < MINUTE && state_cluster_is_shut_down(s->witness) != down;
+         waited += 10) {
+        if (waited % 3000 == 0 && down)
+            people_command(
+                s, json_pack("{s:s, s:i}", "type", "cluster-shutdown", "timeout_seconds", 60));
+        else if (waited % 3000 == 0)
+            people_command(s, json_pack("{s:s}", "type", "cluster-start"));
+        sim_wait(s, 10);
+    }
+    expect(s, state_cluster_is_shut_down(s->witness) == down, "the voters record the command");
+}
+
+/* The power fails and returns three times, and a UPS sends a command each time. The last outage is
+ * too short for the leader to react to it. */
+static void cancelled_shutdown(struct sim *s)
+{
+    s->people.order = false;
+    for (int outage = 0; outage < 3; outage++) {
+        switch_cluster(s, true);
+        if (outage < 2)
+            sim_wait(s, sim_between(s, 0, HA_GUEST_STOP_MS / 2));
+        switch_cluster(s, false);
+        sim_wait(s, sim_between(s, 0, 3000));
+    }
+    sim_wait(s, 2 * MINUTE);
+    expect(s, ha_first_down(s) < 0, "all VMs run after the cancelled shutdown");
+    expect(s, state_get_cluster_power(s->witness) == NULL, "the start of the cluster has ended");
+    for (int vm = 0; vm < s->n_vms; vm++)
+        expect(s, ha_running_on(s, vm) == vm % s->n_hosts, "each VM runs on its own host");
+}
+
+/* The seed chooses whether the host hangs before or after the restore. Nobody repeats a drill. */
+static void fence_after_restore(struct sim *s)
+{
+    bool hangs_first = sim_chance(s, 50000);
+    ha_back_up(s);
+    ha_lose_state(s);
+    if (hangs_first)
+        ha_hang(s, &s->hosts[last_host(s)], 10 * MINUTE);
+    for (msec until = s->now + 2 * MINUTE; ha_is_state_lost(s) && s->now < until;) {
+        ha_restore_backup(s);
+        sim_wait(s, 3000);
+    }
+    if (!hangs_first) {
+        sim_wait(s, 20000);
+        ha_hang(s, &s->hosts[last_host(s)], 10 * MINUTE);
+    }
+    /* A host that the new voters have never seen gets five minutes to boot. */
+    sim_wait(s, hangs_first ? 6 * MINUTE : MINUTE);
+    expect(s, s->ha->hosts[last_host(s)].fenced, "the hung host is fenced");
+    expect_untouched(s, last_host(s));
+    expect_restarts(s, last_host(s), 1);
+}
+
 static const struct ha_scenario scenarios[] = {
     {"01-stalled-voters", 6, .play = stalled_voters},
     {"02-restarting-agents", 4, .play = restarting_agents},
@@ -272,6 +330,8 @@ static const struct ha_scenario scenarios[] = {
     {"host-does-not-wake", 5, .play = host_does_not_wake, .voters = 3, .standby = true},
     {"power-cut-in-freeze", 3, .play = power_cut_in_freeze},
     {"migration-to-outdated-gate", 4, .play = migration_to_outdated_gate, .voters = 3},
+    {"cancelled-shutdown", 4, .play = cancelled_shutdown},
+    {"fence-after-restore", 4, .play = fence_after_restore, .voters = 3},
 };
 
 const struct ha_scenario *ha_scenario_at(size_t i)

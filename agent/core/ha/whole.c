@@ -91,6 +91,9 @@ void ha_mark_vms_for_shutdown(struct ha *ha, struct ha_time now)
     FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, ha) {
         if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* left to the VM's manager */
             continue;
+        /* The guest may be following an earlier shutdown, which a later start must wait for. */
+        if (vm->parking == HA_PARKING(STOP))
+            continue;
         if (vm->state == HA_RECORD(RUNNING) || vm->parking == HA_PARKING(START))
             mark_vm(ha, vm->uuid, HA_PARKING(WAIT), now);
     }
