@@ -5,13 +5,14 @@ shopt -s inherit_errexit
 
 help() {
     cat <<'END'
-usage: tests/bench/ha.sh [--rounds N] [--only skein|pacemaker]
+usage: tests/bench/ha.sh [--rounds N] [--only skein|pacemaker] [--root-agent]
 
 Runs as root on three lab hosts (deploy/lab) with real libvirt and QEMU, fence_ipmilan, and a simulated BMC for each host.
 Skein runs first, and then Pacemaker with VirtualDomain on the same hosts. Both use their default timeouts, the fence action
 "off" and power_wait=0. Each of N rounds (default: 1) measures four cases: the host loses power or hangs, and it is or is not
 the leader (Pacemaker's DC). In a fifth case, the VM's QEMU is killed; Pacemaker then monitors the VM every 10 s, as
 VirtualDomain advises. A time ends with the guest's first write after its restart.
+The agents are unprivileged and use skein-hostd, as in the packages. With --root-agent, they run as root.
 
 Prints one JSON document with the medians in seconds, and Pacemaker's time divided by Skein's.
 Standard error shows the agents' log for each of Skein's restarts.
@@ -19,11 +20,12 @@ Requires the packages pacemaker, pacemaker-cli-utils, corosync and resource-agen
 END
 }
 
-rounds=1 systems="skein pacemaker"
+rounds=1 systems="skein pacemaker" hostd=--hostd
 while [ $# -gt 0 ]; do
     case $1 in
     --rounds) rounds=$2 && shift 2 ;;
     --only) systems=$2 && shift 2 ;;
+    --root-agent) hostd="" && shift ;;
     -h | --help) help && exit 0 ;;
     *) help >&2 && exit 2 ;;
     esac
@@ -38,7 +40,7 @@ exec 3>&1 >&2 # only the result goes to standard output
 . "$E2E/lib/fence.sh"
 
 HOSTS="hv1 hv2 hv3"
-lab_of_own 3
+lab_of_own 3 ${hostd:+"$hostd"}
 lab bmc start
 other_than() { if [ "$1" = hv1 ]; then echo hv2; else echo hv1; fi; }
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Outages of the whole cluster on three real hosts: a restore from a backup that is followed by a hung host, a planned shutdown
-# and start, and a power cut after which the agents' clocks differ by a day.
+# Outages of the whole cluster on three real hosts: a restore from a backup that is followed by a hung host, a cancelled
+# shutdown, a planned shutdown and start, and a power cut after which the agents' clocks differ by a day.
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"
@@ -14,7 +14,7 @@ HOSTS=(hv1 hv2 hv3)
 # The power command only records its call, and the script then cuts the power.
 printf '#!/bin/sh\necho "$*" >>%s/power.log\n' "$WORK" >"$WORK/power"
 chmod 755 "$WORK/power"
-agents_of_own 3 "power = { driver = \"command\"; command = \"$WORK/power\"; };"
+AGENT_HOSTD=${AGENT_HOSTD-1} agents_of_own 3 "power = { driver = \"command\"; command = \"$WORK/power\"; };"
 lab bmc start hv3
 lab bmc configure hv3
 wait_until 10 admin ha enable --yes
@@ -52,6 +52,18 @@ check "the host was fenced, and had no second drill" power_offs_are hv3 2
 has_power hv3 || lab start hv3 power
 check "the host returns" wait_until 20 settled hv1
 
+# ---- a cancelled shutdown ----
+
+# A paused VM keeps the shutdown from ending.
+virsh_on hv2 suspend web1
+check "a shutdown names the VM that does not stop" prints web1 fails admin cluster shutdown --yes --timeout 4s
+check "the other VMs have stopped" wait_until 10 eval '[ -z "$(host_of app1)$(host_of db1)" ]'
+check "the start cancels the shutdown" admin cluster start
+virsh_on hv2 resume web1
+check "only the stopped VMs have booted" wait_until 10 eval 'booted 1 web1 && booted 2 app1 && booted 3 db1'
+check "no host has powered off" test ! -e "$WORK/power.log"
+check "the VMs are protected after the cancellation" wait_until 10 settled hv1
+
 # ---- a planned shutdown and start ----
 
 for host in "${HOSTS[@]}"; do
@@ -74,36 +86,42 @@ check "the shutdown outlasts the boot" wait_until 10 finding hv1 CLUSTER_SHUT_DO
 check "autostart has started no protected VM" no_vm_runs
 check "the cluster starts" prints "all its VMs are running" admin cluster start
 check "the database has started before its application" in_order started db1 app1
-check "each VM has booted once more" wait_until 5 eval 'booted 2 app1 web1 && booted 3 db1'
+check "each VM has booted once more" wait_until 5 eval 'booted 2 web1 && booted 3 app1 && booted 4 db1'
 check "no host was fenced" power_offs_are hv3 2
 check "the VMs are protected" wait_until 10 settled hv1
 
 # ---- a power cut, and wrong clocks ----
 
-# libfaketime shifts the date of an agent that starts while the file clock.HOST exists.
-build=$(readlink -f "${SKEIN_BUILD:-$REPO/build}")
-mkdir -p "$WORK/shifted/bin"
-ln -s "$build/bin/skein" "$WORK/shifted/bin/"
-cat >"$WORK/shifted/bin/skein-agent" <<END
+# libfaketime shifts the date of an agent and a skein-hostd that start while the file clock.HOST exists. The programs are
+# copied, because the agent's user may be unable to follow a link into the build directory.
+build=$(readlink -f "${SKEIN_BUILD:-$REPO/build}") shifted=$WORK/shifted
+mkdir -p "$shifted"/{bin,real/bin}
+cp -r "$build/lib" "$shifted/real"
+cp "$build"/bin/{skein,skein-agent,skein-hostd} "$shifted/real/bin"
+ln -s ../real/bin/skein "$shifted/bin/"
+for program in skein-agent skein-hostd; do
+    cat >"$shifted/bin/$program" <<END
 #!/bin/sh
-[ ! -e "$WORK/clock.\$(uname -n)" ] || export FAKETIME="\$(cat "$WORK/clock.\$(uname -n)")" FAKETIME_DONT_FAKE_MONOTONIC=1 \\
+top=\$(dirname "\$(readlink -f "\$0")")/..
+[ ! -e "\$top/clock.\$(uname -n)" ] || export FAKETIME="\$(cat "\$top/clock.\$(uname -n)")" FAKETIME_DONT_FAKE_MONOTONIC=1 \\
     LD_PRELOAD=$(dpkg -L libfaketime | grep '/libfaketimeMT\.so')
-exec "$build/bin/skein-agent" "\$@"
+exec "\$top/real/bin/$program" "\$@"
 END
-chmod 755 "$WORK/shifted/bin/skein-agent"
+    chmod 755 "$shifted/bin/$program"
+done
 lab agent stop hv3
-lab agent start hv3 --build "$WORK/shifted"
+lab agent start hv3 --build "$shifted"
 wait_until 10 settled hv1
 
 cut_power
-echo +7 >"$WORK/clock.hv1"
-echo -43200 >"$WORK/clock.hv2"
-echo +43200 >"$WORK/clock.hv3"
+echo +7 >"$shifted/clock.hv1"
+echo -43200 >"$shifted/clock.hv2"
+echo +43200 >"$shifted/clock.hv3"
 lab start hv3 power
 lab start hv1 power
 quorum_at=$EPOCHREALTIME
 lab start hv2 power
-check "all VMs run within 15 s of the quorum's return" wait_until 15 eval 'booted 3 app1 web1 && booted 4 db1'
+check "all VMs run within 15 s of the quorum's return" wait_until 15 eval 'booted 3 web1 && booted 4 app1 && booted 5 db1'
 note "all VMs ran $(jq -n "($EPOCHREALTIME - $quorum_at) * 10 | round / 10") s after the quorum's return"
 check "the status reports the wrong clocks" wait_until 10 finding hv1 CLOCK_SKEW ""
 check "no VM ever ran twice" never_ran_twice app1 web1 db1
