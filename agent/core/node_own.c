@@ -2,8 +2,9 @@
 #include "agent/core/node_priv.h"
 #include "proto/codec.h"
 
-#define LOOK_EVERY_MS 1000 /* while this host does something: has it become important? */
-#define CLOCK_SLACK_MS 500 /* real time */
+#define LOOK_EVERY_MS 1000   /* while this host does something: has it become important? */
+#define OBSERVE_PAUSE_MS 100 /* between observations, however often the VMs change */
+#define CLOCK_SLACK_MS 500   /* real time */
 
 static uint64_t capability_digest(const Skein__HostCapability *capability)
 {
@@ -260,7 +261,9 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
 void node_own_observed(struct node *node, struct step *s, const struct hv_result *result)
 {
     node->observing = 0;
-    node->observe_at = s->now.mono + (node->to_seek ? 0 : s->conf->observe_every);
+    /* The observation may have missed a change that was reported while it ran. */
+    msec pause = MAX(node->observe_at - s->now.mono, (msec)OBSERVE_PAUSE_MS);
+    node->observe_at = s->now.mono + (node->to_seek ? 0 : MIN(pause, s->conf->observe_every));
     bool ok = result->err.code == ERR_OK && result->detail != NULL;
     if (ok != node->hypervisor_ok)
         effect_trace(s, "hypervisor %s%s%s", ok ? "answers" : "does not answer", ok ? "" : ": ",
@@ -282,6 +285,7 @@ void node_observe_and_tell(struct node *node, struct step *s)
             job.sought = CODEC_COPY(node->sought);
         node->seeking = node->to_seek;
         node->to_seek = false;
+        node->observe_at = INT64_MAX; /* until an event requests the next one */
         reporter_observation_begins(node->reporter);
         node->observing = effect_job(s, OWNER_NODE, &job);
     }

@@ -191,6 +191,23 @@ static void the_clock_does_not_waver(void **state)
     node_free(o.node);
 }
 
+/* Otherwise a VM that crashes during an observation waits for the next periodic one. */
+static void a_change_during_an_observation_causes_another(void **state)
+{
+    (void)state;
+    struct one o;
+    begin(&o);
+    o.conf.observe_every = 3000;
+    tick_until(&o, 1500);
+    give(&o, &(struct event){.kind = EVENT_CHANGED});
+    observed(&o, 0);
+    tick_until(&o, o.now + 300);
+    observed(&o, 0);
+    tick_until(&o, o.now + 2900);
+    assert_int_equal(o.observing, 0);
+    node_free(o.node);
+}
+
 /* An agent that neither plans nor moves anything is woken for what is due alone; the planner, and
  * one whose caller waits, at every tick. */
 static void at_rest_little_is_due(void **state)
@@ -381,6 +398,7 @@ int main(void)
         cmocka_unit_test(nothing_is_planned_before_the_worlds_time_is_known),
         cmocka_unit_test(the_clock_does_not_waver),
         cmocka_unit_test(the_past_keeps_its_time),
+        cmocka_unit_test(a_change_during_an_observation_causes_another),
         cmocka_unit_test(at_rest_little_is_due),
         cmocka_unit_test(a_new_path_is_looked_for_and_answered_at_once),
         cmocka_unit_test(all_links_bring_the_capability),
