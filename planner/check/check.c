@@ -23,6 +23,7 @@ struct checker {
     bool override;    /* the class goes over holds */
     bool asks_n_plus; /* asked for, and kept at the start */
     bool n_plus_with_rules;
+    bool promises_n_plus; /* unlike a wake test or a user's standby, the plan has asked for it */
     int step;
     int *to;               /* [vm] where this step takes it, -1: nowhere */
     int *movers, n_movers; /* VMs of this step */
@@ -623,8 +624,10 @@ static void end_step(struct checker *c)
     c->n_movers = c->n_concurrent = 0;
     for (int h = 0; h < c->w.n_hosts; h++)
         if (c->woken[h]) {
-            c->w.hosts[h].state = "up";
+            world_set_host_state(&c->w, h, "up");
             c->woken[h] = c->standby[h] = false;
+        } else if (c->standby[h] && c->promises_n_plus) {
+            world_set_host_state(&c->w, h, "standby");
         }
 }
 
@@ -669,6 +672,25 @@ static bool goes_over_holds(const char *class)
            strcmp(class, "user") == 0 || strcmp(class, "rollback") == 0;
 }
 
+/* Finds the N+k reserve that exists before the plan, which every step must keep. A plan can ask to
+ * leave out tied VMs, but the checker decides which VMs are tied. */
+static void find_reserve(struct checker *c)
+{
+    const json_t *reserve = json_object_get(json_object_get(c->body, "predicted"), "n_plus");
+    const json_t *for_others = json_object_get(reserve, "kept_without_tied");
+    int64_t k = c->w.n_plus;
+    if (k <= 0 || has_text(c->body, "class", "recovery")) /* the reserve exists for restarts */
+        return;
+    c->promises_n_plus = integer_of(reserve, "asked") >= k;
+    c->n_plus_with_rules = world_survives(&c->w, k, true);
+    if (!c->n_plus_with_rules && c->promises_n_plus && json_is_integer(for_others)) {
+        world_skip_tied_vms(&c->w, k);
+        c->n_plus_with_rules =
+            json_integer_value(for_others) >= k && world_survives(&c->w, k, true);
+    }
+    c->asks_n_plus = c->n_plus_with_rules || world_survives(&c->w, k, false);
+}
+
 static void check_steps(struct checker *c, const struct check_options *options)
 {
     const json_t *steps = json_object_get(c->body, "steps");
@@ -678,11 +700,7 @@ static void check_steps(struct checker *c, const struct check_options *options)
     c->override = goes_over_holds(text_of(c->body, "class"));
     for (int k = 0; k < c->w.n_rules; k++)
         c->w.rules[k].before = world_violations(&c->w, &c->w.rules[k], NULL);
-    if (has_text(c->body, "class", "recovery"))
-        c->w.n_plus = 0; /* the reserve exists for these restarts */
-    c->n_plus_with_rules = c->w.n_plus > 0 && world_survives(&c->w, c->w.n_plus, true);
-    c->asks_n_plus =
-        c->n_plus_with_rules || (c->w.n_plus > 0 && world_survives(&c->w, c->w.n_plus, false));
+    find_reserve(c);
     if (!json_is_array(steps))
         find(c, "", FIT_SCHEMA, "the plan's body has no list of steps");
     check_ids(c, steps);

@@ -208,12 +208,6 @@ static void check_fit(struct recheck *c, struct item *it)
 
 /* ---- N+1 ---- */
 
-static void set_host_state(struct recheck *c, int host, const char *state)
-{
-    c->w.hosts[host].state = state;
-    free(TAKE_PTR(c->w.may_run)); /* a cache that depends on the hosts' states */
-}
-
 static int64_t most_survived(struct recheck *c, int64_t k, bool with_rules)
 {
     while (k > 0 && !world_survives(&c->w, k, with_rules))
@@ -247,16 +241,16 @@ static void check_power(struct recheck *c, struct item *it)
 {
     const char *before = c->w.hosts[it->to].state;
     if (it->a->type == RECHECK_WAKE) {
-        set_host_state(c, it->to, "up");
+        world_set_host_state(&c->w, it->to, "up");
         return;
     }
     int64_t k = c->options->n_plus, by_capacity = most_survived(c, c->options->n_plus_asked, false);
-    set_host_state(c, it->to, "standby");
+    world_set_host_state(&c->w, it->to, "standby");
     if (by_capacity > k && !world_survives(&c->w, by_capacity, false))
         k = by_capacity;
     else if (k == 0 || world_survives(&c->w, k, true))
         return;
-    set_host_state(c, it->to, before);
+    world_set_host_state(&c->w, it->to, before);
     judge(it, RECHECK_REFUSED,
           "with %s in standby, the cluster would not have its N+%" PRId64 " reserve", it->a->to, k);
 }
@@ -327,7 +321,7 @@ static void take_action(struct recheck *c, struct item *it, struct recheck_actio
     if (a->phase == RECHECK_UNDER_WAY && it->vm >= 0)
         apply(c, it, true);
     else if (a->phase == RECHECK_UNDER_WAY && a->type == RECHECK_STANDBY && it->to >= 0)
-        set_host_state(c, it->to, "standby");
+        world_set_host_state(&c->w, it->to, "standby");
 }
 
 int plan_recheck(json_t *snapshot, const struct recheck_options *options,
@@ -341,6 +335,8 @@ int plan_recheck(json_t *snapshot, const struct recheck_options *options,
     c.to = xcalloc((size_t)c.w.n_vms + 1, sizeof *c.to);
     for (int v = 0; v < c.w.n_vms; v++)
         c.to[v] = -1;
+    if (options->skips_tied)
+        world_skip_tied_vms(&c.w, MAX(options->n_plus, (int64_t)1));
     for (size_t i = 0; i < n; i++)
         take_action(&c, &c.items[i], &actions[i]);
     bool first = true;

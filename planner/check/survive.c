@@ -22,6 +22,7 @@ enum kind { MEMORY, VCPUS, RESIDENT, PAGES };
 struct loss {
     const struct world *w;
     int64_t k;
+    bool with_rules;
     int n_kinds;
     int64_t *page_kib; /* [n_kinds], from PAGES on */
     int64_t *left;     /* [host * n_kinds + kind] */
@@ -102,6 +103,11 @@ static bool unknown(const struct w_vm *v)
     return v->memory < 0 || v->vcpus < 0; /* nobody can promise room for it */
 }
 
+static bool is_skipped(const struct loss *x, int vm)
+{
+    return x->with_rules ? x->w->vms[vm].is_tied_with_rules : x->w->vms[vm].is_tied;
+}
+
 /* ---- one set of hosts ---- */
 
 static int by_room(const void *a, const void *b, void *loss)
@@ -117,6 +123,8 @@ static bool place_from(struct loss *x, int n)
     if (n == x->n_vms)
         return true;
     int vm = x->vms[n], n_able = 0;
+    if (is_skipped(x, vm)) /* it stays down */
+        return place_from(x, n + 1);
     if (unknown(&x->w->vms[vm]))
         return false;
     _cleanup_(freep) int *able = xcalloc((size_t)x->w->n_hosts + 1, sizeof *able);
@@ -276,7 +284,7 @@ static bool no_set_is_too_much(const struct loss *x)
     int64_t *lost = xcalloc(kinds, sizeof *lost);
     bool ok = true;
     for (int i = 0; i < x->n_all && ok; i++)
-        ok = always_finds_room(x, &c, lost, x->all[i]);
+        ok = always_finds_room(x, &c, lost, x->all[i]) || is_skipped(x, x->all[i]);
     free(c.on);
     free(c.largest);
     free(c.sorted);
@@ -366,7 +374,7 @@ static void rank_hosts(struct loss *x)
 bool world_survives(struct world *w, int64_t k, bool with_rules)
 {
     size_t hosts = (size_t)w->n_hosts + 1, vms = (size_t)w->n_vms + 1;
-    struct loss x = {.w = w, .k = k};
+    struct loss x = {.w = w, .k = k, .with_rules = with_rules};
     if (w->may_run == NULL && (hosts - 1) * (vms - 1) <= PAIRS_MAX)
         w->may_run = xcalloc(hosts * vms, 1);
     find_page_sizes(&x);
@@ -387,4 +395,26 @@ bool world_survives(struct world *w, int64_t k, bool with_rules)
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
         free(owned[i]);
     return ok;
+}
+
+static bool is_tied(const struct loss *x, int vm)
+{
+    const struct w_vm *v = &x->w->vms[vm];
+    if (!v->counts || v->home < 0)
+        return false;
+    for (int h = 0; h < x->w->n_hosts; h++)
+        if (h != v->home && taken(x, vm, MEMORY) <= x->w->hosts[h].memory && may_run(x, vm, h))
+            return false;
+    return true;
+}
+
+void world_skip_tied_vms(struct world *w, int64_t k)
+{
+    const struct loss plain = {.w = w};
+    const struct loss ruled = {.w = w, .limits = restart_limits_new(w, k, false)};
+    for (int v = 0; v < w->n_vms; v++) {
+        w->vms[v].is_tied = is_tied(&plain, v);
+        w->vms[v].is_tied_with_rules = is_tied(&ruled, v);
+    }
+    restart_limits_free(ruled.limits);
 }

@@ -337,6 +337,12 @@ static void read_all(struct world *w)
     w->n_plus = limit(limits, "n_plus", 0);
 }
 
+void world_set_host_state(struct world *w, int host, const char *state)
+{
+    w->hosts[host].state = state;
+    free(TAKE_PTR(w->may_run)); /* a cache that depends on the hosts' states */
+}
+
 int world_open(json_t *doc, struct world *ret, struct err *err)
 {
     if (!json_is_array(json_object_get(doc, "hosts")) ||

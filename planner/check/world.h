@@ -29,6 +29,7 @@ struct w_vm {
     bool started;                           /* by the plan: it held nothing at home */
     int64_t memory, vcpus, page_kib, pages; /* pages: then memory is not plain */
     int64_t resident; /* MiB of physical memory outside huge pages; 0 if not known */
+    bool is_tied, is_tied_with_rules; /* see world_skip_tied_vms() */
     const json_t *json;
     const json_t *accepted; /* "accept_loss" of the action that is being checked, or NULL */
 };
@@ -71,6 +72,7 @@ int world_read(const char *text, size_t len, struct world *ret, struct err *err)
 /* The same from a parsed snapshot, which must not change meanwhile. The digest stays empty. */
 int world_open(json_t *doc, struct world *ret, struct err *err);
 void world_done(struct world *w);
+void world_set_host_state(struct world *w, int host, const char *state);
 
 int world_host(const struct world *w, const char *name);                 /* -1: none */
 int world_vm(const struct world *w, const char *name, const char *uuid); /* -1: none or several */
@@ -115,6 +117,11 @@ bool world_same_domain(const struct world *w, const struct w_rule *r, int a, int
  * returns false if there are too many sets of k hosts to check and no general bound proves it.
  * with_rules also applies the must rules (restart_limits.h). */
 bool world_survives(struct world *w, int64_t k, bool with_rules);
+
+/* From now on, world_survives() leaves out the VMs that no other host that is up now could run,
+ * even if that host were empty. Call this only for a plan that keeps a reserve for the other VMs.
+ * All other VMs then have a host, so the planner has left out exactly the same VMs. */
+void world_skip_tied_vms(struct world *w, int64_t k);
 
 /* Does the VM have a blocker that its accepted losses do not lift? */
 bool world_is_blocked(const struct w_vm *vm);

@@ -278,6 +278,7 @@ static struct recheck_action *recheck(const struct leader *d, const struct step 
 {
     const struct recheck_options options = {.n_plus = p->body->n_plus,
                                             .n_plus_asked = p->body->n_plus_asked,
+                                            .skips_tied = p->body->skips_tied,
                                             .needs_full_reserve =
                                                 strcmp(p->body->class, "optimise") == 0,
                                             .with_fit = !plan_state_running(p->state)};

@@ -41,7 +41,11 @@ static void print_n_plus(const json_t *body)
     const json_t *n_plus = json_object_get(json_object_get(body, "predicted"), "n_plus");
     long long asked = json_integer_value(json_object_get(n_plus, "asked"));
     long long kept = json_integer_value(json_object_get(n_plus, "kept"));
-    if (kept < asked)
+    if (asked > 0 && integer_of(n_plus, "kept_without_tied") == asked)
+        fprintf(stderr,
+                "warning: the plan keeps N+%lld, except for the VMs that no other host could run\n",
+                asked);
+    else if (kept < asked)
         fprintf(stderr,
                 "warning: N+%lld does not hold in this snapshot: the VMs of failed hosts could not "
                 "all restart on the hosts that are up, within capacity and must rules; the plan "

@@ -350,6 +350,14 @@ int64_t survive_lack(struct survive *x)
     return x->few ? lack_from(x, 0, 0) : QUANTITY_UNKNOWN;
 }
 
+int64_t survive_lack_in_one_pass(struct survive *x)
+{
+    x->one_pass = true;
+    int64_t lack = survive_lack(x);
+    x->one_pass = false;
+    return lack < NOWHERE ? lack : QUANTITY_UNKNOWN;
+}
+
 bool survive_is_near(const struct survive *x, int host)
 {
     return x->near[host];
@@ -361,12 +369,17 @@ bool survive_step(struct survive *x)
     return all_suffice(x);
 }
 
+void survive_set_up(struct survive *x, int host, bool is_up)
+{
+    x->up[host] = is_up;
+    x->changed[host] = true;
+}
+
 bool survive_without(struct survive *x, int host)
 {
-    x->up[host] = false;
-    x->changed[host] = true;
+    survive_set_up(x, host, false);
     if (survive_step(x))
         return true;
-    x->up[host] = true;
+    survive_set_up(x, host, true);
     return false;
 }

@@ -7,7 +7,8 @@
  *
  * A VM is tied if no other host could run it, even if that host were up and empty. If any host can
  * enter standby, the reserve leaves tied VMs out, because keeping hosts awake does not help them.
- * The checker counts all VMs, and then finds no reserve to enforce. */
+ * The plan then says so ("kept_without_tied"), and the checker enforces the reserve for the rest.
+ */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_H
 
@@ -51,12 +52,18 @@ struct survive *survive_new_by_class(struct lower *l, const struct state *s, int
  * is nearer to it. QUANTITY_UNKNOWN where there are too many sets to look at. */
 int64_t survive_lack(struct survive *x);
 
-/* Is it one of the hosts that lacked least for those that found none? */
+/* The same, if the VMs are placed in a single pass. This is fast enough to guide a search. Returns
+ * QUANTITY_UNKNOWN also if no migration can help, because the hosts are too small in sum. */
+int64_t survive_lack_in_one_pass(struct survive *x);
+
+/* Is it one of the hosts that lacked least for those that found none? After a single pass, the
+ * hosts of those VMs count too. */
 bool survive_is_near(const struct survive *x, int host);
 
 /* Would it still be, were host asleep too? It then is, for what is asked later; else it stays up.
  */
 bool survive_without(struct survive *x, int host);
+void survive_set_up(struct survive *x, int host, bool is_up);
 
 /* Place the VMs of one lost host in a single pass, the largest first, each on the host with the
  * most free memory. Fills ret with one move per VM (to MODEL_NONE: no host), and returns their

@@ -67,6 +67,29 @@ bool survive_may_run(const struct survive *x, int vm, int host)
     return ask(m, vm, at, host, &a->there[host]);
 }
 
+/* Would the VM fit into the host's NUMA nodes if they were empty? */
+static bool has_numa_nodes(const struct model_host *h, const struct model_vm *vm)
+{
+    int64_t fitting = 0;
+    for (const struct model_numa *n = h->numa; n < h->numa + h->n_numa; n++)
+        fitting += sat_mul(n->cores, vm->numa_nodes) >= sat_mul(vm->vcpus, 1000) &&
+                   sat_mul(known_or_zero(n->memory_mib), vm->numa_nodes) >= vm->memory_mib;
+    return fitting >= vm->numa_nodes;
+}
+
+static bool is_compatible_if_empty(const struct model *m, int vm, int host)
+{
+    const struct model_vm *v = &m->vms[vm];
+    const struct model_host *from = &m->hosts[v->home], *to = &m->hosts[host];
+    if (to->site != from->site && fit_from(m, vm, v->home, host, true, NULL) == FIT_SITE)
+        return false;
+    struct fit_at at = {0};
+    enum fit_code code = fit_next(m, vm, v->home, host, true, &at, NULL);
+    if (code == FIT_NUMA && has_numa_nodes(to, v))
+        code = fit_next(m, vm, v->home, host, true, &at, NULL);
+    return code == FIT_OK;
+}
+
 /* The state and the load of the other hosts do not count, because they change. */
 static bool has_other_host(const struct survive *x, int vm)
 {
@@ -77,7 +100,7 @@ static bool has_other_host(const struct survive *x, int vm)
         bool too_small = memory != QUANTITY_UNKNOWN && demand(x, vm, LOWER_MEMORY) > memory;
         if (h != v->home && !too_small &&
             (x->rules == NULL || restart_rules_allow_host(x->rules, vm, h)) &&
-            fit_next(m, vm, v->home, h, true, &(struct fit_at){0}, NULL) == FIT_OK)
+            is_compatible_if_empty(m, vm, h))
             return true;
     }
     return false;
@@ -323,8 +346,7 @@ unsigned survive_ways_out(struct survive *x, unsigned asked)
 
 /* ---- what is missing ---- */
 
-#define MIB_OF_VCPU 2048           /* what a missing vCPU weighs */
-#define NOWHERE ((int64_t)1 << 32) /* it may not run there at all */
+#define MIB_OF_VCPU 2048 /* what a missing vCPU weighs */
 
 static int64_t lack_on(const struct survive *x, int vm, int host)
 {
@@ -355,19 +377,15 @@ static int64_t least_lack(struct survive *x, int vm)
     return least;
 }
 
-/* As the largest-first packing leaves them, without those that find none. */
-int64_t survive_lack_of_lost(struct survive *x, int depth)
+/* Places x->vms in a single pass. Returns the capacity that the VMs without a host lack. */
+static int64_t place_in_one_pass(struct survive *x)
 {
     int64_t sum = 0;
-    if (depth == 1 && survive_has_margin(x, x->chosen[0]))
-        return 0;
-    survive_list_lost(x, x->chosen, depth);
-    if (survive_ways_out(x, x->ways) == x->ways)
-        return 0;
     for (int i = 0; i < x->n_vms; i++) {
         int h = x->placed[i] = choose(x, x->vms[i], MOST_LEFT);
         if (h < 0) {
             sum = sat_add(sum, least_lack(x, x->vms[i]));
+            x->near[x->s->at[x->vms[i]]] |= x->one_pass;
             continue;
         }
         survive_take(x, x->vms[i], h, 1);
@@ -375,6 +393,19 @@ int64_t survive_lack_of_lost(struct survive *x, int depth)
             x->used[x->n_used++] = h;
     }
     take_back(x, x->n_vms);
+    return sum;
+}
+
+int64_t survive_lack_of_lost(struct survive *x, int depth)
+{
+    if (depth == 1 && survive_has_margin(x, x->chosen[0]))
+        return 0;
+    survive_list_lost(x, x->chosen, depth);
+    if (x->one_pass)
+        return fits_in_sum(x) ? place_in_one_pass(x) : NOWHERE;
+    if (survive_ways_out(x, x->ways) == x->ways)
+        return 0;
+    int64_t sum = place_in_one_pass(x);
     return MAX(sum, (int64_t)1);
 }
 
@@ -384,16 +415,9 @@ int survive_restart(struct survive *x, int host, struct planner_move *ret)
 {
     x->lost[host] = true;
     list_vms(x, &host, 1, true);
-    for (int i = 0; i < x->n_vms; i++) {
-        int h = x->placed[i] = choose(x, x->vms[i], MOST_LEFT);
-        ret[i] = (struct planner_move){x->vms[i], h < 0 ? MODEL_NONE : h};
-        if (h < 0)
-            continue;
-        survive_take(x, x->vms[i], h, 1);
-        if (x->took[h] == 1)
-            x->used[x->n_used++] = h;
-    }
-    take_back(x, x->n_vms);
+    place_in_one_pass(x);
+    for (int i = 0; i < x->n_vms; i++)
+        ret[i] = (struct planner_move){x->vms[i], x->placed[i] < 0 ? MODEL_NONE : x->placed[i]};
     x->lost[host] = false;
     return x->n_vms;
 }

@@ -8,6 +8,8 @@
 
 #define MARGIN_HOSTS 16
 #define PACKING_HOSTS 40 /* of a margin that is one packing */
+/* The capacity that a VM lacks if more free memory would not help. */
+#define NOWHERE ((int64_t)1 << 32)
 
 /* Each VM, the largest first, goes to the host that has most left, least, or that comes first. TURN
  * is the first of them, and where it gets stuck, turning back to try the next best host: what it
@@ -28,6 +30,7 @@ struct survive {
     bool few;         /* so few sets that each can be looked at */
     unsigned ways;    /* bits of those that suffice */
     bool steps;       /* asked of steps: all of them must */
+    bool one_pass;    /* see survive_lack_in_one_pass() */
     int64_t *left;    /* [host * R + r] */
     bool *up, *lost;  /* [host] */
     bool *near;       /* [host] see survive_is_near() */

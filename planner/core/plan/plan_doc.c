@@ -272,7 +272,12 @@ static json_t *predicted_json(const struct model *m, const struct planner_result
         put(o, "proven", json_true());
     if (r->n_plus > 0) {
         json_t *n_plus = json_object();
-        int64_t kept = rule_changes_n_plus(m, r);
+        bool skips_tied;
+        int64_t kept = rule_changes_n_plus(m, r, &skips_tied);
+        if (skips_tied) { /* "kept" is about all VMs */
+            put(n_plus, "kept_without_tied", json_integer(kept));
+            kept = 0;
+        }
         put(n_plus, "asked", json_integer(r->n_plus));
         put(n_plus, "held_before", json_boolean(kept == r->n_plus));
         put(n_plus, "kept", json_integer(kept));

@@ -109,9 +109,11 @@ json_t *rule_changes_json(const struct model *m, const struct planner_result *r)
     return list;
 }
 
-int64_t rule_changes_n_plus(const struct model *m, const struct planner_result *r)
+int64_t rule_changes_n_plus(const struct model *m, const struct planner_result *r,
+                            bool *ret_skips_tied)
 {
     bool any_must = false;
+    *ret_skips_tied = false;
     for (int i = 0; i < m->n_rules; i++)
         any_must |= m->rules[i].must;
     if (r->n_plus_kept == 0 || (!any_must && !survive_may_skip_vms(m)))
@@ -122,6 +124,6 @@ int64_t rule_changes_n_plus(const struct model *m, const struct planner_result *
     int64_t with_rules = any_must ? survive_most_with_rules(p.l, p.s, kept) : kept;
     if (with_rules < kept && with_rules < survive_most(p.l, p.s, kept))
         kept = with_rules;
-    /* Report no N+k reserve if the reserve covers only some of the VMs. */
-    return kept > 0 && survive_skips_any_vm(p.l, p.s, (int)kept) ? 0 : kept;
+    *ret_skips_tied = survive_skips_any_vm(p.l, p.s, (int)MAX(kept, (int64_t)1));
+    return kept;
 }

@@ -56,7 +56,9 @@ static int try_seed(uint64_t seed)
                                 .n_plus = QUANTITY_UNKNOWN};
     p.n_sources = p.mode == PLANNER_DRAIN;
     assert_ok(planner_run(&p, &r, &err), &err);
-    int64_t kept = rule_changes_n_plus(m, r);
+    bool skips_tied;
+    int64_t kept = rule_changes_n_plus(m, r, &skips_tied);
+    assert_false(skips_tied); /* no host can enter standby */
     _cleanup_(freep) struct recheck_action *list = xcalloc((size_t)r->n_actions + 1, sizeof *list);
     for (int i = 0; i < r->n_actions; i++) {
         const struct planner_action *a = &r->actions[i];

@@ -118,7 +118,8 @@ static bool planner_says(const struct buf *snapshot)
                                 .now = m->taken_at,
                                 .n_plus = QUANTITY_UNKNOWN};
     assert_ok(planner_run(&p, &r, &err), &err);
-    bool holds = rule_changes_n_plus(m, r) == r->n_plus;
+    bool skips_tied;
+    bool holds = rule_changes_n_plus(m, r, &skips_tied) == r->n_plus && !skips_tied;
     planner_result_free(r);
     model_free(m);
     return holds;

@@ -133,6 +133,24 @@ static void standby_needs_the_promised_reserve(void **state _unused_)
     expect("11122", "", plain, sleep, "AA");
 }
 
+/* VM a has a network that only h1 has. */
+static void standby_keeps_the_reserve_of_the_vms_that_are_not_tied(void **state _unused_)
+{
+    struct err err;
+    const struct recheck_options options = {.n_plus = 1, .n_plus_asked = 1, .skips_tied = true};
+    struct recheck_action sleep[] = {{.type = RECHECK_STANDBY, .to = "h4"},
+                                     {.type = RECHECK_STANDBY, .to = "h3"}};
+    _cleanup_json_ json_t *snapshot = fleet("11122", "");
+    json_object_set_new(json_array_get(json_object_get(snapshot, "vms"), 0), "networks",
+                        json_pack("[s]", "own"));
+    json_object_set_new(json_array_get(json_object_get(snapshot, "hosts"), 0), "networks",
+                        json_pack("[s]", "own"));
+    assert_ok(plan_recheck(snapshot, &options, sleep, 2, &err), &err);
+    assert_int_equal(sleep[0].verdict, RECHECK_ALLOWED);
+    assert_string_equal(sleep[1].message,
+                        "with h3 in standby, the cluster would not have its N+1 reserve");
+}
+
 static void a_lost_reserve_stops_optimisation_only(void **state _unused_)
 {
     const char *const full = "1111222333444"; /* 26 GiB; three hosts have 24 */
@@ -158,6 +176,7 @@ int main(void)
         cmocka_unit_test(a_group_moves_whole_or_not_at_all),
         cmocka_unit_test(a_later_step_builds_on_an_earlier_one),
         cmocka_unit_test(standby_needs_the_promised_reserve),
+        cmocka_unit_test(standby_keeps_the_reserve_of_the_vms_that_are_not_tied),
         cmocka_unit_test(a_lost_reserve_stops_optimisation_only),
         cmocka_unit_test(the_approver_sees_a_full_destination),
     };
