@@ -212,6 +212,7 @@ function Memory:pct() end
 ---@field model number? watts at this CPU usage, from the power curve
 ---@field can_wake boolean?
 ---@field wake_seconds integer?
+---@field wakes_24h integer? wake-ups within the last 24 hours; after two, no plan of a policy puts the host into standby
 ---@field standby_allowed boolean?
 ---@field last_wake_proof seconds?
 

@@ -40,6 +40,7 @@ local P = policy {
 }
 
 local NO_RETURN <const> = 6 * 3600 -- seconds in which a VM does not return to the host that it left
+local RISES <const> = 1.25 -- no host enters standby if the load usually grows by this factor within look_ahead
 local RELIEVED <const> = 5 -- percent below cpu_high to which an overloaded host is brought
 
 -- ---- what VMs and hosts can be expected to use, in cores
@@ -82,6 +83,7 @@ end
 
 local function stays_awake(host)
     return host.voter or host.power.standby_allowed == false or host.power.can_wake == false or host.tags.standby == "never"
+        or (host.power.wakes_24h or 0) >= 2
 end
 
 -- One host in use. Its load: now, recent (a quarter of an hour), hour. cores: less by as much as the load usually grows
@@ -211,6 +213,7 @@ function P.trigger(c)
         return true, "overloaded: " .. c.hosts:where(function(h) return (f.of[h.name] or {}).excess end):names()
     end
     if f.secures then return true, string.format("the N+%d reserve is lost while hosts are in standby", c.params.n_plus) end
+    if f.growth > RISES then return false, "the load usually rises soon" end
     local idle = c.hosts:where(function(h) return h.power.can_wake and is_empty(h) and not stays_awake(h) end)
     if #f.over + #idle == 0 then return false, "no host can be spared" end
     return true, string.format("%d of %d hosts in use are candidates for standby, and %d are empty", #f.over, #f.used, #idle)

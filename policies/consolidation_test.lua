@@ -141,3 +141,21 @@ test("a host wakes when the N+1 reserve is lost", function()
     expect.reason("the N+1 reserve is lost")
     expect.wake("h3")
 end)
+
+test("no host enters standby shortly before the load usually rises", function()
+    local cores = {}
+    for slot = 0, 7 * 48 - 1 do cores[slot + 1] = slot % 48 < 14 and 8 or 12 end
+    local week = { history = { week = { every_s = 1800, used_cores = cores } } }
+    loaded({ 1, 1, 1, 1 }, week):at("2026-11-23T06:30:00Z"):run()
+    expect.actions(0)
+    expect.reason("the load usually rises soon")
+    loaded({ 1, 1, 1, 1 }, week):at("2026-11-23T03:00:00Z"):run()
+    expect.reason("candidates for standby")
+end)
+
+test("a host that has woken twice within a day is filled, not emptied", function()
+    loaded({ 1, 1, 1, 1 }, { hosts = { h3 = { voter = true }, h4 = { power = { wakes_24h = 2 } } } }):run()
+    expect.stays("vm7")
+    expect.standby("h1")
+    expect.standby("h2")
+end)

@@ -75,6 +75,7 @@ local function up(c) return c.hosts:where{ state = "up" } end
 
 local function stays_awake(host)
     return host.voter or host.power.can_wake == false or host.power.standby_allowed == false or host.tags.standby == "never"
+        or (host.power.wakes_24h or 0) >= 2
 end
 
 local function ends_within(c, time)
@@ -324,6 +325,9 @@ function P.objective(c)
         table.remove(o.limits, 1) -- memory_target is for packing: a full host is better than one more that is awake
         o.make_room = #asleep(c) > 0
         o.host_tier = function(host) return host.cpu.util end
+        -- A cooldown keeps a destination from being emptied. Before packing, the largest hosts therefore take the VMs,
+        -- because they stay awake anyway. A VM adds the fewest percent to such a host.
+        if #asleep(c) == 0 and night(c) then o.host_cost = { cpu = function(percent) return 1000 * percent end } end
         return o
     end
     local cpu = phase == "night" and packing_limit(p) or { of = "cpu", max = p.cpu_target }

@@ -163,6 +163,18 @@ test("a VM that cannot restart elsewhere does not keep the other hosts awake", f
     expect.standby("h1")
 end)
 
+test("a relief before packing uses a large host, so that the small hosts can still be emptied", function()
+    local snapshot = fleet(4, 2)
+    for _, host in ipairs(snapshot.hosts) do host.cpu.used_cores = 1 end
+    for _, vm in ipairs(snapshot.vms) do vm.cpu_used_cores = 0.5 end
+    given(snapshot):at("2026-11-22T01:30:00Z"):with{
+        hosts = { h1 = { cpu = { used_cores = 15 } }, h4 = { cpu = { cores = 32, used_cores = 12 } } },
+        vms = { vm1 = { cpu_used_cores = 11, vcpus = 12, memory_mib = 32768 }, vm2 = { cpu_used_cores = 4 },
+                vm7 = { cpu_used_cores = 11.5, vcpus = 12 } },
+    }:run()
+    expect.move("vm2"):to("h4")
+end)
+
 test("the hungry hosts are emptied although they have more VMs", function()
     local snapshot = fleet(4, 2)
     for i, host in ipairs(snapshot.hosts) do

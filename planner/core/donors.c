@@ -158,6 +158,19 @@ static bool exchange_one(const struct donors *d, int64_t *spare, bool *chosen)
 /* Pairs of donors that exchanges may examine in all. */
 #define EXCHANGE_EFFORT 10000000
 
+/* Without empty hosts, the N+k reserve needs gaps that hold the largest VMs. Returns the amount of
+ * the scarcest resource that exchanges must leave for these gaps. */
+static int64_t margin_for_reserve(const struct donors *d)
+{
+    const struct instance *in = d->x->s->in;
+    if (!d->x->p->power || d->x->p->empty_spares || d->x->n_plus <= 0)
+        return 0;
+    int64_t largest = 0;
+    for (int v = 0; v < in->n_vms; v++)
+        largest = MAX(largest, in->demand[cell(in, v, d->scarcest)]);
+    return sat_mul(largest, d->x->n_plus + 1);
+}
+
 void donors_choose(const struct donors *d, int n, enum donors_order order, bool *chosen)
 {
     int64_t spare[INSTANCE_RESOURCES_MAX];
@@ -168,6 +181,7 @@ void donors_choose(const struct donors *d, int n, enum donors_order order, bool 
     for (int i = 0; i < d->n; i++)
         if (chosen[d->by_size[i].host])
             take(d, spare, d->by_size[i].host);
+    spare[d->scarcest] = MAX(spare[d->scarcest] - margin_for_reserve(d), (int64_t)0);
     int64_t each = (int64_t)d->n * d->n + 1;
     for (int64_t work = each; work <= EXCHANGE_EFFORT && exchange_one(d, spare, chosen);)
         work += each;

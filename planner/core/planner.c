@@ -464,6 +464,30 @@ static void solve_rounds(struct run *run)
         ;
 }
 
+/* Adds the migrations after which the N+k reserve no longer needs an emptied host. */
+static void free_spare_hosts(struct run *run, const struct planner_result *r)
+{
+    _cleanup_(freep) int *reached = copy_at(run->s);
+    _cleanup_(sequence_done) struct sequence q = {0};
+    if (!power_free_spare_hosts(&run->x, r))
+        return;
+    _cleanup_(freep) int *target = copy_at(run->s);
+    bool is_valid = straight(run, target);
+    if (is_valid) {
+        sequence_to(run, run->l, run->s, target, 0, &q);
+        is_valid = q.n_left_out == 0 && policy_accepts(run->l, &q);
+    }
+    if (!is_valid) {
+        state_assign(run->s, reached);
+        return;
+    }
+    sequence_done(&run->q);
+    run->q = q;
+    q = (struct sequence){0};
+    run->refined = (struct refined){0};
+    drop_refusals_of_moved(run);
+}
+
 static void take_result(struct run *run, struct planner_result *r)
 {
     if (run->p->mode == PLANNER_RESTART)
@@ -520,6 +544,8 @@ static struct planner_result *run_once(const struct planner_problem *p, struct v
     r->n_plus = lower_n_plus(p);
     r->n_plus_kept = run.x.n_plus = run.n_plus = survive_most(run.l, run.s, r->n_plus);
     solve_rounds(&run);
+    if (p->power && p->mode == PLANNER_CONSOLIDATE && !p->empty_spares)
+        free_spare_hosts(&run, r);
     take_result(&run, r);
     if (ret_awake != NULL && p->power && p->mode == PLANNER_CONSOLIDATE)
         *ret_awake = power_in_vain(&run.x, r);

@@ -4,8 +4,15 @@
 #include <string.h>
 
 #include "planner/core/constraints/survive.h"
+#include "planner/core/gaps.h"
 #include "planner/core/wake.h"
 #include "proto/base/util.h"
+
+/* The budget of gaps_gather() for one search, about 0.3 s. It is not part of the plan's effort, so
+ * that a replay with that effort finds the same plan. */
+#define GAPS_BUDGET 500000
+/* In a larger fleet, one spare host is not worth that search. */
+#define GAPS_HOSTS_MAX 100
 
 static struct planner_action *add_action(struct planner_result *r, enum plan_action_type type,
                                          int host, int step)
@@ -104,6 +111,31 @@ void power_add_standby(const struct solve *x, struct planner_result *r)
         r->n_steps = step + 1;
     }
     survive_free(survive);
+}
+
+bool power_free_spare_hosts(struct solve *x, const struct planner_result *r)
+{
+    const struct model *m = x->l->m;
+    if (r->n_plus <= 0 || m->n_hosts > GAPS_HOSTS_MAX || wake_drain_is_pending(m, x->p->now))
+        return false;
+    int n, n_needed = 0, spare = spare_hosts(m, r->n_plus);
+    _cleanup_(freep) struct sleeper *sleepers = find_sleepers(x, r, &n);
+    struct survive *survive = n > 0 ? survive_new(x->l, x->s, (int)r->n_plus) : NULL;
+    for (int i = 0; i < n && survive != NULL; i++)
+        if (survive_without(survive, sleepers[i].host))
+            spare--;
+        else
+            sleepers[n_needed++] = sleepers[i];
+    int64_t budget = GAPS_BUDGET;
+    int freed = 0;
+    for (int i = n_needed - 1; i >= 0 && freed < spare; i--) { /* the thriftiest is the easiest */
+        survive_set_up(survive, sleepers[i].host, false);
+        if (!gaps_gather(x, survive, &budget))
+            break;
+        freed++;
+    }
+    survive_free(survive);
+    return freed > 0;
 }
 
 bool *power_in_vain(const struct solve *x, const struct planner_result *r)

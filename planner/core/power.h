@@ -8,6 +8,10 @@
  * spare room the loss of hosts would need stay up. */
 void power_add_standby(const struct solve *x, struct planner_result *r);
 
+/* Moves VMs in x->s if an empty host then need not stay up for the N+k reserve (gaps.h). Returns
+ * whether any VM has moved. r has the measurements from before the plan. */
+bool power_free_spare_hosts(struct solve *x, const struct planner_result *r);
+
 /* Does r, with its standbys, empty a host that may sleep and has to stay up all the same? Then the
  * hosts to be left in use by a plan that does without, as problem.awake (owned); else NULL.
  * These are all used hosts that r does not put on standby, including those that can never sleep.

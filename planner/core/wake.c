@@ -16,6 +16,9 @@
 #define SMALL_PAIRS 100000
 #define TRIALS_SMALL 48
 #define TRIALS_LARGE 6
+/* A host with this many wake-ups within 24 hours stays up. Any five changes of the power state
+ * include a standby after two wake-ups, so a host changes its state at most four times a day. */
+#define WAKES_PER_DAY 2
 
 /* ---- which hosts wake ---- */
 
@@ -376,7 +379,8 @@ bool wake_must_stay_awake(const struct model *m, int host, msec now)
     const struct model_host *h = &m->hosts[host];
     bool is_recent = h->woken_at != QUANTITY_UNKNOWN && h->woken_at <= now &&
                      now - h->woken_at < sat_mul(m->limits.min_up_seconds, 1000);
-    return is_recent || h->needed_for != NULL || text_is(model_tag(&h->tags, "standby"), "never");
+    return is_recent || known_or_zero(h->wakes_24h) >= WAKES_PER_DAY || h->needed_for != NULL ||
+           text_is(model_tag(&h->tags, "standby"), "never");
 }
 
 bool wake_drain_is_pending(const struct model *m, msec now)

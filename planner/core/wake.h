@@ -1,8 +1,8 @@
 /* wake.h - decides which hosts in standby to wake, for all kinds of plans. Pure.
  *
  * A host in standby wakes if the job cannot succeed without it, and only then. Hosts that draw less
- * power wake first. A host stays up for a minimum time after it has woken, and while a job needs
- * it. */
+ * power wake first. A host stays up for a minimum time after it has woken, while it has two
+ * wake-ups within the last day, and while a job needs it. */
 #ifndef SKEIN_PLANNER_CORE_WAKE_H
 #define SKEIN_PLANNER_CORE_WAKE_H
 
@@ -41,7 +41,7 @@ int wake_hosts_then_plan(const struct planner_problem *p, struct planner_result 
 /* Describes h->needed_for, which must not be NULL, for use in a message. */
 const char *wake_job_name(const struct model_host *h);
 
-/* Has the host woken recently, does a job need it, or does its tag forbid standby? */
+/* Has the host woken recently or often, does a job need it, or does its tag forbid standby? */
 bool wake_must_stay_awake(const struct model *m, int host, msec now);
 
 /* True if a drain still has VMs to move. Any host may then be needed for them or for N+k. */

@@ -22,6 +22,7 @@ struct fleet_host {
     bool has_curve;
     msec wake_ms;
     msec woken_at;     /* wall; 0: not during the replay */
+    msec woken_before; /* the wake-up before that one */
     int64_t power_day; /* day of the last power state change, in days since 1970 */
     int power_changes; /* on that day */
     double celsius, inlet, limit, celsius_per_watt; /* NAN: not known */

@@ -87,8 +87,10 @@ static void change_power(struct replay *r, struct fleet_host *h, enum fleet_powe
     h->power_day = r->now / DAY;
     h->power_changes++;
     h->power = power;
-    if (power == FLEET_WAKING)
+    if (power == FLEET_WAKING) {
+        h->woken_before = h->woken_at;
         h->woken_at = r->now;
+    }
     r->totals.wakes += power == FLEET_WAKING;
     r->totals.most_power_changes = MAX(r->totals.most_power_changes, h->power_changes);
 }

@@ -7,6 +7,8 @@
 #include "planner/trace/replay_parts.h"
 #include "proto/canon.h"
 
+#define DAY 86400000
+
 static json_t *part(json_t *o, const char *key)
 {
     json_t *p = json_object_get(o, key);
@@ -61,8 +63,13 @@ static void set_host(const struct replay *r, struct fleet_host *h)
     json_object_set_new(part(h->doc, "cpu"), "used_cores", real(MIN(h->asked, h->cores)));
     if (h->asked > 0)
         json_object_set_new(part(h->doc, "pressure"), "cpu", real(100 * missing / h->asked));
-    if (h->woken_at > 0)
+    if (h->woken_at > 0) {
+        int wakes = (r->now - h->woken_at < DAY) + (r->now - h->woken_before < DAY);
         json_object_set_new(part(h->doc, "power"), "woken_at", time_of(h->woken_at));
+        json_object_set_new(part(h->doc, "power"), "wakes_24h", json_integer(wakes));
+    } else { /* the recorded count would never expire */
+        json_object_del(json_object_get(h->doc, "power"), "wakes_24h");
+    }
     if (h->has_curve)
         json_object_set_new(part(h->doc, "power"), "watts", real(h->watts));
     if (!isnan(h->celsius_per_watt) && !isnan(h->celsius))
@@ -81,7 +88,7 @@ static void set_vm(const struct replay *r, const struct fleet_vm *vm, int v)
     json_object_set_new(vm->doc, "cpu_used_cores", real(got));
     trace_put_external(r->t, r->sample, "vms", fleet_vm_id(r, v), vm->doc);
     if (vm->last_move != QUANTITY_UNKNOWN) {
-        bool today = r->now - vm->last_move < 86400000;
+        bool today = r->now - vm->last_move < DAY;
         json_object_set_new(vm->doc, "last_move", time_of(vm->last_move));
         json_object_set_new(vm->doc, "previous_host",
                             vm->left >= 0 ? json_string(r->hosts[vm->left].name) : json_null());

@@ -559,26 +559,24 @@ static void fail_host(struct weeks *w)
     }
 }
 
-static void wake_host(struct weeks *w, const char *name)
-{
-    struct plan_action wake = {.type = PLAN_WAKE, .host = (char *)(uintptr_t)name};
-    replay_begin(w->r, &(struct plan_doc){.class = "user", .actions = &wake, .n_actions = 1});
-}
-
-/* Each host in turn is woken, drained by the drain policy, updated and restored. */
+/* As in leader/roll.c, the hosts that await their update are needed, so the drain policy wakes
+ * them. When all of them are up, each host in turn is drained, updated and restored. */
 static void roll_on(struct weeks *w)
 {
-    const struct fleet_host *h = &w->r->hosts[w->rolled];
     uint8_t *state = &w->state[w->rolled];
+    bool all_awake = true;
+    for (int h = w->rolled; h < WEEKS_HOSTS; h++) {
+        json_object_set_new(json_object_get(w->r->hosts[h].doc, "power"), "needed_for",
+                            json_string("roll"));
+        all_awake = all_awake && w->r->hosts[h].power == FLEET_ON;
+    }
     fleet_count(w->r);
     if (*state == HOST_MAINTENANCE) {
         *state = HOST_UP;
-        w->rolled++;
-    } else if (*state == HOST_UP) {
+        json_object_del(json_object_get(w->r->hosts[w->rolled++].doc, "power"), "needed_for");
+    } else if (*state == HOST_UP && all_awake) {
         *state = HOST_DRAINING;
-        if (h->power == FLEET_STANDBY)
-            wake_host(w, h->name);
-    } else if (h->power == FLEET_ON && h->n_vms == 0) {
+    } else if (*state == HOST_DRAINING && w->r->hosts[w->rolled].n_vms == 0) {
         *state = HOST_MAINTENANCE;
     }
 }

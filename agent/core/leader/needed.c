@@ -12,6 +12,7 @@
 #define FIRST_REPORT_MS 5000
 /* After a failed wake-up, other hosts are woken instead for this long. */
 #define FAILED_WAKE_MS (15 * 60000)
+#define DAY_MS (24 * 3600000)
 
 static bool is_open(const struct plan *p)
 {
@@ -92,10 +93,14 @@ static void mark_wakes(const struct step *s, const struct state *state, json_t *
             if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
                 continue;
             json_object_del(failed, item->move->to);
-            if (p->body->moves[0].type == PLAN_STANDBY) /* a wake test */
+            if (p->body->moves[0].type == PLAN_STANDBY) { /* a wake test */
                 json_object_del(power, "woken_at");
-            else
-                json_object_set(power, "woken_at", json_object_get(power, "last_wake_proof"));
+                continue;
+            }
+            json_object_set(power, "woken_at", json_object_get(power, "last_wake_proof"));
+            if (moment_world(&s->now) - hv_clock_at(&s->now.clock, p->changed_at) < DAY_MS)
+                json_object_set_new(power, "wakes_24h",
+                                    json_integer(integer_of(power, "wakes_24h") + 1));
         }
 }
 

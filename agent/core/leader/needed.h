@@ -9,8 +9,8 @@
 
 #include "agent/core/leader/leader.h"
 
-/* Sets "woken_at" and "needed_for" of the snapshot's hosts. Clears "can_wake" of a host in standby
- * that could take no VMs, or whose last wake-up has just failed. */
+/* Sets "woken_at", "wakes_24h" and "needed_for" of the snapshot's hosts. Clears "can_wake" of a
+ * host in standby that could take no VMs, or whose last wake-up has just failed. */
 void leader_add_power_state(const struct leader *d, const struct step *s, const struct state *state,
                             json_t *snapshot);
 

@@ -158,6 +158,7 @@ struct model_host {
     int64_t wake_seconds;
     msec last_wake_proof;
     msec woken_at;          /* when Skein last woke the host, unless that was a wake test */
+    int64_t wakes_24h;      /* such wake-ups within the last 24 hours */
     const char *needed_for; /* what needs the host awake: "plan", "roll", "placement" or NULL */
 
     struct model_storage *storage;

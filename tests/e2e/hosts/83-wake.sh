@@ -81,6 +81,15 @@ evaluated_after() { skein policy show consolidation -o json | jq -e --arg at "$1
 check "the policy is evaluated again" wait_until 60 evaluated_after "$(date -u +%FT%T.999Z)"
 check "the policy has left the woken hosts up" plans '[.[] | select(.policy == "consolidation") | .reason] == ["a placement needs hv6"]'
 
+snapshot_of_the_wake_up() {
+    local plan digest socket=$SIM_FOLDER/clusters/${SKEIN_SIM:-test}/hosts/hv1/agent.sock
+    plan=$(plans '.[] | select(.policy == "consolidation") | .id' | tr -d '"')
+    digest=$(skein plan show "$plan" -o json | jq -r .body.snapshot_digest)
+    curl -sS --fail --max-time 5 --unix-socket "$socket" "http://skein/v1/snapshots/$digest"
+}
+wakes_are() { snapshot_of_the_wake_up | jq -e --argjson n "$1" '[.hosts[] | select(.power.wakes_24h) | {(.name): .power.wakes_24h}] | add == $n'; }
+check "the policy's snapshot counts wake-ups, but not wake tests" wakes_are '{"hv2": 1, "hv4": 1}'
+
 check "a second reading is kept" skein report --keep --kept "$SIM_FOLDER/kept"
 check "the monthly report has the saving beside its bound" eval 'skein report --month --kept "$SIM_FOLDER/kept" -o json |
     jq -e ".saved | .wake_ups >= 4 and .host_hours > 0 and .bound_host_hours > 0"'

@@ -237,6 +237,8 @@ static void add_empty_hosts(struct fleet *f)
     add_host_with(f, "long-up", "up", 64, 100, "", ",'woken_at':'2026-11-24T22:30:00Z'", "");
     add_host_with(f, "needed", "up", 64, 100, "", ",'needed_for':'plan'", "");
     add_host_with(f, "never", "up", 64, 100, "", "", ",'tags':{'standby':'never'}");
+    add_host_with(f, "once", "up", 64, 100, "", ",'wakes_24h':1", "");
+    add_host_with(f, "twice", "up", 64, 100, "", ",'wakes_24h':2", "");
     add_host_with(f, "woken", "up", 64, 100, "", ",'woken_at':'2026-11-24T22:31:00Z'", "");
 }
 
@@ -245,12 +247,77 @@ static void woken_and_needed_hosts_stay_up(void **state _unused_)
     FLEET(f);
     add_empty_hosts(&f);
     plan(&f, MODE(CONSOLIDATE));
-    assert_string_equal(subjects(&f, PLAN_STANDBY), "idle long-up");
+    assert_string_equal(subjects(&f, PLAN_STANDBY), "idle long-up once");
     FLEET(shorter);
     shorter.limits = "'min_up_seconds':600";
     add_empty_hosts(&shorter);
     plan(&shorter, MODE(CONSOLIDATE));
-    assert_string_equal(subjects(&shorter, PLAN_STANDBY), "idle long-up woken");
+    assert_string_equal(subjects(&shorter, PLAN_STANDBY), "idle long-up once woken");
+}
+
+/* Each host in use has 12 GiB free, which suffices in sum, but not for the VM with 20 GiB.
+ * Two small VMs have to move before the spare host can enter standby. */
+static void small_vms_move_so_that_the_reserve_needs_no_empty_host(void **state _unused_)
+{
+    static const bool awake[] = {true, true, true, true, true, true, false};
+    FLEET(f);
+    f.limits = "'n_plus':1";
+    for (char name[] = "h1"; name[1] <= '5'; name[1]++) {
+        add_host(&f, name, "up", 40, 100);
+        add_vms(&f, name, 7, 4, "");
+    }
+    add_host(&f, "h6", "up", 40, 100);
+    add_vms(&f, "h6", 1, 20, "");
+    add_vms(&f, "h6", 2, 4, "");
+    add_host(&f, "spare", "up", 40, 100);
+    plan(&f, (struct planner_problem){.mode = PLANNER_CONSOLIDATE, .awake = awake});
+    assert_string_equal(subjects(&f, PLAN_STANDBY), "spare");
+    assert_int_equal(f.r->n_actions, 3);
+}
+
+/* Three full hosts need a fourth for N+1. `more` continues the first VM, and
+ * `own` continues its host. */
+static void add_tied_vm(struct fleet *f, const char *own, const char *more)
+{
+    f->limits = "'n_plus':1";
+    add_host_with(f, "a-own", "up", 1, 100, "", "", own);
+    add_vms(f, "a-own", 1, 1, more);
+    for (char name[] = "h1"; name[1] <= '5'; name[1]++) {
+        add_host(f, name, "up", 16, 100 + name[1]);
+        add_vms(f, name, name[1] <= '3', 16, "");
+    }
+}
+
+static void the_checker_keeps_the_reserve_for_the_vms_that_are_not_tied(void **state _unused_)
+{
+    static const char *const ties[][2] = {{",'networks':['own']", ",'networks':['own']"},
+                                          {",'site':'edge'", ""}};
+    for (size_t i = 0; i < ARRAY_SIZE(ties); i++) {
+        FLEET(f);
+        add_tied_vm(&f, ties[i][0], ties[i][1]);
+        plan(&f, MODE(CONSOLIDATE));
+        assert_string_equal(subjects(&f, PLAN_STANDBY), "h5");
+        f.r->actions = xrealloc(f.r->actions, 2, sizeof *f.r->actions);
+        f.r->actions[f.r->n_actions] = f.r->actions[0];
+        f.r->actions[f.r->n_actions++].to = model_find_host(f.m, "h4");
+        assert_string_equal(finding(&f),
+                            "after the step, the cluster would not have its N+1 reserve");
+    }
+}
+
+/* Full NUMA nodes do not tie a VM to its host, because VMs come and go. */
+static void a_vm_is_not_tied_by_the_load_of_other_hosts(void **state _unused_)
+{
+    FLEET(f);
+    f.limits = "'n_plus':1";
+    for (char name[] = "h1"; name[1] <= '3'; name[1]++) {
+        add_host_with(&f, name, "up", 64, 100, "", "",
+                      ",'numa':[{'cores':64,'memory_mib':65536,'free_mib':1024}]");
+        add_vms(&f, name, name[1] == '1', 8, ",'numa':1");
+    }
+    plan(&f, MODE(CONSOLIDATE));
+    assert_int_equal(f.r->n_plus_kept, 0);
+    assert_string_equal(subjects(&f, PLAN_STANDBY), "");
 }
 
 static void no_host_enters_standby_before_a_drain_has_run(void **state _unused_)
@@ -349,6 +416,9 @@ int main(void)
         cmocka_unit_test(no_host_wakes_if_another_vm_brings_the_relief),
         cmocka_unit_test(a_relief_makes_room_before_a_host_wakes),
         cmocka_unit_test(woken_and_needed_hosts_stay_up),
+        cmocka_unit_test(small_vms_move_so_that_the_reserve_needs_no_empty_host),
+        cmocka_unit_test(the_checker_keeps_the_reserve_for_the_vms_that_are_not_tied),
+        cmocka_unit_test(a_vm_is_not_tied_by_the_load_of_other_hosts),
         cmocka_unit_test(no_host_enters_standby_before_a_drain_has_run),
         cmocka_unit_test(resident_memory_adds_up_over_a_plan),
         cmocka_unit_test(resident_memory_adds_up_in_the_reserve),
