@@ -80,6 +80,12 @@ const Skein__Vote *node_consent(const struct node *node)
     return reported != NULL ? reported : ha_consent_vote(state_ha(node->state));
 }
 
+bool node_get_reported_consent(const struct node *node, const Skein__Vote **ret)
+{
+    *ret = reporter_consent_vote(node->reporter);
+    return reporter_is_synced(node->reporter) && reporter_consent_problem(node->reporter) == NULL;
+}
+
 bool node_is_synced(const struct node *node)
 {
     return reporter_is_synced(node->reporter);

@@ -48,6 +48,9 @@ void node_week_take(struct node *node, const json_t *week);
 json_t *node_hosts(const struct node *node, struct moment now);
 /* The admin's signature that enables high availability; NULL if it is disabled. */
 const Skein__Vote *node_consent(const struct node *node);
+/* The same, but only as the leader has reported it. Returns false before the first report, and if
+ * this host rejects the signature. */
+bool node_get_reported_consent(const struct node *node, const Skein__Vote **ret);
 /* Returns true if every voter is known to support this agent's protocol version. */
 bool node_voters_are_upgraded(const struct node *node);
 void node_hosts_take(struct node *node, const json_t *hosts);

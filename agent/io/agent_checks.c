@@ -22,6 +22,9 @@
 #define LAG_MS 30000   /* in which a host normally learns of new voters or settings */
 #define USERS_FILE "users.json"
 #define USERS_MAX 256 /* in a report */
+#define CONSENT_DISABLED (-1)
+/* The package's upgrade creates this link if the host's configuration may need root. */
+#define SINGLE_PROCESS_LINK "/etc/systemd/system/skein-agent.service.d/00-single-process.conf"
 
 struct agent_checks {
     uv_timer_t timer;
@@ -30,6 +33,7 @@ struct agent_checks {
     msec voucher_checked_at; /* likewise */
     msec changed_at;         /* mono; of agent_checks_again */
     msec crl_expires_at;     /* 0: not soon */
+    msec noted_consent;      /* the time of the last one that skein-hostd has accepted; 0: none */
     json_t *users;           /* the name to [not before, not after] of the newest certificate */
     json_t *behind;          /* what lags on which host, and since when (mono) */
     struct prometheus *prometheus;
@@ -163,14 +167,43 @@ static void poll_prometheus(const struct agent *a, Skein__HostChecks *checks)
                       strcmp(node_planner(a->node), conf->host) == 0, checks);
 }
 
+/* skein-hostd refuses a consent that it has seen end, but a restored backup can contain one. */
+static void report_consent(struct agent *a, Skein__HostChecks *checks)
+{
+    const Skein__Vote *vote;
+    struct err err;
+    if (a->node == NULL || !node_get_reported_consent(a->node, &vote))
+        return;
+    msec current = vote != NULL ? (msec)vote->at_ms : CONSENT_DISABLED;
+    if (current == a->checks->noted_consent)
+        return;
+    if (hostd_note_consent(vote, &err) == 0)
+        a->checks->noted_consent = current;
+    else if (vote != NULL)
+        health_report(checks, CHECK_HA_INEFFECTIVE, "hostd", "%s", err.msg);
+}
+
+/* Includes the findings that depend on whether the agent is separated from root. */
+static Skein__HostChecks *new_checks(struct agent *a)
+{
+    if (hostd_is_used()) {
+        Skein__HostChecks *checks = hostd_checks();
+        report_consent(a, checks);
+        return checks;
+    }
+    Skein__HostChecks *checks = codec_new(&skein__host_checks__descriptor);
+    unapplied_edits_report(a->config->host_dir, checks);
+    if (access(SINGLE_PROCESS_LINK, F_OK) == 0)
+        health_report(checks, CHECK_AGENT_IS_ROOT, "agent",
+                      "the agent still runs as root, because its configuration may need that");
+    return checks;
+}
+
 static void report(struct agent *a)
 {
     Skein__HostCapability *own = a->node_conf->own->capability;
     msec wall = clock_wall();
-    Skein__HostChecks *checks =
-        hostd_is_used() ? hostd_checks() : codec_new(&skein__host_checks__descriptor);
-    if (!hostd_is_used())
-        unapplied_edits_report(a->config->host_dir, checks);
+    Skein__HostChecks *checks = new_checks(a);
     read_files(a, wall);
     agent_settings_report(a, checks);
     notifier_report(a->notifier, checks);

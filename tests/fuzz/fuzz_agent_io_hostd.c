@@ -33,6 +33,14 @@ static void take_job(struct hostd_message *m)
     hostd_put_result(&reply, &result);
 }
 
+static void take_consent(const struct hostd_message *m)
+{
+    _cleanup_(decoded_freep) ProtobufCMessage *vote = NULL;
+    struct err err;
+    if (hostd_get_message(m, 0, &skein__vote__descriptor, &vote, &err) == 0)
+        guard_note_consent(&host.guard, (const Skein__Vote *)vote, NOW, &err);
+}
+
 /* The other calls that take a message. Those with certificates have fuzzers of their own. */
 static void take_other(struct hostd_message *m)
 {
@@ -66,6 +74,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
             break;
         if (m.call == HOSTD_JOB)
             take_job(&m);
+        else if (m.call == HOSTD_CONSENT)
+            take_consent(&m);
         else
             take_other(&m);
     }

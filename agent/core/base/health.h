@@ -141,6 +141,9 @@
       "start the agent on @, or check that the host is powered off and run: skein ha confirm @")   \
     X(BACKUP_FAILS, "warning", "a voter cannot write its automatic backup",                        \
       "let the agent write to the directory that the message names, and check its free space")     \
+    X(AGENT_IS_ROOT, "info", "an upgraded agent still runs as root",                               \
+      "on the host, run /usr/lib/skein/single-process, which lists the reasons and the next "      \
+      "steps")                                                                                     \
     X(ROLL_STOPPED, "error", "a rolling update has stopped",                                       \
       "run skein roll show, then skein roll resume (--skip skips the host) or skein roll cancel")  \
     X(SITE_DRAIN_STOPPED, "error", "a site drain has stopped",                                     \

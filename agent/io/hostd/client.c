@@ -265,6 +265,13 @@ void hostd_settings(const Skein__Settings *settings)
         log_err(&err, "skein-hostd has not accepted all cluster settings");
 }
 
+int hostd_note_consent(const Skein__Vote *vote, struct err *err)
+{
+    MESSAGE m = {.call = HOSTD_CONSENT};
+    hostd_put_message(&m, 0, vote);
+    return call(&m, NULL, err);
+}
+
 Skein__RollAnswer hostd_roll(const void *ask, size_t len, const struct roll_task *task,
                              const struct hv_findings *findings, struct err *ret_words)
 {

@@ -43,5 +43,6 @@ struct hostd_certificates hostd_certificates(void);
 int hostd_mark_member(struct err *err);
 /* skein-hostd verifies the settings, and keeps its own copy. */
 void hostd_settings(const Skein__Settings *settings);
+int hostd_note_consent(const Skein__Vote *vote, struct err *err); /* guard_note_consent */
 
 #endif

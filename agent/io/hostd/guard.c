@@ -24,12 +24,51 @@ void guard_unlock(struct guard *g)
 
 /* ---- shared checks ---- */
 
+/* Locked. A consent never expires, so the ledger remembers that it was disabled or replaced. */
+static int accept_consent(const struct guard *g, const Skein__Vote *vote, msec wall,
+                          struct ha_consent *ret, struct err *err)
+{
+    const struct node_conf *conf = &g->conf;
+    _cleanup_(trust_command_done) struct trust_command t = {0};
+    if (ha_consent_verify(conf->trust, conf->cluster_uuid, vote, wall, ret, err) < 0 ||
+        command_open(conf->trust, conf->cluster_uuid, vote->envelope.data, vote->envelope.len,
+                     MAX(wall, (msec)MIN(vote->at_ms, (uint64_t)TIME_MAX)), &t, err) < 0)
+        return -(int)err->code;
+    struct ledger_consent newest = ledger_get_consent(g->ledger);
+    bool is_newest = strcmp(newest.digest, t.digest) == 0;
+    if (is_newest ? newest.is_disabled : t.issued_at < newest.issued_at)
+        return err_set(err, ERR_STALE,
+                       "high availability was disabled or enabled again after the signature of %s",
+                       TIME_TEXT(t.issued_at));
+    if (is_newest)
+        return 0;
+    newest = (struct ledger_consent){.issued_at = t.issued_at};
+    memcpy(newest.digest, t.digest, sizeof newest.digest);
+    return ledger_put_consent(g->ledger, &newest, err);
+}
+
+int guard_note_consent(struct guard *g, const Skein__Vote *vote, msec wall, struct err *err)
+{
+    struct ha_consent unused;
+    int rc;
+    guard_lock(g);
+    if (vote != NULL) {
+        rc = accept_consent(g, vote, wall, &unused, err);
+    } else {
+        struct ledger_consent newest = ledger_get_consent(g->ledger);
+        if (newest.issued_at != 0 && !newest.is_disabled)
+            log_info("high availability is disabled, so its signature is no longer accepted");
+        newest.is_disabled = true;
+        rc = ledger_put_consent(g->ledger, &newest, err);
+    }
+    guard_unlock(g);
+    return rc;
+}
+
 int check_consent(const struct check *c, struct ha_consent *ret, struct err *err)
 {
-    const struct node_conf *conf = &c->guard->conf;
     struct ha_consent unused;
-    return ha_consent_verify(conf->trust, conf->cluster_uuid, c->job->command, c->wall,
-                             ret != NULL ? ret : &unused, err);
+    return accept_consent(c->guard, c->job->command, c->wall, ret != NULL ? ret : &unused, err);
 }
 
 int check_attempt(struct check *c, const char *use, struct err *err)
@@ -143,6 +182,9 @@ static int check_power_off(struct check *c, struct err *err)
     if (consent.n_fencers > 0 &&
         !texts_contain_n(consent.fencers, consent.n_fencers, c->guard->conf.host))
         return err_set(err, ERR_DENIED, "this host is not one of the fencers");
+    if (ledger_count_hourly(c->guard->ledger, ledger_get_consent(c->guard->ledger).digest,
+                            job->move.to, consent.fences_per_hour, c->wall, err) < 0)
+        return err_wrap(err, "powering off host %s", job->move.to);
     return 0;
 }
 

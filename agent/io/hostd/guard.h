@@ -31,6 +31,10 @@ void guard_unlock(struct guard *g);
 /* Runs the job if it is allowed, and may change the job before. Fills all of *ret. */
 void guard_run(struct guard *g, struct hv_job *job, msec wall, struct hv_result *ret);
 
+/* Records the cluster's current consent to high availability; NULL means that it is disabled. All
+ * earlier consents are then refused. Returns ERR_STALE if the vote is one of those. */
+int guard_note_consent(struct guard *g, const Skein__Vote *vote, msec wall, struct err *err);
+
 /* Fills *ret for a signed rolling update of this host. ret->not_now is set while a VM is active. */
 int guard_roll(struct guard *g, const Skein__RollAsk *ask, msec wall, struct roll_task *ret,
                struct err *err);

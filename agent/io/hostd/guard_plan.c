@@ -6,6 +6,7 @@
 #include "agent/core/orders/admin.h"
 #include "agent/core/permits/verify.h"
 #include "agent/io/hostd/guard_priv.h"
+#include "planner/core/model/shipped.h"
 #include "proto/base/texts.h"
 
 #define TYPE(name) (1u << PLAN_##name)
@@ -86,7 +87,10 @@ static int take_restart(const struct check *c, const struct plan_move *move, str
     if (d->xml.len == 0 || d->vm == NULL || d->vm->uuid == NULL ||
         strcmp(d->vm->uuid, move->uuid) != 0)
         return err_set(err, ERR_DENIED, "the signed definition is not that of VM %s", move->vm);
-    job->definition = xasprintf("%.*s", (int)d->xml.len, d->xml.data);
+    if (job->definition != NULL) { /* a restart in place keeps the local definition */
+        free(job->definition);
+        job->definition = xasprintf("%.*s", (int)d->xml.len, d->xml.data);
+    }
     job->move.restarts = true;
     job->move.autostart = d->vm->autostart;
     job->move.console_password = d->console_password;
@@ -99,14 +103,23 @@ static int take_start(const struct check *c, const struct plan_body *body,
                       struct err *err)
 {
     struct hv_job *job = c->job;
-    free(TAKE_PTR(job->definition));
     if (plan_class_is_ha_approved(body->class))
         return take_restart(c, move, err);
+    free(job->definition);
     job->definition = copy_or_null(move->definition);
     job->move.restarts = job->move.console_password = false;
     job->move.autostart = move->autostart;
     job->move.privileged = verdict->has_threshold && plan_class_is_asked_for(body->class);
     return 0;
+}
+
+/* The agent chooses the plan's class, but the class of a shipped policy is known. */
+static bool is_drain(const struct plan_body *body)
+{
+    size_t len;
+    if (shipped_policy(body->policy, &len) != NULL)
+        return strcmp(body->policy, ADMIN_DRAIN_POLICY) == 0;
+    return strcmp(body->class, "drain") == 0;
 }
 
 /* An agent can make up any plan that a standing approval covers, so its actions are limited. */
@@ -116,9 +129,7 @@ static int check_standing(const struct check *c, const struct plan_body *body,
 {
     if (plan_class_is_ha_approved(body->class)) /* the plan's parser limits these */
         return check_consent(c, NULL, err);
-    bool drains =
-        strcmp(body->class, "drain") == 0 || strcmp(body->policy, ADMIN_DRAIN_POLICY) == 0;
-    if (verdict->order[0] != '\0' && plan_move_stops(move) && !drains &&
+    if (verdict->order[0] != '\0' && plan_move_stops(move) && !is_drain(body) &&
         !plan_move_is_policy_power(body, move))
         return err_set(err, ERR_DENIED, "standing order %s does not approve stopping VM %s",
                        verdict->order_name, move->vm);
@@ -126,7 +137,7 @@ static int check_standing(const struct check *c, const struct plan_body *body,
 }
 
 /* Locked. vm may be NULL. */
-static int verify_signatures(const struct check *c, const Skein__VmDetail *vm, struct grant *ret,
+static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct grant *ret,
                              struct err *err)
 {
     const struct node_conf *conf = &c->guard->conf;
@@ -147,6 +158,7 @@ static int verify_signatures(const struct check *c, const Skein__VmDetail *vm, s
         (!ret->is_source && strcmp(move->to, conf->host) != 0))
         return err_set(err, ERR_DENIED, "action %s of plan %s is for another VM or host", move->id,
                        body->id);
+    c->order = budget_order_of(&verdict);
     permit_digest(a->permit, ret->permit);
     if (ret->is_source && !plan_class_is_ha_approved(body->class))
         ledger_name(body->digest, move->id, false, ret->use);
@@ -168,6 +180,10 @@ static int note_leftovers(const struct check *c, struct grant *grant, struct err
     if (grant->type == PLAN_START) {
         hypervisor_call(c->guard->hv, &(struct hv_job){.kind = HV_LOOK, .move = grant->move}, &r);
         grant->defines = !r.seen.persistent;
+        /* The start would fail, but only after it has replaced the VM's definition. */
+        if (c->job->kind == HV_START && r.seen.present &&
+            r.seen.state != SKEIN__VM_STATE__VM_STOPPED)
+            return err_set(err, ERR_EXISTS, "VM %s is already active", grant->move.vm);
     } else if (grant->type == PLAN_COPY_STORAGE) {
         const char *copy = c->job->move.copy, *digits = strrchr(copy, '-');
         if (digits == NULL || !is_hex(digits + 1, COPY_DIGITS))
@@ -181,7 +197,7 @@ static int note_leftovers(const struct check *c, struct grant *grant, struct err
     return -(int)err->code;
 }
 
-static int grant_new(const struct check *c, struct grant *ret, struct err *err)
+static int grant_new(struct check *c, struct grant *ret, struct err *err)
 {
     _cleanup_(hv_result_done) struct hv_result observed = {0};
     const Skein__VmDetail *vm = c->job->kind == HV_ADMIT ? c->job->vm : NULL;
@@ -243,6 +259,16 @@ static int apply_grant(const struct check *c, const struct grant *grant, struct 
     return 0;
 }
 
+/* Locked. */
+static int begin_action(struct check *c, const char *use, struct err *err)
+{
+    const struct budget_order *order = &c->order;
+    if (order->order[0] != '\0' && ledger_count_hourly(c->guard->ledger, order->order, use,
+                                                       order->moves_per_hour, c->wall, err) < 0)
+        return err_wrap(err, "standing order %s", order->name);
+    return check_attempt(c, use, err);
+}
+
 int check_planned(struct check *c, struct err *err)
 {
     const struct hv_job *job = c->job;
@@ -265,7 +291,7 @@ int check_planned(struct check *c, struct err *err)
     if (is_granted)
         return 0;
     pthread_mutex_lock(&c->guard->lock);
-    int rc = stage == BEGINS && grant.use[0] != '\0' ? check_attempt(c, grant.use, err) : 0;
+    int rc = stage == BEGINS && grant.use[0] != '\0' ? begin_action(c, grant.use, err) : 0;
     if (rc == 0)
         rc = replace_grant(c, &grant, err);
     guard_unlock(c->guard);

@@ -3,6 +3,7 @@
 #define SKEIN_AGENT_IO_HOSTD_GUARD_PRIV_H
 
 #include "agent/core/ha/command.h"
+#include "agent/core/permits/budget.h"
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/hostd/guard.h"
 
@@ -13,6 +14,7 @@ struct check {
     msec wall;
     char attempt[LEDGER_NAME_SIZE];   /* the use that was counted for the job; "": none */
     char completes[LEDGER_NAME_SIZE]; /* the use that ends if the job succeeds; "": none */
+    struct budget_order order;        /* the standing order that approves the job's plan */
 };
 
 /* Locked. Verifies job->command as the consent to high availability. ret may be NULL. */

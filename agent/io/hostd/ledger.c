@@ -15,12 +15,27 @@
 #define SUCCEEDED 1000      /* as a count of attempts */
 #define PERMANENT "kept-"
 #define TEMPORARY "tmp-"
+#define CONSENT PERMANENT "consent"
+/* Less than an hour, because the agent and the voters count each action slightly earlier. */
+#define HOURLY_WINDOW_MS (55 * 60000)
+#define HOURLY_FILE_MAX (1 << 20)
 
 static int put(const char *directory, const char *name, const void *data, size_t len,
                struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
     return file_write(path, data, len, FILE_KEY_MODE, FILE_ANY_GROUP, err);
+}
+
+/* Returns false, and leaves *ret unchanged, unless the file has exactly this size. */
+static bool get(const char *directory, const char *name, void *ret, size_t size)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name), *bytes = NULL;
+    size_t len;
+    if (file_read(path, size, &bytes, &len, NULL) < 0 || len != size)
+        return false;
+    memcpy(ret, bytes, size);
+    return true;
 }
 
 /* ---- uses ---- */
@@ -73,19 +88,55 @@ void ledger_succeeded(const char *directory, const char *name)
         log_err(&err, "cannot record that a signature has been used");
 }
 
+/* The file has one line "TIME DIGEST_OF_SUBJECT" for each subject within the window. */
+int ledger_count_hourly(const char *directory, const char *digest, const char *subject,
+                        unsigned per_hour, msec wall, struct err *err)
+{
+    char name[LEDGER_NAME_SIZE], id[HASH_HEX_SIZE];
+    ledger_name(digest, "hourly", false, name);
+    hash_sha256_hex(subject, strlen(subject), id);
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name), *text = NULL;
+    _cleanup_(buf_done) struct buf recent = {0};
+    unsigned count = 0;
+    if (file_read(path, HOURLY_FILE_MAX, &text, NULL, err) < 0 && err->code != ERR_NOT_FOUND)
+        return -(int)err->code;
+    *err = (struct err){0};
+    for (char *rest = text, *line; (line = strsep(&rest, "\n")) != NULL;) {
+        if (line[0] == '\0' || llabs(wall - strtoll(line, NULL, 10)) >= HOURLY_WINDOW_MS)
+            continue;
+        if (ends_with(line, id))
+            return 0;
+        buf_addf(&recent, "%s\n", line);
+        count++;
+    }
+    if (count >= per_hour)
+        return err_set(err, ERR_LIMIT, "the signed limit of %u per hour is reached", per_hour);
+    buf_addf(&recent, "%lld %s\n", (long long)wall, id);
+    return put(directory, name, recent.data, recent.len, err);
+}
+
+/* ---- the consent ---- */
+
+struct ledger_consent ledger_get_consent(const char *directory)
+{
+    struct ledger_consent consent = {0};
+    get(directory, CONSENT, &consent, sizeof consent);
+    return consent;
+}
+
+int ledger_put_consent(const char *directory, const struct ledger_consent *consent, struct err *err)
+{
+    return put(directory, CONSENT, consent, sizeof *consent, err);
+}
+
 /* ---- grants ---- */
 
 /* A grant is stored as its bytes, so a version with another layout ignores it. */
 bool ledger_get_grant(const char *directory, const char *uuid, struct grant *ret)
 {
-    _cleanup_(freep) char *path = xasprintf("%s/" TEMPORARY "grant-%s", directory, uuid),
-                          *bytes = NULL;
-    size_t len;
-    if (!uuid_is_valid(uuid) || file_read(path, sizeof *ret, &bytes, &len, NULL) < 0 ||
-        len != sizeof *ret)
-        return false;
-    memcpy(ret, bytes, len);
-    return hostd_clean_move(&ret->move);
+    _cleanup_(freep) char *name = xasprintf(TEMPORARY "grant-%s", uuid);
+    return uuid_is_valid(uuid) && get(directory, name, ret, sizeof *ret) &&
+           hostd_clean_move(&ret->move);
 }
 
 int ledger_put_grant(const char *directory, const struct grant *grant, struct err *err)

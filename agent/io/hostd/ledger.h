@@ -21,6 +21,23 @@ int ledger_begin(const char *directory, const char *name, struct err *err);
 void ledger_failed(const char *directory, const char *name); /* the attempt does not count */
 void ledger_succeeded(const char *directory, const char *name);
 
+/* Counts the subject against a signature's limit. A subject that is already counted passes again.
+ * Returns ERR_LIMIT if the limit is reached. */
+int ledger_count_hourly(const char *directory, const char *digest, const char *subject,
+                        unsigned per_hour, msec wall, struct err *err);
+
+/* ---- the newest consent to high availability that this host has seen ---- */
+
+struct ledger_consent {
+    msec issued_at;
+    char digest[HASH_HEX_SIZE];
+    bool is_disabled;
+};
+
+struct ledger_consent ledger_get_consent(const char *directory); /* all zero if there is none */
+int ledger_put_consent(const char *directory, const struct ledger_consent *consent,
+                       struct err *err);
+
 /* ---- grants: the last action that was verified for a VM ---- */
 
 /* The jobs that finish or undo an action need its grant instead of signatures, which may have

@@ -171,6 +171,14 @@ static int serve_settings(struct hostd *h, struct call *c, struct err *err)
     return rc;
 }
 
+static int serve_consent(struct hostd *h, struct call *c, struct err *err)
+{
+    _cleanup_(decoded_freep) ProtobufCMessage *vote = NULL;
+    if (hostd_get_message(c->in, 0, &skein__vote__descriptor, &vote, err) < 0)
+        return malformed(err);
+    return guard_note_consent(&h->guard, (const Skein__Vote *)vote, clock_wall(), err);
+}
+
 static int load_settings(struct hostd *h, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/" SETTINGS_FILE, h->guard.ledger), *bytes = NULL;
@@ -314,6 +322,7 @@ void hostd_serve(struct hostd *h, int fd, const struct hostd_message *request)
         [HOSTD_DOCTOR] = serve_doctor,
         [HOSTD_CHECKS] = serve_checks,
         [HOSTD_HUNG_MOUNT] = serve_hung_mount,
+        [HOSTD_CONSENT] = serve_consent,
     };
     struct call c = {.in = request, .out.call = HOSTD_DONE, .file = -1};
     struct err err = {0};

@@ -32,6 +32,7 @@ enum hostd_call {
     HOSTD_DOCTOR,       /* the agent's inflow limit, its limit of open files -> findings */
     HOSTD_CHECKS,       /* -> Skein__HostChecks */
     HOSTD_HUNG_MOUNT,   /* index -> path, if there is one */
+    HOSTD_CONSENT,      /* Skein__Vote; absent if high availability is disabled */
     HOSTD_CALLS,
     HOSTD_DONE,  /* a reply */
     HOSTD_FAILED /* a reply with a struct err */

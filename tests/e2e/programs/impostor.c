@@ -2,16 +2,21 @@
  *
  *   impostor sign BODY REQUESTER APPROVER  print a migration plan with the signatures of two users,
  *                                          whose files are NAME.key and NAME.pem
+ *   impostor consent ADMIN                 print a signed command that enables high availability
  *   impostor open PATH                     ask for a file
  *   impostor roll FILE                     ask for a script, under the first signature in FILE
  *   impostor JOB UUID [OPTION...]          ask for a job: see `kinds`
- *     to=HOST  left=PATH  xml=FILE  forget=definition|copy  plan=FILE (the output of sign)
+ *     to=HOST  left=PATH  xml=FILE  forget=definition|copy|panic|migration
+ *     plan=FILE (the output of sign)  consent=FILE (the output of consent)
+ *   For a start with a consent, the impostor signs the definition with the agent's key.
  *
  * Prints "done", or "refused: REASON". */
 #include <fcntl.h>
 #include <stdio.h>
 
+#include "agent/core/ha/signed.h"
 #include "agent/core/plan/plan.h"
+#include "agent/io/certificates/trust_store.h"
 #include "agent/io/hostd/client.h"
 #include "proto/base/clock.h"
 #include "proto/base/file_read.h"
@@ -29,6 +34,14 @@ static const struct {
 } kinds[] = {{"look", HV_LOOK},         {"migrate", HV_MIGRATE},     {"start", HV_START},
              {"shutdown", HV_SHUTDOWN}, {"suspend", HV_SUSPEND},     {"forget", HV_FORGET},
              {"tidy", HV_TIDY},         {"disk-tidy", HV_DISK_TIDY}, {"standby", HV_STANDBY}};
+
+static const struct {
+    const char *name;
+    enum hv_forget what;
+} forgets[] = {{"definition", HV_FORGET_DEFINITION},
+               {"copy", HV_FORGET_COPY},
+               {"panic", HV_FORGET_PANIC},
+               {"migration", HV_FORGET_MIGRATION}};
 
 static struct err err;
 
@@ -79,6 +92,32 @@ static int sign(const char *path, const char *requester, const char *approver)
                       stdout, 0);
 }
 
+static int sign_consent(const char *admin)
+{
+    json_t *command = json_pack("{s:s, s:b}", "type", "ha-enable", "until_revoked", 1);
+    return fputs(json_string_value(signed_by(admin, command)), stdout);
+}
+
+static void add_consent(struct hv_job *job, const char *path)
+{
+    ProtobufCBinaryData envelope;
+    must(file_read(path, FILE_MAX, (char **)&envelope.data, &envelope.len, &err));
+    hv_job_set_command(job, &envelope, clock_wall());
+}
+
+static void sign_definition(struct hv_job *job)
+{
+    Skein__VmDefinition d = SKEIN__VM_DEFINITION__INIT;
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
+    struct trust_store *store;
+    vm.uuid = job->move.uuid;
+    d.vm = &vm;
+    CODEC_SET(&d, xml, (ProtobufCBinaryData){strlen(job->definition), (uint8_t *)job->definition});
+    must(trust_open("/etc/pki/skein", clock_wall(), &store, &err));
+    must(host_signed_make(trust_of(store), "hv1", &d.base, clock_wall(), &job->action->definition,
+                          &err));
+}
+
 /* Each call makes up a new permit. */
 static Skein__StartAction *action_of(const char *path)
 {
@@ -111,7 +150,9 @@ static void take_option(struct hv_job *job, const char *option)
     else if (starts_with(option, "xml="))
         must(file_read(value, FILE_MAX, &job->definition, NULL, &err));
     else if (starts_with(option, "forget="))
-        job->move.forget = strcmp(value, "copy") == 0 ? HV_FORGET_COPY : HV_FORGET_DEFINITION;
+        job->move.forget = FIND_BY_TEXT(forgets, ARRAY_SIZE(forgets), name, value)->what;
+    else if (starts_with(option, "consent="))
+        add_consent(job, value);
     else
         job->action = action_of(value);
 }
@@ -125,6 +166,8 @@ static void ask_for_job(int argc, char **argv)
     snprintf(job.move.uuid, sizeof job.move.uuid, "%s", argv[2]);
     for (int i = 3; i < argc; i++)
         take_option(&job, argv[i]);
+    if (job.command != NULL && job.action != NULL && job.definition != NULL)
+        sign_definition(&job);
     must(hostd_open_hypervisor(&(struct config){.host = argv[0]}, NULL, &hv, &err));
     hv->ops->forward(&job, &result);
     err = result.err;
@@ -148,6 +191,8 @@ int main(int argc, char **argv)
 {
     if (argc == 5 && strcmp(argv[1], "sign") == 0)
         _exit(sign(argv[2], argv[3], argv[4]) < 0 || fflush(stdout) != 0);
+    if (argc == 3 && strcmp(argv[1], "consent") == 0)
+        _exit(sign_consent(argv[2]) < 0 || fflush(stdout) != 0);
     if (argc < 3)
         log_fatal("see the comment at the top of impostor.c");
     must(hostd_connect(&err));

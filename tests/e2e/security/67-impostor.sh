@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
 # skein-hostd does not trust the agent. A program with the agent's user and files (tests/e2e/programs/impostor.c) takes the
-# place of hv1's agent. It cannot change a VM, run a script, read root's keys or use an approval twice.
+# place of hv1's agent. It cannot change a VM, run a script, read root's keys or use an approval twice. The signature of
+# `skein ha enable` gives it no more than docs/concepts/privilege-separation.md lists, and nothing after `skein ha disable`.
 # shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose; the hosts' shells expand their own variables
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"
 . "$E2E/lib/mesh.sh"
 
-AGENT_HOSTD=1 agents_of_own 2
+AGENT_HOSTD=1 agents_of_own 3
 lab guest add prey --host hv1 --memory 32
 lab guest add idle --host hv1 --memory 32
 virsh_on hv1 destroy idle >/dev/null
@@ -87,3 +88,56 @@ check "to the plan's destination" guest_is prey hv2
 check "an operator migrates the VM back" migrate_by_virsh prey hv2 hv1
 check "the approval cannot be replayed, with a new permit and a new skein-hostd" refused "already been used" migrate "$prey" plan="$FILES/approved"
 check "the VM stays" guest_is prey hv1
+
+# ---- with high availability, whose signature every agent has
+
+lab agent start hv1
+lab exec hv1 $IMPOSTOR consent "$PEOPLE/admin" >"$FILES/consent"
+enable_ha() { lab exec hv1 curl -sS --fail-with-body --unix-socket /run/skein/agent.sock --data-binary @"$FILES/consent" http://agent/v1/ha; }
+has_gate() { lab exec hv1 test -x /etc/libvirt/hooks/qemu.d/50-skein-start-gate; }
+check "an admin enables high availability" eval 'wait_until 20 enable_ha && wait_until 20 has_gate'
+make_up() { # NAME JQ_FILTER: a plan of the class that high availability approves
+    jq -c ".class = \"recovery\" | $2" "$FILES/body" >"$FILES/made-up"
+    lab exec hv1 $IMPOSTOR sign "$FILES/made-up" "$PEOPLE/viewer" "$PEOPLE/viewer" | jq '.approvals = []' >"$FILES/$1"
+}
+idle_with() { # DEVICE
+    echo "<domain type='qemu'><name>idle</name><uuid>$idle</uuid><memory>32768</memory><os><type>hvm</type></os><devices>$1</devices></domain>"
+}
+make_up_plans() {
+    local start='{id, vm, uuid, type: "start", to: "hv1", definition_digest: "00"}'
+    make_up restart-prey ".steps[0].actions[0] |= $start"
+    make_up restart-idle ".steps[0].actions[0] |= $start + {vm: \"idle\", uuid: \"$idle\"}"
+    jq '.body |= (fromjson | .steps[0].actions[0] |= {from: "hv1", id, to: "hv1", type: "shutdown", uuid, vm} | .class = "drain" | tojson)' \
+        "$FILES/unsigned" >"$FILES/stop"
+    virsh_on hv1 dumpxml --inactive prey | sed 's#</name>#&<title>planted</title>#' >"$FILES/prey.xml"
+    virsh_on hv1 dumpxml --inactive idle >"$WORK/idle.xml"
+    idle_with "<emulator>/etc/skein/hooks/roll/patch</emulator>" >"$FILES/emulator.xml"
+    idle_with "<disk type='file'><source file='/etc/skein/fence/hv2.conf'/><target dev='vda'/></disk>" >"$FILES/disk.xml"
+    chmod 644 "$FILES"/*
+}
+check "the impostor makes up plans" make_up_plans
+lab agent stop hv1
+consent=consent=$FILES/consent
+
+check "it still cannot read libvirt's key" refused "Permission denied" open /etc/pki/libvirt/private/clientkey.pem
+check "it cannot migrate without a plan" refused "no approved plan" migrate "$prey" to=hv2 "$consent"
+check "nor replay the approval" refused "already been used" migrate "$prey" plan="$FILES/approved" "$consent"
+check "it cannot shut a VM down" refused "ha-enable" shutdown "$prey" "$consent"
+check "nor under a plan of its own" refused "approv" shutdown "$prey" plan="$FILES/stop" "$consent"
+check "it cannot destroy a VM as a second copy" refused "not running on hv2" forget "$prey" forget=copy to=hv2 "$consent"
+for what in panic migration; do
+    check "nor by claiming a $what" refused "has changed its state" forget "$prey" forget=$what "$consent"
+done
+check "it cannot remove a definition" refused "not defined on hv2" forget "$idle" forget=definition to=hv2 "$consent"
+check "it cannot redefine a running VM" refused "already active" start "$prey" plan="$FILES/restart-prey" xml="$FILES/prey.xml" "$consent"
+check "it cannot run a program as an emulator" refused "has .*emulator" start "$idle" plan="$FILES/restart-idle" xml="$FILES/emulator.xml" "$consent"
+check "it cannot give a guest one of root's files" refused "fence/hv2.conf" start "$idle" plan="$FILES/restart-idle" xml="$FILES/disk.xml" "$consent"
+check "it cannot put the host into standby" refused "ha-enable" standby "" "$consent"
+check "nothing has changed" eval 'untouched && virsh_on hv1 dumpxml --inactive idle | cmp - "$WORK/idle.xml" &&
+    ! virsh_on hv1 dumpxml --inactive prey | has planted'
+
+lab agent start hv1
+check "an admin disables high availability" eval 'wait_until 20 skein_on hv1 ha disable --yes $(as admin) && wait_until 20 fails has_gate'
+check "skein-hostd learns of that" wait_until 10 prints "high availability is disabled, so" lab logs hv1 agent
+lab agent stop hv1
+check "the old signature restarts nothing" refused "disabled or enabled again" start "$idle" plan="$FILES/restart-idle" xml="$FILES/disk.xml" "$consent"

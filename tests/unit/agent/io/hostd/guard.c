@@ -25,17 +25,21 @@
            "\"from\":\"hv1\",\"to\":\"hv1\",\"parameters\":{\"mode\":\"storage\",\"tls\":true,"    \
            "\"disks\":[\"vda\"],\"pool\":\"fast\"}")
 #define CONSENT "{\"type\":\"ha-enable\",\"until_revoked\":true}"
-#define ORDER                                                                                      \
-    "{\"type\":\"order\",\"name\":\"night\",\"policy\":\"p\",\"moves_per_hour\":3,"                \
+#define ORDER ORDER_OF("p")
+#define ORDER_OF(policy)                                                                           \
+    "{\"type\":\"order\",\"name\":\"night\",\"policy\":\"" policy "\",\"moves_per_hour\":3,"       \
     "\"until_revoked\":true,\"policy_digest\":\"" TEST_POLICY_DIGEST "\"}"
 
-static msec wall;
+static msec wall, signed_at;
+static const char *policy;
 static struct err err;
 
 static int set_up(void **state _unused_)
 {
     host_init();
     wall = NOW;
+    signed_at = NOW;
+    policy = "p";
     return 0;
 }
 
@@ -47,18 +51,23 @@ static int tear_down(void **state _unused_)
 
 static ProtobufCBinaryData signed_by_admin(json_t *command)
 {
-    char *text = test_envelope("ada", TRUST_ADMIN | TRUST_APPROVER, 1, NOW + HOUR, command);
+    _cleanup_(freep) char *made =
+        test_envelope("ada", TRUST_ADMIN | TRUST_APPROVER, 1, NOW + HOUR, command);
+    _cleanup_json_ json_t *envelope = json_loads(made, 0, NULL);
+    char *text;
+    json_object_set_new(envelope, "issued_at", json_integer(signed_at / 1000));
+    assert_ok(canon_dump(envelope, &text, NULL, &err), &err);
     return (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
 }
 
-/* A plan of policy p with this action, and a new permit. approval: NULL for none, "approve", or the
- * JSON of a standing order. */
+/* A plan of the policy with this action, and a new permit. approval: NULL for none, "approve", or
+ * the JSON of a standing order. */
 static Skein__StartAction *plan(const char *class, const char *action, const char *approval)
 {
     static unsigned permits;
     Skein__StartAction *a = codec_new(&skein__start_action__descriptor);
     _cleanup_json_ json_t *doc =
-        json_pack("{s:{s:s, s:s}, s:s, s:s, s:s, s:i, s:[{s:[o]}]}", "policy", "name", "p",
+        json_pack("{s:{s:s, s:s}, s:s, s:s, s:s, s:i, s:[{s:[o]}]}", "policy", "name", policy,
                   "digest", TEST_POLICY_DIGEST, "class", class, "reason", "test", "snapshot_digest",
                   TEST_POLICY_DIGEST, "seed", 1, "steps", "actions", json_loads(action, 0, NULL));
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
@@ -225,6 +234,34 @@ static void a_standing_order_stops_no_vm_and_stays_revoked(void **state _unused_
     refused(RUN(.kind = HV_MIGRATE, .action = action), ERR_DENIED, "0 of 1");
 }
 
+static void a_shipped_policy_cannot_pose_as_a_drain(void **state _unused_)
+{
+    assert_ok(RUN(.kind = HV_SHUTDOWN, .action = plan("drain", STOPS, ORDER)), &err);
+    policy = "maintenance_drain";
+    assert_ok(
+        RUN(.kind = HV_SHUTDOWN, .action = plan("drain", STOPS, ORDER_OF("maintenance_drain"))),
+        &err);
+    policy = "balance";
+    refused(RUN(.kind = HV_SHUTDOWN, .action = plan("drain", STOPS, ORDER_OF("balance"))),
+            ERR_DENIED, "does not approve stopping");
+}
+
+/* Each class gives another plan. */
+static void a_standing_order_keeps_its_hourly_limit(void **state _unused_)
+{
+#define MIGRATE(class) RUN(.kind = HV_MIGRATE, .action = plan(class, LEAVES, ORDER))
+    assert_ok(MIGRATE("optimise"), &err);
+    assert_ok(MIGRATE("thermal"), &err);
+    host.fails_with = ERR_UNAVAILABLE;
+    assert_err(MIGRATE("safety"), &err, ERR_UNAVAILABLE, "fails");
+    host.fails_with = ERR_OK;
+    wall = NOW + 50 * MINUTE;
+    refused(MIGRATE("drain"), ERR_LIMIT, "standing order night: the signed limit of 3 per hour");
+    assert_ok(MIGRATE("safety"), &err);
+    wall = NOW + 59 * MINUTE;
+    assert_ok(MIGRATE("drain"), &err);
+}
+
 static Skein__StartAction *restart(void)
 {
     Skein__StartAction *a = plan("recovery", RESTARTS, NULL);
@@ -249,6 +286,42 @@ static void a_restart_without_a_seal_is_not_privileged(void **state _unused_)
     refused(RUN(.kind = HV_TIDY), ERR_DENIED, "was defined before");
 }
 
+static void a_restart_keeps_the_definition_of_a_local_vm(void **state _unused_)
+{
+    host.here = (struct hv_seen){.present = true, .state = SKEIN__VM_STATE__VM_RUNNING};
+    refused(RUN_SIGNED(CONSENT, .kind = HV_START, .action = restart(), .definition = xstrdup("")),
+            ERR_EXISTS, "already active");
+    host.here.state = SKEIN__VM_STATE__VM_STOPPED;
+    assert_ok(RUN_SIGNED(CONSENT, .kind = HV_START, .action = restart()), &err);
+    assert_string_equal(host.definition, "");
+}
+
+static int note_consent(void)
+{
+    Skein__Vote vote = SKEIN__VOTE__INIT;
+    CODEC_SET(&vote, envelope, signed_by_admin(json_loads(CONSENT, 0, NULL)));
+    int rc = guard_note_consent(&host.guard, &vote, wall, &err);
+    free(vote.envelope.data);
+    return rc;
+}
+
+static void a_consent_ends_when_it_is_disabled_or_replaced(void **state _unused_)
+{
+#define RESTART_SIGNED_AT(time)                                                                    \
+    (signed_at = (time), RUN_SIGNED(CONSENT, .kind = HV_START, .action = restart()))
+    assert_ok(guard_note_consent(&host.guard, NULL, wall, &err), &err);
+    assert_ok(RESTART_SIGNED_AT(NOW - 2 * MINUTE), &err);
+    signed_at = NOW - MINUTE;
+    assert_ok(note_consent(), &err);
+    refused(RESTART_SIGNED_AT(NOW - 2 * MINUTE), ERR_STALE, "disabled or enabled again");
+    assert_err(note_consent(), &err, ERR_STALE, "disabled or enabled again");
+    assert_ok(RESTART_SIGNED_AT(NOW - MINUTE), &err);
+    assert_ok(guard_note_consent(&host.guard, NULL, wall, &err), &err);
+    refused(RESTART_SIGNED_AT(NOW - MINUTE), ERR_STALE, "disabled or enabled again");
+    assert_err(note_consent(), &err, ERR_STALE, "disabled or enabled again");
+    assert_ok(RESTART_SIGNED_AT(NOW), &err);
+}
+
 static void a_copy_is_destroyed_only_if_the_vm_runs_elsewhere(void **state _unused_)
 {
     const struct hv_job job = {.kind = HV_FORGET, .move = {.to = "hv2", .forget = HV_FORGET_COPY}};
@@ -265,12 +338,19 @@ static void a_host_is_powered_off_for_a_drill_or_by_a_fencer(void **state _unuse
     static const char drill[] = "{\"type\":\"ha-drill\",\"host\":\"hv2\"}";
     static const char others[] =
         "{\"type\":\"ha-enable\",\"until_revoked\":true,\"fencers\":[\"hv3\"]}";
+    static const char never[] =
+        "{\"type\":\"ha-enable\",\"until_revoked\":true,\"fences_per_hour\":0}";
 #define OFF(name) .kind = HV_FENCE, .fence = fence(FENCE_OP_OFF), .move.to = name
     refused(RUN_SIGNED(drill, OFF("hv3")), ERR_DENIED, "is for host hv2");
     assert_ok(RUN_SIGNED(drill, OFF("hv2")), &err);
     refused(RUN_SIGNED(drill, OFF("hv2")), ERR_DENIED, "already been used");
     refused(RUN_SIGNED(others, OFF("hv2")), ERR_DENIED, "not one of the fencers");
     assert_ok(RUN_SIGNED(CONSENT, OFF("hv2")), &err);
+    refused(RUN_SIGNED(CONSENT, OFF("hv3")), ERR_LIMIT, "limit of 1 per hour");
+    assert_ok(RUN_SIGNED(CONSENT, OFF("hv2")), &err);
+    wall = NOW + 59 * MINUTE;
+    assert_ok(RUN_SIGNED(CONSENT, OFF("hv3")), &err);
+    refused(RUN_SIGNED(never, OFF("hv3")), ERR_LIMIT, "limit of 0 per hour");
 }
 
 static void commands_allow_only_what_they_name(void **state _unused_)
@@ -319,7 +399,11 @@ int main(void)
         TEST(an_action_is_finished_after_its_approval_has_expired),
         TEST(a_disk_move_deletes_only_its_own_files),
         TEST(a_standing_order_stops_no_vm_and_stays_revoked),
+        TEST(a_shipped_policy_cannot_pose_as_a_drain),
+        TEST(a_standing_order_keeps_its_hourly_limit),
         TEST(a_restart_without_a_seal_is_not_privileged),
+        TEST(a_restart_keeps_the_definition_of_a_local_vm),
+        TEST(a_consent_ends_when_it_is_disabled_or_replaced),
         TEST(a_copy_is_destroyed_only_if_the_vm_runs_elsewhere),
         TEST(a_host_is_powered_off_for_a_drill_or_by_a_fencer),
         TEST(commands_allow_only_what_they_name),
