@@ -59,6 +59,7 @@ set_tests_properties(e2e.17-modular e2e.18-rpm e2e.19-release PROPERTIES TIMEOUT
 set_tests_properties(e2e.60-faults e2e.60-faults-zstd e2e.68-mixed e2e.69-differential e2e.69-differential-zstd
     PROPERTIES TIMEOUT 9000) # hundreds of moves at night
 set_tests_properties(e2e.16-roll e2e.39-roll PROPERTIES TIMEOUT 2400) # real reboots at night, and 120 guests
+set_tests_properties(e2e.60-faults-restart PROPERTIES TIMEOUT 1800) # ten hosts fail and return
 set_tests_properties(e2e.79-sites-wan PROPERTIES TIMEOUT 3000) # 7 GiB at 100 Mbit/s, at night
 set_tests_properties(e2e.75-incidents PROPERTIES TIMEOUT 2700) # all incidents at night
 set_tests_properties(e2e.42-year e2e.43-breakages PROPERTIES TIMEOUT 1800) # every week and every breakage at night
