@@ -110,14 +110,17 @@ static uint64_t carried_mib(const struct lessons *l, size_t at, bool out)
     return sum;
 }
 
-static uint64_t rate_mbps(const struct lessons *l, size_t at, bool out, uint64_t setup)
+/* The busier end was the bottleneck. The other end carried less only because it was sent less, so
+ * both ends get the rate of the busier one. */
+static uint64_t rate_mbps(const struct lessons *l, size_t at, uint64_t setup)
 {
     if (l->items[at].move->how.between_sites)
         setup = SITE_SETUP_MS;
     else if (l->items[at].move->how.concurrent > 0) /* setup overlaps other migrations */
         setup = 0;
     uint64_t took = l->items[at].ms, ms = MAX(took - MIN(took, setup), took / 2);
-    return carried_mib(l, at, out) * 8389 / MAX(ms, (uint64_t)1); /* 2^20 * 8 / 1000 */
+    uint64_t mib = MAX(carried_mib(l, at, true), carried_mib(l, at, false));
+    return mib * 8389 / MAX(ms, (uint64_t)1); /* 2^20 * 8 / 1000 */
 }
 
 static bool as_allowed(const struct lesson *x, uint64_t mbps)
@@ -143,7 +146,7 @@ static uint64_t fastest(const struct lessons *l, const char *host, bool out, uin
         const struct lesson *x = &l->items[i];
         if (x->ms < LEAST_MS || strcmp(end_of(x, out), host) != 0)
             continue;
-        uint64_t mbps = rate_mbps(l, i, out, setup);
+        uint64_t mbps = rate_mbps(l, i, setup);
         if (as_allowed(x, mbps))
             return 0;
         if (may_be_cpu_bound(x)) /* otherwise compression would confirm its own benefit forever */

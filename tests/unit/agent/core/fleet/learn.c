@@ -130,7 +130,8 @@ static void what_moves_take_besides_copying_is_told_apart(void **state)
     state_free(f.st);
 }
 
-/* Of two that leave at once each has half of the link. */
+/* Two VMs that leave at once share the source's link, which says nothing against the destinations.
+ */
 static void moves_at_once_share_a_link(void **state)
 {
     (void)state;
@@ -141,7 +142,7 @@ static void moves_at_once_share_a_link(void **state)
     moved(&f, 2, "hv1", "hv3", 11500, 400);
     learn(f.st, &l);
     assert_in_range(learnt_link(&l, "hv1")->out_mbps, 668, 673);
-    assert_in_range(learnt_link(&l, "hv2")->in_mbps, 333, 337);
+    assert_in_range(learnt_link(&l, "hv2")->in_mbps, 668, 673);
     learnt_done(&l);
     state_free(f.st);
 }
