@@ -90,7 +90,7 @@ struct observer {
     struct counter_rate load_clock; /* paces the sampling of the VMs' loads */
     bool local, samples_load;
     const char *state_dir; /* borrowed from struct libvirt; or NULL */
-    msec dirty_at;         /* of any VM: one at a time */
+    msec dirty_at;         /* the start of the last measurement of any VM */
     msec capability_at, resources_at;
     uint64_t contents_stamp; /* when current was read */
     int64_t huge_pools_kib;  /* when capability was read */
@@ -472,8 +472,10 @@ static void measure_dirty(struct observer *o, struct known *k, const virDomainSt
     bool answers =
         virTypedParamsGetInt(r->params, r->nparams, "dirtyrate.calc_status", &status) == 1;
     bool due = k->dirty_at == 0 || now - k->dirty_at >= DIRTY_PERIOD;
+    /* A drain needs the rates of all its VMs, so a first measurement waits only one round. */
+    bool has_turn = now - o->dirty_at >= DIRTY_APART || (k->dirty_at == 0 && k->cpu.known);
     if (!answers || !due || o->pools.far || state != VIR_DOMAIN_RUNNING || k->leaving ||
-        status == VIR_DOMAIN_DIRTYRATE_MEASURING || now - o->dirty_at < DIRTY_APART)
+        status == VIR_DOMAIN_DIRTYRATE_MEASURING || !has_turn)
         return;
     o->dirty_at = now;
     k->dirty_at = now; /* also where this QEMU cannot: it is tried again much later */
