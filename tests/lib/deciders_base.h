@@ -75,6 +75,7 @@ struct world {
     uint64_t stores[HOSTS];    /* where voters are replaced */
     bool begins[HOSTS];        /* it waits, with an empty store */
     bool says_no_store[HOSTS]; /* not yet */
+    uint32_t cores;            /* of every host; 0: not reported */
     int nonce;
 
     struct {

@@ -132,7 +132,8 @@ static bool hosts_reachable(const struct drive *v)
  */
 struct places {
     unsigned total, out, in;
-    unsigned ending; /* outgoing migrations that will end before a new one is prepared */
+    unsigned ending;    /* outgoing migrations that will end before a new one is prepared */
+    unsigned preparing; /* outgoing migrations that do not send data yet */
 };
 
 static bool is_ending(const Skein__Progress *p)
@@ -140,6 +141,13 @@ static bool is_ending(const Skein__Progress *p)
     return p != NULL && p->remaining_mib < p->total_mib &&
            (double)p->elapsed_ms * (double)p->remaining_mib <=
                PREPARATION_MS * (double)(p->total_mib - p->remaining_mib);
+}
+
+static bool is_preparing(const struct drive *v, const Skein__Permit *permit,
+                         const Skein__Progress *p)
+{
+    return (p == NULL || p->total_mib == 0) && permit != NULL &&
+           v->s->now.wall - (msec)permit->issued_at_ms < PREPARATION_MS;
 }
 
 static struct places count_places(const struct drive *v)
@@ -156,8 +164,11 @@ static struct places count_places(const struct drive *v)
                 continue;
             n.total++;
             if (strcmp(item->move->from, m->from) == 0) {
+                const Skein__Progress *progress =
+                    leader_progress_of(v->d, plans[i]->body->id, item->move->id);
                 n.out++;
-                n.ending += is_ending(leader_progress_of(v->d, plans[i]->body->id, item->move->id));
+                n.ending += is_ending(progress);
+                n.preparing += is_preparing(v, item->permit, progress);
             }
             n.in += strcmp(item->move->to, m->to) == 0 && !leader_shares_shaper(item->move, m);
         }
@@ -165,6 +176,7 @@ static struct places count_places(const struct drive *v)
         const struct proposal *p = &v->d->proposals[i];
         n.total += p->out[0] != '\0';
         n.out += strcmp(p->out, m->from) == 0;
+        n.preparing += strcmp(p->out, m->from) == 0;
         n.in += strcmp(p->in, m->to) == 0;
     }
     return n;
@@ -252,6 +264,18 @@ static bool start_has_room(const struct drive *v)
     return starting < STARTS_PER_HOST;
 }
 
+/* Preparing a migration keeps one core busy. More preparations than cores would all finish late
+ * while the link is idle. If the link is in use, one more covers the delay of progress reports. */
+static bool rolling_step_has_room(const struct drive *v, struct places n)
+{
+    unsigned slots = v->i->move->how.concurrent;
+    const struct view_host *from = view_find(v->view, v->i->move->from);
+    unsigned cores = from != NULL && from->summary != NULL ? from->summary->cores : 0;
+    if (cores > 0 && n.preparing >= cores + (n.out > n.preparing))
+        return false;
+    return n.total < slots && n.out - n.ending < MIGRATION_COPYING(slots);
+}
+
 static bool has_room(const struct drive *v)
 {
     if (v->i->move->type == PLAN_START)
@@ -263,8 +287,7 @@ static bool has_room(const struct drive *v)
     if (!drain_has_room(v) || !leader_link_has_room(v))
         return false;
     const struct migration_choice *how = &v->i->move->how;
-    if (how->concurrent > 0 &&
-        (n.total >= how->concurrent || n.out - n.ending >= MIGRATION_COPYING(how->concurrent)))
+    if (how->concurrent > 0 && !rolling_step_has_room(v, n))
         return false;
     unsigned outflow = concurrency_limit(c, c->limit_outflow, how);
     return n.total < concurrency_limit(c, c->limit_total, how) && n.out < outflow &&

@@ -53,20 +53,37 @@ static void keep_copying(struct world *w, uint64_t remaining_percent)
     }
 }
 
-static void a_rolling_step_prepares_a_migration_while_another_ends(void **state _unused_)
+static void approve_rolling_step(struct world *w)
 {
-    WITH_WORLD(10);
     const struct test_move four[] = {
         {0, 0, "hv1", "hv3"}, {0, 1, "hv1", "hv4"}, {0, 2, "hv1", "hv3"}, {0, 4, "hv1", "hv4"}};
     for (int v = 0; v < VOTERS; v++) {
-        struct node_conf *conf = &w.voters[v].conf;
+        struct node_conf *conf = &w->voters[v].conf;
         conf->limit_total = conf->limit_inflow = conf->limit_outflow = 8;
     }
-    w.vm_at[1] = 0;
-    w.worker = worker_wants_rolling;
-    want(&w, 1, four, 4);
-    run_until(&w, S(PENDING_APPROVAL), 10000);
-    approve(&w);
+    w->vm_at[1] = 0;
+    w->worker = worker_wants_rolling;
+    want(w, 1, four, 4);
+    run_until(w, S(PENDING_APPROVAL), 10000);
+    approve(w);
+}
+
+static void a_rolling_step_prepares_one_migration_for_each_core(void **state _unused_)
+{
+    WITH_WORLD(10);
+    w.cores = 1;
+    approve_rolling_step(&w);
+    for (int tick = 0; tick < 20 && w.starts == 0; tick++)
+        world_tick(&w);
+    assert_int_equal(w.starts, 1);
+    keep_copying(&w, 50);
+    assert_int_equal(w.starts, 2);
+}
+
+static void a_rolling_step_prepares_a_migration_while_another_ends(void **state _unused_)
+{
+    WITH_WORLD(10);
+    approve_rolling_step(&w);
     keep_copying(&w, 50);
     assert_int_equal(w.starts, 2);
     keep_copying(&w, 10);
@@ -696,6 +713,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(limits_hold_and_steps_are_barriers),
+        cmocka_unit_test(a_rolling_step_prepares_one_migration_for_each_core),
         cmocka_unit_test(a_rolling_step_prepares_a_migration_while_another_ends),
         cmocka_unit_test(what_comes_by_hand_takes_a_place),
         cmocka_unit_test(what_leaves_by_hand_takes_a_place),
