@@ -54,7 +54,7 @@ bool migrate_is_postcopy(enum migrate_mode mode); /* it may be switched to post-
 #define MIGRATION_CONCURRENT_MAX 8
 /* How many concurrent migrations may copy from one host. The remaining slots are for migrations
  * that are about to finish, so the next ones are prepared while the link is still busy. */
-#define MIGRATION_COPYING(concurrent) ((concurrent) > 4 ? (concurrent) / 2 : 2)
+#define MIGRATION_COPYING(concurrent) ((concurrent) > 4 ? (concurrent) / 2 : ((concurrent) + 1) / 2)
 #define MIGRATION_DISKS_SIZE 128
 #define MIGRATION_POOL_SIZE 128
 #define MIGRATION_ANSWERS_SIZE 256

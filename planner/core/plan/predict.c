@@ -34,6 +34,7 @@
 #define ZSTD_DECOMPRESSION_SPEEDUP 3
 /* The kernel gives QEMU's threads a share of the CPUs even on a host without idle cores. */
 #define SPARE_MILLICORES_LEAST 500
+#define MIGRATION_MILLICORES_LEAST 250 /* that share, for each of many migrations */
 
 static bool states_link(const struct model_host *h)
 {
@@ -346,7 +347,8 @@ static int64_t zstd_kib_s(struct route r, const struct migration_choice *how)
     milli source = sat_mul(spare_cores(&r.m->hosts[r.from]), 1000) / r.out;
     milli destination =
         sat_mul(spare_cores(&r.m->hosts[r.to]), 1000 * ZSTD_DECOMPRESSION_SPEEDUP) / r.in;
-    milli cores = MIN(MIN(source, destination), (milli)MAX(how->parallel, 1u) * 1000);
+    milli cores = MAX(MIN(source, destination), (milli)MIGRATION_MILLICORES_LEAST);
+    cores = MIN(cores, (milli)MAX(how->parallel, 1u) * 1000);
     int64_t mib_s = how->zstd_level > 1 ? ZSTD_HIGHER_LEVEL_CORE_MIB_S : ZSTD_CORE_MIB_S;
     return MAX(cores * mib_s * 1024 / 1000, (int64_t)1024);
 }

@@ -77,11 +77,24 @@ static bool within_limits(const struct step *t, int from, int to)
            t->outflow[from] < k->outflow_per_host;
 }
 
+/* A step has as few slots as its busiest VM allows. Only a small step mixes busy and quiet VMs,
+ * because a second step would cost more time there than the missing slots. */
+static bool may_roll(const struct step *t, struct step_move m)
+{
+    int64_t slots = tuning_rolling_slots(t->l->p, m.vm, m.from, m.to);
+    for (size_t i = 0; t->n_moves >= TUNING_MIXED_STEP_MAX && i < TUNING_MIXED_STEP_MAX; i++) {
+        const struct step_move *other = &t->moves[i];
+        if (tuning_rolling_slots(t->l->p, other->vm, other->from, other->to) != slots)
+            return false;
+    }
+    return slots > 0;
+}
+
 /* Returns true if move m can share its step with `more` further VMs going from `from` to `to`. */
 static bool may_share(const struct step *t, struct step_move m, int from, int to, int more)
 {
     if (t->is_rolling || !within_limits(t, from, to))
-        return tuning_allows_rolling(t->l->p, m.vm, m.from, m.to);
+        return may_roll(t, m);
     int out = t->vms_out[m.from] + (m.from == from ? more : 0);
     int in = t->vms_in[m.to] + (m.to == to ? more : 0);
     return (m.from != from && m.to != to) ||

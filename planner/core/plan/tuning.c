@@ -7,6 +7,10 @@
 
 /* Longer migrations gain nothing from a higher concurrency, and each would have less bandwidth. */
 #define SHORT_MIGRATION_MS 60000
+/* With two slots, one migration copies while the next one is prepared. */
+#define FEWEST_SLOTS 2
+/* One migration may not fill a link, so more slots win up to this share of the shortest time. */
+#define MORE_SLOTS_PERCENT 110
 /* A link that is neither configured nor measured may be this many times slower than assumed. */
 #define GUESSED_LINK_MARGIN 5
 /* A setting that costs CPU time must cut the predicted duration to at most this percentage. */
@@ -76,26 +80,41 @@ static bool converges_among(const struct planner_problem *p, int vm, int from, i
     return predict_converges(m, &shared, sharing * (is_guess ? GUESSED_LINK_MARGIN : 1));
 }
 
-/* A rolling step's concurrency is at least limits.total, the limit of an ordinary step. */
-bool tuning_allows_rolling(const struct planner_problem *p, int vm, int from, int to)
+static bool is_only_source(const struct planner_problem *p, int host)
 {
-    int64_t lowest = p->model->limits.total;
-    return lowest <= tuning_max_concurrency(p) && lowest > MIGRATION_COPYING(lowest) &&
-           is_predictable(p->model, vm, from, to) && converges_among(p, vm, from, to, lowest);
+    for (int i = 0; i < p->n_moves; i++)
+        if (p->model->vms[p->moves[i].vm].host != host)
+            return false;
+    return p->n_sources <= 1;
 }
 
-/* A rolling step gets the maximum concurrency if its migrations are short and all converge. */
-static int64_t choose_concurrency(const struct planner_problem *p,
-                                  const struct planner_action *step, int n)
+/* The slots count for the whole cluster, so a drain of several hosts needs limits.total of them. */
+int64_t tuning_rolling_slots(const struct planner_problem *p, int vm, int from, int to)
 {
-    int64_t most = tuning_max_concurrency(p), sum_ms = 0;
+    int64_t total = p->model->limits.total;
+    if (total > tuning_max_concurrency(p) || total <= FEWEST_SLOTS ||
+        !is_predictable(p->model, vm, from, to))
+        return 0;
+    if (converges_among(p, vm, from, to, total))
+        return total;
+    if (is_only_source(p, from) && tuning_may_share_link(p, vm, from, to, FEWEST_SLOTS))
+        return FEWEST_SLOTS;
+    return 0;
+}
+
+/* All migrations must converge. More slots than limits.total are only for short migrations. */
+static bool allows_slots(const struct planner_problem *p, const struct planner_action *step, int n,
+                         int64_t slots)
+{
+    int64_t sum_ms = 0;
     for (const struct planner_action *a = step; a < step + n; a++) {
-        if (!converges_among(p, a->vm, a->from, a->to, MIN(most, (int64_t)n)))
-            return p->model->limits.total;
+        if (!converges_among(p, a->vm, a->from, a->to, MIN(slots, (int64_t)n)))
+            return false;
         sum_ms = sat_add(
-            sum_ms, predict_sharing(p, a->vm, a->from, a->to, MIGRATION_COPYING(most)).estimate.ms);
+            sum_ms,
+            predict_sharing(p, a->vm, a->from, a->to, MIGRATION_COPYING(slots)).estimate.ms);
     }
-    return sum_ms / n <= SHORT_MIGRATION_MS ? most : p->model->limits.total;
+    return slots <= p->model->limits.total || sum_ms / n <= SHORT_MIGRATION_MS;
 }
 
 /* ---- compression ---- */
@@ -155,14 +174,14 @@ static void choose_compression(const struct planner_problem *p, const struct pla
 
 /* ---- a step ---- */
 
-void tuning_choose_params(const struct planner_problem *p, struct planner_action *step, int n,
-                          bool is_rolling)
+/* Completes the settings for this number of slots, and returns the step's predicted duration. */
+static int64_t complete_step(const struct planner_problem *p, struct planner_action *step, int n,
+                             int64_t slots)
 {
     const struct model *m = p->model;
     bool is_automatic = tuning_max_concurrency(p) > 0;
-    uint32_t concurrent = is_rolling ? (uint32_t)choose_concurrency(p, step, n) : 0;
     for (struct planner_action *a = step; a < step + n; a++) {
-        a->how.concurrent = concurrent;
+        a->how.concurrent = (uint32_t)slots;
         /* Do not cap a drain's bandwidth at a link speed that is only assumed. */
         if (is_automatic && !predict_knows_link_speed(m, a) &&
             !predict_has_migration_tag(&m->vms[a->vm]))
@@ -171,4 +190,30 @@ void tuning_choose_params(const struct planner_problem *p, struct planner_action
             predict_again(m, step, n, a);
         choose_compression(p, step, n, a);
     }
+    return slots > 0 ? predict_step_ms(m, step, n) : 0;
+}
+
+/* More slots hide the time between migrations, but a VM that gets less bandwidth sends more of its
+ * pages again. */
+static int64_t choose_slots(const struct planner_problem *p, const struct planner_action *step,
+                            int n)
+{
+    const int64_t choices[] = {FEWEST_SLOTS, p->model->limits.total, tuning_max_concurrency(p)};
+    int64_t chosen = FEWEST_SLOTS, shortest_ms = INT64_MAX;
+    for (size_t i = 0; i < ARRAY_SIZE(choices); i++) {
+        if (choices[i] > FEWEST_SLOTS && !allows_slots(p, step, n, choices[i]))
+            continue;
+        _cleanup_(freep) struct planner_action *tried = xmemdup(step, (size_t)n * sizeof *step);
+        int64_t ms = complete_step(p, tried, n, choices[i]);
+        shortest_ms = MIN(shortest_ms, ms);
+        if (sat_mul(ms, 100) <= sat_mul(shortest_ms, MORE_SLOTS_PERCENT))
+            chosen = choices[i];
+    }
+    return chosen;
+}
+
+void tuning_choose_params(const struct planner_problem *p, struct planner_action *step, int n,
+                          bool is_rolling)
+{
+    complete_step(p, step, n, is_rolling ? choose_slots(p, step, n) : 0);
 }

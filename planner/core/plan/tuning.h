@@ -9,6 +9,7 @@
 
 /* The maximum number of migrations in a rolling step. The leader checks each one at every tick. */
 #define TUNING_STEP_MAX 100
+#define TUNING_MIXED_STEP_MAX 8 /* the same, if the migrations allow different numbers of slots */
 
 /* Returns the concurrency to which the model's limits may be raised. The result is 0 unless the
  * problem is a drain without a deadline in a cluster without configured limits. */
@@ -18,8 +19,9 @@ int64_t tuning_max_concurrency(const struct planner_problem *p);
 bool tuning_may_share_link(const struct planner_problem *p, int vm, int from, int to,
                            int64_t sharing);
 
-/* Returns true if the migration may join a rolling step, in which migrations queue for slots. */
-bool tuning_allows_rolling(const struct planner_problem *p, int vm, int from, int to);
+/* In a rolling step, migrations queue for slots. Returns the number of slots that the
+ * migration's convergence allows, or 0 if it may not join such a step. */
+int64_t tuning_rolling_slots(const struct planner_problem *p, int vm, int from, int to);
 
 /* Completes the settings of the n migrations of one step, and updates their estimates. */
 void tuning_choose_params(const struct planner_problem *p, struct planner_action *step, int n,

@@ -174,9 +174,37 @@ static void a_guessed_link_is_shared_only_by_quiet_vms(void **state _unused_)
     update_all(doc, "vms", "{'memory_mib':64,'dirty_mib_s':6,'wset_mib':64}");
     assert_int_equal(drain(doc).steps, 1);
     update_all(doc, "hosts", "{'migration_mbps':null}");
-    assert_true(drain(doc).steps > 1);
+    assert_int_equal(drain(doc).how.concurrent, 2);
     update_all(doc, "vms", "{'dirty_mib_s':0}");
-    assert_int_equal(drain(doc).steps, 1);
+    assert_int_equal(drain(doc).how.concurrent, 8);
+}
+
+static void busy_vms_copy_one_at_a_time(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(8);
+    update_all(doc, "vms", "{'memory_mib':4096,'dirty_mib_s':15,'wset_mib':4096}");
+    struct outcome busy = drain(doc); /* they would converge in five slots, but resend more */
+    assert_int_equal(busy.steps, 1);
+    assert_int_equal(busy.how.concurrent, 2);
+    assert_in_range(busy.ms, 350000, 360000); /* 32,768 MiB at 107 - 15 MiB/s */
+}
+
+static int steps_with_two_busy_vms(int n_vms)
+{
+    _cleanup_json_ json_t *doc = fleet(n_vms);
+    for (size_t i = 0; i < 2; i++)
+        json_object_update_new(
+            json_array_get(json_object_get(doc, "vms"), i),
+            parse("{'memory_mib':4096,'wset_mib':4096,'dirty_mib_s':30,'priority':90}"));
+    struct outcome mixed = drain(doc);
+    assert_int_equal(mixed.how.concurrent, 2);
+    return mixed.steps;
+}
+
+static void busy_vms_do_not_slow_down_many_idle_ones(void **state _unused_)
+{
+    assert_int_equal(steps_with_two_busy_vms(6), 1);
+    assert_int_equal(steps_with_two_busy_vms(20), 2);
 }
 
 static void a_rolling_step_lasts_as_long_as_its_data_needs(void **state _unused_)
@@ -249,6 +277,15 @@ static void a_busy_source_uses_the_lowest_level(void **state _unused_)
     assert_int_equal(drain(doc).how.zstd_level, 1);
 }
 
+static void each_migration_gets_a_share_of_a_saturated_source(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(8);
+    update_all(doc, "hosts", DEBIAN_13);
+    json_object_update_new(json_array_get(json_object_get(doc, "hosts"), 0),
+                           parse("{'cpu':{'cores':16,'used_cores':16}}"));
+    assert_int_equal(drain(doc).how.zstd_level, 1);
+}
+
 static void a_tag_overrides_the_choice(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(1);
@@ -271,11 +308,14 @@ int main(void)
         cmocka_unit_test(a_vm_that_needs_the_whole_link_moves_alone),
         cmocka_unit_test(sharing_a_link_does_not_exceed_the_downtime_limit),
         cmocka_unit_test(a_guessed_link_is_shared_only_by_quiet_vms),
+        cmocka_unit_test(busy_vms_copy_one_at_a_time),
+        cmocka_unit_test(busy_vms_do_not_slow_down_many_idle_ones),
         cmocka_unit_test(a_rolling_step_lasts_as_long_as_its_data_needs),
         cmocka_unit_test(an_assumed_link_speed_is_no_limit),
         cmocka_unit_test(zstd_needs_both_hosts_and_a_safe_qemu),
         cmocka_unit_test(zstd_is_used_only_if_it_is_faster),
         cmocka_unit_test(a_busy_source_uses_the_lowest_level),
+        cmocka_unit_test(each_migration_gets_a_share_of_a_saturated_source),
         cmocka_unit_test(a_tag_overrides_the_choice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
