@@ -4,9 +4,10 @@
 #
 # usage: drain.sh [--rounds N] [--only loop|best|skein]... [--grid "AT_ONCE:OPTION ..."] [--mbps N] [--list] [SCENARIO...]
 #
-# The grid runs once, and then each round (default: 3) measures the three contestants in turn. The summary has the medians.
+# The grid runs once, and its fastest run counts as the first round of the best virsh. Each round (default: 3) measures the
+# contestants in turn, and the summary has the medians. The loop runs only if a target refers to it, or with --only loop.
 # --mbps replaces the speed of the link. A slower link keeps a busy machine's CPUs from deciding the result.
-# A scenario takes five to ten minutes. Without arguments, all scenarios run.
+# A scenario takes three to six minutes. Without arguments, all scenarios run.
 # shellcheck disable=SC2046,SC2207,SC2034,SC2016 # `as` prints several words; lib/mesh.sh reads PEOPLE; hosts expand their commands
 set -eu
 . "$(dirname "$0")/../e2e/lib/lib.sh"
@@ -25,7 +26,7 @@ large-13     all      200  2      240 0     0    real
 busy-12      none     200  4      64  6     0    real
 busy-13      all      200  4      64  6     0    real
 disks-13     all      200  4      48  0     48   real
-random-13    all      200  8      48  0     0    random
+random-13    all      200  8      80  0     0    random
 unshaped-12  none     0    8      48  0     0    real
 unshaped-13  all      0    8      48  0     0    real"
 GUEST_OWN_MIB=4
@@ -39,11 +40,11 @@ declare -A OPTIONS=(
     [zstd3]="--parallel --parallel-connections 1 --compressed --comp-methods zstd --comp-zstd-level 3"
 )
 
-rounds=3 contestants=() chosen_grid="" chosen_mbps="" names=()
+rounds=3 chosen_contestants=() chosen_grid="" chosen_mbps="" names=()
 while (($# > 0)); do
     case $1 in
     --rounds) rounds=$2 && shift ;;
-    --only) contestants+=("$2") && shift ;;
+    --only) chosen_contestants+=("$2") && shift ;;
     --grid) chosen_grid=$2 && shift ;;
     --mbps) chosen_mbps=$2 && shift ;;
     --list) echo "$SCENARIOS" && exit ;;
@@ -51,7 +52,6 @@ while (($# > 0)); do
     esac
     shift
 done
-((${#contestants[@]} > 0)) || contestants=(loop best skein)
 ((${#names[@]} > 0)) || mapfile -t names < <(awk 'NR > 1 { print $1 }' <<<"$SCENARIOS")
 
 # ---- guests ----
@@ -88,19 +88,21 @@ add_guest() { # NUMBER
     virsh_on hv1 pool-refresh local >/dev/null
 }
 
-add_guests() {
+add_guests() { # every scenario has an even number of guests
     local i
-    for ((i = 1; i <= guests; i++)); do
-        add_guest "$i"
+    for ((i = 1; i <= guests; i += 2)); do
+        add_guest "$i" &
+        add_guest $((i + 1))
+        wait $!
     done
     wait_until 20 guests_seen "$guests" hv2
-    sleep 4 # one observation period of the agents
+    sleep 1 # the last guests are still loading their data
 }
 
 remove_guests() {
     local host
     for host in hv1 hv2 hv3; do
-        lab exec "$host" sh -c 'for vm in $(virsh -q list --name); do virsh -q "destroy $vm; undefine $vm"; done
+        lab exec "$host" sh -c 'virsh -q list --name | xargs -r -P 8 -I @ virsh -q "destroy @; undefine @"
             rm -f /var/lib/libvirt/images/g*; virsh -q pool-refresh local' >/dev/null
     done
     rm -r "$LAB_STATE"/guests/g* "$LAB_STATE"/shared/g*.raw
@@ -134,7 +136,7 @@ prepare_skein() {
     plan=$(cat "$WORK/plan")
     skein_on hv1 plan show "$plan" -o json >"$WORK/plan.json"
     forecast_ms=$(jq .body.predicted.makespan_ms "$WORK/plan.json")
-    note "plan: $(jq -c '[.body.steps[].actions | [length, (.[0].parameters | {zstd_level, compression, parallel} | del(..|nulls))]]' "$WORK/plan.json")"
+    note "plan: $(jq -c '[.body.steps[].actions | [length, (.[0].parameters | {concurrent, zstd_level, compression, parallel} | del(..|nulls))]]' "$WORK/plan.json")"
     command=(skein plan approve "$plan" --yes --wait $(as approver))
 }
 
@@ -161,6 +163,9 @@ sample_link() {
         read -r bytes </sys/class/net/eth1/statistics/tx_bytes; echo "$EPOCHREALTIME $bytes"; read -rt 0.05 -u 3; done; :' "$WORK/sampling"
 }
 
+# Unlike the interface's counter, the shaper's counter includes the headers of every TCP segment.
+shaped_bytes() { lab exec hv1 tc -s qdisc show dev eth1 | awk '$1 == "Sent" { print $2; exit }'; }
+
 # The link counts as idle in a sample with less than 64 KiB.
 link_figures() { # START
     awk -v start="$1" 'NR == 1 { first = $2 }
@@ -178,24 +183,26 @@ longest_downtime() {
 
 # measure NAME SETTING: adds a line to $WORK/results. SETTING is skein or AT_ONCE:OPTION.
 measure() {
-    local command forecast_ms ticks sampler downtime
+    local command forecast_ms ticks sampler downtime shaped
     add_guests
     if [ "$2" = skein ]; then prepare_skein; else prepare_virsh "$2"; fi
     touch "$WORK/sampling"
     sample_link >"$WORK/samples" &
     sampler=$!
+    shaped=$(shaped_bytes)
     ticks=$(cpu_ticks)
     timed "${command[@]}"
     rm "$WORK/sampling"
     wait "$sampler"
     ticks=$(($(cpu_ticks) - ticks))
+    shaped=$(($(shaped_bytes) - shaped))
     [ "$2" != skein ] || finish_skein
     downtime=$(longest_downtime)
     link_figures "$(sed -n 1p "$WORK/times")" | jq -c --arg name "$1" --arg setting "$2" --slurpfile times "$WORK/times" \
-        --argjson mbps "$mbps" --argjson cpu "$ticks" --argjson downtime "$downtime" --argjson forecast "$forecast_ms" \
+        --argjson mbps "$mbps" --argjson shaped "$shaped" --argjson cpu "$ticks" --argjson downtime "$downtime" --argjson forecast "$forecast_ms" \
         --argjson load "$(cut -d ' ' -f 1 /proc/loadavg)" 'def rounded: . * 100 | round / 100;
         {name: $name, setting: $setting, s: ($times[1] - $times[0] | rounded), mib: (.bytes / 1048576 | round),
-         link_s: (if $mbps > 0 then .bytes * 8 / $mbps / 1e6 | rounded else null end), downtime_ms: $downtime,
+         link_s: (if $mbps > 0 then $shaped * 8 / $mbps / 1e6 | rounded else null end), downtime_ms: $downtime,
          cpu_s: ($cpu / 100), first_byte_s, gap_s, forecast_s: (if $forecast then $forecast / 1000 | rounded else null end), load: $load}' \
         >>"$WORK/results"
     note "$(tail -n 1 "$WORK/results")"
@@ -203,18 +210,31 @@ measure() {
     [ "$2" != skein ] || skein_on hv1 restore hv1 $(as operator) >/dev/null
 }
 
-# Options that cannot help are left out: xbzrle for idle guests, and several connections on a slow link.
-default_grid() {
-    local at_once option options=(plain)
-    ((dirty == 0)) || options+=(xbzrle)
+fastest_setting() { jq -rs 'min_by(.s).setting' "$WORK/results"; }
+
+# Compares the options with four guests at a time, and then the other concurrencies with the fastest option. Options that cannot
+# win are left out: xbzrle for idle guests, and on a slow link several connections, or none of zstd for compressible memory.
+search_grid() {
+    local at_once option first=$((guests < 4 ? guests : 4)) options=(plain) others=(2 8)
+    if [ "$debian13" = all ]; then
+        options+=(zstd1)
+        ! loop_has_target || options=(zstd1 zstd3)
+    fi
     ((mbps > 0)) || options+=(parallel)
-    [ "$debian13" != all ] || options+=(zstd1 zstd3)
-    for at_once in 2 4 8; do
-        for option in "${options[@]}"; do
-            ((at_once > guests)) || echo "$at_once:$option"
-        done
+    if ((dirty > 0)); then
+        [ "$debian13" = all ] || options+=(xbzrle)
+        first=2 others=(1 4)
+    fi
+    for option in "${options[@]}"; do
+        measure grid "$first:$option"
+    done
+    option=$(fastest_setting)
+    for at_once in "${others[@]}"; do
+        ((at_once > guests || at_once == first)) || measure grid "$at_once:${option#*:}"
     done
 }
+
+loop_has_target() { [ "$debian13" = all ] && [ "$contents" = real ] && ((mbps > 0)); }
 
 holds() { jq -e "$1" "$WORK/medians" >/dev/null; }
 
@@ -233,15 +253,17 @@ judge() {
     fi
     if [ "$contents" = random ]; then
         check "$name: at most 1.08 times the transfer time" holds '.skein.s <= 1.08 * .skein.link_s'
-    elif [ "$debian13" = all ] && ((mbps > 0)) && holds .loop; then
+    elif loop_has_target && holds .loop; then
         check "$name: at most 0.6 times the plain loop" holds '.skein.s <= 0.6 * .loop.s'
     fi
 }
 
 run_scenario() {
-    local i host setting contestant best
+    local i host setting contestant best contestants=(skein best)
+    ! loop_has_target || contestants+=(loop)
+    ((${#chosen_contestants[@]} == 0)) || contestants=("${chosen_contestants[@]}")
     echo 'policies = { active = [ ]; }; capacity = { cpu_overcommit = 8.0; };' >"$WORK/settings"
-    lab up --hosts 3 --agents --agent-config "$WORK/settings" --debian13 "${debian13#none}"
+    lab up --hosts 3 --agents --hostd --agent-config "$WORK/settings" --debian13 "${debian13#none}"
     wait_until 20 has_planner hv1
     ((disk == 0)) || skein_on hv1 config set storage.local drain $(as admin) >/dev/null
     for host in hv1 hv2 hv3; do
@@ -253,16 +275,19 @@ run_scenario() {
     ((disk == 0)) || write_contents "$WORK/disk" 0 "$disk"
     : >"$WORK/results"
     if [[ ${contestants[*]} == *best* ]]; then
-        for setting in ${chosen_grid:-$(default_grid)}; do
+        [ -n "$chosen_grid" ] || search_grid
+        for setting in $chosen_grid; do
             measure grid "$setting"
         done
-        best=$(jq -rs 'min_by(.s).setting' "$WORK/results")
+        best=$(fastest_setting)
+        jq -cs 'min_by(.s) | .name = "best"' "$WORK/results" >"$WORK/first"
+        cat "$WORK/first" >>"$WORK/results"
     fi
     for ((i = 0; i < rounds; i++)); do
         for contestant in "${contestants[@]}"; do
             case $contestant in
             loop) measure loop 1:plain ;;
-            best) measure best "$best" ;;
+            best) ((i == 0)) || measure best "$best" ;;
             *) measure skein skein ;;
             esac
         done
