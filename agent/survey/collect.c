@@ -9,6 +9,7 @@
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
 #include "agent/survey/look.h"
+#include "planner/core/model/migration.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
@@ -150,6 +151,9 @@ static json_t *freeze(const struct view *view)
         .now = {.mono = clock_mono(), .wall = clock_wall()}, .conf = &conf, .out = &out};
     struct state *state = state_new(&conf);
     json_t *snapshot = snapshot_make(view, state, &s, 1);
+    /* No agent announces this limit here, so predict drains with the agents' default. */
+    json_object_set_new(json_object_get(snapshot, "limits"), "drain_concurrency",
+                        json_integer(MIGRATION_CONCURRENT_MAX));
     state_free(state);
     effects_clear(&out);
     return snapshot;
