@@ -56,6 +56,9 @@ if(NOT SKEIN_SANITIZE) # see above
     target_link_options(skein-hostd PRIVATE LINKER:--as-needed,--gc-sections)
 endif()
 add_dependencies(skein-agent skein-hostd)
+# It needs only the configuration checks of these files. Their other functions would bring in the API, the leader and the solvers.
+set_source_files_properties(integrations/notifier.c integrations/exporter.c
+    PROPERTIES COMPILE_OPTIONS "-ffunction-sections;-fdata-sections")
 
 # Parses disk images for host/image.h, in a confined process.
 add_executable(skein-image image/main.c image/parse.c ${CMAKE_SOURCE_DIR}/planner/worker/confine.c)
