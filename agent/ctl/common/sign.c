@@ -7,6 +7,7 @@
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
@@ -17,6 +18,7 @@
 #define LIFETIME_S 3600
 #define LIFETIME_MAX_S (7 * 86400) /* what the voters accept */
 #define EXPIRY_NOTICE_MS (30 * (msec)86400000)
+#define LEADER_CHANGE_MS 20000 /* for which a command is sent again while the leader changes */
 
 struct signer {
     struct identity *identity;
@@ -201,12 +203,23 @@ int sign_seal(const struct signer *signer, json_t *command, char **ret, struct e
                          signer->backdate + signer->lifetime, nonce, ret, err);
 }
 
+int sign_send(const struct cli *cli, const char *path, const char *envelope, json_t **ret,
+              struct err *err)
+{
+    msec give_up_at = clock_mono() + LEADER_CHANGE_MS;
+    int rc;
+    while ((rc = cli_call(cli, path, envelope, ret, err)) == -ERR_NOT_LEADER &&
+           clock_mono() < give_up_at)
+        sleep(1);
+    return rc;
+}
+
 int sign_post(const struct cli *cli, const struct signer *signer, json_t *command, const char *path,
               json_t **ret, struct err *err)
 {
     _cleanup_(freep) char *envelope = NULL;
     int rc = sign_seal(signer, command, &envelope, err);
-    return rc < 0 ? rc : cli_call(cli, path, envelope, ret, err);
+    return rc < 0 ? rc : sign_send(cli, path, envelope, ret, err);
 }
 
 int sign_command(const struct cli *cli, const struct sign_args *args, json_t *command,

@@ -63,7 +63,10 @@ const char *sign_cluster(const struct signer *signer); /* the name of the cluste
 /* Adds the reason to command (a type with its fields; taken) and signs it: the envelope, to be
  * freed. */
 int sign_seal(const struct signer *signer, json_t *command, char **ret, struct err *err);
-/* The same, and posts it. */
+/* Posts a sealed command. Repeats it after NOT_LEADER, which means that it had no effect. */
+int sign_send(const struct cli *cli, const char *path, const char *envelope, json_t **ret,
+              struct err *err);
+/* sign_seal and sign_send at once. */
 int sign_post(const struct cli *cli, const struct signer *signer, json_t *command, const char *path,
               json_t **ret, struct err *err);
 
