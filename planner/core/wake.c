@@ -297,7 +297,22 @@ static int64_t try_plan(void *ctx, const bool *wake, int64_t accepted)
     return shortfall;
 }
 
-/* Returns by how many host failures the plan misses N+k, summed with and without the rules. */
+/* Counts the VMs that could not restart after the failure of their host alone. */
+static int64_t count_stranded_vms(struct lower *l, const struct state *s)
+{
+    _cleanup_(freep) struct planner_move *moves = xcalloc((size_t)l->m->n_vms + 1, sizeof *moves);
+    struct survive *x = survive_look(l, s, 1);
+    int64_t stranded = 0;
+    for (int h = 0; h < l->m->n_hosts; h++)
+        for (int i = survive_restart(x, h, moves); i-- > 0;)
+            stranded += moves[i].to == MODEL_NONE;
+    survive_free(x);
+    return stranded;
+}
+
+/* Returns by how many host failures the plan misses N+k, summed with and without the rules. If not
+ * even N+1 holds, the stranded VMs break ties. A VM that no wake-up helps, for example because its
+ * only other host is drained, then does not disable the reserve for the other VMs. */
 static int64_t reserve_shortfall(void *ctx, const bool *wake, int64_t accepted _unused_)
 {
     const struct waking *w = ctx;
@@ -315,6 +330,8 @@ static int64_t reserve_shortfall(void *ctx, const bool *wake, int64_t accepted _
     int64_t shortfall = k - survive_most_with_rules(l, s, k);
     if (shortfall > 0)
         shortfall += k - survive_most(l, s, k);
+    bool has_no_reserve = k > 0 && shortfall == 2 * k;
+    shortfall = shortfall * (m->n_vms + 1) + (has_no_reserve ? count_stranded_vms(l, s) : 0);
     verdicts_done(&none);
     return shortfall;
 }

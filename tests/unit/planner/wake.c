@@ -188,6 +188,23 @@ static void a_drain_wakes_a_host_to_keep_the_reserve(void **state _unused_)
     assert_int_equal(vms_left(&f), 0);
 }
 
+/* Only the host in maintenance could run the large VM, so no wake-up restores the whole reserve. */
+static void a_vm_that_cannot_restart_does_not_disable_the_reserve(void **state _unused_)
+{
+    for (int n = 0; n <= 3; n += 3) {
+        FLEET(f);
+        f.limits = "'n_plus':1";
+        add_host(&f, "h1", "up", 64, 100);
+        add_host(&f, "h2", "maintenance", 384, 100);
+        add_host(&f, "h4", "up", 384, 100);
+        add_host(&f, "h5", "standby", 64, 100);
+        add_vms(&f, "h4", 1, 370, "");
+        add_vms(&f, "h1", n, 16, "");
+        plan(&f, MODE(SECURE));
+        assert_string_equal(subjects(&f, PLAN_WAKE), n > 0 ? "h5" : "");
+    }
+}
+
 /* v00 is the cheapest relief, but only the host in standby has the CPU headroom for it. */
 static void no_host_wakes_if_another_vm_brings_the_relief(void **state _unused_)
 {
@@ -413,6 +430,7 @@ int main(void)
         cmocka_unit_test(no_host_wakes_for_a_vm_that_fits_on_none),
         cmocka_unit_test(a_lost_reserve_wakes_a_host),
         cmocka_unit_test(a_drain_wakes_a_host_to_keep_the_reserve),
+        cmocka_unit_test(a_vm_that_cannot_restart_does_not_disable_the_reserve),
         cmocka_unit_test(no_host_wakes_if_another_vm_brings_the_relief),
         cmocka_unit_test(a_relief_makes_room_before_a_host_wakes),
         cmocka_unit_test(woken_and_needed_hosts_stay_up),
