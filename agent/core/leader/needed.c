@@ -12,6 +12,9 @@
 #define FIRST_REPORT_MS 5000
 /* After a failed wake-up, other hosts are woken instead for this long. */
 #define FAILED_WAKE_MS (15 * 60000)
+/* The plan that returns a restored host's VMs is made within this time. */
+#define RETURN_MS 60000
+
 #define DAY_MS (24 * 3600000)
 
 static bool is_open(const struct plan *p)
@@ -44,6 +47,12 @@ static bool awaits_update(const Skein__RollHost *h)
     return h != NULL && h->stage < ROLL_STAGE(DONE) && !h->failed;
 }
 
+static bool awaits_return_plan(const struct step *s, const Skein__HostAdmin *h)
+{
+    return h != NULL && h->state == SKEIN__HOST_STATE__HOST_UP && h->n_departures > 0 &&
+           s->now.wall - (msec)h->since_ms < RETURN_MS;
+}
+
 /* ---- snapshots ---- */
 
 /* Records what the host is needed for; the last call wins. powers is {host: "power" object}. */
@@ -58,9 +67,12 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
                        json_t *powers)
 {
     const Skein__Roll *roll = active_roll(s, state);
-    JSON_EACH_MEMBER (host, power, powers)
+    JSON_EACH_MEMBER (host, power, powers) {
         if (reservations_need_host(d->reservations, host, s->now.mono))
             mark(powers, host, "placement");
+        if (awaits_return_plan(s, admin_host(state_admin(state), host)))
+            mark(powers, host, "plan");
+    }
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         for (size_t k = 0; is_open(p) && k < p->body->n_moves; k++) {
             const struct plan_move *m = p->items[k].move;

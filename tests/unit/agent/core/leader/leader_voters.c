@@ -2,6 +2,8 @@
 #include "tests/unit/agent/core/leader/leader_fixture.h"
 
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/needed.h"
+#include "proto/canon.h"
 
 static void an_emptied_planner_hands_over(void **state)
 {
@@ -207,10 +209,36 @@ static void no_voter_is_replaced_while_a_permit_stands(void **state)
     assert_non_null(named(&w));
 }
 
+static bool is_needed(struct world *w, const char *host, msec after)
+{
+    const struct step s = {.now = {.mono = w->now + after, .wall = wall(w) + after}};
+    _cleanup_json_ json_t *snapshot =
+        json_pack("{s:[{s:s, s:{s:b}}]}", "hosts", "name", host, "power", "can_wake", true);
+    leader_add_power_state(w->voters[w->leader].d, &s, leaders_state(w), snapshot);
+    return text_at(json_array_get(json_at(snapshot, "hosts"), 0), "power.needed_for") != NULL;
+}
+
+/* Otherwise a policy proposes standby for the host just before its VMs' return is planned. */
+static void a_restored_host_is_needed_before_its_plan_exists(void **state)
+{
+    (void)state;
+    WITH_WORLD(41);
+    const struct plan_move move = {
+        .vm = "web", .uuid = "00000000-0000-4000-8000-000000000001", .from = "hv3", .to = "hv2"};
+    const struct plan drain = {.body = &(struct plan_body){.class = "drain"}};
+    order(&w, "drain", "hv3");
+    admin_moved((struct admin *)state_admin(leaders_state(&w)), &drain, &move);
+    assert_false(is_needed(&w, "hv3", 0));
+    order(&w, "restore", "hv3");
+    assert_true(is_needed(&w, "hv3", 0));
+    assert_false(is_needed(&w, "hv3", 61000)); /* a held VM must not keep the host awake */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_emptied_planner_hands_over),
+        cmocka_unit_test(a_restored_host_is_needed_before_its_plan_exists),
         cmocka_unit_test(nobody_is_asked_to_plan_who_is_away_or_emptied),
         cmocka_unit_test(a_planner_whose_clock_is_off_hands_over),
         cmocka_unit_test(hosts_that_stay_away_stop_no_planning),
