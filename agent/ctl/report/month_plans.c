@@ -44,10 +44,11 @@ struct totals {
     int64_t mib, moves, ended, succeeded;
 };
 
+/* An action that the leader cancelled as no longer valid has a failure too. */
 static bool has_ended(const json_t *move)
 {
     return has_text(move, "state", "SUCCEEDED") || has_text(move, "state", "FAILED") ||
-           has_text(move, "state", "NEEDS_OPERATOR");
+           has_text(move, "state", "NEEDS_OPERATOR") || text_at(move, "failure.kind") != NULL;
 }
 
 static void add_error(struct figures *errors, int64_t measured, int64_t predicted)
@@ -203,10 +204,11 @@ static json_t *prediction_of(const json_t *actions, const char *key)
     return o;
 }
 
-static void add_lists(json_t *o, const json_t *reports)
+/* Takes actions. */
+static void add_lists(json_t *o, json_t *actions)
 {
     static const char *const keys[] = {"duration_ms", "downtime_ms", "transferred_mib"};
-    json_t *actions = actions_of(reports), *predictions = json_object();
+    json_t *predictions = json_object();
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
         json_object_set_new(predictions, keys[i], prediction_of(actions, keys[i]));
     json_object_set_new(o, "predictions", predictions);
@@ -224,9 +226,10 @@ json_t *month_plans(const char *month, const json_t *reports)
     JSON_EACH (report, reports) {
         json_count_up(m.states, text_or(report, "state", "?"));
         json_count_up(m.classes, text_or(report, "class", "?"));
-        JSON_EACH (move, json_object_get(report, "moves"))
-            add_move(&m, move);
     }
+    json_t *actions = actions_of(reports);
+    JSON_EACH (action, actions)
+        add_move(&m, action);
     json_t *o = json_pack(
         "{s:s, s:I, s:o, s:o, s:I, s:o, s:o, s:I, s:o, s:o, s:o, s:o}", "month", month, "plans",
         (json_int_t)json_array_size(reports), "states", m.states, "classes", m.classes, "moves",
@@ -237,6 +240,6 @@ json_t *month_plans(const char *month, const json_t *reports)
     free(m.durations.items);
     free(m.downtimes.items);
     free(m.errors.items);
-    add_lists(o, reports);
+    add_lists(o, actions);
     return o;
 }

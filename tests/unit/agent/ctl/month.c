@@ -181,6 +181,20 @@ static void moves_are_counted_by_reason_and_cause(void **state _unused_)
     assert_int_equal(number_at(doc, "predictions.downtime_ms.moves"), 0);
 }
 
+static void the_totals_agree_with_the_actions(void **state _unused_)
+{
+    _cleanup_json_ json_t *reports =
+        parse("[{'id':'a','state':'REJECTED','moves':[{'state':'PENDING'},{'state':'PENDING'}]},"
+              "{'id':'b','state':'PENDING_APPROVAL','moves':[{'state':'PENDING'}]},"
+              "{'id':'c','state':'PARTIAL','moves':[{'state':'SUCCEEDED'},"
+              "{'state':'CANCELLED','failure':{'kind':'no-longer-valid'}}]}]");
+    _cleanup_json_ json_t *doc = month_plans("2026-11", reports);
+    _cleanup_json_ json_t *outcomes =
+        parse("{'REJECTED':2,'PENDING':1,'SUCCEEDED':1,'CANCELLED':1}");
+    assert_true(json_equal(json_at(doc, "outcomes"), outcomes));
+    assert_int_equal(number_at(doc, "success_pct"), 50);
+}
+
 #define SHOWN(call)                                                                                \
     ({                                                                                             \
         char *text_ = NULL;                                                                        \
@@ -230,6 +244,7 @@ int main(void)
         cmocka_unit_test(what_nobody_saw_is_not_counted),
         cmocka_unit_test(a_day_has_its_highest_heat),
         cmocka_unit_test(moves_are_counted_by_reason_and_cause),
+        cmocka_unit_test(the_totals_agree_with_the_actions),
         cmocka_unit_test(text_stays_text),
         cmocka_unit_test(a_mail_has_short_plain_lines),
     };
