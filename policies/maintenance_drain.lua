@@ -28,7 +28,8 @@ end
 
 function P.trigger(c)
     local hosts = P.sources(c)
-    return #hosts > 0, #hosts > 0 and "draining " .. hosts:names() or "no host is being drained"
+    if #hosts > 0 then return true, "draining " .. hosts:names() end
+    return false, #c.hosts:where{ state = "draining" } > 0 and "the drained hosts are empty" or "no host is being drained"
 end
 
 function P.rules(c) return { { type = "anti-affinity", tag = c.params.replica_tag } } end

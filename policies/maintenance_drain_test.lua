@@ -6,6 +6,11 @@ test("nothing happens while no host is drained", function()
     expect.reason("no host is being drained")
 end)
 
+test("a host that is already empty is not called undrained", function()
+    given("three-hosts"):with{ hosts = { h2 = { state = "draining" } }, vms = { vm3 = { state = "stopped" }, vm4 = { state = "stopped" } } }:run()
+    expect.reason("the drained hosts are empty")
+end)
+
 test("everything leaves a draining host", function()
     given("three-hosts"):with{ hosts = { h2 = { state = "draining" } } }:run()
     expect.moves(2)

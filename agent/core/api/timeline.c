@@ -88,15 +88,18 @@ static bool matches(const struct filter *f, const Skein__TimelineRecord *r)
            (is_either(f->user, r->person, NULL) || is_approver(f->user, r->approvers));
 }
 
-static json_t *record_json(const Skein__TimelineRecord *r)
+static json_t *record_json(const struct view *view, const Skein__TimelineRecord *r)
 {
+    /* A command that sets tags contains only the VM's UUID. */
+    const Skein__VmDetail *vm =
+        r->vm == NULL && r->uuid != NULL ? view_vm(view, r->uuid, NULL) : NULL;
     return json_pack(
         "{s:o, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, "
         "s:s?, s:s?, s:o}",
-        "at", canon_time(r->at_ms), "event", r->event, "vm", r->vm, "uuid", r->uuid, "host",
-        r->host, "to", r->to, "state", r->state, "person", r->person, "approvers", r->approvers,
-        "cause", r->cause, "reason", r->reason, "plan", r->plan, "policy", r->policy, "roll",
-        r->roll, "message", r->message, "downtime_ms",
+        "at", canon_time(r->at_ms), "event", r->event, "vm", vm != NULL ? vm->name : r->vm, "uuid",
+        r->uuid, "host", r->host, "to", r->to, "state", r->state, "person", r->person, "approvers",
+        r->approvers, "cause", r->cause, "reason", r->reason, "plan", r->plan, "policy", r->policy,
+        "roll", r->roll, "message", r->message, "downtime_ms",
         r->has_downtime_ms ? json_integer(r->downtime_ms) : json_null());
 }
 
@@ -145,7 +148,7 @@ int api_show_timeline(const struct api_context *c, const struct api_request *r, 
     json_t *list = json_array();
     for (size_t i = 0; i < found.n; i++) {
         if (found.n - i <= filter.limit)
-            json_array_append_new(list, record_json(found.items[i].record));
+            json_array_append_new(list, record_json(c->view, found.items[i].record));
         if (found.items[i].owned)
             skein__timeline_record__free_unpacked(found.items[i].record, NULL);
     }

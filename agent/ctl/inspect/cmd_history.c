@@ -35,7 +35,7 @@ static char *why_cell(const json_t *record)
 static const struct table_column columns[] = {
     {"TIME", .cell = time_cell},
     {"EVENT", .path = "event", .absent = "?"},
-    {"VM", .path = "vm"},
+    {"VM", .path = "vm", .other = "uuid"},
     {"HOST", .cell = host_cell},
     {"RESULT", .path = "state", .unit = CELL_STATE},
     {"BY", .path = "person", .other = "approvers"},

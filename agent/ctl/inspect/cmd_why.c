@@ -47,7 +47,7 @@ static void suggest_from(struct why *w, const char *remedy)
 {
     /* Other commands in parentheses may lack their arguments. */
     static const char *const starts[] = {"(skein rule set ", "(skein config set ", "(skein tag ",
-                                         ": skein "};
+                                         "run skein policy auto ", ": skein "};
     const char *command = NULL;
     for (size_t i = 0; command == NULL && i < ARRAY_SIZE(starts); i++)
         command = strstr(remedy, starts[i]);

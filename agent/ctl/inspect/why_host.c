@@ -97,8 +97,9 @@ static void say_awake(struct why *w, const char *name)
     }
     for (int h = 0; h < m->n_hosts; h++)
         asleep += m->hosts[h].state == HOST_STANDBY;
-    why_add_line(w, "The present load allows at most %d of the %d hosts in standby, and %d are.",
-                 standby_bound(m, QUANTITY_UNKNOWN), m->n_hosts, asleep);
+    why_add_line(w, "The present load allows at most %d of the %d hosts in standby, and %d %s.",
+                 standby_bound(m, QUANTITY_UNKNOWN), m->n_hosts, asleep,
+                 asleep == 1 ? "is" : "are");
     if (m->hosts[host].n_vms == 0)
         why_suggest(w, SHELL("skein host standby %s", name));
 }

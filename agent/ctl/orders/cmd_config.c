@@ -4,6 +4,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/windows.h"
+#include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/tidy.h"
@@ -226,7 +227,7 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
         return err_set(err, ERR_UNAVAILABLE,
                        "nothing was changed, because the test notification failed; correct the "
                        "receiver, or store it anyway with --no-test");
-    if ((rc = cli_call(cli, "/v1/config", envelope, &answer, err)) < 0)
+    if ((rc = sign_send(cli, "/v1/config", envelope, &answer, err)) < 0)
         return rc;
     if (cli->format == CLI_JSON) {
         json_object_set(answer, "receivers", json_object_get(tested, "receivers"));
@@ -265,10 +266,12 @@ static int normalise_value(const char *key, char **value, struct err *err)
     return 0;
 }
 
-static int put_value(json_t *values, const char *key, const char *text, struct err *err)
+/* A dry run prints the values, so it does not read a secret from standard input. */
+static int put_value(json_t *values, const char *key, const char *text, bool dry_run,
+                     struct err *err)
 {
     _cleanup_(freep) char *input = NULL;
-    if (strcmp(text, "-") == 0) {
+    if (strcmp(text, "-") == 0 && !dry_run) {
         if (isatty(STDIN_FILENO))
             fprintf(stderr, "Enter the value of %s, then press Enter and Ctrl-D:\n", key);
         if (file_read_text("-", VALUE_MAX, &input, NULL, err) < 0)
@@ -288,7 +291,7 @@ static int put_value(json_t *values, const char *key, const char *text, struct e
 }
 
 /* Each setting is "KEY VALUE" or "KEY=VALUE". */
-static int read_values(const struct cli *cli, json_t *values, struct err *err)
+static int read_values(const struct cli *cli, bool dry_run, json_t *values, struct err *err)
 {
     for (int i = 0; i < cli->n_operands; i++) {
         const char *word = cli->operands[i], *equals = strchr(word, '=');
@@ -301,7 +304,8 @@ static int read_values(const struct cli *cli, json_t *values, struct err *err)
                            "notices.to.NAME");
         if (equals == NULL && ++i == cli->n_operands)
             return err_set(err, ERR_INVALID, "the last key has no value; expected KEY VALUE");
-        if (put_value(values, key, equals != NULL ? equals + 1 : cli->operands[i], err) < 0)
+        if (put_value(values, key, equals != NULL ? equals + 1 : cli->operands[i], dry_run, err) <
+            0)
             return -(int)err->code;
     }
     return 0;
@@ -309,7 +313,7 @@ static int read_values(const struct cli *cli, json_t *values, struct err *err)
 
 struct set_args {
     struct sign_args sign;
-    bool no_test;
+    bool no_test, dry_run;
 };
 
 static CLI_COMMAND(
@@ -324,14 +328,26 @@ static CLI_COMMAND(
     "slack:URL, teams:URL, mattermost:URL, ntfy:URL, mail:ADDRESS, or a URL that accepts JSON.\n"
     "A receiver is stored only if it accepts a test notification.\n\n",
     OPTION("--no-test", a.no_test, "store a receiver without sending a test notification"),
-    SIGNED_BY(a.sign),
+    OPTION("--dry-run", a.dry_run,
+           "show the command without signing or sending it; the agent checks\n"
+           "keys and values only when it receives them"),
+    SIGNING_OPTIONS(a.sign),
     EXAMPLES("  skein config set notices.to slack:https://hooks.slack.com/services/T0/B0/XXXX\n"
              "  skein config set notices.to.oncall - <webhook.txt\n"
              "  skein config set limits.total 10 plans.lifetime_s 4h\n"))
 {
     _cleanup_json_ json_t *values = json_object();
-    if (read_values(cli, values, err) < 0)
+    int rc = a.dry_run ? sign_check_values(cli, &a.sign) : sign_check(cli, &a.sign);
+    if (rc != 0)
+        return rc;
+    if (read_values(cli, a.dry_run, values, err) < 0)
         return cli_usage(cli, "%s", err->msg);
+    if (a.dry_run) {
+        _cleanup_json_ json_t *command =
+            json_pack("{s:s, s:O}", "type", "config-set", "values", values);
+        host_order_dry_run(command);
+        return 0;
+    }
     return change(cli, &a.sign, values, !a.no_test, err) < 0 ? cli_failed(err) : 0;
 }
 

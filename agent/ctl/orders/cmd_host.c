@@ -76,6 +76,18 @@ static void say_done(const struct cli *cli, const struct order *order, const jso
         printf("%s is %s, by %s\n", cli->operands[i], order->done, text_or(tidy, "person", "?"));
 }
 
+/* Returns true if all these hosts are merely cordoned, so that no drain has moved their VMs. */
+static bool are_only_cordoned(const struct cli *cli, const struct drain_hosts *hosts)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    size_t n = 0;
+    cli_call(cli, "/v1/maintenance", NULL, &doc, &(struct err){0});
+    JSON_EACH (host, json_at(doc, "hosts"))
+        n += drain_names(hosts, text_at(host, "host")) && has_text(host, "state", "cordoned") &&
+             json_array_size(json_at(host, "away")) == 0;
+    return n == hosts->n;
+}
+
 /* Takes command. */
 static int restore_and_return(const struct cli *cli, const struct sign_args *sign,
                               const struct wait_args *wait, json_t *command, struct err *err)
@@ -86,6 +98,7 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     if (sign_open(cli, sign, &signer, err) < 0)
         return -(int)err->code;
     struct self_approval approval = self_approval_open(cli, signer, sign, wait);
+    bool was_drained = !are_only_cordoned(cli, &hosts);
     if (restore_confirm(&approval, &hosts, err) < 0 ||
         sign_post(cli, signer, TAKE_PTR(owned), "/v1/maintenance", &answer, err) < 0)
         return -(int)err->code;
@@ -93,7 +106,7 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
     _cleanup_json_ json_t *plans = follows ? NULL : restore_find_plans(cli, &hosts);
     json_object_set(answer, "plans", plans);
     say_done(cli, &orders[3], answer);
-    if (!approval.enabled && cli->format != CLI_JSON) {
+    if (was_drained && !approval.enabled && cli->format != CLI_JSON) {
         puts("drained VMs migrate back after you approve their plan (see skein plan list); VMs "
              "that the drain shut down are not started");
         JSON_EACH (plan, plans)

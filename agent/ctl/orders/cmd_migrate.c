@@ -9,6 +9,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/vm_find.h"
+#include "agent/ctl/orders/vm_holds.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/plan/self_approval.h"
@@ -157,6 +158,19 @@ static int post_request(const struct cli *cli, const struct signer *signer, json
     return again;
 }
 
+/* A hold stops only policies and drains, but the user may not know about it. */
+static void warn_of_holds(const struct cli *cli, const json_t *vm)
+{
+    _cleanup_json_ json_t *holds = NULL;
+    cli_get(cli, "/v1/holds", &holds, &(struct err){0});
+    _cleanup_json_ json_t *rows = vm_holds_select(holds, text_of(vm, "uuid"));
+    JSON_EACH (row, rows)
+        if (has_text(row, "source", "user") || has_text(row, "source", "metadata"))
+            fprintf(
+                stderr, "warning: %s is held by %s until %.19sZ; your request overrides the hold\n",
+                text_of(row, "vm"), text_or(row, "person", "its metadata"), text_of(row, "until"));
+}
+
 static int request(const struct cli *cli, const struct sign_args *args, json_t *how,
                    const struct migration_choice *choice, struct signer **signer, json_t **ret,
                    struct err *err)
@@ -168,6 +182,7 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
         (rc = vm_find_in(vms, cli->operands[0], &vm, err)) < 0 ||
         (rc = sign_open(cli, args, signer, err)) < 0)
         return rc;
+    warn_of_holds(cli, vm);
     const char *to = cli->n_operands > 1 ? cli->operands[1] : text_or(vm, "host", "");
     _cleanup_(freep) char *chosen = NULL;
     if (cli->n_operands > 1 && choice->mode == MIGRATE_OFFLINE)

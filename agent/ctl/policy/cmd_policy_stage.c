@@ -247,11 +247,29 @@ int policy_params_write(const struct policy_params *p, char **source, size_t *le
     return 0;
 }
 
+static void warn_of_unused_params(const struct policy_version *v)
+{
+    static const char *const replaced[] = {"from", "to", "days"};
+    _cleanup_json_ json_t *params = NULL;
+    if (strcmp(v->name, "night_consolidation") != 0 ||
+        settings_read(v->source, v->len, &params, NULL, &(struct err){0}) < 0)
+        return;
+    for (size_t i = 0; i < ARRAY_SIZE(replaced); i++)
+        if (text_of(params, "windows")[0] != '\0' && json_at(params, replaced[i]) != NULL)
+            fprintf(
+                stderr,
+                "warning: the parameter \"%s\" has no effect while \"windows\" is set; to use it, "
+                "add --param windows=\n",
+                replaced[i]);
+}
+
 int policy_version_check(const char *what, const struct policy_params *p, struct policy_version *v,
                          struct err *err)
 {
     int rc = policy_params_write(p, &v->source, &v->len, err);
-    return rc < 0 ? rc : check_version(what, v, err);
+    if (rc == 0 && (rc = check_version(what, v, err)) == 0 && p->all != NULL)
+        warn_of_unused_params(v);
+    return rc;
 }
 
 int policy_version_of_file(const char *path, const struct policy_params *p,

@@ -466,7 +466,8 @@ static int check_key(const char *key, struct err *err)
         return prometheus_check_setting(key, NULL, err);
     if (config_key(key) != NULL || strchr(key, '[') != NULL)
         return err_set(err, ERR_INVALID,
-                       "%.*s is not a cluster setting; change it in each host's agent.conf",
+                       "%.*s is not a cluster setting; change it in each host's agent.conf "
+                       "(/etc/skein/agent.conf by default), then restart the agents",
                        (int)strspn(key, NAME_CHARACTERS "[]"), key);
     for (size_t i = 0; i < ARRAY_SIZE(shared); i++)
         names[i + 1 + ARRAY_SIZE(stored)] = shared[i].name;

@@ -55,6 +55,10 @@ check "which replaces the shadow version" policy_is balance '.shadow == null and
 check "and is switched off" admin policy off balance
 check "a power policy warns that no host can sleep" prints "no host can enter standby" admin policy auto night_consolidation
 check "why a host is awake" why "it is a voter" "skein host show hv1" hv1
+check "a start time beside windows gets a warning" prints '"from" has no effect' \
+    admin policy auto --param windows=22:00-05:00 --param from=23:00 night_consolidation
+check "a new version suspends the automation" admin policy promote --param windows= night_consolidation.lua
+check "why says how to resume it" wait_until 10 why "" "skein policy auto night_consolidation" night_consolidation
 check "that policy is switched off" admin policy off night_consolidation
 
 # ---- rules, and the pause
@@ -127,6 +131,7 @@ check "with another tag, the VM starts" admin vm start --xml "$SIM_FOLDER/db4.xm
 check "a second start is refused" prints "already" exits 1 admin vm start --xml "$SIM_FOLDER/db4.xml" --tag role=other
 check "after an approval" approve user
 check "and has its tag" wait_until 10 prints "role=cache" skein vm show db4
+check "the history names the tagged VM" eval 'skein history db4 | has " tag  *db4 "'
 
 # ---- local disks
 check "why offers the storage tag" why "no drain or policy moves it" "skein vm tag files storage.local=drain" files

@@ -48,12 +48,47 @@ static void test_cordon_and_restore(void **unused _unused_)
     answer_with("GET", "/v1/maintenance", 200, "{\"hosts\":[{\"host\":\"hv3\"}]}");
     expect("restore --dry-run hv3", 0, "would sign: {\"hosts\":[\"hv3\"],\"type\":\"restore\"}\n",
            "");
+    answer_with("GET", "/v1/maintenance", 200,
+                "{\"hosts\":[{\"host\":\"hv3\",\"state\":\"cordoned\",\"away\":[]}]}");
+    expect("restore --key @olga.key hv3", 0, "hv3 is up, by olga\n", "");
     expect_error("cordon hv3", 2, "--key (or SKEIN_KEY) is missing");
     expect_error("cordon --key @olga.key", 2, "an argument is missing");
     expect_error("cordon --key @olga.key --no-return hv3", 2, "unknown option");
     answer_with("POST", "/v1/maintenance", 409,
                 "{\"error\":{\"code\":\"CONFLICT\",\"message\":\"hv3 is up\"}}");
     expect_error("uncordon --key @olga.key hv3", 1, "CONFLICT: hv3 is up");
+}
+
+static void *end_leader_change(void *unused _unused_)
+{
+    for (bool refused = false; !refused; usleep(1000)) {
+        pthread_mutex_lock(&lock);
+        refused = posted != NULL;
+        pthread_mutex_unlock(&lock);
+    }
+    answer_with("POST", "/v1/maintenance", 200, "{\"person\":\"olga\"}");
+    return NULL;
+}
+
+static void test_a_command_outlasts_a_leader_change(void **unused _unused_)
+{
+    pthread_t election;
+    can_status();
+    answer_with("POST", "/v1/maintenance", 503,
+                "{\"error\":{\"code\":\"NOT_LEADER\",\"message\":\"the voter set is changing\"}}");
+    assert_int_equal(pthread_create(&election, NULL, end_leader_change, NULL), 0);
+    expect("cordon --key @olga.key hv3", 0, "hv3 is cordoned, by olga\n", "");
+    pthread_join(election, NULL);
+}
+
+static void test_config_dry_run(void **unused _unused_)
+{
+    expect("config set --dry-run limits.total 10 notices.to -", 0,
+           "would sign: "
+           "{\"type\":\"config-set\",\"values\":{\"limits.total\":\"10\",\"notices.to\":\"-\"}}\n",
+           "");
+    assert_null(posted);
+    expect_error("config set limits.total 10", 2, "--key (or SKEIN_KEY) is missing");
 }
 
 static void test_maintenance_wants_an_empty_host(void **unused _unused_)
@@ -434,6 +469,8 @@ int main(int argc, char **argv)
     worker_main_if_asked(argc, argv);
     const struct CMUnitTest tests[] = {
         TEST(test_cordon_and_restore),
+        TEST(test_a_command_outlasts_a_leader_change),
+        TEST(test_config_dry_run),
         TEST(test_maintenance_wants_an_empty_host),
         TEST(test_drain_says_first_what_stays),
         TEST(test_drain_signs_and_names_the_plan),
