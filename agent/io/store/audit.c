@@ -1,25 +1,17 @@
 /* The audit: records are the leaves of a Merkle tree whose nodes are kept beside them, so that a
  * root and a proof cost some 20 rows; and the walk that needs nothing but the file. */
-#include <string.h>
-
 #include "agent/io/store/db.h"
 #include "proto/base/util.h"
 
 /* ---- nodes ---- */
 
-static int node_put(void *arg, unsigned level, uint64_t index, const uint8_t hash[HASH_SIZE],
+static int node_put(void *db, unsigned level, uint64_t index, const uint8_t hash[HASH_SIZE],
                     struct err *err)
 {
-    struct store_db *db = arg;
-    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, STORE_SQL_AUDIT_NODE_PUT, err);
-    if (s == NULL)
-        return -ERR_IO;
-    sqlite3_bind_int64(s, 1, level);
-    sqlite3_bind_int64(s, 2, (sqlite3_int64)index);
-    sqlite3_bind_blob(s, 3, hash, HASH_SIZE, SQLITE_STATIC);
-    return sqlite3_step(s) == SQLITE_DONE
-               ? 0
-               : store_db_error(db, "write the audit log's Merkle tree", err);
+    return store_db_execute(
+        db, STORE_SQL_AUDIT_NODE_PUT,
+        SQL_VALUES(SQL_INTEGER(level), SQL_INTEGER(index), SQL_BLOB(hash, HASH_SIZE)),
+        "write the audit log's Merkle tree", err);
 }
 
 static int node_get(void *arg, unsigned level, uint64_t index, uint8_t ret[HASH_SIZE],
@@ -27,7 +19,7 @@ static int node_get(void *arg, unsigned level, uint64_t index, uint8_t ret[HASH_
 {
     struct store_db *db = arg;
     _cleanup_reset_ sqlite3_stmt *s =
-        store_db_statement(db, level == 0 ? STORE_SQL_AUDIT_LEAF : STORE_SQL_AUDIT_NODE, err);
+        store_db_statement(db, level == 0 ? STORE_SQL_AUDIT_LEAF : STORE_SQL_AUDIT_NODE, NULL, err);
     if (s == NULL)
         return -ERR_IO;
     sqlite3_bind_int64(s, 1, level == 0 ? (sqlite3_int64)index : (sqlite3_int64)level);
@@ -79,7 +71,7 @@ static int rebuild(struct store_db *db, uint64_t size, struct merkle_tree *ret, 
 
 int store_db_audit_load(struct store_db *db, struct err *err)
 {
-    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, STORE_SQL_AUDIT_SIZE, err);
+    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, STORE_SQL_AUDIT_SIZE, NULL, err);
     if (s == NULL)
         return -ERR_IO;
     if (sqlite3_step(s) != SQLITE_ROW)
@@ -94,18 +86,15 @@ int store_db_audit_load(struct store_db *db, struct err *err)
 
 /* ---- appending, and what is asked of it ---- */
 
-int store_db_audit_append(struct store_db *db, sqlite3_stmt *s, const struct store_op *op,
-                          struct err *err)
+int store_db_audit_append(struct store_db *db, const struct store_op *op, struct err *err)
 {
     uint8_t hash[HASH_SIZE];
     merkle_leaf(op->data, op->len, hash);
-    sqlite3_bind_int64(s, 1, (sqlite3_int64)db->audit.size + 1);
-    sqlite3_bind_int64(s, 2, op->at_wall);
-    sqlite3_bind_blob(s, 3, hash, HASH_SIZE, SQLITE_STATIC);
-    sqlite3_bind_text64(s, 4, (const char *)op->data, op->len, SQLITE_STATIC, SQLITE_UTF8);
-    if (sqlite3_step(s) != SQLITE_DONE)
-        return store_db_error(db, "append to the audit log", err);
-    return merkle_append(&db->audit, hash, node_put, db, err);
+    const struct store_value *row =
+        SQL_VALUES(SQL_INTEGER(db->audit.size + 1), SQL_INTEGER(op->at_wall),
+                   SQL_BLOB(hash, HASH_SIZE), SQL_TEXT((const char *)op->data));
+    int rv = store_db_execute(db, STORE_SQL_AUDIT_APPEND, row, "append to the audit log", err);
+    return rv < 0 ? rv : merkle_append(&db->audit, hash, node_put, db, err);
 }
 
 void store_db_audit_head(const struct store_db *db, uint64_t *ret_size, uint8_t ret_root[HASH_SIZE])

@@ -82,12 +82,25 @@ int store_db_error(struct store_db *db, const char *what, struct err *err)
     }
 }
 
-sqlite3_stmt *store_db_statement(struct store_db *db, enum store_statement which, struct err *err)
+static void bind_value(sqlite3_stmt *s, int at, const struct store_value *v)
+{
+    if (v->type == SQLITE_INTEGER)
+        sqlite3_bind_int64(s, at, v->number);
+    else if (v->type == SQLITE_TEXT)
+        sqlite3_bind_text64(s, at, v->data, v->len, SQLITE_STATIC, SQLITE_UTF8);
+    else /* Blobs of length 0 are still blobs, not NULL. */
+        sqlite3_bind_blob64(s, at, v->len > 0 ? v->data : "", v->len, SQLITE_STATIC);
+}
+
+sqlite3_stmt *store_db_statement(struct store_db *db, enum store_statement which,
+                                 const struct store_value *values, struct err *err)
 {
     sqlite3_stmt **slot = &db->statements[which];
     if (*slot == NULL && sqlite3_prepare_v3(db->sql, statement_text[which], -1,
                                             SQLITE_PREPARE_PERSISTENT, slot, NULL) != SQLITE_OK)
         store_db_error(db, "prepare", err);
+    for (int i = 0; *slot != NULL && values != NULL && values[i].type != 0; i++)
+        bind_value(*slot, i + 1, &values[i]);
     return *slot;
 }
 

@@ -1,10 +1,11 @@
-/* db.h - the database behind store.c: schema, statements, one function a question.
+/* db.h - the database behind store.c: schema, statements and transactions.
  * Used by one thread at a time: by the storage thread, once it runs. */
 #ifndef SKEIN_AGENT_IO_STORE_DB_H
 #define SKEIN_AGENT_IO_STORE_DB_H
 
 #include <sqlite3.h>
 #include <stdatomic.h>
+#include <string.h>
 
 #include "agent/io/store/store.h"
 
@@ -106,8 +107,26 @@ struct store_db {
     sqlite3_stmt *statements[STORE_STATEMENT_COUNT];
 };
 
-/* A statement ready for its parameters; NULL with err set. Give it back with store_db_reset. */
-sqlite3_stmt *store_db_statement(struct store_db *db, enum store_statement which, struct err *err);
+/* The value of a statement's parameter. The data is borrowed until the statement is reset. */
+struct store_value {
+    int type; /* SQLITE_INTEGER, SQLITE_TEXT or SQLITE_BLOB; 0 ends a list */
+    int64_t number;
+    const void *data;
+    size_t len;
+};
+
+#define SQL_INTEGER(n) ((struct store_value){SQLITE_INTEGER, (int64_t)(n), NULL, 0})
+#define SQL_TEXT(text) ((struct store_value){SQLITE_TEXT, 0, text, strlen(text)})
+#define SQL_BLOB(data, len) ((struct store_value){SQLITE_BLOB, 0, data, len})
+#define SQL_VALUES(...) ((const struct store_value[]){__VA_ARGS__, {0}})
+
+/* Returns the statement with the values (SQL_VALUES, or NULL) bound to ?1, ?2 and so on, or NULL
+ * with err set. Give it back with store_db_reset. */
+sqlite3_stmt *store_db_statement(struct store_db *db, enum store_statement which,
+                                 const struct store_value *values, struct err *err);
+/* Runs a statement that returns no rows. what names the action in an error. */
+int store_db_execute(struct store_db *db, enum store_statement which,
+                     const struct store_value *values, const char *what, struct err *err);
 void store_db_reset(sqlite3_stmt **statement);
 #define _cleanup_reset_ _cleanup_(store_db_reset)
 /* What SQLite reported last, as an error: "PATH: WHAT: ...". Returns a negative code. */
@@ -138,46 +157,11 @@ void store_db_rollback(struct store_db *db);
 /* ---- the audit (store/audit.c) ---- */
 
 int store_db_audit_load(struct store_db *db, struct err *err);
-int store_db_audit_append(struct store_db *db, sqlite3_stmt *s, const struct store_op *op,
-                          struct err *err);
+int store_db_audit_append(struct store_db *db, const struct store_op *op, struct err *err);
 /* As of the last operation applied. */
 void store_db_audit_head(const struct store_db *db, uint64_t *ret_size,
                          uint8_t ret_root[HASH_SIZE]);
 int store_db_audit_proof(struct store_db *db, enum store_proof kind, uint64_t from, uint64_t size,
                          struct merkle_proof *ret, struct err *err);
-
-/* A journal entry, in the order of keys; memory owned by the list. */
-struct store_pair {
-    char *key;
-    void *value;
-    size_t len;
-};
-
-struct store_pairs {
-    struct store_pair *items;
-    size_t n, cap;
-};
-
-void store_pairs_done(struct store_pairs *pairs);
-int store_db_journal(struct store_db *db, struct store_pairs *ret, struct err *err);
-int store_db_kv_all(struct store_db *db, const char *prefix, struct store_pairs *ret,
-                    struct err *err);
-int store_db_kv_get(struct store_db *db, const char *key, void **ret, size_t *ret_len,
-                    struct err *err);
-
-struct store_audit_entries {
-    struct store_audit_entry *items; /* their records are owned */
-    size_t n, cap;
-};
-
-void store_audit_entries_done(struct store_audit_entries *list);
-int store_db_audit_list(struct store_db *db, uint64_t from_seq, size_t limit,
-                        struct store_audit_entries *ret, struct err *err);
-
-int store_db_snapshot_get(struct store_db *db, const char *digest, void **ret, size_t *ret_len,
-                          struct err *err);
-
-int store_db_raft_load(struct store_db *db, struct store_raft_state *ret, struct err *err);
-int store_db_raft_snapshot(struct store_db *db, struct store_raft_snapshot *ret, struct err *err);
 
 #endif

@@ -6,55 +6,38 @@
 
 /* ---- who waits ---- */
 
-static int read_journal(struct store_db *db, struct request *r, struct err *err)
-{
-    return store_db_journal(db, &r->pairs, err);
-}
-
 static int ask_pairs(struct store *s, struct request *question, store_each_cb each, void *arg,
                      struct err *err)
 {
     _cleanup_(store_request_freep) struct request *r = question;
-    store_ask(s, r);
-    int rv = store_outcome(r, err);
-    for (size_t i = 0; i < r->pairs.n && rv >= 0; i++)
-        rv = each(arg, r->pairs.items[i].key, r->pairs.items[i].value, r->pairs.items[i].len);
+    int rv = store_ask(s, r, err);
+    for (size_t i = 0; i < r->n_pairs && rv >= 0; i++)
+        rv = each(arg, r->pairs[i].key, r->pairs[i].value, r->pairs[i].len);
     return rv;
 }
 
 int store_journal_load(struct store *s, store_each_cb each, void *arg, struct err *err)
 {
-    static const struct request_kind kind = {.read = read_journal};
+    static const struct request_kind kind = {.read = store_read_journal};
     return ask_pairs(s, store_request_new(&kind, NULL), each, arg, err);
-}
-
-static int read_values(struct store_db *db, struct request *r, struct err *err)
-{
-    return store_db_kv_all(db, r->key, &r->pairs, err);
 }
 
 int store_kv_load(struct store *s, const char *prefix, store_each_cb each, void *arg,
                   struct err *err)
 {
-    static const struct request_kind kind = {.read = read_values};
+    static const struct request_kind kind = {.read = store_read_values};
     struct request *r = store_request_new(&kind, NULL);
     r->key = xstrdup(prefix);
     return ask_pairs(s, r, each, arg, err);
 }
 
-static int read_kv(struct store_db *db, struct request *r, struct err *err)
-{
-    return store_db_kv_get(db, r->key, &r->data, &r->len, err);
-}
-
 int store_kv_get(struct store *s, const char *key, void **ret_value, size_t *ret_len,
                  struct err *err)
 {
-    static const struct request_kind kind = {.read = read_kv};
+    static const struct request_kind kind = {.read = store_read_value};
     _cleanup_(store_request_freep) struct request *r = store_request_new(&kind, NULL);
     r->key = xstrdup(key);
-    store_ask(s, r);
-    int rv = store_outcome(r, err);
+    int rv = store_ask(s, r, err);
     if (rv < 0)
         return rv;
     *ret_value = TAKE_PTR(r->data);
@@ -62,17 +45,11 @@ int store_kv_get(struct store *s, const char *key, void **ret_value, size_t *ret
     return 0;
 }
 
-static int read_raft(struct store_db *db, struct request *r, struct err *err)
-{
-    return store_db_raft_load(db, &r->raft, err);
-}
-
 int store_raft_load(struct store *s, struct store_raft_state *ret, struct err *err)
 {
-    static const struct request_kind kind = {.read = read_raft};
+    static const struct request_kind kind = {.read = store_read_raft};
     _cleanup_(store_request_freep) struct request *r = store_request_new(&kind, NULL);
-    store_ask(s, r);
-    int rv = store_outcome(r, err);
+    int rv = store_ask(s, r, err);
     if (rv < 0)
         return rv;
     *ret = r->raft;
@@ -82,20 +59,15 @@ int store_raft_load(struct store *s, struct store_raft_state *ret, struct err *e
 
 /* ---- with a callback ---- */
 
-static int read_audit(struct store_db *db, struct request *r, struct err *err)
-{
-    return store_db_audit_list(db, r->from_seq, r->limit, &r->audit, err);
-}
-
 static void answer_audit(struct request *r, const struct err *err)
 {
-    r->cb.audit(r->arg, err, r->audit.items, r->audit.n);
+    r->cb.audit(r->arg, err, r->audit, err == NULL ? r->n_audit : 0);
 }
 
 int store_audit_list(struct store *s, uint64_t from_seq, size_t limit, store_audit_cb cb, void *arg,
                      struct err *err)
 {
-    static const struct request_kind kind = {.read = read_audit, .answer = answer_audit};
+    static const struct request_kind kind = {.read = store_read_audit, .answer = answer_audit};
     struct request *r = store_request_new(&kind, arg);
     r->from_seq = from_seq;
     r->limit = MIN(limit, (size_t)LIST_MAX);
@@ -125,11 +97,6 @@ int store_audit_proof(struct store *s, enum store_proof proof, uint64_t from, ui
     return store_ask_later(s, r, err);
 }
 
-static int read_snapshot(struct store_db *db, struct request *r, struct err *err)
-{
-    return store_db_snapshot_get(db, r->key, &r->data, &r->len, err);
-}
-
 static void answer_data(struct request *r, const struct err *err)
 {
     r->cb.data(r->arg, err, r->data, r->len);
@@ -138,26 +105,21 @@ static void answer_data(struct request *r, const struct err *err)
 int store_snapshot_get(struct store *s, const char *digest, store_data_cb cb, void *arg,
                        struct err *err)
 {
-    static const struct request_kind kind = {.read = read_snapshot, .answer = answer_data};
+    static const struct request_kind kind = {.read = store_read_snapshot, .answer = answer_data};
     struct request *r = store_request_new(&kind, arg);
     r->key = xstrdup(digest);
     r->cb.data = cb;
     return store_ask_later(s, r, err);
 }
 
-static int read_raft_snapshot(struct store_db *db, struct request *r, struct err *err)
-{
-    return store_db_raft_snapshot(db, &r->raft_snapshot, err);
-}
-
 static void answer_raft_snapshot(struct request *r, const struct err *err)
 {
-    r->cb.raft_snapshot(r->arg, err, &r->raft_snapshot);
+    r->cb.raft_snapshot(r->arg, err, &r->raft.snapshot);
 }
 
 int store_raft_snapshot_get(struct store *s, store_raft_snapshot_cb cb, void *arg, struct err *err)
 {
-    static const struct request_kind kind = {.read = read_raft_snapshot,
+    static const struct request_kind kind = {.read = store_read_raft_snapshot,
                                              .answer = answer_raft_snapshot};
     struct request *r = store_request_new(&kind, arg);
     r->cb.raft_snapshot = cb;

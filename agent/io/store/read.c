@@ -1,8 +1,5 @@
 /* Every question asked of the database. What comes back from the disk is checked like any input. */
-#include <string.h>
-
-#include "agent/io/store/db.h"
-#include "proto/base/util.h"
+#include "agent/io/store/request.h"
 
 static void *column_copy(sqlite3_stmt *s, int at, size_t *ret_len)
 {
@@ -27,31 +24,38 @@ static bool sum_holds(sqlite3_stmt *s, int at, const uint8_t want[STORE_SUM_SIZE
            memcmp(sqlite3_column_blob(s, at), want, STORE_SUM_SIZE) == 0;
 }
 
+/* Calls add for each row of the statement, until add fails. what names the action in an error. */
+static int
+read_rows(struct store_db *db, enum store_statement which, const struct store_value *values,
+          int (*add)(struct store_db *db, sqlite3_stmt *s, struct request *r, struct err *err),
+          struct request *r, const char *what, struct err *err)
+{
+    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, which, values, err);
+    if (s == NULL)
+        return -ERR_IO;
+    int rc, rv;
+    while ((rc = sqlite3_step(s)) == SQLITE_ROW)
+        if ((rv = add(db, s, r, err)) < 0)
+            return rv;
+    return rc == SQLITE_DONE ? 0 : store_db_error(db, what, err);
+}
+
 /* ---- journal, kv ---- */
 
-void store_pairs_done(struct store_pairs *pairs)
+static int add_pair(struct store_db *db _unused_, sqlite3_stmt *s, struct request *r,
+                    struct err *err _unused_)
 {
-    for (size_t i = 0; i < pairs->n; i++) {
-        free(pairs->items[i].key);
-        free(pairs->items[i].value);
-    }
-    free(pairs->items);
-    *pairs = (struct store_pairs){0};
+    struct store_pair pair = {.key = column_text(s, 0)};
+    pair.value = column_copy(s, 1, &pair.len);
+    ARRAY_APPEND(r->pairs, r->n_pairs, r->cap_pairs, pair);
+    return 0;
 }
 
-static struct store_pair *add_pair(sqlite3_stmt *s, struct store_pairs *list)
-{
-    ARRAY_RESERVE(list->items, list->cap, list->n + 1);
-    struct store_pair *pair = &list->items[list->n++];
-    pair->key = column_text(s, 0);
-    pair->value = column_copy(s, 1, &pair->len);
-    return pair;
-}
-
-static int add_entry_of_journal(struct store_db *db, sqlite3_stmt *s, struct store_pairs *list,
+static int add_entry_of_journal(struct store_db *db, sqlite3_stmt *s, struct request *r,
                                 struct err *err)
 {
-    const struct store_pair *pair = add_pair(s, list);
+    add_pair(db, s, r, err);
+    const struct store_pair *pair = &r->pairs[r->n_pairs - 1];
     uint8_t sum[STORE_SUM_SIZE];
     store_db_journal_sum(pair->key, pair->value, pair->len, sum);
     if (!sum_holds(s, 2, sum))
@@ -59,49 +63,25 @@ static int add_entry_of_journal(struct store_db *db, sqlite3_stmt *s, struct sto
     return 0;
 }
 
-int store_db_journal(struct store_db *db, struct store_pairs *ret, struct err *err)
+int store_read_journal(struct store_db *db, struct request *r, struct err *err)
 {
-    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, STORE_SQL_JOURNAL_ALL, err);
-    if (s == NULL)
-        return -ERR_IO;
-    _cleanup_(store_pairs_done) struct store_pairs list = {0};
-    int rc, rv;
-    while ((rc = sqlite3_step(s)) == SQLITE_ROW)
-        if ((rv = add_entry_of_journal(db, s, &list, err)) < 0)
-            return rv;
-    if (rc != SQLITE_DONE)
-        return store_db_error(db, "read the journal", err);
-    *ret = list;
-    list = (struct store_pairs){0};
-    return 0;
+    return read_rows(db, STORE_SQL_JOURNAL_ALL, NULL, add_entry_of_journal, r, "read the journal",
+                     err);
 }
 
-int store_db_kv_all(struct store_db *db, const char *prefix, struct store_pairs *ret,
-                    struct err *err)
+int store_read_values(struct store_db *db, struct request *r, struct err *err)
 {
-    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, STORE_SQL_KV_ALL, err);
-    if (s == NULL)
-        return -ERR_IO;
-    _cleanup_(store_pairs_done) struct store_pairs list = {0};
-    sqlite3_bind_text(s, 1, prefix, -1, SQLITE_STATIC);
-    int rc;
-    while ((rc = sqlite3_step(s)) == SQLITE_ROW)
-        add_pair(s, &list);
-    if (rc != SQLITE_DONE)
-        return store_db_error(db, "read the values", err);
-    *ret = list;
-    list = (struct store_pairs){0};
-    return 0;
+    return read_rows(db, STORE_SQL_KV_ALL, SQL_VALUES(SQL_TEXT(r->key)), add_pair, r,
+                     "read the values", err);
 }
 
 /* The first row's statement for a text key; NULL with err set, NOT_FOUND included. */
 static sqlite3_stmt *row_for(struct store_db *db, enum store_statement which, const char *key,
                              const char *what, struct err *err)
 {
-    sqlite3_stmt *s = store_db_statement(db, which, err);
+    sqlite3_stmt *s = store_db_statement(db, which, SQL_VALUES(SQL_TEXT(key)), err);
     if (s == NULL)
         return NULL;
-    sqlite3_bind_text(s, 1, key, -1, SQLITE_STATIC);
     int rc = sqlite3_step(s);
     if (rc == SQLITE_ROW)
         return s;
@@ -113,34 +93,24 @@ static sqlite3_stmt *row_for(struct store_db *db, enum store_statement which, co
     return NULL;
 }
 
-int store_db_kv_get(struct store_db *db, const char *key, void **ret, size_t *ret_len,
-                    struct err *err)
+int store_read_value(struct store_db *db, struct request *r, struct err *err)
 {
-    _cleanup_reset_ sqlite3_stmt *s = row_for(db, STORE_SQL_KV_GET, key, "value", err);
+    _cleanup_reset_ sqlite3_stmt *s = row_for(db, STORE_SQL_KV_GET, r->key, "value", err);
     if (s == NULL)
         return -(int)err->code;
-    *ret = column_copy(s, 0, ret_len);
+    r->data = column_copy(s, 0, &r->len);
     return 0;
 }
 
 /* ---- audit ---- */
 
-void store_audit_entries_done(struct store_audit_entries *list)
-{
-    for (size_t i = 0; i < list->n; i++)
-        free((char *)list->items[i].record);
-    free(list->items);
-    *list = (struct store_audit_entries){0};
-}
-
-static int add_audit(struct store_db *db, sqlite3_stmt *s, struct store_audit_entries *list,
-                     struct err *err)
+static int add_audit(struct store_db *db, sqlite3_stmt *s, struct request *r, struct err *err)
 {
     long long seq = sqlite3_column_int64(s, 0);
     if (sqlite3_column_bytes(s, 2) != HASH_SIZE)
         return err_set(err, ERR_IO, "%s: audit entry %lld is damaged", db->path, seq);
-    ARRAY_RESERVE(list->items, list->cap, list->n + 1);
-    struct store_audit_entry *e = &list->items[list->n++];
+    ARRAY_RESERVE(r->audit, r->cap_audit, r->n_audit + 1);
+    struct store_audit_entry *e = &r->audit[r->n_audit++];
     e->seq = (uint64_t)seq;
     e->at_wall = sqlite3_column_int64(s, 1);
     memcpy(e->hash, sqlite3_column_blob(s, 2), HASH_SIZE);
@@ -148,36 +118,22 @@ static int add_audit(struct store_db *db, sqlite3_stmt *s, struct store_audit_en
     return 0;
 }
 
-int store_db_audit_list(struct store_db *db, uint64_t from_seq, size_t limit,
-                        struct store_audit_entries *ret, struct err *err)
+int store_read_audit(struct store_db *db, struct request *r, struct err *err)
 {
-    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, STORE_SQL_AUDIT_FROM, err);
-    if (s == NULL)
-        return -ERR_IO;
-    sqlite3_bind_int64(s, 1, (sqlite3_int64)MIN(from_seq, (uint64_t)INT64_MAX));
-    sqlite3_bind_int64(s, 2, (sqlite3_int64)limit);
-    _cleanup_(store_audit_entries_done) struct store_audit_entries list = {0};
-    int rc, rv;
-    while ((rc = sqlite3_step(s)) == SQLITE_ROW)
-        if ((rv = add_audit(db, s, &list, err)) < 0)
-            return rv;
-    if (rc != SQLITE_DONE)
-        return store_db_error(db, "read the audit log", err);
-    *ret = list;
-    list = (struct store_audit_entries){0};
-    return 0;
+    const struct store_value *range =
+        SQL_VALUES(SQL_INTEGER(MIN(r->from_seq, (uint64_t)INT64_MAX)), SQL_INTEGER(r->limit));
+    return read_rows(db, STORE_SQL_AUDIT_FROM, range, add_audit, r, "read the audit log", err);
 }
 
 /* ---- the planner's snapshots ---- */
 
-int store_db_snapshot_get(struct store_db *db, const char *digest, void **ret, size_t *ret_len,
-                          struct err *err)
+int store_read_snapshot(struct store_db *db, struct request *r, struct err *err)
 {
-    _cleanup_reset_ sqlite3_stmt *s = row_for(db, STORE_SQL_SNAPSHOT_GET, digest, "snapshot", err);
+    _cleanup_reset_ sqlite3_stmt *s = row_for(db, STORE_SQL_SNAPSHOT_GET, r->key, "snapshot", err);
     if (s == NULL)
         return -(int)err->code;
-    return store_uncompress(sqlite3_column_blob(s, 0), (size_t)sqlite3_column_bytes(s, 0), ret,
-                            ret_len, err);
+    return store_uncompress(sqlite3_column_blob(s, 0), (size_t)sqlite3_column_bytes(s, 0), &r->data,
+                            &r->len, err);
 }
 
 /* ---- raft ---- */
@@ -197,9 +153,10 @@ static int raft_snapshot_row(sqlite3_stmt *s, struct store_raft_snapshot *ret, s
     return 0;
 }
 
-int store_db_raft_snapshot(struct store_db *db, struct store_raft_snapshot *ret, struct err *err)
+int store_read_raft_snapshot(struct store_db *db, struct request *r, struct err *err)
 {
-    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, STORE_SQL_RAFT_SNAPSHOT_GET, err);
+    _cleanup_reset_ sqlite3_stmt *s =
+        store_db_statement(db, STORE_SQL_RAFT_SNAPSHOT_GET, NULL, err);
     if (s == NULL)
         return -ERR_IO;
     int rc = sqlite3_step(s);
@@ -207,13 +164,13 @@ int store_db_raft_snapshot(struct store_db *db, struct store_raft_snapshot *ret,
         return err_set(err, ERR_NOT_FOUND, "there is no Raft snapshot");
     if (rc != SQLITE_ROW)
         return store_db_error(db, "read the Raft snapshot", err);
-    int rv = raft_snapshot_row(s, ret, err);
+    int rv = raft_snapshot_row(s, &r->raft.snapshot, err);
     return rv < 0 ? err_wrap(err, "%s", db->path) : 0;
 }
 
 static int load_meta(struct store_db *db, struct store_raft_state *state, struct err *err)
 {
-    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, STORE_SQL_RAFT_META, err);
+    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, STORE_SQL_RAFT_META, NULL, err);
     if (s == NULL)
         return -ERR_IO;
     int rc = sqlite3_step(s);
@@ -226,10 +183,10 @@ static int load_meta(struct store_db *db, struct store_raft_state *state, struct
     return 0;
 }
 
-static int add_entry(struct store_db *db, sqlite3_stmt *s, struct store_raft_state *state,
-                     size_t *cap, struct err *err)
+static int add_entry(struct store_db *db, sqlite3_stmt *s, struct request *r, struct err *err)
 {
-    ARRAY_RESERVE(state->entries, *cap, state->n_entries + 1);
+    struct store_raft_state *state = &r->raft;
+    ARRAY_RESERVE(state->entries, r->cap_entries, state->n_entries + 1);
     struct store_raft_entry *e = &state->entries[state->n_entries++];
     e->index = (uint64_t)sqlite3_column_int64(s, 0);
     e->term = (uint64_t)sqlite3_column_int64(s, 1);
@@ -246,33 +203,15 @@ static int add_entry(struct store_db *db, sqlite3_stmt *s, struct store_raft_sta
     return 0;
 }
 
-static int load_entries(struct store_db *db, struct store_raft_state *state, struct err *err)
+int store_read_raft(struct store_db *db, struct request *r, struct err *err)
 {
-    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, STORE_SQL_RAFT_ENTRIES, err);
-    if (s == NULL)
-        return -ERR_IO;
-    size_t cap = 0;
-    int rc, rv;
-    while ((rc = sqlite3_step(s)) == SQLITE_ROW)
-        if ((rv = add_entry(db, s, state, &cap, err)) < 0)
-            return rv;
-    return rc == SQLITE_DONE ? 0 : store_db_error(db, "read the Raft log", err);
-}
-
-int store_db_raft_load(struct store_db *db, struct store_raft_state *ret, struct err *err)
-{
-    _cleanup_(store_raft_state_done) struct store_raft_state state = {0};
-    int rv = load_meta(db, &state, err);
+    int rv = load_meta(db, &r->raft, err);
     if (rv < 0)
         return rv;
-    rv = store_db_raft_snapshot(db, &state.snapshot, err);
+    rv = store_read_raft_snapshot(db, r, err);
     if (rv < 0 && err->code != ERR_NOT_FOUND)
         return rv;
-    if ((rv = load_entries(db, &state, err)) < 0)
-        return rv;
-    *ret = state;
-    state = (struct store_raft_state){0};
-    return 0;
+    return read_rows(db, STORE_SQL_RAFT_ENTRIES, NULL, add_entry, r, "read the Raft log", err);
 }
 
 void store_raft_state_done(struct store_raft_state *state)

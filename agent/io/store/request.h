@@ -8,8 +8,24 @@
 
 struct request;
 
+/* A journal entry or a value, with its key. Both are owned. */
+struct store_pair {
+    char *key;
+    void *value;
+    size_t len;
+};
+
+/* Answers a question on the storage thread. The request owns the answer, also after a failure. */
+typedef int store_reader(struct store_db *db, struct request *r, struct err *err);
+
+store_reader store_read_journal, store_read_values; /* into pairs, in the order of keys */
+store_reader store_read_value, store_read_snapshot; /* into data */
+store_reader store_read_audit;                      /* into audit */
+store_reader store_read_raft;                       /* into raft */
+store_reader store_read_raft_snapshot;              /* into raft.snapshot */
+
 struct request_kind {
-    int (*read)(struct store_db *db, struct request *r, struct err *err); /* NULL: it writes */
+    store_reader *read; /* NULL: it writes */
     void (*answer)(struct request *r, const struct err *err);
 };
 
@@ -31,11 +47,11 @@ struct request {
     uint64_t size;
 
     /* answers */
-    struct store_pairs pairs;
-    struct store_audit_entries audit;
+    struct store_pair *pairs;
+    struct store_audit_entry *audit; /* their records are owned */
+    size_t n_pairs, cap_pairs, n_audit, cap_audit, cap_entries;
     struct merkle_proof proof;
     struct store_raft_state raft;
-    struct store_raft_snapshot raft_snapshot;
     void *data;
     size_t len;
 
@@ -55,8 +71,7 @@ void store_request_free(struct request *r);
 DEFINE_CLEANUP(struct request, store_request_free)
 
 /* Queue and wait; answers of earlier requests stay for the loop. The request stays the caller's. */
-void store_ask(struct store *s, struct request *r);
-int store_outcome(const struct request *r, struct err *err);
+int store_ask(struct store *s, struct request *r, struct err *err);
 /* Its kind's answer is called from the loop. Takes the request. */
 int store_ask_later(struct store *s, struct request *question, struct err *err);
 

@@ -173,11 +173,15 @@ static void *storage_thread(void *arg)
 void store_request_free(struct request *r)
 {
     store_batch_free(r->batch);
-    store_pairs_done(&r->pairs);
-    store_audit_entries_done(&r->audit);
+    for (size_t i = 0; i < r->n_pairs; i++) {
+        free(r->pairs[i].key);
+        free(r->pairs[i].value);
+    }
+    free(r->pairs);
+    for (size_t i = 0; i < r->n_audit; i++)
+        free((char *)r->audit[i].record);
+    free(r->audit);
     store_raft_state_done(&r->raft);
-    free(r->raft_snapshot.config);
-    free(r->raft_snapshot.data);
     free(r->data);
     free(r->key);
     free(r);
@@ -279,7 +283,7 @@ static void enqueue(struct store *s, struct request *r)
     pthread_mutex_unlock(&s->lock);
 }
 
-void store_ask(struct store *s, struct request *r)
+int store_ask(struct store *s, struct request *r, struct err *err)
 {
     r->waited_for = true;
     enqueue(s, r);
@@ -287,10 +291,6 @@ void store_ask(struct store *s, struct request *r)
     while (!r->answered)
         pthread_cond_wait(&s->answer, &s->lock);
     pthread_mutex_unlock(&s->lock);
-}
-
-int store_outcome(const struct request *r, struct err *err)
-{
     return r->err.code == ERR_OK ? 0 : err_set(err, r->err.code, "%s", r->err.msg);
 }
 
@@ -351,11 +351,11 @@ int store_submit_wait(struct store *s, struct store_batch *batch, struct err *er
         return rv;
     _cleanup_(store_request_freep) struct request *r = store_request_new(&write_kind, NULL);
     r->batch = TAKE_PTR(b);
-    store_ask(s, r);
+    rv = store_ask(s, r, err);
     note_write(s, r);
     if (r->err.code != ERR_OK)
         uv_async_send(&s->async); /* on_fail is told from the loop */
-    return store_outcome(r, err);
+    return rv;
 }
 
 bool store_failed(const struct store *s)
