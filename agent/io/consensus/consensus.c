@@ -6,10 +6,9 @@
  * caller's callbacks run (on_apply, restore and snapshot excepted, which libraft calls). */
 #include "agent/io/consensus/consensus.h"
 
-#include <string.h>
-
 #include "agent/io/consensus/consensus_impl.h"
 #include "proto/base/log.h"
+#include "proto/base/texts.h"
 
 #define GROUP_BYTES (1u << 20)
 #define ANY_VOTER UINT64_MAX
@@ -419,10 +418,8 @@ int consensus_propose(struct consensus *c, const void *bytes, size_t len, consen
 
 static raft_id voter_id(const struct consensus *c, const char *host)
 {
-    for (size_t i = 0; i < c->conf.n_voters; i++)
-        if (strcmp(c->voters[i], host) == 0)
-            return i + 1;
-    return 0;
+    size_t i = INDEX_BY_TEXT(c->voters, c->conf.n_voters, , host);
+    return i < c->conf.n_voters ? i + 1 : 0;
 }
 
 int consensus_transfer(struct consensus *c, const char *host, struct err *err)

@@ -30,7 +30,6 @@ struct consensus {
     size_t self;
     struct consensus_callbacks cb;
     struct consensus_seams seams;
-    struct store *store;
     struct raft_backend *backend;
     struct raft raft;
     struct raft_fsm fsm;

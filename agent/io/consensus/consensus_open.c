@@ -21,23 +21,15 @@
 #define LOG_SHARE_OF_STATE 4 /* the log may grow to a quarter of the state's size */
 #define LARGE_TRAILING_MIN 4
 
-static int check_voter(const char *name, struct err *err)
-{
-    size_t len = strlen(name);
-    if (len == 0 || len > CONSENSUS_HOST_MAX)
-        return err_set(err, ERR_INVALID, "voters: invalid host name length (%zu bytes)", len);
-    return 0;
-}
-
 static int copy_voters(struct consensus *c, const struct consensus_conf *conf, struct err *err)
 {
     if (conf->n_voters < 1 || conf->n_voters > CONSENSUS_VOTERS_MAX)
         return err_set(err, ERR_INVALID, "voters: %zu hosts are listed; expected 1 to %d",
                        conf->n_voters, CONSENSUS_VOTERS_MAX);
-    int rv;
     for (size_t i = 0; i < conf->n_voters; i++) {
-        if ((rv = check_voter(conf->voters[i], err)) < 0)
-            return rv;
+        size_t len = strlen(conf->voters[i]);
+        if (len == 0 || len > CONSENSUS_HOST_MAX)
+            return err_set(err, ERR_INVALID, "voters: invalid host name length (%zu bytes)", len);
         c->voters[i] = xstrdup(conf->voters[i]);
     }
     qsort(c->voters, conf->n_voters, sizeof c->voters[0], compare_texts);

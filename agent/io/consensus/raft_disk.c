@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "agent/io/store/db.h"
 #include "proto/base/util.h"
 
 static struct disk_work *work_new(struct raft_backend *b, int kind)
@@ -251,26 +250,6 @@ void raft_disk_answer_stuck(struct raft_backend *b)
 
 /* ---- loading ---- */
 
-static int load_entries(struct raft_backend *b, struct raft_entry **ret, size_t *ret_n)
-{
-    size_t n = b->loaded.n_entries;
-    *ret = NULL;
-    *ret_n = n;
-    if (n == 0)
-        return 0;
-    struct raft_entry *entries = raft_calloc(n, sizeof *entries);
-    if (entries == NULL)
-        return RAFT_NOMEM;
-    for (size_t i = 0; i < n; i++) { /* a batch for each: compaction frees them one by one */
-        struct store_raft_entry *e = &b->loaded.entries[i];
-        void *data = TAKE_PTR(e->data);
-        entries[i] = (struct raft_entry){
-            .term = e->term, .type = (unsigned short)e->type, .buf = {data, e->len}, .batch = data};
-    }
-    *ret = entries;
-    return 0;
-}
-
 int raft_disk_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
                    struct raft_snapshot **snapshot, raft_index *start_index,
                    struct raft_entry *entries[], size_t *n_entries)
@@ -278,9 +257,17 @@ int raft_disk_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
     struct raft_backend *b = backend_of(io);
     struct store_raft_state *l = &b->loaded;
     *start_index = l->n_entries > 0 ? l->entries[0].index : l->snapshot.index + 1;
-    int rv = load_entries(b, entries, n_entries);
-    if (rv != 0)
-        return rv;
+    *n_entries = l->n_entries;
+    *entries = l->n_entries > 0 ? raft_calloc(l->n_entries, sizeof **entries) : NULL;
+    if (l->n_entries > 0 && *entries == NULL)
+        return RAFT_NOMEM;
+    for (size_t i = 0; i < l->n_entries; i++) {
+        /* a batch for each: compaction frees them one by one */
+        struct store_raft_entry *e = &l->entries[i];
+        void *data = TAKE_PTR(e->data);
+        (*entries)[i] = (struct raft_entry){
+            .term = e->term, .type = (unsigned short)e->type, .buf = {data, e->len}, .batch = data};
+    }
     *term = b->term;
     *voted_for = b->vote;
     b->restoring = l->snapshot.index;

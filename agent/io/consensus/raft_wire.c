@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "agent/io/consensus/consensus.h"
-#include "proto/base/util.h"
+#include "proto/codec.h"
 
 #define NUMBER_MAX ((uint64_t)1 << 62) /* terms, indices: sums of two cannot overflow */
 #define MEMORY_FACTOR 16               /* an entry of 8 bytes on the wire takes 72 in memory */
@@ -11,14 +11,16 @@
 
 /* ---- packing ---- */
 
-static uint8_t *pack(Skein__RaftMessage *m, uint64_t group, size_t *ret_len)
+static uint8_t *pack(const struct raft_wire *w, Skein__RaftMessage m, size_t *ret_len)
 {
-    m->group = group;
-    size_t len = skein__raft_message__get_packed_size(m);
-    uint8_t *bytes = xmalloc(len);
-    *ret_len = skein__raft_message__pack(m, bytes);
-    return bytes;
+    m.base = (ProtobufCMessage)PROTOBUF_C_MESSAGE_INIT(&skein__raft_message__descriptor);
+    m.group = w->group;
+    return codec_pack(&m.base, ret_len);
 }
+
+/* A message of this kind, whose member points to the content. */
+#define MESSAGE(kind, member, content)                                                             \
+    ((Skein__RaftMessage){.kind_case = SKEIN__RAFT_MESSAGE__KIND_##kind, .member = (content)})
 
 /* How many of the entries go into one message. */
 static size_t entries_that_fit(const struct raft_append_entries *a)
@@ -54,10 +56,7 @@ static uint8_t *pack_append(const struct raft_wire *w, const struct raft_append_
     append.commit = a->leader_commit;
     append.n_entries = n;
     append.entries = pointers;
-    Skein__RaftMessage m = SKEIN__RAFT_MESSAGE__INIT;
-    m.kind_case = SKEIN__RAFT_MESSAGE__KIND_APPEND;
-    m.append = &append;
-    return pack(&m, w->group, ret_len);
+    return pack(w, MESSAGE(APPEND, append, &append), ret_len);
 }
 
 static uint8_t *pack_append_result(const struct raft_wire *w,
@@ -67,10 +66,7 @@ static uint8_t *pack_append_result(const struct raft_wire *w,
     result.term = a->term;
     result.rejected = a->rejected;
     result.last_index = a->last_log_index;
-    Skein__RaftMessage m = SKEIN__RAFT_MESSAGE__INIT;
-    m.kind_case = SKEIN__RAFT_MESSAGE__KIND_APPEND_RESULT;
-    m.append_result = &result;
-    return pack(&m, w->group, ret_len);
+    return pack(w, MESSAGE(APPEND_RESULT, append_result, &result), ret_len);
 }
 
 static uint8_t *pack_vote(const struct raft_wire *w, const struct raft_request_vote *a,
@@ -82,10 +78,7 @@ static uint8_t *pack_vote(const struct raft_wire *w, const struct raft_request_v
     vote.last_term = a->last_log_term;
     vote.disrupt_leader = a->disrupt_leader;
     vote.pre_vote = a->pre_vote;
-    Skein__RaftMessage m = SKEIN__RAFT_MESSAGE__INIT;
-    m.kind_case = SKEIN__RAFT_MESSAGE__KIND_VOTE;
-    m.vote = &vote;
-    return pack(&m, w->group, ret_len);
+    return pack(w, MESSAGE(VOTE, vote, &vote), ret_len);
 }
 
 static uint8_t *pack_vote_result(const struct raft_wire *w,
@@ -95,10 +88,7 @@ static uint8_t *pack_vote_result(const struct raft_wire *w,
     result.term = a->term;
     result.granted = a->vote_granted;
     result.pre_vote = libraft_is_trial(a);
-    Skein__RaftMessage m = SKEIN__RAFT_MESSAGE__INIT;
-    m.kind_case = SKEIN__RAFT_MESSAGE__KIND_VOTE_RESULT;
-    m.vote_result = &result;
-    return pack(&m, w->group, ret_len);
+    return pack(w, MESSAGE(VOTE_RESULT, vote_result, &result), ret_len);
 }
 
 static uint8_t *pack_install(const struct raft_wire *w, const struct raft_install_snapshot *a,
@@ -110,10 +100,7 @@ static uint8_t *pack_install(const struct raft_wire *w, const struct raft_instal
     install.last_term = a->last_term;
     install.data.data = a->data.base;
     install.data.len = a->data.len;
-    Skein__RaftMessage m = SKEIN__RAFT_MESSAGE__INIT;
-    m.kind_case = SKEIN__RAFT_MESSAGE__KIND_INSTALL;
-    m.install = &install;
-    return pack(&m, w->group, ret_len);
+    return pack(w, MESSAGE(INSTALL, install, &install), ret_len);
 }
 
 static uint8_t *pack_timeout_now(const struct raft_wire *w, const struct raft_timeout_now *a,
@@ -123,10 +110,7 @@ static uint8_t *pack_timeout_now(const struct raft_wire *w, const struct raft_ti
     now.term = a->term;
     now.last_index = a->last_log_index;
     now.last_term = a->last_log_term;
-    Skein__RaftMessage m = SKEIN__RAFT_MESSAGE__INIT;
-    m.kind_case = SKEIN__RAFT_MESSAGE__KIND_TIMEOUT_NOW;
-    m.timeout_now = &now;
-    return pack(&m, w->group, ret_len);
+    return pack(w, MESSAGE(TIMEOUT_NOW, timeout_now, &now), ret_len);
 }
 
 uint8_t *raft_wire_pack(const struct raft_wire *w, const struct raft_message *m, size_t *ret_len)
@@ -158,10 +142,7 @@ uint8_t *raft_wire_pack_part(const struct raft_wire *w, uint64_t id, const uint8
     part.offset = (uint32_t)offset;
     part.data.data = (uint8_t *)whole + offset;
     part.data.len = len;
-    Skein__RaftMessage m = SKEIN__RAFT_MESSAGE__INIT;
-    m.kind_case = SKEIN__RAFT_MESSAGE__KIND_PART;
-    m.part = &part;
-    return pack(&m, w->group, ret_len);
+    return pack(w, MESSAGE(PART, part, &part), ret_len);
 }
 
 uint8_t *raft_wire_pack_part_ack(const struct raft_wire *w, uint64_t id, size_t received,
@@ -170,10 +151,7 @@ uint8_t *raft_wire_pack_part_ack(const struct raft_wire *w, uint64_t id, size_t 
     Skein__RaftPartAck ack = SKEIN__RAFT_PART_ACK__INIT;
     ack.id = id;
     ack.received = (uint32_t)received;
-    Skein__RaftMessage m = SKEIN__RAFT_MESSAGE__INIT;
-    m.kind_case = SKEIN__RAFT_MESSAGE__KIND_PART_ACK;
-    m.part_ack = &ack;
-    return pack(&m, w->group, ret_len);
+    return pack(w, MESSAGE(PART_ACK, part_ack, &ack), ret_len);
 }
 
 /* ---- unpacking ---- */

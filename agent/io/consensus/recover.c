@@ -109,20 +109,17 @@ static int look_at_voters(struct recover *r, bool *ret_new, struct err *err)
     return 0;
 }
 
-static int load_groups(struct recover *r, struct store *from, struct err *err)
+static int load_from(struct recover *r, struct store *from, struct err *err)
 {
     _cleanup_(freep) void *value = NULL;
     size_t len = 0;
-    int rc = store_kv_get(from, VOTER_GROUPS_KEY_GROUP, &value, &len, err);
+    int rc = store_raft_load(from, &r->log, err);
+    if (rc < 0)
+        return rc;
+    rc = store_kv_get(from, VOTER_GROUPS_KEY_GROUP, &value, &len, err);
     if (rc == -ERR_NOT_FOUND)
         return 0;
     return rc < 0 ? rc : voter_history_unpack(value, len, &r->lineage, err);
-}
-
-static int load_from(struct recover *r, struct store *from, struct err *err)
-{
-    int rc = store_raft_load(from, &r->log, err);
-    return rc < 0 ? rc : load_groups(r, from, err);
 }
 
 static int load(struct recover *r, struct err *err)

@@ -47,8 +47,9 @@ bool voter_groups_is_vouched(const struct voter_groups *c)
     return as_configured || (!c->named && voter_history_vouched(c->lineage, &c->group));
 }
 
-static void fail(struct voter_groups *c, const struct err *err)
+static void fail(void *arg, const struct err *err)
 {
+    struct voter_groups *c = arg;
     c->cb.on_fail(c->cb.arg, err);
 }
 
@@ -231,11 +232,6 @@ static int send_on(void *arg, const char *host, const uint8_t *bytes, size_t len
     return c->cb.send(c->cb.arg, host, bytes, len);
 }
 
-static void failed(void *arg, const struct err *err)
-{
-    fail(arg, err);
-}
-
 /* ---- a group's beginning ---- */
 
 int voter_groups_open_group(struct voter_groups *c, struct err *err)
@@ -262,7 +258,7 @@ int voter_groups_open_group(struct voter_groups *c, struct err *err)
                                      .on_role = role,
                                      .snapshot = snapshot,
                                      .restore = restore,
-                                     .on_fail = failed};
+                                     .on_fail = fail};
     c->opening = true;
     int rc = c->loop != NULL ? consensus_open(&conf, c->store, c->loop, &cb, &c->consensus, err)
                              : consensus_open_over(&conf, &c->seams.raft, &cb, &c->consensus, err);

@@ -49,22 +49,6 @@ int voter_groups_renumber(struct voter_groups *c, struct err *err)
     return voter_groups_keep(c, b, err);
 }
 
-/* Is something else configured than when this host last started? */
-static int look_at_configured(struct voter_groups *c, const uint8_t digest[HASH_SIZE],
-                              bool *ret_noted, bool *ret_changed, struct err *err)
-{
-    const struct raft_disk *disk = &c->seams.raft.disk;
-    _cleanup_(freep) void *value = NULL;
-    size_t len = 0;
-    int rc = c->seams.kv_get(disk->arg, VOTER_GROUPS_KEY_CONFIGURED, &value, &len, err);
-    if (rc < 0 && rc != -ERR_NOT_FOUND)
-        return rc;
-    bool same = rc >= 0 && len == HASH_SIZE && memcmp(value, digest, len) == 0;
-    *ret_changed = rc >= 0 && !same;
-    *ret_noted = same;
-    return 0;
-}
-
 /* Noted; and in the same write the groups are forgotten that the old configuration led to, else
  * they were back with the next start. */
 static int note_configured(struct voter_groups *c, const uint8_t digest[HASH_SIZE], bool forget,
@@ -99,11 +83,17 @@ static int read_lineage(struct voter_groups *c, struct err *err)
 static int read_chain(struct voter_groups *c, struct err *err)
 {
     uint8_t digest[HASH_SIZE];
-    bool noted, changed;
+    _cleanup_(freep) void *last = NULL; /* the digest of what was configured at the last start */
+    size_t len = 0;
     int rc = read_lineage(c, err);
-    group_digest(&c->configured, digest);
-    if (rc < 0 || (rc = look_at_configured(c, digest, &noted, &changed, err)) < 0)
+    if (rc < 0)
         return rc;
+    group_digest(&c->configured, digest);
+    rc = c->seams.kv_get(c->seams.raft.disk.arg, VOTER_GROUPS_KEY_CONFIGURED, &last, &len, err);
+    if (rc < 0 && rc != -ERR_NOT_FOUND)
+        return rc;
+    bool noted = rc >= 0 && len == HASH_SIZE && memcmp(last, digest, len) == 0;
+    bool changed = rc >= 0 && !noted;
     bool forget = c->lineage != NULL && changed && !c->seated;
     if (!noted && (rc = note_configured(c, digest, forget, err)) < 0)
         return rc;
@@ -149,8 +139,20 @@ static int read_group(struct voter_groups *c, struct err *err)
     return 0;
 }
 
-static int open_council(struct voter_groups *c, struct voter_groups **ret, struct err *err)
+/* store and loop are NULL if the seams stand in for them. */
+static int open_council(const struct voter_groups_conf *conf,
+                        const struct voter_groups_seams *seams, struct store *store,
+                        uv_loop_t *loop, const struct voter_groups_callbacks *cb,
+                        struct voter_groups **ret, struct err *err)
 {
+    _cleanup_(voter_groups_freep) struct voter_groups *c = xcalloc(1, sizeof *c);
+    c->conf = *conf;
+    c->cb = *cb;
+    c->cluster = xstrdup(conf->cluster);
+    c->self = xstrdup(conf->self);
+    c->seams = *seams;
+    c->store = store;
+    c->loop = loop;
     int rc;
     if ((rc = read_store(c, err)) < 0 || (rc = read_group(c, err)) < 0)
         return rc;
@@ -159,19 +161,8 @@ static int open_council(struct voter_groups *c, struct voter_groups **ret, struc
     c->cb.on_group(c->cb.arg, c);
     if (c->seated && (rc = voter_groups_open_group(c, err)) < 0)
         return rc;
-    *ret = c;
+    *ret = TAKE_PTR(c);
     return 0;
-}
-
-static struct voter_groups *new_council(const struct voter_groups_conf *conf,
-                                        const struct voter_groups_callbacks *cb)
-{
-    struct voter_groups *c = xcalloc(1, sizeof *c);
-    c->conf = *conf;
-    c->cb = *cb;
-    c->cluster = xstrdup(conf->cluster);
-    c->self = xstrdup(conf->self);
-    return c;
 }
 
 int voter_groups_open_over(const struct voter_groups_conf *conf,
@@ -179,12 +170,7 @@ int voter_groups_open_over(const struct voter_groups_conf *conf,
                            const struct voter_groups_callbacks *cb, struct voter_groups **ret,
                            struct err *err)
 {
-    _cleanup_(voter_groups_freep) struct voter_groups *c = new_council(conf, cb);
-    c->seams = *seams;
-    int rc = open_council(c, ret, err);
-    if (rc >= 0)
-        c = NULL;
-    return rc;
+    return open_council(conf, seams, NULL, NULL, cb, ret, err);
 }
 
 static int store_kv(void *arg, const char *key, void **ret_value, size_t *ret_len, struct err *err)
@@ -196,13 +182,6 @@ int voter_groups_open(const struct voter_groups_conf *conf, struct store *store,
                       const struct voter_groups_callbacks *cb, struct voter_groups **ret,
                       struct err *err)
 {
-    _cleanup_(voter_groups_freep) struct voter_groups *c = new_council(conf, cb);
-    c->store = store;
-    c->loop = loop;
-    c->seams =
-        (struct voter_groups_seams){.raft = consensus_store_seams(store), .kv_get = store_kv};
-    int rc = open_council(c, ret, err);
-    if (rc >= 0)
-        c = NULL;
-    return rc;
+    const struct voter_groups_seams seams = {consensus_store_seams(store), store_kv};
+    return open_council(conf, &seams, store, loop, cb, ret, err);
 }
