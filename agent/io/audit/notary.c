@@ -21,19 +21,14 @@ int notary_reload(struct notary *n, msec wall _unused_, struct err *err)
                           *key = xasprintf("%s/host.key", dir);
     _cleanup_(freep) char *root = xasprintf("%s/machines.pem", dir);
     _cleanup_(freep) char *crl = xasprintf("%s/crl.pem", dir);
-    struct identity *identity = NULL;
+    _cleanup_(identity_freep) struct identity *identity = NULL;
     struct anchor *machines = NULL;
     int rc = identity_load(crt, key, NULL, NULL, &identity, err);
-    if (rc < 0)
+    if (rc < 0 || (rc = anchor_load(root, crl, &machines, err)) < 0)
         return rc;
-    rc = anchor_load(root, crl, &machines, err);
-    if (rc < 0) {
-        identity_free(identity);
-        return rc;
-    }
     identity_free(n->identity);
     anchor_free(n->machines);
-    n->identity = identity;
+    n->identity = TAKE_PTR(identity);
     n->machines = machines;
     return 0;
 }
@@ -73,11 +68,14 @@ int notary_open(const struct notary_conf *conf, msec wall, struct notary **ret, 
     return 0;
 }
 
-/* Those who wait get what there is, or the reason why not. */
-static void serve(struct waiter *waiters, size_t n, const struct err *err, const char *text)
+/* Those who wait get what there is, or the reason why not. The list is empty afterwards. */
+static void serve(struct waiters *list, const struct err *err, const char *text)
 {
-    for (size_t i = 0; i < n; i++)
-        waiters[i].cb(waiters[i].arg, err, text);
+    struct waiters taken = *list;
+    *list = (struct waiters){0};
+    for (size_t i = 0; i < taken.n; i++)
+        taken.items[i].cb(taken.items[i].arg, err, text);
+    free(taken.items);
 }
 
 void notary_free(struct notary *n)
@@ -86,8 +84,8 @@ void notary_free(struct notary *n)
     if (n == NULL)
         return;
     err_set(&err, ERR_UNAVAILABLE, "the agent is stopping");
-    serve(n->waiters, n->n_waiters, &err, NULL);
-    serve(n->served, n->n_served, &err, NULL);
+    serve(&n->waiters, &err, NULL);
+    serve(&n->served, &err, NULL);
     identity_free(n->identity);
     anchor_free(n->machines);
     witness_done(&n->witness);
@@ -95,8 +93,6 @@ void notary_free(struct notary *n)
     free(n->bare);
     free(n->text);
     free(n->latest);
-    free(n->waiters);
-    free(n->served);
     free(n);
 }
 
@@ -247,12 +243,7 @@ static void finish(struct notary *n)
     n->latest = TAKE_PTR(n->text);
     n->latest_size = n->head.size;
     free(TAKE_PTR(n->bare));
-    struct waiter *served = n->served;
-    size_t n_served = n->n_served;
-    n->served = NULL;
-    n->n_served = n->cap_served = 0;
-    serve(served, n_served, NULL, n->latest);
-    free(served);
+    serve(&n->served, NULL, n->latest);
 }
 
 static void begin(struct notary *n, struct moment now)
@@ -264,19 +255,14 @@ static void begin(struct notary *n, struct moment now)
     store_audit_head(n->conf.store, &n->head.size, n->head.root);
     if (checkpoint_sign(&n->head, n->conf.cluster, n->identity, &n->bare, &err) < 0) {
         log_err(&err, "cannot sign the audit checkpoint");
-        serve(n->waiters, n->n_waiters, &err, NULL);
-        n->n_waiters = 0;
+        serve(&n->waiters, &err, NULL);
         return;
     }
     n->text = xstrdup(n->bare);
     n->cosigned = 0;
     n->active = true;
-    free(n->served);
     n->served = n->waiters;
-    n->n_served = n->n_waiters;
-    n->cap_served = n->cap_waiters;
-    n->waiters = NULL;
-    n->n_waiters = n->cap_waiters = 0;
+    n->waiters = (struct waiters){0};
     for (size_t i = 0; i < n->conf.n_voters; i++) {
         n->voters[i].tries = 0;
         n->voters[i].done = false;
@@ -289,7 +275,7 @@ static bool is_due(const struct notary *n, msec now)
     uint64_t size;
     uint8_t root[HASH_SIZE];
     store_audit_head(n->conf.store, &size, root);
-    if (n->n_waiters > 0 || n->begun == 0) /* at the start too: the log may be an older one */
+    if (n->waiters.n > 0 || n->begun == 0) /* at the start too: the log may be an older one */
         return true;
     if (now - n->begun < n->conf.every)
         return false;
@@ -327,7 +313,7 @@ void notary_fresh(struct notary *n, struct moment now, notary_done_cb cb, void *
         cb(arg, NULL, n->latest);
         return;
     }
-    ARRAY_APPEND(n->waiters, n->n_waiters, n->cap_waiters, (struct waiter){cb, arg});
+    ARRAY_APPEND(n->waiters.items, n->waiters.n, n->waiters.cap, (struct waiter){cb, arg});
     notary_tick(n, now);
 }
 

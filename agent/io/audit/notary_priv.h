@@ -32,6 +32,11 @@ struct waiter {
     void *arg;
 };
 
+struct waiters {
+    struct waiter *items;
+    size_t n, cap;
+};
+
 struct notary {
     struct notary_conf conf;
     struct identity *identity; /* owned */
@@ -47,10 +52,8 @@ struct notary {
     uint64_t latest_size;
     bool latest_enough;
 
-    struct waiter *waiters; /* for the round after the one that runs */
-    size_t n_waiters, cap_waiters;
-    struct waiter *served; /* by the round that runs */
-    size_t n_served, cap_served;
+    struct waiters waiters; /* for the round after the one that runs */
+    struct waiters served;  /* by the round that runs */
 
     struct witness witness;
 };
