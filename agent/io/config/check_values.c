@@ -22,7 +22,7 @@
 #define CPU_OVERCOMMIT_UNUSUAL 100
 
 static int check_one_of(const char *key, const char *value, const char *const *choices,
-                        const char *path, struct err *err)
+                        struct err *err)
 {
     if (texts_contain(choices, value))
         return 0;
@@ -34,112 +34,111 @@ static int check_one_of(const char *key, const char *value, const char *const *c
             near = *choice;
     }
     if (near == NULL)
-        return err_set(err, ERR_INVALID, "%s: %s: \"%s\" is not a valid value; use one of: %s",
-                       path, key, value, all.data);
-    return err_set(err, ERR_INVALID, "%s: %s: \"%s\" is not a valid value; did you mean \"%s\"?",
-                   path, key, value, near);
+        return err_set(err, ERR_INVALID, "%s: \"%s\" is not a valid value; use one of: %s", key,
+                       value, all.data);
+    return err_set(err, ERR_INVALID, "%s: \"%s\" is not a valid value; did you mean \"%s\"?", key,
+                   value, near);
 }
 
-static int check_address(const char *key, const char *value, const char *path, struct err *err)
+static int check_address(const char *key, const char *value, struct err *err)
 {
     if (endpoint_is_valid(value))
         return 0;
-    return err_set(err, ERR_INVALID, "%s: %s: \"%s\" is not an address like 10.77.0.1:7440", path,
-                   key, value);
+    return err_set(err, ERR_INVALID, "%s: \"%s\" is not an address like 10.77.0.1:7440", key,
+                   value);
 }
 
-static int check_host(const char *key, const char *name, const char *path, struct err *err)
+static int check_host(const char *key, const char *name, struct err *err)
 {
     if (consists_of(name, LETTERS DIGITS "-._", 64))
         return 0;
     return err_set(
         err, ERR_INVALID,
-        "%s: %s: \"%s\" must consist of 1 to 64 letters, digits, dots, dashes and underscores",
-        path, key, name);
+        "%s: \"%s\" must consist of 1 to 64 letters, digits, dots, dashes and underscores", key,
+        name);
 }
 
 /* Parameters are for the policies that the file names, and the drains', which need not be. */
-static int check_params(const struct config *c, const char *path, struct err *err)
+static int check_params(const struct config *c, struct err *err)
 {
     _cleanup_(freep) const char **names = xcalloc(c->n_policies_active + 2, sizeof *names);
     for (size_t i = 0; i < c->n_policies_active; i++)
         names[i] = c->policies_active[i];
     names[c->n_policies_active] = ADMIN_DRAIN_POLICY;
     JSON_EACH (item, c->policies_params) {
-        int rc = check_one_of("policies.params", text_at(item, "name"), names, path, err);
+        int rc = check_one_of("policies.params", text_at(item, "name"), names, err);
         if (rc < 0)
             return rc;
     }
     return 0;
 }
 
-static int check_power(const struct config *c, const char *path, struct err *err)
+static int check_power(const struct config *c, struct err *err)
 {
     static const char *const drivers[] = {"off", "suspend", "command", NULL};
     static const char *const standby[] = {"allowed", "never", NULL};
     unsigned char address[4];
     int rc;
-    if ((rc = check_one_of("power.driver", c->power_driver, drivers, path, err)) < 0 ||
-        (rc = check_one_of("power.standby", c->power_standby, standby, path, err)) < 0)
+    if ((rc = check_one_of("power.driver", c->power_driver, drivers, err)) < 0 ||
+        (rc = check_one_of("power.standby", c->power_standby, standby, err)) < 0)
         return rc;
     bool wanted = strcmp(c->power_driver, "command") == 0 || c->power_command[0] != '\0';
     if (wanted && c->power_command[0] != '/')
-        return err_set(err, ERR_INVALID,
-                       "%s: power.command: must be the absolute path of a program", path);
+        return err_set(err, ERR_INVALID, "power.command: must be the absolute path of a program");
     if (c->power_mac[0] != '\0' && power_driver_mac(c->power_mac, NULL, err) < 0)
-        return err_wrap(err, "%s: power.mac", path);
+        return err_wrap(err, "power.mac");
     if (inet_pton(AF_INET, c->power_broadcast, address) != 1)
-        return err_set(err, ERR_INVALID, "%s: power.broadcast: \"%s\" is not an IPv4 address", path,
+        return err_set(err, ERR_INVALID, "power.broadcast: \"%s\" is not an IPv4 address",
                        c->power_broadcast);
     return 0;
 }
 
-static int check_migration(const struct config *c, const char *path, struct err *err)
+static int check_migration(const struct config *c, struct err *err)
 {
     bool needs_ports = c->migration_ports[0] != '\0' || strcmp(c->firewall, "off") != 0;
     if (needs_ports && !port_range_is_valid(c->migration_ports))
         return err_set(err, ERR_INVALID,
-                       "%s: migration.ports: \"%s\" is not a port range such as 49152-49215", path,
+                       "migration.ports: \"%s\" is not a port range such as 49152-49215",
                        c->migration_ports);
     if (c->migration_address[0] != '\0' && !address_is_host(c->migration_address))
         return err_set(err, ERR_INVALID,
-                       "%s: migration.address: \"%s\" must be an IP address or a DNS name, without "
+                       "migration.address: \"%s\" must be an IP address or a DNS name, without "
                        "a scheme, port or prefix length",
-                       path, c->migration_address);
+                       c->migration_address);
     return 0;
 }
 
 /* A firewall knows addresses and ports, no names. */
-static int check_firewall(const struct config *c, const char *path, struct err *err)
+static int check_firewall(const struct config *c, struct err *err)
 {
     if (strcmp(c->firewall, "off") == 0)
         return 0;
     if (!starts_with(c->hypervisor, "libvirt:"))
         return err_set(err, ERR_INVALID,
-                       "%s: firewall: must be \"off\" unless the hypervisor is libvirt", path);
+                       "firewall: must be \"off\" unless the hypervisor is libvirt");
     if (c->migration_address[0] != '\0' && !address_is_ip(c->migration_address))
         return err_set(
             err, ERR_INVALID,
-            "%s: migration.address: \"%s\" must be an IP address when the firewall is enabled",
-            path, c->migration_address);
+            "migration.address: \"%s\" must be an IP address when the firewall is enabled",
+            c->migration_address);
     return 0;
 }
 
 /* The others are told to dial it. */
-static int check_mesh_listen(const struct config *c, const char *path, struct err *err)
+static int check_mesh_listen(const struct config *c, struct err *err)
 {
-    int rc = check_address("mesh.listen", c->mesh_listen, path, err);
+    int rc = check_address("mesh.listen", c->mesh_listen, err);
     bool any = starts_with(c->mesh_listen, "0.0.0.0:") || starts_with(c->mesh_listen, "[::]:");
     if (rc == 0 && any)
         return err_set(err, ERR_INVALID,
-                       "%s: mesh.listen: \"%s\" is a wildcard address; specify the address at "
+                       "mesh.listen: \"%s\" is a wildcard address; specify the address at "
                        "which the other hosts reach this host",
-                       path, c->mesh_listen);
+                       c->mesh_listen);
     return rc;
 }
 
 /* Unlike the mesh, a server can listen on an IPv6 address without brackets or with a zone. */
-static int check_listen(const char *key, const char *value, const char *path, struct err *err)
+static int check_listen(const char *key, const char *value, struct err *err)
 {
     const char *colon = strrchr(value, ':'), *start = value + (value[0] == '[');
     int64_t port;
@@ -149,28 +148,27 @@ static int check_listen(const char *key, const char *value, const char *path, st
     ip[strcspn(ip, "%]")] = '\0';
     if (address_is_ip(ip) && quantity_parse_count(colon + 1, 0, UINT16_MAX, &port))
         return 0;
-    return err_set(err, ERR_INVALID,
-                   "%s: %s: \"%s\" is not an IP address and port like 0.0.0.0:7443", path, key,
-                   value);
+    return err_set(err, ERR_INVALID, "%s: \"%s\" is not an IP address and port like 0.0.0.0:7443",
+                   key, value);
 }
 
-static int check_servers(const struct config *c, const char *path, struct err *err)
+static int check_servers(const struct config *c, struct err *err)
 {
     const size_t socket_max = sizeof((struct sockaddr_un){0}).sun_path - 1;
     int rc;
-    if ((rc = check_listen("api.listen", c->api_listen, path, err)) < 0 ||
-        (rc = check_listen("issuer.listen", c->issuer_listen, path, err)) < 0)
+    if ((rc = check_listen("api.listen", c->api_listen, err)) < 0 ||
+        (rc = check_listen("issuer.listen", c->issuer_listen, err)) < 0)
         return rc;
     if (strlen(c->api_socket) > socket_max)
-        return err_set(err, ERR_INVALID, "%s: api.socket: the path is longer than %zu bytes", path,
+        return err_set(err, ERR_INVALID, "api.socket: the path is longer than %zu bytes",
                        socket_max);
     bool api_collides = strcmp(c->api_listen, c->mesh_listen) == 0;
     if (api_collides ||
         (c->issuer_listen[0] != '\0' && (strcmp(c->issuer_listen, c->mesh_listen) == 0 ||
                                          strcmp(c->issuer_listen, c->api_listen) == 0)))
         return err_set(err, ERR_INVALID,
-                       "%s: mesh.listen, api.listen and issuer.listen need different ports", path);
-    return config_check_issuers(c, err) < 0 ? err_wrap(err, "%s", path) : 0;
+                       "mesh.listen, api.listen and issuer.listen need different ports");
+    return config_check_issuers(c, err);
 }
 
 int config_check_issuers(const struct config *c, struct err *err)
@@ -184,84 +182,80 @@ int config_check_issuers(const struct config *c, struct err *err)
 }
 
 /* Other agents drop messages that contain invalid text, and would then consider this host dead. */
-static int check_sent_text(const char *key, const char *text, const char *path, struct err *err)
+static int check_sent_text(const char *key, const char *text, struct err *err)
 {
     if (codec_text_ok(text, CODEC_NAME_MAX))
         return 0;
     return err_set(err, ERR_INVALID,
-                   "%s: %s: must be UTF-8 text of at most %d bytes without control characters; "
+                   "%s: must be UTF-8 text of at most %d bytes without control characters; "
                    "save the file as UTF-8",
-                   path, key, CODEC_NAME_MAX);
+                   key, CODEC_NAME_MAX);
 }
 
-static int check_sent_texts(const struct config *c, const char *path, struct err *err)
+static int check_sent_texts(const struct config *c, struct err *err)
 {
-    int rc = check_sent_text("failure_domain", c->failure_domain, path, err);
+    int rc = check_sent_text("failure_domain", c->failure_domain, err);
     if (rc == 0)
-        rc = check_sent_text("power.segment", c->power_segment, path, err);
+        rc = check_sent_text("power.segment", c->power_segment, err);
     for (size_t i = 0; rc == 0 && i < c->n_tags; i++) {
         _cleanup_(freep) char *key = xasprintf("tags.%.64s", c->tags[i].key);
-        rc = check_sent_text(key, c->tags[i].key, path, err);
+        rc = check_sent_text(key, c->tags[i].key, err);
         if (rc == 0)
-            rc = check_sent_text(key, c->tags[i].value, path, err);
+            rc = check_sent_text(key, c->tags[i].value, err);
     }
     for (size_t i = 0; rc == 0 && i < c->n_manager_hosts; i++)
-        rc = check_sent_text("manager.hosts", c->manager_hosts[i], path, err);
+        rc = check_sent_text("manager.hosts", c->manager_hosts[i], err);
     return rc;
 }
 
 /* Host names are case-sensitive, so "HV01" for hv01 would name a host that never joins. */
-static int check_member(const struct config *c, const char *key, const char *name, const char *path,
-                        struct err *err)
+static int check_member(const struct config *c, const char *key, const char *name, struct err *err)
 {
     if (strcasecmp(name, c->host) == 0 && strcmp(name, c->host) != 0)
-        return err_set(err, ERR_INVALID,
-                       "%s: %s: \"%s\" differs in case from this host's name \"%s\"", path, key,
-                       name, c->host);
-    return check_host(key, name, path, err);
+        return err_set(err, ERR_INVALID, "%s: \"%s\" differs in case from this host's name \"%s\"",
+                       key, name, c->host);
+    return check_host(key, name, err);
 }
 
-static int check_bmc(const struct config *c, const char *path, struct err *err)
+static int check_bmc(const struct config *c, struct err *err)
 {
     bool elsewhere = strcmp(c->sensors_bmc, "auto") != 0 && strcmp(c->sensors_bmc, "off") != 0;
     if (c->sensors_bmc[0] == '\0' || strpbrk(c->sensors_bmc, " /@") != NULL)
         return err_set(err, ERR_INVALID,
-                       "%s: sensors.bmc: \"%s\" is not \"auto\", \"off\" or ADDRESS[:PORT]", path,
+                       "sensors.bmc: \"%s\" is not \"auto\", \"off\" or ADDRESS[:PORT]",
                        c->sensors_bmc);
     if (elsewhere && (c->sensors_bmc_user[0] == '\0' || c->sensors_bmc_password_file[0] == '\0'))
         return err_set(
             err, ERR_INVALID,
-            "%s: sensors.bmc: a network address requires sensors.bmc_user and "
-            "sensors.bmc_password_file; \"auto\" reads the local BMC without credentials",
-            path);
+            "sensors.bmc: a network address requires sensors.bmc_user and "
+            "sensors.bmc_password_file; \"auto\" reads the local BMC without credentials");
     return 0;
 }
 
-static int check_manager(const struct config *c, const char *path, struct err *err)
+static int check_manager(const struct config *c, struct err *err)
 {
     const struct manager_kind *kind;
     int rc;
     if (c->manager_kind[0] == '\0') {
         bool meant = c->manager_credentials[0] != '\0' || c->n_manager_holders > 0 ||
                      starts_with(c->hypervisor, "kubevirt:");
-        return meant ? err_set(err, ERR_INVALID, "%s: manager.kind is missing", path) : 0;
+        return meant ? err_set(err, ERR_INVALID, "manager.kind is missing") : 0;
     }
     if (manager_kind_find(c->manager_kind, &kind, err) < 0)
-        return err_wrap(err, "%s: manager.kind", path);
+        return err_wrap(err, "manager.kind");
     if (strcmp(c->firewall, "off") != 0)
         return err_set(err, ERR_INVALID,
-                       "%s: firewall: must be \"off\", because it would block the migrations of %s",
-                       path, kind->name);
+                       "firewall: must be \"off\", because it would block the migrations of %s",
+                       kind->name);
     for (size_t i = 0; i < c->n_manager_holders; i++)
-        if ((rc = check_member(c, "manager.holders", c->manager_holders[i], path, err)) < 0)
+        if ((rc = check_member(c, "manager.holders", c->manager_holders[i], err)) < 0)
             return rc;
     for (size_t i = 0; i < c->n_manager_hosts; i++) {
         const char *pair = c->manager_hosts[i], *sign = strchr(pair, '=');
         if (sign == NULL || sign == pair || sign[1] == '\0' || strpbrk(pair, " \t") != NULL)
             return err_set(
                 err, ERR_INVALID,
-                "%s: manager.hosts: \"%s\" must have the form \"hv01=compute-1.example.org\"", path,
-                pair);
+                "manager.hosts: \"%s\" must have the form \"hv01=compute-1.example.org\"", pair);
     }
     return 0;
 }
@@ -278,49 +272,53 @@ void config_log_warnings(const struct config *c)
                  c->capacity_cpu_overcommit, c->capacity_cpu_overcommit);
 }
 
-int config_check_values(const struct config *c, const char *path, struct err *err)
+static int check_values(const struct config *c, struct err *err)
 {
     static const char *const levels[] = {"error", "warning", "info", "debug", NULL};
     static const char *const firewalls[] = {"off", "nft", NULL};
     static const char *const sources[] = {"hwmon", "none", NULL};
     int rc;
-    if ((rc = check_host("cluster", c->cluster, path, err)) < 0 ||
-        (rc = check_host("host", c->host, path, err)) < 0 ||
-        (rc = check_mesh_listen(c, path, err)) < 0 ||
-        (rc = check_one_of("log.level", c->log_level, levels, path, err)) < 0 ||
-        (rc = check_one_of("firewall", c->firewall, firewalls, path, err)) < 0 ||
-        (rc = check_migration(c, path, err)) < 0 || (rc = check_firewall(c, path, err)) < 0 ||
-        (rc = check_servers(c, path, err)) < 0 || (rc = check_sent_texts(c, path, err)) < 0 ||
-        (rc = check_one_of("sensors.source", c->sensors_source, sources, path, err)) < 0 ||
-        (rc = check_bmc(c, path, err)) < 0 || (rc = check_params(c, path, err)) < 0 ||
-        (rc = check_power(c, path, err)) < 0 || (rc = check_manager(c, path, err)) < 0)
+    if ((rc = check_host("cluster", c->cluster, err)) < 0 ||
+        (rc = check_host("host", c->host, err)) < 0 || (rc = check_mesh_listen(c, err)) < 0 ||
+        (rc = check_one_of("log.level", c->log_level, levels, err)) < 0 ||
+        (rc = check_one_of("firewall", c->firewall, firewalls, err)) < 0 ||
+        (rc = check_migration(c, err)) < 0 || (rc = check_firewall(c, err)) < 0 ||
+        (rc = check_servers(c, err)) < 0 || (rc = check_sent_texts(c, err)) < 0 ||
+        (rc = check_one_of("sensors.source", c->sensors_source, sources, err)) < 0 ||
+        (rc = check_bmc(c, err)) < 0 || (rc = check_params(c, err)) < 0 ||
+        (rc = check_power(c, err)) < 0 || (rc = check_manager(c, err)) < 0)
         return rc;
     for (size_t i = 0; i < c->n_raft_voters; i++)
-        if ((rc = check_member(c, "raft.voters", c->raft_voters[i], path, err)) < 0)
+        if ((rc = check_member(c, "raft.voters", c->raft_voters[i], err)) < 0)
             return rc;
     for (size_t i = 0; i < c->n_mesh_seeds; i++)
-        if ((rc = check_address("mesh.seeds", c->mesh_seeds[i], path, err)) < 0)
+        if ((rc = check_address("mesh.seeds", c->mesh_seeds[i], err)) < 0)
             return rc;
     for (size_t i = 0; i < c->n_audit_anchors; i++)
         if ((rc = publish_check("audit.anchors", c->audit_anchors[i], err)) < 0)
-            return err_wrap(err, "%s", path);
+            return rc;
     for (size_t i = 0; i < c->n_report_export; i++)
         if ((rc = exporter_check("report.export", c->report_export[i], err)) < 0)
-            return err_wrap(err, "%s", path);
-    if (hypervisor_check_uri(c->hypervisor, err) < 0 || notifier_check(&c->notices, err) < 0)
-        return err_wrap(err, "%s", path);
+            return rc;
+    if ((rc = hypervisor_check_uri(c->hypervisor, err)) < 0 ||
+        (rc = notifier_check(&c->notices, err)) < 0)
+        return rc;
     for (size_t i = 0; i < c->n_raft_voters; i++)
         if (texts_contain_n(c->raft_voters, i, c->raft_voters[i]))
-            return err_set(err, ERR_INVALID, "%s: raft.voters: \"%s\" is listed twice", path,
+            return err_set(err, ERR_INVALID, "raft.voters: \"%s\" is listed twice",
                            c->raft_voters[i]);
     if (c->n_raft_voters == 0 || c->n_raft_voters % 2 == 0 || c->n_raft_voters > 7)
-        return err_set(err, ERR_INVALID, "%s: raft.voters: must list 1, 3, 5 or 7 hosts, not %zu",
-                       path, c->n_raft_voters);
+        return err_set(err, ERR_INVALID, "raft.voters: must list 1, 3, 5 or 7 hosts, not %zu",
+                       c->n_raft_voters);
     if (c->raft_wanted != 0 && (c->raft_replace_after_s == 0 || c->raft_wanted % 2 == 0))
         return err_set(err, ERR_INVALID,
                        c->raft_wanted % 2 == 0
-                           ? "%s: raft.wanted: must be 1, 3, 5 or 7"
-                           : "%s: raft.wanted requires raft.replace_after_s to be greater than 0",
-                       path);
+                           ? "raft.wanted: must be 1, 3, 5 or 7"
+                           : "raft.wanted requires raft.replace_after_s to be greater than 0");
     return 0;
+}
+
+int config_check_values(const struct config *c, const char *path, struct err *err)
+{
+    return check_values(c, err) < 0 ? err_wrap(err, "%s", path) : 0;
 }

@@ -220,11 +220,9 @@ bool config_key_unit(const struct key *key, enum quantity_unit *ret)
     } units[] = {{"_mib", UNIT_MIB},         {"_mib_s", UNIT_MIB}, {"_mbps", UNIT_MBPS},
                  {"_ms", UNIT_MILLISECONDS}, {"_s", UNIT_SECONDS}, {"days", UNIT_DAYS}};
 
-    size_t len = strlen(key->name);
     for (size_t i = 0; i < ARRAY_SIZE(units); i++) {
-        size_t n = strlen(units[i].suffix);
         *ret = units[i].unit;
-        if (len >= n && strcmp(key->name + len - n, units[i].suffix) == 0)
+        if (ends_with(key->name, units[i].suffix))
             return true;
     }
     return false;
@@ -492,12 +490,9 @@ void config_free(struct config *c)
         const struct key *key = &keys[i];
         if (key->type == KEY_STRING)
             free(*(char **)field_at(c, key->offset));
-        if (key->type != KEY_STRINGS)
-            continue;
-        char **items = *(char ***)field_at(c, key->offset);
-        for (size_t k = 0; k < *(size_t *)field_at(c, key->count_offset); k++)
-            free(items[k]);
-        free(items);
+        if (key->type == KEY_STRINGS)
+            texts_free(*(char ***)field_at(c, key->offset),
+                       *(size_t *)field_at(c, key->count_offset));
     }
     for (size_t i = 0; i < c->n_tags; i++) {
         free(c->tags[i].key);

@@ -55,20 +55,17 @@ void policy_files_free(struct node_policy *policies, size_t n)
 static int check_params(const struct config *config, const struct node_policy *policy,
                         struct err *err)
 {
-    JSON_EACH (item, config->policies_params) {
-        if (strcmp(json_string_value(json_object_get(item, "name")), policy->name) != 0)
-            continue;
-        _cleanup_(freep) char *params = json_dumps(json_object_get(item, "params"), JSON_COMPACT);
-        _cleanup_(worker_result_done) struct worker_result result = {0};
-        const struct worker_request request = {.task = WORKER_CHECK,
-                                               .policy = policy->source,
-                                               .policy_len = policy->source_len,
-                                               .policy_name = policy->name,
-                                               .params = params};
-        if (worker_run(&request, &result, err) < 0)
-            return err_wrap(err, "policies.params");
-    }
-    return 0;
+    const json_t *item = json_find(config->policies_params, "name", policy->name);
+    if (item == NULL)
+        return 0;
+    _cleanup_(freep) char *params = json_dumps(json_object_get(item, "params"), JSON_COMPACT);
+    _cleanup_(worker_result_done) struct worker_result result = {0};
+    const struct worker_request request = {.task = WORKER_CHECK,
+                                           .policy = policy->source,
+                                           .policy_len = policy->source_len,
+                                           .policy_name = policy->name,
+                                           .params = params};
+    return worker_run(&request, &result, err) < 0 ? err_wrap(err, "policies.params") : 0;
 }
 
 int policy_files_check(const struct config *config, struct err *err)
