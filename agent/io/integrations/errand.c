@@ -144,8 +144,8 @@ void errand_run(void *errand)
     _cleanup_(freep) char *text = render(e, e->from);
     _cleanup_(buf_done) struct buf answer = {0};
     if (webhook_url_ok(e->receiver.address))
-        webhook_ask_through(&(struct proxy){e->proxy, e->no_proxy}, e->receiver.address, text,
-                            e->timeout_ms, &answer, &e->err);
+        webhook_ask(&(struct proxy){e->proxy, e->no_proxy}, e->receiver.address, text,
+                    e->timeout_ms, &answer, &e->err);
     else
         exporter_deliver(e->receiver.address, text, e->timeout_ms, &e->err);
 }

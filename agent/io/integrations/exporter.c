@@ -149,7 +149,7 @@ int exporter_deliver(const char *where, const char *document, int timeout_ms, st
 {
     _cleanup_(buf_done) struct buf answer = {0};
     if (webhook_url_ok(where))
-        return webhook_ask(where, document, timeout_ms, &answer, err);
+        return webhook_ask(NULL, where, document, timeout_ms, &answer, err);
     const char *path = where + sizeof COMMAND - 1, *const argv[] = {path, NULL};
     char said[200] = "";
     int status = 0, rc = command_run(argv, document, timeout_ms, said, sizeof said, &status, err);

@@ -67,7 +67,7 @@ static int ask_url(const char *url, const char *rule, msec patience, const char 
     _cleanup_(buf_done) struct buf text = {0};
     _cleanup_json_ json_t *answer = NULL;
     struct err why = {0};
-    if (webhook_ask(url, question, (long)patience, &text, &why) < 0 ||
+    if (webhook_ask(NULL, url, question, (long)patience, &text, &why) < 0 ||
         canon_parse(text.data != NULL ? text.data : "", text.len, url, &answer, &why) < 0)
         return verdict(3, rule, why.msg, err);
     _cleanup_(freep) char *reason = xasprintf("%.*s", REASON_MAX - 1, text_of(answer, "reason"));

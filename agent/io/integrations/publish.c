@@ -57,7 +57,7 @@ static void send_message(void *arg)
     _cleanup_(buf_done) struct buf answer = {0};
     struct err err;
     int rc = webhook_url_ok(m->anchor)
-                 ? webhook_ask(m->anchor, m->checkpoint, WEBHOOK_MS, &answer, &err)
+                 ? webhook_ask(NULL, m->anchor, m->checkpoint, WEBHOOK_MS, &answer, &err)
                  : to_file(m->anchor + sizeof FILE_PREFIX - 1, m->checkpoint, &err);
     if (rc < 0)
         log_warn("cannot publish a checkpoint to an audit anchor: %s", err.msg);

@@ -41,6 +41,36 @@ char *rest_header(const struct rest_answer *answer, const char *name);
 /* The body, a new reference; NULL: it is no JSON. */
 json_t *rest_json(const struct rest_answer *answer);
 
+/* The code for a status that is no success. ERR_UNKNOWN (5xx) is the only code with which the
+ * server may have acted, because a proxy also returns 5xx after it has forwarded a request. */
+static inline enum err_code rest_status_code(long status)
+{
+    switch (status) {
+    case 401:
+        return ERR_UNAUTHENTICATED;
+    case 403:
+        return ERR_DENIED;
+    case 404:
+        return ERR_NOT_FOUND;
+    case 409:
+        return ERR_CONFLICT;
+    case 429:
+        return ERR_UNAVAILABLE;
+    default:
+        return status >= 500 ? ERR_UNKNOWN : ERR_INCOMPATIBLE;
+    }
+}
+
+/* Converts the result of a request that changes nothing, or that may be repeated: ERR_UNKNOWN
+ * becomes ERR_UNAVAILABLE. */
+static inline int rest_harmless(int rc, struct err *err)
+{
+    if (rc != -ERR_UNKNOWN)
+        return rc;
+    err->code = ERR_UNAVAILABLE;
+    return -ERR_UNAVAILABLE;
+}
+
 /* The same as rest_call(), in the module. */
 int rest_curl(const struct rest_request *request, struct rest_answer *ret, struct err *err);
 

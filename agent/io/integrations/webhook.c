@@ -9,14 +9,8 @@ bool webhook_url_ok(const char *url)
     return strncasecmp(url, "https://", 8) == 0 || strncasecmp(url, "http://", 7) == 0;
 }
 
-int webhook_ask(const char *url, const char *body, long timeout_ms, struct buf *answer,
-                struct err *err)
-{
-    return webhook_ask_through(NULL, url, body, timeout_ms, answer, err);
-}
-
-int webhook_ask_through(const struct proxy *proxy, const char *url, const char *body,
-                        long timeout_ms, struct buf *answer, struct err *err)
+int webhook_ask(const struct proxy *proxy, const char *url, const char *body, long timeout_ms,
+                struct buf *answer, struct err *err)
 {
     typeof(&webhook_curl) ask;
     int rc = module_symbol(CURL_MODULE, "webhook_curl", (void **)&ask, err);

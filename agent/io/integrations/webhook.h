@@ -16,20 +16,16 @@
 /* Is this an http or https URL? */
 bool webhook_url_ok(const char *url);
 
-/* POST and wait, in a thread that may. 0: it answered with a status of 2xx, and what stands in
- * answer. ERR_TIMEOUT, ERR_UNAVAILABLE, ERR_DENIED (another status), ERR_LIMIT; err names the
- * server alone, for the rest of a URL is often a secret. */
-int webhook_ask(const char *url, const char *body, long timeout_ms, struct buf *answer,
-                struct err *err);
-
 struct proxy {
     const char *url;    /* "": the proxy variables of the environment apply */
     const char *except; /* comma-separated hosts and domains that are reached directly */
 };
 
-/* The same through a proxy, which may be NULL. */
-int webhook_ask_through(const struct proxy *proxy, const char *url, const char *body,
-                        long timeout_ms, struct buf *answer, struct err *err);
+/* POST and wait, in a thread that may. 0: it answered with a status of 2xx, and what stands in
+ * answer. ERR_TIMEOUT, ERR_UNAVAILABLE, ERR_DENIED (another status), ERR_LIMIT; err names the
+ * server alone, for the rest of a URL is often a secret. proxy may be NULL. */
+int webhook_ask(const struct proxy *proxy, const char *url, const char *body, long timeout_ms,
+                struct buf *answer, struct err *err);
 
 struct mail {
     const char *server;          /* smtp://HOST[:PORT], or smtps:// */

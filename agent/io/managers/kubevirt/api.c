@@ -121,20 +121,11 @@ static int request(const struct kube_api *api, const char *method, const char *p
     return 0;
 }
 
-/* What only reads, or may be repeated, has no outcome that could be unknown. */
-static int certain(int rc, struct err *err)
-{
-    if (rc != -(int)ERR_UNKNOWN)
-        return rc;
-    err->code = ERR_UNAVAILABLE;
-    return -(int)ERR_UNAVAILABLE;
-}
-
 int kube_call(const struct kube_api *api, const char *method, const char *path, const json_t *body,
               json_t **ret, struct err *err)
 {
     int rc = request(api, method, path, NULL, body, ret, err);
-    return strcmp(method, "POST") == 0 ? rc : certain(rc, err);
+    return strcmp(method, "POST") == 0 ? rc : rest_harmless(rc, err);
 }
 
 int kube_find(const struct kube_api *api, const char *path, json_t **ret, struct err *err)
@@ -181,7 +172,7 @@ int kube_list(const struct kube_api *api, const struct kube_list *list, struct e
                            "in that cluster",
                            api->url, list->path);
         if (rc < 0)
-            return certain(rc, err);
+            return rest_harmless(rc, err);
         const json_t *items = json_at(page, "items");
         if (items == NULL) /* null where there are none */
             return err_set(err, ERR_UNAVAILABLE, "KubeVirt's API did not return a list for %s",

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "proto/canon.h"
+#include "agent/io/integrations/rest.h"
 #include "proto/json_read.h"
 
 #define LIFE_UNSAID_MS (10 * 60 * 1000) /* a sixth of Keystone's default; a 401 renews it, too */
@@ -129,27 +129,15 @@ static const char *message_in(const json_t *body)
 
 int nova_refusal(const char *who, long status, const json_t *body, struct err *err)
 {
-    static const struct {
-        long status;
-        enum err_code code;
-        const char *hint;
-    } known[] = {
-        {401, ERR_UNAUTHENTICATED,
-         " (the application credential is wrong or expired, or its access rules forbid this "
-         "request)"},
-        {403, ERR_DENIED, " (the application credential needs the admin role)"},
-        {404, ERR_NOT_FOUND, ""},
-        {406, ERR_UNSUPPORTED, ""},
-        {409, ERR_CONFLICT, ""},
-        {429, ERR_UNAVAILABLE, ""},
-    };
-    enum err_code code = status >= 500 ? ERR_UNKNOWN : ERR_INCOMPATIBLE;
-    const char *hint = status / 100 == 3 ? " (redirects are not followed)" : "";
-    for (size_t i = 0; i < ARRAY_SIZE(known); i++)
-        if (known[i].status == status) {
-            code = known[i].code;
-            hint = known[i].hint;
-        }
+    enum err_code code = status == 406 ? ERR_UNSUPPORTED : rest_status_code(status);
+    const char *hint = "";
+    if (status == 401)
+        hint = " (the application credential is wrong or expired, or its access rules forbid this "
+               "request)";
+    else if (status == 403)
+        hint = " (the application credential needs the admin role)";
+    else if (status / 100 == 3)
+        hint = " (redirects are not followed)";
     const char *message = message_in(body);
     return err_set(err, code, "%s returned status %ld%s%.*s%s", who, status, message[0] ? ": " : "",
                    (int)strcspn(message, "\r\n"), message, hint);

@@ -50,13 +50,6 @@ static bool is_url(const char *url)
     return has_scheme(url, "https://") || has_scheme(url, "http://");
 }
 
-static void replace(char **value, const char *configured)
-{
-    if (configured[0] == '\0')
-        return;
-    replace_copy(value, configured);
-}
-
 static int read_credentials(const struct nova_session *s, struct nova_credentials *c,
                             struct err *err)
 {
@@ -65,8 +58,10 @@ static int read_credentials(const struct nova_session *s, struct nova_credential
         return err_wrap(err, "cannot read Nova's credentials");
     if (nova_credentials_read(text, s->cloud, c, err) < 0)
         return err_wrap(err, "Nova's credentials: %s", s->file);
-    replace(&c->endpoint, s->url);
-    replace(&c->ca, s->ca);
+    if (s->url[0] != '\0')
+        replace_copy(&c->endpoint, s->url);
+    if (s->ca[0] != '\0')
+        replace_copy(&c->ca, s->ca);
     if (!is_url(c->auth_url) || (c->endpoint != NULL && !is_url(c->endpoint)))
         return err_set(err, ERR_INVALID,
                        "Nova's credentials: %s: URLs must begin with https:// or http://", s->file);
@@ -85,12 +80,6 @@ static int exchange(const struct nova_session *s, const char *who,
                                          : nova_refusal(who, ret_answer->status, *ret_body, err);
 }
 
-/* Of a request that changes nothing, a lost answer is no answer. */
-static int harmless(int rc, struct err *err)
-{
-    return rc == -ERR_UNKNOWN ? err_set(err, ERR_UNAVAILABLE, "%s", err->msg) : rc;
-}
-
 static int authenticate(struct nova_session *s, struct err *err)
 {
     _cleanup_(nova_credentials_done) struct nova_credentials c = {0};
@@ -101,7 +90,7 @@ static int authenticate(struct nova_session *s, struct err *err)
     _cleanup_(rest_answer_done) struct rest_answer answer = {0};
     const struct rest_request request = {.method = "POST", .url = url, .body = text, .ca = c.ca};
     msec asked = s->outside.now();
-    int rc = harmless(exchange(s, "Keystone", &request, &answer, &body, err), err);
+    int rc = rest_harmless(exchange(s, "Keystone", &request, &answer, &body, err), err);
     if (rc == -ERR_NOT_FOUND) /* so it says of a credential that was deleted */
         return err_set(err, ERR_UNAUTHENTICATED, "%s (check auth_url and the credential's id)",
                        err->msg);
@@ -211,7 +200,7 @@ static int ask(struct nova_talk *t, const char *method, const char *path, const 
 
 int nova_get(struct nova_talk *t, const char *path, json_t **ret, struct err *err)
 {
-    return harmless(ask(t, "GET", path, NULL, ret, err), err);
+    return rest_harmless(ask(t, "GET", path, NULL, ret, err), err);
 }
 
 int nova_get_member(struct nova_talk *t, const char *path, const char *name, json_t **ret,
@@ -297,8 +286,6 @@ int nova_session_new(const struct manager_conf *conf, const struct nova_outside 
 
 void nova_session_free(struct nova_session *s)
 {
-    if (s == NULL)
-        return;
     pthread_mutex_destroy(&s->lock);
     pass_done(&s->pass);
     free(s->file);

@@ -3,6 +3,8 @@
 #include <ctype.h>
 #include <strings.h>
 
+#include "agent/io/integrations/rest.h"
+
 #define HTTPS "https://"
 #define ROOT "/ovirt-engine"
 #define BLANKS " \t\r"
@@ -106,24 +108,6 @@ int ovirt_token_read(long status, const json_t *body, char **ret, struct err *er
                    status, text[0] != '\0' ? ": " : "", text);
 }
 
-static enum err_code code_of_status(long status)
-{
-    switch (status) {
-    case 401:
-        return ERR_UNAUTHENTICATED;
-    case 403:
-        return ERR_DENIED;
-    case 404:
-        return ERR_NOT_FOUND;
-    case 409:
-        return ERR_CONFLICT;
-    case 429:
-        return ERR_UNAVAILABLE;
-    default:
-        return status >= 500 ? ERR_UNKNOWN : ERR_INCOMPATIBLE;
-    }
-}
-
 int ovirt_fault(long status, const json_t *body, struct err *err)
 {
     /* A failed action contains its fault. A failed query is the fault. */
@@ -142,6 +126,6 @@ int ovirt_fault(long status, const json_t *body, struct err *err)
                        "the oVirt engine denied access (%.*s); give Skein's user an administrator "
                        "role that can migrate VMs and change a host's status",
                        shown, text);
-    return err_set(err, code_of_status(status), "the oVirt engine returned status %ld%s%.*s",
+    return err_set(err, rest_status_code(status), "the oVirt engine returned status %ld%s%.*s",
                    status, n > 0 ? ": " : "", shown, text);
 }

@@ -168,11 +168,7 @@ static int send_request(const struct ovirt_operation *op, const struct api_reque
 
 int ovirt_get(const struct ovirt_operation *op, const char *path, json_t **ret, struct err *err)
 {
-    int rc = send_request(op, &(struct api_request){.path = path}, ret, err);
-    if (rc != -ERR_UNKNOWN)
-        return rc;
-    err->code = ERR_UNAVAILABLE;
-    return -ERR_UNAVAILABLE;
+    return rest_harmless(send_request(op, &(struct api_request){.path = path}, ret, err), err);
 }
 
 int ovirt_list(const struct ovirt_operation *op, const char *path, const char *item, json_t **ret,
@@ -232,8 +228,6 @@ int ovirt_session_new(const struct manager_conf *conf, const struct ovirt_io *io
 
 void ovirt_session_free(struct ovirt_session *s)
 {
-    if (s == NULL)
-        return;
     pthread_mutex_destroy(&s->lock);
     free(s->file);
     free(s->url);
