@@ -70,9 +70,8 @@ static void add_pressure(const char *answer, const char *path, protobuf_c_boolea
 static void add_network(Skein__HostCapability *c, const char *name, size_t len)
 {
     _cleanup_(freep) char *text = xasprintf("%.*s", (int)len, name);
-    for (size_t i = 0; i < c->n_networks; i++)
-        if (strcmp(c->networks[i], text) == 0)
-            return;
+    if (texts_contain_n(c->networks, c->n_networks, text))
+        return;
     if (len == 0 || c->n_networks >= NETWORKS_MAX || !codec_text_ok(text, CODEC_NAME_MAX))
         return;
     c->networks = xrealloc(c->networks, c->n_networks + 1, sizeof *c->networks);

@@ -12,6 +12,7 @@
 #include "agent/io/hypervisor/hypervisor.h"
 #include "agent/survey/facts.h"
 #include "proto/base/clock.h"
+#include "proto/base/fd.h"
 #include "proto/base/process.h"
 #include "proto/codec.h"
 
@@ -95,12 +96,7 @@ static _Noreturn void look(const struct target *t, msec patience, int to)
     } else {
         buf_addf(&out, "E%s", err.msg);
     }
-    for (size_t at = 0; at < out.len;) {
-        ssize_t n = write(to, out.data + at, out.len - at);
-        if (n < 0 && errno != EINTR)
-            break;
-        at += n > 0 ? (size_t)n : 0;
-    }
+    write_all(to, out.data, out.len);
     _exit(0);
 }
 
