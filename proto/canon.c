@@ -32,8 +32,6 @@ int canon_check_size(const char *text, size_t len, const char *what, struct err 
     return 0;
 }
 
-static int dump_value(const json_t *v, struct buf *out, struct err *err);
-
 static int dump_real(double v, struct buf *out, struct err *err)
 {
     if (!isfinite(v) || fabs(v) > CANON_NUMBER_MAX)
@@ -93,7 +91,7 @@ static int dump_set(const json_t *list, struct buf *out, struct err *err)
     _cleanup_(freep) struct element *elements = xcalloc(n, sizeof *elements);
     for (size_t i = 0; i < n; i++) {
         elements[i].at = text.len;
-        int rc = dump_value(json_array_get(list, i), &text, err);
+        int rc = canon_append(json_array_get(list, i), &text, err);
         if (rc < 0)
             return rc;
         elements[i].len = text.len - elements[i].at;
@@ -113,10 +111,7 @@ static int dump_set(const json_t *list, struct buf *out, struct err *err)
 
 static bool is_set(const char *const *sets, const char *key, const json_t *v)
 {
-    for (; sets != NULL && *sets != NULL; sets++)
-        if (strcmp(*sets, key) == 0)
-            return json_is_array(v);
-    return false;
+    return sets != NULL && json_is_array(v) && texts_contain(sets, key);
 }
 
 static int dump_object(const json_t *v, const char *const *sets, struct buf *out, struct err *err)
@@ -137,7 +132,7 @@ static int dump_object(const json_t *v, const char *const *sets, struct buf *out
         buf_add(out, ":", 1);
         int rc = is_set(sets, members[i].key, members[i].value)
                      ? dump_set(members[i].value, out, err)
-                     : dump_value(members[i].value, out, err);
+                     : canon_append(members[i].value, out, err);
         if (rc < 0)
             return rc;
     }
@@ -151,7 +146,7 @@ static int dump_array(const json_t *v, struct buf *out, struct err *err)
     JSON_EACH_AT (i, item, v) {
         if (i > 0)
             buf_add(out, ",", 1);
-        int rc = dump_value(item, out, err);
+        int rc = canon_append(item, out, err);
         if (rc < 0)
             return rc;
     }
@@ -159,21 +154,21 @@ static int dump_array(const json_t *v, struct buf *out, struct err *err)
     return 0;
 }
 
-static int dump_value(const json_t *v, struct buf *out, struct err *err)
+int canon_append(const json_t *doc, struct buf *out, struct err *err)
 {
-    switch (json_typeof(v)) {
+    switch (json_typeof(doc)) {
     case JSON_OBJECT:
-        return dump_object(v, NULL, out, err);
+        return dump_object(doc, NULL, out, err);
     case JSON_ARRAY:
-        return dump_array(v, out, err);
+        return dump_array(doc, out, err);
     case JSON_STRING:
-        json_quote(json_string_value(v), json_string_length(v), out);
+        json_quote(json_string_value(doc), json_string_length(doc), out);
         return 0;
     case JSON_INTEGER:
-        canon_add_integer(json_integer_value(v), out);
+        canon_add_integer(json_integer_value(doc), out);
         return 0;
     case JSON_REAL:
-        return dump_real(json_real_value(v), out, err);
+        return dump_real(json_real_value(doc), out, err);
     case JSON_TRUE:
         buf_adds(out, "true");
         return 0;
@@ -187,15 +182,10 @@ static int dump_value(const json_t *v, struct buf *out, struct err *err)
     return err_set(err, ERR_INTERNAL, "a JSON value has an unknown type");
 }
 
-int canon_append(const json_t *doc, struct buf *out, struct err *err)
-{
-    return dump_value(doc, out, err);
-}
-
 int canon_dump(const json_t *doc, char **ret, size_t *ret_len, struct err *err)
 {
     _cleanup_(buf_done) struct buf out = {0};
-    int rc = dump_value(doc, &out, err);
+    int rc = canon_append(doc, &out, err);
     if (rc < 0)
         return rc;
     if (ret_len != NULL)

@@ -22,11 +22,10 @@ static const char *const known[] = {
 
 static int check_members(const json_t *o, struct err *err)
 {
-    JSON_EACH_MEMBER (key, value, o) {
-        if (texts_contain(known, key))
-            continue;
-        return err_set(err, ERR_INVALID, "\"%.40s\" is unknown%s", key, SUGGEST(key, known, ""));
-    }
+    JSON_EACH_MEMBER (key, value, o)
+        if (!texts_contain(known, key))
+            return err_set(err, ERR_INVALID, "\"%.40s\" is unknown%s", key,
+                           SUGGEST(key, known, ""));
     return 0;
 }
 
@@ -217,14 +216,6 @@ static int read_rule(const json_t *o, struct gate_rule *r, struct err *err)
     return 0;
 }
 
-static bool name_is_taken(const struct gate_rules *rules)
-{
-    for (size_t i = 0; i + 1 < rules->n; i++)
-        if (strcmp(rules->rules[i].name, rules->rules[rules->n - 1].name) == 0)
-            return true;
-    return false;
-}
-
 int gate_rules_read(const json_t *list, struct gate_rules **ret, struct err *err)
 {
     _cleanup_(gate_rules_freep) struct gate_rules *rules = xcalloc(1, sizeof *rules);
@@ -242,7 +233,7 @@ int gate_rules_read(const json_t *list, struct gate_rules **ret, struct err *err
         rules->one_person =
             rules->one_person || (rules->rules[i].asked && json_object_size(o) == 2 &&
                                   strcmp(name, GATES_ONE_PERSON) == 0);
-        if (name_is_taken(rules))
+        if (FIND_BY_TEXT(rules->rules, i, name, name) != NULL)
             return err_set(err, ERR_INVALID, "gates: two approval rules are named %s", name);
     }
     *ret = TAKE_PTR(rules);
@@ -288,10 +279,7 @@ void gate_rules_free(struct gate_rules *rules)
 
 static bool is_in(char *const *list, const char *word)
 {
-    for (size_t i = 0; list != NULL && list[i] != NULL; i++)
-        if (strcmp(list[i], word) == 0)
-            return true;
-    return list == NULL;
+    return list == NULL || texts_contain((const char *const *)list, word);
 }
 
 bool gate_rule_names_class(const struct gate_rule *rule, const char *class)

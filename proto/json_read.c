@@ -105,8 +105,7 @@ const char *text_of(const json_t *doc, const char *path)
 
 const char *text_by_key(const json_t *object, const char *key)
 {
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
+    return or_empty(json_string_value(json_object_get(object, key)));
 }
 
 const char *text_or(const json_t *doc, const char *path, const char *fallback)
@@ -153,15 +152,10 @@ msec time_at(const json_t *doc, const char *path)
 
 /* ---- lists ---- */
 
-static bool is_text(const json_t *value, const char *text)
-{
-    return text != NULL && json_is_string(value) && strcmp(json_string_value(value), text) == 0;
-}
-
 json_t *json_find(const json_t *list, const char *path, const char *text)
 {
     for (size_t i = 0; i < json_array_size(list); i++)
-        if (is_text(json_at(json_array_get(list, i), path), text))
+        if (text_is(text_at(json_array_get(list, i), path), text))
             return json_array_get(list, i);
     return NULL;
 }

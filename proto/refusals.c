@@ -1,6 +1,6 @@
 #include "proto/refusals.h"
 
-#include <string.h>
+#include "proto/base/texts.h"
 
 static const struct refusal_info table[] = {
 
@@ -35,10 +35,7 @@ enum fit_code fit_code_from_name(const char *name)
     for (size_t i = 0; i < sizeof former / sizeof *former; i++)
         if (strcmp(former[i].name, name) == 0)
             return former[i].now;
-    int c = 0;
-    while (c < FIT_COUNT && strcmp(table[c].name, name) != 0)
-        c++;
-    return (enum fit_code)c;
+    return (enum fit_code)INDEX_BY_TEXT(table, FIT_COUNT, .name, name);
 }
 
 const char *refusal_former(enum fit_code code)

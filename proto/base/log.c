@@ -44,29 +44,17 @@ static void log_line(enum log_level level, const char *suffix, const char *fmt, 
             text, suffix);
 }
 
-void log_warn(const char *fmt, ...)
-{
-    va_list ap;
-    va_start(ap, fmt);
-    log_line(LOG_LEVEL_WARN, "", fmt, ap);
-    va_end(ap);
-}
-
-void log_info(const char *fmt, ...)
-{
-    va_list ap;
-    va_start(ap, fmt);
-    log_line(LOG_LEVEL_INFO, "", fmt, ap);
-    va_end(ap);
-}
-
-void log_debug(const char *fmt, ...)
-{
-    va_list ap;
-    va_start(ap, fmt);
-    log_line(LOG_LEVEL_DEBUG, "", fmt, ap);
-    va_end(ap);
-}
+#define DEFINE_LOG_FUNCTION(name, level)                                                           \
+    void name(const char *fmt, ...)                                                                \
+    {                                                                                              \
+        va_list ap;                                                                                \
+        va_start(ap, fmt);                                                                         \
+        log_line(level, "", fmt, ap);                                                              \
+        va_end(ap);                                                                                \
+    }
+DEFINE_LOG_FUNCTION(log_warn, LOG_LEVEL_WARN)
+DEFINE_LOG_FUNCTION(log_info, LOG_LEVEL_INFO)
+DEFINE_LOG_FUNCTION(log_debug, LOG_LEVEL_DEBUG)
 
 void log_err(const struct err *err, const char *fmt, ...)
 {
