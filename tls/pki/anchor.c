@@ -80,15 +80,14 @@ void anchor_free(struct anchor *anchor)
 }
 
 /* Those of the document that signed themselves; they belong to the list. */
-static int add_roots(struct anchor *anchor, const char *pem, struct chain *ret_borrowed,
-                     struct err *err)
+static int add_roots(struct anchor *anchor, const char *pem, struct err *err)
 {
-    int rc = roots_read(pem, ret_borrowed, err);
+    int rc = roots_read(pem, &anchor->roots, err);
     if (rc < 0)
         return rc;
-    rc = gnutls_x509_trust_list_add_cas(anchor->list, ret_borrowed->crts, ret_borrowed->n, 0);
-    if (rc < (int)ret_borrowed->n) {
-        chain_done(ret_borrowed);
+    rc = gnutls_x509_trust_list_add_cas(anchor->list, anchor->roots.crts, anchor->roots.n, 0);
+    if (rc < (int)anchor->roots.n) {
+        chain_done(&anchor->roots);
         return tls_error(err, rc, "cannot load the root CA certificate");
     }
     return 0;
@@ -137,8 +136,7 @@ static int add_crl(struct anchor *anchor, gnutls_x509_crl_t crl, gnutls_x509_crt
     return 0;
 }
 
-static int add_crls(struct anchor *anchor, const char *pem, const struct chain *roots,
-                    struct err *err)
+static int add_crls(struct anchor *anchor, const char *pem, struct err *err)
 {
     gnutls_datum_t in = datum_text(pem);
     gnutls_x509_crl_t *lists;
@@ -149,7 +147,7 @@ static int add_crls(struct anchor *anchor, const char *pem, const struct chain *
     rc = 0;
     for (unsigned i = 0; i < n; i++) {
         bool added = false;
-        gnutls_x509_crt_t root = root_of(lists[i], roots);
+        gnutls_x509_crt_t root = root_of(lists[i], &anchor->roots);
         if (rc == 0 && root != NULL)
             rc = add_crl(anchor, lists[i], root, &added, err);
         if (!added)
@@ -174,9 +172,9 @@ int anchor_new(const char *roots, const char *crls, struct anchor **ret, struct 
     int rc = gnutls_x509_trust_list_init(&anchor->list, ROOT_BUCKETS);
     if (rc < 0)
         return tls_error(err, rc, "cannot create the trust list");
-    if ((rc = add_roots(anchor, roots, &anchor->roots, err)) < 0)
+    if ((rc = add_roots(anchor, roots, err)) < 0)
         return rc;
-    if (crls != NULL && (rc = add_crls(anchor, crls, &anchor->roots, err)) < 0)
+    if (crls != NULL && (rc = add_crls(anchor, crls, err)) < 0)
         return rc;
     share(anchor);
     *ret = TAKE_PTR(anchor);
@@ -271,16 +269,12 @@ static int check_time(gnutls_x509_crt_t crt, msec now, struct err *err)
 {
     msec from = (msec)gnutls_x509_crt_get_activation_time(crt) * 1000;
     msec to = (msec)gnutls_x509_crt_get_expiration_time(crt) * 1000;
-    char text[TIME_TEXT_SIZE];
-    if (now < from) {
-        time_format(from, text);
+    if (now < from)
         return err_set(err, ERR_EXPIRED,
-                       "certificate is not valid before %s; check this host's clock", text);
-    }
-    if (now >= to) {
-        time_format(to, text);
-        return err_set(err, ERR_EXPIRED, "certificate expired at %s", text);
-    }
+                       "certificate is not valid before %s; check this host's clock",
+                       TIME_TEXT(from));
+    if (now >= to)
+        return err_set(err, ERR_EXPIRED, "certificate expired at %s", TIME_TEXT(to));
     return 0;
 }
 
@@ -304,14 +298,6 @@ static int check_usage(gnutls_x509_crt_t crt, enum identity_use use, struct err 
 /* GnuTLS looks for a certificate in the list of who signed it. The newest root's list is for all
  * below it and below the roots before it: serial numbers are of 80 random bits, whoever gave them.
  */
-static bool is_revoked(const struct anchor *anchor, const gnutls_x509_crt_t *chain, unsigned n)
-{
-    for (unsigned i = 0; anchor->crl != NULL && i < n; i++)
-        if (crl_names(anchor->crl, chain[i]))
-            return true;
-    return false;
-}
-
 msec anchor_revoked_at(const struct anchor *anchor, const gnutls_x509_crt_t *chain, unsigned n)
 {
     msec first = INT64_MAX;
@@ -329,7 +315,7 @@ static int check_chain(const struct anchor *anchor, const gnutls_x509_crt_t *cha
         GNUTLS_VERIFY_DISABLE_TIME_CHECKS | GNUTLS_VERIFY_DO_NOT_ALLOW_SAME, &status, NULL);
     if (rc < 0)
         return tls_error(err, rc, "certificate");
-    if ((status & GNUTLS_CERT_REVOKED) != 0 || is_revoked(anchor, chain, n))
+    if ((status & GNUTLS_CERT_REVOKED) != 0 || anchor_revoked_at(anchor, chain, n) != INT64_MAX)
         return err_set(err, ERR_DENIED, "certificate revoked");
     if (status != 0)
         return err_set(err, ERR_UNAUTHENTICATED, "certificate not signed by the cluster's root CA");

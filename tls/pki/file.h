@@ -19,6 +19,14 @@
 int file_write(const char *path, const void *data, size_t len, mode_t mode, gid_t group,
                struct err *err);
 
+/* Writes a text that all users may read. */
+int file_write_public(const char *path, const char *text, struct err *err);
+
+/* These functions work on DIRECTORY/NAME. */
+int file_read_in(const char *directory, const char *name, size_t max, char **ret, struct err *err);
+int file_write_public_in(const char *directory, const char *name, const char *text,
+                         struct err *err);
+
 /* Writes a private key. A different key that is already there is never lost: it is kept as
  * PATH.replaced-N, with the first unused number. */
 int file_write_key(const char *path, const char *pem, mode_t mode, gid_t group, struct err *err);

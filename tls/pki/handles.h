@@ -19,12 +19,21 @@
 DEFINE_HANDLE_CLEANUP(gnutls_x509_crt_t, crt_freep, gnutls_x509_crt_deinit)
 DEFINE_HANDLE_CLEANUP(gnutls_x509_privkey_t, key_freep, gnutls_x509_privkey_deinit)
 DEFINE_HANDLE_CLEANUP(gnutls_x509_crl_t, crl_freep, gnutls_x509_crl_deinit)
+DEFINE_HANDLE_CLEANUP(gnutls_x509_crq_t, crq_freep, gnutls_x509_crq_deinit)
 DEFINE_HANDLE_CLEANUP(gnutls_pubkey_t, pubkey_freep, gnutls_pubkey_deinit)
 DEFINE_HANDLE_CLEANUP(gnutls_privkey_t, privkey_freep, gnutls_privkey_deinit)
 
 static inline void datum_done(gnutls_datum_t *d)
 {
     gnutls_free(d->data);
+}
+
+/* Memory that held a secret is cleared before it is freed. */
+static inline void secret_freep(char **p)
+{
+    if (*p != NULL)
+        gnutls_memset(*p, 0, strlen(*p));
+    free(*p);
 }
 
 /* Borrows the bytes; GnuTLS does not write to what it imports. */

@@ -5,6 +5,7 @@
 #include <gnutls/pkcs11.h>
 #include <stdio.h>
 
+#include "proto/base/base64.h"
 #include "proto/canon.h"
 #include "tls/pki/anchor.h"
 #include "tls/pki/file.h"
@@ -23,15 +24,6 @@ struct identity {
     char *pin; /* owned, wiped; of the token, which may ask again when it signs */
 };
 
-/* Memory that held a secret is cleared before it is freed. */
-static void wipe_freep(char **p)
-{
-    if (*p == NULL)
-        return;
-    gnutls_memset(*p, 0, strlen(*p));
-    free(*p);
-}
-
 void identity_free(struct identity *id)
 {
     if (id == NULL)
@@ -39,7 +31,7 @@ void identity_free(struct identity *id)
     crt_freep(&id->crt);
     privkey_freep(&id->key);
     free(id->pem);
-    wipe_freep(&id->pin);
+    secret_freep(&id->pin);
     free(id);
 }
 
@@ -161,10 +153,9 @@ int identity_from_pair(gnutls_x509_crt_t crt, gnutls_x509_privkey_t key, struct 
     return 0;
 }
 
-static int load_key(struct identity *id, const char *path, identity_passphrase ask, void *user,
-                    struct err *err)
+static int load_key(struct identity *id, const char *path, struct err *err)
 {
-    _cleanup_(wipe_freep) char *text = NULL, *passphrase = NULL;
+    _cleanup_(secret_freep) char *text = NULL, *passphrase = NULL;
     int rc = file_read(path, PEM_MAX, &text, NULL, err);
     if (rc < 0)
         return rc;
@@ -172,7 +163,7 @@ static int load_key(struct identity *id, const char *path, identity_passphrase a
         return tls_error(err, rc, "%s", path);
     gnutls_datum_t in = datum_text(text);
     if (strstr(text, "BEGIN ENCRYPTED PRIVATE KEY") != NULL) {
-        passphrase = ask != NULL ? ask(user, path) : NULL;
+        passphrase = id->ask != NULL ? id->ask(id->user, path) : NULL;
         if (passphrase == NULL)
             return err_set(err, ERR_UNAUTHENTICATED, "%s: the key requires a passphrase", path);
     }
@@ -209,7 +200,7 @@ int identity_load(const char *crt_path, const char *key_path, identity_passphras
     id->user = user;
     if ((rc = load_certificate(id, crt_path, err)) < 0 ||
         (rc = identity_is_url(key_path) ? load_token_key(id, key_path, err)
-                                        : load_key(id, key_path, ask, user, err)) < 0 ||
+                                        : load_key(id, key_path, err)) < 0 ||
         (rc = check_pair(id, crt_path, key_path, err)) < 0)
         return rc;
     id->ask = NULL;
@@ -229,21 +220,15 @@ static gnutls_sign_algorithm_t algorithm_for(int pk)
 
 static int signed_bytes(const char *domain, const json_t *doc, struct buf *ret, struct err *err)
 {
-    _cleanup_(freep) char *text = NULL;
-    size_t len;
-    int rc = canon_dump(doc, &text, &len, err);
-    if (rc < 0)
-        return rc;
     buf_add(ret, domain, strlen(domain) + 1);
-    buf_add(ret, text, len);
-    return 0;
+    return canon_append(doc, ret, err);
 }
 
 int signature_make(const struct identity *id, const char *domain, const json_t *doc, char **ret,
                    struct err *err)
 {
     _cleanup_(buf_done) struct buf bytes = {0};
-    _cleanup_(datum_done) gnutls_datum_t raw = {0}, text = {0};
+    _cleanup_(datum_done) gnutls_datum_t raw = {0};
     gnutls_sign_algorithm_t algorithm =
         algorithm_for(gnutls_privkey_get_pk_algorithm(id->key, NULL));
     if (algorithm == GNUTLS_SIGN_UNKNOWN)
@@ -252,12 +237,9 @@ int signature_make(const struct identity *id, const char *domain, const json_t *
     if (rc < 0)
         return rc;
     gnutls_datum_t data = datum_of(bytes.data, bytes.len);
-    if ((rc = gnutls_privkey_sign_data2(id->key, algorithm, 0, &data, &raw)) < 0 ||
-        (rc = gnutls_base64_encode2(&raw, &text)) < 0)
+    if ((rc = gnutls_privkey_sign_data2(id->key, algorithm, 0, &data, &raw)) < 0)
         return tls_error(err, rc, "signing");
-    bytes.len = 0;
-    buf_add(&bytes, text.data, text.size);
-    *ret = buf_take(&bytes);
+    *ret = base64_encode(raw.data, raw.size);
     return 0;
 }
 

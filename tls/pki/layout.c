@@ -16,24 +16,6 @@
 
 #define AUTHORITIES_MAX (1 << 20)
 
-static int put(const struct layout *l, const char *name, const char *text, struct err *err)
-{
-    _cleanup_(freep) char *path = xasprintf("%s/%s", l->out, name);
-    return file_write(path, text, strlen(text), FILE_PUBLIC_MODE, FILE_ANY_GROUP, err);
-}
-
-static int put_key(const struct layout *l, const char *name, gnutls_x509_privkey_t key, mode_t mode,
-                   gid_t group, struct err *err)
-{
-    _cleanup_(freep) char *pem = NULL, *path = xasprintf("%s/%s", l->out, name);
-    int rc = pki_key_pem(key, NULL, &pem, err);
-    if (rc < 0)
-        return rc;
-    rc = file_write_key(path, pem, mode, group, err);
-    explicit_bzero(pem, strlen(pem));
-    return rc;
-}
-
 static int make_directory(const struct layout *l, const char *name, mode_t mode, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", l->out, name);
@@ -82,12 +64,12 @@ const char *layout_libvirt(const char *out, const char *cluster)
 static int put_authorities(const struct layout *l, const char *name, const char *authorities,
                            struct err *err)
 {
-    _cleanup_(freep) char *path = xasprintf("%s/%s", l->out, name), *before = NULL, *all = NULL;
-    int rc = file_read(path, AUTHORITIES_MAX, &before, NULL, err);
+    _cleanup_(freep) char *before = NULL, *all = NULL;
+    int rc = file_read_in(l->out, name, AUTHORITIES_MAX, &before, err);
     if (rc < 0 && rc != -ERR_NOT_FOUND)
         return rc;
     rc = beside_authorities(before, authorities, &all, err);
-    return rc < 0 ? rc : put(l, name, all, err);
+    return rc < 0 ? rc : file_write_public_in(l->out, name, all, err);
 }
 
 static int put_libvirt_end(const struct layout *l, const char *end, const char *chain,
@@ -97,8 +79,8 @@ static int put_libvirt_end(const struct layout *l, const char *end, const char *
     _cleanup_(freep) char *private = xasprintf("libvirt/private/%skey.pem", end);
     if (is_others(l->out, certificate, l->cluster->name))
         return 0;
-    int rc = put_key(l, private, key, FILE_KEY_MODE, FILE_ANY_GROUP, err);
-    return rc < 0 ? rc : put(l, certificate, chain, err);
+    int rc = pki_key_save(l->out, private, key, NULL, FILE_KEY_MODE, FILE_ANY_GROUP, err);
+    return rc < 0 ? rc : file_write_public_in(l->out, certificate, chain, err);
 }
 
 static int put_libvirt(const struct layout *l, const char *authorities, const char *chain,
@@ -120,8 +102,8 @@ static int put_qemu_end(const struct layout *l, const char *folder, const char *
     _cleanup_(freep) char *certificate = xasprintf("%s/%s-cert.pem", folder, end);
     _cleanup_(freep) char *private = xasprintf("%s/%s-key.pem", folder, end);
     mode_t mode = l->qemu_group != FILE_ANY_GROUP ? 0640 : FILE_KEY_MODE;
-    int rc = put_key(l, private, key, mode, l->qemu_group, err);
-    return rc < 0 ? rc : put(l, certificate, chain, err);
+    int rc = pki_key_save(l->out, private, key, NULL, mode, l->qemu_group, err);
+    return rc < 0 ? rc : file_write_public_in(l->out, certificate, chain, err);
 }
 
 /* Without this file, QEMU 7.2 and 10.0 generate Diffie-Hellman parameters for every incoming
@@ -137,9 +119,8 @@ static int put_dh_parameters(const struct layout *l, const char *directory, stru
         "7MA0BM0oNC9hkXL+nOmFg/+OTxIy7vKBg8P+OxtMb61zO7X8vC7CIAXFjvGDfRaD\n"
         "ssbzSibBsu/6iGtCOGEoXJf//////////wIBAg==\n"
         "-----END DH PARAMETERS-----\n";
-    _cleanup_(freep) char *name = xasprintf("%s/dh-params.pem", directory);
-    _cleanup_(freep) char *path = xasprintf("%s/%s", l->out, name);
-    return file_exists(path) ? 0 : put(l, name, ffdhe2048, err);
+    _cleanup_(freep) char *path = xasprintf("%s/%s/dh-params.pem", l->out, directory);
+    return file_exists(path) ? 0 : file_write_public(path, ffdhe2048, err);
 }
 
 static int put_qemu(const struct layout *l, const char *authorities, const char *chain,
@@ -168,9 +149,10 @@ static int put_agent(const struct layout *l, const char *chain, gnutls_x509_priv
 {
     int rc;
     if ((rc = make_directory(l, "skein", 0700, err)) < 0 ||
-        (rc = put_key(l, "skein/host.key", key, FILE_KEY_MODE, FILE_ANY_GROUP, err)) < 0)
+        (rc = pki_key_save(l->out, "skein/host.key", key, NULL, FILE_KEY_MODE, FILE_ANY_GROUP,
+                           err)) < 0)
         return rc;
-    return put(l, "skein/host.pem", chain, err);
+    return file_write_public_in(l->out, "skein/host.pem", chain, err);
 }
 
 int layout_put(const struct layout *l, enum identity_use use, const char *certificate,
@@ -197,10 +179,10 @@ int layout_put_rest(const struct layout *l, struct err *err)
     int rc;
     if ((rc = file_make_directory(l->out, 0755, err)) < 0 || /* QEMU's user reads below it */
         (rc = make_directory(l, "skein", 0700, err)) < 0 ||
-        (rc = put(l, "skein/machines.pem", l->machines, err)) < 0 ||
-        (rc = put(l, "skein/people.pem", l->people, err)) < 0 ||
-        (rc = put(l, "skein/crl.pem", l->crl, err)) < 0 ||
-        (rc = put(l, "skein/roster.json", l->roster, err)) < 0)
+        (rc = file_write_public_in(l->out, "skein/machines.pem", l->machines, err)) < 0 ||
+        (rc = file_write_public_in(l->out, "skein/people.pem", l->people, err)) < 0 ||
+        (rc = file_write_public_in(l->out, "skein/crl.pem", l->crl, err)) < 0 ||
+        (rc = file_write_public_in(l->out, "skein/roster.json", l->roster, err)) < 0)
         return rc;
     return cluster_save(cluster, l->cluster, err);
 }

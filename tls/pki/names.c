@@ -29,13 +29,8 @@ const char *use_name(enum identity_use use)
 
 static bool is_name(const char *s, size_t len)
 {
-    if (len == 0 || len >= NAME_SIZE || !isalnum((unsigned char)s[0]))
-        return false;
-    for (size_t i = 0; i < len; i++)
-        if (!isascii((unsigned char)s[i]) ||
-            (!isalnum((unsigned char)s[i]) && strchr("._-", s[i]) == NULL))
-            return false;
-    return true;
+    return len > 0 && len < NAME_SIZE && isalnum((unsigned char)s[0]) &&
+           strspn(s, LETTERS DIGITS "._-") >= len;
 }
 
 int name_check(const char *what, const char *name, struct err *err)
@@ -45,12 +40,9 @@ int name_check(const char *what, const char *name, struct err *err)
                        "invalid %s name \"%.80s\": use 1 to %d letters, digits, '.', '_' or '-', "
                        "starting with a letter or digit",
                        what, name, NAME_SIZE - 1);
-    if (strcmp(what, "cluster") == 0)
-        for (const char *p = name; *p != '\0'; p++)
-            if (isupper((unsigned char)*p))
-                return err_set(err, ERR_INVALID,
-                               "invalid cluster name \"%s\": upper-case letters are not allowed",
-                               name);
+    if (strcmp(what, "cluster") == 0 && strpbrk(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != NULL)
+        return err_set(err, ERR_INVALID,
+                       "invalid cluster name \"%s\": upper-case letters are not allowed", name);
     return 0;
 }
 

@@ -4,6 +4,7 @@
 #include <gnutls/crypto.h>
 #include <stdio.h>
 
+#include "proto/base/texts.h"
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"
 #include "tls/pki/pki_priv.h"
@@ -89,11 +90,9 @@ static int set_basics(gnutls_x509_crt_t crt, enum identity_use use, const char *
     time_t from = (time_t)(now / 1000) - (days < SHORT_DAYS ? CLOCK_SKEW_SHORT_S : CLOCK_SKEW_S);
     if ((rc = gnutls_x509_crt_set_version(crt, 3)) < 0 ||
         (rc = gnutls_x509_crt_set_serial(crt, serial, sizeof serial)) < 0 ||
-        (rc = gnutls_x509_crt_set_activation_time(crt, from)) < 0 ||
-        (rc = gnutls_x509_crt_set_expiration_time(crt,
-                                                  (time_t)(now / 1000) + (time_t)days * DAY_S)) < 0)
+        (rc = gnutls_x509_crt_set_activation_time(crt, from)) < 0)
         return rc;
-    return 0;
+    return gnutls_x509_crt_set_expiration_time(crt, (time_t)(now / 1000) + (time_t)days * DAY_S);
 }
 
 int pki_set_dn(gnutls_x509_crt_t crt, const char *oid, const char *value)
@@ -304,19 +303,15 @@ int pki_certificate_dn(const char *path, char *ret, size_t size, struct err *err
 static int import_key(const char *path, const gnutls_datum_t *pem, const struct pki_keys *keys,
                       gnutls_x509_privkey_t key, struct err *err)
 {
-    char *passphrase = NULL;
+    _cleanup_(secret_freep) char *passphrase = NULL;
     if (strstr((char *)pem->data, "BEGIN ENCRYPTED PRIVATE KEY") != NULL &&
         (keys->ask == NULL || (passphrase = keys->ask(keys->user, path)) == NULL))
         return err_set(err, ERR_UNAUTHENTICATED, "%s: the key requires a passphrase%s", path,
                        keys->ask != NULL ? "; try: SKEIN_ROOT_PASSPHRASE_FILE=FILE" : "");
     int rc = gnutls_x509_privkey_import2(key, pem, GNUTLS_X509_FMT_PEM, passphrase, 0);
-    if (rc < 0)
-        rc = rc == GNUTLS_E_DECRYPTION_FAILED ? tls_wrong_passphrase(err, path, passphrase)
-                                              : tls_error(err, rc, "%s", path);
-    if (passphrase != NULL)
-        gnutls_memset(passphrase, 0, strlen(passphrase));
-    free(passphrase);
-    return rc;
+    if (rc == GNUTLS_E_DECRYPTION_FAILED)
+        return tls_wrong_passphrase(err, path, passphrase);
+    return rc < 0 ? tls_error(err, rc, "%s", path) : rc;
 }
 
 static int load_key(const char *path, const struct pki_keys *keys, gnutls_x509_privkey_t *ret,
@@ -394,15 +389,12 @@ int pki_root_save(const char *directory, const char *keys, const struct pki_root
     _cleanup_(freep) char *key_path =
         xasprintf("%s/%s.key", keys != NULL ? keys : directory, pki_root_names[root->kind]);
     _cleanup_(freep) char *pem = pki_crt_pem(root->crt);
-    _cleanup_(freep) char *key = NULL;
+    _cleanup_(secret_freep) char *key = NULL;
     int rc = pki_key_pem(root->key, passphrase, &key, err);
-    if (rc < 0)
+    if (rc < 0 ||
+        (rc = file_write(key_path, key, strlen(key), FILE_KEY_MODE, FILE_ANY_GROUP, err)) < 0)
         return rc;
-    rc = file_write(key_path, key, strlen(key), FILE_KEY_MODE, FILE_ANY_GROUP, err);
-    gnutls_memset(key, 0, strlen(key));
-    if (rc < 0)
-        return rc;
-    return file_write(path, pem, strlen(pem), FILE_PUBLIC_MODE, FILE_ANY_GROUP, err);
+    return file_write_public(path, pem, err);
 }
 
 static int add_address(gnutls_x509_crt_t crt, const char *text, struct err *err)
@@ -420,10 +412,7 @@ static int add_address(gnutls_x509_crt_t crt, const char *text, struct err *err)
 
 static int add_dns(gnutls_x509_crt_t crt, const char *text, struct err *err)
 {
-    if (strlen(text) > 253 ||
-        strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-                     "0123456789.-_") != strlen(text) ||
-        text[0] == '\0')
+    if (!consists_of(text, LETTERS DIGITS ".-_", 253))
         return err_set(err, ERR_INVALID, "\"%.80s\" is not a DNS name", text);
     int rc = gnutls_x509_crt_set_subject_alt_name(crt, GNUTLS_SAN_DNSNAME, text,
                                                   (unsigned)strlen(text), GNUTLS_FSAN_APPEND);
@@ -555,6 +544,15 @@ int pki_key_pem(gnutls_x509_privkey_t key, const char *passphrase, char **ret, s
         return tls_error(err, rc, "cannot export the key");
     *ret = pki_datum_take(&out);
     return 0;
+}
+
+int pki_key_save(const char *directory, const char *name, gnutls_x509_privkey_t key,
+                 const char *passphrase, mode_t mode, gid_t group, struct err *err)
+{
+    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
+    _cleanup_(secret_freep) char *pem = NULL;
+    int rc = pki_key_pem(key, passphrase, &pem, err);
+    return rc < 0 ? rc : file_write_key(path, pem, mode, group, err);
 }
 
 void pki_serial(gnutls_x509_crt_t crt, char ret[SERIAL_SIZE])

@@ -1,7 +1,7 @@
 #include "tls/pki/revoked.h"
 
 #include "tls/pki/handles.h"
-#include "tls/pki/pki.h"
+#include "tls/pki/pki_priv.h"
 
 /* Positive and not 0; numbers of older versions are shorter. */
 static const uint8_t mark[] = {0x53, 0x4b};
@@ -114,11 +114,10 @@ int revoked_since(const char *root, const char *crls, const char *older, struct 
         (list != NULL && (rc = gnutls_x509_crl_export2(list, GNUTLS_X509_FMT_PEM, &out)) < 0))
         return tls_error(err, rc, "cannot process the revocation list");
     if (list != NULL) {
-        r.list = xasprintf("%.*s", (int)out.size, (char *)out.data);
-        gnutls_free(out.data);
+        r.list = pki_datum_take(&out);
+        if ((rc = pki_issuers_crl(crt, list, &r.issuers_list, err)) < 0)
+            return rc;
     }
-    if (list != NULL && (rc = pki_issuers_crl(crt, list, &r.issuers_list, err)) < 0)
-        return rc;
     *ret = r;
     r = (struct revoked){0};
     return 0;
@@ -134,27 +133,22 @@ bool revoked_names(const struct revoked *r, enum identity_use use, const char *n
     return r->unmarked;
 }
 
-static msec newest_of(gnutls_x509_crl_t list, const uint8_t hash[HASHED])
+msec revoked_by(void *crl, enum identity_use use, const char *name)
 {
-    int n = gnutls_x509_crl_get_crt_count(list);
+    uint8_t hash[HASHED];
+    hash_of(use, name, hash);
+    int n = crl != NULL ? gnutls_x509_crl_get_crt_count(crl) : 0;
     time_t newest = 0;
     for (int i = 0; i < n; i++) {
         uint8_t serial[64];
         size_t len = sizeof serial;
         time_t at = 0;
-        if (gnutls_x509_crl_get_crt_serial(list, (unsigned)i, serial, &len, &at) == 0 &&
+        if (gnutls_x509_crl_get_crt_serial(crl, (unsigned)i, serial, &len, &at) == 0 &&
             len == SERIAL_BYTES && memcmp(serial, mark, sizeof mark) == 0 &&
             memcmp(serial + sizeof mark, hash, HASHED) == 0)
             newest = MAX(newest, at);
     }
     return (msec)newest * 1000;
-}
-
-msec revoked_by(void *crl, enum identity_use use, const char *name)
-{
-    uint8_t hash[HASHED];
-    hash_of(use, name, hash);
-    return crl != NULL ? newest_of(crl, hash) : 0;
 }
 
 msec revoked_at(const char *crls, enum identity_use use, const char *name)
