@@ -9,8 +9,7 @@
 
 static int check_command(const json_t *command, struct err *err)
 {
-    const char *type = json_string_value(json_object_get(command, "type"));
-    if (!json_is_object(command) || type == NULL || type[0] == '\0')
+    if (!is_nonempty(text_at(command, "type")))
         return err_set(err, ERR_INVALID,
                        "envelope: command must be an object with a \"type\" field");
     return 0;
@@ -18,9 +17,8 @@ static int check_command(const json_t *command, struct err *err)
 
 static bool is_until_revoked(const json_t *command)
 {
-    const char *type = json_string_value(json_object_get(command, "type"));
-    return type != NULL && (strcmp(type, "order") == 0 || strcmp(type, "ha-enable") == 0) &&
-           json_is_true(json_object_get(command, "until_revoked"));
+    return (has_text(command, "type", "order") || has_text(command, "type", "ha-enable")) &&
+           flag_at(command, "until_revoked");
 }
 
 static int check_lifetime(msec lifetime, struct err *err)
@@ -36,13 +34,12 @@ static int check_lifetime(msec lifetime, struct err *err)
 static json_t *payload_json(const json_t *command, const struct cluster *cluster, msec now,
                             msec lifetime, const uint8_t nonce[ENVELOPE_NONCE_SIZE])
 {
-    char issued_at[TIME_TEXT_SIZE], expires_at[TIME_TEXT_SIZE], hex[2 * ENVELOPE_NONCE_SIZE + 1];
-    time_format(now, issued_at);
-    time_format(is_until_revoked(command) ? ENVELOPE_NEVER : now + lifetime, expires_at);
+    char hex[2 * ENVELOPE_NONCE_SIZE + 1];
+    msec end = is_until_revoked(command) ? ENVELOPE_NEVER : now + lifetime;
     for (size_t i = 0; i < ENVELOPE_NONCE_SIZE; i++)
         snprintf(hex + 2 * i, 3, "%02x", nonce[i]);
     return json_pack("{s:s, s:s, s:s, s:s, s:o}", "cluster", cluster->uuid, "nonce", hex,
-                     "issued_at", issued_at, "expires_at", expires_at, "command",
+                     "issued_at", TIME_TEXT(now), "expires_at", TIME_TEXT(end), "command",
                      json_deep_copy(command));
 }
 
@@ -99,32 +96,21 @@ static int parse_outer(const json_t *doc, struct parts *ret, struct err *err)
     return 0;
 }
 
-static int parse_time(const char *what, const char *text, msec *ret, struct err *err)
-{
-    int rc = time_parse(text, ret, err);
-    return rc < 0 ? err_wrap(err, "envelope: %s", what) : 0;
-}
-
 static int check_times(const struct envelope *e, bool until_revoked, msec now, struct err *err)
 {
-    char text[TIME_TEXT_SIZE];
     if (until_revoked && e->expires_at != ENVELOPE_NEVER)
         return err_set(err, ERR_INVALID,
                        "envelope: with \"until_revoked\", expires_at must be 9999-12-31T23:59:59Z");
     int rc = until_revoked ? 0 : check_lifetime(e->expires_at - e->issued_at, err);
     if (rc < 0)
         return rc;
-    if (e->issued_at > now + ENVELOPE_SKEW) {
-        time_format(e->issued_at, text);
+    if (e->issued_at > now + ENVELOPE_SKEW)
         return err_set(err, ERR_EXPIRED,
                        "envelope: not valid yet: issued at %s; check that the clocks of the signer "
                        "and the agent are synchronised",
-                       text);
-    }
-    if (now >= e->expires_at) {
-        time_format(e->expires_at, text);
-        return err_set(err, ERR_EXPIRED, "envelope: expired at %s", text);
-    }
+                       TIME_TEXT(e->issued_at));
+    if (now >= e->expires_at)
+        return err_set(err, ERR_EXPIRED, "envelope: expired at %s", TIME_TEXT(e->expires_at));
     return 0;
 }
 
@@ -163,10 +149,13 @@ static int parse_payload(const json_t *raw, const struct cluster *cluster, msec 
         return err_set(err, ERR_INVALID, "envelope: the nonce must be %d hexadecimal digits",
                        2 * ENVELOPE_NONCE_SIZE);
     snprintf(e->nonce, sizeof e->nonce, "%s", nonce);
-    if ((rc = check_command(command, err)) < 0 ||
-        (rc = parse_time("issued_at", issued_at, &e->issued_at, err)) < 0 ||
-        (rc = parse_time("expires_at", expires_at, &e->expires_at, err)) < 0 ||
-        (rc = check_times(e, is_until_revoked(command), now, err)) < 0)
+    if ((rc = check_command(command, err)) < 0)
+        return rc;
+    if (time_parse(issued_at, &e->issued_at, err) < 0)
+        return err_wrap(err, "envelope: issued_at");
+    if (time_parse(expires_at, &e->expires_at, err) < 0)
+        return err_wrap(err, "envelope: expires_at");
+    if ((rc = check_times(e, is_until_revoked(command), now, err)) < 0)
         return rc;
     e->command = json_incref(command);
     return 0;

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "proto/base/base64.h"
 #include "proto/canon.h"
 #include "tls/pki/handles.h"
 
@@ -20,7 +21,6 @@ enum { USER_PRESENT = 1 << 0, USER_VERIFIED = 1 << 2 };
 static int decode(const char *text, size_t max, const char *what, struct buf *ret, struct err *err)
 {
     _cleanup_(buf_done) struct buf plain = {0};
-    _cleanup_(datum_done) gnutls_datum_t raw = {0};
     size_t len = strlen(text);
     while (len > 0 && text[len - 1] == '=')
         len--;
@@ -30,22 +30,16 @@ static int decode(const char *text, size_t max, const char *what, struct buf *re
     for (size_t i = 0; i < len; i++)
         buf_add(&plain, text[i] == '-' ? "+" : text[i] == '_' ? "/" : &text[i], 1);
     buf_add(&plain, "===", (4 - len % 4) % 4);
-    gnutls_datum_t in = datum_of(plain.data, plain.len);
-    if (len % 4 == 1 || gnutls_base64_decode2(&in, &raw) < 0)
+    if (len % 4 == 1 || !base64_decode(plain.data, ret))
         return err_set(err, ERR_INVALID, "passkey: %s is not base64", what);
-    buf_add(ret, raw.data, raw.size);
     return 0;
 }
 
 static void to_base64url(const uint8_t *bytes, size_t len, struct buf *ret)
 {
-    _cleanup_(datum_done) gnutls_datum_t text = {0};
-    gnutls_datum_t in = datum_of(bytes, len);
-    REQUIRE(gnutls_base64_encode2(&in, &text) == 0);
-    for (unsigned i = 0; i < text.size && text.data[i] != '='; i++) {
-        char c = (char)text.data[i];
-        buf_add(ret, c == '+' ? "-" : c == '/' ? "_" : &c, 1);
-    }
+    _cleanup_(freep) char *text = base64_encode(bytes, len);
+    for (const char *c = text; *c != '\0' && *c != '='; c++)
+        buf_add(ret, *c == '+' ? "-" : *c == '/' ? "_" : c, 1);
 }
 
 /* ---- keys ---- */

@@ -3,8 +3,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "proto/base/sorted.h"
 #include "proto/base/suggest.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 #include "tls/pki/handles.h"
 #include "tls/pki/roots.h"
 
@@ -78,10 +80,7 @@ const struct roster_person *roster_by_name(const struct roster *roster, const ch
 
 static size_t position_of(const struct roster *roster, const char *name)
 {
-    size_t i = 0;
-    while (i < roster->n_people && strcmp(roster->people[i].name, name) < 0)
-        i++;
-    return i;
+    return LOWER_BOUND(i, roster->n_people, strcmp(roster->people[i].name, name) < 0);
 }
 
 int roster_admit(const struct roster *roster, const struct subject *subject,
@@ -114,18 +113,12 @@ int roster_set(struct roster *roster, const struct roster_person *person, struct
 
 static size_t passkey_position(const struct roster *roster, const char *id)
 {
-    size_t i = 0;
-    while (i < roster->n_passkeys && strcmp(roster->passkeys[i].id, id) < 0)
-        i++;
-    return i;
+    return LOWER_BOUND(i, roster->n_passkeys, strcmp(roster->passkeys[i].id, id) < 0);
 }
 
 const struct passkey *roster_passkey(const struct roster *roster, const char *id)
 {
-    size_t at = passkey_position(roster, id);
-    return at < roster->n_passkeys && strcmp(roster->passkeys[at].id, id) == 0
-               ? &roster->passkeys[at]
-               : NULL;
+    return FIND_BY_TEXT(roster->passkeys, roster->n_passkeys, id, id);
 }
 
 int roster_set_passkey(struct roster *roster, struct passkey *passkey, struct err *err)
@@ -215,11 +208,9 @@ int roster_remove(struct roster *roster, const char *name, struct err *err)
 json_t *roster_one_person(const json_t *gates, bool suffices)
 {
     json_t *list = json_array();
-    JSON_EACH (rule, gates) {
-        const char *name = json_string_value(json_object_get(rule, "name"));
-        if (name == NULL || strcmp(name, GATES_ONE_PERSON) != 0)
-            json_array_append(list, (json_t *)(uintptr_t)rule);
-    }
+    JSON_EACH (rule, gates)
+        if (!has_text(rule, "name", GATES_ONE_PERSON))
+            json_array_append(list, rule);
     if (suffices)
         json_array_append_new(list,
                               json_pack("{s:s, s:b}", "name", GATES_ONE_PERSON, "asked", true));
@@ -237,8 +228,6 @@ json_t *roles_json(roles set)
 
 static json_t *body_json(const struct roster *roster)
 {
-    char issued_at[TIME_TEXT_SIZE];
-    time_format(roster->issued_at, issued_at);
     json_t *people = json_array();
     for (size_t i = 0; i < roster->n_people; i++) {
         const struct roster_person *p = &roster->people[i];
@@ -248,19 +237,15 @@ static json_t *body_json(const struct roster *roster)
     json_t *body =
         json_pack("{s:s, s:I, s:I, s:s, s:o}", "cluster", roster->cluster, "version",
                   (json_int_t)roster->version, "threshold", (json_int_t)roster->threshold,
-                  "issued_at", issued_at, "people", people);
+                  "issued_at", TIME_TEXT(roster->issued_at), "people", people);
     if (roster->gates_json != NULL)
         json_object_set(body, "gates", roster->gates_json);
     if (roster->machines_root[0] != '\0')
         json_object_set_new(body, "roots",
                             json_pack("{s:s, s:s}", "machines", roster->machines_root, "people",
                                       roster->people_root));
-    json_t *passkeys = json_array();
     for (size_t i = 0; i < roster->n_passkeys; i++)
-        json_array_append_new(passkeys, passkey_json(&roster->passkeys[i]));
-    if (roster->n_passkeys > 0)
-        json_object_set(body, "passkeys", passkeys);
-    json_decref(passkeys);
+        json_array_append_new(json_put_array(body, "passkeys"), passkey_json(&roster->passkeys[i]));
     return body;
 }
 
@@ -323,10 +308,10 @@ static int parse_roles(const json_t *array, roles *ret, struct err *err)
 {
     roles set = 0;
     JSON_EACH (item, array) {
-        const char *word = json_string_value(item);
-        roles role = word != NULL ? role_of(word) : 0;
+        const char *word = or_empty(json_string_value(item));
+        roles role = role_of(word);
         if (role == 0)
-            return unknown_role(word != NULL ? word : "", err);
+            return unknown_role(word, err);
         set |= role;
     }
     if (set == 0)
@@ -362,11 +347,9 @@ static int parse_people(const json_t *people, struct roster *roster, struct err 
     if (!json_is_array(people) || json_array_size(people) > PEOPLE_MAX)
         return err_set(err, ERR_INVALID, "roster: people must be a list of at most %d entries",
                        PEOPLE_MAX);
-    JSON_EACH_AT (i, item, people) {
-        int rc = parse_person(item, roster, err);
-        if (rc < 0)
+    JSON_EACH_AT (i, item, people)
+        if (parse_person(item, roster, err) < 0)
             return err_wrap(err, "roster: user %zu", i + 1);
-    }
     return 0;
 }
 
@@ -467,12 +450,6 @@ struct signers {
     struct err skipped; /* why the last one not counted was not; code ERR_OK: all were */
 };
 
-static void add_signer(struct signers *signers, const char *key)
-{
-    if (!texts_contain_n(signers->keys, signers->n, key))
-        memcpy(signers->keys[signers->n++], key, HASH_HEX_SIZE);
-}
-
 static int check_signature(json_t *entry, const json_t *body, const struct anchor *people,
                            const char *cluster, msec at, struct signers *signers, struct err *err)
 {
@@ -498,7 +475,8 @@ static int check_signature(json_t *entry, const json_t *body, const struct ancho
         return err_wrap(err, "signer %s", subject.name);
     if (signers->n == 0 || subject.not_after < signers->first_to_expire.not_after)
         signers->first_to_expire = subject;
-    add_signer(signers, subject.key);
+    if (!texts_contain_n(signers->keys, signers->n, subject.key))
+        memcpy(signers->keys[signers->n++], subject.key, HASH_HEX_SIZE);
     return 0;
 }
 

@@ -21,9 +21,8 @@ static json_t *body_new(const Skein__VmDefinition *d, const char *at)
 int seal_make(Skein__VmDefinition *definition, const struct identity *identity, msec now,
               struct err *err)
 {
-    char at[TIME_TEXT_SIZE], *text;
-    time_format(now, at);
-    _cleanup_json_ json_t *doc = NULL, *body = body_new(definition, at);
+    char *text;
+    _cleanup_json_ json_t *doc = NULL, *body = body_new(definition, TIME_TEXT(now));
     if (host_signature_make(body, SEAL_SCHEMA, identity, &doc, err) < 0 ||
         canon_dump(doc, &text, NULL, err) < 0)
         return -(int)err->code;
