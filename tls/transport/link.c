@@ -9,9 +9,7 @@
 
 static void set_state(struct link *link, enum transport_link_state state)
 {
-    bool was = link->state == LINK_UP || link->state == LINK_DRAINING;
-    bool is = state == LINK_UP || state == LINK_DRAINING;
-    if (!was && is) {
+    if (link->state < LINK_UP && state >= LINK_UP) {
         link->t->n_unjoined--;
         link->t->n_busy -= link->dialled;
     }
@@ -102,19 +100,20 @@ static void unmake_current(struct link *link)
 
 /* ---- output ---- */
 
+/* Removes the link from the transport's counts of links with unsent output. */
+static void clear_pending(struct link *link)
+{
+    link->t->n_blocked -= link->blocked;
+    link->t->n_waiting -= link->waits;
+    link->blocked = link->waits = false;
+}
+
 void link_flush(struct link *link)
 {
     struct err err;
     const uint8_t *bytes;
     size_t len;
-    if (link->blocked) {
-        link->blocked = false;
-        link->t->n_blocked--;
-    }
-    if (link->waits) {
-        link->waits = false;
-        link->t->n_waiting--;
-    }
+    clear_pending(link);
     while (link->wire != NULL) {
         int rc = wire_take(link->wire, &bytes, &len, &err);
         if (rc < 0)
@@ -469,10 +468,7 @@ static void take_out(struct link *link)
     t->links[link->index] = t->links[--t->n_links];
     t->links[link->index]->index = link->index;
     t->n_failed--;
-    t->n_blocked -= link->blocked;
-    link->blocked = false;
-    t->n_waiting -= link->waits;
-    link->waits = false;
+    clear_pending(link);
     if (link->state != LINK_UP && link->state != LINK_DRAINING) {
         t->n_unjoined--;
         t->n_busy -= link->dialled;

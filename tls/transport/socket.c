@@ -1,5 +1,6 @@
 #include <errno.h>
 #include <stdio.h>
+#include <unistd.h>
 #include <zmq.h>
 
 #include "tls/transport/transport_parts.h"
@@ -152,19 +153,14 @@ int socket_connect(struct transport *t, const char *address, bool twin, uint32_t
 int socket_send(struct transport *t, uint32_t route, const void *bytes, size_t len, struct err *err)
 {
     uint8_t id[ROUTE_SIZE];
-    int n;
     route_pack(route, id);
     t->drained = false;
-    do
-        n = zmq_send(t->socket, id, sizeof id, ZMQ_SNDMORE | ZMQ_DONTWAIT);
-    while (n < 0 && errno == EINTR);
+    long n = TEMP_FAILURE_RETRY(zmq_send(t->socket, id, sizeof id, ZMQ_SNDMORE | ZMQ_DONTWAIT));
     if (n < 0 && errno == EAGAIN)
         return 1;
     if (n < 0)
         return zmq_failed(err, "sending");
-    do
-        n = zmq_send(t->socket, bytes, len, ZMQ_DONTWAIT);
-    while (n < 0 && errno == EINTR);
+    n = TEMP_FAILURE_RETRY(zmq_send(t->socket, bytes, len, ZMQ_DONTWAIT));
     REQUIRE(n >= 0); /* the id was taken: the payload is queued, or dropped if the pipe just went */
     return 0;
 }
@@ -193,12 +189,6 @@ bool socket_readable(struct transport *t)
         return false;
     t->drained = (events & ZMQ_POLLIN) == 0;
     return !t->drained;
-}
-
-static void close_caller(struct transport *t, uint32_t id)
-{
-    route_add(t, id, NULL);
-    socket_send(t, id, "", 0, NULL);
 }
 
 /* Callers that have not joined yet: how many come from there, and the oldest, of them or of all. */
@@ -259,7 +249,8 @@ static void accept_caller(struct transport *t, uint32_t id, const char *address)
         link_connected(link_new(t, false, id, address));
         return;
     }
-    close_caller(t, id);
+    route_add(t, id, NULL);
+    socket_send(t, id, "", 0, NULL); /* an empty message closes the connection */
     if (t->conf.on_refused != NULL)
         t->conf.on_refused(t->conf.arg, address, &err);
 }

@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 #include <sys/resource.h>
-#include <time.h>
 #include <zmq.h>
 
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
 #include "tls/transport/transport_parts.h"
@@ -15,42 +15,26 @@
 #define MAX_LINKS 1024
 #define SPARE_FILES 64 /* what the process opens besides links */
 
-static void default_size(size_t *value, size_t standard)
-{
-    if (*value == 0)
-        *value = standard;
-}
-
-static void default_count(unsigned *value, unsigned standard)
-{
-    if (*value == 0)
-        *value = standard;
-}
-
-static void default_ms(msec *value, msec standard)
-{
-    if (*value == 0)
-        *value = standard;
-}
+#define SET_DEFAULT(setting, standard) ((setting) = (setting) != 0 ? (setting) : (standard))
 
 static void fill_defaults(struct transport_conf *c)
 {
-    default_size(&c->max_frame, 1u << 20);
-    default_size(&c->max_queue, 4u << 20);
-    default_count(&c->max_links, MAX_LINKS);
-    default_count(&c->max_dials, 32);
-    default_ms(&c->handshake_ms, 10000);
-    default_ms(&c->connect_ms, 3000);
-    default_ms(&c->ping_ms, 2000);
-    default_ms(&c->silence_ms, 10000);
-    default_ms(&c->redial_min_ms, 250);
-    default_ms(&c->redial_max_ms, 15000);
+    SET_DEFAULT(c->max_frame, 1u << 20);
+    SET_DEFAULT(c->max_queue, 4u << 20);
+    SET_DEFAULT(c->max_links, MAX_LINKS);
+    SET_DEFAULT(c->max_dials, 32);
+    SET_DEFAULT(c->handshake_ms, 10000);
+    SET_DEFAULT(c->connect_ms, 3000);
+    SET_DEFAULT(c->ping_ms, 2000);
+    SET_DEFAULT(c->silence_ms, 10000);
+    SET_DEFAULT(c->redial_min_ms, 250);
+    SET_DEFAULT(c->redial_max_ms, 15000);
 }
 
 unsigned transport_links_fit(unsigned wanted)
 {
     struct rlimit limit;
-    default_count(&wanted, MAX_LINKS);
+    SET_DEFAULT(wanted, MAX_LINKS);
     if (getrlimit(RLIMIT_NOFILE, &limit) < 0 || limit.rlim_cur == RLIM_INFINITY ||
         limit.rlim_cur >= (rlim_t)wanted + SPARE_FILES)
         return 0;
@@ -133,11 +117,7 @@ void transport_free(struct transport *t)
 
 msec transport_wall(const struct transport *t)
 {
-    if (t->conf.wall != NULL)
-        return t->conf.wall(t->conf.arg);
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+    return t->conf.wall != NULL ? t->conf.wall(t->conf.arg) : clock_wall();
 }
 
 /* xorshift64*: jitter wants no more. */
