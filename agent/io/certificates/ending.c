@@ -19,11 +19,11 @@ static bool is_near(msec from, msec to, msec wall)
 /* The intermediate CA follows the host's certificate in the same file. */
 static bool intermediate_is_near(const struct config *config, msec wall, msec *ret_end)
 {
-    _cleanup_(freep) char *path = xasprintf("%s/host.pem", config->tls_directory), *pem = NULL;
+    _cleanup_(freep) char *pem = NULL;
     _cleanup_(chain_done) struct chain chain = {.n = 0};
     struct err err;
-    if (file_read(path, PEM_MAX, &pem, NULL, &err) < 0 || chain_read(pem, &chain, &err) < 0 ||
-        chain.n < 2)
+    if (file_read_in(config->tls_directory, "host.pem", PEM_MAX, &pem, &err) < 0 ||
+        chain_read(pem, &chain, &err) < 0 || chain.n < 2)
         return false;
     *ret_end = (msec)gnutls_x509_crt_get_expiration_time(chain.crts[1]) * 1000;
     return is_near((msec)gnutls_x509_crt_get_activation_time(chain.crts[1]) * 1000, *ret_end, wall);

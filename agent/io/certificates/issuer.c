@@ -90,8 +90,7 @@ static int load(const struct issuer *s, struct pair *p, struct err *err)
     if (gnutls_x509_crt_equals(p->authority.crt, p->chain.crts[0]) != 0)
         return 0;
     _cleanup_(freep) char *own = pki_crt_pem(p->chain.crts[0]);
-    if ((rc = file_write(c->issuer_cert, own, strlen(own), FILE_PUBLIC_MODE, FILE_ANY_GROUP, err)) <
-        0)
+    if ((rc = file_write_public(c->issuer_cert, own, err)) < 0)
         return rc;
     crt_freep(&p->authority.crt);
     return crt_load(c->issuer_cert, &p->authority.crt, err);
@@ -316,26 +315,6 @@ static int days_of(const struct issuer *s, msec wall)
     return MAX(1, MIN(s->conf.config->issuer_days, (int)((end - wall) / DAY_MS)));
 }
 
-/* PEM of the leaf, of which a copy with the issuer's is kept, to be revoked by. */
-static int certify(const struct issuer *s, struct pki_request *request, gnutls_pubkey_t key,
-                   msec wall, char **ret, char serial[SERIAL_SIZE], struct err *err)
-{
-    gnutls_x509_crt_t crt = NULL;
-    int rc =
-        pki_certify(&s->own.authority, trust_cluster(s->conf.trust), request, key, wall, &crt, err);
-    if (rc < 0)
-        return rc;
-    _cleanup_(freep) char *pem = pki_crt_pem(crt);
-    pki_serial(crt, serial);
-    gnutls_x509_crt_deinit(crt);
-    _cleanup_(freep) char *path = xasprintf("%s/%s.%s.pem", s->directory, request->name, serial);
-    _cleanup_(freep) char *both = xasprintf("%s%s", pem, s->own.pem);
-    rc = file_write(path, both, strlen(both), 0600, FILE_ANY_GROUP, err);
-    if (rc == 0)
-        *ret = TAKE_PTR(pem);
-    return rc;
-}
-
 struct issued {
     char *certificates[JOIN_USES]; /* owned */
     char serials[JOIN_USES][SERIAL_SIZE];
@@ -347,15 +326,26 @@ static void issued_done(struct issued *i)
         free(i->certificates[use]);
 }
 
-/* What was asked for of a use, as request says of names. */
+/* Certifies the key that was requested for a use, with the names in request. A copy of the
+ * certificate and the issuer's is kept, so that the certificate can be revoked. */
 static int issue_use(const struct issuer *s, const struct join_request *r,
                      struct pki_request *request, enum identity_use use, msec wall,
                      struct issued *ret, struct err *err)
 {
+    _cleanup_(crt_freep) gnutls_x509_crt_t crt = NULL;
     request->use = use;
     if (r->keys[use] == NULL)
         return 0;
-    return certify(s, request, r->keys[use], wall, &ret->certificates[use], ret->serials[use], err);
+    int rc = pki_certify(&s->own.authority, trust_cluster(s->conf.trust), request, r->keys[use],
+                         wall, &crt, err);
+    if (rc < 0)
+        return rc;
+    ret->certificates[use] = pki_crt_pem(crt);
+    pki_serial(crt, ret->serials[use]);
+    _cleanup_(freep) char *path =
+        xasprintf("%s/%s.%s.pem", s->directory, request->name, ret->serials[use]);
+    _cleanup_(freep) char *both = xasprintf("%s%s", ret->certificates[use], s->own.pem);
+    return file_write(path, both, strlen(both), 0600, FILE_ANY_GROUP, err);
 }
 
 static int issue(const struct issuer *s, const struct join_request *r, const json_t *command,
@@ -550,12 +540,9 @@ void issuer_renew(struct issuer *s, struct moment now, uint64_t from, void *sess
 /* The planner's words for why not. */
 static void error_of(const json_t *answer, struct err *err)
 {
-    const json_t *error = json_object_get(answer, "error");
-    const char *code = json_string_value(json_object_get(error, "code"));
-    const char *message = json_string_value(json_object_get(error, "message"));
-    enum err_code known = code != NULL ? err_from_name(code) : ERR_UNKNOWN;
+    enum err_code known = err_from_name(text_of(answer, "error.code"));
     err_set(err, known != ERR_OK ? known : ERR_UNKNOWN, "%s",
-            message != NULL ? message : "the leader's response is invalid");
+            text_or(answer, "error.message", "the leader's response is invalid"));
 }
 
 bool issuer_asked(const struct issuer *s, uint64_t token)

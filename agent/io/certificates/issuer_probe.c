@@ -31,20 +31,14 @@ const char *issuer_address(const struct config *c, size_t i)
     return c->issuer_listen;
 }
 
-static int read_pem(const struct work *w, const char *name, char **ret, struct err *err)
-{
-    _cleanup_(freep) char *path = xasprintf("%s/%s", w->directory, name);
-    return file_read(path, PEM_MAX, ret, NULL, err);
-}
-
 /* Issuers of all versions reply NOT_FOUND to this path, after a handshake that authenticates them
  * as it would for a renewal. */
 static void work_run(void *arg)
 {
     struct work *w = arg;
     _cleanup_(freep) char *machines = NULL, *crl = NULL;
-    if (read_pem(w, "machines.pem", &machines, &w->err) < 0 ||
-        read_pem(w, "crl.pem", &crl, &w->err) < 0)
+    if (file_read_in(w->directory, "machines.pem", PEM_MAX, &machines, &w->err) < 0 ||
+        file_read_in(w->directory, "crl.pem", PEM_MAX, &crl, &w->err) < 0)
         return;
     for (size_t i = 0; i < w->n; i++) {
         const struct ask question = {.address = w->addresses[i],

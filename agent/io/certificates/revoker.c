@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "agent/io/base/background.h"
+#include "proto/base/texts.h"
 #include "tls/pki/beside.h"
 #include "tls/pki/file.h"
 #include "tls/pki/roots.h"
@@ -60,7 +61,7 @@ static int put(const char *path, const char *list, struct err *err)
     if ((rc < 0 && rc != -ERR_NOT_FOUND) || (rc = beside_lists(before, list, &all, err)) < 0)
         return rc;
     *err = (struct err){0};
-    return file_write(path, all, strlen(all), FILE_PUBLIC_MODE, FILE_ANY_GROUP, err);
+    return file_write_public(path, all, err);
 }
 
 /* The roots, and of what stands there the issuers that are still below one of them: libvirt and
@@ -77,7 +78,7 @@ static int put_authorities(const char *crl, const char *name, const char *roots,
     if ((rc = file_read(path, CRL_MAX, &before, NULL, err)) < 0 ||
         (rc = roots_replace(before, roots, &after, err)) < 0 || strcmp(before, after) == 0)
         return rc;
-    return file_write(path, after, strlen(after), FILE_PUBLIC_MODE, FILE_ANY_GROUP, err);
+    return file_write_public(path, after, err);
 }
 
 static int carry_out(struct work *w, struct revoked *ret, struct err *err)
@@ -205,10 +206,8 @@ struct revoker *revoker_open(const struct revoker_conf *conf)
 
 void revoker_take(struct revoker *r, const char *root, const char *crls)
 {
-    free(r->root);
-    free(r->crls);
-    r->root = xstrdup(root);
-    r->crls = xstrdup(crls);
+    replace_copy(&r->root, root);
+    replace_copy(&r->crls, crls);
     r->waits = true;
     if (r->errand == NULL)
         start(r);

@@ -13,9 +13,8 @@
 #define PEM_MAX (64 << 10)
 #define CRL_MAX (1 << 20)
 
-/* Roots and roster that judge envelopes. trust.arg points to it. */
+/* Roots and roster that judge envelopes. */
 struct court {
-    struct trust trust;
     struct cluster cluster;
     char *machines_pem, *people_pem, *crl, *text; /* owned; text: of the roster */
     struct anchor *machines, *people;             /* owned */
@@ -23,6 +22,7 @@ struct court {
     struct trust_roots roots;
 };
 
+/* trust.arg points to it. A store that follow() returns has only own and trust. */
 struct trust_store {
     char *directory;
     struct cluster cluster;
@@ -51,29 +51,6 @@ static void court_free(struct court *c)
     free(c);
 }
 DEFINE_CLEANUP(struct court, court_free)
-
-static int court_verify(const struct court *c, const uint8_t *bytes, size_t len, msec wall,
-                        struct trust_command *ret, struct err *err)
-{
-    struct envelope e = {0};
-    int rc =
-        envelope_verify((const char *)bytes, len, c->roster, c->people, &c->cluster, wall, &e, err);
-    if (rc < 0)
-        return rc;
-    *ret = (struct trust_command){
-        .roles = e.roles,
-        .issued_at = e.issued_at,
-        .expires_at = e.expires_at,
-        .speaks = e.passkey ? VIEW_SPEAKS_PASSKEYS : 0,
-        .command = TAKE_PTR(e.command),
-    };
-    snprintf(ret->person, sizeof ret->person, "%s", e.person);
-    snprintf(ret->key, sizeof ret->key, "%s", e.key);
-    snprintf(ret->nonce, sizeof ret->nonce, "%s", e.nonce);
-    snprintf(ret->digest, sizeof ret->digest, "%s", e.digest);
-    envelope_done(&e);
-    return 0;
-}
 
 static int check_follows(const struct court *c, const struct court *previous, struct err *err)
 {
@@ -157,33 +134,55 @@ static int court_new(const struct cluster *cluster, const struct trust_roots *ro
 
 /* ---- as agent/core/base/trust.h ---- */
 
-static int verify_agreed(void *arg, const uint8_t *bytes, size_t len, msec wall,
-                         struct trust_command *ret, struct err *err)
+static const struct court *court_of(const struct trust *trust)
 {
-    return court_verify(arg, bytes, len, wall, ret, err);
+    return ((const struct trust_store *)trust->arg)->own;
 }
 
-static const struct trust_roots *agreed_roots(const struct trust *trust)
+static int verify(void *arg, const uint8_t *bytes, size_t len, msec wall, struct trust_command *ret,
+                  struct err *err)
 {
-    return &((const struct court *)trust->arg)->roots;
+    const struct court *c = ((const struct trust_store *)arg)->own;
+    struct envelope e = {0};
+    int rc =
+        envelope_verify((const char *)bytes, len, c->roster, c->people, &c->cluster, wall, &e, err);
+    if (rc < 0)
+        return rc;
+    *ret = (struct trust_command){
+        .roles = e.roles,
+        .issued_at = e.issued_at,
+        .expires_at = e.expires_at,
+        .speaks = e.passkey ? VIEW_SPEAKS_PASSKEYS : 0,
+        .command = TAKE_PTR(e.command),
+    };
+    snprintf(ret->person, sizeof ret->person, "%s", e.person);
+    snprintf(ret->key, sizeof ret->key, "%s", e.key);
+    snprintf(ret->nonce, sizeof ret->nonce, "%s", e.nonce);
+    snprintf(ret->digest, sizeof ret->digest, "%s", e.digest);
+    envelope_done(&e);
+    return 0;
 }
 
-static const struct gate_rules *agreed_gates(const struct trust *trust)
+static const struct trust_roots *get_roots(const struct trust *trust)
 {
-    return ((const struct court *)trust->arg)->roster->gates;
+    return &court_of(trust)->roots;
 }
 
-static int agreed_verify_host(const struct trust *trust, const char *host,
-                              const uint8_t digest[HASH_SIZE], const char *document, size_t len,
-                              msec wall, struct err *err)
+static const struct gate_rules *get_gates(const struct trust *trust)
 {
-    const struct court *c = trust->arg;
+    return court_of(trust)->roster->gates;
+}
+
+static int verify_host(const struct trust *trust, const char *host, const uint8_t digest[HASH_SIZE],
+                       const char *document, size_t len, msec wall, struct err *err)
+{
+    const struct court *c = court_of(trust);
     return voucher_verify(document, len, digest, host, c->machines, &c->cluster, wall, err);
 }
 
 static void drop(struct trust *trust)
 {
-    court_free(trust->arg);
+    trust_close(trust->arg);
 }
 
 static int follow(void *arg, const struct trust_roots *roots, const struct trust *previous, msec at,
@@ -191,38 +190,24 @@ static int follow(void *arg, const struct trust_roots *roots, const struct trust
 {
     const struct trust_store *store = arg;
     struct court *c;
-    int rc =
-        court_new(&store->cluster, roots, previous != NULL ? previous->arg : NULL, at, &c, err);
+    int rc = court_new(&store->cluster, roots, previous != NULL ? court_of(previous) : NULL, at, &c,
+                       err);
     if (rc < 0)
         return rc;
-    c->trust = (struct trust){.arg = c,
-                              .verify = verify_agreed,
-                              .roots = agreed_roots,
-                              .gates = agreed_gates,
-                              .verify_host = agreed_verify_host};
-    *ret = &c->trust;
+    struct trust_store *agreed = xcalloc(1, sizeof *agreed);
+    agreed->own = c;
+    agreed->trust = (struct trust){.arg = agreed,
+                                   .verify = verify,
+                                   .roots = get_roots,
+                                   .gates = get_gates,
+                                   .verify_host = verify_host};
+    *ret = &agreed->trust;
     return 0;
-}
-
-static int verify(void *arg, const uint8_t *bytes, size_t len, msec wall, struct trust_command *ret,
-                  struct err *err)
-{
-    return court_verify(((const struct trust_store *)arg)->own, bytes, len, wall, ret, err);
-}
-
-static const struct trust_roots *own_roots(const struct trust *trust)
-{
-    return &((const struct trust_store *)trust->arg)->own->roots;
-}
-
-static const struct gate_rules *own_gates(const struct trust *trust)
-{
-    return ((const struct trust_store *)trust->arg)->own->roster->gates;
 }
 
 static bool own_signer(const struct trust *trust, struct trust_signer *ret)
 {
-    const struct roster *roster = ((const struct trust_store *)trust->arg)->own->roster;
+    const struct roster *roster = court_of(trust)->roster;
     const struct subject *s = &roster->signer;
     const struct roster_person *person = roster_by_name(roster, s->name);
     *ret = (struct trust_signer){s->name, s->not_before, s->not_after};
@@ -231,32 +216,13 @@ static bool own_signer(const struct trust *trust, struct trust_signer *ret)
 
 /* ---- this host's files ---- */
 
-static char *path_of(const struct trust_store *store, const char *name)
-{
-    return xasprintf("%s/%s", store->directory, name);
-}
-
-static int read_file(const struct trust_store *store, const char *name, size_t max, char **ret,
-                     struct err *err)
-{
-    _cleanup_(freep) char *path = path_of(store, name);
-    return file_read(path, max, ret, NULL, err);
-}
-
-static int own_verify_host(const struct trust *trust, const char *host,
-                           const uint8_t digest[HASH_SIZE], const char *document, size_t len,
-                           msec wall, struct err *err)
-{
-    const struct court *c = ((const struct trust_store *)trust->arg)->own;
-    return voucher_verify(document, len, digest, host, c->machines, &c->cluster, wall, err);
-}
-
 /* The key is read for each signature, so that a renewed certificate is used immediately. */
 static int sign_as_host(const struct trust *trust, const char *host,
                         const uint8_t digest[HASH_SIZE], msec wall, char **ret, struct err *err)
 {
     const struct trust_store *store = trust->arg;
-    _cleanup_(freep) char *crt = path_of(store, "host.pem"), *key = path_of(store, "host.key");
+    _cleanup_(freep) char *crt = xasprintf("%s/host.pem", store->directory);
+    _cleanup_(freep) char *key = xasprintf("%s/host.key", store->directory);
     _cleanup_(identity_freep) struct identity *identity = NULL;
     int rc = identity_load(crt, key, NULL, NULL, &identity, err);
     return rc < 0 ? rc : voucher_sign(digest, &store->cluster, host, identity, wall, ret, err);
@@ -279,10 +245,10 @@ int trust_reload(struct trust_store *store, msec wall, struct err *err)
     _cleanup_(freep) char *machines = NULL, *people = NULL, *crl = NULL, *roster = NULL;
     struct court *c;
     int rc;
-    if ((rc = read_file(store, "machines.pem", PEM_MAX, &machines, err)) < 0 ||
-        (rc = read_file(store, "people.pem", PEM_MAX, &people, err)) < 0 ||
-        (rc = read_file(store, "crl.pem", CRL_MAX, &crl, err)) < 0 ||
-        (rc = read_file(store, "roster.json", ROSTER_MAX, &roster, err)) < 0)
+    if ((rc = file_read_in(store->directory, "machines.pem", PEM_MAX, &machines, err)) < 0 ||
+        (rc = file_read_in(store->directory, "people.pem", PEM_MAX, &people, err)) < 0 ||
+        (rc = file_read_in(store->directory, "crl.pem", CRL_MAX, &crl, err)) < 0 ||
+        (rc = file_read_in(store->directory, "roster.json", ROSTER_MAX, &roster, err)) < 0)
         return rc;
     struct trust_roots roots = {machines, people, crl, roster, 0, 0, 0};
     /* Its files are the host's own word: only the roster must follow, and may stay the same. */
@@ -296,14 +262,6 @@ int trust_reload(struct trust_store *store, msec wall, struct err *err)
     court_free(store->own);
     store->own = c;
     return 0;
-}
-
-/* What is kept of what the voters agreed on must survive a restart. */
-static int keep(const struct trust_store *store, const char *name, const char *text,
-                struct err *err)
-{
-    _cleanup_(freep) char *path = path_of(store, name);
-    return file_write(path, text, strlen(text), 0644, FILE_ANY_GROUP, err);
 }
 
 /* Of what this host and another hold, the newer; roots go with the roster that names them. */
@@ -323,17 +281,18 @@ static struct trust_roots newest(const struct court *own, const struct court *th
     return next;
 }
 
-/* The roots first: what was signed below them is worth nothing without. */
+/* What is kept of what the voters agreed on must survive a restart.
+ * The roots first: what was signed below them is worth nothing without. */
 static int keep_all(const struct trust_store *store, const struct court *c, struct err *err)
 {
     int rc;
     if (store->keep != NULL)
         return store->keep(&c->roots, err);
-    if ((rc = keep(store, "machines.pem", c->machines_pem, err)) < 0 ||
-        (rc = keep(store, "people.pem", c->people_pem, err)) < 0 ||
-        (rc = keep(store, "crl.pem", c->crl, err)) < 0)
+    if ((rc = file_write_public_in(store->directory, "machines.pem", c->machines_pem, err)) < 0 ||
+        (rc = file_write_public_in(store->directory, "people.pem", c->people_pem, err)) < 0 ||
+        (rc = file_write_public_in(store->directory, "crl.pem", c->crl, err)) < 0)
         return rc;
-    return keep(store, "roster.json", c->text, err);
+    return file_write_public_in(store->directory, "roster.json", c->text, err);
 }
 
 int trust_adopt(struct trust_store *store, const struct trust_roots *told, msec wall,
@@ -370,11 +329,11 @@ int trust_open(const char *directory, msec wall, struct trust_store **ret, struc
                                   .verify = verify,
                                   .follow = follow,
                                   .drop = drop,
-                                  .roots = own_roots,
-                                  .gates = own_gates,
+                                  .roots = get_roots,
+                                  .gates = get_gates,
                                   .signer = own_signer,
                                   .sign_as_host = sign_as_host,
-                                  .verify_host = own_verify_host};
+                                  .verify_host = verify_host};
     int rc = cluster_load(cluster, &store->cluster, err);
     if (rc >= 0)
         rc = trust_reload(store, wall, err);
