@@ -11,9 +11,11 @@
 #include <unistd.h>
 
 #include "proto/base/clock.h"
+#include "proto/base/fd.h"
 #include "proto/canon.h"
 #include "tls/pki/anchor.h"
 #include "tls/pki/handles.h"
+#include "tls/pki/pki.h"
 #include "tls/pki/roots.h"
 
 #define CONNECT_MS 5000
@@ -36,8 +38,7 @@ static void caller_done(struct caller *c)
         gnutls_deinit(c->session);
     if (c->own != NULL)
         gnutls_certificate_free_credentials(c->own);
-    if (c->fd >= 0)
-        close(c->fd);
+    closep(&c->fd);
     free(c->host);
 }
 
@@ -149,11 +150,7 @@ static int anchor_of(const struct caller *c, const struct chain *chain, struct a
         gnutls_x509_crt_t crt = chain->crts[i];
         if (!root_has_key(crt, c->ask->root))
             continue;
-        _cleanup_(datum_done) gnutls_datum_t out = {0};
-        int rc = gnutls_x509_crt_export2(crt, GNUTLS_X509_FMT_PEM, &out);
-        if (rc < 0)
-            return tls_error(err, rc, "root");
-        _cleanup_(freep) char *pem = xasprintf("%.*s", (int)out.size, (char *)out.data);
+        _cleanup_(freep) char *pem = pki_crt_pem(crt);
         return anchor_new(pem, NULL, ret, err);
     }
     return err_set(err, ERR_UNAUTHENTICATED,
@@ -200,9 +197,8 @@ static int send_all(struct caller *c, const char *text, struct err *err)
         ssize_t n = gnutls_record_send(c->session, text + at, len - at);
         if (n < 0 && !once_more(c, (int)n, err))
             return -(int)err->code;
-        if (n < 0)
-            continue;
-        at += (size_t)n;
+        if (n > 0)
+            at += (size_t)n;
     }
     return 0;
 }
@@ -231,9 +227,8 @@ static int receive_all(struct caller *c, size_t max, struct buf *to, struct err 
 static int error_of(const struct caller *c, unsigned status, const char *body, struct err *err)
 {
     _cleanup_json_ json_t *doc = json_loads(body, JSON_REJECT_DUPLICATES, NULL);
-    const json_t *error = json_object_get(doc, "error");
-    const char *code = json_string_value(json_object_get(error, "code"));
-    const char *message = json_string_value(json_object_get(error, "message"));
+    const char *code = text_at(doc, "error.code");
+    const char *message = text_at(doc, "error.message");
     if (code == NULL || message == NULL)
         return err_set(err, ERR_UNAVAILABLE, "%s returned HTTP status %u", c->ask->address, status);
     enum err_code known = err_from_name(code);

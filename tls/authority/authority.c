@@ -22,54 +22,13 @@
 #define CRL_MAX (4 << 20)
 #define ROOTS_MAX (64 << 10)
 
-static int put_mode(const char *directory, const char *name, const char *text, mode_t mode,
-                    gid_t group, struct err *err)
-{
-    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
-    return file_write(path, text, strlen(text), mode, group, err);
-}
-
-static int put(const char *directory, const char *name, const char *text, struct err *err)
-{
-    return put_mode(directory, name, text, FILE_PUBLIC_MODE, FILE_ANY_GROUP, err);
-}
-
-static int put_key(const char *directory, const char *name, gnutls_x509_privkey_t key,
-                   const char *passphrase, mode_t mode, gid_t group, struct err *err)
-{
-    _cleanup_(freep) char *pem = NULL;
-    int rc = pki_key_pem(key, passphrase, &pem, err);
-    if (rc < 0)
-        return rc;
-    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
-    rc = file_write_key(path, pem, mode, group, err);
-    gnutls_memset(pem, 0, strlen(pem));
-    return rc;
-}
-
-static int get(const char *directory, const char *name, size_t max, char **ret, struct err *err)
-{
-    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
-    return file_read(path, max, ret, NULL, err);
-}
-
-static int make_directory(const char *directory, const char *name, mode_t mode, char **ret,
-                          struct err *err)
-{
-    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
-    int rc = file_make_directory(path, mode, err);
-    if (rc == 0)
-        *ret = TAKE_PTR(path);
-    return rc;
-}
-
 int authority_record(const char *directory, gnutls_x509_crt_t crt, struct err *err)
 {
     char serial[SERIAL_SIZE];
     pki_serial(crt, serial);
     _cleanup_(freep) char *name = xasprintf("issued/%s.pem", serial);
     _cleanup_(freep) char *pem = pki_crt_pem(crt);
-    return put(directory, name, pem, err);
+    return file_write_public_in(directory, name, pem, err);
 }
 
 /* NAME.pem, with what stands behind it, and NAME.key in directory. */
@@ -79,9 +38,9 @@ static int put_person(const char *directory, const char *name, const struct pki_
     _cleanup_(freep) char *crt = xasprintf("%s.pem", name), *key = xasprintf("%s.key", name);
     _cleanup_(freep) char *own = pki_crt_pem(pair->crt), *both = xasprintf("%s%s", own, behind);
     int rc = pair->key == NULL ? 0
-                               : put_key(directory, key, pair->key, passphrase, FILE_KEY_MODE,
-                                         FILE_ANY_GROUP, err);
-    return rc < 0 ? rc : put(directory, crt, both, err);
+                               : pki_key_save(directory, key, pair->key, passphrase, FILE_KEY_MODE,
+                                              FILE_ANY_GROUP, err);
+    return rc < 0 ? rc : file_write_public_in(directory, crt, both, err);
 }
 
 /* Both roots' lists in one file, as all that read lists take it. */
@@ -96,7 +55,7 @@ static int write_crl(const char *directory, const struct pki_root *machines,
         (rc = pki_crl(people, previous, revoke_person ? revoke : NULL, CRL_DAYS, now, &b, err)) < 0)
         return rc;
     _cleanup_(freep) char *both = xasprintf("%s%s", a, b);
-    return put(directory, "crl.pem", both, err);
+    return file_write_public_in(directory, "crl.pem", both, err);
 }
 
 static char *ask_given(void *user, const char *path _unused_)
@@ -123,7 +82,7 @@ static int first_roster(const char *directory, const struct cluster *cluster, co
     roster.n_people = 1;
     if ((rc = roster_sign(&roster, id, &text, err)) < 0)
         return rc;
-    return put(directory, "roster.json", text, err);
+    return file_write_public_in(directory, "roster.json", text, err);
 }
 
 static int create_admin(const char *directory, const struct cluster *cluster,
@@ -131,10 +90,10 @@ static int create_admin(const char *directory, const struct cluster *cluster,
                         msec now, struct err *err)
 {
     _cleanup_(pki_pair_done) struct pki_pair pair = {0};
-    _cleanup_(freep) char *home = NULL;
+    _cleanup_(freep) char *home = xasprintf("%s/people", directory);
     struct pki_request request = {.use = USE_PERSON, .name = admin, .days = PKI_LEAF_DAYS};
     int rc;
-    if ((rc = make_directory(directory, "people", 0700, &home, err)) < 0 ||
+    if ((rc = file_make_directory(home, 0700, err)) < 0 ||
         (rc = pki_issue(people, cluster, &request, now, &pair, err)) < 0 ||
         (rc = put_person(home, admin, &pair, "", passphrase, err)) < 0)
         return rc;
@@ -171,12 +130,13 @@ int authority_create(const char *directory, const struct cluster *cluster, const
 {
     _cleanup_(pki_root_done) struct pki_root machines = {0};
     _cleanup_(pki_root_done) struct pki_root people = {0};
-    _cleanup_(freep) char *issued = NULL, *path = xasprintf("%s/cluster.json", directory);
+    _cleanup_(freep) char *issued = xasprintf("%s/issued", directory);
+    _cleanup_(freep) char *path = xasprintf("%s/cluster.json", directory);
     int rc;
     if ((rc = name_check("person", admin, err)) < 0 || (rc = check_unused(directory, err)) < 0 ||
         (rc = check_custody(roots, err)) < 0 ||
         (rc = file_make_directory(directory, 0700, err)) < 0 ||
-        (rc = make_directory(directory, "issued", 0700, &issued, err)) < 0 ||
+        (rc = file_make_directory(issued, 0700, err)) < 0 ||
         (rc = pki_root_create(cluster, ROOT_MACHINES, PKI_ROOT_DAYS, now, &machines, err)) < 0 ||
         (rc = pki_root_create(cluster, ROOT_PEOPLE, PKI_ROOT_DAYS, now, &people, err)) < 0 ||
         (rc = pki_root_save(directory, roots->directory, &machines, roots->passphrase, err)) < 0 ||
@@ -210,17 +170,17 @@ static int load_lists(struct authority *a, msec now, struct err *err)
     _cleanup_(freep) char *machines_pem = pki_crt_pem(a->machines.crt),
                           *people_pem = pki_crt_pem(a->people.crt);
     int rc;
-    if ((rc = get(a->directory, "crl.pem", CRL_MAX, &a->crl, err)) < 0 ||
+    if ((rc = file_read_in(a->directory, "crl.pem", CRL_MAX, &a->crl, err)) < 0 ||
         (rc = anchor_new(machines_pem, a->crl, &machines, err)) < 0 ||
         (rc = anchor_new(people_pem, a->crl, &people, err)) < 0)
         return rc;
     if (a->machines.key == NULL ||
         (anchor_crl_number(machines) > 0 && anchor_crl_number(people) > 0))
         return 0;
-    if ((rc = write_crl(a->directory, &a->machines, &a->people, a->crl, NULL, false, now, err)) < 0)
+    if ((rc = authority_renew_crl(a, now, err)) < 0)
         return rc;
     free(TAKE_PTR(a->crl));
-    return get(a->directory, "crl.pem", CRL_MAX, &a->crl, err);
+    return file_read_in(a->directory, "crl.pem", CRL_MAX, &a->crl, err);
 }
 
 static int load_roots(struct authority *a, const struct pki_keys *keys, struct err *err)
@@ -230,8 +190,9 @@ static int load_roots(struct authority *a, const struct pki_keys *keys, struct e
     if ((rc = authority_settle_roots(a->directory, err)) < 0 ||
         (rc = authority_load_root(a->directory, ROOT_MACHINES, keys, &a->machines, err)) < 0 ||
         (rc = authority_load_root(a->directory, ROOT_PEOPLE, keys, &a->people, err)) < 0 ||
-        (rc = get(a->directory, "machines.pem", ROOTS_MAX, &a->machines_document, err)) < 0 ||
-        (rc = get(a->directory, "people.pem", ROOTS_MAX, &a->people_document, err)) < 0 ||
+        (rc = file_read_in(a->directory, "machines.pem", ROOTS_MAX, &a->machines_document, err)) <
+            0 ||
+        (rc = file_read_in(a->directory, "people.pem", ROOTS_MAX, &a->people_document, err)) < 0 ||
         (rc = roots_read(a->machines_document, &roots, err)) < 0)
         return rc;
     a->overlap = roots.n > 1;
@@ -254,7 +215,7 @@ int authority_open(const char *directory, const struct pki_keys *keys, msec now,
             directory);
     if ((rc = cluster_load(cluster, &a.cluster, err)) < 0 || (rc = load_roots(&a, keys, err)) < 0 ||
         (rc = load_lists(&a, now, err)) < 0 ||
-        (rc = get(directory, "roster.json", ROSTER_MAX, &a.roster_text, err)) < 0 ||
+        (rc = file_read_in(directory, "roster.json", ROSTER_MAX, &a.roster_text, err)) < 0 ||
         (rc = anchor_new(a.people_document, a.crl, &a.anchor, err)) < 0)
         return rc;
     rc = roster_verify(a.roster_text, strlen(a.roster_text), a.anchor, &a.cluster, NULL, now,
@@ -266,16 +227,6 @@ int authority_open(const char *directory, const struct pki_keys *keys, msec now,
     return 0;
 }
 
-static int issue_host_use(const struct authority *a, const struct pki_request *template,
-                          enum identity_use use, msec now, struct pki_pair *ret, struct err *err)
-{
-    struct pki_request request = *template;
-    request.use = use;
-    int rc = pki_issue(&a->machines, &a->cluster, &request, now, ret, err);
-    return rc < 0 ? rc : authority_record(a->directory, ret->crt, err);
-}
-
-/* For each use that is wanted; the others stay as they are. */
 int authority_behind(gnutls_x509_crt_t root, const char *document, char **ret, struct err *err)
 {
     char key[HASH_HEX_SIZE];
@@ -283,6 +234,7 @@ int authority_behind(gnutls_x509_crt_t root, const char *document, char **ret, s
     return rc < 0 ? rc : roots_chain(document, key, ret, err);
 }
 
+/* For each use that is wanted; the others stay as they are. */
 static int issue_uses(const struct authority *a, const struct pki_request *request, bool agent_only,
                       const char *out, gid_t qemu_group, msec now, struct err *err)
 {
@@ -304,7 +256,10 @@ static int issue_uses(const struct authority *a, const struct pki_request *reque
     };
     for (size_t i = agent_only ? 2 : 0; i < ARRAY_SIZE(uses); i++) {
         _cleanup_(pki_pair_done) struct pki_pair pair = {0};
-        if ((rc = issue_host_use(a, request, uses[i], now, &pair, err)) < 0)
+        struct pki_request wanted = *request;
+        wanted.use = uses[i];
+        if ((rc = pki_issue(&a->machines, &a->cluster, &wanted, now, &pair, err)) < 0 ||
+            (rc = authority_record(a->directory, pair.crt, err)) < 0)
             return rc;
         _cleanup_(freep) char *crt = pki_crt_pem(pair.crt);
         if ((rc = layout_put(&layout, uses[i], crt, pair.key, err)) < 0)
@@ -333,10 +288,11 @@ int authority_make_issuer(const struct authority *a, const char *host, int days,
     int rc;
     if ((rc = pki_issuer_create(&a->machines, &a->cluster, host, days, now, &issuer, err)) < 0 ||
         (rc = file_make_directory(out, 0755, err)) < 0 ||
-        (rc = put_key(out, "issuer.key", issuer.key, NULL, FILE_KEY_MODE, FILE_ANY_GROUP, err)) < 0)
+        (rc = pki_key_save(out, "issuer.key", issuer.key, NULL, FILE_KEY_MODE, FILE_ANY_GROUP,
+                           err)) < 0)
         return rc;
     _cleanup_(freep) char *own = pki_crt_pem(issuer.crt);
-    if ((rc = put(out, "issuer.pem", own, err)) < 0)
+    if ((rc = file_write_public_in(out, "issuer.pem", own, err)) < 0)
         return rc;
     return authority_record(a->directory, issuer.crt, err);
 }
@@ -363,11 +319,6 @@ int authority_issue_person(struct authority *a, const struct person_request *req
     _cleanup_(identity_freep) struct identity *admin = NULL;
     _cleanup_(freep) char *text = NULL, *behind = NULL;
     struct roster_person person = {.roles = request->roles};
-    const struct admin_request by = {.name = request->admin,
-                                     .key = request->admin_key,
-                                     .certificate = request->admin_certificate,
-                                     .ask = request->ask,
-                                     .user = request->user};
     _cleanup_(freep) char *key = xasprintf("%s/%s.key", out, request->name);
     int rc;
     if (request->public_key == NULL && file_exists(key))
@@ -375,7 +326,7 @@ int authority_issue_person(struct authority *a, const struct person_request *req
             err, ERR_EXISTS,
             "%s already exists, and keys are never overwritten; to renew the certificate, run: %s",
             key, SHELL("skein user renew %s", request->name));
-    if ((rc = authority_open_admin(a, &by, &admin, err)) < 0 ||
+    if ((rc = authority_open_admin(a, &request->by, &admin, err)) < 0 ||
         (rc = authority_roster_free(a, err)) < 0 ||
         (rc = authority_make_person(a, request, now, &pair, err)) < 0 ||
         (rc = spki_digest(pair.crt, person.key, err)) < 0)
@@ -407,32 +358,17 @@ bool authority_has_revoked(const struct authority *a, gnutls_x509_crt_t crt)
     return revoked;
 }
 
-static json_t *entry_json(const char *serial, const char *use, const char *name, const char *key,
-                          msec not_before, msec not_after, const char *status)
+static json_t *entry_json(gnutls_x509_crt_t crt, const char *use, const char *name, const char *key,
+                          bool revoked, msec now)
 {
+    char serial[SERIAL_SIZE];
+    msec from = (msec)gnutls_x509_crt_get_activation_time(crt) * 1000;
+    msec to = (msec)gnutls_x509_crt_get_expiration_time(crt) * 1000;
+    const char *validity = now >= to ? "expired" : "valid";
+    pki_serial(crt, serial);
     return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s}", "serial", serial, "use", use, "name",
-                     name, "key", key, "not_before", TIME_TEXT(not_before), "not_after",
-                     TIME_TEXT(not_after), "status", status);
-}
-
-static const char *status_of(msec not_after, bool revoked, msec now)
-{
-    return revoked ? "revoked" : now >= not_after ? "expired" : "valid";
-}
-
-static int list_root(gnutls_x509_crt_t root, const char *name, msec now, json_t *out,
-                     struct err *err)
-{
-    char serial[SERIAL_SIZE], key[HASH_HEX_SIZE];
-    msec from = (msec)gnutls_x509_crt_get_activation_time(root) * 1000;
-    msec to = (msec)gnutls_x509_crt_get_expiration_time(root) * 1000;
-    int rc = spki_digest(root, key, err);
-    if (rc < 0)
-        return rc;
-    pki_serial(root, serial);
-    json_array_append_new(
-        out, entry_json(serial, "root", name, key, from, to, status_of(to, false, now)));
-    return 0;
+                     name, "key", key, "not_before", TIME_TEXT(from), "not_after", TIME_TEXT(to),
+                     "status", revoked ? "revoked" : validity);
 }
 
 static bool is_authority(gnutls_x509_crt_t crt)
@@ -448,8 +384,6 @@ static int read_issued(const struct authority *a, gnutls_x509_crt_t crt, struct 
     if (!is_authority(crt))
         return subject_read(crt, a->cluster.name, ret, err);
     *ret = (struct subject){.use = USE_COUNT};
-    ret->not_before = (msec)gnutls_x509_crt_get_activation_time(crt) * 1000;
-    ret->not_after = (msec)gnutls_x509_crt_get_expiration_time(crt) * 1000;
     int rc = gnutls_x509_crt_get_subject_alt_name(crt, 0, ret->name, &len, NULL);
     if (rc < 0 || len >= sizeof ret->name)
         return err_set(err, ERR_INVALID, "the issuer's certificate has no valid host name");
@@ -466,14 +400,11 @@ struct listing {
 static int list_one(const struct listing *l, gnutls_x509_crt_t crt, bool revoked, struct err *err)
 {
     struct subject s;
-    char serial[SERIAL_SIZE];
     int rc = read_issued(l->a, crt, &s, err);
     if (rc < 0)
         return rc;
-    pki_serial(crt, serial);
-    json_array_append_new(l->out, entry_json(serial, s.use < USE_COUNT ? use_name(s.use) : "issuer",
-                                             s.name, s.key, s.not_before, s.not_after,
-                                             status_of(s.not_after, revoked, l->now)));
+    const char *use = s.use < USE_COUNT ? use_name(s.use) : "issuer";
+    json_array_append_new(l->out, entry_json(crt, use, s.name, s.key, revoked, l->now));
     return 0;
 }
 
@@ -513,9 +444,11 @@ static int list_roots(const char *document, const char *name, msec now, json_t *
                       struct err *err)
 {
     _cleanup_(chain_done) struct chain roots = {.n = 0};
+    char key[HASH_HEX_SIZE];
     int rc = roots_read(document, &roots, err);
     for (unsigned i = 0; rc == 0 && i < roots.n; i++)
-        rc = list_root(roots.crts[i], name, now, out, err);
+        if ((rc = spki_digest(roots.crts[i], key, err)) == 0)
+            json_array_append_new(out, entry_json(roots.crts[i], "root", name, key, false, now));
     return rc;
 }
 
@@ -568,8 +501,7 @@ static int find_revoked(const struct authority *a, const char *which, gnutls_x50
                         struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/issued/%s.pem", a->directory, which);
-    if (strchr(which, '/') == NULL && strspn(which, "0123456789ABCDEF") == strlen(which) &&
-        which[0] != '\0')
+    if (consists_of(which, DIGITS "ABCDEF", SIZE_MAX))
         return crt_load(path, ret, err);
     if (!file_exists(which))
         return err_set(

@@ -68,22 +68,6 @@ int authority_issue_agent(const struct authority *a, const struct pki_request *r
 int authority_make_issuer(const struct authority *a, const char *host, int days, const char *out,
                           msec now, struct err *err);
 
-struct person_request {
-    const char *name;
-    roles roles;
-    int days;
-    const char *passphrase; /* for the new key; NULL: none */
-    const char *public_key; /* PEM of one made elsewhere, in a token; NULL: it is made here */
-    const char *admin;      /* who signs the roster; NULL: the only admin with a key here */
-    const char *admin_key, *admin_certificate; /* of an admin whose key is elsewhere; or NULL */
-    identity_passphrase ask;                   /* for the admin's key */
-    void *user;
-};
-
-/* OUT/NAME.{pem,key}, and the next version of the roster. */
-int authority_issue_person(struct authority *a, const struct person_request *request,
-                           const char *out, msec now, struct err *err);
-
 /* Which admin signs: one with a key in the directory, or with a key of his own. */
 struct admin_request {
     const char *name;              /* NULL: the only admin with a key here */
@@ -91,6 +75,19 @@ struct admin_request {
     identity_passphrase ask;
     void *user;
 };
+
+struct person_request {
+    const char *name;
+    roles roles;
+    int days;
+    const char *passphrase;  /* for the new key; NULL: none */
+    const char *public_key;  /* PEM of one made elsewhere, in a token; NULL: it is made here */
+    struct admin_request by; /* who signs the roster */
+};
+
+/* OUT/NAME.{pem,key}, and the next version of the roster. */
+int authority_issue_person(struct authority *a, const struct person_request *request,
+                           const char *out, msec now, struct err *err);
 
 /* The admin named, or the only one of the roster's whose key lies here. */
 int authority_open_admin(const struct authority *a, const struct admin_request *by,

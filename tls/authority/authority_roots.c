@@ -195,17 +195,11 @@ static int passphrase_for(const struct authority *a, const char *kind, char **re
 static int put_key(const struct authority *a, const char *kind, const struct pki_root *root,
                    struct err *err)
 {
-    char *passphrase = NULL, *key = NULL;
+    _cleanup_(secret_freep) char *passphrase = NULL, *key = NULL;
     int rc = passphrase_for(a, kind, &passphrase, err);
-    if (rc == 0 && (rc = pki_key_pem(root->key, passphrase, &key, err)) == 0) {
-        rc = put(a, kind, "next.key", key, FILE_KEY_MODE, err);
-        explicit_bzero(key, strlen(key));
-    }
-    if (passphrase != NULL)
-        explicit_bzero(passphrase, strlen(passphrase));
-    free(passphrase);
-    free(key);
-    return rc;
+    if (rc < 0 || (rc = pki_key_pem(root->key, passphrase, &key, err)) < 0)
+        return rc;
+    return put(a, kind, "next.key", key, FILE_KEY_MODE, err);
 }
 
 /* The new root, the one before it, and what goes with them. */
@@ -261,7 +255,7 @@ struct person {
 struct people {
     const struct authority *a;
     struct anchor *anchor; /* of the new root alone */
-    char *behind;          /* owned; the old root's word for the new */
+    const char *behind;    /* the old root's word for the new */
     msec now;
     struct person *of; /* as the roster has them */
 };
@@ -297,42 +291,31 @@ static int certify_person(const struct people *p, const char *name, gnutls_pubke
     if (rc < 0)
         return rc;
     _cleanup_(freep) char *pem = pki_crt_pem(crt), *both = xasprintf("%s%s", pem, p->behind);
-    rc = file_write(path, both, strlen(both), FILE_PUBLIC_MODE, FILE_ANY_GROUP, err);
+    rc = file_write_public(path, both, err);
     return rc < 0 ? rc : authority_record(a->directory, crt, err);
-}
-
-static int renew_people(struct people *p, json_t *names, struct err *err)
-{
-    const struct roster *roster = p->a->roster;
-    int rc = authority_each_issued(p->a, look_at_person, p, err);
-    for (size_t i = 0; rc == 0 && i < roster->n_people; i++) {
-        const char *name = roster->people[i].name;
-        if (p->of[i].key == NULL)
-            continue;
-        if (!p->of[i].renewed)
-            rc = certify_person(p, name, p->of[i].key, err);
-        json_array_append_new(names, json_string(name));
-    }
-    return rc;
 }
 
 int authority_renew_people(const struct authority *a, msec now, json_t **ret, struct err *err)
 {
     _cleanup_(anchor_freep) struct anchor *anchor = NULL;
-    _cleanup_(freep) char *root = pki_crt_pem(a->people.crt);
+    _cleanup_(freep) char *root = pki_crt_pem(a->people.crt), *behind = NULL;
     _cleanup_json_ json_t *names = json_array();
-    int rc = anchor_new(root, a->crl, &anchor, err);
-    if (rc < 0)
+    int rc;
+    if ((rc = anchor_new(root, a->crl, &anchor, err)) < 0 ||
+        (rc = authority_behind(a->people.crt, a->people_document, &behind, err)) < 0)
         return rc;
-    struct people people = {.a = a, .anchor = anchor, .now = now};
-    people.of = xcalloc(a->roster->n_people, sizeof *people.of);
-    rc = authority_behind(a->people.crt, a->people_document, &people.behind, err);
-    if (rc == 0)
-        rc = renew_people(&people, names, err);
-    for (size_t i = 0; i < a->roster->n_people; i++)
-        pubkey_freep(&people.of[i].key);
-    free(people.of);
-    free(people.behind);
+    _cleanup_(freep) struct person *of = xcalloc(a->roster->n_people, sizeof *of);
+    struct people people = {.a = a, .anchor = anchor, .behind = behind, .now = now, .of = of};
+    rc = authority_each_issued(a, look_at_person, &people, err);
+    for (size_t i = 0; i < a->roster->n_people; i++) {
+        _cleanup_(pubkey_freep) gnutls_pubkey_t key = of[i].key;
+        const char *name = a->roster->people[i].name;
+        if (rc < 0 || key == NULL)
+            continue;
+        if (!of[i].renewed)
+            rc = certify_person(&people, name, key, err);
+        json_array_append_new(names, json_string(name));
+    }
     if (rc == 0)
         *ret = TAKE_PTR(names);
     return rc;

@@ -70,15 +70,9 @@ int authority_roster_free(const struct authority *a, struct err *err)
         path);
 }
 
-static int set_passkey(struct roster *next, const json_t *doc, struct err *err)
-{
-    _cleanup_(passkey_done) struct passkey p = {0};
-    int rc = passkey_read(doc, &p, err);
-    return rc < 0 ? rc : roster_set_passkey(next, &p, err);
-}
-
 static int change_roster(struct roster *next, const struct roster_change *change, struct err *err)
 {
+    _cleanup_(passkey_done) struct passkey passkey = {0};
     int rc = 0;
     if (change->person != NULL)
         rc = roster_set(next, change->person, err);
@@ -86,8 +80,9 @@ static int change_roster(struct roster *next, const struct roster_change *change
         rc = roster_remove(next, change->remove, err);
     if (change->threshold > 0)
         next->threshold = change->threshold;
-    if (rc == 0 && change->passkey != NULL)
-        rc = set_passkey(next, change->passkey, err);
+    if (rc == 0 && change->passkey != NULL &&
+        (rc = passkey_read(change->passkey, &passkey, err)) == 0)
+        rc = roster_set_passkey(next, &passkey, err);
     if (rc == 0 && change->remove_passkey != NULL)
         rc = roster_remove_passkey(next, change->remove_passkey, err);
     if (change->gates != NULL) {
@@ -129,8 +124,7 @@ int authority_put_roster(struct authority *a, const char *text, msec now, struct
     if (rc < 0 && !a->waits)
         return rc;
     *err = (struct err){0};
-    rc = file_write(a->waits ? next : current, text, strlen(text), FILE_PUBLIC_MODE, FILE_ANY_GROUP,
-                    err);
+    rc = file_write_public(a->waits ? next : current, text, err);
     if (rc == 0 && !a->waits && unlink(next) < 0 && errno != ENOENT)
         return err_set(err, ERR_IO, "%s: %s", next, strerror(errno));
     return rc < 0 || a->waits ? rc : authority_settle_roots(a->directory, err);

@@ -11,9 +11,7 @@
 
 void user_credentials_done(struct user_credentials *c)
 {
-    if (c->key != NULL)
-        explicit_bzero(c->key, strlen(c->key));
-    free(c->key);
+    secret_freep(&c->key);
     free(c->certificate);
     *c = (struct user_credentials){0};
 }
@@ -93,8 +91,7 @@ int authority_renew_user(const struct authority *a, const char *name, int days, 
     if ((rc = pki_certify(&a->people, &a->cluster, &request, key, now, &crt, err)) < 0 ||
         (rc = finish(a, crt, name, person->roles, ret, err)) < 0)
         return rc;
-    return file_write(path, ret->certificate, strlen(ret->certificate), FILE_PUBLIC_MODE,
-                      FILE_ANY_GROUP, err);
+    return file_write_public(path, ret->certificate, err);
 }
 
 /* ---- recovery ---- */
@@ -139,7 +136,6 @@ int authority_revoke_named(struct authority *a, const char *name, bool user, mse
                            unsigned *ret_n, struct err *err)
 {
     _cleanup_json_ json_t *list = NULL;
-    _cleanup_(freep) char *path = xasprintf("%s/crl.pem", a->directory);
     int rc = authority_list(a, now, &list, err);
     *ret_n = 0;
     for (size_t i = 0; rc == 0 && i < json_array_size(list); i++) {
@@ -149,7 +145,7 @@ int authority_revoke_named(struct authority *a, const char *name, bool user, mse
             has_text(entry, "use", "root") || has_text(entry, "use", "person") != user)
             continue;
         rc = authority_revoke(a, json_string_value(json_object_get(entry, "serial")), now, err);
-        if (rc < 0 || (rc = file_read(path, CRL_MAX, &crl, NULL, err)) < 0)
+        if (rc < 0 || (rc = file_read_in(a->directory, "crl.pem", CRL_MAX, &crl, err)) < 0)
             break;
         free(a->crl); /* the next list follows this one */
         a->crl = crl;

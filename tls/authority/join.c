@@ -22,21 +22,16 @@
 
 static int make_csr(gnutls_x509_privkey_t key, char **ret, struct err *err)
 {
-    gnutls_x509_crq_t crq = NULL;
-    gnutls_datum_t out = {0};
-    int rc = gnutls_x509_crq_init(&crq);
-    if (rc < 0)
-        return tls_error(err, rc, "cannot create a certificate request");
-    if ((rc = gnutls_x509_crq_set_version(crq, 1)) < 0 ||
+    _cleanup_(crq_freep) gnutls_x509_crq_t crq = NULL;
+    _cleanup_(datum_done) gnutls_datum_t out = {0};
+    int rc;
+    if ((rc = gnutls_x509_crq_init(&crq)) < 0 || (rc = gnutls_x509_crq_set_version(crq, 1)) < 0 ||
         (rc = gnutls_x509_crq_set_key(crq, key)) < 0 ||
         (rc = gnutls_x509_crq_sign2(crq, key, GNUTLS_DIG_SHA256, 0)) < 0 ||
         (rc = gnutls_x509_crq_export2(crq, GNUTLS_X509_FMT_PEM, &out)) < 0)
-        err_set(err, ERR_TLS, "cannot create a certificate request: %s", gnutls_strerror(rc));
-    else
-        *ret = xasprintf("%.*s", (int)out.size, (char *)out.data);
-    gnutls_free(out.data);
-    gnutls_x509_crq_deinit(crq);
-    return rc < 0 ? -ERR_TLS : 0;
+        return tls_error(err, rc, "cannot create a certificate request");
+    *ret = xasprintf("%.*s", (int)out.size, (char *)out.data);
+    return 0;
 }
 
 /* New; NULL when there is nothing in it. */
@@ -110,12 +105,16 @@ static int check_key(gnutls_pubkey_t key, enum identity_use use, struct err *err
     return 0;
 }
 
-static int read_key(gnutls_x509_crq_t crq, enum identity_use use, gnutls_pubkey_t *ret,
-                    struct err *err)
+static int read_csr(const char *pem, enum identity_use use, gnutls_pubkey_t *ret, struct err *err)
 {
+    _cleanup_(crq_freep) gnutls_x509_crq_t crq = NULL;
     _cleanup_(pubkey_freep) gnutls_pubkey_t key = NULL;
-    int rc;
-    if ((rc = gnutls_pubkey_init(&key)) < 0 ||
+    gnutls_datum_t in = datum_text(pem);
+    int rc = gnutls_x509_crq_init(&crq);
+    if (rc < 0)
+        return tls_error(err, rc, "cannot read the certificate request");
+    if ((rc = gnutls_x509_crq_import(crq, &in, GNUTLS_X509_FMT_PEM)) < 0 ||
+        (rc = gnutls_pubkey_init(&key)) < 0 ||
         (rc = gnutls_pubkey_import_x509_crq(key, crq, 0)) < 0)
         return err_set(err, ERR_INVALID, "%s", gnutls_strerror(rc));
     if ((rc = check_key(key, use, err)) < 0)
@@ -124,20 +123,6 @@ static int read_key(gnutls_x509_crq_t crq, enum identity_use use, gnutls_pubkey_
         return err_set(err, ERR_UNAUTHENTICATED, "the request is not signed by its own key");
     *ret = TAKE_PTR(key);
     return 0;
-}
-
-static int read_csr(const char *pem, enum identity_use use, gnutls_pubkey_t *ret, struct err *err)
-{
-    gnutls_x509_crq_t crq = NULL;
-    gnutls_datum_t in = datum_text(pem);
-    int rc = gnutls_x509_crq_init(&crq);
-    if (rc < 0)
-        return tls_error(err, rc, "cannot read the certificate request");
-    rc = gnutls_x509_crq_import(crq, &in, GNUTLS_X509_FMT_PEM);
-    rc = rc < 0 ? err_set(err, ERR_INVALID, "%s", gnutls_strerror(rc))
-                : read_key(crq, use, ret, err);
-    gnutls_x509_crq_deinit(crq);
-    return rc;
 }
 
 static int read_requests(const json_t *requests, struct join_request *r, struct err *err)
@@ -292,8 +277,7 @@ static bool are_addresses(const json_t *list)
     static const char chars[] = "0123456789abcdefABCDEF.:[]";
     JSON_EACH (item, list) {
         const char *text = json_string_value(item);
-        if (text == NULL || strchr(text, ':') == NULL || strlen(text) > ADDRESS_MAX ||
-            strspn(text, chars) != strlen(text))
+        if (text == NULL || strchr(text, ':') == NULL || !consists_of(text, chars, ADDRESS_MAX))
             return false;
     }
     return json_is_array(list);
@@ -333,12 +317,6 @@ int join_answer_read(const char *bytes, size_t len, struct join_answer *ret, str
     *ret = a;
     a.doc = NULL;
     return 0;
-}
-
-static int key_digest(gnutls_x509_privkey_t key, uint8_t ret[HASH_SIZE])
-{
-    size_t len = HASH_SIZE;
-    return gnutls_x509_privkey_get_key_id(key, GNUTLS_KEYID_USE_SHA256, ret, &len);
 }
 
 /* One certificate and nothing beside it: it will stand in files whose readers believe all of them.
@@ -398,6 +376,7 @@ static int check_one(const struct join_answer *a, const struct anchor *anchor,
     _cleanup_(chain_done) struct chain chain = {0};
     struct subject subject;
     uint8_t own[HASH_SIZE];
+    size_t size = sizeof own;
     char hex[HASH_HEX_SIZE];
     if (a->certificates[use] == NULL)
         return err_set(err, ERR_INVALID, "missing from the issuer's response");
@@ -410,7 +389,7 @@ static int check_one(const struct join_answer *a, const struct anchor *anchor,
         return rc;
     if (strcmp(subject.name, host) != 0)
         return err_set(err, ERR_CONFLICT, "issued for a different host (%s)", subject.name);
-    if ((rc = key_digest(key, own)) < 0)
+    if ((rc = gnutls_x509_privkey_get_key_id(key, GNUTLS_KEYID_USE_SHA256, own, &size)) < 0)
         return tls_error(err, rc, "key");
     hash_hex(own, hex);
     if (strcmp(hex, subject.key) != 0)

@@ -49,21 +49,13 @@ static void held_done(struct held *h)
 {
     for (size_t i = 0; i < JOIN_USES; i++) {
         free(h->certificates[i]);
-        if (h->keys_pem[i] != NULL)
-            explicit_bzero(h->keys_pem[i], strlen(h->keys_pem[i]));
-        free(h->keys_pem[i]);
+        secret_freep(&h->keys_pem[i]);
         key_freep(&h->keys[i]);
     }
     free(h->machines);
     free(h->people);
     free(h->crl);
     free(h->roster);
-}
-
-static int get(const struct renewal *r, const char *name, size_t max, char **ret, struct err *err)
-{
-    _cleanup_(freep) char *path = xasprintf("%s/%s", r->out, name);
-    return file_read(path, max, ret, NULL, err);
 }
 
 static int make_key(const struct renewal *r, struct held *h, enum identity_use use, struct err *err)
@@ -89,8 +81,8 @@ static int read_use(const struct renewal *r, struct held *h, enum identity_use u
     int rc;
     if (use != USE_AGENT && !file_exists(path))
         return 0;
-    if ((rc = get(r, files.certificate, PEM_MAX, &h->certificates[use], err)) < 0 ||
-        (rc = get(r, files.key, PEM_MAX, &h->keys_pem[use], err)) < 0)
+    if ((rc = file_read_in(r->out, files.certificate, PEM_MAX, &h->certificates[use], err)) < 0 ||
+        (rc = file_read_in(r->out, files.key, PEM_MAX, &h->keys_pem[use], err)) < 0)
         return rc;
     return make_key(r, h, use, err);
 }
@@ -100,10 +92,10 @@ static int read_held(const struct renewal *r, struct held *h, struct err *err)
     _cleanup_(freep) char *cluster = xasprintf("%s/skein/cluster.json", r->out);
     int rc;
     if ((rc = cluster_load(cluster, &h->cluster, err)) < 0 ||
-        (rc = get(r, "skein/machines.pem", PEM_MAX, &h->machines, err)) < 0 ||
-        (rc = get(r, "skein/people.pem", PEM_MAX, &h->people, err)) < 0 ||
-        (rc = get(r, "skein/crl.pem", CRL_MAX, &h->crl, err)) < 0 ||
-        (rc = get(r, "skein/roster.json", ROSTER_FILE_MAX, &h->roster, err)) < 0)
+        (rc = file_read_in(r->out, "skein/machines.pem", PEM_MAX, &h->machines, err)) < 0 ||
+        (rc = file_read_in(r->out, "skein/people.pem", PEM_MAX, &h->people, err)) < 0 ||
+        (rc = file_read_in(r->out, "skein/crl.pem", CRL_MAX, &h->crl, err)) < 0 ||
+        (rc = file_read_in(r->out, "skein/roster.json", ROSTER_FILE_MAX, &h->roster, err)) < 0)
         return rc;
     for (enum identity_use use = 0; use < JOIN_USES; use++)
         if ((rc = read_use(r, h, use, err)) < 0)
@@ -131,14 +123,11 @@ static int put(const struct renewal *r, const struct held *h, const struct join_
         .machines = h->machines,
         .issuer = answer->issuer,
     };
-    for (enum identity_use use = 0; use < JOIN_USES; use++) {
-        int rc = h->keys[use] != NULL
-                     ? layout_put(&layout, use, answer->certificates[use], h->keys[use], err)
-                     : 0;
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
+    int rc = 0;
+    for (enum identity_use use = 0; rc == 0 && use < JOIN_USES; use++)
+        if (h->keys[use] != NULL)
+            rc = layout_put(&layout, use, answer->certificates[use], h->keys[use], err);
+    return rc;
 }
 
 /* In whose name it is held. */

@@ -23,10 +23,8 @@ struct options {
     const char *directory, *host, *person, *roles, *out, *days, *qemu_group;
     const char *passphrase_file, *admin, *admin_passphrase_file, *from, *public_key;
     const char *dns[CLI_MANY_MAX + 1], *addresses[CLI_MANY_MAX + 1];
-    bool agent_only, new_keys, json;
-    const struct cli *cli;
-    char **files; /* operands */
-    int n_files;
+    bool agent_only, new_keys;
+    const struct cli *cli; /* its operands are certificate files */
 };
 
 static size_t count(const char *const *texts)
@@ -63,16 +61,11 @@ static int issue_person(struct authority *a, const struct options *o, int days, 
 {
     _cleanup_(args_wipep) char *passphrase = NULL;
     _cleanup_(freep) char *public_key = NULL;
-    struct admin_request by = {.name = o->admin,
-                               .user = (void *)(uintptr_t)o->admin_passphrase_file};
-    user_context_signer(o->cli, a, &by);
-    struct person_request request = {.name = o->person,
-                                     .days = days,
-                                     .admin = o->admin,
-                                     .admin_key = by.key,
-                                     .admin_certificate = by.certificate,
-                                     .ask = args_ask_passphrase,
-                                     .user = by.user};
+    struct person_request request = {
+        .name = o->person,
+        .days = days,
+        .by = user_signer(o->admin, NULL, NULL, o->admin_passphrase_file)};
+    user_context_signer(o->cli, a, &request.by);
     int rc;
     if ((rc = roles_parse(o->roles, &request.roles, err)) < 0 ||
         (o->passphrase_file != NULL &&
@@ -150,11 +143,9 @@ static int run_issuer(struct authority *a, const struct options *o, struct err *
 /* "364d"; "-" once it has ended. */
 static void life_left(const json_t *entry, char ret[24])
 {
-    struct err err;
-    msec end;
-    const char *text = json_string_value(json_object_get(entry, "not_after"));
+    msec end = time_at(entry, "not_after");
     snprintf(ret, 24, "-");
-    if (text != NULL && time_parse(text, &end, &err) == 0 && end > args_now())
+    if (end != QUANTITY_UNKNOWN && end > args_now())
         snprintf(ret, 24, "%lldd", (long long)((end - args_now()) / 86400000));
 }
 
@@ -163,13 +154,10 @@ static void print_table(const json_t *list)
     printf("%-8s %-20s %-8s %-21s %-6s %s\n", "USE", "NAME", "STATUS", "NOT AFTER", "LEFT",
            "SERIAL");
     JSON_EACH (e, list) {
-        const char *const keys[] = {"use", "name", "status", "not_after", "serial"};
-        const char *v[ARRAY_SIZE(keys)];
         char left[24];
-        for (size_t k = 0; k < ARRAY_SIZE(keys); k++)
-            v[k] = json_string_value(json_object_get(e, keys[k]));
         life_left(e, left);
-        printf("%-8s %-20s %-8s %-21s %-6s %s\n", v[0], v[1], v[2], v[3], left, v[4]);
+        printf("%-8s %-20s %-8s %-21s %-6s %s\n", text_of(e, "use"), text_of(e, "name"),
+               text_of(e, "status"), text_of(e, "not_after"), left, text_of(e, "serial"));
     }
 }
 
@@ -177,11 +165,11 @@ static int run_list(struct authority *a, const struct options *o, struct err *er
 {
     _cleanup_json_ json_t *list = NULL;
     int rc = authority_list(a, args_now(), &list, err);
-    for (int i = 0; i < o->n_files && rc == 0; i++)
-        rc = authority_list_file(a, o->files[i], args_now(), list, err);
+    for (int i = 0; i < o->cli->n_operands && rc == 0; i++)
+        rc = authority_list_file(a, o->cli->operands[i], args_now(), list, err);
     if (rc < 0)
         return rc;
-    if (o->json)
+    if (o->cli->format == CLI_JSON)
         cli_print_json(list);
     else
         print_table(list);
@@ -190,7 +178,7 @@ static int run_list(struct authority *a, const struct options *o, struct err *er
 
 static int check_revoke(const struct cli *cli, const struct options *o)
 {
-    int ways = (o->n_files > 0) + (o->host != NULL) + (o->person != NULL);
+    int ways = (o->cli->n_operands > 0) + (o->host != NULL) + (o->person != NULL);
     if (ways == 0)
         return cli_usage(cli, "an argument is missing");
     return ways == 1 ? 0
@@ -235,19 +223,19 @@ static int check_ha_signer_of(const struct cli *cli, const char *path, struct er
 static int run_revoke(struct authority *a, const struct options *o, struct err *err)
 {
     const struct pki_keys keys = args_root_keys();
-    if (o->n_files == 0 && revoke_named(a, o, err) < 0)
+    if (o->cli->n_operands == 0 && revoke_named(a, o, err) < 0)
         return -(int)err->code;
-    for (int i = 0; i < o->n_files; i++) {
-        int rc = check_ha_signer_of(o->cli, o->files[i], err);
+    for (int i = 0; i < o->cli->n_operands; i++) {
+        int rc = check_ha_signer_of(o->cli, o->cli->operands[i], err);
         if (rc == 0 && i > 0) { /* with the list as it is now */
             authority_done(a);
             rc = authority_open(o->directory, &keys, args_now(), a, err);
         }
         if (rc == 0)
-            rc = authority_revoke(a, o->files[i], args_now(), err);
-        if (rc < 0 && (rc != -ERR_EXISTS || o->n_files == 1))
+            rc = authority_revoke(a, o->cli->operands[i], args_now(), err);
+        if (rc < 0 && (rc != -ERR_EXISTS || o->cli->n_operands == 1))
             return rc;
-        printf("%s revoked%s\n", o->files[i], rc < 0 ? " already" : "");
+        printf("%s revoked%s\n", o->cli->operands[i], rc < 0 ? " already" : "");
     }
     printf("to distribute the revocation list, run: %s\n",
            SHELL("skein cert publish --directory %s", o->directory));
@@ -302,17 +290,9 @@ static const struct verb {
     {"rotate", "cert rotate", check_rotate, run_rotate, .on_host = true},
 };
 
-static const struct verb *find_verb(const char *name)
-{
-    const struct verb *verb = verbs;
-    while (strcmp(verb->name, name) != 0)
-        verb++;
-    return verb;
-}
-
 static CLI_COMMAND(
     run_verb, struct options, o,
-    (.name = find_verb(argv[0])->command, .formats = CLI_JSON, .max = find_verb(argv[0])->max_files,
+    (.name = FIND_VERB(argv[0])->command, .formats = CLI_JSON, .max = FIND_VERB(argv[0])->max_files,
      .column = 33),
     "usage: skein cert issue --directory DIR --host NAME [--dns NAME]... [--ip ADDRESS]... --out "
     "OUT\n"
@@ -378,12 +358,9 @@ static CLI_COMMAND(
 {
     _cleanup_(authority_done) struct authority a = {0};
     const struct pki_keys keys = args_root_keys();
-    const struct verb *verb = find_verb(strchr(cli->command, ' ') + 1);
+    const struct verb *verb = FIND_VERB(strchr(cli->command, ' ') + 1);
     int rc;
-    o.json = cli->format == CLI_JSON;
     o.cli = cli;
-    o.files = cli->operands;
-    o.n_files = cli->n_operands;
     if (!verb->on_host && (rc = cli_identity_directory(cli, &o.directory)) != 0)
         return rc;
     if (verb->check != NULL && (rc = verb->check(cli, &o)) != 0)

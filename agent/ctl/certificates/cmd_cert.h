@@ -5,7 +5,11 @@
 
 #include "agent/ctl/common/cli.h"
 #include "agent/ctl/common/sign.h"
+#include "proto/base/texts.h"
 #include "tls/authority/authority.h"
+
+/* The row of the calling file's table `verbs` for a word that the caller knows to be in it. */
+#define FIND_VERB(word) FIND_BY_TEXT(verbs, ARRAY_SIZE(verbs), name, word)
 
 /* How the roots' keys are opened: the passphrase from the file that SKEIN_ROOT_PASSPHRASE_FILE
  * names, else asked at the terminal. */

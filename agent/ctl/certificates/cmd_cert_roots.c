@@ -204,9 +204,8 @@ static int check_plans(const struct signers *s, struct err *err)
     _cleanup_json_ json_t *doc = NULL;
     int rc = cli_call(s->cli, "/v1/plans", NULL, &doc, err);
     JSON_EACH (plan, json_object_get(doc, "plans"))
-        for (size_t k = 0; rc == 0 && k < ARRAY_SIZE(lives); k++)
-            if (has_text(plan, "state", lives[k]))
-                rc = check_plan(s, text_or(plan, "id", "?"), err);
+        if (rc == 0 && texts_contain_n(lives, ARRAY_SIZE(lives), text_of(plan, "state")))
+            rc = check_plan(s, text_or(plan, "id", "?"), err);
     return rc;
 }
 
@@ -250,15 +249,6 @@ static int open_authority(const struct args *args, struct authority *a, struct e
     return authority_open(args->directory, args->keys ? &keys : NULL, args_now(), a, err);
 }
 
-static struct admin_request signer(const struct args *args, const char *certificate)
-{
-    return (struct admin_request){.name = args->admin,
-                                  .key = args->key,
-                                  .certificate = certificate,
-                                  .ask = args_ask_passphrase,
-                                  .user = (void *)(uintptr_t)args->passphrase_file};
-}
-
 /* 1: the roster waits for other admins. */
 static int sign(const struct args *args, struct authority *a,
                 int (*step)(struct authority *a, const struct admin_request *by, msec now,
@@ -266,7 +256,9 @@ static int sign(const struct args *args, struct authority *a,
                 struct err *err)
 {
     _cleanup_(freep) char *beside = args->key != NULL ? args_certificate(args->key) : NULL;
-    struct admin_request by = signer(args, args->certificate != NULL ? args->certificate : beside);
+    struct admin_request by =
+        user_signer(args->admin, args->key, args->certificate != NULL ? args->certificate : beside,
+                    args->passphrase_file);
     user_context_signer(args->cli, a, &by);
     int rc = step(a, &by, args_now(), err);
     if (rc < 0)

@@ -1,6 +1,7 @@
 /* skein context: the clusters that this client works with. */
 #include <unistd.h>
 
+#include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
@@ -25,8 +26,7 @@ static json_t *summary(const char *name, const char *current)
     struct err err;
     char expires[TIME_TEXT_SIZE] = "";
     msec end;
-    json_t *o = json_pack("{s:s, s:b}", "name", name, "current",
-                          current != NULL && strcmp(name, current) == 0);
+    json_t *o = json_pack("{s:s, s:b}", "name", name, "current", text_is(current, name));
     if (context_open(name, &c, &err) < 0) {
         fprintf(stderr, "warning: %s\n", err.msg);
         return o;
@@ -96,12 +96,10 @@ static int use(const char *name, struct err *err)
     if (rc < 0)
         return rc;
     printf("the current context is %s\n", name);
-    for (size_t i = 0; i < ARRAY_SIZE(overriding); i++) {
-        const char *value = getenv(overriding[i]);
-        if (value != NULL && value[0] != '\0')
+    for (size_t i = 0; i < ARRAY_SIZE(overriding); i++)
+        if (is_nonempty(getenv(overriding[i])))
             fprintf(stderr, "warning: the variable %s overrides the context; unset it\n",
                     overriding[i]);
-    }
     return 0;
 }
 
@@ -265,19 +263,11 @@ static const struct verb {
     {"set", "context set", run_set, 0, 1},          {"remove", "context remove", run_remove, 1, 1},
 };
 
-static const struct verb *find_verb(const char *name)
-{
-    const struct verb *verb = verbs;
-    while (strcmp(verb->name, name) != 0)
-        verb++;
-    return verb;
-}
-
 static CLI_COMMAND(
     run_verb, struct options, o,
-    (.name = find_verb(argv[0])->command,
-     .formats = find_verb(argv[0])->run == run_list ? CLI_JSON | CLI_NAME : 0, .local = true,
-     .min = find_verb(argv[0])->min, .max = find_verb(argv[0])->max),
+    (.name = FIND_VERB(argv[0])->command,
+     .formats = FIND_VERB(argv[0])->run == run_list ? CLI_JSON | CLI_NAME : 0, .local = true,
+     .min = FIND_VERB(argv[0])->min, .max = FIND_VERB(argv[0])->max),
     "usage: skein context list [-o json|name]\n"
     "       skein context use NAME\n"
     "       skein context import [--name NAME] DIR\n"
@@ -306,7 +296,7 @@ static CLI_COMMAND(
              "      --tls-key bob.key\n"
              "  skein context set --directory /media/usb/skein-identity\n"))
 {
-    const struct verb *verb = find_verb(strchr(cli->command, ' ') + 1);
+    const struct verb *verb = FIND_VERB(strchr(cli->command, ' ') + 1);
     return verb->run(cli, &o, err) < 0 ? cli_failed(err) : 0;
 }
 

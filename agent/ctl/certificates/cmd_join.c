@@ -65,12 +65,10 @@ static int check_writable(const char *out, const char *below, struct err *err)
 static int check_out(const struct join_args *a, struct err *err)
 {
     static const char *const folders[] = {"skein", "CA", "libvirt/private", "qemu"};
-    for (size_t i = 0; i < (a->agent_only ? 1 : ARRAY_SIZE(folders)); i++) {
-        int rc = check_writable(a->out, folders[i], err);
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < (a->agent_only ? 1 : ARRAY_SIZE(folders)); i++)
+        rc = check_writable(a->out, folders[i], err);
+    return rc;
 }
 
 struct keys {
@@ -85,13 +83,11 @@ static void keys_done(struct keys *k)
 
 static int make_keys(const struct join_args *a, struct keys *ret, struct err *err)
 {
-    for (enum identity_use use = 0; use < JOIN_USES; use++) {
-        bool wanted = use == USE_AGENT || !a->agent_only;
-        int rc = wanted ? pki_key_generate(use, &ret->of[use], err) : 0;
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
+    int rc = 0;
+    for (enum identity_use use = 0; rc == 0 && use < JOIN_USES; use++)
+        if (use == USE_AGENT || !a->agent_only)
+            rc = pki_key_generate(use, &ret->of[use], err);
+    return rc;
 }
 
 static int put(const struct join_args *a, gid_t group, const struct keys *keys,

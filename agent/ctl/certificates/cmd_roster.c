@@ -37,13 +37,6 @@ static int check_options(struct cli *cli, struct options *o)
     return 0;
 }
 
-static char *certificate_of(const struct options *o)
-{
-    if (o->certificate != NULL || o->key == NULL)
-        return o->certificate != NULL ? xstrdup(o->certificate) : NULL;
-    return args_certificate(o->key);
-}
-
 static int say_done(const struct authority *a, const struct options *o, struct err *err)
 {
     if (!a->waits && o->publisher != NULL) {
@@ -174,16 +167,8 @@ static const struct verb {
              {"set", "roster set", run_set},
              {"sign", "roster sign", run_sign}};
 
-static const struct verb *find_verb(const char *name)
-{
-    const struct verb *verb = verbs;
-    while (strcmp(verb->name, name) != 0)
-        verb++;
-    return verb;
-}
-
 static CLI_COMMAND(
-    run_verb, struct options, o, (.name = find_verb(argv[0])->command),
+    run_verb, struct options, o, (.name = FIND_VERB(argv[0])->command),
     "usage: skein roster show [--directory DIR]\n"
     "       skein roster set [--directory DIR] [--threshold N] [--gates FILE] [--remove NAME]\n"
     "                        [--passkey FILE] [--remove-passkey ID] [--one-person yes|no] "
@@ -225,7 +210,7 @@ static CLI_COMMAND(
              "  skein roster sign --directory /root/dc1 --key /media/usb/bob.key\n"))
 {
     _cleanup_(authority_done) struct authority a = {0};
-    const struct verb *verb = find_verb(strchr(cli->command, ' ') + 1);
+    const struct verb *verb = FIND_VERB(strchr(cli->command, ' ') + 1);
     int rc = check_options(cli, &o);
     if (rc != 0)
         return rc;
@@ -237,12 +222,10 @@ static CLI_COMMAND(
                                    "only be used with skein roster set"
                                  : "specify --threshold, --gates, --remove, --passkey, "
                                    "--remove-passkey or --one-person");
-    _cleanup_(freep) char *certificate = certificate_of(&o);
-    struct admin_request by = {.name = o.admin,
-                               .key = o.key,
-                               .certificate = certificate,
-                               .ask = args_ask_passphrase,
-                               .user = (void *)(uintptr_t)o.passphrase_file};
+    _cleanup_(freep) char *beside =
+        o.key != NULL && o.certificate == NULL ? args_certificate(o.key) : NULL;
+    struct admin_request by =
+        user_signer(o.admin, o.key, beside != NULL ? beside : o.certificate, o.passphrase_file);
     if (args_check_passphrase(o.passphrase_file, err) < 0 ||
         authority_open(o.directory, NULL, args_now(), &a, err) < 0)
         return cli_failed(err);

@@ -293,14 +293,11 @@ static int run_recover(struct job *j, struct err *err)
         (rc = context_use(c->name, err)) < 0)
         return rc;
     fprintf(j->to, "saved the new key of %s in context %s\n", j->name, c->name);
-    const struct admin_request by = {.key = c->key,
-                                     .certificate = c->certificate,
-                                     .ask = args_ask_passphrase,
-                                     .user = (void *)(uintptr_t)j->new_passphrase_file};
+    const struct admin_request by =
+        user_signer(NULL, c->key, c->certificate, j->new_passphrase_file);
     if ((rc = authority_recover_admin(&j->a, &user.person, &by, args_now(), err)) < 0 ||
         (rc = user_context_link_key(c, &j->a, err)) < 0 ||
-        (rc = file_write(path, user.certificate, strlen(user.certificate), FILE_PUBLIC_MODE,
-                         FILE_ANY_GROUP, err)) < 0)
+        (rc = file_write_public(path, user.certificate, err)) < 0)
         return rc;
     connect_as(j, c);
     if ((rc = publish(j, "replaced the key of", err)) < 0)
@@ -378,11 +375,9 @@ static int change(struct job *j, const struct verb *verb, struct err *err)
         keys.ask = NULL;
     sign_defaults(&j->cli, &j->sign);
     _cleanup_(freep) char *beside = j->sign.key != NULL ? args_certificate(j->sign.key) : NULL;
-    j->by = (struct admin_request){.key = j->sign.key,
-                                   .certificate =
-                                       j->sign.certificate != NULL ? j->sign.certificate : beside,
-                                   .ask = args_ask_passphrase,
-                                   .user = (void *)(uintptr_t)j->sign.passphrase_file};
+    j->by =
+        user_signer(NULL, j->sign.key, j->sign.certificate != NULL ? j->sign.certificate : beside,
+                    j->sign.passphrase_file);
     if ((rc = authority_open(j->directory, verb->root_keys ? &keys : NULL, args_now(), &j->a,
                              err)) < 0 ||
         (rc = choose_user(j, err)) < 0 ||
@@ -390,14 +385,6 @@ static int change(struct job *j, const struct verb *verb, struct err *err)
         return rc;
     json_object_set_new(j->result, "user", json_string(j->name));
     return verb->run(j, err);
-}
-
-static const struct verb *find_verb(const char *name)
-{
-    const struct verb *verb = verbs;
-    while (strcmp(verb->name, name) != 0)
-        verb++;
-    return verb;
 }
 
 int user_change(const struct cli *cli, const struct sign_args *sign, const char *directory,
@@ -417,7 +404,7 @@ int user_change(const struct cli *cli, const struct sign_args *sign, const char 
         roles_parse(text_or(request, "roles", "viewer"), &j.roles, err) < 0)
         return -(int)err->code;
     _cleanup_json_ json_t *result = j.result = json_object();
-    int rc = change(&j, find_verb(verb), err);
+    int rc = change(&j, FIND_VERB(verb), err);
     authority_done(&j.a);
     if (rc == 0)
         *ret = TAKE_PTR(result);
@@ -426,9 +413,9 @@ int user_change(const struct cli *cli, const struct sign_args *sign, const char 
 
 static CLI_COMMAND(
     run_verb, struct job, j,
-    (.name = find_verb(argv[0])->command,
-     .formats = find_verb(argv[0])->max == 0 ? CLI_JSON | CLI_NAME : CLI_JSON,
-     .min = find_verb(argv[0])->min, .max = find_verb(argv[0])->max),
+    (.name = FIND_VERB(argv[0])->command,
+     .formats = FIND_VERB(argv[0])->max == 0 ? CLI_JSON | CLI_NAME : CLI_JSON,
+     .min = FIND_VERB(argv[0])->min, .max = FIND_VERB(argv[0])->max),
     "usage: skein user list [-o json|name]\n"
     "       skein user show [-o json] NAME\n"
     "       skein user add [--roles ROLES] [--out DIR] [OPTION]... NAME\n"
@@ -464,7 +451,7 @@ static CLI_COMMAND(
              "  skein user remove bob\n"
              "  skein user recover --directory /media/usb/skein-identity admin\n"))
 {
-    const struct verb *verb = find_verb(strchr(cli->command, ' ') + 1);
+    const struct verb *verb = FIND_VERB(strchr(cli->command, ' ') + 1);
     int rc;
     j.cli = *cli;
     if (verb->run == NULL) {

@@ -17,6 +17,16 @@ static bool is_of(const struct context *c, const struct authority *a)
     return c != NULL && strcmp(context_text(c, "cluster_uuid"), a->cluster.uuid) == 0;
 }
 
+struct admin_request user_signer(const char *name, const char *key, const char *certificate,
+                                 const char *passphrase_file)
+{
+    return (struct admin_request){.name = name,
+                                  .key = key,
+                                  .certificate = certificate,
+                                  .ask = args_ask_passphrase,
+                                  .user = (void *)(uintptr_t)passphrase_file};
+}
+
 void user_context_signer(const struct cli *cli, const struct authority *a, struct admin_request *by)
 {
     if (by->key != NULL || by->name != NULL || !is_of(cli->context, a))

@@ -53,7 +53,8 @@ static void begin(struct place *p, struct authority *a)
                                &(struct authority_custody){.passphrase = SECRET}, NOW, &err),
               &err);
     reopen(p, &keys, a);
-    struct person_request bob = {.name = "bob", .roles = ROLE_ADMIN, .days = 30, .admin = "admin"};
+    struct person_request bob = {
+        .name = "bob", .roles = ROLE_ADMIN, .days = 30, .by.name = "admin"};
     assert_ok(authority_issue_person(a, &bob, p->away, NOW, &err), &err);
     reopen(p, &keys, a);
     assert_ok(
