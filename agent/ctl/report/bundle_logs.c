@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/show/text.h"
+#include "proto/base/fd.h"
 #include "proto/base/process.h"
 #include "proto/base/shell.h"
 #include "proto/base/units.h"
@@ -66,18 +67,15 @@ static void tail(const char *from, const char *directory, const char *name)
 {
     char bytes[4096];
     size_t n;
-    FILE *in = fopen(from, "re");
+    _cleanup_(fclosep) FILE *in = fopen(from, "re");
     if (in == NULL)
         return;
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
-    FILE *out = fopen(path, "we");
+    _cleanup_(fclosep) FILE *out = fopen(path, "we");
     if (fseek(in, -TAIL, SEEK_END) < 0)
         rewind(in);
     while (out != NULL && (n = fread(bytes, 1, sizeof bytes, in)) > 0)
         fwrite(bytes, 1, n, out);
-    if (out != NULL)
-        fclose(out);
-    fclose(in);
 }
 
 unsigned bundle_logs(const char *directory, const char *host, const json_t *report)
@@ -100,17 +98,17 @@ unsigned bundle_logs(const char *directory, const char *host, const json_t *repo
 static unsigned fetch(const char *directory, const char *host, const char *plan)
 {
     /* The files' names begin with their host's; what is the same everywhere is here already. */
-    _cleanup_(freep) char *there =
-        xstrdup(SHELL("d=$(mktemp -d) && skein support-bundle --to \"$d\" %s >/dev/null; "
-                      "tar -C \"$d\" -c . && rm -r \"$d\"",
-                      plan));
+    const struct shell_line there =
+        shell_line("d=$(mktemp -d) && skein support-bundle --to \"$d\" %s >/dev/null; "
+                   "tar -C \"$d\" -c . && rm -r \"$d\"",
+                   plan);
     const char *const argv[] = {"bash",
                                 "-c",
                                 "set -o pipefail; ssh -o BatchMode=yes -- \"$1\" \"$2\" | "
                                 "tar -C \"$3\" -x --skip-old-files --no-same-owner",
                                 "-",
                                 host,
-                                there,
+                                there.text,
                                 directory,
                                 NULL};
     if (run(argv, NULL) == 0)

@@ -13,6 +13,7 @@
 #include "agent/ctl/report/report_html.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 #define RECORDS 1000 /* of the audit, the newest: the store gives no more at once */
@@ -52,44 +53,34 @@ static int write_json(const struct bundle *b, const char *name, const json_t *do
     return part_close(f, name, err);
 }
 
-/* What cannot be had is said on stderr and does not keep the rest. Only a file that cannot be
- * written is an error. *ret (NULL allowed) is the document or NULL. */
-static int fetch(struct bundle *b, const char *path, const char *name, json_t **ret,
-                 struct err *err)
+/* Returns the agent's document. A failure is reported on stderr and counted, and returns NULL. */
+static json_t *ask(struct bundle *b, const char *path, const char *name)
 {
-    _cleanup_json_ json_t *doc = NULL;
+    json_t *doc = NULL;
     struct err why = {0};
-    if (cli_call(b->cli, path, NULL, &doc, &why) < 0) {
-        fprintf(stderr, "skipping %s: %s\n", name, why.msg);
-        b->missing++;
-        return 0;
-    }
-    int rc = write_json(b, name, doc, err);
-    if (rc == 0 && ret != NULL)
-        *ret = TAKE_PTR(doc);
-    return rc;
+    if (cli_call(b->cli, path, NULL, &doc, &why) == 0)
+        return doc;
+    fprintf(stderr, "skipping %s: %s\n", name, why.msg);
+    b->missing++;
+    return NULL;
 }
 
-static int fetch_of_host(struct bundle *b, const char *path, const char *what, json_t **ret,
-                         struct err *err)
+/* Only a file that cannot be written is an error. */
+static int fetch(struct bundle *b, const char *path, const char *name, struct err *err)
 {
-    _cleanup_(freep) char *name = xasprintf("%s-%s.json", b->host, what);
-    return fetch(b, path, name, ret, err);
+    _cleanup_json_ json_t *doc = ask(b, path, name);
+    return doc != NULL ? write_json(b, name, doc, err) : 0;
 }
 
 /* ---- this host's audit, as far as it concerns the plan ---- */
 
 static int audit_part(struct bundle *b, const char *plan, struct err *err)
 {
-    _cleanup_json_ json_t *doc = NULL;
-    _cleanup_json_ json_t *kept = json_array();
     _cleanup_(freep) char *name = xasprintf("%s-audit.json", b->host);
-    struct err why = {0};
-    if (cli_fetch(b->cli, &doc, &why, "/v1/audit?limit=%d", RECORDS) < 0) {
-        fprintf(stderr, "skipping %s: %s\n", name, why.msg);
-        b->missing++;
+    _cleanup_(freep) char *path = xasprintf("/v1/audit?limit=%d", RECORDS);
+    _cleanup_json_ json_t *doc = ask(b, path, name), *kept = json_array();
+    if (doc == NULL)
         return 0;
-    }
     JSON_EACH (entry, json_object_get(doc, "entries"))
         if (strcmp(text_or(entry, "record.plan", ""), plan) == 0)
             json_array_append(kept, entry);
@@ -118,10 +109,8 @@ struct moments {
     size_t n, cap;
 };
 
-static void add_moment(struct moments *m, const json_t *o, const char *key, const char *fmt, ...)
-    __attribute__((format(printf, 4, 5)));
-
-static void add_moment(struct moments *m, const json_t *o, const char *key, const char *fmt, ...)
+__attribute__((format(printf, 4, 5))) static void add_moment(struct moments *m, const json_t *o,
+                                                             const char *key, const char *fmt, ...)
 {
     char what[512];
     va_list ap;
@@ -152,11 +141,9 @@ static void form_moments(FILE *f, const json_t *report)
     if (m.n > 0)
         qsort(m.items, m.n, sizeof *m.items, compare_texts);
     add_moment(&m, report, "ended_at", "the plan ended: %s", text_or(report, "state", "?"));
-    for (size_t i = 0; i < m.n; i++) {
+    for (size_t i = 0; i < m.n; i++)
         fprintf(f, "- %s\n", m.items[i]);
-        free(m.items[i]);
-    }
-    free(m.items);
+    texts_free(m.items, m.n);
 }
 
 static int form_part(const struct bundle *b, const json_t *report, struct err *err)
@@ -207,18 +194,21 @@ static int snapshot_part(struct bundle *b, const json_t *report, struct err *err
     if (digest[0] == '\0' || digest[strspn(digest, "0123456789abcdef")] != '\0')
         return 0;
     _cleanup_(freep) char *path = xasprintf("/v1/snapshots/%s", digest);
-    return fetch(b, path, "snapshot.json", NULL, err);
+    return fetch(b, path, "snapshot.json", err);
 }
 
 static int host_parts(struct bundle *b, const json_t *report, struct err *err)
 {
+    static const struct {
+        const char *path, *name;
+    } parts[] = {
+        {"/v1/status", "status"}, {"/v1/doctor", "doctor"}, {"/v1/events/recent", "events"}};
+
     int rc = audit_part(b, text_or(report, "id", ""), err);
-    if (rc == 0)
-        rc = fetch_of_host(b, "/v1/status", "status", NULL, err);
-    if (rc == 0)
-        rc = fetch_of_host(b, "/v1/doctor", "doctor", NULL, err);
-    if (rc == 0)
-        rc = fetch_of_host(b, "/v1/events/recent", "events", NULL, err);
+    for (size_t i = 0; rc == 0 && i < ARRAY_SIZE(parts); i++) {
+        _cleanup_(freep) char *name = xasprintf("%s-%s.json", b->host, parts[i].name);
+        rc = fetch(b, parts[i].path, name, err);
+    }
     if (rc == 0)
         b->missing += bundle_logs(b->directory, b->host, report);
     if (rc == 0 && b->others)
@@ -251,7 +241,7 @@ static int collect(struct bundle *b, const char *plan, struct err *err)
     int rc = write_json(b, "report.json", report, err);
     text_tidy_json(&report);
     if (rc == 0)
-        rc = fetch(b, plan_path, "plan.json", NULL, err);
+        rc = fetch(b, plan_path, "plan.json", err);
     if (rc == 0)
         rc = snapshot_part(b, report, err);
     if (rc == 0)

@@ -101,9 +101,8 @@ static void each_file(struct gathering *g, const char *folder, const char *endin
         return;
     }
     for (int i = 0; i < n; i++) {
-        const char *dot = strrchr(files[i]->d_name, '.');
         _cleanup_(freep) char *path = xasprintf("%s/%s", folder, files[i]->d_name);
-        if (dot != NULL && strcmp(dot, ending) == 0)
+        if (ends_with(files[i]->d_name, ending))
             take(g, path);
         free(files[i]);
     }

@@ -73,13 +73,12 @@ static void put_sums(FILE *to, const json_t *doc)
     page_sum(to, "energy saved", with_unit(milli_at(doc, "saved.kwh"), " kWh", a),
              watts > 0 ? with_unit(watts, " W on average", b) : "");
     fputs("</dl>\n", to);
-    if (text_at(doc, "forgotten_before") == NULL)
-        return;
-    fputs("<p class=\"note\">Plans made before ", to);
-    html_put(to, text_at(doc, "forgotten_before"));
-    fputs(" are no longer stored and are not counted. Enable skein-report-keep.timer to archive "
-          "plans.</p>\n",
-          to);
+    if (text_at(doc, "forgotten_before") != NULL)
+        html_format(
+            to,
+            "<p class=\"note\">Plans made before %s are no longer stored and are not counted. "
+            "Enable skein-report-keep.timer to archive plans.</p>\n",
+            text_at(doc, "forgotten_before"));
 }
 
 static void put_reasons(FILE *to, const json_t *reasons)
@@ -115,15 +114,14 @@ static void put_causes(FILE *to, const json_t *causes)
           "<th>Usual cause</th><th>Remedy</th><th>Latest failure</th></tr></thead>\n<tbody>\n",
           to);
     JSON_EACH (c, causes) {
-        _cleanup_(freep) char *last =
-            xasprintf("%s, plan %s: %s", text_or(c, "last.vm", "?"), text_or(c, "last.plan", "?"),
-                      text_of(c, "last.message"));
         fputs("<tr>", to);
         page_cell(to, text_or(c, "kind", "?"));
         page_figure(to, NUMBER_TEXT(number_at(c, "moves")), "");
         page_cell(to, text_of(c, "cause"));
         page_cell(to, text_of(c, "remedy"));
-        html_format(to, "<td><small>%s</small></td></tr>\n", last);
+        html_format(to, "<td><small>%s, plan %s: %s</small></td></tr>\n",
+                    text_or(c, "last.vm", "?"), text_or(c, "last.plan", "?"),
+                    text_of(c, "last.message"));
     }
     fputs("</tbody>\n</table></div>\n", to);
 }

@@ -13,11 +13,6 @@ static const char style[] =
     ".facts dd { margin: 0; overflow-wrap: anywhere }\n"
     ".told td { border-bottom: 0 } .more td { padding-left: 1.5em; padding-top: 0 }\n";
 
-static void put_term(FILE *to, const char *term, const char *text)
-{
-    html_format(to, "<dt>%s</dt><dd>%s</dd>\n", term, text);
-}
-
 /* "2026-11-22T01:30:00.123Z" as people write it. */
 static const char *when(const json_t *o, const char *key, const char *none, char ret[TEXT_SIZE])
 {
@@ -49,30 +44,26 @@ static void put_sums(FILE *to, const json_t *totals)
 static void put_votes(FILE *to, const json_t *report)
 {
     char at[TEXT_SIZE];
-    JSON_EACH (vote, json_object_get(report, "approvals")) {
-        _cleanup_(freep) char *text =
-            xasprintf("%s (%s), %s%s%s", text_or(vote, "person", "?"), text_or(vote, "role", "?"),
-                      when(vote, "at", "?", at), text_at(vote, "reason") != NULL ? ": " : "",
-                      text_or(vote, "reason", ""));
-        put_term(to, text_verdict(vote), text);
-    }
+    JSON_EACH (vote, json_object_get(report, "approvals"))
+        html_format(to, "<dt>%s</dt><dd>%s (%s), %s%s%s</dd>\n", text_verdict(vote),
+                    text_or(vote, "person", "?"), text_or(vote, "role", "?"),
+                    when(vote, "at", "?", at), text_at(vote, "reason") != NULL ? ": " : "",
+                    text_or(vote, "reason", ""));
 }
 
 static void put_facts(FILE *to, const json_t *report)
 {
     char at[TEXT_SIZE], end[TEXT_SIZE];
-    _cleanup_(freep) char *made =
-        xasprintf("%s, by %s", when(report, "made_at", "?", at), text_or(report, "author", "?"));
-    _cleanup_(freep) char *ran =
-        xasprintf("%s to %s", when(report, "started_at", "not started", at),
-                  when(report, "ended_at", "not ended", end));
     fputs("<dl class=\"facts\">\n", to);
-    put_term(to, "class", text_or(report, "class", "?"));
-    put_term(to, "policy", text_or(report, "policy", "none"));
-    put_term(to, "made", made);
+    html_format(to, "<dt>class</dt><dd>%s</dd>\n", text_or(report, "class", "?"));
+    html_format(to, "<dt>policy</dt><dd>%s</dd>\n", text_or(report, "policy", "none"));
+    html_format(to, "<dt>made</dt><dd>%s, by %s</dd>\n", when(report, "made_at", "?", at),
+                text_or(report, "author", "?"));
     put_votes(to, report);
-    put_term(to, "executed", ran);
-    put_term(to, "digest", text_or(report, "digest", "?"));
+    html_format(to, "<dt>executed</dt><dd>%s to %s</dd>\n",
+                when(report, "started_at", "not started", at),
+                when(report, "ended_at", "not ended", end));
+    html_format(to, "<dt>digest</dt><dd>%s</dd>\n", text_or(report, "digest", "?"));
     fputs("</dl>\n", to);
 }
 
@@ -84,12 +75,9 @@ static void put_head(FILE *to, const json_t *report)
     html_format(to, "<h1>Plan %s", id);
     page_state(to, "span", text_or(report, "state", "?"));
     html_format(to, "</h1>\n<p class=\"why\">%s", text_or(report, "why", "-"));
-    JSON_EACH (origin, json_object_get(report, "origins")) {
-        _cleanup_(freep) char *line =
-            xasprintf("Ordered by %s: %s", text_or(origin, "person", "the host"),
-                      text_or(origin, "text", "?"));
-        html_format(to, "<br>%s", line);
-    }
+    JSON_EACH (origin, json_object_get(report, "origins"))
+        html_format(to, "<br>Ordered by %s: %s", text_or(origin, "person", "the host"),
+                    text_or(origin, "text", "?"));
     if (reason != NULL)
         html_format(to, "<br><small>%s</small>", reason);
     fputs("</p>\n", to);

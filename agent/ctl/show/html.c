@@ -28,23 +28,14 @@ static const char shared[] =
 
 void html_put(FILE *to, const char *text)
 {
+    static const char special[] = "<>&\"";
+    static const char *const entities[] = {"&lt;", "&gt;", "&amp;", "&quot;"};
     for (const char *c = text; *c != '\0'; c++) {
-        switch (*c) {
-        case '<':
-            fputs("&lt;", to);
-            break;
-        case '>':
-            fputs("&gt;", to);
-            break;
-        case '&':
-            fputs("&amp;", to);
-            break;
-        case '"':
-            fputs("&quot;", to);
-            break;
-        default:
+        const char *found = strchr(special, *c);
+        if (found != NULL)
+            fputs(entities[found - special], to);
+        else
             fputc(*c, to);
-        }
     }
 }
 
@@ -59,11 +50,6 @@ void html_format(FILE *to, const char *markup, ...)
     }
     fputs(markup, to);
     va_end(args);
-}
-
-void html_put_name(FILE *to, const char *name)
-{
-    html_format(to, "<bdi>%s</bdi>", name);
 }
 
 void html_begin(FILE *to, const char *title, const char *style)

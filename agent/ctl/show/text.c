@@ -12,12 +12,6 @@ bool text_is_move(const json_t *action)
     return strcmp(text_or(action, "type", "migrate"), "migrate") == 0;
 }
 
-static bool is_power(const json_t *action)
-{
-    const char *type = text_or(action, "type", "");
-    return strcmp(type, "standby") == 0 || strcmp(type, "wake") == 0;
-}
-
 const char *text_to(const json_t *action, const char *fallback)
 {
     static const char *const in_place[][2] = {{"shutdown", "(shutdown)"},
@@ -41,7 +35,7 @@ char *text_route(const char *from, const char *to)
 
 char *text_action(const json_t *action, int width)
 {
-    if (is_power(action))
+    if (has_text(action, "type", "standby") || has_text(action, "type", "wake"))
         return xasprintf("%s %s", text_or(action, "type", "?"), text_or(action, "host", "?"));
     _cleanup_(freep) char *route = text_route(text_or(action, "from", "?"), text_to(action, "?"));
     return xasprintf("%-*s  %s", width, text_or(action, "vm", "?"), route);
@@ -71,20 +65,17 @@ const char *text_verdict(const json_t *vote)
 
 /* ---- safe to print ---- */
 
-static json_t *tidy_copy(const json_t *doc, bool *found);
-
-static json_t *tidy_object(const json_t *doc, bool *found)
+static json_t *tidy_object(const json_t *doc)
 {
     json_t *copy = json_object();
     JSON_EACH_MEMBER (key, value, doc) {
         _cleanup_(freep) char *name = text_escape(key);
-        *found = strcmp(name, key) != 0 || *found;
-        json_object_set_new(copy, name, tidy_copy(value, found));
+        json_object_set_new(copy, name, text_tidy_copy(value));
     }
     return copy;
 }
 
-static json_t *tidy_string(const json_t *doc, bool *found)
+static json_t *tidy_string(const json_t *doc)
 {
     size_t len = json_string_length(doc);
     _cleanup_(freep) char *text = xmemdup(json_string_value(doc), len + 1);
@@ -92,36 +83,28 @@ static json_t *tidy_string(const json_t *doc, bool *found)
         if (text[i] == '\0')
             text[i] = '\x01'; /* a NUL inside ends nothing */
     _cleanup_(freep) char *escaped = text_escape(text);
-    *found = strcmp(escaped, text) != 0 || *found;
     return json_string(escaped);
-}
-
-static json_t *tidy_copy(const json_t *doc, bool *found)
-{
-    if (json_is_string(doc))
-        return tidy_string(doc, found);
-    if (json_is_object(doc))
-        return tidy_object(doc, found);
-    if (!json_is_array(doc))
-        return json_deep_copy(doc);
-    json_t *copy = json_array();
-    JSON_EACH (item, doc)
-        json_array_append_new(copy, tidy_copy(item, found));
-    return copy;
 }
 
 json_t *text_tidy_copy(const json_t *doc)
 {
-    return tidy_copy(doc, &(bool){false});
+    if (json_is_string(doc))
+        return tidy_string(doc);
+    if (json_is_object(doc))
+        return tidy_object(doc);
+    if (!json_is_array(doc))
+        return json_deep_copy(doc);
+    json_t *copy = json_array();
+    JSON_EACH (item, doc)
+        json_array_append_new(copy, text_tidy_copy(item));
+    return copy;
 }
 
-bool text_tidy_json(json_t **doc)
+void text_tidy_json(json_t **doc)
 {
-    bool found = false;
-    json_t *copy = tidy_copy(*doc, &found);
+    json_t *copy = text_tidy_copy(*doc);
     json_decref(*doc);
     *doc = copy;
-    return found;
 }
 
 /* ---- lines ---- */

@@ -31,7 +31,7 @@ const char *text_verdict(const json_t *vote);
 /* ---- safe to print ---- */
 
 /* text_escape of every string and key of the document: *doc is replaced by a tidy copy. */
-bool text_tidy_json(json_t **doc);
+void text_tidy_json(json_t **doc);
 /* The same copy as a new reference, which leaves doc unchanged. */
 json_t *text_tidy_copy(const json_t *doc);
 

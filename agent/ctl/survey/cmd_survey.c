@@ -119,16 +119,10 @@ static void print_silent(FILE *to, const json_t *silent)
         fprintf(to, "Not seen: %s (%s).\n", text_or(one, "host", "?"), text_or(one, "why", "?"));
 }
 
-static void print_sentences(const json_t *sentences)
-{
-    JSON_EACH (one, sentences)
-        puts(json_string_value(one));
-}
-
 /* For the command that would install. */
 static char *hosts_as_typed(const struct cli *cli, const struct options *o)
 {
-    struct buf all = {0};
+    _cleanup_(buf_done) struct buf all = {0};
     const char *const named[][2] = {
         {"--inventory", o->inventory}, {"--hosts", o->hosts}, {"--limit", o->limit}};
     for (size_t i = 0; i < ARRAY_SIZE(named); i++)
@@ -139,8 +133,7 @@ static char *hosts_as_typed(const struct cli *cli, const struct options *o)
     if (all.len == 0)
         return xstrdup("HOST...");
     text_tidy(all.data);
-    _cleanup_(freep) char *text = buf_take(&all);
-    return xstrdup(text + 1);
+    return xstrdup(all.data + 1);
 }
 
 static int evaluate_all(const struct options *o, const struct survey_input *in, json_t **ret,
@@ -203,10 +196,12 @@ static int advise(const struct cli *cli, const struct options *o, const char *te
     text_tidy_json(&advice);
     text_tidy_json(&uris);
     sentences = survey_sentences(advice);
-    if (cli->format == CLI_TABLE)
-        print_sentences(sentences);
-    if (cli->format == CLI_TABLE && o->snapshot == NULL)
-        puts(SURVEY_UNSEEN);
+    if (cli->format == CLI_TABLE) {
+        JSON_EACH (one, sentences)
+            puts(json_string_value(one));
+        if (o->snapshot == NULL)
+            puts(SURVEY_UNSEEN);
+    }
     const struct survey s = {.model = m,
                              .advice = advice,
                              .sentences = sentences,

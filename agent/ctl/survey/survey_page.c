@@ -25,14 +25,9 @@ static const char style[] =
     "  td[data-title]::before { content: attr(data-title) ': '; color: var(--soft) } }\n"
     "@media print { nav { display: none } ::details-content { content-visibility: visible } }\n";
 
-/* title NULL: the first of its row. */
 static void put_cell(FILE *to, const char *title, const char *text)
 {
-    if (title != NULL)
-        fprintf(to, "<td data-title=\"%s\">", title);
-    else
-        fputs("<td>", to);
-    html_format(to, "<bdi>%s</bdi></td>", text);
+    html_format(to, "<td data-title=\"%s\"><bdi>%s</bdi></td>", title, text);
 }
 
 static void put_stuck(FILE *to, const struct survey *s)
@@ -46,8 +41,7 @@ static void put_stuck(FILE *to, const struct survey *s)
           "</thead>\n",
           to);
     JSON_EACH (one, stuck) {
-        fputs("<tr>", to);
-        put_cell(to, NULL, text_or(one, "vm", "?"));
+        html_format(to, "<tr><td><bdi>%s</bdi></td>", text_or(one, "vm", "?"));
         put_cell(to, "Host", text_or(one, "host", "?"));
         put_cell(to, "Reason", text_or(one, "message", "?"));
         put_cell(to, "Remedy", text_or(one, "relax", "–"));
@@ -62,16 +56,9 @@ static void put_move(FILE *to, const struct survey *s, const json_t *move)
 {
     _cleanup_(freep) char *command = survey_command(move, s->uris);
     fprintf(to, "<li><small>Step %lld</small> <strong>", (long long)number_at(move, "step"));
-    html_put_name(to, text_or(move, "vm", "?"));
-    fputs("</strong> from ", to);
-    html_put_name(to, text_or(move, "from", "?"));
-    fputs(" to ", to);
-    html_put_name(to, text_or(move, "to", "?"));
-    fputs(": ", to);
-    html_put(to, text_or(move, "reason", ""));
-    fputs("<code>", to);
-    html_put(to, command);
-    fputs("</code></li>\n", to);
+    html_format(to, "<bdi>%s</bdi></strong> from <bdi>%s</bdi> to <bdi>%s</bdi>: ",
+                text_or(move, "vm", "?"), text_or(move, "from", "?"), text_or(move, "to", "?"));
+    html_format(to, "%s<code>%s</code></li>\n", text_or(move, "reason", ""), command);
 }
 
 /* all: as in survey_policy.h. */
@@ -147,8 +134,7 @@ static void put_differences(FILE *to, const struct survey *s)
     JSON_EACH (one, differences) {
         _cleanup_(freep) char *on = survey_names(json_object_get(one, "on"), 6),
                               *off = survey_names(json_object_get(one, "not_on"), 6);
-        fputs("<tr>", to);
-        put_cell(to, NULL, text_or(one, "what", "?"));
+        html_format(to, "<tr><td><bdi>%s</bdi></td>", text_or(one, "what", "?"));
         put_cell(to, "Present on", on);
         put_cell(to, "Missing on", off);
         fputs("</tr>\n", to);
@@ -167,8 +153,7 @@ static void put_next(FILE *to, const struct survey *s)
           "run:</p>\n"
           "<p><code>skein setup ",
           to);
-    html_put(to, s->hosts);
-    fputs("</code></p>\n", to);
+    html_format(to, "%s</code></p>\n", s->hosts);
 }
 
 static void put_said(FILE *to, const struct survey *s)

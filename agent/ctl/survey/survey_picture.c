@@ -181,7 +181,7 @@ static void put_tile(FILE *to, const struct survey *s, int host)
     bool bad = json_array_size(json_at(advice_on(s, host), "loss.vms")) > 0;
     figures_of(&s->model->hosts[host], figures);
     fprintf(to, "<li><a href=\"#host%d\"><b%s", host, bad ? " class=\"no\">✗ " : ">");
-    html_put_name(to, name_of(s, host));
+    html_format(to, "<bdi>%s</bdi>", name_of(s, host));
     fprintf(to, "</b> %lld&nbsp;VMs", (long long)number_at(advice_on(s, host), "vms"));
     for (int i = PROCESSOR; i <= HEAT; i++)
         put_bar(to, figures[i].percent == QUANTITY_UNKNOWN ? 0 : figures[i].percent);

@@ -6,11 +6,14 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
-static void say(json_t *to, char *sentence)
+/* Appends the sentence, and frees it. */
+static void say_text(json_t *to, char *sentence)
 {
     json_array_append_new(to, json_string(sentence));
     free(sentence);
 }
+
+#define say(to, ...) json_array_append_new(to, json_sprintf(__VA_ARGS__))
 
 static const char *plural(size_t n)
 {
@@ -106,9 +109,9 @@ static void say_load(const json_t *hosts, json_t *to)
     struct extreme cpu = fullest(hosts, "used_cores", "cores"),
                    memory = fullest(hosts, "used_mib", "total_mib");
     if (cpu.host != NULL && memory.host != NULL)
-        say(to, xasprintf("Busiest: %s, at %lld %% CPU. Fullest: %s, at %lld %% memory.",
-                          text_or(cpu.host, "name", "?"), (long long)cpu.share,
-                          text_or(memory.host, "name", "?"), (long long)memory.share));
+        say(to, "Busiest: %s, at %lld %% CPU. Fullest: %s, at %lld %% memory.",
+            text_or(cpu.host, "name", "?"), (long long)cpu.share, text_or(memory.host, "name", "?"),
+            (long long)memory.share);
 }
 
 /* The hosts that are above their maximum temperature; a new reference. */
@@ -140,42 +143,41 @@ static void say_heat(const json_t *hosts, json_t *to)
         equal +=
             hottest != NULL && milli_at(host, "cpu_celsius") == milli_at(hottest, "cpu_celsius");
     if (equal > 1 && equal == json_array_size(hosts))
-        say(to, xasprintf("All hosts report a CPU temperature of %s °C.",
-                          MILLI_TEXT(milli_at(hottest, "cpu_celsius"))));
+        say(to, "All hosts report a CPU temperature of %s °C.",
+            MILLI_TEXT(milli_at(hottest, "cpu_celsius")));
     else if (hottest != NULL)
-        say(to, xasprintf("Hottest: %s, %s °C.%s", text_or(hottest, "name", "?"),
-                          MILLI_TEXT(milli_at(hottest, "cpu_celsius")),
-                          silent > 0 ? " Some hosts report no temperature." : ""));
+        say(to, "Hottest: %s, %s °C.%s", text_or(hottest, "name", "?"),
+            MILLI_TEXT(milli_at(hottest, "cpu_celsius")),
+            silent > 0 ? " Some hosts report no temperature." : "");
     else
-        say(to, xstrdup("No host reports its temperature."));
+        say(to, "No host reports its temperature.");
     _cleanup_json_ json_t *over = overheated(hosts);
     if (json_array_size(over) == 0)
         return;
     _cleanup_(freep) char *names = survey_names(over, 3);
-    say(to, xasprintf("Warning: %s %s above the maximum CPU temperature. Check the cooling; the "
-                      "policy thermal_relief moves VMs off such hosts.",
-                      names, json_array_size(over) == 1 ? "is" : "are"));
+    say(to,
+        "Warning: %s %s above the maximum CPU temperature. Check the cooling; the "
+        "policy thermal_relief moves VMs off such hosts.",
+        names, json_array_size(over) == 1 ? "is" : "are");
 }
 
 static void say_losses(const json_t *advice, json_t *to)
 {
     enum { SPELT_OUT = 2 };
 
-    size_t i, bad = 0;
-    const json_t *host;
-    json_array_foreach(json_object_get(advice, "hosts"), i, host)
-    {
+    const json_t *hosts = json_object_get(advice, "hosts");
+    size_t bad = 0;
+    JSON_EACH (host, hosts) {
         _cleanup_(freep) char *loss = survey_loss(advice, host);
         if (loss != NULL && ++bad <= SPELT_OUT)
-            say(to, xasprintf("If %s fails, %s.", text_or(host, "name", "?"), loss));
+            say(to, "If %s fails, %s.", text_or(host, "name", "?"), loss);
     }
     if (bad == 0)
-        say(to, xstrdup("N+1 holds: if any one host fails, its VMs fit on the other hosts."));
+        say(to, "N+1 holds: if any one host fails, its VMs fit on the other hosts.");
     else if (bad > SPELT_OUT)
-        say(to, xasprintf("The same applies to %zu more host%s.", bad - SPELT_OUT,
-                          plural(bad - SPELT_OUT)));
-    else if (bad < i)
-        say(to, xstrdup("If any other host fails, its VMs fit on the remaining hosts."));
+        say(to, "The same applies to %zu more host%s.", bad - SPELT_OUT, plural(bad - SPELT_OUT));
+    else if (bad < json_array_size(hosts))
+        say(to, "If any other host fails, its VMs fit on the remaining hosts.");
 }
 
 static void say_stuck(const json_t *stuck, json_t *to)
@@ -185,13 +187,12 @@ static void say_stuck(const json_t *stuck, json_t *to)
     const char *vm = text_or(first, "vm", "?"), *why = text_or(first, "message", "?");
     bool named = strstr(why, vm) != NULL;
     if (n == 0)
-        say(to, xstrdup("Every VM could move to another host."));
+        say(to, "Every VM could move to another host.");
     else
-        say(to,
-            xasprintf("%zu VM%s cannot move%s %s%s%s.", n, plural(n),
-                      n == 1 ? ":" : ". For example,", named ? "" : vm, named ? "" : ": ", why));
+        say(to, "%zu VM%s cannot move%s %s%s%s.", n, plural(n), n == 1 ? ":" : ". For example,",
+            named ? "" : vm, named ? "" : ": ", why);
     if (strstr(text_or(first, "relax", ""), "storage.") != NULL)
-        say(to, xasprintf("To let %s move, %s.", vm, text_at(first, "relax")));
+        say(to, "To let %s move, %s.", vm, text_at(first, "relax"));
 }
 
 /* A prediction is not accurate to the millisecond. */
@@ -206,17 +207,17 @@ static void say_storage(const json_t *storage, json_t *to)
     int64_t copies = number_at(storage, "copies.vms"),
             unlocked = number_at(storage, "unlocked.vms");
     if (copies > 0)
-        say(to, xasprintf("%lld %s with a disk copy of %s in about %s.", (long long)copies,
-                          copies == 1 ? "VM moves" : "VMs move",
-                          MIB_TEXT(number_at(storage, "copies.mib")),
-                          about(number_at(storage, "copies.ms"), time)));
+        say(to, "%lld %s with a disk copy of %s in about %s.", (long long)copies,
+            copies == 1 ? "VM moves" : "VMs move", MIB_TEXT(number_at(storage, "copies.mib")),
+            about(number_at(storage, "copies.ms"), time));
     if (unlocked > 0)
-        say(to, xasprintf("%lld %s on shared disks that no lock guards, such as Ceph RBD images.",
-                          (long long)unlocked, unlocked == 1 ? "VM moves" : "VMs move"));
+        say(to, "%lld %s on shared disks that no lock guards, such as Ceph RBD images.",
+            (long long)unlocked, unlocked == 1 ? "VM moves" : "VMs move");
     if (text_at(storage, "command") != NULL)
-        say(to, xasprintf("This report assumes that you allow such moves. skein setup asks you, or "
-                          "you can run: %s",
-                          text_at(storage, "command")));
+        say(to,
+            "This report assumes that you allow such moves. skein setup asks you, or "
+            "you can run: %s",
+            text_at(storage, "command"));
 }
 
 static void say_balance(const json_t *advice, json_t *to)
@@ -224,14 +225,13 @@ static void say_balance(const json_t *advice, json_t *to)
     char text[TEXT_SIZE];
     size_t n = json_array_size(json_at(advice, "balance.moves"));
     if (n > 0)
-        say(to, xasprintf("The policy balance would make %zu move%s, in about %s: %s.", n,
-                          plural(n), about(number_at(advice, "balance.ms"), text),
-                          text_or(advice, "balance.reason", "?")));
+        say(to, "The policy balance would make %zu move%s, in about %s: %s.", n, plural(n),
+            about(number_at(advice, "balance.ms"), text), text_or(advice, "balance.reason", "?"));
     else if (fullest(json_object_get(advice, "hosts"), "used_cores", "cores").host == NULL)
-        say(to, xstrdup("No host reports its CPU use."));
+        say(to, "No host reports its CPU use.");
     else
-        say(to, xasprintf("The policy balance would move nothing: %s.",
-                          text_or(advice, "balance.reason", "?")));
+        say(to, "The policy balance would move nothing: %s.",
+            text_or(advice, "balance.reason", "?"));
 }
 
 char *survey_no_standby(const json_t *advice)
@@ -258,18 +258,16 @@ static void say_night(const json_t *advice, json_t *to)
     const json_t *night = json_object_get(advice, "night"), *asleep = json_at(night, "hosts");
     size_t n = json_array_size(json_object_get(night, "moves"));
     if (json_array_size(asleep) == 0) {
-        say(to, survey_no_standby(advice));
+        say_text(to, survey_no_standby(advice));
         return;
     }
     _cleanup_(freep) char *names = survey_names(asleep, 3);
     _cleanup_(freep) char *assumed =
         xasprintf(", assuming %d W for an idle host", SURVEY_IDLE_WATTS);
-    say(to,
-        xasprintf(
-            "At this load, %s could enter standby after %zu move%s, which saves about %lld W%s.",
-            names, n, plural(n), (long long)number_at(night, "watts"),
-            json_is_true(json_object_get(night, "assumed")) ? assumed : ""));
-    say(to, survey_format_night_saving(night));
+    say(to, "At this load, %s could enter standby after %zu move%s, which saves about %lld W%s.",
+        names, n, plural(n), (long long)number_at(night, "watts"),
+        json_is_true(json_object_get(night, "assumed")) ? assumed : "");
+    say_text(to, survey_format_night_saving(night));
 }
 
 static void say_works(const json_t *hosts, json_t *to)
@@ -288,9 +286,9 @@ static void say_works(const json_t *hosts, json_t *to)
     size_t moves = (size_t)number_at(longest, "works.moves");
     _cleanup_(freep) char *rest =
         xasprintf("; %zu host%s cannot be drained completely", bound, plural(bound));
-    say(to, xasprintf("Draining a host takes up to %s (%s, %zu move%s)%s.",
-                      about(number_at(longest, "works.ms"), text), text_or(longest, "name", "?"),
-                      moves, plural(moves), bound > 0 ? rest : ""));
+    say(to, "Draining a host takes up to %s (%s, %zu move%s)%s.",
+        about(number_at(longest, "works.ms"), text), text_or(longest, "name", "?"), moves,
+        plural(moves), bound > 0 ? rest : "");
 }
 
 static void say_policy(const json_t *policy, json_t *to)
@@ -301,10 +299,10 @@ static void say_policy(const json_t *policy, json_t *to)
     if (policy == NULL)
         return;
     if (n == 0)
-        say(to, xasprintf("The policy %s would move nothing: %s.", name, reason));
+        say(to, "The policy %s would move nothing: %s.", name, reason);
     else
-        say(to, xasprintf("The policy %s would move %zu VM%s, in about %s: %s.", name, n, plural(n),
-                          about(number_at(policy, "ms"), text), reason));
+        say(to, "The policy %s would move %zu VM%s, in about %s: %s.", name, n, plural(n),
+            about(number_at(policy, "ms"), text), reason);
 }
 
 json_t *survey_sentences(const json_t *advice)
@@ -315,24 +313,22 @@ json_t *survey_sentences(const json_t *advice)
     size_t differences = json_array_size(json_object_get(advice, "differences"));
     JSON_EACH (host, hosts)
         vms += number_at(host, "vms");
-    say(out, xasprintf("%zu host%s, %lld running VM%s.", json_array_size(hosts),
-                       plural(json_array_size(hosts)), (long long)vms, plural((size_t)vms)));
+    say(out, "%zu host%s, %lld running VM%s.", json_array_size(hosts),
+        plural(json_array_size(hosts)), (long long)vms, plural((size_t)vms));
     say_load(hosts, out);
     say_heat(hosts, out);
     say_losses(advice, out);
     say_stuck(json_object_get(advice, "stuck"), out);
     if (json_object_get(advice, "common_cpu") != NULL)
-        say(out, common_cpu_format_advice(json_object_get(advice, "common_cpu")));
+        say_text(out, common_cpu_format_advice(json_object_get(advice, "common_cpu")));
     say_storage(json_object_get(advice, "storage"), out);
     say_balance(advice, out);
     say_night(advice, out);
     say_works(hosts, out);
     say_policy(json_object_get(advice, "policy"), out);
     if (differences > 0)
-        say(out,
-            xasprintf(
-                "The hosts have %zu difference%s: %s%s.", differences, plural(differences),
-                text_or(json_array_get(json_object_get(advice, "differences"), 0), "what", "?"),
-                differences > 1 ? " and more" : ""));
+        say(out, "The hosts have %zu difference%s: %s%s.", differences, plural(differences),
+            text_or(json_array_get(json_object_get(advice, "differences"), 0), "what", "?"),
+            differences > 1 ? " and more" : "");
     return out;
 }

@@ -129,21 +129,15 @@ static void put_chart(FILE *to, const json_t *doc, const struct figure *f)
     fputs("</svg></div>\n", to);
 }
 
-static void put_code(FILE *to, const char *text)
-{
-    html_format(to, "<code>%s</code>", text);
-}
-
 static void put_metadata(FILE *to, const json_t *doc)
 {
     if (text_at(doc, "best") == NULL)
         return;
-    fprintf(to, "<h2>Metadata</h2>\n<p>%s</p>\n<div class=\"hand\">", adding);
-    put_code(to, text_at(doc, "metadata.element"));
-    put_code(to, text_at(doc, "metadata.edit"));
-    fprintf(to, "</div>\n<p>%s</p>\n<div class=\"hand\">", setting);
-    put_code(to, text_at(doc, "metadata.set"));
-    fputs("</div>\n", to);
+    html_format(to, "<h2>Metadata</h2>\n<p>%s</p>\n<div class=\"hand\">", adding);
+    html_format(to, "<code>%s</code>", text_at(doc, "metadata.element"));
+    html_format(to, "<code>%s</code></div>\n", text_at(doc, "metadata.edit"));
+    html_format(to, "<p>%s</p>\n<div class=\"hand\">", setting);
+    html_format(to, "<code>%s</code></div>\n", text_at(doc, "metadata.set"));
 }
 
 static void put_trials(FILE *to, const json_t *trials)
