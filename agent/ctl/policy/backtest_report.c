@@ -252,14 +252,16 @@ static int write_picture(const char *path, const char *title, const struct repla
 }
 
 /* The figures of the published heuristic on the same day. */
-static int live_lr_mmt(const struct trace *t, json_t **ret, struct err *err)
+static int add_lr_mmt(const struct trace *t, const struct replay *r, json_t *results,
+                      struct err *err)
 {
-    _cleanup_(replay_freep) struct replay *r = NULL;
-    int rc = replay_new(t, &r, err);
+    _cleanup_(replay_freep) struct replay *other = NULL;
+    int rc = replay_new(t, &other, err);
     if (rc < 0)
         return rc;
-    lr_mmt_live(t, r);
-    *ret = figures(r);
+    lr_mmt_live(t, other);
+    json_object_set_new(results, "lr_mmt", figures(other));
+    json_object_set_new(results, "vms_ended", json_integer(replay_totals(r)->vms_gone));
     return 0;
 }
 
@@ -283,7 +285,7 @@ int backtest_report(const struct backtest *b, const struct trace *t, const struc
     _cleanup_(freep) char *copy = xstrdup(o->trace);
     char *day = basename(copy);
     text_tidy(day);
-    _cleanup_json_ json_t *results = figures(r), *lr_mmt = NULL;
+    _cleanup_json_ json_t *results = figures(r);
     _cleanup_(freep) char *title =
         xasprintf("%s%s over %s: %.2f kWh, %ld moves", b->policies[0].name,
                   b->n_policies > 1 ? " and others" : "", day, value_at(results, "kwh"),
@@ -292,12 +294,9 @@ int backtest_report(const struct backtest *b, const struct trace *t, const struc
     if (rc == 0)
         rc = add_standby_bound(t, r, results, err);
     if (rc == 0 && o->cloudsim)
-        rc = live_lr_mmt(t, &lr_mmt, err);
+        rc = add_lr_mmt(t, r, results, err);
     if (rc < 0)
         return rc;
-    if (o->cloudsim)
-        json_object_update_new(results, json_pack("{s:O, s:I}", "lr_mmt", lr_mmt, "vms_ended",
-                                                  (json_int_t)replay_totals(r)->vms_gone));
     if (o->list_moves)
         json_object_set_new(results, "moves", moves_json(r));
     json_object_update_new(results,

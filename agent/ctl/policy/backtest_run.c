@@ -8,6 +8,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/worker/fork_server.h"
 #include "planner/worker/worker.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 #define RUN_MS 600000 /* of one evaluation: a busy machine shall not cut a search short */
@@ -79,10 +80,7 @@ static int give_param(struct backtest *b, const char *key, json_t *value, struct
 static size_t rank_of(const struct backtest_policy *p)
 {
     static const char *const first[] = {"safety", "drain", "thermal", "user"};
-    size_t rank = 0;
-    while (rank < ARRAY_SIZE(first) && strcmp(first[rank], text_or(p->manifest, "class", "")) != 0)
-        rank++;
-    return rank;
+    return INDEX_BY_TEXT(first, ARRAY_SIZE(first), , text_of(p->manifest, "class"));
 }
 
 /* The order on the command line does not change the result. */

@@ -6,6 +6,7 @@
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 /* A plan with more migrations than the hourly limit is never approved. The default therefore grows
@@ -43,11 +44,6 @@ static bool is_order_of(const json_t *order, const char *policy)
     return has_text(order, "policy", policy) && text_at(order, "policy_digest") != NULL;
 }
 
-static bool lasts(const json_t *order)
-{
-    return json_is_true(json_object_get(order, "until_revoked"));
-}
-
 /* ---- auto ---- */
 
 struct auto_args {
@@ -82,12 +78,11 @@ static int choose_version(const json_t *record, const char *name, const struct a
         return order_limits_version(record, name, args->params, ret, err);
     if (shipped_policy(name, &len) == NULL)
         return err_set(err, ERR_NOT_FOUND, "--upgrade: %s is not a shipped policy", name);
-    _cleanup_(policy_params_done) struct policy_params params = {
-        .all = json_deep_copy(json_at(last, "params"))};
-    memcpy(params.texts, args->params->texts, sizeof params.texts);
+    _cleanup_(policy_params_done) struct policy_params params = *args->params;
+    params.all = json_deep_copy(json_at(last, "params"));
     if (params.all == NULL)
         params.all = json_incref(args->params->all);
-    else if (args->params->all != NULL)
+    else
         json_object_update(params.all, args->params->all);
     return order_limits_version(NULL, name, &params, ret, err);
 }
@@ -99,7 +94,7 @@ static const json_t *current_order(const json_t *orders, const char *policy)
     const json_t *best = NULL;
     int best_rank = 0;
     JSON_EACH (o, orders) {
-        int rank = lasts(o) ? 2 : number_at(o, "moves_per_hour") > 0;
+        int rank = flag_at(o, "until_revoked") ? 2 : number_at(o, "moves_per_hour") > 0;
         if (is_order_of(o, policy) && rank >= best_rank) {
             best = o;
             best_rank = rank;
@@ -162,7 +157,7 @@ static void print_level(const json_t *command, const json_t *orders)
         printf("; alerts from %s", text_at(command, "alerts_from"));
     printf("\n");
     JSON_EACH (o, orders) {
-        if (!lasts(o) && number_at(o, "moves_per_hour") > 0 &&
+        if (!flag_at(o, "until_revoked") && number_at(o, "moves_per_hour") > 0 &&
             json_equal(json_object_get(o, "policy_digest"),
                        json_object_get(command, "policy_digest")))
             printf("standing order %s also approves plans, within its own limits, until %s\n",
@@ -182,8 +177,7 @@ static void warn_if_none_sleeps(const struct cli *cli, const char *policy)
 
 static bool names_file(const char *operand)
 {
-    const char *suffix = strrchr(operand, '.');
-    return strchr(operand, '/') != NULL || (suffix != NULL && strcmp(suffix, ".lua") == 0);
+    return strchr(operand, '/') != NULL || ends_with(operand, ".lua");
 }
 
 /* Switches on a policy that was off or in shadow mode, as the last step of auto and manual. */

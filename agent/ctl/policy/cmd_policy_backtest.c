@@ -46,10 +46,10 @@ static int list_files(const char *dir, const char *ending, struct names *ret, st
     return 0;
 }
 
+/* The caller frees *ret, also after a failure. */
 static int read_recorded(const struct backtest_options *o, struct trace **ret, struct err *err)
 {
     _cleanup_(names_done) struct names names = {0};
-    _cleanup_(trace_freep) struct trace *t = NULL;
     int rc = list_files(o->trace, ".json", &names, err), left_out = 0;
     for (size_t i = 0; i < names.n && rc == 0; i++) {
         _cleanup_(freep) char *text = NULL;
@@ -57,15 +57,13 @@ static int read_recorded(const struct backtest_options *o, struct trace **ret, s
         int more = 0;
         rc = file_read_text(names.items[i], SNAPSHOT_MAX, &text, &len, err);
         if (rc == 0)
-            rc = trace_recorded_add(&t, text, len, names.items[i], &more, err);
+            rc = trace_recorded_add(ret, text, len, names.items[i], &more, err);
         left_out = MAX(left_out, more);
     }
     if (rc == 0 && left_out > 0)
         fprintf(stderr,
                 "warning: %d VMs are not in the first snapshot, and are left out of the replay\n",
                 left_out);
-    if (rc == 0)
-        *ret = TAKE_PTR(t);
     return rc;
 }
 

@@ -184,12 +184,10 @@ static char *who(const json_t *answer)
 
 static void print_answers(const json_t *doc)
 {
-    size_t i;
-    const json_t *a;
+    const json_t *answers = json_object_get(doc, "answers");
     const char *before = "";
     struct table *t = table_new(answer_columns, ARRAY_SIZE(answer_columns), false);
-    json_array_foreach(json_object_get(doc, "answers"), i, a)
-    {
+    JSON_EACH (a, answers) {
         const char *host = text_or(a, "host", "?"), *code = text_at(a, "code");
         const char *relax = text_at(a, "relax");
         _cleanup_(freep) char *by = who(a), *why = NULL;
@@ -202,7 +200,7 @@ static void print_answers(const json_t *doc)
         table_set(t, 3, why);
         before = host;
     }
-    if (i > 0)
+    if (json_array_size(answers) > 0)
         putchar('\n');
     table_print(t, stdout);
 }

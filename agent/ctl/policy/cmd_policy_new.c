@@ -6,7 +6,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "proto/base/shell.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define NAME_MAX_LEN 48
 
@@ -82,7 +82,7 @@ static bool is_valid_name(const char *name)
 {
     size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789_");
     return name[0] >= 'a' && name[0] <= 'z' && name[len] == '\0' && len <= NAME_MAX_LEN &&
-           (len < 5 || strcmp(name + len - 5, "_test") != 0);
+           !ends_with(name, "_test");
 }
 
 CLI_PLAIN_COMMAND(
@@ -95,9 +95,8 @@ CLI_PLAIN_COMMAND(
              "  skein policy test busy_hosts.lua\n"))
 {
     _cleanup_(freep) char *name = xstrdup(cli->operands[0]);
-    char *extension = strrchr(name, '.');
-    if (extension != NULL && strcmp(extension, ".lua") == 0)
-        *extension = '\0';
+    if (ends_with(name, ".lua"))
+        name[strlen(name) - strlen(".lua")] = '\0';
     if (!is_valid_name(name))
         return cli_usage(
             cli,

@@ -10,6 +10,7 @@
 #include "agent/ctl/common/recorded.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/trace/ring.h"
+#include "proto/base/fd.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -76,54 +77,41 @@ static int is_ring(const struct dirent *e)
     return ring_is_name(e->d_name);
 }
 
-static int is_snapshot(const struct dirent *e)
-{
-    return strlen(e->d_name) > 5 && ends_with(e->d_name, ".json");
-}
-
-static void free_list(struct dirent **list, int n)
-{
-    for (int i = 0; i < n; i++)
-        free(list[i]);
-    if (n >= 0)
-        free(list);
-}
-
 static int export_folder(struct exporter *x, const char *folder, struct err *err)
 {
     struct dirent **list;
     int n = scandir(folder, &list, is_ring, alphasort), rc = 0;
     if (n < 0)
         return err_set(err, ERR_NOT_FOUND, "%s: %m", folder);
-    for (int i = 0; i < n && rc == 0; i++) {
+    for (int i = 0; i < n; i++) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", folder, list[i]->d_name);
-        rc = export_file(x, path, err);
+        if (rc == 0)
+            rc = export_file(x, path, err);
+        free(list[i]);
     }
-    free_list(list, n);
+    free(list);
     return rc;
 }
 
 /* Others' snapshots among them would be lived through, too. */
 static int make_folder(const char *to, struct err *err)
 {
-    struct dirent **list;
     int rc = file_make_directory(to, 0700, err);
     if (rc < 0)
         return rc;
-    int n = scandir(to, &list, is_snapshot, alphasort);
-    if (n < 0)
+    _cleanup_(closedirp) DIR *dir = opendir(to);
+    if (dir == NULL)
         return err_set(err, ERR_IO, "%s: %m", to);
-    free_list(list, n);
-    return n > 0 ? err_set(err, ERR_EXISTS,
-                           "%s already contains snapshots; choose an empty directory", to)
-                 : 0;
+    for (const struct dirent *e; (e = readdir(dir)) != NULL;)
+        if (strlen(e->d_name) > 5 && ends_with(e->d_name, ".json"))
+            return err_set(err, ERR_EXISTS,
+                           "%s already contains snapshots; choose an empty directory", to);
+    return 0;
 }
 
 static int tell(const struct exporter *x, struct err *err)
 {
-    char first[TIME_TEXT_SIZE], last[TIME_TEXT_SIZE];
-    time_format(x->first, first);
-    time_format(x->last, last);
+    const char *first = TIME_TEXT(x->first), *last = TIME_TEXT(x->last);
     if (x->json) {
         _cleanup_json_ json_t *doc =
             json_pack("{s:i, s:s, s:s, s:s, s:i}", "snapshots", x->written, "first", first, "last",

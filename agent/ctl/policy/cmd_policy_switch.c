@@ -28,12 +28,6 @@ static void note_standby(const struct cli *cli)
                 SHELL("skein host wake %s", text_of(host, "name")));
 }
 
-static void print_mode_json(const char *name, const char *mode)
-{
-    _cleanup_json_ json_t *result = json_pack("{s:s, s:s}", "policy", name, "mode", mode);
-    cli_print_json(result);
-}
-
 int policy_stop(const struct cli *cli, const struct sign_args *sign, const char *to,
                 struct err *err)
 {
@@ -41,12 +35,11 @@ int policy_stop(const struct cli *cli, const struct sign_args *sign, const char 
     const char *name = cli->operands[0];
     if (sign_open(cli, sign, &signer, err) < 0 || policy_switch(cli, signer, name, to, err) < 0)
         return cli_failed(err);
-    if (cli->format == CLI_JSON)
-        print_mode_json(name, to);
-    else
-        printf("%s is %s, and keeps its parameters; to switch it on, run: %s, or %s\n", name,
-               strcmp(to, "off") == 0 ? "off" : "in shadow", SHELL("skein policy manual %s", name),
-               SHELL("skein policy auto %s", name));
+    _cleanup_json_ json_t *result = json_pack("{s:s, s:s}", "policy", name, "mode", to);
+    cli_print_result(cli, result,
+                     "%s is %s, and keeps its parameters; to switch it on, run: %s, or %s\n", name,
+                     strcmp(to, "off") == 0 ? "off" : "in shadow",
+                     SHELL("skein policy manual %s", name), SHELL("skein policy auto %s", name));
     note_standby(cli);
     return 0;
 }
@@ -67,10 +60,9 @@ CLI_COMMAND(
     if (record != NULL || shipped_policy(cli->operands[0], &len) == NULL ||
         strcmp(cli->operands[0], "maintenance_drain") == 0)
         return policy_stop(cli, &sign, "off", err);
-    if (cli->format == CLI_JSON)
-        print_mode_json(cli->operands[0], "off");
-    else
-        printf("%s is off already\n", cli->operands[0]);
+    _cleanup_json_ json_t *result =
+        json_pack("{s:s, s:s}", "policy", cli->operands[0], "mode", "off");
+    cli_print_result(cli, result, "%s is off already\n", cli->operands[0]);
     return 0;
 }
 

@@ -61,10 +61,9 @@ static int add_fixture(const char *dir, const char *file, json_t *all, struct er
     if (n <= 5 || strcmp(file + n - 5, ".json") != 0)
         return 0;
     _cleanup_(freep) char *path = xasprintf("%s/%s", dir, file);
-    _cleanup_(freep) char *name = xmemdup(file, n + 1);
+    _cleanup_(freep) char *name = xasprintf("%.*s", (int)(n - 5), file);
     _cleanup_(freep) char *text = NULL;
     json_t *doc = NULL;
-    name[n - 5] = '\0';
     int rc = file_read_text(path, FIXTURE_MAX, &text, &len, err);
     if (rc == 0 && (rc = canon_check_size(text, len, path, err)) == 0)
         rc = canon_parse(text, len, path, &doc, err);
@@ -93,10 +92,9 @@ static int add_policy(const char *dir, const char *file, const char *test, json_
 static int load_files(const char *policy, const char *test, json_t *all, struct err *err)
 {
     _cleanup_(freep) char *dir = path_beside(policy, test != NULL ? "." : "fixtures");
-    _cleanup_(closedirp) DIR *d = opendir(dir);
     int rc = 0;
-    for (struct dirent *e; rc == 0 && d != NULL && (e = readdir(d)) != NULL;)
-        if (json_object_size(all) < FIXTURES_MAX)
+    FOR_EACH_DIR_ENTRY (e, d, dir)
+        if (rc == 0 && json_object_size(all) < FIXTURES_MAX)
             rc = test != NULL ? add_policy(dir, e->d_name, test, all, err)
                               : add_fixture(dir, e->d_name, all, err);
     return rc;

@@ -3,8 +3,10 @@
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/model.h"
 #include "planner/core/model/settings.h"
+#include "proto/base/suggest.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 
 void explain_vm_done(struct explain_vm *x)
 {
@@ -23,16 +25,6 @@ void explain_vm_add(struct explain_vm *x, char *name, char *source, size_t len)
 
 /* ---- who is meant ---- */
 
-static int no_such(const char *what, const char *word, const char *const *names, struct err *err)
-{
-    const char *near = nearest_word(word, names);
-    if (near != NULL)
-        return err_set(err, ERR_NOT_FOUND, "there is no %s \"%.64s\"; did you mean \"%s\"?", what,
-                       word, near);
-    return err_set(err, ERR_NOT_FOUND, "there is no %s \"%.64s\"; try: skein %ss", what, word,
-                   strcmp(what, "VM") == 0 ? "vm" : what);
-}
-
 static int find_vm(const struct model *m, const char *word, int *ret, struct err *err)
 {
     _cleanup_(freep) const char **names = xcalloc((size_t)m->n_vms + 1, sizeof *names);
@@ -44,7 +36,10 @@ static int find_vm(const struct model *m, const char *word, int *ret, struct err
     }
     if (*ret == MODEL_NONE && n > 1)
         return err_set(err, ERR_CONFLICT, "%d VMs are named %.64s; give the UUID instead", n, word);
-    return *ret != MODEL_NONE ? 0 : no_such("VM", word, names, err);
+    if (*ret != MODEL_NONE)
+        return 0;
+    return err_set(err, ERR_NOT_FOUND, "there is no VM \"%.64s\"%s", word,
+                   SUGGEST(word, names, "; try: skein vms"));
 }
 
 static int check_host(const struct model *m, const char *word, struct err *err)
@@ -52,15 +47,15 @@ static int check_host(const struct model *m, const char *word, struct err *err)
     _cleanup_(freep) const char **names = xcalloc((size_t)m->n_hosts + 1, sizeof *names);
     for (int h = 0; h < m->n_hosts; h++)
         names[h] = m->hosts[h].name;
-    return word == NULL || model_find_host(m, word) != MODEL_NONE
-               ? 0
-               : no_such("host", word, names, err);
+    if (word == NULL || model_find_host(m, word) != MODEL_NONE)
+        return 0;
+    return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"%s", word,
+                   SUGGEST(word, names, "; try: skein hosts"));
 }
 
 static int begin(const struct explain_vm *x, json_t **ret, struct err *err)
 {
     _cleanup_(model_freep) struct model *m = NULL;
-    char since[TIME_TEXT_SIZE] = "";
     int vm = MODEL_NONE, rc = model_parse(x->run.snapshot, x->run.snapshot_len, &m, err);
     if (rc == 0)
         rc = find_vm(m, x->vm, &vm, err);
@@ -69,11 +64,9 @@ static int begin(const struct explain_vm *x, json_t **ret, struct err *err)
     if (rc < 0)
         return rc;
     const struct model_vm *v = &m->vms[vm];
-    if (v->last_move != QUANTITY_UNKNOWN)
-        time_format(v->last_move, since);
-    *ret = json_pack("{s:s, s:s, s:s?, s:o}", "vm", vm_label(v), "uuid", v->id, "host",
+    *ret = json_pack("{s:s, s:s, s:s?, s:s?}", "vm", vm_label(v), "uuid", v->id, "host",
                      v->host != MODEL_NONE ? m->hosts[v->host].name : NULL, "since",
-                     since[0] != '\0' ? json_string(since) : json_null());
+                     v->last_move != QUANTITY_UNKNOWN ? TIME_TEXT(v->last_move) : NULL);
     return 0;
 }
 
@@ -182,18 +175,14 @@ static void add_pair(json_t *hosts, json_t *pair, const char *policy)
 {
     const char *host = text_or(pair, "host", "?");
     bool planner = strcmp(text_or(pair, "by", ""), "planner") == 0;
-    json_t *list = json_object_get(hosts, host), *said = planner ? said_before(list, pair) : NULL;
-    if (list == NULL)
-        json_object_set_new(hosts, host, list = json_array());
+    json_t *list = json_put_array(hosts, host), *said = planner ? said_before(list, pair) : NULL;
     if (said == NULL) {
         said = json_copy(pair);
         json_object_del(said, "vm");
-        if (planner)
-            json_object_set_new(said, "policies", json_array());
         json_array_append_new(list, said);
     }
     if (planner)
-        json_array_append_new(json_object_get(said, "policies"), json_string(policy));
+        json_array_append_new(json_put_array(said, "policies"), json_string(policy));
 }
 
 /* Host by host; what is said to all policies needs no list of them. */
@@ -217,8 +206,7 @@ int explain_vm_run(const struct explain_vm *x, json_t **ret, struct err *err)
     int rc = begin(x, &doc, err);
     if (rc < 0)
         return rc;
-    json_t *policies = json_array();
-    json_object_set_new(doc, "policies", policies);
+    json_t *policies = json_put_array(doc, "policies");
     for (size_t p = 0; p < x->n; p++) {
         json_t *policy = NULL;
         _cleanup_json_ json_t *pairs = NULL;

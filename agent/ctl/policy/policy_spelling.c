@@ -4,6 +4,8 @@
 
 #include "planner/worker/words.h"
 #include "proto/base/texts.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 #include "tls/signed/roster.h"
 
@@ -59,15 +61,13 @@ int policy_spelling(const char *name, const char *source, const char *roster, js
                     struct err *err)
 {
     int rc = words_check(name, source, warnings, err);
-    json_t *asked = words_approvers(source);
+    _cleanup_json_ json_t *asked = words_approvers(source);
     if (roster == NULL && access(POLICY_HOST_ROSTER, R_OK) == 0)
         roster = POLICY_HOST_ROSTER;
-    for (size_t i = 0; i < json_array_size(asked) && rc == 0; i++) {
-        const json_t *one = json_array_get(asked, i);
-        const char *who = json_string_value(json_object_get(one, "name"));
-        _cleanup_(freep) char *place =
-            xasprintf("%s:%d", name, (int)json_integer_value(json_object_get(one, "line")));
-        if (strcmp(who, ANYBODY) == 0)
+    JSON_EACH (one, asked) {
+        const char *who = text_of(one, "name");
+        _cleanup_(freep) char *place = xasprintf("%s:%d", name, (int)integer_of(one, "line"));
+        if (rc != 0 || strcmp(who, ANYBODY) == 0)
             continue;
         if (roster != NULL)
             rc = check_approver(place, who, roster, err);
@@ -77,6 +77,5 @@ int policy_spelling(const char *name, const char *source, const char *roster, js
                                        "try: skein policy check --roster FILE",
                                        place, who));
     }
-    json_decref(asked);
     return rc;
 }
