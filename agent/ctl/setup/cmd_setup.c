@@ -11,9 +11,11 @@
 #include "agent/ctl/setup/fleet.h"
 #include "agent/ctl/setup/host.h"
 #include "agent/ctl/setup/identity.h"
+#include "agent/setup/settings.h"
 #include "planner/core/model/storage_rule.h"
 #include "proto/base/names.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"
 #include "tls/pki/pki.h"
@@ -22,9 +24,9 @@
 #define SETTINGS_COMMAND_MAX 65536 /* bytes, with the signer's certificate */
 
 struct setup_args {
-    const char *hosts, *inventory, *limit, *directory, *cluster, *admin, *passphrase_file,
-        *packages, *network, *certificates, *peers, *voters, *address, *order, *witness,
-        *storage_local, *storage_unlocked, *repository, *repository_key;
+    struct fleet_options fleet; /* as given; fleet() adds the defaults */
+    const char *hosts, *inventory, *limit, *certificates, *peers, *voters, *address, *order,
+        *witness;
     bool yes, dry_run, undo, facts, signed_settings;
 };
 
@@ -37,10 +39,9 @@ static enum host_consent consent_of(const struct setup_args *a)
 
 static int own_certificate(const json_t *files, gnutls_x509_crt_t *ret, struct err *err)
 {
-    const char *pem = json_string_value(json_object_get(files, "skein/host.pem"));
     if (files == NULL)
         return crt_load(HOST_PKI "/skein/host.pem", ret, err);
-    gnutls_datum_t in = datum_text(pem != NULL ? pem : "");
+    gnutls_datum_t in = datum_text(text_by_key(files, "skein/host.pem"));
     int rc = gnutls_x509_crt_init(ret);
     if (rc == 0)
         rc = gnutls_x509_crt_import(*ret, &in, GNUTLS_X509_FMT_PEM);
@@ -56,8 +57,7 @@ static int add_peers(const char *text, json_t *hosts, json_t *seeds, struct err 
         if (address == NULL || address[1] == '\0')
             return err_set(err, ERR_INVALID, "--peers %s: must have the form NAME=IP", name);
         *address++ = '\0';
-        _cleanup_(freep) char *seed = strchr(address, ':') != NULL ? xasprintf("[%s]:7440", address)
-                                                                   : xasprintf("%s:7440", address);
+        _cleanup_(freep) char *seed = fleet_with_port(address, SETTINGS_MESH_PORT);
         json_object_set_new(hosts, name, json_string(address));
         json_array_append_new(seeds, json_string(seed));
     }
@@ -120,8 +120,7 @@ static int own_order(const struct setup_args *a, json_t **ret, struct err *err)
 static int given_order(const char *path, json_t **ret, struct err *err)
 {
     *ret = strcmp(path, "-") == 0 ? json_loadf(stdin, 0, NULL) : json_load_file(path, 0, NULL);
-    const char *schema = json_string_value(json_object_get(*ret, "schema"));
-    if (schema != NULL && strcmp(schema, "skein.setup/1") == 0)
+    if (has_text(*ret, "schema", "skein.setup/1"))
         return 0;
     return err_set(err, ERR_INVALID,
                    "--order %s: the input was not written by this version of skein setup", path);
@@ -158,16 +157,16 @@ static char *own_name(void)
 }
 
 /* The context's directory, unless --cluster asks for another cluster. */
-static int identity_directory(const struct cli *cli, const struct setup_args *a, char **ret,
+static int identity_directory(const struct cli *cli, const struct fleet_options *o, char **ret,
                               struct err *err)
 {
     const char *home = getenv("HOME");
     const struct context *c = cli->context;
     bool same =
-        c != NULL && (a->cluster == NULL || strcmp(a->cluster, context_text(c, "cluster")) == 0);
+        c != NULL && (o->cluster == NULL || strcmp(o->cluster, context_text(c, "cluster")) == 0);
     const char *known = same ? context_text(c, "identity_directory") : "";
-    if (a->directory != NULL || known[0] == '\0') {
-        *ret = a->directory != NULL ? xstrdup(a->directory)
+    if (o->directory != NULL || known[0] == '\0') {
+        *ret = o->directory != NULL ? xstrdup(o->directory)
                                     : xasprintf("%s/skein-identity", home != NULL ? home : "");
         return 0;
     }
@@ -185,7 +184,7 @@ static int fleet(const struct cli *cli, const struct setup_args *a, struct err *
     _cleanup_(inventory_done) struct inventory hosts = {0};
     _cleanup_(freep) char *name = own_name();
     _cleanup_(freep) char *directory = NULL;
-    if (identity_directory(cli, a, &directory, err) < 0)
+    if (identity_directory(cli, &a->fleet, &directory, err) < 0)
         return -(int)err->code;
     if ((a->hosts != NULL || a->inventory != NULL) &&
         hosts_file_read(a->hosts, a->inventory, a->limit, &hosts, err) < 0)
@@ -199,32 +198,25 @@ static int fleet(const struct cli *cli, const struct setup_args *a, struct err *
         return -(int)err->code;
     if (a->undo)
         return fleet_undo(&hosts, directory, consent_of(a), err);
-    const struct fleet_options o = {.directory = directory,
-                                    .cluster = a->cluster,
-                                    .admin = a->admin != NULL ? a->admin : name,
-                                    .passphrase_file = a->passphrase_file,
-                                    .packages = a->packages,
-                                    .repository = a->repository,
-                                    .repository_key = a->repository_key,
-                                    .network = a->network,
-                                    .witness = witness.n > 0 ? witness.hosts[0].name : NULL,
-                                    .storage_local = a->storage_local,
-                                    .storage_unlocked = a->storage_unlocked,
-                                    .consent = consent_of(a)};
+    struct fleet_options o = a->fleet;
+    o.directory = directory;
+    o.admin = o.admin != NULL ? o.admin : name;
+    o.witness = witness.n > 0 ? witness.hosts[0].name : NULL;
+    o.consent = consent_of(a);
     return fleet_setup(&hosts, &o, err);
 }
 
-static int check_storage_options(const struct setup_args *a, bool many, struct err *err)
+static int check_storage_options(const struct fleet_options *o, bool sets_up_fleet, struct err *err)
 {
-    if ((a->storage_local != NULL || a->storage_unlocked != NULL) && (!many || a->undo))
+    if ((o->storage_local != NULL || o->storage_unlocked != NULL) && !sets_up_fleet)
         return err_set(err, ERR_INVALID,
                        "--storage-local and --storage-unlocked apply only when you set up hosts "
                        "from a workstation; use skein config set instead");
-    if (a->storage_local != NULL &&
-        storage_check_setting(STORAGE_LOCAL_KEY, a->storage_local, err) < 0)
+    if (o->storage_local != NULL &&
+        storage_check_setting(STORAGE_LOCAL_KEY, o->storage_local, err) < 0)
         return -(int)err->code;
-    if (a->storage_unlocked != NULL)
-        return storage_check_setting(STORAGE_UNLOCKED_KEY, a->storage_unlocked, err);
+    if (o->storage_unlocked != NULL)
+        return storage_check_setting(STORAGE_UNLOCKED_KEY, o->storage_unlocked, err);
     return 0;
 }
 
@@ -256,29 +248,30 @@ CLI_COMMAND(
            "read the hosts from an Ansible inventory (INI or YAML)"),
     OPTION("--limit LIST", a.limit,
            "use only these inventory groups and hosts; !NAME excludes one"),
-    OPTION("--directory DIR", a.directory,
+    OPTION("--directory DIR", a.fleet.directory,
            "the identity directory with the cluster's CA keys, created if\n"
            "missing; do not store it on the hosts (default: the context's\n"
            "directory, or ~/skein-identity)"),
-    OPTION("--cluster NAME", a.cluster, "the name of a new cluster (default: skein)"),
-    OPTION("--admin NAME", a.admin, "the first admin of a new cluster (default: your user name)"),
-    OPTION("--passphrase-file FILE", a.passphrase_file,
+    OPTION("--cluster NAME", a.fleet.cluster, "the name of a new cluster (default: skein)"),
+    OPTION("--admin NAME", a.fleet.admin,
+           "the first admin of a new cluster (default: your user name)"),
+    OPTION("--passphrase-file FILE", a.fleet.passphrase_file,
            "encrypt that admin's key with the first line of FILE"),
-    OPTION("--packages DIR", a.packages,
+    OPTION("--packages DIR", a.fleet.packages,
            "the directory with the .deb or .rpm files (default: the current\n"
            "directory, or else the hosts' repositories); for a mixed cluster,\n"
            "use the subdirectories 12, 13, 24.04, el9 and el10"),
-    OPTION("--repository URL", a.repository,
+    OPTION("--repository URL", a.fleet.repository,
            "install from this apt repository, and add it to the apt sources of\n"
            "the hosts that lack Skein"),
-    OPTION("--repository-key FILE", a.repository_key,
+    OPTION("--repository-key FILE", a.fleet.repository_key,
            "the repository's public key in ASCII armor, such as skein.asc"),
-    OPTION("--network PREFIX", a.network,
+    OPTION("--network PREFIX", a.fleet.network,
            "connect the hosts through addresses with this prefix, such as\n"
            "10.0.5."),
-    OPTION("--storage-local RULE", a.storage_local,
+    OPTION("--storage-local RULE", a.fleet.storage_local,
            "which jobs may copy local disks: stay, drain or always"),
-    OPTION("--storage-unlocked RULE", a.storage_unlocked,
+    OPTION("--storage-unlocked RULE", a.fleet.storage_unlocked,
            "whether VMs on Ceph RBD and on other disks without locks may\n"
            "migrate: refuse or allow"),
     HELP_TEXT("\n"
@@ -319,13 +312,13 @@ CLI_COMMAND(
         (a.certificates != NULL || a.peers != NULL || a.voters != NULL || a.address != NULL))
         return cli_usage(cli, "--certificates, --peers, --voters and --address can only be used "
                               "to set up the local host");
-    if ((a.repository == NULL) != (a.repository_key == NULL))
+    if ((a.fleet.repository == NULL) != (a.fleet.repository_key == NULL))
         return cli_usage(cli, "--repository and --repository-key require each other");
-    if (a.repository != NULL && (!many || a.undo || a.packages != NULL))
+    if (a.fleet.repository != NULL && (!many || a.undo || a.fleet.packages != NULL))
         return cli_usage(cli, "--repository requires hosts, and excludes --packages and --undo");
     if (a.limit != NULL && a.inventory == NULL && a.hosts == NULL)
         return cli_usage(cli, "--limit requires --inventory");
-    if (check_storage_options(&a, many, err) < 0)
+    if (check_storage_options(&a.fleet, many && !a.undo, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     if (a.signed_settings)
         return post_settings(cli, err) < 0 ? cli_failed(err) : 0;

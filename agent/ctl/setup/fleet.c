@@ -190,11 +190,10 @@ int fleet_write_notes(const json_t *notes, const char *directory, struct err *er
 /* Revoking an issuer locks out every host that has not received certificates from elsewhere. */
 static int check_all_reached(const struct fleet *f, struct err *err)
 {
-    const json_t *staying = f->options->staying;
     if (f->n == 0)
         return err_set(err, ERR_UNAVAILABLE, "ssh reaches no host that could become the issuer");
-    for (size_t k = 0; k < json_array_size(staying); k++) {
-        const char *name = text_of(json_array_get(staying, k), "name");
+    JSON_EACH (host, f->options->staying) {
+        const char *name = text_of(host, "name");
         bool reached = strcmp(name, f->options->leaving) == 0;
         for (size_t i = 0; i < f->n; i++) {
             const json_t *facts = f->hosts[i].facts;
@@ -328,11 +327,11 @@ static int undo_all(const struct ssh *ssh, struct ssh_task *tasks, size_t n,
     ssh_all(ssh, UNDO("--dry-run"), tasks, n);
     if (fleet_failures(tasks, n, err) < 0)
         return -(int)err->code;
-    for (size_t i = 0; i < n; i++)
-        printf("== %s\n%s\n", tasks[i].host->name, tasks[i].out);
     size_t unchanged = 0;
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
+        printf("== %s\n%s\n", tasks[i].host->name, tasks[i].out);
         unchanged += strstr(tasks[i].out, "nothing to undo") != NULL;
+    }
     if (consent == HOST_DRY_RUN || unchanged == n)
         return 0;
     if (host_agree(consent, "Revert these changes and stop the agents?", err) < 0)

@@ -29,6 +29,9 @@ int fleet_setup(struct inventory *hosts, const struct fleet_options *o, struct e
 int fleet_undo(struct inventory *hosts, const char *directory, enum host_consent consent,
                struct err *err);
 
+/* Returns "ADDRESS:PORT", with an IPv6 address in brackets. To be freed. */
+char *fleet_with_port(const char *address, const char *port);
+
 /* ---- for skein host remove ---- */
 
 /* True if skein setup has recorded how ssh reaches this host. */

@@ -27,11 +27,6 @@ static bool needs_new_certificates(const struct fleet *f, const struct fleet_hos
            strcmp(issuer, f->options->leaving) == 0;
 }
 
-static struct fleet_host *host_named(const struct fleet *f, const char *name)
-{
-    return FIND_BY_TEXT(f->hosts, f->n, name, name);
-}
-
 /* The host that is an issuer already. Otherwise the first host, if all hosts are new or if the
  * previous issuer has left. A cluster that was made by hand without an issuer stays so. */
 static struct fleet_host *choose(const struct fleet *f, bool vacant)
@@ -48,9 +43,10 @@ static struct fleet_host *choose(const struct fleet *f, bool vacant)
 void fleet_choose_issuer(struct fleet *f)
 {
     const char *name = text_of(f->notes, "issuer");
-    bool vacant = name[0] != '\0' && host_named(f, name) == NULL &&
+    struct fleet_host *named = FIND_BY_TEXT(f->hosts, f->n, name, name);
+    bool vacant = name[0] != '\0' && named == NULL &&
                   json_object_get(json_object_get(f->notes, "hosts"), name) == NULL;
-    struct fleet_host *issuer = name[0] == '\0' || vacant ? choose(f, vacant) : host_named(f, name);
+    struct fleet_host *issuer = name[0] == '\0' || vacant ? choose(f, vacant) : named;
     for (size_t i = 0; i < f->n; i++)
         f->hosts[i].member = f->hosts[i].member && !needs_new_certificates(f, &f->hosts[i]);
     if (issuer == NULL)
@@ -65,7 +61,7 @@ void fleet_choose_issuer(struct fleet *f)
 void fleet_retire_issuer(json_t *notes, const char *name, const char *address)
 {
     json_t *retired = json_put_array(notes, "retired_issuers");
-    _cleanup_(freep) char *by_address = fleet_with_port(address, ISSUER_PORT);
+    _cleanup_(freep) char *by_address = fleet_with_port(address, SETTINGS_ISSUER_PORT);
     json_array_append_new(retired, json_string(by_address));
-    json_array_append_new(retired, json_sprintf("%s:" ISSUER_PORT, name));
+    json_array_append_new(retired, json_sprintf("%s:" SETTINGS_ISSUER_PORT, name));
 }

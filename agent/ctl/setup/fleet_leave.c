@@ -16,13 +16,15 @@ bool fleet_knows(const char *directory, const char *host)
 }
 
 /* Runs a command on a host of the list. *ret_out may be NULL. */
-static int run_on(const json_t *notes, const char *host, const char *command, char **ret_out,
+static int run_on(const char *directory, const char *host, const char *command, char **ret_out,
                   struct err *err)
 {
     _cleanup_(inventory_done) struct inventory one = {0};
     _cleanup_(ssh_close) struct ssh ssh = {0};
+    _cleanup_json_ json_t *notes = NULL;
     int rc;
-    if ((rc = inventory_add(&one, host, err)) < 0 || (rc = ssh_open(&ssh, err)) < 0)
+    if ((rc = fleet_read_notes(directory, &notes, err)) < 0 ||
+        (rc = inventory_add(&one, host, err)) < 0 || (rc = ssh_open(&ssh, err)) < 0)
         return rc;
     fleet_recall_ways(notes, &one);
     struct ssh_task task = {.host = &one.hosts[0]};
@@ -46,28 +48,23 @@ int fleet_drop(const char *directory, const char *host, struct err *err)
 
 int fleet_stop(const char *directory, const char *host, struct err *err)
 {
-    _cleanup_json_ json_t *notes = NULL;
-    int rc = fleet_read_notes(directory, &notes, err);
-    return rc < 0 ? rc
-                  : run_on(notes, host,
-                           "if [ -e " HOST_UNDO " ]; then skein setup --undo --yes; fi && "
-                           "systemctl disable --now skein-agent",
-                           NULL, err);
+    return run_on(directory, host,
+                  "if [ -e " HOST_UNDO " ]; then skein setup --undo --yes; fi && "
+                  "systemctl disable --now skein-agent",
+                  NULL, err);
 }
 
 int fleet_collect_renewals(const struct authority *a, const char *issuer, const char *host,
                            struct err *err)
 {
-    _cleanup_json_ json_t *notes = NULL;
     _cleanup_(freep) char *out = NULL;
     /* The host's name has passed name_check, so it needs no quoting. */
     _cleanup_(freep) char *command =
         xasprintf("for f in /var/lib/skein/issued/%s.*.pem; do if [ -e $f ]; then cat $f; echo %s; "
                   "fi; done",
                   host, "%%");
-    int rc;
-    if ((rc = fleet_read_notes(a->directory, &notes, err)) < 0 ||
-        (rc = run_on(notes, issuer, command, &out, err)) < 0)
+    int rc = run_on(a->directory, issuer, command, &out, err);
+    if (rc < 0)
         return rc;
     for (char *pem = out, *end; (end = strstr(pem, SEPARATOR)) != NULL;
          pem = end + strlen(SEPARATOR)) {

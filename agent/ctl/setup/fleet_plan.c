@@ -105,11 +105,8 @@ static int check_unknown(const struct fleet *f, struct err *err)
         return -(int)err->code;
     JSON_EACH (one, issued) {
         const char *name = text_of(one, "name");
-        bool known =
-            !has_text(one, "use", use_name(USE_AGENT)) || !has_text(one, "status", "valid");
-        for (size_t i = 0; i < f->n; i++)
-            known = known || strcmp(f->hosts[i].name, name) == 0;
-        if (!known)
+        if (has_text(one, "use", use_name(USE_AGENT)) && has_text(one, "status", "valid") &&
+            FIND_BY_TEXT(f->hosts, f->n, name, name) == NULL)
             return err_set(err, ERR_CONFLICT,
                            "cluster %s already has hosts, and the new hosts need their addresses; "
                            "list the existing hosts too (%s)",
@@ -224,14 +221,13 @@ static void add_others(const struct fleet *f, json_t *order)
 {
     _cleanup_(freep) char *own = xasprintf("O=%s,OU=libvirt,", f->authority.cluster.name);
     _cleanup_(buf_done) struct buf authorities = {0};
-    json_t *members = json_array();
+    json_t *members = json_put_array(order, "members");
     for (size_t i = 0; i < f->n; i++) {
         const char *client = text_of(f->hosts[i].facts, "client");
         buf_adds(&authorities, text_of(f->hosts[i].facts, "authorities"));
         if (client[0] != '\0' && strncmp(client, own, strlen(own)) != 0)
             json_array_append_new(members, json_string(client));
     }
-    json_object_set_new(order, "members", members);
     json_put_string(order, "authorities", authorities.data != NULL ? authorities.data : "");
 }
 
@@ -247,8 +243,9 @@ int fleet_order(const struct fleet *f, const struct fleet_host *h, bool certific
         if (strcmp(name, h->name) != 0)
             json_array_append_new(seeds, json_string(seed));
     }
-    _cleanup_(freep) char *door = issuer[0] != '\0' ? fleet_with_port(issuer, ISSUER_PORT) : NULL;
-    json_t *order =
+    _cleanup_(freep) char *door =
+        issuer[0] != '\0' ? fleet_with_port(issuer, SETTINGS_ISSUER_PORT) : NULL;
+    _cleanup_json_ json_t *order =
         json_pack("{s:s, s:s, s:s, s:s, s:o, s:O, s:O, s:b, s:s?}", "schema", "skein.setup/1",
                   "cluster", f->authority.cluster.name, "host", h->name, "address", h->address,
                   "seeds", seeds, "voters", json_object_get(f->notes, "voters"), "hosts", hosts,
@@ -260,12 +257,10 @@ int fleet_order(const struct fleet *f, const struct fleet_host *h, bool certific
         json_object_set(order, "retired_issuers", json_object_get(f->notes, "retired_issuers"));
     if (!h->member && !certificates)
         files = json_pack("{s:s}", "skein/machines.pem", f->authority.machines_document);
-    else if (!h->member && make_files(f, h, &files, err) < 0) {
-        json_decref(order);
+    else if (!h->member && make_files(f, h, &files, err) < 0)
         return -(int)err->code;
-    }
     if (files != NULL)
         json_object_set_new(order, "files", files);
-    *ret = order;
+    *ret = TAKE_PTR(order);
     return 0;
 }

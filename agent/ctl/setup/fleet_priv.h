@@ -6,12 +6,12 @@
 
 #include "agent/ctl/common/ssh.h"
 #include "agent/ctl/setup/fleet.h"
+#include "agent/setup/settings.h"
 #include "proto/base/util.h"
 #include "proto/json_read.h"
 #include "tls/authority/authority.h"
 
 #define FLEET_NOTES "fleet.json"
-#define ISSUER_PORT "7444"
 
 struct fleet_host {
     const struct inventory_host *to;
@@ -30,9 +30,6 @@ struct fleet {
     json_t
         *notes; /* owned: {"hosts": {NAME: IP}, "voters": [NAME], "issuer": NAME, "ssh": {...}} */
 };
-
-/* To be freed. */
-char *fleet_with_port(const char *address, const char *port);
 
 int fleet_read_notes(const char *directory, json_t **ret, struct err *err);
 int fleet_write_notes(const json_t *notes, const char *directory, struct err *err);

@@ -15,11 +15,9 @@
 
 static json_t *ask(const struct ssh *ssh, const struct fleet *f, const char *command)
 {
-    struct ssh_task task = {.host = f->hosts[0].to};
+    _cleanup_(ssh_task_done) struct ssh_task task = {.host = f->hosts[0].to};
     ssh_all(ssh, command, &task, 1);
-    json_t *answer = task.status == 0 ? json_loads(task.out, 0, NULL) : NULL;
-    ssh_task_done(&task);
-    return answer;
+    return task.status == 0 ? json_loads(task.out, 0, NULL) : NULL;
 }
 
 /* Retries until the list is complete: a new leader receives VM counts before the VM details. */
@@ -89,16 +87,14 @@ static int store(const struct ssh *ssh, const struct fleet *f, json_t *values, s
     _cleanup_(freep) char *envelope = NULL;
     if (sign_values(f, values, &envelope, err) < 0)
         return -(int)err->code;
-    struct ssh_task task = {.host = f->hosts[0].to, .input = envelope, .len = strlen(envelope)};
+    _cleanup_(ssh_task_done) struct ssh_task task = {
+        .host = f->hosts[0].to, .input = envelope, .len = strlen(envelope)};
     for (int attempt = 1;; attempt++) {
         ssh_all(ssh, "skein setup --signed-settings " HOST_SOCKET, &task, 1);
         if (task.status == 0 || attempt == ATTEMPTS)
-            break;
+            return fleet_failures(&task, 1, err);
         sleep(1);
     }
-    int rc = fleet_failures(&task, 1, err);
-    ssh_task_done(&task);
-    return rc;
 }
 
 static json_t *values_of_options(const struct fleet_options *o)

@@ -1,7 +1,6 @@
 #include "agent/ctl/setup/host.h"
 
 #include <arpa/inet.h>
-#include <dirent.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <stdio.h>
@@ -18,6 +17,7 @@
 #include "agent/ctl/setup/witness.h"
 #include "agent/setup/daemons.h"
 #include "agent/setup/virconf.h"
+#include "proto/base/fd.h"
 #include "proto/base/version.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -53,7 +53,7 @@ static int check_host(bool witness, struct err *err)
         return err_set(err, ERR_UNSUPPORTED,
                        "skein setup requires systemd, which is not running on this host; see "
                        "docs/how-to/install-manually.md");
-    if (!run_succeeds((const char *const[]){"systemctl", "cat", "skein-agent.service", NULL}))
+    if (!services_has_unit("skein-agent.service"))
         return err_set(err, ERR_UNSUPPORTED,
                        "the package skein-agent is not installed on this host");
     const char *manager = services_manager();
@@ -122,28 +122,17 @@ static int carry_out(const json_t *order, const struct changes *c, struct servic
                      struct undo *undo, struct err *err)
 {
     _cleanup_(freep) char *agent = agent_program();
-    bool changed = false;
     int rc;
     if (agent == NULL)
         return err_set(err, ERR_NOT_FOUND, "nothing was changed");
     if ((rc = undo_begin(undo, err)) < 0 || (rc = identity_link(undo, err)) < 0 ||
         (rc = identity_install(json_object_get(order, "files"), text_of(order, "authorities"), undo,
-                               &changed, err)) < 0 ||
+                               err)) < 0 ||
         (rc = restore_labels(err)) < 0 || (rc = changes_write(c, undo, err)) < 0 ||
         (rc = run_program((const char *const[]){agent, "-n", NULL}, NULL, NULL, err)) < 0 ||
         (rc = services_start(s, undo, err)) < 0 || (rc = undo_settle(undo, err)) < 0)
         return rc;
     return look_after(err);
-}
-
-static int show(const json_t *order, const struct changes *c, const struct services *s,
-                bool believes, struct err *err)
-{
-    show_identity(order, believes);
-    int rc = changes_show(c, err);
-    if (rc == 0)
-        services_show(s);
-    return rc;
 }
 
 int host_setup(const json_t *order, enum host_consent consent, struct err *err)
@@ -171,7 +160,10 @@ int host_setup(const json_t *order, enum host_consent consent, struct err *err)
         fputs(HOST_NOTHING, stdout);
         return 0;
     }
-    int rc = show(order, &c, &s, believes, err);
+    show_identity(order, believes);
+    int rc = changes_show(&c, err);
+    if (rc == 0)
+        services_show(&s);
     if (rc < 0 || consent == HOST_DRY_RUN)
         return rc;
     rc = host_agree(consent, "Apply these changes to this host?", err);
@@ -183,21 +175,18 @@ int host_setup(const json_t *order, enum host_consent consent, struct err *err)
 /* What an agent that was not there before remembers is of no use to the next one, and is kept. */
 static int keep_state(const char *aside, struct err *err)
 {
-    DIR *d = opendir(STATE);
-    int rc = 0;
-    for (const struct dirent *e; d != NULL && rc == 0 && (e = readdir(d)) != NULL;) {
+    FOR_EACH_DIR_ENTRY (e, dir, STATE) {
         _cleanup_(freep) char *from = xasprintf(STATE "/%s", e->d_name);
         _cleanup_(freep) char *to = xasprintf("%s/%s", aside, e->d_name);
         if (e->d_name[0] == '.' || strcmp(from, HOST_UNDO) == 0 ||
             strncmp(e->d_name, "undone", 6) == 0)
             continue;
-        rc = file_make_directory(aside, 0700, err);
-        if (rc == 0 && rename(from, to) < 0)
-            rc = err_set(err, ERR_IO, "%s: %m", from);
+        if (file_make_directory(aside, 0700, err) < 0)
+            return -(int)err->code;
+        if (rename(from, to) < 0)
+            return err_set(err, ERR_IO, "%s: %m", from);
     }
-    if (d != NULL)
-        closedir(d);
-    return rc;
+    return 0;
 }
 
 int host_undo(enum host_consent consent, struct err *err)
@@ -341,11 +330,11 @@ json_t *host_facts(void)
     gethostname(name, sizeof name - 1);
     if (reached != NULL)
         sscanf(reached, "%*s %*s %63s", to);
-    json_t *facts = json_pack(
-        "{s:s, s:s, s:s, s:s, s:o, s:o, s:b, s:b}", "schema", "skein.facts/1", "version",
-        skein_version, "name", name, "reached", to, "addresses", addresses(), "member",
-        membership(), "libvirt", (int)file_exists("/etc/libvirt"), "agent",
-        (int)run_succeeds((const char *const[]){"systemctl", "cat", "skein-agent.service", NULL}));
+    json_t *facts =
+        json_pack("{s:s, s:s, s:s, s:s, s:o, s:o, s:b, s:b}", "schema", "skein.facts/1", "version",
+                  skein_version, "name", name, "reached", to, "addresses", addresses(), "member",
+                  membership(), "libvirt", (int)file_exists("/etc/libvirt"), "agent",
+                  (int)services_has_unit("skein-agent.service"));
     json_object_set_new(facts, "voters", voters());
     json_object_set_new(facts, "witness", json_boolean(witness_is_configured()));
     json_object_set_new(facts, "issues", json_boolean(file_exists(HOST_PKI "/skein/issuer.key")));

@@ -18,20 +18,21 @@
 #define FILE_MAX (4u << 20)
 #define REPLACED_KEYS "/var/lib/skein/replaced-keys"
 
-const char *const identity_files[] = {"skein/cluster.json",
-                                      "skein/machines.pem",
-                                      "skein/people.pem",
-                                      "skein/crl.pem",
-                                      "skein/roster.json",
-                                      "skein/host.pem",
-                                      "skein/host.key",
-                                      "libvirt/servercert.pem",
-                                      "libvirt/private/serverkey.pem",
-                                      "qemu/server-cert.pem",
-                                      "qemu/server-key.pem",
-                                      "skein/issuer.pem",
-                                      "skein/issuer.key",
-                                      NULL};
+/* Names below /etc/pki that an order may bring, ended by NULL. */
+static const char *const identity_files[] = {"skein/cluster.json",
+                                             "skein/machines.pem",
+                                             "skein/people.pem",
+                                             "skein/crl.pem",
+                                             "skein/roster.json",
+                                             "skein/host.pem",
+                                             "skein/host.key",
+                                             "libvirt/servercert.pem",
+                                             "libvirt/private/serverkey.pem",
+                                             "qemu/server-cert.pem",
+                                             "qemu/server-key.pem",
+                                             "skein/issuer.pem",
+                                             "skein/issuer.key",
+                                             NULL};
 
 /* What comes to be below /etc/pki beside these, some of it by the agent later. */
 static const char *const touched[] = {"CA/cacert.pem",
@@ -56,7 +57,7 @@ static const char *const touched[] = {"CA/cacert.pem",
 
 int identity_read(const char *folder, json_t **ret, struct err *err)
 {
-    json_t *files = json_object();
+    _cleanup_json_ json_t *files = json_object();
     for (size_t i = 0; identity_files[i] != NULL; i++) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", folder, identity_files[i]), *text = NULL;
         if (file_read(path, FILE_MAX, &text, NULL, err) == 0)
@@ -65,14 +66,12 @@ int identity_read(const char *folder, json_t **ret, struct err *err)
             explicit_bzero(text, strlen(text));
     }
     if (json_object_get(files, "skein/host.key") == NULL ||
-        json_object_get(files, "skein/cluster.json") == NULL) {
-        json_decref(files);
+        json_object_get(files, "skein/cluster.json") == NULL)
         return err_set(err, ERR_NOT_FOUND,
                        "%s contains no host certificates; create them with skein cert issue --host",
                        folder);
-    }
     *err = (struct err){0};
-    *ret = files;
+    *ret = TAKE_PTR(files);
     return 0;
 }
 
@@ -215,7 +214,7 @@ bool identity_believes(const char *authorities)
     return missing_of(authorities, &file, &missing, &err) == 0 && missing.len == 0;
 }
 
-static int believe(const char *authorities, bool *ret_changed, struct err *err)
+static int believe(const char *authorities, struct err *err)
 {
     _cleanup_(freep) char *file = NULL;
     _cleanup_(buf_done) struct buf missing = {0};
@@ -225,7 +224,6 @@ static int believe(const char *authorities, bool *ret_changed, struct err *err)
     _cleanup_(freep) char *all =
         xasprintf("%s%s%s", file, file[0] != '\0' && file[strlen(file) - 1] != '\n' ? "\n" : "",
                   missing.data);
-    *ret_changed = true;
     return file_write(HOST_PKI "/CA/cacert.pem", all, strlen(all), FILE_PUBLIC_MODE, FILE_ANY_GROUP,
                       err);
 }
@@ -249,7 +247,6 @@ static int link_usual(const char *name, const char *usual, struct err *err)
 static int mirror_own(struct err *err)
 {
     _cleanup_(freep) char *path = identity_own_authorities(), *authorities = NULL;
-    bool changed;
     int rc;
     if (path == NULL)
         return 0;
@@ -262,7 +259,7 @@ static int mirror_own(struct err *err)
         (rc = link_usual("crl_file", HOST_PKI "/CA/cacrl.pem", err)) < 0 ||
         (rc = file_read(path, FILE_MAX, &authorities, NULL, err)) < 0)
         return rc;
-    return believe(authorities, &changed, err);
+    return believe(authorities, err);
 }
 
 /* Keys that file_write_key has kept leave /etc/pki, which an undo must be able to restore. */
@@ -316,9 +313,8 @@ int identity_link(struct undo *undo, struct err *err)
 }
 
 int identity_install(const json_t *files, const char *authorities, struct undo *undo,
-                     bool *ret_changed, struct err *err)
+                     struct err *err)
 {
-    *ret_changed = files != NULL;
     if (files == NULL && identity_believes(authorities))
         return 0;
     int rc = take_notes(undo, err);
@@ -326,5 +322,5 @@ int identity_install(const json_t *files, const char *authorities, struct undo *
         rc = put_files(files, err);
     if (rc == 0 && files != NULL)
         rc = move_replaced_keys(err);
-    return rc < 0 ? rc : believe(authorities, ret_changed, err);
+    return rc < 0 ? rc : believe(authorities, err);
 }

@@ -7,17 +7,14 @@
 #include "agent/ctl/setup/undo.h"
 #include "proto/base/util.h"
 
-/* Names below /etc/pki that an order may bring, ended by NULL. */
-extern const char *const identity_files[];
-
-/* What a folder has of them, as skein cert issue writes it: a new reference. ERR_NOT_FOUND: it is
- * no such folder. */
+/* The certificates and keys in a folder, as skein cert issue writes it: a new reference.
+ * ERR_NOT_FOUND: it is no such folder. */
 int identity_read(const char *folder, json_t **ret, struct err *err);
 
 /* files as identity_read has them; NULL: they are there. authorities: of others, to be believed
- * too. *ret_changed: something was written. */
+ * too. */
 int identity_install(const json_t *files, const char *authorities, struct undo *undo,
-                     bool *ret_changed, struct err *err);
+                     struct err *err);
 
 /* Appends those of the authorities that the text of a file lacks. */
 void identity_add_missing(const char *authorities, const char *file, struct buf *to);

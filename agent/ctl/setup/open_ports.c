@@ -92,10 +92,9 @@ static int add_changes(const char *zone, const json_t *peers, const json_t *want
 
 int open_ports_find(const json_t *order, json_t *changes, struct err *err)
 {
-    const char *address = text_at(order, "address");
     if (!file_exists(FIREWALLD_RUNNING))
         return 0;
-    _cleanup_(freep) char *interface = interface_with(address != NULL ? address : "");
+    _cleanup_(freep) char *interface = interface_with(text_of(order, "address"));
     _cleanup_json_ json_t *peers = peers_of(order), *for_hosts = json_object();
     _cleanup_json_ json_t *for_users = json_object(), *all = json_object();
     if (firewalld_zones_for(run, interface, peers, for_hosts, err) < 0 ||

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "agent/ctl/common/run.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
@@ -177,7 +177,7 @@ int services_start(const struct services *s, struct undo *undo, struct err *err)
 }
 
 /* On a purge, the undo runs after the package's units have been removed. */
-static bool is_installed(const char *unit)
+bool services_has_unit(const char *unit)
 {
     return run_succeeds((const char *const[]){"systemctl", "cat", unit, NULL});
 }
@@ -185,7 +185,7 @@ static bool is_installed(const char *unit)
 int services_stop(const struct undo *undo, struct err *err)
 {
     const json_t *agent = json_object_get(json_object_get(undo->doc, "units"), AGENT);
-    int rc = agent != NULL && is_installed(AGENT) ? systemctl("stop", AGENT, NULL, err) : 0;
+    int rc = agent != NULL && services_has_unit(AGENT) ? systemctl("stop", AGENT, NULL, err) : 0;
     if (rc < 0 || agent == NULL)
         return rc;
     /* What came with the agent; without it its firewall would refuse every migration. */
@@ -196,15 +196,11 @@ int services_stop(const struct undo *undo, struct err *err)
 
 static int disable(const char *unit, struct err *err)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(modular_sockets); i++) {
-        if (strcmp(unit, modular_sockets[i]) != 0)
-            continue;
-        _cleanup_(freep) char *link =
-            xasprintf("/etc/systemd/system/sockets.target.wants/%s", unit);
-        remove(link);
-        return systemctl("daemon-reload", NULL, NULL, err);
-    }
-    return systemctl("disable", unit, NULL, err);
+    if (!texts_contain_n(modular_sockets, ARRAY_SIZE(modular_sockets), unit))
+        return systemctl("disable", unit, NULL, err);
+    _cleanup_(freep) char *link = xasprintf("/etc/systemd/system/sockets.target.wants/%s", unit);
+    remove(link);
+    return systemctl("daemon-reload", NULL, NULL, err);
 }
 
 /* Stopping the socket of such a daemon would stop the daemon, which running guests may need. */
@@ -226,7 +222,8 @@ int services_restore(const struct undo *undo, struct err *err)
             rc = disable(unit, err);
         if (rc == 0 && is_active(unit) && !flag_at(state, "runs") && !serves_guests(unit, modular))
             rc = systemctl("stop", unit, NULL, err);
-        if (rc == 0 && strcmp(unit, AGENT) == 0 && flag_at(state, "runs") && is_installed(unit))
+        if (rc == 0 && strcmp(unit, AGENT) == 0 && flag_at(state, "runs") &&
+            services_has_unit(unit))
             rc = systemctl("start", unit, NULL, err);
     }
     const json_t *units = json_object_get(undo->doc, "units");

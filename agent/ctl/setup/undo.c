@@ -10,6 +10,7 @@
 #include "proto/base/hash.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/json_write.h"
 #include "tls/pki/file.h"
 
 #define NOTES "undo.json"
@@ -29,17 +30,15 @@ bool undo_exists(const char *folder)
 int undo_open(const char *folder, struct undo *ret, struct err *err)
 {
     _cleanup_(freep) char *path = notes_path(folder), *text = NULL;
-    json_t *doc = NULL;
     int rc = file_exists(path) ? file_read(path, FILE_MAX, &text, NULL, err) : 0;
     if (rc < 0)
         return rc;
-    doc = text != NULL ? json_loads(text, 0, NULL)
-                       : json_pack("{s:s, s:{}, s:{}}", "schema", "skein.undo/1", "files", "units");
-    if (!json_is_object(json_object_get(doc, "files"))) {
-        json_decref(doc);
+    _cleanup_json_ json_t *doc =
+        text != NULL ? json_loads(text, 0, NULL)
+                     : json_pack("{s:s, s:{}, s:{}}", "schema", "skein.undo/1", "files", "units");
+    if (!json_is_object(json_object_get(doc, "files")))
         return err_set(err, ERR_INVALID, "%s is damaged or was not written by skein setup", path);
-    }
-    *ret = (struct undo){.folder = xstrdup(folder), .doc = doc};
+    *ret = (struct undo){.folder = xstrdup(folder), .doc = TAKE_PTR(doc)};
     return 0;
 }
 
@@ -64,19 +63,16 @@ static json_t *files_of(const struct undo *u)
     return json_object_get(u->doc, "files");
 }
 
-static int copy_file(struct undo *u, const char *path, json_t *note, struct err *err)
+/* Copies a file to FOLDER/NAME, which only its owner can read. */
+static int copy_file(const char *path, const char *folder, const char *name, struct err *err)
 {
-    _cleanup_(freep) char *text = NULL;
-    _cleanup_(freep) char *name = xasprintf("%zu", json_object_size(files_of(u)));
-    _cleanup_(freep) char *copy = xasprintf("%s/%s", u->folder, name);
+    _cleanup_(freep) char *text = NULL, *copy = xasprintf("%s/%s", folder, name);
     size_t len;
     int rc;
-    if ((rc = file_make_directory(u->folder, 0700, err)) < 0 ||
-        (rc = file_read(path, FILE_MAX, &text, &len, err)) < 0 ||
-        (rc = file_write(copy, text, len, 0600, FILE_ANY_GROUP, err)) < 0)
+    if ((rc = file_make_directory(folder, 0700, err)) < 0 ||
+        (rc = file_read(path, FILE_MAX, &text, &len, err)) < 0)
         return rc;
-    json_object_set_new(note, "copy", json_string(name));
-    return 0;
+    return file_write(copy, text, len, 0600, FILE_ANY_GROUP, err);
 }
 
 /* The folders above it that are not there yet will be made for it. */
@@ -102,15 +98,17 @@ int undo_file(struct undo *u, const char *path, struct err *err)
         json_object_set_new(files_of(u), path, json_object());
         return save(u, err);
     }
-    json_t *note = json_pack("{s:i, s:I, s:I, s:[I, I]}", "mode", (int)(st.st_mode & 07777), "uid",
-                             (json_int_t)st.st_uid, "gid", (json_int_t)st.st_gid, "changed",
-                             (json_int_t)st.st_mtim.tv_sec, (json_int_t)st.st_mtim.tv_nsec);
-    rc = S_ISREG(st.st_mode) ? copy_file(u, path, note, err) : 0;
-    if (rc < 0) {
-        json_decref(note);
-        return rc;
+    _cleanup_json_ json_t *note =
+        json_pack("{s:i, s:I, s:I, s:[I, I]}", "mode", (int)(st.st_mode & 07777), "uid",
+                  (json_int_t)st.st_uid, "gid", (json_int_t)st.st_gid, "changed",
+                  (json_int_t)st.st_mtim.tv_sec, (json_int_t)st.st_mtim.tv_nsec);
+    if (S_ISREG(st.st_mode)) {
+        _cleanup_(freep) char *name = xasprintf("%zu", json_object_size(files_of(u)));
+        if ((rc = copy_file(path, u->folder, name, err)) < 0)
+            return rc;
+        json_put_string(note, "copy", name);
     }
-    json_object_set_new(files_of(u), path, note);
+    json_object_set(files_of(u), path, note);
     return save(u, err);
 }
 
@@ -133,9 +131,7 @@ int undo_unit(struct undo *u, const char *unit, struct err *err)
 
 int undo_ports(struct undo *u, json_t *change, struct err *err)
 {
-    if (json_object_get(u->doc, "ports") == NULL)
-        json_object_set_new(u->doc, "ports", json_array());
-    json_array_append(json_object_get(u->doc, "ports"), change);
+    json_array_append(json_put_array(u->doc, "ports"), change);
     return save(u, err);
 }
 
@@ -182,19 +178,6 @@ static bool was_edited(const char *path, const json_t *note)
            strcmp(written, digest) != 0;
 }
 
-static int keep_aside(const char *path, const char *aside, unsigned *ret_kept, struct err *err)
-{
-    _cleanup_(freep) char *text = NULL, *to = xasprintf("%s/%s", aside, strrchr(path, '/') + 1);
-    size_t len;
-    int rc;
-    if ((rc = file_make_directory(aside, 0700, err)) < 0 ||
-        (rc = file_read(path, FILE_MAX, &text, &len, err)) < 0 ||
-        (rc = file_write(to, text, len, 0600, FILE_ANY_GROUP, err)) < 0)
-        return rc;
-    ++*ret_kept;
-    return 0;
-}
-
 static int remove_whole(const char *path, struct err *err)
 {
     return run_program((const char *const[]){"rm", "-rf", "--one-file-system", "--", path, NULL},
@@ -211,8 +194,7 @@ static int remove_new(const struct undo *u, const char *path, struct err *err)
         return err_set(err, ERR_IO, "%s: %m", path);
     for (char *slash; (slash = strrchr(at, '/')) != NULL;) {
         *slash = '\0';
-        const json_t *note = json_object_get(files_of(u), at);
-        if (note != NULL && json_object_get(note, "mode") == NULL)
+        if (undo_has_created(u, at))
             rmdir(at);
     }
     return 0;
@@ -247,8 +229,10 @@ int undo_files(const struct undo *u, const char *aside, unsigned *ret_kept, stru
     int rc = 0;
     *ret_kept = 0;
     JSON_EACH_MEMBER (path, note, files_of(u)) {
-        if (rc == 0 && was_edited(path, note))
-            rc = keep_aside(path, aside, ret_kept, err);
+        if (rc == 0 && was_edited(path, note)) {
+            rc = copy_file(path, aside, strrchr(path, '/') + 1, err);
+            *ret_kept += rc == 0;
+        }
         if (rc == 0)
             rc = json_object_get(note, "mode") == NULL ? remove_new(u, path, err)
                                                        : put_back(u, path, note, err);
