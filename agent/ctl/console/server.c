@@ -11,6 +11,7 @@
 
 #include "agent/console/assets.h"
 #include "agent/ctl/certificates/cmd_cert.h"
+#include "proto/base/fd.h"
 #include "proto/canon.h"
 
 #define KEYS_MAX 64 /* browsers at a time; the oldest is forgotten */
@@ -29,7 +30,6 @@ struct console_server {
     const struct cli *cli;
     struct console_user user;
     pthread_mutex_t roster_lock; /* serializes changes to the identity directory */
-    struct MHD_Daemon *daemon;
     unsigned port;
     pthread_mutex_t lock; /* of the keys */
     key invitations[KEYS_MAX], sessions[KEYS_MAX];
@@ -104,6 +104,17 @@ static enum MHD_Result answer_err(struct MHD_Connection *c, unsigned status, con
         json_pack("{s:{s:s, s:s}}", "error", "code", err_name(err->code), "message", err->msg));
 }
 
+__attribute__((format(printf, 4, 5))) static enum MHD_Result
+refuse(struct MHD_Connection *c, unsigned status, enum err_code code, const char *fmt, ...)
+{
+    struct err err;
+    va_list ap;
+    va_start(ap, fmt);
+    err_setv(&err, code, fmt, ap);
+    va_end(ap);
+    return answer_err(c, status, &err);
+}
+
 /* ---- events: a thread reads the agent's stream into a pipe, whose other end the browser reads
  * ---- */
 
@@ -115,14 +126,7 @@ struct relay {
 static size_t relay_take(char *data, size_t size, size_t n, void *arg)
 {
     const struct relay *r = arg;
-    size_t done = 0;
-    while (done < size * n) {
-        ssize_t wrote = write(r->to, data + done, size * n - done);
-        if (wrote < 0 && errno != EINTR)
-            break; /* the browser has gone */
-        done += wrote > 0 ? (size_t)wrote : 0;
-    }
-    return done;
+    return write_all(r->to, data, size * n) == 0 ? size * n : 0; /* 0: the browser has gone */
 }
 
 static void *relay_run(void *arg)
@@ -139,19 +143,16 @@ static enum MHD_Result answer_events(const struct console_server *s, struct MHD_
 {
     int ends[2];
     pthread_t thread;
-    struct err err;
-    if (pipe2(ends, O_CLOEXEC) < 0) {
-        err_set(&err, ERR_IO, "cannot create a pipe for the event stream: %s", strerror(errno));
-        return answer_err(c, 503, &err);
-    }
+    if (pipe2(ends, O_CLOEXEC) < 0)
+        return refuse(c, 503, ERR_IO, "cannot create a pipe for the event stream: %s",
+                      strerror(errno));
     struct relay *r = xcalloc(1, sizeof *r);
     *r = (struct relay){s->cli, ends[1]};
     if (pthread_create(&thread, NULL, relay_run, r) != 0) {
         close(ends[0]);
         close(ends[1]);
         free(r);
-        err_set(&err, ERR_IO, "cannot create a thread for the event stream");
-        return answer_err(c, 503, &err);
+        return refuse(c, 503, ERR_IO, "cannot create a thread for the event stream");
     }
     pthread_detach(thread);
     return queue(c, 200, "text/event-stream", MHD_create_response_from_pipe(ends[0]));
@@ -172,12 +173,10 @@ static enum MHD_Result say_session(struct console_server *s, struct MHD_Connecti
     key new = "";
     if (find_key(s, s->invitations, shown, true))
         draw_key(s, s->sessions, &s->next_session, new);
-    else if (!find_key(s, s->sessions, shown, false)) {
-        err_set(&err, ERR_UNAUTHENTICATED,
-                "this URL has already been used; press Enter in the terminal that runs skein "
-                "console to get a new one");
-        return answer_err(c, 401, &err);
-    }
+    else if (!find_key(s, s->sessions, shown, false))
+        return refuse(c, 401, ERR_UNAUTHENTICATED,
+                      "this URL has already been used; press Enter in the terminal that runs skein "
+                      "console to get a new one");
     if (cli_call(s->cli, "/v1/status", NULL, &status, &err) < 0)
         return answer_err(c, 502, &err);
     return answer_json(c, 200,
@@ -212,11 +211,9 @@ static enum MHD_Result change_user(struct console_server *s, struct MHD_Connecti
     _cleanup_json_ json_t *request = NULL;
     json_t *result = NULL;
     struct err err = {0};
-    if (!changes_users(s)) {
-        err_set(&err, ERR_DENIED,
-                "to change users, start skein console with --key and --directory");
-        return answer_err(c, 403, &err);
-    }
+    if (!changes_users(s))
+        return refuse(c, 403, ERR_DENIED,
+                      "to change users, start skein console with --key and --directory");
     if (canon_parse(body->data, body->len, "request", &request, &err) < 0)
         return answer_err(c, 400, &err);
     pthread_mutex_lock(&s->roster_lock);
@@ -266,32 +263,25 @@ static enum MHD_Result respond(struct console_server *s, struct MHD_Connection *
 {
     const char *shown = MHD_lookup_connection_value(c, MHD_HEADER_KIND, KEY_HEADER);
     struct asset asset;
-    struct err err;
     bool get = strcmp(method, "GET") == 0;
-    if (!is_ours(s, MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Host"))) {
-        err_set(&err, ERR_DENIED, "the console can only be opened at http://localhost:%u", s->port);
-        return answer_err(c, 403, &err);
-    }
+    if (!is_ours(s, MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Host")))
+        return refuse(c, 403, ERR_DENIED, "the console can only be opened at http://localhost:%u",
+                      s->port);
     if (get && asset_find(path, &asset))
         return answer(c, 200, asset.type, asset.data, asset.len);
     if (get && strcmp(path, "/console/session") == 0)
         return say_session(s, c, shown);
-    if (!find_key(s, s->sessions, shown, false)) {
-        err_set(&err, ERR_UNAUTHENTICATED, "open the URL that skein console printed");
-        return answer_err(c, 401, &err);
-    }
-    if (r->too_large) {
-        err_set(&err, ERR_LIMIT, "the request body is larger than %zu KiB", BODY_MAX >> 10);
-        return answer_err(c, 413, &err);
-    }
+    if (!find_key(s, s->sessions, shown, false))
+        return refuse(c, 401, ERR_UNAUTHENTICATED, "open the URL that skein console printed");
+    if (r->too_large)
+        return refuse(c, 413, ERR_LIMIT, "the request body is larger than %zu KiB", BODY_MAX >> 10);
     if (!get && strcmp(path, "/console/sign") == 0)
         return sign(s, c, &r->body);
     if (!get && strcmp(path, "/console/users") == 0)
         return change_user(s, c, &r->body);
     if (strncmp(path, "/v1/", 4) == 0)
         return hand_on(s, c, path, method, &r->body);
-    err_set(&err, ERR_NOT_FOUND, "there is no such page");
-    return answer_err(c, 404, &err);
+    return refuse(c, 404, ERR_NOT_FOUND, "there is no such page");
 }
 
 static enum MHD_Result handle(void *arg, struct MHD_Connection *c, const char *path,
@@ -333,29 +323,18 @@ int console_server_open(const struct cli *cli, const struct console_user *user, 
     s->user = *user;
     pthread_mutex_init(&s->roster_lock, NULL);
     pthread_mutex_init(&s->lock, NULL);
-    s->daemon = MHD_start_daemon(MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION,
-                                 (uint16_t)port, NULL, NULL, handle, s, MHD_OPTION_SOCK_ADDR,
-                                 &loopback, MHD_OPTION_NOTIFY_COMPLETED, completed, NULL,
-                                 MHD_OPTION_CONNECTION_LIMIT, 64u, MHD_OPTION_END);
-    if (s->daemon == NULL) {
-        console_server_close(s);
+    struct MHD_Daemon *daemon = MHD_start_daemon(
+        MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_THREAD_PER_CONNECTION, (uint16_t)port, NULL, NULL,
+        handle, s, MHD_OPTION_SOCK_ADDR, &loopback, MHD_OPTION_NOTIFY_COMPLETED, completed, NULL,
+        MHD_OPTION_CONNECTION_LIMIT, 64u, MHD_OPTION_END);
+    if (daemon == NULL) {
+        free(s);
         return err_set(err, ERR_UNAVAILABLE,
                        "cannot listen on local port %u; choose another with --port", port);
     }
-    s->port = MHD_get_daemon_info(s->daemon, MHD_DAEMON_INFO_BIND_PORT)->port;
+    s->port = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_BIND_PORT)->port;
     *ret = s;
     return 0;
-}
-
-void console_server_close(struct console_server *s)
-{
-    if (s == NULL)
-        return;
-    if (s->daemon != NULL)
-        MHD_stop_daemon(s->daemon);
-    pthread_mutex_destroy(&s->lock);
-    pthread_mutex_destroy(&s->roster_lock);
-    free(s);
 }
 
 char *console_server_address(struct console_server *s)

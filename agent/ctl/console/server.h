@@ -15,10 +15,9 @@ struct console_user {
     const char *directory; /* the identity directory; NULL: the console cannot change users */
 };
 
-/* Port 0 selects any free port. All arguments are borrowed. */
+/* Port 0 selects any free port. All arguments are borrowed. The server ends with the process. */
 int console_server_open(const struct cli *cli, const struct console_user *user, unsigned port,
                         struct console_server **ret, struct err *err);
-void console_server_close(struct console_server *s); /* NULL is fine */
 
 /* A new address that lets one browser in, once; to be freed. */
 char *console_server_address(struct console_server *s);
