@@ -2,7 +2,6 @@
  * Credentials never pass through the cluster. */
 #include "agent/ctl/fence/cmd_fence.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -12,6 +11,7 @@
 #include "agent/ctl/common/ssh.h"
 #include "agent/ctl/show/text.h"
 #include "agent/setup/fence_devices.h"
+#include "proto/base/fd.h"
 #include "proto/base/installed.h"
 #include "proto/base/names.h"
 #include "proto/base/shell.h"
@@ -129,14 +129,10 @@ static int check_other_host(const struct change *c, const char *file, struct err
 
 static int check_address_is_unused(const struct change *c, struct err *err)
 {
-    DIR *dir = opendir(c->directory);
-    int rc = 0;
-    if (dir == NULL)
-        return 0;
-    for (const struct dirent *entry; rc == 0 && (entry = readdir(dir)) != NULL;)
-        rc = check_other_host(c, entry->d_name, err);
-    closedir(dir);
-    return rc;
+    FOR_EACH_DIR_ENTRY (entry, dir, c->directory)
+        if (check_other_host(c, entry->d_name, err) < 0)
+            return -(int)err->code;
+    return 0;
 }
 
 /* *ret_power: "on", "off", or NULL if the device was not queried. */
@@ -259,9 +255,8 @@ static void warn_of_unusable_device(const struct cli *cli, const char *host)
     if (has_text(status, "host", host))
         fprintf(stderr, "warning: %s never fences itself; add the device on two other fencers\n",
                 host);
-    JSON_EACH (h, json_object_get(answer, "hosts"))
-        if (has_text(h, "name", host))
-            return;
+    if (json_find(json_object_get(answer, "hosts"), "name", host) != NULL)
+        return;
     fprintf(stderr, "warning: the cluster has no host %s; if the name is wrong, run: %s\n", host,
             SHELL("skein fence remove %s", host));
 }
