@@ -29,9 +29,7 @@ bool fence_option_is_secret(const char *key)
 
 bool fence_name_is_valid(const char *name)
 {
-    size_t len = strlen(name);
-    return len > 0 && len <= FENCE_NAME_MAX && strchr(".-", name[0]) == NULL &&
-           strspn(name, WORD_CHARACTERS ".") == len;
+    return consists_of(name, WORD_CHARACTERS ".", FENCE_NAME_MAX) && strchr(".-", name[0]) == NULL;
 }
 
 bool fence_section_is_valid(const char *name)
@@ -62,12 +60,6 @@ void fence_devices_done(struct fence_devices *devices)
     for (size_t i = 0; i < devices->n; i++)
         device_done(&devices->items[i]);
     devices->n = 0;
-}
-
-static size_t position_of(const struct fence_devices *devices, const char *name)
-{
-    size_t i = INDEX_BY_TEXT(devices->items, devices->n, .name, name);
-    return i;
 }
 
 static bool is_same_device(const char *section, const char *other)
@@ -117,7 +109,7 @@ static int check_new_section(const struct fence_devices *devices, const char *na
 int fence_devices_put(struct fence_devices *devices, const char *name, struct fence_device **ret,
                       struct err *err)
 {
-    size_t i = position_of(devices, name);
+    size_t i = INDEX_BY_TEXT(devices->items, devices->n, .name, name);
     if (!fence_section_is_valid(name))
         return err_set(err, ERR_INVALID, FENCE_NAME_RULE);
     if (i == devices->n && check_new_section(devices, name, err) < 0)
@@ -148,10 +140,8 @@ bool fence_devices_remove(struct fence_devices *devices, const char *name)
 
 const char *fence_device_get(const struct fence_device *device, const char *key)
 {
-    for (size_t i = 0; i < device->n_options; i++)
-        if (strcmp(device->options[i].key, key) == 0)
-            return device->options[i].value;
-    return NULL;
+    const struct fence_option *o = FIND_BY_TEXT(device->options, device->n_options, key, key);
+    return o != NULL ? o->value : NULL;
 }
 
 static int set_agent(struct fence_device *device, const char *agent, struct err *err)
@@ -244,7 +234,7 @@ static int parse_line(char *line, struct fence_devices *devices, struct err *err
     if (bracket != NULL && (bracket[1] == '\0' || is_comment(text_trim(bracket + 1)))) {
         *bracket = '\0';
         const char *name = text_trim(line + 1);
-        if (position_of(devices, name) < devices->n)
+        if (FIND_BY_TEXT(devices->items, devices->n, name, name) != NULL)
             return err_set(err, ERR_INVALID, "two devices have the name %s", name);
         return fence_devices_put(devices, name, &device, err);
     }
@@ -400,10 +390,9 @@ static const struct agent_traits {
 
 static struct agent_traits traits_of(const struct fence_device *device)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(traits); i++)
-        if (strcmp(traits[i].agent, agent_name(device)) == 0)
-            return traits[i];
-    return (struct agent_traits){0};
+    const struct agent_traits *t =
+        FIND_BY_TEXT(traits, ARRAY_SIZE(traits), agent, agent_name(device));
+    return t != NULL ? *t : (struct agent_traits){0};
 }
 
 /* Reads a count or a number of seconds. The fence agent itself reports a malformed value. */

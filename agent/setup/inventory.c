@@ -119,16 +119,21 @@ int inventory_add(struct inventory *to, const char *word, struct err *err)
 
 /* ---- variables ---- */
 
-struct choice {
-    const char *entry;
-    const json_t *variables;
+const char *const inventory_variables[INVENTORY_VARIABLES][3] = {
+    {"ansible_ssh_host", "ansible_host", NULL},
+    {"ansible_ssh_user", "ansible_user", NULL},
+    {"ansible_ssh_port", "ansible_port", NULL},
+    {"ansible_ssh_private_key_file", "ansible_private_key_file", NULL},
+    {"ansible_ssh_common_args", NULL},
+    {"ansible_ssh_extra_args", NULL},
 };
 
 /* The first of these names that is set; NULL: none is. */
-static int variable(const struct choice *c, const char *const *names, char **ret, struct err *err)
+static int variable(const char *host, const json_t *variables, const char *const *names, char **ret,
+                    struct err *err)
 {
     for (; *names != NULL; names++) {
-        const json_t *v = json_object_get(c->variables, *names);
+        const json_t *v = json_object_get(variables, *names);
         const char *text = json_string_value(v);
         if (v == NULL || json_is_null(v) || (text != NULL && text[0] == '\0'))
             continue;
@@ -136,13 +141,13 @@ static int variable(const struct choice *c, const char *const *names, char **ret
             return err_set(err, ERR_UNSUPPORTED,
                            "variable %s of %s is a template, which only a playbook can expand; use "
                            "Skein's Ansible role, or replace the template with its value",
-                           *names, c->entry);
+                           *names, host);
         if (text == NULL)
             return err_set(err, ERR_UNSUPPORTED,
-                           "variable %s of %s must be a plain string or number", *names, c->entry);
+                           "variable %s of %s must be a plain string or number", *names, host);
         if (json_string_length(v) > VARIABLE_BYTES_MAX)
             return err_set(err, ERR_LIMIT, "variable %s of %s is longer than %d bytes", *names,
-                           c->entry, VARIABLE_BYTES_MAX);
+                           host, VARIABLE_BYTES_MAX);
         *ret = xstrdup(text);
         return 0;
     }
@@ -152,23 +157,14 @@ static int variable(const struct choice *c, const char *const *names, char **ret
 static int take_host(const char *name, const json_t *variables, struct inventory *to, json_t *seen,
                      struct err *err)
 {
-    /* In the order of precedence of Ansible's ssh connection plugin. copy_variables() in
-     * inventory_groups.c lists the same names. */
-    static const char *const address[] = {"ansible_ssh_host", "ansible_host", NULL};
-    static const char *const user[] = {"ansible_ssh_user", "ansible_user", NULL};
-    static const char *const port[] = {"ansible_ssh_port", "ansible_port", NULL};
-    static const char *const key[] = {"ansible_ssh_private_key_file", "ansible_private_key_file",
-                                      NULL};
-    static const char *const common[] = {"ansible_ssh_common_args", NULL};
-    static const char *const extra[] = {"ansible_ssh_extra_args", NULL};
-    const struct choice *c = &(struct choice){name, variables};
     struct inventory_host h = {.name = xstrdup(name)};
     _cleanup_(freep) char *one = NULL, *other = NULL;
-    if (variable(c, address, &h.address, err) < 0 || variable(c, user, &h.user, err) < 0 ||
-        variable(c, port, &h.port, err) < 0 || variable(c, key, &h.key, err) < 0 ||
-        variable(c, common, &one, err) < 0 || variable(c, extra, &other, err) < 0) {
-        host_done(&h);
-        return -(int)err->code;
+    char **values[INVENTORY_VARIABLES] = {&h.address, &h.user, &h.port, &h.key, &one, &other};
+    for (size_t i = 0; i < INVENTORY_VARIABLES; i++) {
+        if (variable(name, variables, inventory_variables[i], values[i], err) < 0) {
+            host_done(&h);
+            return -(int)err->code;
+        }
     }
     if (one != NULL || other != NULL)
         h.options = xasprintf("%s %s", or_empty(one), or_empty(other));

@@ -39,6 +39,11 @@ int inventory_add(struct inventory *to, const char *word, struct err *err);
 int inventory_read_ini(const char *text, const char *what, json_t **ret, struct err *err);
 int inventory_read_yaml(const char *text, const char *what, json_t **ret, struct err *err);
 
+/* The variables that say how ssh reaches a host. Each has one or two names, in the order of
+ * precedence of Ansible's ssh connection plugin. */
+#define INVENTORY_VARIABLES 6
+extern const char *const inventory_variables[INVENTORY_VARIABLES][3];
+
 /* {HOST: {"groups": {GROUP: true}, "vars": {...}}} of such groups, which it changes. */
 int inventory_resolve(json_t *groups, json_t **ret, struct err *err);
 

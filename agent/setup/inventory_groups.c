@@ -16,21 +16,10 @@
 /* Copies only the variables that take_host() reads, because a fleet can have thousands. */
 static void copy_variables(json_t *to, const json_t *from)
 {
-    static const char *const names[] = {"ansible_host",
-                                        "ansible_ssh_host",
-                                        "ansible_user",
-                                        "ansible_ssh_user",
-                                        "ansible_port",
-                                        "ansible_ssh_port",
-                                        "ansible_private_key_file",
-                                        "ansible_ssh_private_key_file",
-                                        "ansible_ssh_common_args",
-                                        "ansible_ssh_extra_args"};
-    for (size_t i = 0; json_object_size(from) > 0 && i < ARRAY_SIZE(names); i++) {
-        json_t *value = json_object_get(from, names[i]);
-        if (value != NULL)
-            json_object_set_nocheck(to, names[i], value);
-    }
+    for (size_t i = 0; json_object_size(from) > 0 && i < INVENTORY_VARIABLES; i++)
+        for (const char *const *name = inventory_variables[i]; *name != NULL; name++)
+            if (json_object_get(from, *name) != NULL)
+                json_object_set_nocheck(to, *name, json_object_get(from, *name));
 }
 
 /* ---- patterns of names ---- */

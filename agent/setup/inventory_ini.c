@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "agent/setup/inventory.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 #include "proto/canon.h"
 
 struct reader {
@@ -39,16 +39,11 @@ static int read_heading(struct reader *r, char *line)
         return fail(r, "invalid group heading:", line);
     *end = '\0';
     char *colon = strchr(line, ':');
-    r->part = parts[0];
-    if (colon != NULL) {
-        *colon = '\0';
-        r->part = NULL;
-        for (size_t i = 0; i < ARRAY_SIZE(parts); i++)
-            if (strcmp(colon + 1, parts[i]) == 0)
-                r->part = parts[i];
-        if (r->part == NULL)
-            return fail(r, "a group section must be hosts, children or vars, not", colon + 1);
-    }
+    size_t part = colon != NULL ? INDEX_BY_TEXT(parts, ARRAY_SIZE(parts), , colon + 1) : 0;
+    if (part == ARRAY_SIZE(parts))
+        return fail(r, "a group section must be hosts, children or vars, not", colon + 1);
+    r->part = parts[part];
+    line[strcspn(line, ":")] = '\0';
     r->group = member(r->groups, line + 1);
     return 0;
 }
@@ -152,17 +147,12 @@ static int read_line(struct reader *r, char *line)
 int inventory_read_ini(const char *text, const char *what, json_t **ret, struct err *err)
 {
     _cleanup_(freep) char *copy = xstrdup(text);
-    struct reader r = {
-        .groups = json_object(), .part = "hosts", .what = what, .line = 0, .err = err};
-    char *rest = copy;
-    r.group = member(r.groups, "ungrouped");
-    for (char *line; (line = strsep(&rest, "\n")) != NULL;) {
-        r.line++;
-        if (read_line(&r, line) < 0) {
-            json_decref(r.groups);
+    _cleanup_json_ json_t *groups = json_object();
+    struct reader r = {.groups = groups, .part = "hosts", .what = what, .line = 1, .err = err};
+    r.group = member(groups, "ungrouped");
+    for (char *rest = copy, *line; (line = strsep(&rest, "\n")) != NULL; r.line++)
+        if (read_line(&r, line) < 0)
             return -(int)err->code;
-        }
-    }
-    *ret = r.groups;
+    *ret = TAKE_PTR(groups);
     return 0;
 }

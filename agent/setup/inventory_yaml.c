@@ -25,18 +25,16 @@ static json_t *unwrapped(json_t *v)
 
 static int parse(const char *text, const char *what, json_t **ret, struct err *err)
 {
-    json_t *doc = NULL;
+    _cleanup_json_ json_t *doc = NULL;
     if (yaml_json_read(text, what, &doc, err) < 0)
         return -(int)err->code;
     unwrapped(doc);
     if (json_is_array(doc)) /* of names alone */
         doc = json_pack("{s:{s:o}}", "ungrouped", "hosts", doc);
-    if (!json_is_object(doc)) {
-        json_decref(doc);
+    if (!json_is_object(doc))
         return err_set(err, ERR_INVALID,
                        "%s is not an inventory: expected groups that contain hosts", what);
-    }
-    *ret = doc;
+    *ret = TAKE_PTR(doc);
     return 0;
 }
 
@@ -94,19 +92,14 @@ static void take_variables(json_t *groups, const json_t *meta)
 
 int inventory_read_yaml(const char *text, const char *what, json_t **ret, struct err *err)
 {
-    _cleanup_json_ json_t *doc = NULL;
-    json_t *groups;
+    _cleanup_json_ json_t *doc = NULL, *groups = json_object();
     if (parse(text, what, &doc, err) < 0)
         return -(int)err->code;
-    groups = json_object();
-    JSON_EACH_MEMBER (key, group, doc) {
-        if (strcmp(key, "_meta") != 0 && flatten(groups, key, group, what, 0, err) < 0) {
-            json_decref(groups);
+    JSON_EACH_MEMBER (key, group, doc)
+        if (strcmp(key, "_meta") != 0 && flatten(groups, key, group, what, 0, err) < 0)
             return -(int)err->code;
-        }
-    }
     if (json_object_get(doc, "_meta") != NULL)
         take_variables(groups, json_object_get(doc, "_meta"));
-    *ret = groups;
+    *ret = TAKE_PTR(groups);
     return 0;
 }

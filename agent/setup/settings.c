@@ -27,11 +27,12 @@ static char *longer_list(const char *conf, const struct virconf_entry *list,
     return buf_take(&value);
 }
 
-static char *new_list(const struct settings_members *m)
+static char *new_list(const char *const *items, size_t n)
 {
     struct buf value = {0};
-    for (size_t i = 0; i < m->n_names; i++)
-        buf_addf(&value, "%s \"%s\"", i > 0 ? "," : "[", m->names[i]);
+    buf_adds(&value, "[");
+    for (size_t i = 0; i < n; i++)
+        buf_addf(&value, "%s \"%s\"", i > 0 ? "," : "", items[i]);
     buf_adds(&value, " ]");
     return buf_take(&value);
 }
@@ -51,8 +52,8 @@ int settings_serve(const char *conf, const struct settings_members *members, cha
         *ret = xstrdup(text);
         return 0;
     }
-    _cleanup_(freep) char *value =
-        list != NULL ? longer_list(text, list, members) : new_list(members);
+    _cleanup_(freep) char *value = list != NULL ? longer_list(text, list, members)
+                                                : new_list(members->names, members->n_names);
     *ret = virconf_set(text, "tls_allowed_dn_list", value);
     return 0;
 }
@@ -76,11 +77,9 @@ bool settings_lacks_lock_manager(const char *conf)
 int settings_qemu(const char *conf, char **ret, struct err *err)
 {
     _cleanup_(virconf_done) struct virconf parsed = {0};
-    char *text = xstrdup(conf != NULL ? conf : "");
-    if (virconf_parse(text, &parsed, err) < 0) {
-        free(text);
+    if (virconf_parse(or_empty(conf), &parsed, err) < 0)
         return -(int)err->code;
-    }
+    char *text = xstrdup(or_empty(conf));
     bool unverified = is_off(&parsed, "migrate_tls_x509_verify") ||
                       (virconf_find(&parsed, "migrate_tls_x509_verify") == NULL &&
                        is_off(&parsed, "default_tls_x509_verify"));
@@ -174,34 +173,28 @@ char *settings_hosts(const char *file, const struct settings_name *names, size_t
 
 /* ---- the agent's ---- */
 
-static void add_list(struct buf *to, const char *const *items, size_t n)
-{
-    buf_adds(to, "[");
-    for (size_t i = 0; i < n; i++)
-        buf_addf(to, "%s \"%s\"", i > 0 ? "," : "", items[i]);
-    buf_adds(to, " ]");
-}
-
 char *settings_agent(const struct settings_agent *a)
 {
     struct buf text = {0};
+    _cleanup_(freep) char *seeds = new_list(a->seeds, a->n_seeds);
+    _cleanup_(freep) char *voters = new_list(a->voters, a->n_voters);
     bool six = strchr(a->address, ':') != NULL;
     const char *open = six ? "[" : "", *close = six ? "]" : "";
     buf_addf(&text,
              "# Written by skein setup; see skein-agent.conf(5) for all settings.\n"
              "cluster = \"%s\";\n"
              "host = \"%s\";\n\n"
-             "mesh = {\n    listen = \"%s%s%s:" SETTINGS_MESH_PORT "\";\n    seeds = ",
-             a->cluster, a->host, open, a->address, close);
-    add_list(&text, a->seeds, a->n_seeds);
+             "mesh = {\n    listen = \"%s%s%s:" SETTINGS_MESH_PORT "\";\n    seeds = %s",
+             a->cluster, a->host, open, a->address, close, seeds);
     buf_addf(&text,
              ";\n};\n\nmigration = { address = \"%s\"; };\n\n"
              "# HTTPS API for the users in the roster, who authenticate with certificates.\n"
              "api = { listen = \"%s%s%s:" SETTINGS_API_PORT "\"; };\n\n",
              a->address, open, a->address, close);
-    buf_adds(&text,
-             "# The voters elect the leader. Use the same list on every host.\nraft = { voters = ");
-    add_list(&text, a->voters, a->n_voters);
+    buf_addf(
+        &text,
+        "# The voters elect the leader. Use the same list on every host.\nraft = { voters = %s",
+        voters);
     buf_adds(&text, "; };\n\n# Initial policies of a new cluster. To change them later, use skein "
                     "policy promote.\n"
                     "policies = { active = [ \"enforce_rules\", \"thermal_relief\" ]; };\n");

@@ -169,16 +169,10 @@ char *virconf_set(const char *text, const char *name, const char *value)
 {
     _cleanup_(virconf_done) struct virconf conf = {0};
     struct err err = {0};
-    struct buf out = {0};
     virconf_parse(text, &conf, &err);
     const struct virconf_entry *e = virconf_find(&conf, name);
     size_t n = strlen(text);
-    if (e != NULL) {
-        buf_add(&out, text, e->from);
-        buf_adds(&out, value);
-        buf_adds(&out, text + e->to);
-    } else
-        buf_addf(&out, "%s%s%s = %s\n", text, n > 0 && text[n - 1] != '\n' ? "\n" : "", name,
-                 value);
-    return buf_take(&out);
+    if (e != NULL)
+        return xasprintf("%.*s%s%s", (int)e->from, text, value, text + e->to);
+    return xasprintf("%s%s%s = %s\n", text, n > 0 && text[n - 1] != '\n' ? "\n" : "", name, value);
 }

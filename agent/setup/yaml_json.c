@@ -24,32 +24,27 @@ static void merge(json_t *o)
 
 static json_t *mapping_of(struct reader *r, const yaml_node_t *n, unsigned depth)
 {
-    json_t *o = json_object();
+    _cleanup_json_ json_t *o = json_object();
     for (const yaml_node_pair_t *p = n->data.mapping.pairs.start; p < n->data.mapping.pairs.top;
          p++) {
         const yaml_node_t *key = yaml_document_get_node(&r->document, p->key);
-        json_t *value = value_of(r, p->value, depth + 1);
-        if (value == NULL || key->type != YAML_SCALAR_NODE) {
-            json_decref(value);
-            json_decref(o);
+        _cleanup_json_ json_t *value = value_of(r, p->value, depth + 1);
+        if (value == NULL || key->type != YAML_SCALAR_NODE)
             return NULL;
-        }
-        json_object_set_new(o, (const char *)key->data.scalar.value, value);
+        json_object_set(o, (const char *)key->data.scalar.value, value);
     }
     merge(o);
-    return o;
+    return TAKE_PTR(o);
 }
 
 static json_t *sequence_of(struct reader *r, const yaml_node_t *n, unsigned depth)
 {
-    json_t *list = json_array();
+    _cleanup_json_ json_t *list = json_array();
     for (const yaml_node_item_t *i = n->data.sequence.items.start; i < n->data.sequence.items.top;
          i++)
-        if (json_array_append_new(list, value_of(r, *i, depth + 1)) < 0) {
-            json_decref(list);
+        if (json_array_append_new(list, value_of(r, *i, depth + 1)) < 0)
             return NULL;
-        }
-    return list;
+    return TAKE_PTR(list);
 }
 
 static json_t *value_of(struct reader *r, int node, unsigned depth)
