@@ -9,50 +9,33 @@
 
 struct panel {
     const char *title, *colour;
-    double (*value)(const struct replay_row *row);
     bool bars;
 };
 
-static double hosts_of(const struct replay_row *row)
-{
-    return row->active_hosts;
-}
-
-static double cores_of(const struct replay_row *row)
-{
-    return row->asked;
-}
-
-static double watts_of(const struct replay_row *row)
-{
-    return row->watts;
-}
-
-static double moves_of(const struct replay_row *row)
-{
-    return row->moves;
-}
-
 static const struct panel panels[] = {
-    {"hosts in use", "#1f6feb", hosts_of, false},
-    {"CPU demand (cores)", "#8250df", cores_of, false},
-    {"watts", "#bf3989", watts_of, false},
-    {"moves ended", "#1a7f37", moves_of, true},
+    {"hosts in use", "#1f6feb", false},
+    {"CPU demand (cores)", "#8250df", false},
+    {"watts", "#bf3989", false},
+    {"moves ended", "#1a7f37", true},
 };
+
+static double value_of(const struct panel *p, const struct replay_row *row)
+{
+    /* In the order of the panels. */
+    const double values[ARRAY_SIZE(panels)] = {row->active_hosts, row->asked, row->watts,
+                                               row->moves};
+    return values[p - panels];
+}
 
 static void put_text(FILE *to, const char *text)
 {
     for (; *text != '\0'; text++) {
-        switch (*text) {
-        case '<':
+        if (*text == '<')
             fputs("&lt;", to);
-            break;
-        case '&':
+        else if (*text == '&')
             fputs("&amp;", to);
-            break;
-        default:
+        else
             fputc(*text, to);
-        }
     }
 }
 
@@ -60,7 +43,7 @@ static double highest(const struct panel *p, const struct replay_row *rows, int 
 {
     double most = 0;
     for (int i = 0; i < n; i++)
-        most = MAX(most, p->value(&rows[i]));
+        most = MAX(most, value_of(p, &rows[i]));
     return most > 0 ? most : 1;
 }
 
@@ -74,7 +57,7 @@ static void put_bars(FILE *to, const struct panel *p, const struct replay_row *r
 {
     double width = MAX(x_of(1, n) - x_of(0, n) - 0.4, 0.6);
     for (int i = 0; i < n; i++) {
-        double height = p->value(&rows[i]) * scale;
+        double height = value_of(p, &rows[i]) * scale;
         if (height > 0)
             fprintf(to,
                     "<rect x=\"%.1f\" y=\"%.1f\" width=\"%.1f\" height=\"%.1f\" fill=\"%s\"/>\n",
@@ -87,7 +70,7 @@ static void put_line(FILE *to, const struct panel *p, const struct replay_row *r
 {
     fprintf(to, "<polyline fill=\"none\" stroke=\"%s\" stroke-width=\"1.5\" points=\"", p->colour);
     for (int i = 0; i < n; i++) {
-        double y = bottom - p->value(&rows[i]) * scale;
+        double y = bottom - value_of(p, &rows[i]) * scale;
         fprintf(to, "%.1f,%.1f %.1f,%.1f ", x_of(i, n), y, x_of(i + 1, n), y);
     }
     fputs("\"/>\n", to);

@@ -101,11 +101,10 @@ static void take_hosts(struct trace *t, const struct model *m)
 int trace_recorded_add(struct trace **t, const char *text, size_t len, const char *what,
                        int *ret_left_out, struct err *err)
 {
-    struct model *m;
+    _cleanup_(model_freep) struct model *m = NULL;
     int rc = model_parse(text, len, &m, err);
     if (rc < 0)
         return err_wrap(err, "%s", what);
-    _cleanup_(model_freep) struct model *owned = m;
     if (*t != NULL && m->taken_at <= (*t)->at[(*t)->n_samples - 1])
         return err_set(err, ERR_INVALID, "%s: taken_at is not later than the snapshot before",
                        what);

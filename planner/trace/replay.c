@@ -78,15 +78,16 @@ static void key_add(struct replay *r, const char *key, int vm)
 
 int replay_new(const struct trace *t, struct replay **ret, struct err *err)
 {
+    if (t->n_samples == 0)
+        return err_set(err, ERR_INVALID, "the trace is empty");
     struct replay *r = xcalloc(1, sizeof *r);
-    _cleanup_(replay_freep) struct replay *owned = r;
     r->t = t;
     r->doc = json_deep_copy(t->base);
     r->movers = json_array();
     r->hosts = xcalloc((size_t)MAX(t->n_hosts, 1), sizeof *r->hosts);
     r->vms = xcalloc((size_t)MAX(t->n_vms, 1), sizeof *r->vms);
     r->keys = xcalloc(2 * (size_t)MAX(t->n_vms, 1), sizeof *r->keys);
-    r->rows = xcalloc((size_t)MAX(t->n_samples, 1), sizeof *r->rows);
+    r->rows = xcalloc((size_t)t->n_samples, sizeof *r->rows);
     r->past = xcalloc((size_t)MAX(t->n_hosts, 1) * FLEET_PAST, sizeof *r->past);
     for (int h = 0; h < t->n_hosts; h++) {
         json_t *doc = json_array_get(json_object_get(r->doc, "hosts"), (size_t)h);
@@ -104,15 +105,13 @@ int replay_new(const struct trace *t, struct replay **ret, struct err *err)
         key_add(r, json_string_value(json_object_get(vm->doc, "uuid")), v);
         key_add(r, json_string_value(json_object_get(vm->doc, "name")), v);
     }
-    if (t->n_samples == 0)
-        return err_set(err, ERR_INVALID, "the trace is empty");
     qsort(r->keys, r->n_keys, sizeof *r->keys, by_key);
     r->now = t->at[0];
     profile_init(&r->profile);
     profile_take(&r->profile, json_object_get(json_object_get(r->doc, "history"), "week"));
     if (t->cloudsim)
         cloudsim_end_idle(r);
-    *ret = TAKE_PTR(owned);
+    *ret = r;
     return 0;
 }
 
@@ -163,7 +162,6 @@ void replay_host(const struct replay *r, int host, struct replay_host *ret)
     const struct fleet_host *h = &r->hosts[host];
     *ret = (struct replay_host){.name = h->name,
                                 .celsius = h->celsius,
-                                .limit_celsius = h->limit,
                                 .asked = h->asked,
                                 .cores = h->cores,
                                 .watts = h->watts,

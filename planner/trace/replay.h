@@ -18,11 +18,7 @@ struct replay;
 /* Borrows the trace. */
 int replay_new(const struct trace *t, struct replay **ret, struct err *err);
 void replay_free(struct replay *r);
-
-static inline void replay_freep(struct replay **r)
-{
-    replay_free(*r);
-}
+DEFINE_CLEANUP(struct replay, replay_free)
 
 msec replay_now(const struct replay *r);
 bool replay_ended(const struct replay *r);
@@ -63,7 +59,7 @@ const struct replay_totals *replay_totals(const struct replay *r);
 /* A host as it is now. */
 struct replay_host {
     const char *name;
-    double celsius, limit_celsius; /* of the processor; NAN: not known */
+    double celsius; /* of the processor; NAN: not known */
     double asked, cores, watts;
     double celsius_per_watt, inlet_celsius; /* NAN: not known */
     int vms;

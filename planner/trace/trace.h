@@ -67,10 +67,6 @@ int trace_cloudsim(const int (*percent)[PLANETLAB_SAMPLES], int n_vms, msec star
                    enum cloudsim_start where, struct trace **ret, struct err *err);
 
 void trace_free(struct trace *t);
-
-static inline void trace_freep(struct trace **t)
-{
-    trace_free(*t);
-}
+DEFINE_CLEANUP(struct trace, trace_free)
 
 #endif
