@@ -34,22 +34,6 @@ struct packing {
     const double *scarcity;
 };
 
-static int64_t capacity(const struct instance *in, int host, int r)
-{
-    return in->capacity[(size_t)host * (size_t)in->n_resources + (size_t)r];
-}
-
-static int64_t room(const struct packing *p, int host, int r)
-{
-    size_t at = (size_t)host * (size_t)p->in->n_resources + (size_t)r;
-    return p->in->capacity[at] - p->s->use[at] - p->s->held[at];
-}
-
-static int64_t demand(const struct packing *p, int vm, int r)
-{
-    return p->in->demand[(size_t)vm * (size_t)p->in->n_resources + (size_t)r];
-}
-
 /* ---- packing ---- */
 
 static double size_of(const struct packing *p, int vm)
@@ -59,8 +43,8 @@ static double size_of(const struct packing *p, int vm)
     double size = 0;
     for (int i = 0; i < n; i++)
         for (int r = 0; r < p->in->n_resources; r++) {
-            int64_t c = p->n_receivers > 0 ? capacity(p->in, p->receivers[0], r) : 1;
-            size += p->scarcity[r] * (double)demand(p, vms[i], r) / (double)MAX(c, 1);
+            int64_t c = p->n_receivers > 0 ? inst_capacity(p->in, p->receivers[0])[r] : 1;
+            size += p->scarcity[r] * (double)inst_demand(p->in, vms[i])[r] / (double)MAX(c, 1);
         }
     return size;
 }
@@ -96,8 +80,8 @@ static double waste(const struct packing *p, int vm, int host)
     for (int r = 0; r < p->in->n_resources; r++) {
         if (p->scarcity[r] <= 0)
             continue;
-        double left = (double)(room(p, host, r) - demand(p, vm, r)) /
-                      (double)MAX(capacity(p->in, host, r), 1);
+        double left = (double)(state_room(p->s, host, r) - inst_demand(p->in, vm)[r]) /
+                      (double)MAX(inst_capacity(p->in, host)[r], 1);
         sum += p->scarcity[r] * left * left;
     }
     return sum;
@@ -107,7 +91,8 @@ static double waste(const struct packing *p, int vm, int host)
 static double least_waste(const struct packing *p, int vm, int host)
 {
     int r = p->scarcest;
-    double left = (double)(room(p, host, r) - demand(p, vm, r)) / (double)MAX(p->widest, 1);
+    double left =
+        (double)(state_room(p->s, host, r) - inst_demand(p->in, vm)[r]) / (double)MAX(p->widest, 1);
     return p->scarcity[r] > 0 ? p->scarcity[r] * left * left : 0;
 }
 
@@ -127,13 +112,14 @@ static bool can_enter(const struct packing *p, int vm, int host)
 static void settle(struct packing *p, int at)
 {
     int h = p->receivers[at];
-    int64_t left = room(p, h, p->scarcest);
+    int64_t left = state_room(p->s, h, p->scarcest);
     p->full[h] = false;
     for (int r = 0; r < p->in->n_resources; r++)
-        p->full[h] = p->full[h] || (p->least[r] > 0 && room(p, h, r) < p->least[r]);
-    for (; at > 0 && room(p, p->receivers[at - 1], p->scarcest) > left; at--)
+        p->full[h] = p->full[h] || (p->least[r] > 0 && state_room(p->s, h, r) < p->least[r]);
+    for (; at > 0 && state_room(p->s, p->receivers[at - 1], p->scarcest) > left; at--)
         p->receivers[at] = p->receivers[at - 1];
-    for (; at + 1 < p->n_receivers && room(p, p->receivers[at + 1], p->scarcest) < left; at++)
+    for (; at + 1 < p->n_receivers && state_room(p->s, p->receivers[at + 1], p->scarcest) < left;
+         at++)
         p->receivers[at] = p->receivers[at + 1];
     p->receivers[at] = h;
 }
@@ -142,7 +128,7 @@ static int by_room(const void *a, const void *b, void *ctx)
 {
     const struct packing *p = ctx;
     int g = *(const int *)a, h = *(const int *)b;
-    int64_t x = room(p, g, p->scarcest), y = room(p, h, p->scarcest);
+    int64_t x = state_room(p->s, g, p->scarcest), y = state_room(p->s, h, p->scarcest);
     return x != y ? (x < y ? -1 : 1) : g - h;
 }
 
@@ -156,7 +142,7 @@ static void sort_receivers(struct packing *p)
 /* The first receiver with that much room of it. */
 static int first_with(const struct packing *p, int64_t need)
 {
-    return LOWER_BOUND(i, p->n_receivers, room(p, p->receivers[i], p->scarcest) < need);
+    return LOWER_BOUND(i, p->n_receivers, state_room(p->s, p->receivers[i], p->scarcest) < need);
 }
 
 /* Of the tightest hosts that can take it, this many are weighed against one another. */
@@ -167,8 +153,8 @@ static bool place(struct packing *p, int vm)
     int best = -1, weighed = 0;
     double least = 0;
     verdicts_enter(p->x->l->verdicts, p->s->at);
-    for (int i = first_with(p, demand(p, vm, p->scarcest)); i < p->n_receivers && weighed < WEIGHED;
-         i++) {
+    for (int i = first_with(p, inst_demand(p->in, vm)[p->scarcest]);
+         i < p->n_receivers && weighed < WEIGHED; i++) {
         int h = p->receivers[i];
         if (p->full[h])
             continue;
@@ -245,14 +231,13 @@ static void prepare(struct packing *p, const bool *chosen, bool reserve)
                 p->vms[p->n_vms++] = h->vms[k];
     }
     for (int h = 0; h < p->in->n_hosts; h++) {
-        p->widest = MAX(p->widest, capacity(p->in, h, p->scarcest));
+        p->widest = MAX(p->widest, inst_capacity(p->in, h)[p->scarcest]);
         if (donors_is_valid_target(p->x, h) && !p->emptied[h] && !(reserve && chosen[h]))
             add_receiver(p, h);
     }
     for (int i = 0; i < p->n_vms; i++)
         for (int r = 0; r < p->in->n_resources; r++)
-            p->least[r] =
-                i == 0 ? demand(p, p->vms[i], r) : MIN(p->least[r], demand(p, p->vms[i], r));
+            p->least[r] = MIN(i == 0 ? INT64_MAX : p->least[r], inst_demand(p->in, p->vms[i])[r]);
     sort_vms(p);
     sort_receivers(p);
 }

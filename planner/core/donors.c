@@ -5,15 +5,10 @@
 #include "planner/core/refine/refine.h"
 #include "proto/base/util.h"
 
-static size_t cell(const struct instance *in, int host, int r)
-{
-    return (size_t)host * (size_t)in->n_resources + (size_t)r;
-}
-
 static int64_t free_on(const struct state *s, int host, int r)
 {
-    size_t at = cell(s->in, host, r);
-    return s->in->closed[host] ? 0 : MAX(s->in->capacity[at] - s->use[at], (int64_t)0);
+    int64_t unused = inst_capacity(s->in, host)[r] - state_use(s, host)[r];
+    return s->in->closed[host] ? 0 : MAX(unused, (int64_t)0);
 }
 
 /* What emptying the host takes from the spare capacity: its VMs, and its own free part. */
@@ -21,7 +16,7 @@ static int64_t loss(const struct donors *d, int host, int r)
 {
     if (d->spare[r] >= LOWER_PLENTY / 2)
         return 0;
-    return d->x->s->use[cell(d->x->s->in, host, r)] + free_on(d->x->s, host, r);
+    return state_use(d->x->s, host)[r] + free_on(d->x->s, host, r);
 }
 
 bool donors_is_valid_target(const struct solve *x, int host)
@@ -36,7 +31,7 @@ static void take_stock(struct donors *d)
         int64_t used = 0;
         for (int h = 0; h < s->in->n_hosts; h++)
             if (donors_is_valid_target(d->x, h)) {
-                used = sat_add(used, s->use[cell(s->in, h, r)]);
+                used = sat_add(used, state_use(s, h)[r]);
                 d->spare[r] = sat_add(d->spare[r], free_on(s, h, r));
             }
         if (used > 0 && d->spare[r] < LOWER_PLENTY / 2)

@@ -44,7 +44,7 @@ static int64_t size_of(const struct solve *x, int vm)
     const int *vms = solve_block(x->l, vm, &n);
     int64_t size = 0;
     for (int i = 0; i < n; i++)
-        size += x->l->in.demand[(size_t)vms[i] * (size_t)x->l->in.n_resources + LOWER_MEMORY];
+        size += inst_demand(&x->l->in, vms[i])[LOWER_MEMORY];
     return size;
 }
 

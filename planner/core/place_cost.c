@@ -4,52 +4,37 @@
 
 #define PRESSURE_WEIGHT 0.1 /* for each percent of time in which tasks wait */
 
-static size_t cell(const struct placing *x, int row, enum lower_resource r)
-{
-    return (size_t)row * (size_t)x->l->in.n_resources + r;
-}
-
-static int64_t demand(const struct placing *x, int vm, enum lower_resource r)
-{
-    return x->l->in.demand[cell(x, vm, r)];
-}
-
-static int64_t left(const struct placing *x, int host, enum lower_resource r)
-{
-    size_t at = cell(x, host, r);
-    return x->l->in.capacity[at] - x->s->use[at] - x->s->held[at];
-}
-
 static struct rank_vm vm_at(const struct instance *in, int vm)
 {
-    const int64_t *d = &in->demand[(size_t)vm * (size_t)in->n_resources];
+    const int64_t *d = inst_demand(in, vm);
     return (struct rank_vm){.size = {d[LOWER_MEMORY], d[LOWER_VCPUS]},
                             .cores = (double)d[LOWER_CPU] / 1000};
 }
 
 static int64_t capacity(const struct placing *x, int host, enum lower_resource r)
 {
-    return MAX(x->l->in.capacity[cell(x, host, r)] + x->l->promised[cell(x, host, r)], (int64_t)1);
+    size_t at = (size_t)host * (size_t)x->l->in.n_resources + r;
+    return MAX(x->l->in.capacity[at] + x->l->promised[at], (int64_t)1);
 }
 
 static struct rank_host host_at(const void *placing, int host)
 {
     const struct placing *x = placing;
-    milli used = x->other_cores[host] + x->s->use[cell(x, host, LOWER_CPU)];
-    return (struct rank_host){
-        .closed = x->l->in.closed[host],
-        .capacity = {(double)capacity(x, host, LOWER_MEMORY),
-                     (double)capacity(x, host, LOWER_VCPUS)},
-        .left = {(double)left(x, host, LOWER_MEMORY), (double)left(x, host, LOWER_VCPUS)},
-        .cores = (double)MAX(x->m->hosts[host].cores, (milli)1) / 1000,
-        .used_cores = (double)used / 1000};
+    milli used = x->other_cores[host] + state_use(x->s, host)[LOWER_CPU];
+    return (struct rank_host){.closed = x->l->in.closed[host],
+                              .capacity = {(double)capacity(x, host, LOWER_MEMORY),
+                                           (double)capacity(x, host, LOWER_VCPUS)},
+                              .left = {(double)state_room(x->s, host, LOWER_MEMORY),
+                                       (double)state_room(x->s, host, LOWER_VCPUS)},
+                              .cores = (double)MAX(x->m->hosts[host].cores, (milli)1) / 1000,
+                              .used_cores = (double)used / 1000};
 }
 
 void place_costs_init(struct placing *x)
 {
     for (int h = 0; h < x->n_hosts; h++)
-        x->other_cores[h] = MAX(
-            known_or_zero(x->m->hosts[h].used_cores) - x->s->use[cell(x, h, LOWER_CPU)], (milli)0);
+        x->other_cores[h] =
+            MAX(known_or_zero(x->m->hosts[h].used_cores) - state_use(x->s, h)[LOWER_CPU], (milli)0);
     x->rank = x->job->lowering->sizes;
 }
 
@@ -68,14 +53,14 @@ void place_costs_update(struct placing *x)
 
 double place_cpu_after(const struct placing *x, int vm, int host)
 {
-    milli used =
-        x->other_cores[host] + x->s->use[cell(x, host, LOWER_CPU)] + demand(x, vm, LOWER_CPU);
+    milli used = x->other_cores[host] + state_use(x->s, host)[LOWER_CPU] +
+                 inst_demand(x->s->in, vm)[LOWER_CPU];
     return (double)used / (double)MAX(x->m->hosts[host].cores, (milli)1);
 }
 
 double place_memory_after(const struct placing *x, int vm, int host)
 {
-    int64_t after = left(x, host, LOWER_MEMORY) - demand(x, vm, LOWER_MEMORY);
+    int64_t after = state_room(x->s, host, LOWER_MEMORY) - inst_demand(x->s->in, vm)[LOWER_MEMORY];
     return 1 - (double)after / (double)capacity(x, host, LOWER_MEMORY);
 }
 

@@ -42,7 +42,7 @@ static int64_t block_load(const struct solve *x, int vm, int64_t *ret_cost)
     int64_t load = 0;
     *ret_cost = 0;
     for (int i = 0; i < n; i++) {
-        load = sat_add(load, in->demand[(size_t)vms[i] * (size_t)in->n_resources + LOWER_LOAD]);
+        load = sat_add(load, inst_demand(in, vms[i])[LOWER_LOAD]);
         *ret_cost = sat_add(*ret_cost, lower_move_price(x->l, vms[i]));
     }
     return load;

@@ -16,9 +16,8 @@
 static void forecast(const struct lower *l, const struct state *s, struct planner_forecast *ret)
 {
     const struct model *m = l->m;
-    size_t n = (size_t)l->in.n_resources;
     for (int h = 0; h < m->n_hosts; h++) {
-        const int64_t *use = &s->use[(size_t)h * n];
+        const int64_t *use = state_use(s, h);
         ret[h] = (struct planner_forecast){.vms = s->n_on[h],
                                            .vcpus = use[LOWER_VCPUS],
                                            .memory_mib = use[LOWER_MEMORY],
@@ -40,11 +39,10 @@ static milli imbalance(const struct lower *l, const struct state *s)
     for (int k = 0; k < 2; k++) {
         double n = 0, x = 0, xx = 0;
         for (int h = 0; h < l->m->n_hosts; h++) {
-            size_t at = (size_t)h * (size_t)l->in.n_resources + (size_t)resources[k];
             int64_t base = lower_even_base(l, h, resources[k]);
             if (base <= 0)
                 continue;
-            double share = MIN((double)s->use[at] / (double)base, 1.0);
+            double share = MIN((double)state_use(s, h)[resources[k]] / (double)base, 1.0);
             n++;
             x += share;
             xx += share * share;

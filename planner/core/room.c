@@ -40,17 +40,6 @@ struct displacement {
     double cost;
 };
 
-static const int64_t *demand(const struct room *r, int vm)
-{
-    return &r->in->demand[(size_t)vm * (size_t)r->in->n_resources];
-}
-
-static int64_t free_on(const struct room *r, int host, int resource)
-{
-    size_t at = (size_t)host * (size_t)r->in->n_resources + (size_t)resource;
-    return r->in->capacity[at] - r->s->use[at] - r->s->held[at];
-}
-
 static void move(struct room *r, int vm, int host)
 {
     ARRAY_APPEND(r->log, r->n_log, r->cap_log, (struct change){vm, r->s->at[vm]});
@@ -77,7 +66,8 @@ static int free_host(struct room *r, int vm)
     verdicts_enter(r->x->l->verdicts, r->s->at);
     for (int i = 0; i < r->n_hosts; i++) {
         int h = r->hosts[i];
-        int64_t gap = free_on(r, h, LOWER_MEMORY), rank = h == r->in->initial[vm] ? INT64_MIN : gap;
+        int64_t gap = state_room(r->s, h, LOWER_MEMORY),
+                rank = h == r->in->initial[vm] ? INT64_MIN : gap;
         r->largest_gap = MAX(r->largest_gap, gap);
         if (rank < least && state_has_room(r->s, vm, h, NULL) && may_enter(r, vm, h)) {
             best = h;
@@ -102,10 +92,11 @@ static bool may_displace(const struct room *r, int vm)
 
 static double cost_of(struct room *r, int vm, int by)
 {
-    int64_t size = demand(r, vm)[LOWER_MEMORY];
+    int64_t size = inst_demand(r->in, vm)[LOWER_MEMORY];
     return (r->s->at[vm] == r->in->initial[vm] ? 1 : COST_MOVED) +
            (size > r->largest_gap ? COST_HOMELESS : 0) + COST_FAILURE * r->failures[vm] +
-           COST_SIZE * (double)size / (double)MAX(demand(r, by)[LOWER_MEMORY], (int64_t)1) +
+           COST_SIZE * (double)size /
+               (double)MAX(inst_demand(r->in, by)[LOWER_MEMORY], (int64_t)1) +
            COST_NOISE * random_below(&r->rng, 1024) / 1024;
 }
 
@@ -121,7 +112,7 @@ static double relief_by(const struct room *r, const struct shortage *lack, int v
     double sum = 0;
     for (int k = 0; k < lack->n; k++)
         if (lack->left[k] > 0)
-            sum += (double)MIN(demand(r, vm)[lack->resource[k]], lack->left[k]) /
+            sum += (double)MIN(inst_demand(r->in, vm)[lack->resource[k]], lack->left[k]) /
                    (double)lack->amount[k];
     return sum;
 }
@@ -131,7 +122,7 @@ static bool lessen(const struct room *r, struct shortage *lack, int vm)
 {
     bool any = false;
     for (int k = 0; k < lack->n; k++) {
-        lack->left[k] -= demand(r, vm)[lack->resource[k]];
+        lack->left[k] -= inst_demand(r->in, vm)[lack->resource[k]];
         any = any || lack->left[k] > 0;
     }
     return any;
@@ -144,7 +135,8 @@ static struct shortage shortage_on(const struct room *r, int vm, int host)
     for (int k = 0; k < r->in->n_resources; k++)
         if (state_lacks(r->s, vm, host, k)) {
             lack.resource[lack.n] = k;
-            lack.amount[lack.n] = lack.left[lack.n] = demand(r, vm)[k] - free_on(r, host, k);
+            lack.amount[lack.n] = lack.left[lack.n] =
+                inst_demand(r->in, vm)[k] - state_room(r->s, host, k);
             lack.n++;
         }
     return lack;
@@ -205,7 +197,8 @@ static int take_largest(struct room *r)
 {
     int at = 0;
     for (int i = 1; i < r->n_pool; i++)
-        if (demand(r, r->pool[i])[LOWER_MEMORY] > demand(r, r->pool[at])[LOWER_MEMORY])
+        if (inst_demand(r->in, r->pool[i])[LOWER_MEMORY] >
+            inst_demand(r->in, r->pool[at])[LOWER_MEMORY])
             at = i;
     int vm = r->pool[at];
     r->pool[at] = r->pool[--r->n_pool];
@@ -242,8 +235,8 @@ static bool fits_in_sum(const struct room *r, int vm)
     for (int k = 0; k < r->in->n_resources; k++) {
         int64_t sum = 0;
         for (int i = 0; i < r->n_hosts; i++)
-            sum = sat_add(sum, MAX(free_on(r, r->hosts[i], k), (int64_t)0));
-        if (sum < demand(r, vm)[k])
+            sum = sat_add(sum, MAX(state_room(r->s, r->hosts[i], k), (int64_t)0));
+        if (sum < inst_demand(r->in, vm)[k])
             return false;
     }
     return r->n_hosts > 0;

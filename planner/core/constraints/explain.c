@@ -24,8 +24,8 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
                                   struct fit_refusal *ret)
 {
     size_t at = (size_t)host * (size_t)l->in.n_resources + (size_t)r;
-    int64_t need = l->in.demand[(size_t)vm * (size_t)l->in.n_resources + (size_t)r];
-    int64_t room = l->in.capacity[at] - s->use[at] - s->held[at];
+    int64_t need = inst_demand(&l->in, vm)[r];
+    int64_t room = state_room(s, host, r);
     int64_t lack = need - room;
     const char *name = l->m->hosts[host].name, *who = vm_label(&l->m->vms[vm]);
     const char *unit = l->p->load_unit != NULL ? l->p->load_unit : "units of load";

@@ -63,20 +63,14 @@ static void find_suiting(struct counting *c)
     free(hosts);
 }
 
-static int64_t left_of(const struct state *s, int host, size_t r)
-{
-    size_t at = (size_t)host * (size_t)s->in->n_resources + r;
-    return s->in->capacity[at] - s->use[at] - s->held[at];
-}
-
 /* The host with most room, by memory, that takes one more; MODEL_NONE: none does. */
 static int roomiest(const struct counting *c, const struct state *s, int vm)
 {
     int best = MODEL_NONE;
-    size_t by = fit_hugepages(c->ask->like) > 0 ? LOWER_VCPUS : LOWER_MEMORY;
+    int by = fit_hugepages(c->ask->like) > 0 ? LOWER_VCPUS : LOWER_MEMORY;
     for (int h = 0; h < s->in->n_hosts; h++)
         if (c->suits[h] && state_has_room(s, vm, h, NULL) &&
-            (best < 0 || left_of(s, h, by) > left_of(s, best, by)))
+            (best < 0 || state_room(s, h, by) > state_room(s, best, by)))
             best = h;
     return best;
 }

@@ -199,7 +199,7 @@ static void set_capacity(struct lower *l, int host)
     int64_t there[INSTANCE_RESOURCES_MAX] = {0};
     for (int i = 0; i < h->n_vms; i++)
         for (int r = 0; r < in->n_resources; r++)
-            there[r] += in->demand[(size_t)h->vms[i] * (size_t)in->n_resources + (size_t)r];
+            there[r] += inst_demand(in, h->vms[i])[r];
     c[LOWER_MEMORY] = known_or_zero(host_memory_for_vms_mib(h));
     c[LOWER_RESIDENT] = MIN(physical_capacity_mib(h, l->resident_at_home[host]), LOWER_PLENTY);
     c[LOWER_VCPUS] = known_or_zero(host_vcpus(h));

@@ -81,7 +81,7 @@ static const int64_t *busiest_first_curve(struct lower *l, const int64_t *base)
     for (int h = 0; h < l->in.n_hosts; h++)
         cores += base[h];
     for (int v = 0; v < l->in.n_vms; v++)
-        used += l->in.demand[(size_t)v * (size_t)l->in.n_resources + LOWER_CPU];
+        used += inst_demand(&l->in, v)[LOWER_CPU];
     int64_t mean = used * 100 / cores;
     for (int64_t i = mean + 1; i < PLANNER_CURVE_POINTS; i++) {
         cost[i] = MIN(cost[i - 1] + step, PLANNER_COST_MAX);
@@ -98,8 +98,7 @@ static void find_own_load(const struct lower *l, int64_t *ret)
         ret[h] = known_or_zero(l->m->hosts[h].used_cores);
     for (int v = 0; v < l->in.n_vms; v++)
         if (l->m->vms[v].home != MODEL_NONE)
-            ret[l->m->vms[v].home] -=
-                l->in.demand[(size_t)v * (size_t)l->in.n_resources + LOWER_CPU];
+            ret[l->m->vms[v].home] -= inst_demand(&l->in, v)[LOWER_CPU];
     for (int h = 0; h < l->in.n_hosts; h++)
         ret[h] = MAX(ret[h], (int64_t)0);
 }

@@ -57,9 +57,8 @@ int64_t lower_even_base(const struct lower *l, int host, int resource)
     const struct model_host *h = &l->m->hosts[host];
     if (!counts_for_balance(h) || (l->p->among != NULL && !l->p->among[host]))
         return 0;
-    return resource == LOWER_CPU
-               ? known_or_zero(h->cores)
-               : l->in.capacity[(size_t)host * (size_t)l->in.n_resources + LOWER_MEMORY];
+    return resource == LOWER_CPU ? known_or_zero(h->cores)
+                                 : inst_capacity(&l->in, host)[LOWER_MEMORY];
 }
 
 int lower_even_halves(const struct lower *l, int resource)
@@ -95,8 +94,8 @@ static void set_ratio(struct lower *l, int64_t weight)
     for (int h = 0; h < in->n_hosts; h++) {
         if (!counts_for_balance(&l->m->hosts[h]))
             continue;
-        memory = sat_add(memory, in->capacity[(size_t)h * (size_t)in->n_resources + LOWER_MEMORY]);
-        vcpus = sat_add(vcpus, in->capacity[(size_t)h * (size_t)in->n_resources + LOWER_VCPUS]);
+        memory = sat_add(memory, inst_capacity(in, h)[LOWER_MEMORY]);
+        vcpus = sat_add(vcpus, inst_capacity(in, h)[LOWER_VCPUS]);
     }
     if (weight == 0 || vcpus <= 0 || memory <= 0)
         return;

@@ -32,12 +32,6 @@ static void count_loose(struct branch *b, const struct unit *u, int sign)
             b->loose[u->home * in->n_resources + r] += sign * u->demand[r];
 }
 
-static int64_t room_on(const struct state *s, int host, int r)
-{
-    int at = host * s->in->n_resources + r;
-    return s->in->capacity[at] - s->use[at] - s->held[at];
-}
-
 /* ---- what has to be mended ---- */
 
 struct flaw {
@@ -54,7 +48,7 @@ static bool find_flaw(const struct job *j, struct flaw *ret)
             ret->rule = i;
     for (const struct unit *u = j->units; ret->rule < 0 && u < j->units + j->n_units; u++)
         for (int r = 0, h = job_at(s, u); h != u->home && r < s->in->n_resources; r++)
-            if (u->demand[r] > 0 && room_on(s, h, r) < 0) {
+            if (u->demand[r] > 0 && state_room(s, h, r) < 0) {
                 *ret = (struct flaw){h, r, -1};
                 return true;
             }
@@ -158,13 +152,13 @@ static bool weigh_option(struct branch *b, const struct unit *u, struct option *
 {
     struct state *s = b->j->s;
     for (int r = 0; r < s->in->n_resources; r++) {
-        int64_t lack = u->demand[r] > 0 ? u->demand[r] - room_on(s, o->host, r) : 0;
+        int64_t lack = u->demand[r] > 0 ? u->demand[r] - state_room(s, o->host, r) : 0;
         if (lack > b->loose[o->host * s->in->n_resources + r])
             return false;
         o->crowds = o->crowds || lack > 0;
     }
     if (b->j->mode == PLANNER_CONSOLIDATE && b->seek == SEEK_FEWER) /* the tightest fit */
-        o->cost = room_on(s, o->host, LOWER_MEMORY);
+        o->cost = state_room(s, o->host, LOWER_MEMORY);
     else if (b->moves_left > u->n) /* else the order does not matter */
         o->cost = state_cost_delta(s, u->vms[0], o->host);
     return true;

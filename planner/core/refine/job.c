@@ -239,7 +239,7 @@ static bool make_unit(struct job *j, int block, const int *asked, struct unit *u
                                 l->p->vm_load[vm] == QUANTITY_UNKNOWN))
             return false;
         for (int r = 0; r < l->in.n_resources; r++)
-            u->demand[r] += l->in.demand[(size_t)vm * (size_t)l->in.n_resources + (size_t)r];
+            u->demand[r] += inst_demand(&l->in, vm)[r];
         u->price = sat_add(u->price, price_of(j, vm));
         u->move_cost = sat_add(u->move_cost, l->in.move_cost[vm]);
         if (asked[vm] != MODEL_NONE && asked[vm] != u->home &&

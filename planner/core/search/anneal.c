@@ -101,12 +101,11 @@ static int pick_vm(struct annealer *x, int host)
  * small, and moving them changes little. */
 static int pick_large_vm(struct annealer *x, int host, int resource)
 {
-    const int64_t *demand = x->in->demand + resource;
-    size_t stride = (size_t)x->in->n_resources;
     int best = -1;
     for (int n = 1 + pick(x, DRAWS_MAX); n > 0; n--) {
         int vm = pick_vm(x, host);
-        if (vm >= 0 && (best < 0 || demand[(size_t)vm * stride] > demand[(size_t)best * stride]))
+        if (vm >= 0 &&
+            (best < 0 || inst_demand(x->in, vm)[resource] > inst_demand(x->in, best)[resource]))
             best = vm;
     }
     return best;

@@ -7,6 +7,7 @@
 #define SKEIN_PLANNER_CORE_SEARCH_INSTANCE_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 #define INSTANCE_RESOURCES_MAX 32
@@ -107,5 +108,16 @@ struct instance {
     int64_t (*pair_cost)(void *ctx, int vm, int host); /* only where vm is not at home; or NULL */
     void *pair_ctx;
 };
+
+/* The VM's demand and the host's capacity, indexed by resource. */
+static inline int64_t *inst_demand(const struct instance *in, int vm)
+{
+    return &in->demand[(size_t)vm * (size_t)in->n_resources];
+}
+
+static inline int64_t *inst_capacity(const struct instance *in, int host)
+{
+    return &in->capacity[(size_t)host * (size_t)in->n_resources];
+}
 
 #endif

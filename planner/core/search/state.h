@@ -121,6 +121,19 @@ void state_assign(struct state *s, const int *at);
 
 /* ---- looked at for every move: inline ---- */
 
+/* The use of the host's VMs, indexed by resource. */
+static inline const int64_t *state_use(const struct state *s, int host)
+{
+    return &s->use[(size_t)host * (size_t)s->in->n_resources];
+}
+
+/* The host's capacity that is neither used nor held. It is negative if the host is overfull. */
+static inline int64_t state_room(const struct state *s, int host, int resource)
+{
+    size_t at = (size_t)host * (size_t)s->in->n_resources + (size_t)resource;
+    return s->in->capacity[at] - s->use[at] - s->held[at];
+}
+
 static inline int64_t state_distance_cost(const struct instance *in, int from, int to)
 {
     if (in->distance == NULL)

@@ -169,8 +169,7 @@ static void count_even(struct state *s)
         for (int h = 0; h < in->n_hosts; h++) {
             if (e->base[h] <= 0)
                 continue;
-            int64_t p = share(s->use[(size_t)h * (size_t)in->n_resources + (size_t)e->resource],
-                              e->base[h]);
+            int64_t p = share(state_use(s, h)[e->resource], e->base[h]);
             x->n++;
             x->sum += p;
             x->squares += (__int128)p * p;
@@ -189,8 +188,8 @@ static void even_host(struct state *s, int host, size_t resource, int64_t before
         struct state_even *even = &s->even[i];
         if ((size_t)e->resource != resource || e->base[host] <= 0)
             continue;
-        size_t at = (size_t)host * (size_t)in->n_resources + resource;
-        int64_t x = share(before, e->base[host]), y = share(s->use[at], e->base[host]);
+        int64_t x = share(before, e->base[host]),
+                y = share(state_use(s, host)[resource], e->base[host]);
         even->sum += y - x;
         even->squares += (__int128)y * y - (__int128)x * x;
         s->cost -= even->cost;
