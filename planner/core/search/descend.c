@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "planner/core/search/random.h"
+#include "planner/core/search/roster.h"
 #include "proto/base/util.h"
 
 /* Up to here every pair is looked at in each round; beyond it the hosts most in need of losing and
@@ -29,8 +30,8 @@ struct descent {
     const struct descend_conf *conf;
     int64_t end; /* evaluations */
     bool stopped;
-    int *first_on, *next_on; /* VMs by host, linked */
-    double *pressure;        /* [host] */
+    struct roster roster;
+    double *pressure; /* [host] */
     int *sources, n_sources, *destinations, n_destinations;
     struct host_pair pairs[SOURCES * DESTINATIONS]; /* of the previous round */
     int n_pairs;
@@ -48,29 +49,6 @@ static bool may_move(const struct instance *in, int vm)
 {
     return in->initial[vm] >= 0 && (in->fixed == NULL || !in->fixed[vm]) &&
            (in->joined == NULL || !in->joined[vm]);
-}
-
-/* ---- VMs by host ---- */
-
-static void link_vm(struct descent *x, int vm, int host)
-{
-    x->next_on[vm] = x->first_on[host];
-    x->first_on[host] = vm;
-}
-
-static void unlink_vm(struct descent *x, int vm, int host)
-{
-    int *at = &x->first_on[host];
-    while (*at != vm)
-        at = &x->next_on[*at];
-    *at = x->next_on[vm];
-}
-
-static void move(struct descent *x, int vm, int host)
-{
-    unlink_vm(x, vm, x->s->at[vm]);
-    state_move(x->s, vm, host);
-    link_vm(x, vm, host);
 }
 
 /* ---- which hosts to look at ---- */
@@ -115,7 +93,6 @@ static void choose_hosts(struct descent *x, int n_movable)
 {
     const struct instance *in = x->in;
     bool all = looks_at_all(in, n_movable);
-    int most_from = all ? in->n_hosts : SOURCES, most_to = all ? in->n_hosts : DESTINATIONS;
     x->n_sources = x->n_destinations = 0;
     if (!all)
         find_pressure(x);
@@ -128,9 +105,9 @@ static void choose_hosts(struct descent *x, int n_movable)
             continue;
         }
         if (x->s->n_on[h] > 0)
-            offer(x, x->sources, &x->n_sources, most_from, h, 1);
+            offer(x, x->sources, &x->n_sources, SOURCES, h, 1);
         if (open)
-            offer(x, x->destinations, &x->n_destinations, most_to, h, -1);
+            offer(x, x->destinations, &x->n_destinations, DESTINATIONS, h, -1);
     }
 }
 
@@ -154,7 +131,7 @@ static bool has_twin_before(const struct descent *x, int vm, int first)
     if (in->allowed != NULL || in->pair_cost != NULL || in->n_rules > 0 || in->move_cost != NULL ||
         in->distance != NULL || in->service != NULL)
         return false;
-    for (int v = first; v != vm; v = x->next_on[v])
+    for (int v = first; v != vm; v = x->roster.next[v])
         if (may_move(in, v) && same_demand(in, v, vm))
             return true;
     return false;
@@ -172,21 +149,16 @@ static void try_move(struct descent *x, int vm, int to, struct candidate *best)
         *best = (struct candidate){vm, to, delta};
 }
 
-static void try_vm(struct descent *x, int vm, struct candidate *best)
-{
-    for (int i = 0; i < x->n_destinations; i++)
-        try_move(x, vm, x->destinations[i], best);
-}
-
 static struct candidate best_move(struct descent *x, int n_movable)
 {
     struct candidate best = {.vm = -1, .delta = 0};
     choose_hosts(x, n_movable);
     for (int i = 0; i < x->n_sources; i++) {
-        int first = x->first_on[x->sources[i]];
-        for (int vm = first; vm >= 0; vm = x->next_on[vm])
+        int first = x->roster.first[x->sources[i]];
+        for (int vm = first; vm >= 0; vm = x->roster.next[vm])
             if (may_move(x->in, vm) && !has_twin_before(x, vm, first))
-                try_vm(x, vm, &best);
+                for (int k = 0; k < x->n_destinations; k++)
+                    try_move(x, vm, x->destinations[k], &best);
     }
     return best;
 }
@@ -199,7 +171,7 @@ static struct host_pair find_pair(struct descent *x, int from, int to)
     for (int i = 0; i < x->n_pairs; i++)
         if (x->pairs[i].from == from && x->pairs[i].to == to)
             return x->pairs[i];
-    for (int vm = x->first_on[from]; vm >= 0 && from != to; vm = x->next_on[vm])
+    for (int vm = x->roster.first[from]; vm >= 0 && from != to; vm = x->roster.next[vm])
         if (may_move(x->in, vm) && state_has_room(x->s, vm, to, NULL)) {
             int64_t soft = x->s->has_soft ? state_soft_delta(x->s, vm, to) : 0;
             int64_t delta = state_cost_delta(x->s, vm, to) + soft;
@@ -234,7 +206,7 @@ static struct candidate best_move_by_pairs(struct descent *x, int n_movable)
             top = pairs[i].delta < top->delta ? &pairs[i] : top;
         if (top->delta >= best.delta)
             break;
-        for (int vm = x->first_on[top->from]; vm >= 0; vm = x->next_on[vm])
+        for (int vm = x->roster.first[top->from]; vm >= 0; vm = x->roster.next[vm])
             if (may_move(x->in, vm))
                 try_move(x, vm, top->to, &best);
         *top = pairs[--n];
@@ -269,7 +241,7 @@ static void steepest(struct descent *x, int n_movable)
         bool is_new = x->s->at[best.vm] == x->in->initial[best.vm];
         if (is_new && x->conf->max_moves > 0 && x->s->n_moved >= x->conf->max_moves)
             break;
-        move(x, best.vm, best.to);
+        roster_move(&x->roster, best.vm, best.to);
         if (x->conf->moved != NULL)
             x->conf->moved(x->conf->moved_ctx, best.vm, best.to);
     }
@@ -302,10 +274,8 @@ static bool try_exchange(struct descent *x, int v, int u, int to)
     if (delta != STATE_INFEASIBLE && s->cost + delta < before) {
         state_move(s, u, to);
         if (s->cost < before && state_rules_hold(s)) {
-            unlink_vm(x, v, was);
-            link_vm(x, v, home);
-            unlink_vm(x, u, from);
-            link_vm(x, u, to);
+            roster_relink(&x->roster, v, was, home);
+            roster_relink(&x->roster, u, from, to);
             return true;
         }
         state_move(s, u, from);
@@ -321,7 +291,7 @@ static bool try_retarget(struct descent *x, int v, int to)
     int64_t delta = state_delta(x->s, v, to);
     if (delta == STATE_INFEASIBLE || delta >= 0)
         return false;
-    move(x, v, to);
+    roster_move(&x->roster, v, to);
     return true;
 }
 
@@ -338,12 +308,12 @@ static bool try_cross(struct descent *x, int v, int w)
             !in->allowed(in->allowed_ctx, pair[k][0], pair[k][1]))
             return false;
     int64_t before = s->cost;
-    move(x, v, b);
-    move(x, w, a);
+    roster_move(&x->roster, v, b);
+    roster_move(&x->roster, w, a);
     if (state_rules_hold(s) && s->cost < before)
         return true;
-    move(x, w, b);
-    move(x, v, a);
+    roster_move(&x->roster, w, b);
+    roster_move(&x->roster, v, a);
     return false;
 }
 
@@ -393,7 +363,7 @@ static void take_back(struct descent *x, int64_t limit)
                             ? state_cost_delta(x->s, v, home) + state_soft_delta(x->s, v, home)
                             : STATE_INFEASIBLE;
         if (delta <= 0 || (delta < x->conf->min_gain && delta <= limit - x->s->cost))
-            move(x, v, home);
+            roster_move(&x->roster, v, home);
     }
 }
 
@@ -401,26 +371,20 @@ bool planner_descend(struct state *s, const struct descend_conf *conf)
 {
     const struct instance *in = s->in;
     struct descent x = {.s = s, .in = in, .conf = conf, .end = s->evaluations + conf->effort};
-    size_t hosts = (size_t)in->n_hosts + 1, vms = (size_t)in->n_vms + 1;
-    x.first_on = xcalloc(hosts, sizeof *x.first_on);
-    x.next_on = xcalloc(vms, sizeof *x.next_on);
+    size_t hosts = (size_t)in->n_hosts + 1;
+    roster_init(&x.roster, s);
     x.pressure = xcalloc(hosts, sizeof *x.pressure);
     x.sources = xcalloc(hosts, sizeof *x.sources);
     x.destinations = xcalloc(hosts, sizeof *x.destinations);
-    memset(x.first_on, 0xff, hosts * sizeof *x.first_on);
     random_seed(&x.rng, conf->seed);
     int n_movable = 0;
-    for (int v = in->n_vms - 1; v >= 0; v--) {
-        if (s->at[v] >= 0)
-            link_vm(&x, v, s->at[v]);
+    for (int v = 0; v < in->n_vms; v++)
         n_movable += may_move(in, v);
-    }
     steepest(&x, n_movable);
     int64_t limit = s->cost;
     polish(&x);
     take_back(&x, limit);
-    free(x.first_on);
-    free(x.next_on);
+    roster_done(&x.roster);
     free(x.pressure);
     free(x.sources);
     free(x.destinations);

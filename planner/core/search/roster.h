@@ -32,15 +32,21 @@ static inline void roster_done(struct roster *r)
     free(r->next);
 }
 
-/* state_move(), and the same in the lists. */
-static inline void roster_move(struct roster *r, int vm, int host)
+/* Updates the lists alone, for a move that the caller makes in the state. */
+static inline void roster_relink(struct roster *r, int vm, int from, int host)
 {
-    int *at = &r->first[r->s->at[vm]];
+    int *at = &r->first[from];
     while (*at != vm)
         at = &r->next[*at];
     *at = r->next[vm];
     r->next[vm] = r->first[host];
     r->first[host] = vm;
+}
+
+/* state_move(), and the same in the lists. */
+static inline void roster_move(struct roster *r, int vm, int host)
+{
+    roster_relink(r, vm, r->s->at[vm], host);
     state_move(r->s, vm, host);
 }
 
