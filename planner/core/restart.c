@@ -37,13 +37,6 @@ static bool was_on_source(const struct solve *x, int vm)
 
 /* ---- who starts together ---- */
 
-static int find_root(int *parent, int v)
-{
-    while (parent[v] != v)
-        v = parent[v] = parent[parent[v]];
-    return v;
-}
-
 static void join_groups(const struct restart *r, int *parent)
 {
     const struct instance *in = &r->x->l->in;
@@ -56,7 +49,7 @@ static void join_groups(const struct restart *r, int *parent)
             if (!was_on_source(r->x, set->members[k]))
                 continue;
             if (last >= 0)
-                parent[find_root(parent, set->members[k])] = find_root(parent, last);
+                parent[union_find_root(parent, set->members[k])] = union_find_root(parent, last);
             last = set->members[k];
         }
     }
@@ -78,7 +71,7 @@ static void add_unit(struct restart *r, int *parent, int root)
     const struct model *m = r->x->l->m;
     struct unit u = {.first = r->n_vms, .priority = INT64_MIN};
     for (int v = 0; v < m->n_vms; v++) {
-        if (find_root(parent, v) != root || !was_on_source(r->x, v))
+        if (union_find_root(parent, v) != root || !was_on_source(r->x, v))
             continue;
         r->vms[r->n_vms++] = v;
         u.n++;
@@ -97,7 +90,7 @@ static void find_units(struct restart *r)
         parent[v] = v;
     join_groups(r, parent);
     for (int v = 0; v < m->n_vms; v++) {
-        int root = find_root(parent, v);
+        int root = union_find_root(parent, v);
         if (was_on_source(r->x, v) && !seen[root])
             add_unit(r, parent, root);
         seen[root] = seen[root] || was_on_source(r->x, v);

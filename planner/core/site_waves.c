@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "planner/core/constraints/lower.h"
 #include "planner/core/model/blocker.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/plan/applied.h"
@@ -107,16 +108,9 @@ static void judge_pair(void *ctx, int vm, int host, struct planner_verdict *ret)
 
 /* ---- groups ---- */
 
-static int root_of(int *parent, int vm)
-{
-    while (parent[vm] != vm)
-        vm = parent[vm] = parent[parent[vm]];
-    return vm;
-}
-
 static void join(int *parent, int a, int b)
 {
-    int x = root_of(parent, a), y = root_of(parent, b);
+    int x = union_find_root(parent, a), y = union_find_root(parent, b);
     parent[MAX(x, y)] = MIN(x, y);
 }
 
@@ -173,7 +167,7 @@ static void find_groups(struct site_waves *w, const char *tag)
     struct group *groups = xcalloc((size_t)m->n_vms + 1, sizeof *groups);
     w->members = xcalloc((size_t)m->n_vms + 1, sizeof *w->members);
     for (int v = 0; v < m->n_vms; v++)
-        groups[root_of(parent, v)].n_vms += has_to_move(w, &m->vms[v]);
+        groups[union_find_root(parent, v)].n_vms += has_to_move(w, &m->vms[v]);
     for (int v = 0, used = 0; v < m->n_vms; v++) {
         groups[v].vms = w->members + used;
         used += groups[v].n_vms;
@@ -181,7 +175,7 @@ static void find_groups(struct site_waves *w, const char *tag)
     }
     for (int v = 0; v < m->n_vms; v++) {
         const struct model_vm *vm = &m->vms[v];
-        struct group *g = &groups[root_of(parent, v)];
+        struct group *g = &groups[union_find_root(parent, v)];
         g->is_split = g->is_split || (vm->host != MODEL_NONE && w->is_destination[vm->host]);
         if (!has_to_move(w, vm))
             continue;

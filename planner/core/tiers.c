@@ -35,15 +35,8 @@ bool tiers_splits(const struct lower *l, const struct inst_rule *r, const int *a
 {
     const struct inst_set *set = &l->in.sets[r->set];
     const struct model_rule *origin = &l->m->rules[r->origin];
-    bool split = false;
-    if (origin->type != RULE_AFFINITY || set->scope != 0 || !lower_rule_is_firm(origin))
-        return false;
-    for (int i = 1; i < set->n; i++) {
-        if (l->in.initial[set->members[i]] != l->in.initial[set->members[0]])
-            return false;
-        split = split || at[set->members[i]] != at[set->members[0]];
-    }
-    return split;
+    return origin->type == RULE_AFFINITY && set->scope == 0 && lower_rule_is_firm(origin) &&
+           lower_shares_host(set, l->in.initial) && !lower_shares_host(set, at);
 }
 
 static int count_splits(const struct lower *l, const struct sequence *q)

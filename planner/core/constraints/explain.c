@@ -197,7 +197,7 @@ enum fit_code lower_explain(struct lower *l, const struct state *s, int vm, int 
                             char code_text[64], struct fit_refusal *ret)
 {
     enum fit_code c = explain_core(l, s, vm, host, ret);
-    const struct planner_verdict *v = c == FIT_OK ? lower_judge(l, vm, host) : NULL;
+    const struct planner_verdict *v = c == FIT_OK ? verdicts_ask(l->verdicts, vm, host) : NULL;
     if (v != NULL && v->reject) {
         bool steps = strcmp(v->code, fit_code_name(FIT_N_PLUS)) == 0; /* see verdicts_close() */
         c = fit_refuse(ret, steps ? FIT_N_PLUS : FIT_POLICY, "%s", v->message);

@@ -14,11 +14,6 @@
 /* With this factor a should rule outweighs the whole range of a score ten times. */
 #define LAST_RESORT 50
 
-static bool takes_part(const struct model_vm *vm)
-{
-    return vm->host != MODEL_NONE && vm_takes_resources(vm);
-}
-
 /* ---- resources ---- */
 
 static int page_resource(struct lower *l, int64_t kib)
@@ -136,7 +131,7 @@ static void survey_vms(struct lower *l)
     for (int v = 0; v < m->n_vms; v++) {
         const struct model_vm *vm = &m->vms[v];
         prefetch_vm(m, v);
-        l->runs[v] = takes_part(vm);
+        l->runs[v] = vm->host != MODEL_NONE && vm_takes_resources(vm);
         in->initial[v] = l->runs[v] && !is_lost(l->p, v) ? vm->host : -1;
         if (!l->runs[v])
             continue;
@@ -305,24 +300,18 @@ static int add_scope(struct lower *l, int64_t level)
 
 #define SCOPES_MAX 16
 
-struct scope_list {
-    int64_t level[SCOPES_MAX];
-    int scope[SCOPES_MAX];
-    int n;
-};
-
-static int find_scope(struct lower *l, struct scope_list *list, const struct model_rule *r)
+/* levels: [scope] the level of each scope but scope 0, which is that of the hosts. */
+static int find_scope(struct lower *l, int64_t *levels, const struct model_rule *r)
 {
     if (r->scope == SCOPE_HOST)
         return 0;
-    for (int i = 0; i < list->n; i++)
-        if (list->level[i] == r->level)
-            return list->scope[i];
-    if (list->n == SCOPES_MAX - 1) /* deeper than any real tree: all levels */
-        return list->scope[0];
-    list->level[list->n] = r->level;
-    list->scope[list->n] = add_scope(l, r->level);
-    return list->scope[list->n++];
+    for (int scope = 1; scope < l->in.n_scopes; scope++)
+        if (levels[scope] == r->level)
+            return scope;
+    if (l->in.n_scopes == SCOPES_MAX) /* deeper than any real tree: all levels */
+        return 1;
+    levels[l->in.n_scopes] = r->level;
+    return add_scope(l, r->level);
 }
 
 static int add_set(struct lower *l, const int *vms, int n, int scope)
@@ -362,14 +351,14 @@ static const enum inst_kind kind_of_type[] = {
 #undef X
 };
 
-static void lower_rule(struct lower *l, int i, struct scope_list *scopes, int64_t soft_weight)
+static void lower_rule(struct lower *l, int i, int64_t *levels, int64_t soft_weight)
 {
     const struct model_rule *r = &l->m->rules[i];
     const struct inst_rule shape = {.kind = kind_of_type[r->type]};
     if (shape.kind == INST_PLACE)
         return;
     bool of_hosts = kind_of(&shape)->of_hosts, two_sets = kind_of(&shape)->two_sets;
-    int scope = of_hosts ? 0 : find_scope(l, scopes, r);
+    int scope = of_hosts ? 0 : find_scope(l, levels, r);
     if (r->n_vms < (of_hosts ? 1 : 2))
         return;
     int n_first = r->type == RULE_SEPARATE ? r->n_first : 1;
@@ -395,22 +384,18 @@ static void lower_rules(struct lower *l, int64_t soft_weight)
     in->n_scopes = 1;
     in->sets = arena_array(&l->arena, 2 * n, sizeof *in->sets);
     in->rules = arena_array(&l->arena, n, sizeof *in->rules);
-    struct scope_list scopes = {0};
+    int64_t levels[SCOPES_MAX] = {0};
     for (int i = 0; i < l->m->n_rules; i++)
-        lower_rule(l, i, &scopes, soft_weight);
+        lower_rule(l, i, levels, soft_weight);
 }
 
 /* ---- rules of placement: a VM and hosts, no other VM ---- */
 
-static bool is_place_rule(const struct model_rule *r)
-{
-    return rule_type_info(r->type)->needs == NEEDS_HOSTS;
-}
-
 /* A wish to stay is one about hosts too. */
 static bool is_indexed(const struct model_rule *r, bool must)
 {
-    return r->must == must && (is_place_rule(r) || (!must && r->type == RULE_KEEP));
+    return r->must == must &&
+           (rule_type_info(r->type)->needs == NEEDS_HOSTS || (!must && r->type == RULE_KEEP));
 }
 
 static void index_place_rules(struct lower *l, bool must, int **ret_first, int **ret_rules)
@@ -461,11 +446,6 @@ int lower_place_rule(const struct lower *l, int vm, int host)
 
 /* ---- is the pair allowed, and what does it cost? ---- */
 
-const struct planner_verdict *lower_judge(struct lower *l, int vm, int host)
-{
-    return verdicts_ask(l->verdicts, vm, host);
-}
-
 static bool load_is_known(const struct lower *l, int vm, int host)
 {
     const struct planner_problem *p = l->p;
@@ -481,7 +461,7 @@ static bool allowed(void *ctx, int vm, int host)
         !lower_class_allows(l, vm, host) || lower_unknown_limit(l->p, vm, host) != NULL ||
         lower_kept_wish(l, vm, host) != MODEL_NONE || lower_is_return(l, vm, host))
         return false;
-    const struct planner_verdict *v = lower_judge(l, vm, host);
+    const struct planner_verdict *v = verdicts_ask(l->verdicts, vm, host);
     return v == NULL || !v->reject;
 }
 
@@ -503,13 +483,6 @@ static void find_movable(struct lower *l)
     }
 }
 
-static int block_root(int *parent, int v)
-{
-    while (parent[v] != v)
-        v = parent[v] = parent[parent[v]];
-    return v;
-}
-
 /* Must-affinity on a host that holds now: its VMs move in one step, as one. */
 static void find_blocks(struct lower *l)
 {
@@ -521,18 +494,18 @@ static void find_blocks(struct lower *l)
     for (int i = 0; i < in->n_rules; i++) {
         const struct inst_rule *r = &in->rules[i];
         const struct inst_set *set = &in->sets[r->set];
-        bool together = l->m->rules[r->origin].must && kind_moves_as_one(in, r);
+        bool together = l->m->rules[r->origin].must && kind_moves_as_one(in, r) &&
+                        lower_shares_host(set, in->initial);
         for (int k = 1; together && k < set->n; k++)
-            together = in->initial[set->members[k]] == in->initial[set->members[0]];
-        for (int k = 1; together && k < set->n; k++)
-            l->block[block_root(l->block, set->members[k])] = block_root(l->block, set->members[0]);
+            l->block[union_find_root(l->block, set->members[k])] =
+                union_find_root(l->block, set->members[0]);
     }
     l->block_first = arena_array(&l->arena, n + 2, sizeof(int));
     l->block_vms = arena_array(&l->arena, n + 1, sizeof(int));
-    for (int v = 0; v < in->n_vms; v++)
-        l->block[v] = block_root(l->block, v);
-    for (int v = 0; v < in->n_vms; v++)
+    for (int v = 0; v < in->n_vms; v++) {
+        l->block[v] = union_find_root(l->block, v);
         l->block_first[l->block[v] + 1]++;
+    }
     for (int v = 0; v < in->n_vms; v++)
         l->block_first[v + 1] += l->block_first[v];
     _cleanup_(freep) int *fill = xmemdup(l->block_first, (n + 1) * sizeof(int));

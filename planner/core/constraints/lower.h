@@ -78,6 +78,17 @@ static inline int64_t known_or_zero(int64_t q)
     return q == QUANTITY_UNKNOWN ? 0 : q;
 }
 
+/* The root of v in a union-find forest. Halves the path to the root. */
+static inline int union_find_root(int *parent, int v)
+{
+    while (parent[v] != v)
+        v = parent[v] = parent[parent[v]];
+    return v;
+}
+
+/* Does the placement `at` have all members of the set on one host? */
+bool lower_shares_host(const struct inst_set *set, const int *at);
+
 /* Hosts whose loss is to stay survivable: the caller's, or the snapshot's limit. */
 static inline int64_t lower_n_plus(const struct planner_problem *p)
 {
@@ -147,9 +158,6 @@ int64_t lower_tier(const struct planner_problem *p, int vm);
 
 /* Costs of the instance, once capacities and rules are in it; lower_new() calls it. */
 void lower_terms(struct lower *l, const struct planner_weights *w);
-
-/* The policy's answer, asked once; NULL without a policy. */
-const struct planner_verdict *lower_judge(struct lower *l, int vm, int host);
 
 /* Hosts that no must rule of placement forbids the VM: the first rule that does, or MODEL_NONE. */
 int lower_place_rule(const struct lower *l, int vm, int host);

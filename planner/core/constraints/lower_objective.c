@@ -17,12 +17,11 @@ static void lower_limit(struct lower *l, const struct planner_limit *limit, size
         in->capacity[(size_t)h * n + r] =
             limit->room[h] == QUANTITY_UNKNOWN ? LOWER_PLENTY : limit->room[h];
     for (int v = 0; v < in->n_vms; v++) {
-        const struct model_vm *vm = &l->m->vms[v];
-        if (vm->host == MODEL_NONE || !vm_takes_resources(vm))
+        if (!l->runs[v])
             continue;
         int64_t load = MAX(known_or_zero(limit->load[v]), (int64_t)1);
         in->demand[(size_t)v * n + r] = load;
-        in->capacity[(size_t)vm->home * n + r] += load;
+        in->capacity[(size_t)l->m->vms[v].home * n + r] += load;
     }
 }
 
@@ -158,10 +157,10 @@ int lower_kept_wish(const struct lower *l, int vm, int host)
 
 #define SPLIT_COST (10 * PLANNER_COST_MAX) /* more than any move saves */
 
-static bool shares_host(const struct instance *in, const struct inst_set *set)
+bool lower_shares_host(const struct inst_set *set, const int *at)
 {
     for (int i = 1; i < set->n; i++)
-        if (in->initial[set->members[i]] != in->initial[set->members[0]])
+        if (at[set->members[i]] != at[set->members[0]])
             return false;
     return true;
 }
@@ -188,7 +187,7 @@ void lower_groups(struct lower *l)
         in->partner[v] = v;
     for (struct inst_rule *r = in->rules; r < in->rules + in->n_rules; r++) {
         const struct inst_set *set = &in->sets[r->set];
-        if (!kind_moves_as_one(in, r) || !shares_host(in, set))
+        if (!kind_moves_as_one(in, r) || !lower_shares_host(set, in->initial))
             continue;
         for (int i = 1; i < set->n; i++)
             join_rings(in->partner, set->members[0], set->members[i]);
@@ -210,23 +209,17 @@ void lower_groups_harden(struct lower *l)
 static bool has_must_rule(const struct model *m, int vm)
 {
     for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++)
-        for (int k = 0; r->must && k < r->n_vms; k++)
-            if (r->vms[k] == vm)
-                return true;
+        if (r->must && ARRAY_CONTAINS(r->vms, r->n_vms, vm))
+            return true;
     return false;
 }
 
 /* Returns true if a rolling update prefers this host, because it will not drain the host later. */
 static bool roll_prefers(const struct model *m, int host)
 {
-    for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++) {
-        if (!starts_with(r->name, PLANNER_ROLL_RULE))
-            continue;
-        for (int k = 0; k < r->n_hosts; k++)
-            if (r->hosts[k] == host)
-                return false;
-        return true;
-    }
+    for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++)
+        if (starts_with(r->name, PLANNER_ROLL_RULE))
+            return !ARRAY_CONTAINS(r->hosts, r->n_hosts, host);
     return false;
 }
 

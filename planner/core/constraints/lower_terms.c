@@ -7,29 +7,21 @@
 
 struct planner_weights lower_default_weights(enum planner_mode mode)
 {
-    struct planner_weights w = {.imbalance = 10, .overload = 1, .soft_rule = 20000, .score = 1000};
-    switch (mode) {
-    case PLANNER_BALANCE:
+    struct planner_weights w = {.imbalance = 10,
+                                .overload = 1,
+                                .soft_rule = 20000,
+                                .move = 1000,
+                                .move_gib = 100,
+                                .score = 1000};
+    if (mode == PLANNER_BALANCE) {
         w.imbalance = 1000;
         w.move = 500;
         w.move_gib = 20;
         w.score = 10;
-        break;
-    case PLANNER_CONSOLIDATE:
+    } else if (mode == PLANNER_CONSOLIDATE) {
         w.host_used = 100000;
-        w.move = 1000;
         w.move_gib = 50;
         w.score = 10;
-        break;
-    case PLANNER_RELIEVE:
-    case PLANNER_DRAIN:
-    case PLANNER_ENFORCE:
-    case PLANNER_SECURE:
-    case PLANNER_MOVES:
-    case PLANNER_RESTART:
-        w.move = 1000;
-        w.move_gib = 100;
-        break;
     }
     return w;
 }
@@ -243,16 +235,12 @@ static int64_t levels_apart(const struct lower *l, int from, int to)
     if (a == NULL || b == NULL)
         return l->deepest;
     int shared = 0;
-    const char *p = a, *q = b;
-    for (;;) {
-        size_t n = strcspn(p, "/"), k = strcspn(q, "/");
-        if (n == 0 || n != k || strncmp(p, q, n) != 0)
+    for (size_t at = 0, n; (n = strcspn(a + at, "/")) > 0; at += n + 1) {
+        if (n != strcspn(b + at, "/") || strncmp(a + at, b + at, n) != 0)
             break;
         shared++;
-        if (p[n] == '\0' || q[n] == '\0')
+        if (a[at + n] == '\0' || b[at + n] == '\0')
             break;
-        p += n + 1;
-        q += n + 1;
     }
     return MAX(depth(a), depth(b)) - shared;
 }
@@ -292,7 +280,7 @@ static int64_t pair_cost(void *ctx, int vm, int host)
     cost += lower_wish_cost(l, vm, host);
     if (l->p->judge != NULL && l->p->judge_only_filters)
         return cost + w->score * 100;
-    const struct planner_verdict *v = w->score != 0 ? lower_judge(l, vm, host) : NULL;
+    const struct planner_verdict *v = w->score != 0 ? verdicts_ask(l->verdicts, vm, host) : NULL;
     if (v != NULL)
         cost += w->score * (100000 - MIN(MAX(v->score, 0), 100000)) / 1000;
     return cost;

@@ -10,7 +10,7 @@ static bool may_return(const struct job *j, const struct unit *u)
     for (int i = 0; i < u->n; i++) {
         if (lower_place_rule(j->l, u->vms[i], u->home) != MODEL_NONE)
             return false;
-        const struct planner_verdict *v = lower_judge(j->l, u->vms[i], u->home);
+        const struct planner_verdict *v = verdicts_ask(j->l->verdicts, u->vms[i], u->home);
         if (v != NULL && v->reject)
             return false;
     }
