@@ -418,7 +418,7 @@ static void require_n_plus(struct search *q)
 static void hold_capacity(struct placing *x, struct place_arrival arrival)
 {
     size_t n = (size_t)x->l->in.n_resources;
-    const int64_t *demand = &x->l->in.demand[(size_t)arrival.vm * n];
+    const int64_t *demand = inst_demand(&x->l->in, arrival.vm);
     for (size_t r = 0; r < n; r++)
         x->s->held[(size_t)arrival.host * n + r] += demand[r];
     x->other_cores[arrival.host] += demand[LOWER_CPU];
@@ -446,11 +446,13 @@ static void prepare(struct search *q)
     }
 }
 
-/* The VMs of a migration are on no host during the search. */
-static void lift(struct placing *x)
+/* Ranks the hosts for the first VM. The VMs of a migration are on no host during the search. */
+static void search_begin(struct search *q, bool with_reasons)
 {
+    struct placing *x = &q->x;
     for (int i = 0; x->job->kind == PLACE_MIGRATE && i < x->n_vms; i++)
         state_put(x->s, x->vms[i], MODEL_NONE);
+    q->first = rank(q, x->vms[0], with_reasons);
 }
 
 static void search_init(struct search *q, struct place_job *job,
@@ -502,8 +504,7 @@ json_t *place_candidates(struct place_job *job, int *ret_vms)
     _cleanup_(search_done) struct search q = {0};
     json_t *names = json_array();
     search_init(&q, job, &none);
-    lift(&q.x);
-    q.first = rank(&q, q.x.vms[0], false);
+    search_begin(&q, false);
     for (int i = 0; i < q.first.n; i++)
         json_array_append_new(names, json_string(job->base->hosts[q.first.list[i].host].name));
     *ret_vms = q.x.n_vms;
@@ -515,8 +516,7 @@ static void search(struct place_job *job, const struct place_policies *policies,
     _cleanup_(search_done) struct search q = {0};
     search_init(&q, job, policies);
     require_n_plus(&q);
-    lift(&q.x);
-    q.first = rank(&q, q.x.vms[0], true);
+    search_begin(&q, true);
     if (place_from(&q, 0))
         answer_placed(&q, answer);
     else
@@ -547,8 +547,7 @@ static int64_t try_woken(void *ctx, const bool *wake, int64_t accepted _unused_)
     require_n_plus(&q);
     while (json_array_size(job->warnings) > n_warnings)
         json_array_remove(job->warnings, n_warnings);
-    lift(&q.x);
-    q.first = rank(&q, q.x.vms[0], false);
+    search_begin(&q, false);
     if (!place_from(&q, 0))
         return 1;
     w->host = q.best_path[0];

@@ -40,23 +40,26 @@ static bool is_hot(const struct model_host *h, struct fit_refusal *why)
     return true;
 }
 
-/* Is a VM of a separate rule's opposite group on its way to the host's domain? */
-static enum fit_code check_opposite_arrivals(const struct placing *x, int vm, int host,
-                                             struct fit_refusal *why)
+/* A VM that is being migrated counts on its source, but must not be met on its destination. kind
+ * selects the rules: INST_APART, or INST_SEPARATE, for which only the opposite group counts. */
+static enum fit_code check_arrivals(const struct placing *x, enum inst_kind kind, int vm, int host,
+                                    struct fit_refusal *why)
 {
     const struct state *s = x->s;
     for (int i = s->vm_set_first[vm]; i < s->vm_set_first[vm + 1]; i++) {
         int rule = s->set_rule[s->set_rule_first[s->vm_set[i]]];
         const struct inst_rule *r = &s->in->rules[rule < 0 ? ~rule : rule];
-        if (!r->hard || r->kind != INST_SEPARATE)
+        if (!r->hard || r->kind != kind)
             continue;
-        const struct inst_set *opposite = &s->in->sets[rule < 0 ? r->set : r->other];
-        const int *domain = s->in->domain[opposite->scope];
-        for (int k = 0; k < opposite->n; k++) {
-            const struct model_vm *other = &x->m->vms[opposite->members[k]];
-            int to = place_job_destination(x->job, opposite->members[k]);
+        const struct inst_set *avoided =
+            &s->in->sets[kind == INST_APART || rule < 0 ? r->set : r->other];
+        const int *domain = s->in->domain[avoided->scope];
+        for (int k = 0; k < avoided->n; k++) {
+            const struct model_vm *other = &x->m->vms[avoided->members[k]];
+            int to = place_job_destination(x->job, avoided->members[k]);
             if (to != MODEL_NONE && domain[to] == domain[host])
-                return fit_refuse(why, FIT_RULE_SEPARATE,
+                return fit_refuse(why,
+                                  kind == INST_APART ? FIT_RULE_ANTI_AFFINITY : FIT_RULE_SEPARATE,
                                   "rule %s keeps %s apart from %s, which is migrating or waiting "
                                   "to migrate to %s",
                                   x->m->rules[r->origin].name, vm_label(&x->m->vms[vm]),
@@ -64,31 +67,6 @@ static enum fit_code check_opposite_arrivals(const struct placing *x, int vm, in
         }
     }
     return FIT_OK;
-}
-
-/* A VM that is being migrated counts on its source, but must not be met on its destination. */
-static enum fit_code check_arrivals(const struct placing *x, int vm, int host,
-                                    struct fit_refusal *why)
-{
-    const struct state *s = x->s;
-    for (int i = s->vm_set_first[vm]; i < s->vm_set_first[vm + 1]; i++) {
-        const struct inst_set *set = &s->in->sets[s->vm_set[i]];
-        int rule = s->set_rule[s->set_rule_first[s->vm_set[i]]];
-        if (rule < 0 || !s->in->rules[rule].hard || s->in->rules[rule].kind != INST_APART)
-            continue;
-        for (int k = 0; k < set->n; k++) {
-            const struct model_vm *other = &x->m->vms[set->members[k]];
-            const int *domain = s->in->domain[set->scope];
-            int to = place_job_destination(x->job, set->members[k]);
-            if (to != MODEL_NONE && domain[to] == domain[host])
-                return fit_refuse(why, FIT_RULE_ANTI_AFFINITY,
-                                  "rule %s keeps %s apart from %s, which is migrating or waiting "
-                                  "to migrate to %s",
-                                  x->m->rules[s->in->rules[rule].origin].name,
-                                  vm_label(&x->m->vms[vm]), vm_label(other), x->m->hosts[to].name);
-        }
-    }
-    return check_opposite_arrivals(x, vm, host, why);
 }
 
 /* A shut-off VM starts on another host only if its definition can be migrated there. */
@@ -153,7 +131,9 @@ bool place_rejects(struct placing *x, int vm, int host, struct planner_verdict *
     if (c == FIT_OK)
         c = lower_explain(x->l, x->s, vm, host, NULL, why);
     if (c == FIT_OK)
-        c = check_arrivals(x, vm, host, why);
+        c = check_arrivals(x, INST_APART, vm, host, why);
+    if (c == FIT_OK)
+        c = check_arrivals(x, INST_SEPARATE, vm, host, why);
     if (c == FIT_OK)
         c = check_resident(x, vm, host, why);
     if (c != FIT_OK)
