@@ -10,19 +10,6 @@
 #define PAIRS_MAX 200000
 #define REFUSED_MAX 2
 
-struct option {
-    int host;
-    int64_t cost; /* QUANTITY_UNKNOWN: refused */
-};
-
-static int by_cost(const void *a, const void *b)
-{
-    const struct option *x = a, *y = b;
-    if (x->cost != y->cost)
-        return x->cost < y->cost ? -1 : 1;
-    return (x->host > y->host) - (x->host < y->host);
-}
-
 /* Back where it came from, whatever that host now refuses. */
 static int64_t cost_of_staying(struct solve *x, int vm)
 {
@@ -58,7 +45,7 @@ static void add_refused(struct solve *x, struct planner_action *a, int host)
     snprintf(o->message, sizeof o->message, "%s", why.message);
 }
 
-static void find(struct solve *x, struct planner_action *a, bool settled, struct option *list)
+static void find(struct solve *x, struct planner_action *a, bool settled, struct host_value *list)
 {
     int n = 0, n_fit = 0, home = x->l->in.initial[a->vm];
     for (int h = 0; h < x->l->m->n_hosts; h++) {
@@ -68,15 +55,14 @@ static void find(struct solve *x, struct planner_action *a, bool settled, struct
         if (delta != STATE_INFEASIBLE && x->p->mode == PLANNER_CONSOLIDATE && x->s->n_on[h] == 0)
             delta = sat_add(delta, lower_empty_worth(x->l, h));
         bool fits = delta != STATE_INFEASIBLE && (delta >= 0 || !settled);
-        list[n++] = (struct option){h, fits ? delta : INT64_MAX};
+        list[n++] = (struct host_value){h, fits ? delta : INT64_MAX};
         n_fit += fits;
     }
-    if (n > 0)
-        qsort(list, (size_t)n, sizeof *list, by_cost);
+    qsort(list, (size_t)n, sizeof *list, solve_by_value);
     a->alternatives = xcalloc(PLANNER_ALTERNATIVES, sizeof *a->alternatives);
     a->n_hosts_fit = n_fit + 1;
     for (int i = 0; i < n_fit && a->n_alternatives < PLANNER_ALTERNATIVES - REFUSED_MAX - 1; i++)
-        add(a, list[i].host, list[i].cost);
+        add(a, list[i].host, list[i].value);
     add(a, home, cost_of_staying(x, a->vm));
     for (int i = n_fit; i < n && a->n_alternatives < PLANNER_ALTERNATIVES; i++)
         add_refused(x, a, list[i].host);
@@ -85,7 +71,7 @@ static void find(struct solve *x, struct planner_action *a, bool settled, struct
 void alternatives_find(struct solve *x, bool settled, struct planner_result *r)
 {
     int64_t pairs = 0;
-    _cleanup_(freep) struct option *list = xcalloc((size_t)x->l->m->n_hosts + 1, sizeof *list);
+    _cleanup_(freep) struct host_value *list = xcalloc((size_t)x->l->m->n_hosts + 1, sizeof *list);
     x->l->verdicts->closed = true;
     for (int i = 0; i < MIN(r->n_actions, ACTIONS_MAX) && pairs < PAIRS_MAX; i++) {
         struct planner_action *a = &r->actions[i];

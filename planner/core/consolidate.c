@@ -29,7 +29,7 @@ struct packing {
     int *receivers, n_receivers;
     int *vms, n_vms; /* blocks to be placed */
     int scarcest;
-    int64_t widest;                        /* most of it that a host has at all */
+    int64_t widest;                        /* largest capacity of the scarcest resource */
     int64_t least[INSTANCE_RESOURCES_MAX]; /* that any of the VMs needs */
     const double *scarcity;
 };
@@ -67,8 +67,7 @@ static void sort_vms(struct packing *p)
     _cleanup_(freep) struct sized *list = xcalloc((size_t)p->n_vms + 1, sizeof *list);
     for (int i = 0; i < p->n_vms; i++)
         list[i] = (struct sized){p->vms[i], size_of(p, p->vms[i])};
-    if (p->n_vms > 0)
-        qsort(list, (size_t)p->n_vms, sizeof *list, by_size);
+    qsort(list, (size_t)p->n_vms, sizeof *list, by_size);
     for (int i = 0; i < p->n_vms; i++)
         p->vms[i] = list[i].vm;
 }

@@ -57,7 +57,7 @@ static bool make_way(struct solve *x, int vm, int host)
         int w = h->vms[i];
         if (x->s->at[w] != host || in->fixed[w] || x->l->block[w] != w || solve_out_of_effort(x))
             continue;
-        int to = solve_best_host(x, w, NULL);
+        int to = solve_best_host(x, w);
         if (to == MODEL_NONE)
             continue;
         solve_move_block(x, w, to);
@@ -93,7 +93,7 @@ static bool all_would_go(struct solve *x, const struct waiting *list, int n)
 {
     int gone = 0;
     for (int to; gone < n && solve_may_move(x, list[gone].vm) &&
-                 (to = solve_best_host(x, list[gone].vm, NULL)) != MODEL_NONE;
+                 (to = solve_best_host(x, list[gone].vm)) != MODEL_NONE;
          gone++)
         solve_move_block(x, list[gone].vm, to);
     for (int i = gone - 1; i >= 0; i--)
@@ -134,7 +134,7 @@ static int place_all(struct solve *x, const struct waiting *list, int n, bool ti
         int vm = list[i].vm;
         if (!solve_may_move(x, vm))
             continue;
-        int to = tight ? solve_tightest_host(x, vm) : solve_best_host(x, vm, NULL);
+        int to = tight ? solve_tightest_host(x, vm) : solve_best_host(x, vm);
         if (to != MODEL_NONE)
             solve_move_block(x, vm, to);
         else
@@ -201,8 +201,7 @@ static void place_within_n_plus(struct solve *x, const struct waiting *list, int
 
 static void drain(struct solve *x, struct waiting *list, int n)
 {
-    if (n > 0)
-        qsort(list, (size_t)n, sizeof *list, by_difficulty);
+    qsort(list, (size_t)n, sizeof *list, by_difficulty);
     if (differ_in_precedence(list, n) && !all_would_go(x, list, n))
         qsort(list, (size_t)n, sizeof *list, by_precedence);
     place_within_n_plus(x, list, n);

@@ -93,9 +93,9 @@ static void list_repairs(struct enforce *e, int vm)
         int64_t cost = solve_block_delta(x, vm, h);
         x->s->evaluations += cost != STATE_INFEASIBLE ? 3 : 0; /* gain_of() moves it twice */
         int64_t gain = cost != STATE_INFEASIBLE ? gain_of(e, vms, n, h) : 0;
-        if (gain <= 0)
-            continue;
-        ARRAY_APPEND(e->repairs, e->n_repairs, e->cap_repairs, (struct repair){vm, h, gain, cost});
+        if (gain > 0)
+            ARRAY_APPEND(e->repairs, e->n_repairs, e->cap_repairs,
+                         (struct repair){vm, h, gain, cost});
     }
     x->l->verdicts->deferred = false;
 }
@@ -212,9 +212,8 @@ static const char *broken_should_rule(const struct solve *x, int vm)
             return l->m->rules[l->wish_rule[i]].name;
     for (int i = 0; i < l->in.n_rules; i++) {
         const struct model_rule *r = &l->m->rules[l->in.rules[i].origin];
-        for (int k = 0; !r->must && x->s->violations[i] > 0 && k < r->n_vms; k++)
-            if (r->vms[k] == vm)
-                return r->name;
+        if (!r->must && x->s->violations[i] > 0 && ARRAY_CONTAINS(r->vms, r->n_vms, vm))
+            return r->name;
     }
     return NULL;
 }

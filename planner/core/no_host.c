@@ -34,16 +34,11 @@ static int64_t distance_of(const struct fit_refusal *r, int vm_specific)
     return r->amount == QUANTITY_UNKNOWN ? INT64_MAX - 1 : r->amount;
 }
 
-struct near {
-    int host;
-    int64_t distance;
-};
-
-static int by_distance(const void *a, const void *b)
+int solve_by_value(const void *a, const void *b)
 {
-    const struct near *x = a, *y = b;
-    if (x->distance != y->distance)
-        return x->distance < y->distance ? -1 : 1;
+    const struct host_value *x = a, *y = b;
+    if (x->value != y->value)
+        return x->value < y->value ? -1 : 1;
     return (x->host > y->host) - (x->host < y->host);
 }
 
@@ -142,7 +137,6 @@ static bool explain_conflict(struct solve *x, int vm, int least)
 
 static void explain_whole(struct solve *x, int vm, int n_hosts, int nearest)
 {
-    char code[64];
     const char *name = vm_label(&x->l->m->vms[vm]);
     struct planner_refusal *r = solve_refuse(x, vm, MODEL_NONE, fit_code_name(FIT_NO_HOST));
     r->passes = some_host_may_do(x, vm);
@@ -151,7 +145,7 @@ static void explain_whole(struct solve *x, int vm, int n_hosts, int nearest)
         return;
     }
     struct fit_refusal why;
-    if (lower_explain(x->l, x->s, vm, nearest, code, &why) == FIT_OK) {
+    if (lower_explain(x->l, x->s, vm, nearest, NULL, &why) == FIT_OK) {
         fit_refuse(&r->why, FIT_NO_HOST,
                    "no host can take %s together with the VMs that it must stay with", name);
         return;
@@ -170,12 +164,8 @@ static void explain_whole(struct solve *x, int vm, int n_hosts, int nearest)
 
 static bool has_failed(const struct solve *x, int host)
 {
-    if (x->p->mode != PLANNER_RESTART)
-        return false;
-    for (int i = 0; i < x->p->n_sources; i++)
-        if (x->p->sources[i] == host)
-            return true;
-    return x->l->m->hosts[host].state == HOST_OFFLINE;
+    return x->p->mode == PLANNER_RESTART && (ARRAY_CONTAINS(x->p->sources, x->p->n_sources, host) ||
+                                             x->l->m->hosts[host].state == HOST_OFFLINE);
 }
 
 void solve_explain_vm(struct solve *x, int vm)
@@ -190,20 +180,18 @@ void solve_explain_vm(struct solve *x, int vm)
         solve_refuse(x, vm, MODEL_NONE, fit_code_name(why.code))->why = why;
         return;
     }
-    _cleanup_(freep) struct near *list = xcalloc((size_t)m->n_hosts + 1, sizeof *list);
+    _cleanup_(freep) struct host_value *list = xcalloc((size_t)m->n_hosts + 1, sizeof *list);
     int n = 0, stride = x->hosts_explained < EXPLAIN_EFFORT ? 1 : 1 + m->n_hosts / HOSTS_SAMPLED;
     for (int h = 0; h < m->n_hosts; h += stride) {
-        char code[64];
         x->hosts_explained++;
         if (h == x->s->at[vm] || h == m->vms[vm].host || has_failed(x, h))
             continue;
-        enum fit_code c = lower_explain(x->l, x->s, vm, h, code, &why);
+        enum fit_code c = lower_explain(x->l, x->s, vm, h, NULL, &why);
         bool state_only = c == FIT_HOST_STATE || c == FIT_NOT_DESTINATION || c == FIT_SITE;
         if (c != FIT_OK)
-            list[n++] = (struct near){h, distance_of(&why, state_only)};
+            list[n++] = (struct host_value){h, distance_of(&why, state_only)};
     }
-    if (n > 0)
-        qsort(list, (size_t)n, sizeof *list, by_distance);
+    qsort(list, (size_t)n, sizeof *list, solve_by_value);
     for (int i = 0; i < MIN(n, HOSTS_EXPLAINED) && x->n_refusals < REFUSALS_DETAILED; i++) {
         char code[64];
         lower_explain(x->l, x->s, vm, list[i].host, code, &why);
@@ -265,17 +253,17 @@ static int lightest_source(const struct solve *x)
 /* May it not move, or does every host in use refuse it? Then *ret is the nearest refusal. */
 static bool is_stuck(struct solve *x, int vm, struct fit_refusal *ret)
 {
-    struct near nearest = {MODEL_NONE, 0};
+    struct host_value nearest = {MODEL_NONE, 0};
     for (int h = 0; h < x->l->m->n_hosts; h++) {
-        char code[64];
         struct fit_refusal why;
         if (h == x->s->at[vm] || x->s->n_on[h] == 0)
             continue;
-        enum fit_code c = lower_explain(x->l, x->s, vm, h, code, &why);
+        enum fit_code c = lower_explain(x->l, x->s, vm, h, NULL, &why);
         if (c == FIT_OK)
             return false;
-        struct near near = {h, distance_of(&why, c == FIT_HOST_STATE || c == FIT_NOT_DESTINATION)};
-        if (nearest.host == MODEL_NONE || by_distance(&near, &nearest) < 0) {
+        struct host_value near = {
+            h, distance_of(&why, c == FIT_HOST_STATE || c == FIT_NOT_DESTINATION)};
+        if (nearest.host == MODEL_NONE || solve_by_value(&near, &nearest) < 0) {
             nearest = near;
             *ret = why;
         }

@@ -19,7 +19,7 @@
 #define ROOM_ALL 10000
 
 struct offer {
-    int vm; /* the block's first */
+    int vm, n_vms; /* the block's first, and its size */
     int64_t load, cost;
     bool out; /* found no host */
     bool chosen;
@@ -34,27 +34,16 @@ struct relief {
     bool limited; /* by how many may move */
 };
 
-static int64_t block_load(const struct solve *x, int vm, int64_t *ret_cost)
+/* Adds up the block of o->vm. Returns false if one of its VMs cannot leave. */
+static bool measure_block(const struct solve *x, struct offer *o)
 {
-    int n;
-    const int *vms = solve_block(x->l, vm, &n);
-    const struct instance *in = &x->l->in;
-    int64_t load = 0;
-    *ret_cost = 0;
-    for (int i = 0; i < n; i++) {
-        load = sat_add(load, inst_demand(in, vms[i])[LOWER_LOAD]);
-        *ret_cost = sat_add(*ret_cost, lower_move_price(x->l, vms[i]));
-    }
-    return load;
-}
-
-static bool block_can_leave(const struct solve *x, int vm)
-{
-    int n;
-    const int *vms = solve_block(x->l, vm, &n);
-    for (int i = 0; i < n; i++)
+    const int *vms = solve_block(x->l, o->vm, &o->n_vms);
+    for (int i = 0; i < o->n_vms; i++) {
         if (x->l->movable[vms[i]] != FIT_OK || x->p->vm_load[vms[i]] == QUANTITY_UNKNOWN)
             return false;
+        o->load = sat_add(o->load, inst_demand(&x->l->in, vms[i])[LOWER_LOAD]);
+        o->cost = sat_add(o->cost, lower_move_price(x->l, vms[i]));
+    }
     return true;
 }
 
@@ -71,25 +60,23 @@ static void find_offers(struct relief *r)
     const struct model_host *h = &x->l->m->hosts[r->source];
     for (int i = 0; i < h->n_vms; i++) {
         int vm = h->vms[i];
+        struct offer o = {.vm = vm};
         if (x->l->in.initial[vm] < 0)
             continue;
         if (x->l->movable[vm] != FIT_OK) {
             solve_explain_vm(r->x, vm);
         } else if (x->p->vm_load[vm] == QUANTITY_UNKNOWN) {
             refuse_unknown_load(r->x, vm);
-        } else if (x->l->block[vm] == vm && block_can_leave(x, vm)) {
-            struct offer o = {.vm = vm};
-            o.load = block_load(x, vm, &o.cost);
+        } else if (x->l->block[vm] == vm && measure_block(x, &o) && o.load > 0) {
             /* Among equally cheap sets the one that takes least too much away. */
             o.cost = sat_add(sat_mul(o.cost, 1000), (int64_t)((__int128)o.load * 100 / r->need));
-            if (o.load > 0)
-                r->offers[r->n++] = o;
+            r->offers[r->n++] = o;
         }
     }
 }
 
 /* best[j]: least cost of a load of at least j steps; take[i][j]: whether offer i is part of it. */
-static bool choose_cover(struct relief *r)
+static void choose_cover(struct relief *r)
 {
     int64_t best[RELIEF_STEPS + 1];
     size_t width = RELIEF_STEPS + 1;
@@ -109,29 +96,17 @@ static bool choose_cover(struct relief *r)
             }
         }
     }
-    if (best[RELIEF_STEPS] == INT64_MAX)
-        return false;
+    if (best[RELIEF_STEPS] == INT64_MAX) { /* not enough in all: everything that helps goes */
+        for (int i = 0; i < r->n; i++)
+            r->offers[i].chosen = !r->offers[i].out;
+        return;
+    }
     int64_t j = RELIEF_STEPS;
     for (int i = r->n - 1; i >= 0; i--) {
         r->offers[i].chosen = j > 0 && take[(size_t)i * width + (size_t)j];
         if (r->offers[i].chosen)
             j = MAX(j - (int64_t)((__int128)r->offers[i].load * RELIEF_STEPS / r->need), 0);
     }
-    return true;
-}
-
-/* Not enough in all: everything that helps goes. */
-static void choose_everything(struct relief *r)
-{
-    for (int i = 0; i < r->n; i++)
-        r->offers[i].chosen = !r->offers[i].out;
-}
-
-static int64_t block_size(const struct relief *r, const struct offer *o)
-{
-    int n;
-    solve_block(r->x->l, o->vm, &n);
-    return n;
 }
 
 /* Where the chosen are more than may move: those of most load that are not. */
@@ -139,12 +114,12 @@ static void keep_to_limit(struct relief *r)
 {
     int64_t left = solve_moves_left(r->x), n = 0;
     for (int i = 0; i < r->n; i++)
-        n += r->offers[i].chosen ? block_size(r, &r->offers[i]) : 0;
+        n += r->offers[i].chosen ? r->offers[i].n_vms : 0;
     r->limited = n > left;
     for (int i = 0; r->limited && i < r->n; i++) {
         struct offer *o = &r->offers[i];
-        o->chosen = !o->out && block_size(r, o) <= left;
-        left -= o->chosen ? block_size(r, o) : 0;
+        o->chosen = !o->out && o->n_vms <= left;
+        left -= o->chosen ? o->n_vms : 0;
     }
 }
 
@@ -163,7 +138,7 @@ static bool place_chosen(struct relief *r)
         struct offer *o = &r->offers[i];
         if (!o->chosen)
             continue;
-        int to = solve_best_host(r->x, o->vm, NULL);
+        int to = solve_best_host(r->x, o->vm);
         if (to != MODEL_NONE) {
             solve_move_block(r->x, o->vm, to);
             continue;
@@ -299,11 +274,9 @@ static void relieve_one(struct solve *x, int source, int64_t need)
     struct relief r = {.x = x, .source = source, .need = need};
     r.offers = xcalloc((size_t)x->l->m->hosts[source].n_vms + 1, sizeof *r.offers);
     find_offers(&r);
-    if (r.n > 0)
-        qsort(r.offers, (size_t)r.n, sizeof *r.offers, by_load);
+    qsort(r.offers, (size_t)r.n, sizeof *r.offers, by_load);
     do {
-        if (!choose_cover(&r))
-            choose_everything(&r);
+        choose_cover(&r);
         keep_to_limit(&r);
     } while (!place_chosen(&r));
     int64_t placed = placed_load(&r);

@@ -95,8 +95,7 @@ static void find_units(struct restart *r)
             add_unit(r, parent, root);
         seen[root] = seen[root] || was_on_source(r->x, v);
     }
-    if (r->n_units > 0)
-        qsort_r(r->units, (size_t)r->n_units, sizeof *r->units, by_importance, r);
+    qsort_r(r->units, (size_t)r->n_units, sizeof *r->units, by_importance, r);
 }
 
 /* ---- where ---- */

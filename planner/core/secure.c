@@ -32,12 +32,6 @@ static int64_t lack(struct secure *q)
     return survive_lack(q->survive);
 }
 
-static void look_around(struct secure *q)
-{
-    for (int h = 0; h < q->x->s->in->n_hosts; h++)
-        q->near[h] = survive_is_near(q->survive, h);
-}
-
 static bool may_shift(const struct secure *q, int vm)
 {
     const struct solve *x = q->x;
@@ -66,7 +60,7 @@ static struct shift best_shift(struct secure *q, int64_t missing)
     struct shift best = {.vm = MODEL_NONE, .lack = missing, .cost = INT64_MIN};
     const struct instance *in = q->x->s->in;
     for (int v = 0; v < in->n_vms; v++) {
-        int to = may_shift(q, v) && !q->all ? solve_best_host(q->x, v, NULL) : MODEL_NONE;
+        int to = may_shift(q, v) && !q->all ? solve_best_host(q->x, v) : MODEL_NONE;
         if (to != MODEL_NONE)
             try_shift(q, v, to, &best);
         for (int h = 0; q->all && may_shift(q, v) && h < in->n_hosts; h++)
@@ -75,6 +69,16 @@ static struct shift best_shift(struct secure *q, int64_t missing)
             break;
     }
     return best;
+}
+
+static bool shift_one(struct secure *q, int64_t *missing)
+{
+    struct shift best = best_shift(q, *missing);
+    if (best.vm == MODEL_NONE)
+        return false;
+    solve_move_block(q->x, best.vm, best.to);
+    *missing = best.lack;
+    return true;
 }
 
 /* One that does not help by itself, and the best after it. Both are made. */
@@ -89,25 +93,11 @@ static bool shift_two(struct secure *q, int64_t *missing)
             if (solve_block_delta(x, v, h) == STATE_INFEASIBLE)
                 continue;
             solve_move_block(x, v, h);
-            struct shift next = best_shift(q, *missing);
-            if (next.vm != MODEL_NONE) {
-                solve_move_block(x, next.vm, next.to);
-                *missing = next.lack;
+            if (shift_one(q, missing))
                 return true;
-            }
             solve_move_block(x, v, from);
         }
     return false;
-}
-
-static bool shift_one(struct secure *q, int64_t *missing)
-{
-    struct shift best = best_shift(q, *missing);
-    if (best.vm == MODEL_NONE)
-        return false;
-    solve_move_block(q->x, best.vm, best.to);
-    *missing = best.lack;
-    return true;
 }
 
 static void bring_home(struct secure *q, bool only_where_it_holds)
@@ -156,7 +146,8 @@ void solve_secure(struct solve *x)
                  " host%s",
                  k, k == 1 ? "" : "s");
     for (bool better = missing > 0; better && missing > 0;) {
-        look_around(&q);
+        for (int h = 0; h < in->n_hosts; h++)
+            q.near[h] = survive_is_near(q.survive, h);
         better = shift_one(&q, &missing) || shift_two(&q, &missing);
     }
     bring_home(&q, missing == 0);

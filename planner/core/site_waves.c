@@ -8,6 +8,8 @@
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/planner.h"
+#include "proto/base/texts.h"
+#include "proto/json_read.h"
 
 /* The leader plans in its main loop, so one call must be short. The cost of an attempt grows with
  * the number of VMs. */
@@ -76,17 +78,12 @@ char *site_waves_explain(const struct site_waves *w, msec now, msec retry_at)
 
 /* ---- the hosts' refusals ---- */
 
-static const char *refusal_of_host(const struct site_waves *w, int vm, int host)
-{
-    const char *uuid = w->base->vms[vm].uuid;
-    const json_t *by_host = uuid != NULL ? json_object_get(w->refusals, uuid) : NULL;
-    return json_string_value(json_object_get(by_host, w->base->hosts[host].name));
-}
-
 static bool host_accepts(const struct site_waves *w, int vm, int host, struct fit_refusal *why)
 {
     struct blocker b;
-    const char *text = refusal_of_host(w, vm, host);
+    const char *uuid = w->base->vms[vm].uuid;
+    const json_t *by_host = uuid != NULL ? json_object_get(w->refusals, uuid) : NULL;
+    const char *text = json_string_value(json_object_get(by_host, w->base->hosts[host].name));
     if (text == NULL)
         return true;
     blocker_read_vm(text, vm_label(&w->base->vms[vm]), w->base->vms[vm].id, &b);
@@ -206,15 +203,13 @@ static void block_group(struct site_waves *w, struct group *g, int culprit)
 /* ---- the order ---- */
 
 /* Marks the listed hosts that are still in the site, and returns the model's string for it. */
-static const char *mark_hosts(const struct model *m, const json_t *names, const json_t *site,
+static const char *mark_hosts(const struct model *m, const json_t *names, const char *site,
                               bool *marks)
 {
     const char *found = NULL;
-    for (size_t i = 0; json_is_string(site) && i < json_array_size(names); i++) {
-        const char *name = json_string_value(json_array_get(names, i));
-        int h = name != NULL ? model_find_host(m, name) : MODEL_NONE;
-        if (h == MODEL_NONE || m->hosts[h].site == NULL ||
-            strcmp(m->hosts[h].site, json_string_value(site)) != 0)
+    JSON_EACH (name, names) {
+        int h = json_is_string(name) ? model_find_host(m, json_string_value(name)) : MODEL_NONE;
+        if (h == MODEL_NONE || !text_is(m->hosts[h].site, site))
             continue;
         marks[h] = true;
         found = m->hosts[h].site;
@@ -254,10 +249,10 @@ struct site_waves *site_waves_new(struct model *m, const json_t *command)
                              .obstacles = xcalloc(n_vms, sizeof(struct fit_refusal *)),
                              .refusals = json_object_get(command, "refusals"),
                              .wave_size = size > 0 ? (int)size : SITE_WAVE_SIZE};
-    const char *from = mark_hosts(m, json_object_get(command, "hosts"),
-                                  json_object_get(command, "site"), w->is_source);
+    const char *from =
+        mark_hosts(m, json_object_get(command, "hosts"), text_at(command, "site"), w->is_source);
     const char *to = mark_hosts(m, json_object_get(command, "to_hosts"),
-                                json_object_get(command, "to_site"), w->is_destination);
+                                text_at(command, "to_site"), w->is_destination);
     const struct model_link *link = site_link(m, from, to);
     w->has_budget = link != NULL && link->mbps != QUANTITY_UNKNOWN;
     site_windows_parse(link != NULL ? link->windows : NULL, &w->windows, &ignored);

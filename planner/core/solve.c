@@ -13,21 +13,16 @@ const int *solve_block(const struct lower *l, int vm, int *ret_n)
     return &l->block_vms[l->block_first[b]];
 }
 
-static bool block_may_move(const struct solve *x, const int *vms, int n)
-{
-    for (int i = 0; i < n; i++)
-        if (x->l->in.fixed[vms[i]])
-            return false;
-    return true;
-}
-
 /* Several VMs: make the moves, look, and take them back. */
 static int64_t joint_delta(struct solve *x, const int *vms, int n, int host)
 {
     struct state *s = x->s;
     const struct instance *in = s->in;
     int from = s->at[vms[0]];
-    if (!block_may_move(x, vms, n) || in->closed[host] || state_broken_during(s, vms, n, host) >= 0)
+    for (int i = 0; i < n; i++)
+        if (in->fixed[vms[i]])
+            return STATE_INFEASIBLE;
+    if (in->closed[host] || state_broken_during(s, vms, n, host) >= 0)
         return STATE_INFEASIBLE;
     for (int i = 0; i < n; i++)
         if (!in->allowed(in->allowed_ctx, vms[i], host))
@@ -126,7 +121,7 @@ static int hosts_to_score(const struct solve *x)
     return MAX(SCORED_PAIRS / vms, SCORED_LEAST);
 }
 
-static struct choice choose(struct solve *x, int vm, bool tight)
+static int choose(struct solve *x, int vm, bool tight)
 {
     _cleanup_(freep) struct choice *list = xmalloc(((size_t)x->l->in.n_hosts + 1) * sizeof *list);
     struct choice best = {.host = MODEL_NONE, .rank = STATE_INFEASIBLE};
@@ -144,20 +139,17 @@ static struct choice choose(struct solve *x, int vm, bool tight)
         if (list[i].rank != STATE_INFEASIBLE && by_rank(&list[i], &best) < 0)
             best = list[i];
     }
-    return best;
+    return best.host;
 }
 
-int solve_best_host(struct solve *x, int vm, int64_t *ret_delta)
+int solve_best_host(struct solve *x, int vm)
 {
-    struct choice best = choose(x, vm, false);
-    if (ret_delta != NULL)
-        *ret_delta = best.rank;
-    return best.host;
+    return choose(x, vm, false);
 }
 
 int solve_tightest_host(struct solve *x, int vm)
 {
-    return choose(x, vm, true).host;
+    return choose(x, vm, true);
 }
 
 /* ---- bounds ---- */

@@ -34,6 +34,14 @@ void solve_consolidate(struct solve *x);
 
 /* Shared by the modes. */
 
+/* A host with a cost or a distance. The order is by lowest value, then by host. */
+struct host_value {
+    int host;
+    int64_t value;
+};
+
+int solve_by_value(const void *a, const void *b);
+
 /* All VMs that move with vm, as a list within l. */
 const int *solve_block(const struct lower *l, int vm, int *ret_n);
 
@@ -43,7 +51,7 @@ void solve_move_block(struct solve *x, int vm, int host);
 
 /* The cheapest host for vm's block as things stand, or MODEL_NONE. The policy is asked in this
  * state, about the most promising hosts first. */
-int solve_best_host(struct solve *x, int vm, int64_t *ret_delta);
+int solve_best_host(struct solve *x, int vm);
 
 /* The same, but the host that is left with the least free memory. */
 int solve_tightest_host(struct solve *x, int vm);

@@ -55,8 +55,7 @@ static bool leaves_room(struct places *x, int vm, int host)
 
 enum fit_code places_ask(struct places *x, int vm, int host, struct fit_refusal *ret)
 {
-    char code[64];
-    enum fit_code c = lower_explain(x->l, x->s, vm, host, code, ret);
+    enum fit_code c = lower_explain(x->l, x->s, vm, host, NULL, ret);
     if (c != FIT_OK && ret != NULL)
         lower_advise(x->l, x->s, vm, host, ret);
     return c != FIT_OK || leaves_room(x, vm, host)
