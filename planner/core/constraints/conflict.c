@@ -23,7 +23,7 @@ struct conflict {
     int rules[CONFLICT_RULES_MAX], n_rules; /* of the model */
     int counted[CONFLICT_RULES_MAX];        /* the same in the instance, or -1: about hosts only */
     int vms[VMS_MAX], n_vms;
-    int *hosts[VMS_MAX], n_hosts[VMS_MAX];
+    int hosts[VMS_MAX][HOSTS_MAX], n_hosts[VMS_MAX];
     int at[VMS_MAX];
     int tries;
 };
@@ -33,14 +33,6 @@ struct conflict {
 static bool names(const struct model_rule *r, int vm)
 {
     return ARRAY_CONTAINS(r->vms, r->n_vms, vm);
-}
-
-static int index_of(const struct conflict *c, int vm)
-{
-    for (int i = 0; i < c->n_vms; i++)
-        if (c->vms[i] == vm)
-            return i;
-    return -1;
 }
 
 static int counted_rule(const struct lower *l, int origin)
@@ -54,7 +46,7 @@ static int counted_rule(const struct lower *l, int origin)
 static bool add_vm(struct conflict *c, int vm)
 {
     bool runs = c->s->at[vm] >= 0 || vm == c->vms[0];
-    if (!runs || index_of(c, vm) >= 0)
+    if (!runs || ARRAY_CONTAINS(c->vms, c->n_vms, vm))
         return true;
     if (c->n_vms == VMS_MAX)
         return false;
@@ -110,7 +102,6 @@ static void find_hosts(struct conflict *c)
 {
     const struct model *m = c->l->m;
     for (int i = 0; i < c->n_vms; i++) {
-        c->hosts[i] = xcalloc(HOSTS_MAX, sizeof(int));
         for (int k = 0; k < c->n_vms; k++)
             if (c->s->at[c->vms[k]] >= 0)
                 offer(c, i, c->s->at[c->vms[k]]);
@@ -241,18 +232,15 @@ int conflict_find(struct lower *l, const struct state *s, int vm, int ret[CONFLI
     int n = 0;
     if (l->conflict_tries == 0)
         l->conflict_tries = TRIES_IN_ALL;
-    if (l->conflict_tries > TRIES && gather(&c, vm)) {
-        find_hosts(&c);
-        uint32_t rules = (UINT32_C(1) << c.n_rules) - 1;
-        if (can_be_kept(&c, 0) && !can_be_kept(&c, rules))
-            rules = find_small(&c, without_needless(&c, rules));
-        else
-            rules = 0;
-        for (int i = 0; i < c.n_rules; i++)
-            if ((rules >> i & 1) != 0)
-                ret[n++] = c.rules[i];
-    }
-    for (int i = 0; i < c.n_vms; i++)
-        free(c.hosts[i]);
+    if (l->conflict_tries <= TRIES || !gather(&c, vm))
+        return 0;
+    find_hosts(&c);
+    uint32_t rules = (UINT32_C(1) << c.n_rules) - 1;
+    if (!can_be_kept(&c, 0) || can_be_kept(&c, rules))
+        return 0;
+    rules = find_small(&c, without_needless(&c, rules));
+    for (int i = 0; i < c.n_rules; i++)
+        if ((rules >> i & 1) != 0)
+            ret[n++] = c.rules[i];
     return n;
 }

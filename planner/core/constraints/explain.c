@@ -131,11 +131,6 @@ static int broken_by_coming(const struct state *s, int vm, int host)
     return broken;
 }
 
-static int broken_rule(const struct state *s, int vm, int host)
-{
-    return s->at[vm] < 0 ? broken_by_coming(s, vm, host) : state_broken_rule(s, vm, host);
-}
-
 static enum fit_code explain_closed(const struct lower *l, int host, struct fit_refusal *ret)
 {
     const char *name = l->m->hosts[host].name;
@@ -177,7 +172,7 @@ static enum fit_code explain_core(struct lower *l, const struct state *s, int vm
         return c;
     if (!state_has_room(s, vm, host, &r))
         return explain_room(l, s, vm, host, r, ret);
-    rule = broken_rule(s, vm, host);
+    rule = s->at[vm] < 0 ? broken_by_coming(s, vm, host) : state_broken_rule(s, vm, host);
     return rule < 0 ? FIT_OK : explain_rule(l, l->in.rules[rule].origin, vm, host, ret);
 }
 

@@ -199,19 +199,10 @@ static enum fit_code check_source(const struct model *m, const struct model_vm *
                                   struct fit_refusal *ret)
 {
     const struct model_host *h = &m->hosts[vm->host];
-    switch (h->state) {
-    case HOST_UNKNOWN:
+    if (h->state == HOST_UNKNOWN)
         return fit_refuse(ret, FIT_SOURCE_STATE, "the state of %s is not known", h->name);
-    case HOST_STANDBY:
-    case HOST_OFFLINE:
+    if (h->state == HOST_STANDBY || h->state == HOST_OFFLINE)
         return fit_refuse(ret, FIT_SOURCE_STATE, "%s is %s", h->name, host_state_name(h->state));
-    case HOST_UP:
-    case HOST_CORDONED:
-    case HOST_DRAINING:
-    case HOST_MAINTENANCE:
-    case HOST_QUARANTINE:
-        break;
-    }
     return FIT_OK;
 }
 

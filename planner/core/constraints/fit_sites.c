@@ -5,10 +5,8 @@
 
 static const char *find_string(const struct model_strings *list, const char *text)
 {
-    for (int i = 0; i < list->n; i++)
-        if (strcmp(list->items[i], text) == 0)
-            return list->items[i];
-    return NULL;
+    size_t i = INDEX_BY_TEXT(list->items, list->n, , text);
+    return i < (size_t)list->n ? list->items[i] : NULL;
 }
 
 static const struct model_storage *find_pool(const struct model_host *h, const char *name)

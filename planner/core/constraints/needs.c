@@ -27,10 +27,8 @@ static const struct kind other = {"", FIT_NEED, "{host} lacks {value}, which {vm
 
 static const struct kind *find_kind(const char *name)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(kinds); i++)
-        if (strcmp(kinds[i].name, name) == 0)
-            return &kinds[i];
-    return &other;
+    const struct kind *kind = FIND_BY_TEXT(kinds, ARRAY_SIZE(kinds), name, name);
+    return kind != NULL ? kind : &other;
 }
 
 /* "mtu:br0 1500": one that is larger does. Both may be on one network, or of all the host. */
@@ -190,16 +188,13 @@ static void expand(const char *text, const struct names *names, bool quote, char
         size_t i = 0;
         while (i < ARRAY_SIZE(words) && strncmp(text, words[i].word, strlen(words[i].word)) != 0)
             i++;
-        bool found = i < ARRAY_SIZE(words);
-        int k;
-        if (!found)
-            k = snprintf(ret + n, FIT_TEXT_MAX - n, "%c", *text);
-        else if (quote)
-            k = snprintf(ret + n, FIT_TEXT_MAX - n, "%s", SHELL("%s", words[i].value));
-        else
-            k = snprintf(ret + n, FIT_TEXT_MAX - n, "%s", words[i].value);
-        n += (size_t)k;
-        text += found ? strlen(words[i].word) : 1;
+        if (i == ARRAY_SIZE(words)) {
+            n += (size_t)snprintf(ret + n, FIT_TEXT_MAX - n, "%c", *text++);
+            continue;
+        }
+        n += (size_t)snprintf(ret + n, FIT_TEXT_MAX - n, "%s",
+                              quote ? SHELL("%s", words[i].value) : words[i].value);
+        text += strlen(words[i].word);
     }
 }
 

@@ -8,10 +8,7 @@
 bool processor_is_hosts(const char *cpu_model)
 {
     static const char *const words[] = {"host-passthrough", "host-model", "maximum"};
-    for (size_t i = 0; i < ARRAY_SIZE(words); i++)
-        if (text_is(cpu_model, words[i]))
-            return true;
-    return false;
+    return cpu_model != NULL && texts_contain_n(words, ARRAY_SIZE(words), cpu_model);
 }
 
 /* ---- models by name, where nothing better is known ---- */
@@ -27,14 +24,13 @@ static const char *const cpu_lines[][16] = {
 };
 
 /* "Haswell-noTSX-IBRS" is of Haswell's place; noTSX says that the transactions are missing. */
-static bool is_model(const char *have, const char *base, size_t *ret_len)
+static bool is_model(const char *have, const char *base)
 {
     static const char *const suffixes[] = {"-v1", "-v2",   "-v3",   "-v4",   "-v5",
                                            "-v6", "-IBRS", "-IBPB", "-noTSX"};
-    size_t n = strlen(base);
-    if (strncmp(have, base, n) != 0)
+    if (!starts_with(have, base))
         return false;
-    const char *rest = have + n;
+    const char *rest = have + strlen(base);
     while (*rest != '\0') {
         size_t i = 0;
         while (i < sizeof suffixes / sizeof *suffixes && !starts_with(rest, suffixes[i]))
@@ -43,16 +39,14 @@ static bool is_model(const char *have, const char *base, size_t *ret_len)
             return false;
         rest += strlen(suffixes[i]);
     }
-    *ret_len = n;
     return true;
 }
 
 static int cpu_place(const char *model, int *ret_line)
 {
-    size_t len;
     for (size_t line = 0; line < sizeof cpu_lines / sizeof *cpu_lines; line++)
         for (int i = 0; i < 16 && cpu_lines[line][i] != NULL; i++)
-            if (is_model(model, cpu_lines[line][i], &len)) {
+            if (is_model(model, cpu_lines[line][i])) {
                 *ret_line = (int)line;
                 return i;
             }

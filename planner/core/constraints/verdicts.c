@@ -74,7 +74,6 @@ void verdicts_close(struct verdicts *v, int vm, int host, const struct fit_refus
     uint64_t key;
     struct verdict_slot *slot = slot_of(v, vm, host, &key);
     struct planner_verdict *refusal = arena_alloc(&v->arena, sizeof *refusal);
-    memset(refusal, 0, sizeof *refusal);
     refusal->reject = true;
     snprintf(refusal->code, sizeof refusal->code, "%s", fit_code_name(why->code));
     snprintf(refusal->message, sizeof refusal->message, "%s", why->message);
