@@ -70,12 +70,8 @@ void arena_reset(struct arena *a)
 
 void arena_done(struct arena *a)
 {
-    while (a->blocks != NULL) {
-        struct arena_block *b = a->blocks;
-        a->blocks = b->next;
-        free(b);
-    }
-    a->used = 0;
+    arena_reset(a);
+    free(TAKE_PTR(a->blocks));
 }
 
 /* Eight bytes at a time; inputs that collide on purpose cost time only, and a snapshot is signed by

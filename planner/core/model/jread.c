@@ -36,9 +36,7 @@ struct reader {
     bool failed; /* err says why */
 };
 
-static int fail(struct reader *r, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
-
-static int fail(struct reader *r, const char *fmt, ...)
+__attribute__((format(printf, 2, 3))) static int fail(struct reader *r, const char *fmt, ...)
 {
     char text[512];
     va_list ap;
@@ -53,11 +51,6 @@ static int fail(struct reader *r, const char *fmt, ...)
     else
         err_set(r->err, ERR_INVALID, "%s: %s: %s", r->what, r->top_key, text);
     return 0;
-}
-
-static int base_depth(const struct reader *r)
-{
-    return r->streaming ? 2 : 1;
 }
 
 static int deliver(struct reader *r, const struct jnode *node)
@@ -87,7 +80,7 @@ static int finish(struct reader *r, struct jnode *v)
         return fail(r, "must be an object");
     if (++r->n_values > JREAD_VALUES_MAX)
         return fail(r, "an element of the document has more than %d JSON values", JREAD_VALUES_MAX);
-    if (r->depth == base_depth(r))
+    if (r->depth == (r->streaming ? 2 : 1))
         return deliver(r, v);
     struct frame *f = &r->stack[r->depth - 1];
     if (f->node->type == J_OBJECT) {
@@ -144,20 +137,16 @@ static bool read_simple(const char *s, size_t len, struct jnode *v)
 static int on_number(void *ctx, const char *s, size_t len)
 {
     struct reader *r = ctx;
-    struct jnode simple = {0};
+    struct jnode *v = new_node(r, J_REAL);
     char text[64];
-    if (read_simple(s, len, &simple)) {
-        struct jnode *plain = new_node(r, simple.type);
-        plain->integer = simple.integer;
-        plain->real = simple.real;
-        return finish(r, plain);
-    }
+    if (read_simple(s, len, v))
+        return finish(r, v);
     if (len >= sizeof text)
         return fail(r, "a number of %zu digits is too long", len);
     memcpy(text, s, len);
     text[len] = '\0';
     bool integral = strpbrk(text, ".eE") == NULL;
-    struct jnode *v = new_node(r, integral ? J_INTEGER : J_REAL);
+    v->type = integral ? J_INTEGER : J_REAL;
     v->real = strtod(text, NULL);
     if (!isfinite(v->real) || fabs(v->real) > JREAD_NUMBER_MAX)
         return fail(r, "the number %s is out of range", text);
@@ -292,8 +281,7 @@ static int on_end_map(void *ctx)
     struct reader *r = ctx;
     if (r->depth == 1) {
         r->depth = 0;
-        free(r->top_key);
-        r->top_key = NULL;
+        free(TAKE_PTR(r->top_key));
         return 1;
     }
     return close_frame(r);

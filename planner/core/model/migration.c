@@ -30,7 +30,6 @@ static const char *const features[] = {
 #undef X
 };
 
-static const char one_mode[] = "a migration can use only one mode";
 static const char no_memory[] = "an offline migration does not transfer memory";
 static const char no_move[] = "moving a disk to another pool does not transfer memory";
 static const char one_disk[] = "moving a disk to another pool always copies the whole disk";
@@ -38,21 +37,11 @@ static const char no_multifd[] = "QEMU does not support post-copy over parallel 
 static const char no_mirror[] = "a network failure after the switch to post-copy would leave disks "
                                 "and memory on different hosts";
 
-/* What does not go together. All else does. */
+/* What does not go together, apart from two different modes. All else does. */
 static const struct {
     enum migration_feature a, b;
     const char *why;
 } conflicts[] = {
-    {MIGRATION_PRECOPY, MIGRATION_POSTCOPY, one_mode},
-    {MIGRATION_PRECOPY, MIGRATION_POSTCOPY_AFTER_PRECOPY, one_mode},
-    {MIGRATION_PRECOPY, MIGRATION_OFFLINE, one_mode},
-    {MIGRATION_POSTCOPY, MIGRATION_POSTCOPY_AFTER_PRECOPY, one_mode},
-    {MIGRATION_POSTCOPY, MIGRATION_OFFLINE, one_mode},
-    {MIGRATION_POSTCOPY_AFTER_PRECOPY, MIGRATION_OFFLINE, one_mode},
-    {MIGRATION_PRECOPY, MIGRATION_STORAGE, one_mode},
-    {MIGRATION_POSTCOPY, MIGRATION_STORAGE, one_mode},
-    {MIGRATION_POSTCOPY_AFTER_PRECOPY, MIGRATION_STORAGE, one_mode},
-    {MIGRATION_OFFLINE, MIGRATION_STORAGE, one_mode},
     {MIGRATION_STORAGE, MIGRATION_AUTO_CONVERGE, no_move},
     {MIGRATION_STORAGE, MIGRATION_XBZRLE, no_move},
     {MIGRATION_STORAGE, MIGRATION_PARALLEL, no_move},
@@ -127,6 +116,8 @@ const char *migration_feature_name(enum migration_feature f)
 
 const char *migration_conflict(enum migration_feature a, enum migration_feature b)
 {
+    if (a != b && (unsigned)MAX(a, b) < MIGRATE_MODE_COUNT) /* modes come first */
+        return "a migration can use only one mode";
     for (size_t i = 0; i < ARRAY_SIZE(conflicts); i++)
         if ((conflicts[i].a == a && conflicts[i].b == b) ||
             (conflicts[i].a == b && conflicts[i].b == a))

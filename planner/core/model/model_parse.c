@@ -178,11 +178,9 @@ static int read_seed(struct fields_ctx *c, const struct jnode *v, const struct w
     return 0;
 }
 
-static int refuse_streamed(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                           void *obj)
+static int refuse_streamed(struct fields_ctx *c, const struct jnode *v _unused_,
+                           const struct where *w, void *obj _unused_)
 {
-    (void)v;
-    (void)obj;
     return fields_bad(c, w, "must be a list");
 }
 
@@ -329,8 +327,7 @@ static void sort_texts(struct text_ref *refs, size_t n)
             refs[i].key =
                 refs[i].key << 8 | (at < refs[i].len ? (unsigned char)refs[i].text[at] : 0);
         }
-    if (n > 0)
-        qsort(refs, n, sizeof *refs, by_text);
+    qsort(refs, n, sizeof *refs, by_text);
 }
 
 static void hash_list(struct hash_run *hash, struct text_ref *refs, size_t n)

@@ -44,6 +44,9 @@ struct parser {
     bool have_schema, have_hosts, have_vms, have_rules;
 };
 
+/* The place of a struct raw_rule in the document, for fields_bad() and fields_warn(). */
+#define RULE_PLACE(raw) (&(struct where){&(struct where){.key = "rules"}, NULL, (raw)->index})
+
 /* Everything was read: sorts hosts, VMs and rules into the model, and finds what names mean. */
 int model_resolve(struct parser *p);
 

@@ -226,29 +226,6 @@ static bool is_selected(const struct model_tags *have, const struct model_tags *
     return tags_match(have, want);
 }
 
-static int resolve_named_vms(struct parser *p, const struct name_index *names,
-                             const struct raw_rule *raw, struct model_rule *r)
-{
-    r->vms = arena_array(p->c.arena, (size_t)raw->vm_names.n, sizeof *r->vms);
-    for (int i = 0; i < raw->vm_names.n; i++) {
-        int v = find_named(names, raw->vm_names.items[i]);
-        struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
-        if (v == VM_AMBIGUOUS)
-            return fields_bad(&p->c, &at,
-                              "more than one VM is called \"%s\"; specify the VM by UUID",
-                              raw->vm_names.items[i]);
-        if (v == MODEL_NONE) {
-            fields_warn(&p->c, &at, "rule %s refers to VM \"%s\", which is not in the snapshot",
-                        r->name, raw->vm_names.items[i]);
-            if (i == 0 && r->type == RULE_DEPENDS_ON)
-                return 0; /* nothing depends on anything */
-            continue;
-        }
-        r->vms[r->n_vms++] = v;
-    }
-    return 0;
-}
-
 /* Sorted, each once; the first of depends-on stays in front. */
 static void tidy_vms(struct model_rule *r)
 {
@@ -261,6 +238,30 @@ static void tidy_vms(struct model_rule *r)
         if ((n == from || r->vms[n - 1] != r->vms[i]) && (from == 0 || r->vms[i] != r->vms[0]))
             r->vms[n++] = r->vms[i];
     r->n_vms = n;
+}
+
+static int resolve_named_vms(struct parser *p, const struct name_index *names,
+                             const struct raw_rule *raw, struct model_rule *r)
+{
+    r->vms = arena_array(p->c.arena, (size_t)raw->vm_names.n, sizeof *r->vms);
+    for (int i = 0; i < raw->vm_names.n; i++) {
+        int v = find_named(names, raw->vm_names.items[i]);
+        if (v == VM_AMBIGUOUS)
+            return fields_bad(&p->c, RULE_PLACE(raw),
+                              "more than one VM is called \"%s\"; specify the VM by UUID",
+                              raw->vm_names.items[i]);
+        if (v == MODEL_NONE) {
+            fields_warn(&p->c, RULE_PLACE(raw),
+                        "rule %s refers to VM \"%s\", which is not in the snapshot", r->name,
+                        raw->vm_names.items[i]);
+            if (i == 0 && r->type == RULE_DEPENDS_ON)
+                return 0; /* nothing depends on anything */
+            continue;
+        }
+        r->vms[r->n_vms++] = v;
+    }
+    tidy_vms(r);
+    return 0;
 }
 
 /* The VMs that have a tag with a given value, as lists that end with MODEL_NONE. */
@@ -321,10 +322,8 @@ static void select_vms(struct parser *p, struct tag_index *index, const struct r
     int n = r->n_vms = find_selected(p->m, index, raw, found);
     r->vms = arena_array(p->c.arena, (size_t)n, sizeof *r->vms);
     memcpy(r->vms, found, (size_t)n * sizeof *found);
-    if (n == 0) {
-        struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
-        fields_warn(&p->c, &at, "rule %s selects no VM", r->name);
-    }
+    if (n == 0)
+        fields_warn(&p->c, RULE_PLACE(raw), "rule %s selects no VM", r->name);
 }
 
 /* Appends the second group of a separate rule. A VM that matches both groups is in the first. */
@@ -339,10 +338,8 @@ static void add_second_group(struct parser *p, const struct raw_rule *raw, struc
             r->vms[k++] = v;
         else if (tags_match(&m->vms[v].tags, &raw->apart_from))
             r->vms[r->n_vms++] = v;
-    if (r->n_vms == r->n_first) {
-        struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
-        fields_warn(&p->c, &at, "rule %s selects no VM for its second group", r->name);
-    }
+    if (r->n_vms == r->n_first)
+        fields_warn(&p->c, RULE_PLACE(raw), "rule %s selects no VM for its second group", r->name);
 }
 
 static void select_hosts(struct parser *p, const struct raw_rule *raw, struct model_rule *r)
@@ -352,10 +349,8 @@ static void select_hosts(struct parser *p, const struct raw_rule *raw, struct mo
     for (int h = 0; h < m->n_hosts; h++)
         if (is_selected(&m->hosts[h].tags, &raw->select_hosts, &raw->hosts_without_tags))
             r->hosts[r->n_hosts++] = h;
-    if (r->n_hosts == 0) {
-        struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
-        fields_warn(&p->c, &at, "rule %s selects no host", r->name);
-    }
+    if (r->n_hosts == 0)
+        fields_warn(&p->c, RULE_PLACE(raw), "rule %s selects no host", r->name);
 }
 
 static void resolve_rule_hosts(struct parser *p, const struct raw_rule *raw, struct model_rule *r)
@@ -363,10 +358,10 @@ static void resolve_rule_hosts(struct parser *p, const struct raw_rule *raw, str
     r->hosts = arena_array(p->c.arena, (size_t)raw->host_names.n, sizeof *r->hosts);
     for (int i = 0; i < raw->host_names.n; i++) {
         int h = model_find_host(p->m, raw->host_names.items[i]);
-        struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
         if (h == MODEL_NONE)
-            fields_warn(&p->c, &at, "rule %s refers to host \"%s\", which is not in the snapshot",
-                        r->name, raw->host_names.items[i]);
+            fields_warn(&p->c, RULE_PLACE(raw),
+                        "rule %s refers to host \"%s\", which is not in the snapshot", r->name,
+                        raw->host_names.items[i]);
         else if (!ARRAY_CONTAINS(r->hosts, r->n_hosts, h))
             r->hosts[r->n_hosts++] = h;
     }
@@ -382,15 +377,10 @@ static int resolve_rules(struct parser *p, const struct name_index *names)
         const struct raw_rule *raw = &p->rules[i];
         struct model_rule *r = &m->rules[i];
         *r = raw->rule;
-        int rc = 0;
         if (raw->has_select)
             select_vms(p, &tags, raw, r);
-        else
-            rc = resolve_named_vms(p, names, raw, r);
-        if (rc < 0)
-            return rc;
-        if (!raw->has_select)
-            tidy_vms(r);
+        else if (resolve_named_vms(p, names, raw, r) < 0)
+            return -ERR_INVALID;
         if (r->type == RULE_SEPARATE)
             add_second_group(p, raw, r);
         if (raw->has_select_hosts)
@@ -409,11 +399,9 @@ static int resolve_rules(struct parser *p, const struct name_index *names)
 }
 
 /* A VM or host that a flight or reservation names must exist; a stale one would hide a mistake. */
-static int resolve_name(struct parser *p, const char *member, int index, const char *what,
-                        const char *name, int found)
+static int refuse_name(struct parser *p, const char *member, int index, const char *what,
+                       const char *name)
 {
-    if (name == NULL || found >= 0)
-        return 0;
     return err_set(p->c.err, ERR_INVALID, "snapshot: %s[%d].%s: \"%s\" is not in the snapshot",
                    member, index, what, name);
 }
@@ -425,11 +413,10 @@ static int resolve_flights(struct parser *p, const struct name_index *names)
         const struct raw_hold *raw = &p->flights[i];
         int v = raw->vm_name == NULL ? MODEL_NONE : find_named(names, raw->vm_name);
         int to = raw->to_name == NULL ? MODEL_NONE : model_find_host(m, raw->to_name);
-        int rc = resolve_name(p, "in_flight", raw->index, "vm", raw->vm_name, v);
-        if (rc == 0)
-            rc = resolve_name(p, "in_flight", raw->index, "to", raw->to_name, to);
-        if (rc < 0)
-            return rc;
+        if (raw->vm_name != NULL && v < 0)
+            return refuse_name(p, "in_flight", raw->index, "vm", raw->vm_name);
+        if (raw->to_name != NULL && to < 0)
+            return refuse_name(p, "in_flight", raw->index, "to", raw->to_name);
         if (v >= 0) {
             m->vms[v].in_flight = true;
             m->vms[v].in_flight_to = to;
@@ -446,9 +433,8 @@ static int resolve_reservations(struct parser *p, const struct name_index *names
         const struct raw_hold *raw = &p->reservations[i];
         int v = raw->vm_name == NULL ? MODEL_NONE : find_named(names, raw->vm_name);
         int h = raw->host_name == NULL ? MODEL_NONE : model_find_host(m, raw->host_name);
-        int rc = resolve_name(p, "reservations", raw->index, "host", raw->host_name, h);
-        if (rc < 0)
-            return rc;
+        if (raw->host_name != NULL && h < 0)
+            return refuse_name(p, "reservations", raw->index, "host", raw->host_name);
         if (h == MODEL_NONE)
             return err_set(p->c.err, ERR_INVALID, "snapshot: reservations[%d]: host is missing",
                            raw->index);

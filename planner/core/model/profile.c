@@ -1,7 +1,7 @@
 #include "planner/core/model/profile.h"
 
 #include "proto/base/util.h"
-#include "proto/canon.h"
+#include "proto/json_write.h"
 
 #define CORES_MAX 1e9
 
@@ -53,8 +53,7 @@ json_t *profile_json(const struct profile *p)
         return NULL;
     json_t *list = json_array();
     for (int i = 0; i < PROFILE_SLOTS; i++)
-        json_array_append_new(list, p->used[i] == QUANTITY_UNKNOWN ? json_null()
-                                                                   : canon_milli(p->used[i]));
+        json_array_append_new(list, json_milli(p->used[i]));
     return json_pack("{s:i, s:o}", "every_s", PROFILE_EVERY / 1000, "used_cores", list);
 }
 

@@ -35,11 +35,10 @@ static void expand(struct parser *p, const struct raw_rule *raw, const struct mo
     _cleanup_(name_table_done) struct name_table firsts = name_table_make((size_t)n + 1);
     for (int i = n; i-- > 0;)
         members[i].next = name_table_put(&firsts, members[i].value, i);
-    if (n == 0 && rule->n_vms > 0) {
-        struct where top = {.key = "rules"}, at = {.up = &top, .index = raw->index};
-        fields_warn(&p->c, &at, "rule %s selects no VM, because no VM has a value for %s",
-                    rule->name, raw->each);
-    }
+    if (n == 0 && rule->n_vms > 0)
+        fields_warn(&p->c, RULE_PLACE(raw),
+                    "rule %s selects no VM, because no VM has a value for %s", rule->name,
+                    raw->each);
     _cleanup_(buf_done) struct buf name = {0};
     buf_addf(&name, "%s (%s=", rule->name, tag != NULL ? tag : "owner");
     size_t prefix = name.len;
