@@ -244,10 +244,9 @@ void lower_advise(struct lower *l, const struct state *s, int vm, int host, stru
         add_advice(ret, &also);
     }
     int rule = lower_place_rule(l, vm, host);
-    if (rule == MODEL_NONE && s->at[vm] >= 0 && s->at[vm] != host)
-        rule = state_broken_rule(s, vm, host) < 0
-                   ? MODEL_NONE
-                   : l->in.rules[state_broken_rule(s, vm, host)].origin;
+    int broken = s->at[vm] >= 0 && s->at[vm] != host ? state_broken_rule(s, vm, host) : -1;
+    if (rule == MODEL_NONE && broken >= 0)
+        rule = l->in.rules[broken].origin;
     if (rule != MODEL_NONE) {
         explain_rule(l, rule, vm, host, &also);
         add_advice(ret, &also);

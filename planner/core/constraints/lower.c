@@ -521,7 +521,7 @@ static void close_hosts(struct lower *l)
     for (int h = 0; h < l->m->n_hosts; h++)
         l->in.closed[h] = (p->destination != NULL && !p->destination[h]) ||
                           (p->excluded != NULL && p->excluded[h].reject) ||
-                          l->m->hosts[h].state != HOST_UP || l->m->hosts[h].implausible != NULL;
+                          !lower_host_is_usable(&l->m->hosts[h]);
     bool leaves = p->mode == PLANNER_RELIEVE || (p->mode == PLANNER_DRAIN && !p->exchange) ||
                   p->mode == PLANNER_RESTART;
     for (int i = 0; leaves && i < p->n_sources; i++)

@@ -78,6 +78,12 @@ static inline int64_t known_or_zero(int64_t q)
     return q == QUANTITY_UNKNOWN ? 0 : q;
 }
 
+/* Is the host up, with values that can be trusted? */
+static inline bool lower_host_is_usable(const struct model_host *h)
+{
+    return h->state == HOST_UP && h->implausible == NULL;
+}
+
 /* The root of v in a union-find forest. Halves the path to the root. */
 static inline int union_find_root(int *parent, int v)
 {

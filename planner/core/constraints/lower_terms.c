@@ -39,15 +39,10 @@ struct planner_weights lower_weights(const struct planner_problem *p)
 
 /* ---- of hosts ---- */
 
-static bool counts_for_balance(const struct model_host *h)
-{
-    return h->state == HOST_UP && h->implausible == NULL;
-}
-
 int64_t lower_even_base(const struct lower *l, int host, int resource)
 {
     const struct model_host *h = &l->m->hosts[host];
-    if (!counts_for_balance(h) || (l->p->among != NULL && !l->p->among[host]))
+    if (!lower_host_is_usable(h) || (l->p->among != NULL && !l->p->among[host]))
         return 0;
     return resource == LOWER_CPU ? known_or_zero(h->cores)
                                  : inst_capacity(&l->in, host)[LOWER_MEMORY];
@@ -84,7 +79,7 @@ static void set_ratio(struct lower *l, int64_t weight)
     struct instance *in = &l->in;
     int64_t memory = 0, vcpus = 0;
     for (int h = 0; h < in->n_hosts; h++) {
-        if (!counts_for_balance(&l->m->hosts[h]))
+        if (!lower_host_is_usable(&l->m->hosts[h]))
             continue;
         memory = sat_add(memory, inst_capacity(in, h)[LOWER_MEMORY]);
         vcpus = sat_add(vcpus, inst_capacity(in, h)[LOWER_VCPUS]);

@@ -276,11 +276,6 @@ static int64_t most_held(const struct job *j, int host, int r)
     return MAX(j->l->in.capacity[at] + j->l->promised[at], j->s->use[at]);
 }
 
-static bool is_up(const struct job *j, int host)
-{
-    return j->l->m->hosts[host].state == HOST_UP && j->l->m->hosts[host].implausible == NULL;
-}
-
 /* A host without which the others could not hold all VMs has to stand empty. */
 static struct bound securing(struct bounds *b, int64_t moves_left)
 {
@@ -292,10 +287,12 @@ static struct bound securing(struct bounds *b, int64_t moves_left)
     for (int r = LOWER_MEMORY; r <= LOWER_VCPUS; r++) {
         int64_t room = 0;
         for (int h = 0; h < in->n_hosts; h++)
-            if (is_up(j, h))
+            if (lower_host_is_usable(&j->l->m->hosts[h]))
                 room = sat_add(room, most_held(j, h, r) - j->s->use[h * in->n_resources + r]);
         for (int h = 0; h < in->n_hosts; h++)
-            stay[h] = is_up(j, h) && most_held(j, h, r) > room ? j->s->n_on[h] : stay[h];
+            stay[h] = lower_host_is_usable(&j->l->m->hosts[h]) && most_held(j, h, r) > room
+                          ? j->s->n_on[h]
+                          : stay[h];
     }
     for (struct unit *u = j->units; u < j->units + j->n_units; u++)
         if (stay[job_at(j->s, u)] > 0 && can_move(j, u)) {

@@ -64,7 +64,7 @@ static void find_pressure(struct descent *x)
             const struct inst_even *e = &in->even[i];
             if (e->base[h] <= 0 || s->even[i].deviation <= 0)
                 continue;
-            double use = (double)s->use[(size_t)h * (size_t)in->n_resources + (size_t)e->resource];
+            double use = (double)state_use(s, h)[e->resource];
             x->pressure[h] += use / (double)e->base[h] * (double)e->weight /
                               (s->even[i].deviation * s->even[i].n);
         }
@@ -120,8 +120,8 @@ struct candidate {
 
 static bool same_demand(const struct instance *in, int v, int w)
 {
-    size_t n = (size_t)in->n_resources;
-    return memcmp(&in->demand[(size_t)v * n], &in->demand[(size_t)w * n], n * sizeof(int64_t)) == 0;
+    size_t size = (size_t)in->n_resources * sizeof *in->demand;
+    return memcmp(inst_demand(in, v), inst_demand(in, w), size) == 0;
 }
 
 /* With no rules and no pairs to tell them apart, one of a kind stands for all on its host. */
