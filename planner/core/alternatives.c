@@ -1,7 +1,6 @@
 #include "planner/core/alternatives.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "proto/base/util.h"
 

@@ -1,6 +1,5 @@
 /* no_host.c - why a VM finds no host: what is in the way on each of a few, and of all; and whether
  * that may pass. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 

@@ -2,7 +2,6 @@
  * another, and the search backtracks if a later VM finds no host. */
 #include <inttypes.h>
 #include <math.h>
-#include <stdio.h>
 
 #include "planner/core/constraints/survive.h"
 #include "planner/core/place_priv.h"

@@ -1,5 +1,4 @@
 /* place_job.c - a placement request, checked and turned into a model that contains its VMs. */
-#include <stdio.h>
 
 #include "planner/core/constraints/processor.h"
 #include "planner/core/model/prefetch.h"

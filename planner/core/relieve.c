@@ -4,9 +4,7 @@
  * Which set: a covering knapsack, solved exactly over loads in 1/RELIEF_STEPS of the need (rounded
  * down, so that what it calls sufficient is). What then finds no host is set aside and the choice
  * is made anew. */
-#include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "planner/core/room.h"
 #include "planner/core/tiers.h"

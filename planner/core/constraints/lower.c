@@ -1,7 +1,5 @@
 #include "planner/core/constraints/lower.h"
 
-#include <inttypes.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "planner/core/constraints/lower_classes.h"

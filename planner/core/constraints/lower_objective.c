@@ -1,5 +1,4 @@
 /* lower_objective.c - limits, host costs, tiers and should rules, as parts of the instance. */
-#include <string.h>
 
 #include "planner/core/constraints/lower.h"
 #include "planner/core/search/kinds.h"

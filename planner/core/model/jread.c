@@ -2,7 +2,6 @@
 
 #include <endian.h>
 #include <errno.h>
-#include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,7 +1,5 @@
 /* model_parse.c - skein.snapshot/1 into struct model. The document is read piece by piece; names
  * are resolved at the end (model_resolve.c), when every host and VM is known. */
-#include <inttypes.h>
-#include <stdio.h>
 
 #include "planner/core/model/model_parser.h"
 #include "planner/core/model/sites.h"
