@@ -17,20 +17,20 @@
 
 /* ---- list ---- */
 
-/* Returns the devices sorted by host; those of one host keep their order. A host never fences
- * itself, so its own devices are left out. An unreadable file has no ID, and is always listed. */
-static json_t *listed_devices(const json_t *devices)
+static int compare_devices(const void *a, const void *b)
+{
+    const json_t *const *const *x = a, *const *const *y = b;
+    int order = strverscmp(text_of(**x, "host"), text_of(**y, "host"));
+    return order != 0 ? order : (*x > *y) - (*x < *y);
+}
+
+/* A host never fences itself. An unreadable file has no ID, and is always listed. */
+static json_t *without_own_devices(const json_t *devices)
 {
     json_t *list = json_array();
-    JSON_EACH (device, devices) {
-        const char *host = text_of(device, "host");
-        if (text_at(device, "id") != NULL && has_text(device, "fencer", host))
-            continue;
-        size_t at = json_array_size(list);
-        while (at > 0 && strverscmp(text_of(json_array_get(list, at - 1), "host"), host) > 0)
-            at--;
-        json_array_insert(list, at, device);
-    }
+    JSON_EACH (device, devices)
+        if (text_at(device, "id") == NULL || !has_text(device, "host", text_of(device, "fencer")))
+            json_array_append(list, device);
     return list;
 }
 
@@ -67,6 +67,22 @@ static const struct table_column columns[] = {
     {"DRILL", .cell = drill_cell}, {"STATUS", .path = "message", .other = "status", .wrap = true},
 };
 
+static void print_devices(const json_t *devices)
+{
+    size_t n = json_array_size(devices);
+    _cleanup_(freep) const json_t **items = xcalloc(n, sizeof(void *));
+    _cleanup_(freep) const json_t ***sorted = xcalloc(n, sizeof(void *)); /* a stable sort */
+    for (size_t i = 0; i < n; i++) {
+        items[i] = json_array_get(devices, i);
+        sorted[i] = &items[i];
+    }
+    qsort(sorted, n, sizeof(void *), compare_devices);
+    struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
+    for (size_t i = 0; i < n; i++)
+        table_add(t, *sorted[i]);
+    table_print(t, stdout);
+}
+
 /* A device file whose name is not exactly a host's name is never used. */
 static void warn_of_unknown_hosts(const struct cli *cli, const json_t *devices)
 {
@@ -91,7 +107,7 @@ static void warn_of_unknown_hosts(const struct cli *cli, const json_t *devices)
 static void print_list(const json_t *answer)
 {
     const json_t *drill = json_at(answer, "drill");
-    _cleanup_json_ json_t *devices = listed_devices(json_at(answer, "devices"));
+    _cleanup_json_ json_t *devices = without_own_devices(json_at(answer, "devices"));
     printf("Fencers:");
     JSON_EACH_AT (i, item, json_at(answer, "fencers"))
         printf("%s %s%s", i > 0 ? "," : "", text_or(item, "host", "?"),
@@ -100,7 +116,7 @@ static void print_list(const json_t *answer)
     if (json_array_size(devices) == 0)
         printf("The fencers have no fence devices. To add one, see: skein fence add --help\n");
     else
-        table_show(stdout, columns, ARRAY_SIZE(columns), devices, false);
+        print_devices(devices);
     JSON_EACH_AT (i, item, json_at(answer, "losses"))
         printf("%s%s is unreachable: %s (fencer %s)\n", i == 0 ? "\n" : "",
                text_or(item, "host", "?"), text_or(item, "message", "?"),
