@@ -104,8 +104,11 @@ static void widen_demands(struct lower *l)
         int64_t *d = &in->demand[(size_t)v * n];
         memcpy(d, &narrow[(size_t)v * LOWER_PAGES], LOWER_PAGES * sizeof *d);
         lower_pools_set_demand(l, vm, d);
-        if (l->runs[v] && d[LOWER_MEMORY] == 0 && fit_hugepages(vm) > 0)
-            d[page_resource(l, vm->hugepages_kib)] = fit_hugepages(vm);
+        if (!l->runs[v] || d[LOWER_MEMORY] != 0 || fit_hugepages(vm) <= 0)
+            continue;
+        int pages = page_resource(l, vm->hugepages_kib);
+        if (pages >= 0)
+            d[pages] = fit_hugepages(vm);
     }
 }
 
