@@ -125,24 +125,19 @@ static const char *find_without_value(enum external_scope scope, const json_t *v
     return NULL;
 }
 
-static const char *find_subject(enum external_scope scope, const json_t *index, const char *label)
-{
-    return scope == EXTERNAL_HOST ? label_find_host(index, label) : label_find_vm(index, label);
-}
-
 json_t *external_match_series(enum external_scope scope, json_t *series, const struct view *view,
                               struct err *problem)
 {
-    json_t *values = json_copy(series), *value;
-    const char *label, *unknown = NULL;
+    json_t *values = json_copy(series);
+    const char *unknown = NULL;
     *problem = (struct err){0};
     if (scope == EXTERNAL_CLUSTER)
         return values;
     _cleanup_json_ json_t *index =
         scope == EXTERNAL_HOST ? label_index_of_hosts(view) : label_index_of_vms(view);
-    json_object_foreach(series, label, value)
-    {
-        const char *subject = find_subject(scope, index, label);
+    JSON_EACH_MEMBER (label, value, series) {
+        const char *subject =
+            scope == EXTERNAL_HOST ? label_find_host(index, label) : label_find_vm(index, label);
         if (subject == NULL && strcmp(label, PLACEHOLDER) != 0)
             unknown = label;
         if (subject == NULL || has_value(series, subject)) /* an exact label takes precedence */

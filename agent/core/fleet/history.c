@@ -142,12 +142,10 @@ static struct track *track_get(struct table *t, const char *key, int64_t minute)
     size_t lo = LOWER_BOUND(i, t->n, strcmp(t->tracks[i].key, key) < 0);
     if (lo < t->n && strcmp(t->tracks[lo].key, key) == 0)
         return &t->tracks[lo];
-    ARRAY_RESERVE(t->tracks, t->cap, t->n + 1);
-    memmove(&t->tracks[lo + 1], &t->tracks[lo], (t->n++ - lo) * sizeof *t->tracks);
-    struct track *track = &t->tracks[lo];
-    *track = (struct track){.key = xstrdup(key),
-                            .series = xcalloc(t->n_series, sizeof *track->series),
-                            .ring = xcalloc(t->n_series * (size_t)t->size, sizeof *track->ring)};
+    struct track *track =
+        ARRAY_INSERT(t->tracks, t->n, t->cap, lo, (struct track){.key = xstrdup(key)});
+    track->series = xcalloc(t->n_series, sizeof *track->series);
+    track->ring = xcalloc(t->n_series * (size_t)t->size, sizeof *track->ring);
     for (size_t i = 0; i < t->n_series; i++) {
         track->series[i].means = track->ring + i * (size_t)t->size;
         series_reset(&track->series[i], t->size, minute);
@@ -194,17 +192,12 @@ void history_vm(struct history *h, const char *uuid, int64_t used_millicores, ms
     add(&h->vms, track, 0, true, used_millicores, wall);
 }
 
-static int track_order(const void *key, const void *track)
-{
-    return strcmp(key, ((const struct track *)track)->key);
-}
-
 static void copy_track(struct table *to, const struct table *from, const char *key)
 {
-    const struct track *source =
-        from->n > 0 ? bsearch(key, from->tracks, from->n, sizeof *source, track_order) : NULL;
-    if (source == NULL)
+    size_t at = LOWER_BOUND(i, from->n, strcmp(from->tracks[i].key, key) < 0);
+    if (at == from->n || strcmp(from->tracks[at].key, key) != 0)
         return;
+    const struct track *source = &from->tracks[at];
     struct track *copy = track_get(to, key, 0);
     copy->heard = source->heard;
     memcpy(copy->ring, source->ring, to->n_series * (size_t)to->size * sizeof *copy->ring);

@@ -25,13 +25,6 @@ int64_t remembered_count(const struct ha *ha, const struct view_host *host,
     return count;
 }
 
-static Skein__VmState state_of(const Skein__VmRecord *record)
-{
-    if (record->state == HA_RECORD(RUNNING))
-        return SKEIN__VM_STATE__VM_RUNNING;
-    return SKEIN__VM_STATE__VM_STOPPED;
-}
-
 Skein__VmDetail *remembered_detail(const Skein__VmRecord *record)
 {
     _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
@@ -42,7 +35,8 @@ Skein__VmDetail *remembered_detail(const Skein__VmRecord *record)
         vm = *((Skein__VmDefinition *)m)->vm;
     vm.uuid = record->uuid;
     vm.name = record->name;
-    CODEC_SET(&vm, state, state_of(record));
+    bool runs = record->state == HA_RECORD(RUNNING);
+    CODEC_SET(&vm, state, runs ? SKEIN__VM_STATE__VM_RUNNING : SKEIN__VM_STATE__VM_STOPPED);
     vm.has_vcpus = record->vcpus > 0;
     vm.vcpus = record->vcpus;
     vm.has_memory_mib = record->memory_mib > 0;

@@ -2,6 +2,8 @@
 #include <stdio.h>
 
 #include "agent/core/fleet/reporter_priv.h"
+#include "proto/base/order.h"
+#include "proto/base/sorted.h"
 
 #define REQUEST_TIMEOUT_MS 3000
 #define RETRY_MS 250 /* doubles with each failure, except while a claim waits */
@@ -60,15 +62,7 @@ const Skein__ClusterPower *reporter_get_cluster_power(const struct reporter *r)
     return r->synced != NULL ? r->synced->power : NULL;
 }
 
-static int compare_with_record(const void *uuid, const void *record)
-{
-    return strcmp(uuid, (*(Skein__VmRecord *const *)record)->uuid);
-}
-
-static int compare_records(const void *a, const void *b)
-{
-    return compare_with_record((*(Skein__VmRecord *const *)a)->uuid, b);
-}
+DEFINE_TEXT_ORDER(compare_records, Skein__VmRecord *, ->uuid)
 
 size_t reporter_records(const struct reporter *r, Skein__VmRecord *const **ret)
 {
@@ -80,9 +74,8 @@ const Skein__VmRecord *reporter_record(const struct reporter *r, const char *uui
 {
     Skein__VmRecord *const *records;
     size_t n = reporter_records(r, &records);
-    Skein__VmRecord *const *found =
-        n > 0 ? bsearch(uuid, records, n, sizeof(Skein__VmRecord *), compare_with_record) : NULL;
-    return found != NULL ? *found : NULL;
+    size_t at = LOWER_BOUND(i, n, strcmp(records[i]->uuid, uuid) < 0);
+    return at < n && strcmp(records[at]->uuid, uuid) == 0 ? records[at] : NULL;
 }
 
 static bool names_host(const Skein__VmRecord *record, const char *host)
@@ -208,8 +201,7 @@ void reporter_claim_end(struct reporter *r, uint64_t handle)
 
 void reporter_gate_stored(struct reporter *r, const char *list)
 {
-    free(r->gate_list);
-    r->gate_list = list != NULL ? xstrdup(list) : NULL;
+    replace_copy(&r->gate_list, list);
     r->dirty = true;
 }
 

@@ -40,14 +40,10 @@ uint64_t reporter_digest(const ProtobufCMessage *message)
 
 /* ---- what this host has ---- */
 
-static int compare_uuid(const void *uuid, const void *vm)
-{
-    return strcmp(uuid, ((const struct local_vm *)vm)->uuid);
-}
-
 static struct local_vm *reporter_vms_find(const struct reporter *r, const char *uuid)
 {
-    return r->n_vms > 0 ? bsearch(uuid, r->vms, r->n_vms, sizeof *r->vms, compare_uuid) : NULL;
+    size_t at = LOWER_BOUND(i, r->n_vms, strcmp(r->vms[i].uuid, uuid) < 0);
+    return at < r->n_vms && strcmp(r->vms[at].uuid, uuid) == 0 ? &r->vms[at] : NULL;
 }
 
 static struct local_vm *find_or_add(struct reporter *r, const char *uuid)
@@ -55,14 +51,11 @@ static struct local_vm *find_or_add(struct reporter *r, const char *uuid)
     struct local_vm *vm = reporter_vms_find(r, uuid);
     if (vm != NULL)
         return vm;
-    size_t at = r->n_vms;
-    while (at > 0 && strcmp(r->vms[at - 1].uuid, uuid) > 0)
-        at--;
-    ARRAY_RESERVE(r->vms, r->cap_vms, r->n_vms + 1);
-    memmove(&r->vms[at + 1], &r->vms[at], (r->n_vms++ - at) * sizeof *r->vms);
-    r->vms[at] = (struct local_vm){.presence = HA_PRESENCE(ABSENT)};
-    snprintf(r->vms[at].uuid, UUID_SIZE, "%s", uuid);
-    return &r->vms[at];
+    size_t at = LOWER_BOUND(i, r->n_vms, strcmp(r->vms[i].uuid, uuid) < 0);
+    vm = ARRAY_INSERT(r->vms, r->n_vms, r->cap_vms, at,
+                      (struct local_vm){.presence = HA_PRESENCE(ABSENT)});
+    snprintf(vm->uuid, UUID_SIZE, "%s", uuid);
+    return vm;
 }
 
 static void local_done(struct local_vm *vm)
@@ -388,10 +381,8 @@ static bool fault_differs(const struct node_conf *conf, const Skein__VmRecord *r
 static bool absence_differs(const struct node_conf *conf, const Skein__VmRecord *record,
                             Skein__VmPresence presence)
 {
-    for (size_t i = 0; i < record->n_former_hosts; i++)
-        if (strcmp(record->former_hosts[i], conf->host) == 0)
-            return true;
-    if (presence_differs(conf, record, presence))
+    if (texts_contain_n(record->former_hosts, record->n_former_hosts, conf->host) ||
+        presence_differs(conf, record, presence))
         return true;
     if (strcmp(record->host, conf->host) != 0 || record->n_holders > 0)
         return false;

@@ -47,15 +47,10 @@ struct reservations *reservations_new(void)
     return xcalloc(1, sizeof(struct reservations));
 }
 
-static void add_ended(struct reservations *r, uint64_t key)
-{
-    ARRAY_APPEND(r->ended, r->n_ended, r->cap_ended, key);
-}
-
 static void withdraw(struct reservations *r, struct reservation *x)
 {
     if (x->replicated)
-        add_ended(r, x->key);
+        ARRAY_APPEND(r->ended, r->n_ended, r->cap_ended, x->key);
     x->replicated = false;
 }
 
@@ -101,11 +96,6 @@ static bool is_current(const struct reservation *x, msec now)
     return !x->started && now < x->until;
 }
 
-static json_int_t number_of(const struct reservation *x, const char *key)
-{
-    return json_integer_value(json_object_get(x->vm, key));
-}
-
 /* A VM counts only once its size is known, because its reservation stands in until then. */
 static bool is_running(const Skein__VmDetail *vm)
 {
@@ -115,8 +105,8 @@ static bool is_running(const Skein__VmDetail *vm)
 
 static bool has_same_size(const struct reservation *x, const Skein__VmDetail *vm)
 {
-    return (json_int_t)vm->vcpus == number_of(x, "vcpus") &&
-           (json_int_t)vm->memory_mib == number_of(x, "memory_mib");
+    return (json_int_t)vm->vcpus == integer_of(x->vm, "vcpus") &&
+           (json_int_t)vm->memory_mib == integer_of(x->vm, "memory_mib");
 }
 
 static bool is_named(const struct reservation *x)
@@ -133,8 +123,7 @@ static bool is_reserved_vm(const struct reservation *x, const Skein__VmDetail *v
     if (!is_named(x))
         return x->others != NULL && has_same_size(x, vm) &&
                json_object_get(x->others, vm->uuid) == NULL;
-    return (uuid != NULL && strcmp(uuid, vm->uuid) == 0) ||
-           (name != NULL && vm->name != NULL && strcmp(name, vm->name) == 0);
+    return text_is(uuid, vm->uuid) || text_is(name, vm->name);
 }
 
 /* One VM ends only one reservation. */
@@ -331,8 +320,8 @@ void reservations_put(struct reservations *r, const struct view *view, msec now,
         const struct reservation *x = &r->items[i];
         if (is_current(x, now) && !place_vm_migrates(x->vm) && view_find(view, x->host) != NULL)
             json_array_append_new(list, json_pack("{s:s, s:I, s:I, s:O*}", "host", x->host, "vcpus",
-                                                  number_of(x, "vcpus"), "memory_mib",
-                                                  number_of(x, "memory_mib"), "vm",
+                                                  integer_of(x->vm, "vcpus"), "memory_mib",
+                                                  integer_of(x->vm, "memory_mib"), "vm",
                                                   json_object_get(x->vm, "uuid")));
     }
     if (json_array_size(list) > 0)
@@ -349,7 +338,7 @@ static json_t *describe(const struct reservation *x, struct moment now)
     json_t *row =
         json_pack("{s:s, s:s, s:O*, s:O*, s:I, s:I}", "id", id, "host", x->host, "name",
                   json_object_get(x->vm, "name"), "uuid", json_object_get(x->vm, "uuid"), "vcpus",
-                  number_of(x, "vcpus"), "memory_mib", number_of(x, "memory_mib"));
+                  integer_of(x->vm, "vcpus"), "memory_mib", integer_of(x->vm, "memory_mib"));
     if (x->plan[0] != '\0')
         json_object_set_new(row, "plan", json_string(x->plan));
     else
@@ -396,11 +385,8 @@ static bool is_called(const struct reservation *x, const char *name)
 {
     char id[RESERVATION_ID_SIZE];
     reservations_id_text((uint32_t)(x->key >> 32), id);
-    const char *const names[] = {id, text_at(x->vm, "name"), text_at(x->vm, "uuid")};
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        if (names[i] != NULL && strcmp(names[i], name) == 0)
-            return true;
-    return is_in_group(x, name);
+    return strcmp(id, name) == 0 || text_is(text_at(x->vm, "name"), name) ||
+           text_is(text_at(x->vm, "uuid"), name) || is_in_group(x, name);
 }
 
 int reservations_release(struct reservations *r, const struct view *view, struct moment now,
@@ -440,7 +426,7 @@ static void reconcile(struct reservations *r, Skein__Reservation *const *stored,
         if (i < r->n)
             r->items[i].replicated = true;
         else
-            add_ended(r, stored[k]->key);
+            ARRAY_APPEND(r->ended, r->n_ended, r->cap_ended, stored[k]->key);
     }
 }
 

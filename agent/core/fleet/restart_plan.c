@@ -376,8 +376,7 @@ static bool is_tight(const struct search *x, const struct attempt *best,
 static void adopt_host(struct restart_vm *vm, const char *host)
 {
     vm->chosen = vm->chosen || !text_is(vm->host, host);
-    free(vm->host);
-    vm->host = xstrdup(host);
+    replace_copy(&vm->host, host);
 }
 
 /* No VM is stopped to make room, and full hosts cannot exchange running VMs. A VM therefore waits,

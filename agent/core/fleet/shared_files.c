@@ -35,16 +35,12 @@ const char *shared_file_user(const json_t *names, const char *path)
 /* Each of the two lists has a size limit, so the file may be in only one of them. */
 static bool is_kept_for_site(const Skein__HostCapability *host, const char *path)
 {
-    for (size_t i = 0; i < host->n_disk_files; i++) {
-        const Skein__DiskFile *file = host->disk_files[i];
-        if (file->kept_for_site && file->path != NULL && strcmp(file->path, path) == 0)
+    for (size_t i = 0; i < host->n_disk_files; i++)
+        if (host->disk_files[i]->kept_for_site && text_is(host->disk_files[i]->path, path))
             return true;
-    }
-    for (size_t i = 0; i < host->n_leftovers; i++) {
-        const Skein__Leftover *file = host->leftovers[i];
-        if (file->copy != NULL && file->path != NULL && strcmp(file->path, path) == 0)
+    for (size_t i = 0; i < host->n_leftovers; i++)
+        if (host->leftovers[i]->copy != NULL && text_is(host->leftovers[i]->path, path))
             return true;
-    }
     return false;
 }
 

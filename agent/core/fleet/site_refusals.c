@@ -67,8 +67,7 @@ static void check_vm(struct survey *s, const Skein__VmDetail *vm, const struct v
 static bool is_in_site(const json_t *sites, const struct view *view, const struct view_host *host,
                        const char *site)
 {
-    const char *own = host->capability != NULL ? sites_of_host(sites, view, host->name) : NULL;
-    return own != NULL && site != NULL && strcmp(own, site) == 0;
+    return host->capability != NULL && text_is(sites_of_host(sites, view, host->name), site);
 }
 
 json_t *site_refusals(const struct settings *settings, const struct view *view, const char *site,

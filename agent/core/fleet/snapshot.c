@@ -20,29 +20,18 @@
 
 /* ---- hosts ---- */
 
-static const char *host_state_text(const Skein__HostSummary *s)
+const char *snapshot_host_state_name(Skein__HostState state)
 {
-    if (s == NULL || !s->has_state)
-        return NULL;
-    switch (s->state) {
-    case SKEIN__HOST_STATE__HOST_UP:
-        return "up";
-    case SKEIN__HOST_STATE__HOST_CORDONED:
-        return "cordoned";
-    case SKEIN__HOST_STATE__HOST_DRAINING:
-        return "draining";
-    case SKEIN__HOST_STATE__HOST_MAINTENANCE:
-        return "maintenance";
-    case SKEIN__HOST_STATE__HOST_QUARANTINE:
-        return "quarantine";
-    case SKEIN__HOST_STATE__HOST_STANDBY:
-        return "standby";
-    case SKEIN__HOST_STATE__HOST_OFFLINE:
-        return "offline";
-    case _SKEIN__HOST_STATE_IS_INT_SIZE:
-        break;
-    }
-    return NULL; /* a newer agent's word: unknown */
+    static const char *const names[] = {
+        [SKEIN__HOST_STATE__HOST_UP] = "up",
+        [SKEIN__HOST_STATE__HOST_CORDONED] = "cordoned",
+        [SKEIN__HOST_STATE__HOST_DRAINING] = "draining",
+        [SKEIN__HOST_STATE__HOST_MAINTENANCE] = "maintenance",
+        [SKEIN__HOST_STATE__HOST_QUARANTINE] = "quarantine",
+        [SKEIN__HOST_STATE__HOST_STANDBY] = "standby",
+        [SKEIN__HOST_STATE__HOST_OFFLINE] = "offline",
+    };
+    return (size_t)state < ARRAY_SIZE(names) ? names[state] : NULL;
 }
 
 json_t *snapshot_cpu(const Skein__HostSummary *s, const Skein__HostCapability *c,
@@ -249,7 +238,9 @@ static const char *state_text(const struct view_host *host, const struct state *
         state != NULL ? admin_host(state_admin(state), host->name) : NULL;
     if (admin != NULL && admin->state != SKEIN__HOST_STATE__HOST_UP)
         return admin_state_name(admin->state);
-    const char *text = host_state_text(host->summary);
+    if (host->summary == NULL || !host->summary->has_state)
+        return NULL;
+    const char *text = snapshot_host_state_name(host->summary->state);
     if (is_ordered(host->summary) && step_votes(s->conf, s->conf->host))
         text = "up"; /* a voter knows of every order: that one was taken back */
     return text != NULL && strcmp(text, "up") == 0 && host->summary->closed ? "cordoned" : text;
@@ -371,6 +362,18 @@ bool snapshot_counts_move(const struct plan *p, const struct plan_item *item,
                                     p->state != SKEIN__PLAN_STATE__PLAN_CANCELLING);
 }
 
+/* ended: the world's time, or 0 for an action that has not ended. */
+static json_t *move_object(const struct plan *p, const struct plan_move *move, uint64_t ended)
+{
+    json_t *o = json_object();
+    put_text(o, "policy", p->body->policy);
+    put_text(o, "class", p->body->class);
+    put_text(o, "from", move->from);
+    put_text(o, "to", move->to);
+    put_time(o, "at", true, ended);
+    return o;
+}
+
 /* What moved in the last hour, and what is on its way (without "at"): policies may move so many VMs
  * an hour. */
 static json_t *moves_list(const struct state *state, const struct moment *now)
@@ -380,15 +383,9 @@ static json_t *moves_list(const struct state *state, const struct moment *now)
         for (size_t k = 0; k < p->body->n_moves; k++) {
             const struct plan_item *item = &p->items[k];
             bool done = plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
-            if (!snapshot_counts_move(p, item, now))
-                continue;
-            json_t *o = json_object();
-            put_text(o, "policy", p->body->policy);
-            put_text(o, "class", p->body->class);
-            put_text(o, "from", item->move->from);
-            put_text(o, "to", item->move->to);
-            put_time(o, "at", done, done ? in_world(now, item->report->ended_at_ms) : 0);
-            json_array_append_new(list, o);
+            uint64_t ended = done ? in_world(now, item->report->ended_at_ms) : 0;
+            if (snapshot_counts_move(p, item, now))
+                json_array_append_new(list, move_object(p, item->move, ended));
         }
     return list;
 }
@@ -404,15 +401,8 @@ static json_t *failures_list(const struct state *state, const struct moment *now
                 (item->move->type != PLAN_MIGRATE && item->move->type != PLAN_START))
                 continue;
             uint64_t ended = in_world(now, item->report->ended_at_ms);
-            if (sat_sub(moment_world(now), (msec)ended) >= HOUR)
-                continue;
-            json_t *o = json_object();
-            put_text(o, "policy", p->body->policy);
-            put_text(o, "class", p->body->class);
-            put_text(o, "from", item->move->from);
-            put_text(o, "to", item->move->to);
-            put_time(o, "at", true, ended);
-            json_array_append_new(list, o);
+            if (sat_sub(moment_world(now), (msec)ended) < HOUR)
+                json_array_append_new(list, move_object(p, item->move, ended));
         }
     return list;
 }

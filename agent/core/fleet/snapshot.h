@@ -36,6 +36,8 @@ bool snapshot_counts_move(const struct plan *p, const struct plan_item *item,
 /* Does it sleep, by its own last word, or (where nobody here has heard it) by what was agreed on?
  */
 bool snapshot_sleeps(const struct view_host *host, const struct state *state, const struct step *s);
+/* Such as "up"; NULL for a state that only a newer agent knows. */
+const char *snapshot_host_state_name(Skein__HostState state);
 /* One host as the snapshot shows it; a new reference. */
 json_t *snapshot_host(const struct view_host *host, const struct state *state,
                       const struct step *s);

@@ -14,20 +14,15 @@ json_t *snapshot_alert(const Skein__Alert *alert, const struct moment *now)
     return o;
 }
 
-static void put_alert(json_t *hosts, const Skein__Alert *alert, const struct moment *now)
-{
-    JSON_EACH (host, hosts) {
-        if (strcmp(text_at(host, "name"), alert->host) != 0)
-            continue;
-        json_array_append_new(json_put_array(host, "alerts"), snapshot_alert(alert, now));
-    }
-}
-
 void snapshot_put_alerts(json_t *snapshot, const struct state *state, const char *policy,
                          const struct moment *now)
 {
-    FOR_EACH_OF (Skein__Alert, alert, state_alerts, state)
-        if (state_alert_fires(alert, now->wall) &&
-            state_admits_alerts(state, alert->person, alert->host, policy, now->wall))
-            put_alert(json_object_get(snapshot, "hosts"), alert, now);
+    FOR_EACH_OF (Skein__Alert, alert, state_alerts, state) {
+        if (!state_alert_fires(alert, now->wall) ||
+            !state_admits_alerts(state, alert->person, alert->host, policy, now->wall))
+            continue;
+        json_t *host = json_find(json_object_get(snapshot, "hosts"), "name", alert->host);
+        if (host != NULL)
+            json_array_append_new(json_put_array(host, "alerts"), snapshot_alert(alert, now));
+    }
 }

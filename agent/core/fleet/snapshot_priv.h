@@ -47,11 +47,8 @@ static inline void put_text(json_t *o, const char *key, const char *value)
 
 static inline void put_time(json_t *o, const char *key, bool has, uint64_t wall)
 {
-    char text[TIME_TEXT_SIZE];
-    if (!has || wall == 0 || wall > (uint64_t)TIME_MAX)
-        return;
-    time_format((msec)wall, text);
-    json_object_set_new(o, key, json_string(text));
+    if (has && wall != 0 && wall <= (uint64_t)TIME_MAX)
+        json_object_set_new(o, key, canon_time(wall));
 }
 
 /* A moment that an agent's wall clock stamped, by the clock of the world that policies plan for. */
@@ -86,15 +83,21 @@ static inline void share_texts(json_t *o, const json_t *like, const char *key, c
         put_texts(o, key, values, n);
 }
 
+/* A part of which nothing is known is left out. */
+static inline void put_part(json_t *o, const char *key, json_t *part)
+{
+    if (json_object_size(part) > 0)
+        json_object_set(o, key, part);
+    json_decref(part);
+}
+
 static inline void put_tags(json_t *o, Skein__Tag *const *tags, size_t n)
 {
     json_t *object = json_object();
     for (size_t i = 0; i < n; i++)
         if (tags[i]->key != NULL && tags[i]->value != NULL)
             json_object_set_new(object, tags[i]->key, json_string(tags[i]->value));
-    if (json_object_size(object) > 0)
-        json_object_set(o, "tags", object);
-    json_decref(object);
+    put_part(o, "tags", object);
 }
 
 static inline void put_list(json_t *o, const char *key, json_t *list)
@@ -102,14 +105,6 @@ static inline void put_list(json_t *o, const char *key, json_t *list)
     if (json_array_size(list) > 0)
         json_object_set(o, key, list);
     json_decref(list);
-}
-
-/* A part of which nothing is known is left out too. */
-static inline void put_part(json_t *o, const char *key, json_t *part)
-{
-    if (json_object_size(part) > 0)
-        json_object_set(o, key, part);
-    json_decref(part);
 }
 
 /* The first eight bytes as a number, so that a sort rarely reads the scattered texts. */

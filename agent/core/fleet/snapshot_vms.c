@@ -20,22 +20,13 @@
 
 static const char *vm_state_text(const Skein__VmDetail *vm)
 {
-    if (!vm->has_state)
-        return NULL;
-    switch (vm->state) {
-    case SKEIN__VM_STATE__VM_RUNNING:
-        return "running";
-    case SKEIN__VM_STATE__VM_PAUSED:
-        return "paused";
-    case SKEIN__VM_STATE__VM_STOPPED:
-        return "stopped";
-    case SKEIN__VM_STATE__VM_CRASHED:
-        return "crashed";
-    case SKEIN__VM_STATE__VM_INCOMING:
-    case _SKEIN__VM_STATE_IS_INT_SIZE:
-        break;
-    }
-    return NULL;
+    static const char *const names[] = {
+        [SKEIN__VM_STATE__VM_RUNNING] = "running",
+        [SKEIN__VM_STATE__VM_PAUSED] = "paused",
+        [SKEIN__VM_STATE__VM_STOPPED] = "stopped",
+        [SKEIN__VM_STATE__VM_CRASHED] = "crashed",
+    };
+    return vm->has_state && (size_t)vm->state < ARRAY_SIZE(names) ? names[vm->state] : NULL;
 }
 
 static void put_devices(json_t *o, const Skein__VmDetail *vm)

@@ -183,18 +183,6 @@ static void summary_sanitize(Skein__HostSummary *s)
         s->has_trend_millicelsius_per_min = 0;
 }
 
-/* The processor's temperature, which follows the guests; else the inlet's. */
-static bool summary_temperature(const Skein__HostSummary *s, int64_t *ret_millicelsius)
-{
-    if (s->has_cpu_millicelsius)
-        *ret_millicelsius = s->cpu_millicelsius;
-    else if (s->has_inlet_millicelsius)
-        *ret_millicelsius = s->inlet_millicelsius;
-    else
-        return false;
-    return true;
-}
-
 static struct sample *newest_sample(struct entry *e)
 {
     return &e->samples[(e->n_samples - 1) % TREND_SAMPLES];
@@ -213,8 +201,9 @@ static msec sample_age(const struct entry *e, const struct sample *s, struct mom
 
 static void trend_add(struct entry *e, const Skein__HostSummary *s, struct moment now)
 {
-    int64_t millicelsius;
-    if (!summary_temperature(s, &millicelsius)) {
+    /* The processor's temperature, which follows the guests; else the inlet's. */
+    int32_t millicelsius = s->has_cpu_millicelsius ? s->cpu_millicelsius : s->inlet_millicelsius;
+    if (!s->has_cpu_millicelsius && !s->has_inlet_millicelsius) {
         e->n_samples = 0; /* a sensor that comes back may be another one */
         return;
     }
@@ -228,7 +217,7 @@ static void trend_add(struct entry *e, const Skein__HostSummary *s, struct momen
             e->n_samples = 0;
     }
     e->samples[e->n_samples++ % TREND_SAMPLES] =
-        (struct sample){world, (uint32_t)now.mono, (int32_t)millicelsius};
+        (struct sample){world, (uint32_t)now.mono, millicelsius};
     e->sampled_mono = now.mono;
 }
 
@@ -565,22 +554,15 @@ const struct view_host *view_find(const struct view *view, const char *host)
 /* How much a copy in this state counts; 0: not at all. */
 static int state_weight(const Skein__VmDetail *vm)
 {
+    static const int weights[] = {
+        [SKEIN__VM_STATE__VM_RUNNING] = 5,
+        [SKEIN__VM_STATE__VM_PAUSED] = 4,
+        [SKEIN__VM_STATE__VM_CRASHED] = 3,
+        [SKEIN__VM_STATE__VM_STOPPED] = 2,
+    };
     if (!vm->has_state)
         return 1;
-    switch (vm->state) {
-    case SKEIN__VM_STATE__VM_RUNNING:
-        return 5;
-    case SKEIN__VM_STATE__VM_PAUSED:
-        return 4;
-    case SKEIN__VM_STATE__VM_CRASHED:
-        return 3;
-    case SKEIN__VM_STATE__VM_STOPPED:
-        return 2;
-    case SKEIN__VM_STATE__VM_INCOMING:
-    case _SKEIN__VM_STATE_IS_INT_SIZE:
-        break;
-    }
-    return 0;
+    return (size_t)vm->state < ARRAY_SIZE(weights) ? weights[vm->state] : 0;
 }
 
 bool view_counts(const Skein__VmDetail *vm)
