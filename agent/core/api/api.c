@@ -350,14 +350,6 @@ static void show(struct api_context *c, const struct caller *caller, const struc
         api_answer(c, caller, 200, body);
 }
 
-static void show_status(struct api_context *c, const struct caller *caller, const json_t *planner,
-                        const char *why)
-{
-    json_t *own = NULL;
-    api_show_status(c, NULL, &own, NULL);
-    api_answer(c, caller, 200, api_merge_status(own, planner, why));
-}
-
 /* The leader's answer completes this agent's own; planner is NULL if there is none. */
 static void show_merged(struct api_context *c, const struct call *call, const json_t *planner,
                         const char *why)
@@ -365,7 +357,7 @@ static void show_merged(struct api_context *c, const struct call *call, const js
     if (strcmp(call->call->path, "/v1/hosts") == 0)
         api_answer_hosts(c, &call->caller, call->call->query, planner);
     else
-        show_status(c, &call->caller, planner, why);
+        api_answer(c, &call->caller, 200, api_merge_status(api_status(c), planner, why));
 }
 
 /* A waiting plan is shown with the policy's current objections, which a worker must compute. */
@@ -410,7 +402,7 @@ static void read_here(struct api *api, struct api_context *c, const struct calle
     else if (api_hand_on(api, c, caller, r, true, &err) == 0)
         return;
     else if (route->show == api_show_status)
-        show_status(c, caller, NULL, err.msg);
+        api_answer(c, caller, 200, api_merge_status(api_status(c), NULL, err.msg));
     else
         show(c, caller, r, route->show);
 }

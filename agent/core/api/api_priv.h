@@ -7,6 +7,7 @@
 #include <stdbool.h>
 
 #include "agent/core/api/api.h"
+#include "agent/core/base/health.h"
 #include "agent/core/base/pace.h"
 #include "agent/core/orders/admin.h"
 #include "agent/core/orders/gate.h"
@@ -194,6 +195,8 @@ int api_check_roll(const struct api_context *c, const struct roll_command *roll,
 /* A string; text that was cut within a character, or is no UTF-8, is said to be so. */
 json_t *api_text(const char *text);
 bool api_leads(const struct api_context *c);
+/* Appends a health_finding() to the list. Takes message. */
+void api_add_finding(json_t *health, enum check check, const char *about, json_t *message);
 /* Why there is no planner, in one line; for c->leader "". */
 void api_no_planner(const struct api_context *c, struct err *err);
 /* What nearly every list of this host needs: {vm, from, to, state, percent...} of running actions.

@@ -1,16 +1,10 @@
 /* api/automation.c - automation levels and standing orders in the status, listings and metrics. */
 #include "agent/core/state/automation.h"
 #include "agent/core/api/api_priv.h"
-#include "agent/core/base/health.h"
 #include "planner/core/model/shipped.h"
 #include "proto/canon.h"
 
 #define CERTIFICATE_NOTICE_MS (30 * (msec)86400000)
-
-static size_t list_orders(const struct api_context *c, struct automation **ret)
-{
-    return automation_list(c->state, c->step->now.wall, ret);
-}
 
 int api_check_until_revoked(const struct api_context *c, struct err *err)
 {
@@ -58,12 +52,10 @@ static void check_admin_certificate(const struct api_context *c, json_t *health)
     msec left = sat_sub(s.not_after, c->step->now.wall);
     if (left > MIN(CERTIFICATE_NOTICE_MS, sat_sub(s.not_after, s.not_before) / 3))
         return;
-    json_array_append_new(
-        health,
-        health_finding(CHECK_ADMIN_CERTIFICATE_EXPIRES, s.person,
-                       json_sprintf("the certificate with which %s signed the roster %s at %s",
-                                    s.person, left > 0 ? "expires" : "expired",
-                                    TIME_TEXT(s.not_after))));
+    api_add_finding(health, CHECK_ADMIN_CERTIFICATE_EXPIRES, s.person,
+                    json_sprintf("the certificate with which %s signed the roster %s at %s",
+                                 s.person, left > 0 ? "expires" : "expired",
+                                 TIME_TEXT(s.not_after)));
 }
 
 /* An upgrade does not replace a stored policy, so warn the admin if the stored one is outdated. */
@@ -74,31 +66,27 @@ static void check_night_policy(const struct library *library, json_t *health)
         !shipped_has_timed_wake(r->name, (const char *)r->active->source.data,
                                 r->active->source.len))
         return;
-    json_array_append_new(
-        health,
-        health_finding(
-            CHECK_POLICY_OUTDATED, r->name,
-            json_string(
-                "night_consolidation still wakes all hosts every morning; the shipped version "
-                "wakes hosts only when they are needed, unless you set wake_all=true")));
+    api_add_finding(
+        health, CHECK_POLICY_OUTDATED, r->name,
+        json_string("night_consolidation still wakes all hosts every morning; the shipped version "
+                    "wakes hosts only when they are needed, unless you set wake_all=true"));
 }
 
 void api_check_automation(const struct api_context *c, json_t *health)
 {
     check_admin_certificate(c, health);
+    if (!api_leads(c))
+        return;
     _cleanup_(freep) struct automation *list = NULL;
     _cleanup_json_ json_t *seen = json_object(); /* a code is reported once for each policy */
     const struct library *library = state_library(c->state);
     const Skein__Vote *pause = library_get_pause(library);
-    if (pause != NULL && api_leads(c))
-        json_array_append_new(
-            health,
-            health_finding(CHECK_POLICIES_PAUSED, "",
-                           json_sprintf("all policies were paused by %s%s%s", pause->person,
-                                        pause->reason[0] != '\0' ? ": " : "", pause->reason)));
-    if (api_leads(c))
-        check_night_policy(library, health);
-    size_t n = api_leads(c) ? list_orders(c, &list) : 0;
+    if (pause != NULL)
+        api_add_finding(health, CHECK_POLICIES_PAUSED, "",
+                        json_sprintf("all policies were paused by %s%s%s", pause->person,
+                                     pause->reason[0] != '\0' ? ": " : "", pause->reason));
+    check_night_policy(library, health);
+    size_t n = automation_list(c->state, c->step->now.wall, &list);
     for (size_t i = 0; i < n; i++) {
         const Skein__PolicyRecord *r = library_find(library, list[i].policy);
         if (r != NULL && r->switched_to != NULL)
@@ -122,7 +110,7 @@ static json_t *problem_json(const struct automation *a)
 void api_mark_orders(const struct api_context *c, json_t *orders)
 {
     _cleanup_(freep) struct automation *list = NULL;
-    size_t n = list_orders(c, &list);
+    size_t n = automation_list(c->state, c->step->now.wall, &list);
     JSON_EACH (o, orders) {
         json_object_set_new(o, "problem", json_null());
         for (size_t k = 0; k < n; k++)
@@ -156,7 +144,7 @@ static const char *mode_of(const Skein__PolicyRecord *r, const struct automation
 void api_mark_policy(const struct api_context *c, const Skein__PolicyRecord *r, json_t *policy)
 {
     _cleanup_(freep) struct automation *list = NULL;
-    size_t n = list_orders(c, &list);
+    size_t n = automation_list(c->state, c->step->now.wall, &list);
     bool differs =
         r->active != NULL &&
         shipped_differs(r->name, (const char *)r->active->source.data, r->active->source.len);

@@ -1,7 +1,6 @@
 /* api/cluster.c - backups, the loss of the state, and the progress of a shutdown or start. */
 #include "agent/core/state/cluster.h"
 #include "agent/core/api/api_priv.h"
-#include "agent/core/base/health.h"
 #include "agent/core/ha/whole.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/state/backup.h"
@@ -66,13 +65,11 @@ static void check_shut_down(const struct api_context *c, json_t *health)
         if (view_fresh(view_at(c->view, i), c->step->now, c->step->conf->stale_after))
             buf_addf(&still_on, "%s%s", still_on.len > 0 ? ", " : "; hosts that are powered on: ",
                      view_at(c->view, i)->name);
-    json_array_append_new(
-        health,
-        health_finding_of(health_check(CHECK_CLUSTER_SHUT_DOWN), "",
-                          json_sprintf("%s has shut the cluster down%s%s; no VM is "
-                                       "migrated or restarted, and no host is fenced%s",
-                                       vote->person, vote->reason[0] != '\0' ? ": " : "",
-                                       vote->reason, still_on.len > 0 ? still_on.data : "")));
+    api_add_finding(health, CHECK_CLUSTER_SHUT_DOWN, "",
+                    json_sprintf("%s has shut the cluster down%s%s; no VM is "
+                                 "migrated or restarted, and no host is fenced%s",
+                                 vote->person, vote->reason[0] != '\0' ? ": " : "", vote->reason,
+                                 still_on.len > 0 ? still_on.data : ""));
 }
 
 void api_check_cluster_state(const struct api_context *c, json_t *health)
@@ -80,20 +77,17 @@ void api_check_cluster_state(const struct api_context *c, json_t *health)
     if (state_cluster_is_shut_down(c->state))
         check_shut_down(c, health);
     if (state_lost_at(c->state) != 0) {
-        json_array_append_new(
-            health,
-            health_finding_of(health_check(CHECK_STATE_LOST), "",
-                              json_sprintf("the voters lost the cluster state and began an empty "
-                                           "one at %s, without high availability, rules, tags, "
-                                           "policies and standing orders",
-                                           TIME_TEXT(state_lost_at(c->state) / 1000 * 1000))));
+        api_add_finding(health, CHECK_STATE_LOST, "",
+                        json_sprintf("the voters lost the cluster state and began an empty "
+                                     "one at %s, without high availability, rules, tags, "
+                                     "policies and standing orders",
+                                     TIME_TEXT(state_lost_at(c->state) / 1000 * 1000)));
     }
     FOR_EACH_OF (Skein__HostRecord, h, ha_hosts, state_ha(c->state))
         if (ha_awaits_host_report(h) && ha_is_lost(h))
-            json_array_append_new(
-                health, health_finding_of(health_check(CHECK_RESTORE_WAITS), h->host,
-                                          json_sprintf("%s has not reported its VMs since the "
-                                                       "restore, so protected VMs that run on no "
-                                                       "other host cannot start",
-                                                       h->host)));
+            api_add_finding(health, CHECK_RESTORE_WAITS, h->host,
+                            json_sprintf("%s has not reported its VMs since the "
+                                         "restore, so protected VMs that run on no "
+                                         "other host cannot start",
+                                         h->host));
 }

@@ -2,7 +2,6 @@
 #include "agent/core/api/api_priv.h"
 
 #include "agent/core/api/ha.h"
-#include "agent/core/base/health.h"
 #include "agent/core/fence/fence.h"
 
 static struct fence_context fence_context_of(const struct api_context *c)
@@ -42,10 +41,8 @@ void api_check_fencing(const struct api_context *c, json_t *health)
     if (c->fence != NULL && api_leads(c))
         fence_health(c->fence, &context, health);
     if (view_count(c->view) == 2 && c->step->conf->n_voters < 3)
-        json_array_append_new(
-            health,
-            health_finding(CHECK_NO_WITNESS, "hosts",
-                           json_sprintf("%s and %s cannot tell a failed host from a failed link, "
-                                        "so high availability needs a witness as a third voter",
-                                        view_at(c->view, 0)->name, view_at(c->view, 1)->name)));
+        api_add_finding(health, CHECK_NO_WITNESS, "hosts",
+                        json_sprintf("%s and %s cannot tell a failed host from a failed link, "
+                                     "so high availability needs a witness as a third voter",
+                                     view_at(c->view, 0)->name, view_at(c->view, 1)->name));
 }

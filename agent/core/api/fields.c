@@ -53,11 +53,10 @@ static json_t *pick(const json_t *from, const struct field *fields, int n)
         json_t *value = value_of(from, f);
         if (value == NULL)
             continue;
-        if (f->inner == NULL) {
+        if (f->inner == NULL)
             json_object_set(o, f->outer, value);
-            continue;
-        }
-        json_object_set(json_put_object(o, f->outer), f->inner, value);
+        else
+            json_object_set(json_put_object(o, f->outer), f->inner, value);
     }
     return o;
 }

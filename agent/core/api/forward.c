@@ -119,11 +119,9 @@ static void take_from_leader(json_t *own, json_t *leader)
         if (!is_current_here(key) && json_object_get(leader, key) == NULL)
             json_object_del(own, key);
     }
-    json_object_foreach(leader, key, value)
-    {
-        if (!is_current_here(key))
-            json_object_set(own, key, value);
-    }
+    JSON_EACH_MEMBER (name, theirs, leader)
+        if (!is_current_here(name))
+            json_object_set(own, name, theirs);
 }
 
 void api_answer_hosts(struct api_context *c, const struct caller *caller, const char *query,

@@ -90,9 +90,8 @@ static bool uses_mount(const struct view_host *host, const Skein__VmDetail *vm, 
         const char *at = pool->mount != NULL ? strstr(pool->mount, type) : NULL;
         if (at == NULL || pool->name == NULL || at >= pool->mount + strcspn(pool->mount, " "))
             continue;
-        for (size_t k = 0; k < vm->n_storage; k++)
-            if (strcmp(vm->storage[k], pool->name) == 0)
-                return true;
+        if (texts_contain_n(vm->storage, vm->n_storage, pool->name))
+            return true;
     }
     return false;
 }

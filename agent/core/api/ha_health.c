@@ -2,7 +2,6 @@
  */
 #include "agent/core/api/ha.h"
 #include "agent/core/api/metrics.h"
-#include "agent/core/base/health.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/ha/protection.h"
 #include "proto/json_read.h"
@@ -122,8 +121,7 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
         buf_addf(&text, "; Skein is restarting %zu (see skein ha status)", restarting);
     if (waits.code != ERR_OK)
         buf_addf(&text, "; %s", waits.msg);
-    json_array_append_new(health,
-                          health_finding(CHECK_VMS_DOWN, vms[0]->host, api_text(text.data)));
+    api_add_finding(health, CHECK_VMS_DOWN, vms[0]->host, api_text(text.data));
 }
 
 /* Reports one host's panicked and I/O-paused VMs, except those that are awaiting a restart. */
@@ -151,7 +149,7 @@ static void check_faults_on_host(const struct api_context *c, Skein__VmRecord *c
         json_t *message =
             json_sprintf("%zu %s on %s %s %s: %s", names.n, vms_word(names.n), host,
                          names.n == 1 ? "is" : "are", kinds[k].text, names_text(&names));
-        json_array_append_new(health, health_finding(kinds[k].check, host, message));
+        api_add_finding(health, kinds[k].check, host, message);
     }
 }
 
@@ -179,52 +177,45 @@ static void check_by_host(const struct api_context *c, list_vms *list, check_vms
 
 /* ---- protection ---- */
 
-struct coverage {
-    size_t protected_vms;
-    struct names unprotected; /* running VMs that the consent selects */
-};
-
-static void coverage_done(struct coverage *coverage)
+/* Returns the number of protected VMs. unprotected: running VMs that the consent selects. */
+static size_t count_coverage(const struct ha *ha, struct names *unprotected)
 {
-    names_done(&coverage->unprotected);
-}
-
-static void count_coverage(const struct ha *ha, struct coverage *ret)
-{
-    Skein__VmRecord *const *vms;
-    for (size_t i = 0, n = ha_consent(ha) != NULL ? ha_vms(ha, &vms) : 0; i < n; i++) {
-        const char *obstacle = vms[i]->obstacle;
-        if (vms[i]->protect)
-            ret->protected_vms++;
-        else if (vms[i]->state == HA_RECORD(RUNNING) && obstacle != NULL &&
-                 strcmp(obstacle, HA_OBSTACLE_NOT_SELECTED) != 0 &&
-                 strcmp(obstacle, HA_OBSTACLE_MANAGED) != 0)
-            names_add(&ret->unprotected, vms[i]);
+    size_t n = 0;
+    if (ha_consent(ha) == NULL)
+        return 0;
+    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, ha) {
+        if (vm->protect)
+            n++;
+        else if (vm->state == HA_RECORD(RUNNING) && vm->obstacle != NULL &&
+                 strcmp(vm->obstacle, HA_OBSTACLE_NOT_SELECTED) != 0 &&
+                 strcmp(vm->obstacle, HA_OBSTACLE_MANAGED) != 0)
+            names_add(unprotected, vm);
     }
+    return n;
 }
 
 static void check_protection(const struct api_context *c, struct names *unprotected, json_t *health)
 {
     const char *problem = c->reporter != NULL ? reporter_consent_problem(c->reporter) : NULL;
     size_t n = unprotected->n, voters = c->step->conf->n_voters;
-    json_t *message = NULL;
     if (problem != NULL)
-        json_array_append_new(health, health_finding(CHECK_HA_INEFFECTIVE, "", api_text(problem)));
+        api_add_finding(health, CHECK_HA_INEFFECTIVE, "", api_text(problem));
     else if (voters < 3)
-        message = json_sprintf("the cluster has %zu of the 3 voters that it needs to restart VMs "
-                               "after any host has failed",
-                               voters);
+        api_add_finding(
+            health, CHECK_HA_UNPROTECTED, "",
+            json_sprintf("the cluster has %zu of the 3 voters that it needs to restart VMs "
+                         "after any host has failed",
+                         voters));
     else if (n > 0)
-        message = json_sprintf("%zu running %s not protected: %s", n, n == 1 ? "VM is" : "VMs are",
-                               names_text(unprotected));
-    if (message != NULL)
-        json_array_append_new(health, health_finding(CHECK_HA_UNPROTECTED, "", message));
+        api_add_finding(health, CHECK_HA_UNPROTECTED, "",
+                        json_sprintf("%zu running %s not protected: %s", n,
+                                     n == 1 ? "VM is" : "VMs are", names_text(unprotected)));
 }
 
 void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
 {
     const struct ha *ha = state_ha(c->state);
-    _cleanup_(coverage_done) struct coverage coverage = {0};
+    _cleanup_(names_done) struct names unprotected = {0};
     Skein__VmRecord *const *vms;
     size_t unproven = 0;
     name_vms_of_silent_hosts(ha, health);
@@ -233,33 +224,31 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
             unproven += check_loss(c, host, health);
     check_by_host(c, ha_down_vms, check_down_on_host, health);
     check_by_host(c, ha_faulty_vms, check_faults_on_host, health);
-    count_coverage(ha, &coverage);
+    size_t protected_vms = count_coverage(ha, &unprotected);
     if (ha_consent(ha) != NULL)
-        check_protection(c, &coverage.unprotected, health);
+        check_protection(c, &unprotected, health);
     if (ha_is_full(ha))
-        json_array_append_new(
-            health, health_finding(CHECK_INVENTORY_FULL, "",
-                                   json_sprintf("the VM inventory is full with %zu VMs; "
-                                                "further VMs are not recorded or protected",
-                                                ha_vms(ha, &vms))));
-    json_object_set_new(status, "ha",
-                        json_pack("{s:b, s:I, s:I, s:I, s:I}", "enabled", ha_consent(ha) != NULL,
-                                  "on_lost_hosts", (json_int_t)unproven, "protected",
-                                  (json_int_t)coverage.protected_vms, "unprotected",
-                                  (json_int_t)coverage.unprotected.n, "down",
-                                  (json_int_t)ha_down_vms(ha, &vms)));
+        api_add_finding(health, CHECK_INVENTORY_FULL, "",
+                        json_sprintf("the VM inventory is full with %zu VMs; "
+                                     "further VMs are not recorded or protected",
+                                     ha_vms(ha, &vms)));
+    json_object_set_new(
+        status, "ha",
+        json_pack("{s:b, s:I, s:I, s:I, s:I}", "enabled", ha_consent(ha) != NULL, "on_lost_hosts",
+                  (json_int_t)unproven, "protected", (json_int_t)protected_vms, "unprotected",
+                  (json_int_t)unprotected.n, "down", (json_int_t)ha_down_vms(ha, &vms)));
     api_check_ha_protection(c, json_object_get(status, "ha"), health);
 }
 
 void api_ha_metrics(const struct api_context *c, struct buf *b)
 {
     const struct ha *ha = state_ha(c->state);
-    _cleanup_(coverage_done) struct coverage coverage = {0};
+    _cleanup_(names_done) struct names unprotected = {0};
     Skein__VmRecord *const *vms;
     size_t unproven = 0;
     if (!step_votes(c->step->conf, c->step->conf->host))
         return;
-    count_coverage(ha, &coverage);
+    size_t protected_vms = count_coverage(ha, &unprotected);
     FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, ha)
         unproven += ha_is_lost(host) && !ha_is_proven_lost(host);
 
@@ -279,11 +268,11 @@ void api_ha_metrics(const struct api_context *c, struct buf *b)
         {"skein_ha_enabled", "1 if high availability is enabled. Only voters report this metric.",
          ha_consent(ha) != NULL},
         {"skein_ha_protected_vms", "Number of protected VMs. Only voters report this metric.",
-         coverage.protected_vms},
+         protected_vms},
         {"skein_ha_unprotected_vms",
          "Number of running VMs that are selected for high availability but cannot be protected. "
          "Only voters report this metric.",
-         coverage.unprotected.n},
+         unprotected.n},
         {"skein_ha_unproven_losses",
          "Number of lost hosts that are not proven to be off. Only voters report this metric.",
          unproven},

@@ -1,7 +1,6 @@
 /* api/ha_protection.c - reports whether the protected VMs could restart after a host failure. */
 #include "agent/core/api/ha.h"
 #include "agent/core/api/metrics.h"
-#include "agent/core/base/health.h"
 #include "agent/core/leader/protection.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -105,11 +104,10 @@ static void check_shortfalls(const json_t *shortfalls, json_t *health)
     for (int findings = 0; at < n && findings < FINDINGS_MAX; findings++)
         json_array_append_new(health, host_finding(shortfalls, &at));
     if (at < n)
-        json_array_append_new(
-            health, health_finding(CHECK_HA_SHORTFALL, "hosts",
-                                   json_sprintf("%zu more VMs cannot be restarted if their host "
-                                                "fails",
-                                                n - at)));
+        api_add_finding(health, CHECK_HA_SHORTFALL, "hosts",
+                        json_sprintf("%zu more VMs cannot be restarted if their host "
+                                     "fails",
+                                     n - at));
 }
 
 static void check_orders(const struct api_context *c, const struct protection *p, json_t *health)
@@ -119,9 +117,8 @@ static void check_orders(const struct api_context *c, const struct protection *p
         const Skein__VmRecord *vm = ha_vm(state_ha(c->state), uuid);
         const char *problem = text_at(order, "problem");
         if (vm != NULL && problem != NULL && findings++ < FINDINGS_MAX)
-            json_array_append_new(health,
-                                  health_finding(CHECK_START_ORDER, vm->name,
-                                                 json_sprintf("VM %s: %s", vm->name, problem)));
+            api_add_finding(health, CHECK_START_ORDER, vm->name,
+                            json_sprintf("VM %s: %s", vm->name, problem));
     }
 }
 
@@ -138,7 +135,7 @@ void api_check_ha_protection(const struct api_context *c, json_t *summary, json_
         return;
     _cleanup_(freep) char *text = xasprintf(
         "the leader cannot check whether the protected VMs would restart: %s", p->failure.msg);
-    json_array_append_new(health, health_finding(CHECK_HA_UNCHECKED, "", api_text(text)));
+    api_add_finding(health, CHECK_HA_UNCHECKED, "", api_text(text));
 }
 
 void api_write_ha_risk_metrics(const struct api_context *c, struct buf *b)

@@ -1,7 +1,6 @@
 /* api/host_checks.c - what the hosts report about their settings and certificates (HostChecks),
  * combined into health findings and into the response to GET /v1/config. */
 #include "agent/core/api/api_priv.h"
-#include "agent/core/base/health.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -77,7 +76,7 @@ static void gather_reported(const struct api_context *c, json_t *groups)
 static const char *value_in(const Skein__HostChecks *checks, const char *key)
 {
     for (size_t i = 0; i < checks->n_settings; i++)
-        if (checks->settings[i]->key != NULL && strcmp(checks->settings[i]->key, key) == 0)
+        if (text_is(checks->settings[i]->key, key))
             return checks->settings[i]->value;
     return NULL;
 }
@@ -192,11 +191,9 @@ static void check_users(const struct api_context *c, json_t *health)
         if (left > MIN(CERTIFICATE_NOTICE_MS, (end - since) / 3) || left < -EXPIRED_REPORTED_MS ||
             is_reported_as_admin(health, person) || !is_reported_now(c, person))
             continue;
-        json_array_append_new(
-            health,
-            health_finding(CHECK_USER_CERTIFICATE_EXPIRES, person,
-                           json_sprintf("the certificate with which %s connects %s at %s", person,
-                                        left > 0 ? "expires" : "expired", TIME_TEXT(end))));
+        api_add_finding(health, CHECK_USER_CERTIFICATE_EXPIRES, person,
+                        json_sprintf("the certificate with which %s connects %s at %s", person,
+                                     left > 0 ? "expires" : "expired", TIME_TEXT(end)));
     }
 }
 

@@ -4,6 +4,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/fleet/snapshot.h"
 #include "agent/core/gossip/membership.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/automation.h"
@@ -54,6 +55,14 @@ static void add_label(struct buf *b, const char *key, const char *value)
     buf_adds(b, "\"");
 }
 
+static void sample_with_label(struct buf *b, const char *name, const char *key, const char *text,
+                              double value)
+{
+    _cleanup_(buf_done) struct buf labels = {0};
+    add_label(&labels, key, text);
+    metrics_sample(b, name, labels.data, value);
+}
+
 /* ---- this host ---- */
 
 /* The rows of one Prometheus metric are adjacent in the table. */
@@ -101,23 +110,14 @@ static void own_host(struct buf *b, const struct view_host *host)
 
 static void host_state(const struct api_context *c, struct buf *b)
 {
-    static const struct {
-        Skein__HostState state;
-        const char *labels;
-    } states[] = {{SKEIN__HOST_STATE__HOST_UP, "state=\"up\""},
-                  {SKEIN__HOST_STATE__HOST_CORDONED, "state=\"cordoned\""},
-                  {SKEIN__HOST_STATE__HOST_DRAINING, "state=\"draining\""},
-                  {SKEIN__HOST_STATE__HOST_MAINTENANCE, "state=\"maintenance\""},
-                  {SKEIN__HOST_STATE__HOST_QUARANTINE, "state=\"quarantine\""},
-                  {SKEIN__HOST_STATE__HOST_STANDBY, "state=\"standby\""}};
 
     Skein__HostState now = c->membership != NULL && membership_cloned(c->membership, c->step->conf)
                                ? SKEIN__HOST_STATE__HOST_QUARANTINE
                                : admin_host_state(state_admin(c->state), c->step->conf->host);
     metrics_family(b, "skein_host_state", "gauge",
                    "1 for the current state of this host, 0 for the other states.");
-    for (size_t i = 0; i < ARRAY_SIZE(states); i++)
-        metrics_sample(b, "skein_host_state", states[i].labels, states[i].state == now);
+    for (Skein__HostState s = SKEIN__HOST_STATE__HOST_UP; s <= SKEIN__HOST_STATE__HOST_STANDBY; s++)
+        sample_with_label(b, "skein_host_state", "state", snapshot_host_state_name(s), s == now);
     metrics_single(b, "skein_host_migrations_leaving", "gauge",
                    "Number of running migrations from this host.", (double)exec_active(c->exec));
     metrics_single(b, "skein_host_reservations", "gauge",
@@ -184,11 +184,9 @@ static void plans(const struct api_context *c, struct buf *b)
     }
     metrics_family(b, "skein_plans", "gauge",
                    "Number of stored plans, including finished ones, by state.");
-    for (size_t s = 0; s < ARRAY_SIZE(counts); s++) {
-        _cleanup_(buf_done) struct buf labels = {0};
-        add_label(&labels, "state", plan_state_name((Skein__PlanState)s));
-        metrics_sample(b, "skein_plans", labels.data, (double)counts[s]);
-    }
+    for (size_t s = 0; s < ARRAY_SIZE(counts); s++)
+        sample_with_label(b, "skein_plans", "state", plan_state_name((Skein__PlanState)s),
+                          (double)counts[s]);
     metrics_single(b, "skein_actions_needing_operator", "gauge",
                    "Number of plan actions that need an operator's attention.", (double)helpless);
 }
@@ -222,9 +220,8 @@ static void levels(const struct api_context *c, const struct automation *list, s
                    "the policy. Only the leader reports this metric.");
     for (size_t i = 0; i < count; i++) {
         const struct automation *a = automation_of(list, n, records[i]->name);
-        _cleanup_(buf_done) struct buf labels = {0};
-        add_label(&labels, "policy", records[i]->name);
-        metrics_sample(b, name, labels.data, a != NULL && a->state >= AUTOMATION_EXPIRING);
+        sample_with_label(b, name, "policy", records[i]->name,
+                          a != NULL && a->state >= AUTOMATION_EXPIRING);
     }
 }
 
@@ -305,9 +302,7 @@ void metrics_tally(struct buf *b, const struct tally *t)
 /* What `skein status` warns of, one sample each. */
 static void health(const struct api_context *c, struct buf *b)
 {
-    json_t *status = NULL;
-    if (api_show_status(c, NULL, &status, NULL) < 0)
-        return;
+    json_t *status = api_status(c);
     metrics_family(b, "skein_health_alert", "gauge",
                    "1 for each health finding that skein status reports.");
     JSON_EACH (alert, json_object_get(status, "health")) {

@@ -78,21 +78,13 @@ static json_t *away_json(const Skein__HostAdmin *r)
     return list;
 }
 
-static bool leaves(const struct plan *p, const char *host)
-{
-    return FIND_BY_TEXT(p->body->moves, p->body->n_moves, from, host) != NULL;
-}
-
 /* The refusals of one list that concern VMs of this host, each VM once. */
 static void add_blocked(json_t *blocked, const json_t *refused, const json_t *vms)
 {
     JSON_EACH (one, refused) {
-        const char *name = json_string_value(json_object_get(one, "vm"));
-        bool here = json_find(vms, "vm", name) != NULL, again = false;
-        JSON_EACH (known, blocked)
-            again = again || json_equal(json_object_get(known, "vm"), json_object_get(one, "vm"));
-        if (here && !again)
-            json_array_append(blocked, (json_t *)(uintptr_t)one);
+        const char *name = text_at(one, "vm");
+        if (json_find(vms, "vm", name) != NULL && json_find(blocked, "vm", name) == NULL)
+            json_array_append(blocked, one);
     }
 }
 
@@ -106,7 +98,7 @@ static json_t *plans_json(const struct api_context *c, const char *host, json_t 
         if (strcmp(p->body->policy, leader_drain_policy(c->duty)) != 0 ||
             plan_state_ended(p->state))
             continue;
-        if (leaves(p, host))
+        if (FIND_BY_TEXT(p->body->moves, p->body->n_moves, from, host) != NULL)
             json_array_append_new(list, plan_summary(p));
         if (!read) {
             _cleanup_json_ json_t *doc = plan_doc(p);
@@ -123,8 +115,7 @@ static void add_outcome(const struct api_context *c, json_t *o, json_t *blocked,
 {
     _cleanup_json_ json_t *duty = leader_status(c->duty);
     JSON_EACH (policy, json_object_get(duty, "policies")) {
-        const char *name = json_string_value(json_object_get(policy, "name"));
-        if (name == NULL || strcmp(name, leader_drain_policy(c->duty)) != 0)
+        if (!text_is(text_at(policy, "name"), leader_drain_policy(c->duty)))
             continue;
         add_blocked(blocked, json_object_get(policy, "refused"), vms);
         json_object_set(o, "outcome", json_object_get(policy, "outcome"));

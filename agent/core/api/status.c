@@ -5,7 +5,6 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
-#include "agent/core/base/health.h"
 #include "agent/core/fleet/defined_twice.h"
 #include "agent/core/fleet/duplicate_vm.h"
 #include "agent/core/fleet/quorum.h"
@@ -25,6 +24,11 @@
 #define NAMED_VMS 10   /* maximum number of VMs that get separate findings for the same problem */
 #define NAMED_HOSTS 10 /* in one line */
 
+void api_add_finding(json_t *health, enum check check, const char *about, json_t *message)
+{
+    json_array_append_new(health, health_finding(check, about, message));
+}
+
 /* about: the host, plan or policy; a code is said once of each. */
 static void add_health(json_t *list, enum check check, const char *about, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
@@ -36,25 +40,10 @@ static void add_health(json_t *list, enum check check, const char *about, const 
     va_start(ap, fmt);
     vsnprintf(text, sizeof text, fmt, ap);
     va_end(ap);
-    json_array_append_new(list, health_finding(check, about, api_text(text)));
+    api_add_finding(list, check, about, api_text(text));
 }
 
 /* ---- hosts and voters ---- */
-
-static bool host_up(const struct api_context *c, const struct view_host *host)
-{
-    return host != NULL && quorum_reaches(c->view, c->step->conf, host->name, c->step->now);
-}
-
-static size_t voters_up(const struct api_context *c)
-{
-    const struct node_conf *conf = c->step->conf;
-    size_t up = 0;
-    for (size_t i = 0; i < conf->n_voters; i++)
-        up += strcmp(conf->voters[i], conf->host) == 0 ||
-              host_up(c, view_find(c->view, conf->voters[i]));
-    return up;
-}
 
 /* It lives, but its vote went with its store. */
 static bool has_lost_vote(const struct api_context *c, const struct group_voter *v)
@@ -85,7 +74,8 @@ static bool is_alone(const struct api_context *c)
 
 void api_no_planner(const struct api_context *c, struct err *err)
 {
-    size_t n = c->step->conf->n_voters, up = voters_up(c), lost = votes_lost(c);
+    size_t n = c->step->conf->n_voters, lost = votes_lost(c);
+    size_t up = quorum_count_reached(c->view, c->step->conf, c->step->now);
     bool enough = up > n / 2;
     if (enough && up - MIN(lost, up) <= n / 2) {
         err_set(err, ERR_UNAVAILABLE,
@@ -131,7 +121,7 @@ static json_t *voters_json(const struct api_context *c, json_t *health)
     json_t *list = json_array();
     for (size_t i = 0; i < conf->n_voters; i++) {
         const char *name = conf->voters[i];
-        bool up = strcmp(name, conf->host) == 0 || host_up(c, view_find(c->view, name));
+        bool up = quorum_reaches(c->view, conf, name, c->step->now);
         json_array_append_new(list, json_pack("{s:s, s:b}", "host", name, "up", up));
         const struct group_voter *v = group_find(&conf->group, name);
         if (is_rolled(c, name))
@@ -184,13 +174,12 @@ static void check_certificate(const struct api_context *c, const struct view_hos
                               json_t *health)
 {
     const Skein__HostCapability *cap = host->capability;
-    char at[TIME_TEXT_SIZE];
     if (cap == NULL || cap->ending == NULL || cap->ending_at_ms > INT64_MAX)
         return;
-    time_format((msec)cap->ending_at_ms, at);
     add_health(health, CHECK_CERTIFICATE_ENDS, host->name, "%s: %s certificate %s at %s",
                host->name, cap->ending,
-               (msec)cap->ending_at_ms > c->step->now.wall ? "ends" : "has ended", at);
+               (msec)cap->ending_at_ms > c->step->now.wall ? "ends" : "has ended",
+               TIME_TEXT((msec)cap->ending_at_ms));
 }
 
 static void check_host(const struct api_context *c, const struct view_host *host, json_t *health)
@@ -237,8 +226,7 @@ static void check_sensors(const struct api_context *c, json_t *health)
 {
     _cleanup_(buf_done) struct buf names = {0};
     size_t n = 0;
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *host = view_at(c->view, i);
+    FOR_EACH_VIEW_HOST (host, c->view) {
         const Skein__HostSummary *s = host->summary;
         if (s == NULL || s->witness || s->has_cpu_millicelsius || !s->has_hypervisor_ok ||
             !s->hypervisor_ok || host->gone ||
@@ -262,8 +250,7 @@ static void check_managers(const struct api_context *c, json_t *health)
 {
     const struct view_host *first = NULL;
     size_t n = 0;
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *host = view_at(c->view, i);
+    FOR_EACH_VIEW_HOST (host, c->view) {
         const Skein__Managed *m = host->capability != NULL ? host->capability->managed : NULL;
         bool heard =
             strcmp(host->name, c->step->conf->host) == 0 || (api_leads(c) && view_reachable(host));
@@ -281,12 +268,9 @@ static void put_hosts(const struct api_context *c, json_t *o, json_t *health)
 {
     json_t *hosts = json_object();
     json_int_t vms = 0;
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *host = view_at(c->view, i);
-        json_t *snapshot = snapshot_host(host, c->state, c->step);
-        const char *state = json_string_value(json_object_get(snapshot, "state"));
-        json_count_up(hosts, state != NULL ? state : "unknown");
-        json_decref(snapshot);
+    FOR_EACH_VIEW_HOST (host, c->view) {
+        _cleanup_json_ json_t *snapshot = snapshot_host(host, c->state, c->step);
+        json_count_up(hosts, text_or(snapshot, "state", "unknown"));
         int64_t recorded =
             remembered_count(c->state != NULL ? state_ha(c->state) : NULL, host, c->step->conf);
         if (recorded >= 0)
@@ -306,8 +290,7 @@ static void put_hosts(const struct api_context *c, json_t *o, json_t *health)
 static void put_managed(const struct api_context *c, json_t *o)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < view_count(c->view); i++) {
-        const struct view_host *host = view_at(c->view, i);
+    FOR_EACH_VIEW_HOST (host, c->view) {
         for (size_t k = 0; k < host->n_vms; k++) {
             const Skein__VmDetail *vm = host->vms[k];
             if (vm->manager != NULL && !vm->carried)
@@ -338,11 +321,9 @@ static void check_copies(const struct api_context *c, json_t *health)
 /* During a migration, the VM is briefly defined on both the source and the destination. */
 static bool is_in_running_plan(const struct api_context *c, const char *uuid)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(c->state, &plans); i-- > 0;)
-        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves; k++)
-            if (plan_item_live(&plans[i]->items[k]) &&
-                strcmp(plans[i]->items[k].move->uuid, uuid) == 0)
+    FOR_EACH_PLAN_NEWEST_FIRST (p, c->state)
+        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
+            if (plan_item_live(&p->items[k]) && strcmp(p->items[k].move->uuid, uuid) == 0)
                 return true;
     return false;
 }
@@ -387,11 +368,10 @@ static void check_plan(const struct plan *plan, json_t *health)
 
 static void put_plans(const struct api_context *c, json_t *o, json_t *health)
 {
-    struct plan *const *plans;
-    size_t n = state_plans(c->state, &plans);
+    const struct plan *last = NULL;
     json_t *counts = json_object(), *waiting = json_array(), *running = json_array();
-    for (size_t i = 0; i < n; i++) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN (p, c->state) {
+        last = p;
         json_count_up(counts, plan_state_name(p->state));
         check_plan(p, health);
         if (plan_state_waits(p->state))
@@ -403,35 +383,29 @@ static void put_plans(const struct api_context *c, json_t *o, json_t *health)
     json_object_set_new(o, "waiting", waiting);
     json_object_set_new(o, "running", running);
     json_object_set_new(o, "in_flight", api_in_flight(c));
-    json_object_set_new(o, "last_plan", n > 0 ? plan_summary(plans[n - 1]) : json_null());
+    json_object_set_new(o, "last_plan", last != NULL ? plan_summary(last) : json_null());
 }
 
 static void put_duty(const struct api_context *c, json_t *o, json_t *health)
 {
-    json_t *duty = leader_status(c->duty), *policy;
-    size_t i;
-    json_array_foreach(json_object_get(duty, "policies"), i, policy)
-    {
-        const char *name = json_string_value(json_object_get(policy, "name"));
-        const char *outcome = json_string_value(json_object_get(policy, "outcome"));
-        const json_t *broken = json_object_get(policy, "broken");
-        const char *why = json_string_value(json_object_get(broken, "reason"));
-        if (broken != NULL)
+    json_t *duty = leader_status(c->duty);
+    JSON_EACH (policy, json_object_get(duty, "policies")) {
+        const char *about = text_of(policy, "name"), *name = text_or(policy, "name", "?");
+        const char *outcome = text_or(policy, "outcome", "see the log");
+        if (json_object_get(policy, "broken") != NULL)
             add_health(
-                health, CHECK_POLICY_FAILS, name != NULL ? name : "",
+                health, CHECK_POLICY_FAILS, about,
                 "policy %s: the active version fails, so the previous version runs instead: %s",
-                name != NULL ? name : "?", why != NULL ? why : "see the log");
-        else if (json_integer_value(json_object_get(policy, "failures")) > 0)
-            add_health(health, CHECK_POLICY_FAILS, name != NULL ? name : "", "policy %s fails: %s",
-                       name != NULL ? name : "?", outcome != NULL ? outcome : "see the log");
-        else if (json_is_true(json_object_get(policy, "blocked")))
+                name, text_or(policy, "broken.reason", "see the log"));
+        else if (integer_of(policy, "failures") > 0)
+            add_health(health, CHECK_POLICY_FAILS, about, "policy %s fails: %s", name, outcome);
+        else if (flag_at(policy, "blocked"))
             add_health(
-                health, CHECK_POLICY_BLOCKED, name != NULL ? name : "",
+                health, CHECK_POLICY_BLOCKED, about,
                 "policy %s has been triggered for at least 15 minutes, but cannot move any VM: %s",
-                name != NULL ? name : "?", outcome != NULL ? outcome : "see the log");
+                name, outcome);
     }
-    json_object_update(o, duty);
-    json_decref(duty);
+    json_object_update_new(o, duty);
 }
 
 /* ---- the mesh ---- */
@@ -468,11 +442,10 @@ static void check_failures(const struct api_context *c, json_t *health)
         add_health(health, CHECK_BREAKER_OPEN, "", "%s", open.msg);
     size_t n = setbacks(c->state, c->step->now.wall, &items);
     for (size_t i = 0; i < n; i++) {
-        char until[TIME_TEXT_SIZE];
-        time_format(items[i].until, until);
         add_health(health, CHECK_BACKING_OFF, items[i].vm,
                    "VM %s: %u move%s failed; no policy moves it until %s", items[i].vm,
-                   items[i].failures, items[i].failures == 1 ? "" : "s in a row", until);
+                   items[i].failures, items[i].failures == 1 ? "" : "s in a row",
+                   TIME_TEXT(items[i].until));
     }
     free(items);
 }
@@ -496,7 +469,6 @@ static const Skein__VmDetail *find_backup(const struct view_host *host, struct b
 /* A drain without a deadline becomes overdue only while it waits for a backup. */
 static void check_drain(const struct api_context *c, const Skein__HostAdmin *r, json_t *health)
 {
-    char at[TIME_TEXT_SIZE];
     struct blocker backup;
     msec due = sat_add((msec)r->since_ms, BACKUP_WAIT_MS);
     if (r->has_deadline_ms)
@@ -504,40 +476,36 @@ static void check_drain(const struct api_context *c, const Skein__HostAdmin *r, 
     if (r->state != SKEIN__HOST_STATE__HOST_DRAINING || due > c->step->now.wall)
         return;
     const Skein__VmDetail *vm = find_backup(view_find(c->view, r->host), &backup);
-    time_format(due, at);
     if (vm != NULL)
         add_health(health, CHECK_DRAIN_OVERDUE, r->host,
                    "%s: the drain was due at %s, but still waits for the backup of VM %s: %s",
-                   r->host, at, vm->name, backup.said);
+                   r->host, TIME_TEXT(due), vm->name, backup.said);
     else if (r->has_deadline_ms && api_host_vms(c, r->host) > 0)
         add_health(health, CHECK_DRAIN_OVERDUE, r->host,
-                   "%s: the drain was due at %s, but %zu VMs still run there", r->host, at,
-                   api_host_vms(c, r->host));
+                   "%s: the drain was due at %s, but %zu VMs still run there", r->host,
+                   TIME_TEXT(due), api_host_vms(c, r->host));
 }
 
 static void put_orders(const struct api_context *c, json_t *o, json_t *health)
 {
-    char until[TIME_TEXT_SIZE];
-    Skein__HostAdmin *const *hosts;
     const Skein__Freeze *f = admin_find_ha_freeze(state_admin(c->state), c->step->now.wall);
     if (f == NULL)
         f = admin_freeze(state_admin(c->state), c->step->now.wall);
     json_t *freezes = NULL;
     api_show_freezes(c, NULL, &freezes, NULL);
-    json_object_update(o, freezes);
-    json_decref(freezes);
+    json_object_update_new(o, freezes);
     if (f != NULL && !f->shutdown) {
-        time_format((msec)f->until_ms, until);
         const char *effect = "";
         if (ha_consent(state_ha(c->state)) != NULL)
             effect = f->keeps_ha ? ", which does not stop restarts"
                                  : ", which also suspends high availability";
         add_health(health, CHECK_FROZEN, f->id, "frozen by %s until %s%s%s%s", f->vote->person,
-                   until, effect, f->vote->reason[0] != '\0' ? ": " : "", f->vote->reason);
+                   TIME_TEXT((msec)f->until_ms), effect, f->vote->reason[0] != '\0' ? ": " : "",
+                   f->vote->reason);
     }
     check_failures(c, health);
-    for (size_t i = admin_hosts(state_admin(c->state), &hosts); i-- > 0;)
-        check_drain(c, hosts[i], health);
+    FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, state_admin(c->state))
+        check_drain(c, host, health);
 }
 
 static void put_roll(const struct api_context *c, json_t *o, json_t *health)
@@ -557,8 +525,7 @@ static void put_roll(const struct api_context *c, json_t *o, json_t *health)
 static void put_world(const struct api_context *c, json_t *o)
 {
     const struct moment *now = &c->step->now;
-    char at[TIME_TEXT_SIZE];
-    time_format(moment_world(now) / 1000 * 1000, at);
+    const char *at = TIME_TEXT(moment_world(now) / 1000 * 1000);
     json_t *world = now->clock.speed_milli == 0
                         ? json_pack("{s:n, s:n}", "at", "speed")
                         : json_pack("{s:s, s:o}", "at", at, "speed",
@@ -566,8 +533,7 @@ static void put_world(const struct api_context *c, json_t *o)
     json_object_set_new(o, "world", world);
 }
 
-int api_show_status(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
-                    struct err *err _unused_)
+json_t *api_status(const struct api_context *c)
 {
     const struct node_conf *conf = c->step->conf;
     json_t *health = json_array();
@@ -609,15 +575,14 @@ int api_show_status(const struct api_context *c, const struct api_request *r _un
         put_duty(c, o, health);
     }
     json_object_set_new(o, "health", health);
-    *ret = o;
-    return 0;
+    return o;
 }
 
-json_t *api_status(const struct api_context *c)
+int api_show_status(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
+                    struct err *err _unused_)
 {
-    json_t *status = NULL;
-    api_show_status(c, NULL, &status, NULL);
-    return status;
+    *ret = api_status(c);
+    return 0;
 }
 
 json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
@@ -626,7 +591,7 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
         "plans",      "waiting",     "running",     "in_flight",         "last_plan",
         "policies",   "idle_reason", "freezes",     "managed_elsewhere", "roll",
         "one_person", "ha",          "site_drains", "site_links",        "site_warnings"};
-    json_t *health = json_object_get(own, "health"), *check;
+    json_t *health = json_object_get(own, "health");
     if (planner == NULL) {
         json_object_set_new(own, "idle_reason", json_string(why));
         add_health(health, CHECK_PLANNER_SILENT, "", "%s", why);
@@ -638,9 +603,7 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
         if (value != NULL)
             json_object_set(own, theirs[i], value);
     }
-    size_t i;
-    json_array_foreach(json_object_get(planner, "health"), i, check)
-    {
+    JSON_EACH (check, json_object_get(planner, "health")) {
         json_t *same = json_find_match(health, check, "code", "about");
         if (same == NULL)
             json_array_append(health, check);

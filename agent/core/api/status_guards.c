@@ -1,6 +1,5 @@
 /* api/status_guards.c - health findings about rules and VM metadata that do not work as written. */
 #include "agent/core/api/api_priv.h"
-#include "agent/core/base/health.h"
 #include "agent/core/fleet/idle_guards.h"
 #include "agent/core/fleet/snapshot.h"
 #include "proto/canon.h"
@@ -11,27 +10,23 @@
 /* Only the leader receives the VMs of all hosts. A host in standby runs none. */
 static bool knows_all_vms(const struct api_context *c)
 {
-    for (size_t i = 0; api_leads(c) && i < view_count(c->view); i++) {
-        const struct view_host *h = view_at(c->view, i);
+    FOR_EACH_VIEW_HOST (h, c->view)
         if (h->detail_mono == 0 && !snapshot_sleeps(h, c->state, c->step))
             return false;
-    }
-    return api_leads(c);
+    return true;
 }
 
 static void check_metadata(const struct api_context *c, json_t *health)
 {
     size_t n = 0;
-    for (size_t i = 0; api_leads(c) && i < view_count(c->view); i++) {
-        const struct view_host *h = view_at(c->view, i);
+    FOR_EACH_VIEW_HOST (h, c->view) {
         for (size_t k = 0; k < h->n_vms && n < METADATA_FINDINGS_MAX; k++) {
             const Skein__VmDetail *vm = h->vms[k];
             struct err line;
             if (vm->metadata_warning == NULL || vm->name == NULL || vm->uuid == NULL)
                 continue;
             err_set(&line, ERR_INVALID, "VM %s on %s: %s", vm->name, h->name, vm->metadata_warning);
-            json_array_append_new(health,
-                                  health_finding(CHECK_VM_METADATA, vm->uuid, api_text(line.msg)));
+            api_add_finding(health, CHECK_VM_METADATA, vm->uuid, api_text(line.msg));
             n++;
         }
     }
@@ -46,32 +41,29 @@ static void check_rule(const struct api_context *c, const Skein__Rule *r, bool c
     if (rule == NULL)
         return;
     if (idle_placement_rule(rule, c->view, state_settings(c->state), complete, &err) < 0)
-        json_array_append_new(
-            health, health_finding(CHECK_PLACEMENT_RULE_UNMATCHED, r->name, api_text(err.msg)));
+        api_add_finding(health, CHECK_PLACEMENT_RULE_UNMATCHED, r->name, api_text(err.msg));
     if (flag_at(state, "violated") && strcmp(text_or(rule, "enforcement", "must"), "must") == 0)
-        json_array_append_new(
-            health, health_finding(CHECK_RULE_VIOLATED, r->name,
-                                   json_sprintf("must rule %s (%s) is violated: %s", r->name,
-                                                text_of(rule, "type"), text_of(state, "message"))));
+        api_add_finding(health, CHECK_RULE_VIOLATED, r->name,
+                        json_sprintf("must rule %s (%s) is violated: %s", r->name,
+                                     text_of(rule, "type"), text_of(state, "message")));
     if (text_at(state, "no_spare") != NULL)
-        json_array_append_new(health, health_finding(CHECK_RULE_BLOCKS_DRAINS, r->name,
-                                                     json_sprintf("must rule %s: %s", r->name,
-                                                                  text_of(state, "no_spare"))));
+        api_add_finding(health, CHECK_RULE_BLOCKS_DRAINS, r->name,
+                        json_sprintf("must rule %s: %s", r->name, text_of(state, "no_spare")));
 }
 
 void api_check_guards(const struct api_context *c, json_t *health)
 {
     /* This host's own copy of the roster is the first to have newly published rules. */
     const struct gate_rules *gates = trust_gates(c->step->conf->trust);
-    bool complete = knows_all_vms(c);
-    Skein__Rule *const *rules;
+    bool complete = api_leads(c) && knows_all_vms(c);
     struct err err;
     for (size_t i = 0; gates != NULL && i < gates->n; i++)
         if (idle_gate_rule(&gates->rules[i], c->view, state_settings(c->state), complete, &err) < 0)
-            json_array_append_new(health, health_finding(CHECK_APPROVAL_RULE_UNMATCHED,
-                                                         gates->rules[i].name, api_text(err.msg)));
-    size_t n = api_leads(c) ? rulebook_rules(state_rulebook(c->state), &rules) : 0;
-    for (size_t i = 0; i < n; i++)
-        check_rule(c, rules[i], complete, health);
+            api_add_finding(health, CHECK_APPROVAL_RULE_UNMATCHED, gates->rules[i].name,
+                            api_text(err.msg));
+    if (!api_leads(c))
+        return;
+    FOR_EACH_OF (Skein__Rule, rule, rulebook_rules, state_rulebook(c->state))
+        check_rule(c, rule, complete, health);
     check_metadata(c, health);
 }

@@ -1,7 +1,6 @@
 /* api/status_sites.c - sites, their links and their drains in the status. */
 
 #include "agent/core/api/api_priv.h"
-#include "agent/core/base/health.h"
 #include "agent/core/fleet/sites.h"
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/state/automation.h"
@@ -152,8 +151,7 @@ static json_t *drain_json(const struct api_context *c, const json_t *drain, json
         _cleanup_(freep) char *text =
             xasprintf("the drain of site %s has stopped with %zu VM%s left: %s", site, left,
                       left == 1 ? "" : "s", why.msg);
-        json_array_append_new(health,
-                              health_finding(CHECK_SITE_DRAIN_STOPPED, site, api_text(text)));
+        api_add_finding(health, CHECK_SITE_DRAIN_STOPPED, site, api_text(text));
     } else if (why.code == ERR_EXPIRED) {
         return NULL;
     } else if (left == 0 && why.code != ERR_UNAVAILABLE) {
