@@ -111,6 +111,18 @@ void detect_heard(struct gossip *g, struct gossip_link *l)
 
 /* ---- votes ---- */
 
+/* kind: GOSSIP_SUSPECT or GOSSIP_DEAD. */
+static struct gossip_item *suspicion_item(const struct gossip *g, const struct suspicion *s,
+                                          enum gossip_kind kind)
+{
+    struct gossip_item *item = gossip_item_new(kind, g->id, s->host);
+    item->incarnation = s->incarnation;
+    item->epoch = s->epoch;
+    item->urgent = true;
+    item->wire_len = 48;
+    return item;
+}
+
 static void add_voter(struct suspicion *s, gossip_id voter)
 {
     if (!ARRAY_CONTAINS(s->voters, s->n_voters, voter) && s->n_voters < GOSSIP_VOTERS_MAX)
@@ -172,13 +184,10 @@ static bool is_decided(const struct gossip *g, const struct suspicion *s)
 
 static void declare_dead(struct gossip *g, const struct suspicion *s)
 {
-    struct gossip_item *item = gossip_item_new(GOSSIP_DEAD, g->id, s->host);
-    item->incarnation = s->incarnation;
-    item->epoch = s->epoch;
-    item->urgent = true;
+    struct gossip_item *item = suspicion_item(g, s, GOSSIP_DEAD);
     item->voters = xmemdup(s->voters, s->n_voters * sizeof *s->voters);
     item->n_voters = s->n_voters;
-    item->wire_len = 48 + 8 * s->n_voters;
+    item->wire_len += 8 * s->n_voters;
     spread_take(g, NULL, item, g->now);
     gossip_item_unref(item);
 }
@@ -217,16 +226,6 @@ bool detect_said(struct gossip *g, struct gossip_item *item)
     return true;
 }
 
-static struct gossip_item *suspect_item(const struct gossip *g, const struct suspicion *s)
-{
-    struct gossip_item *item = gossip_item_new(GOSSIP_SUSPECT, g->id, s->host);
-    item->incarnation = s->incarnation;
-    item->epoch = s->epoch;
-    item->urgent = true;
-    item->wire_len = 48;
-    return item;
-}
-
 /* It may not have heard what is said of it: it was cut off. */
 void detect_linked(struct gossip *g, struct gossip_link *l)
 {
@@ -234,7 +233,7 @@ void detect_linked(struct gossip *g, struct gossip_link *l)
     if (s == NULL)
         return;
     s->probed_at = 0;
-    struct gossip_item *item = suspect_item(g, s);
+    struct gossip_item *item = suspicion_item(g, s, GOSSIP_SUSPECT);
     gossip_link_queue(g, l, item, g->now, true);
     gossip_item_unref(item);
 }
@@ -250,7 +249,7 @@ void detect_vote(struct gossip *g, gossip_id host)
     s->mine = true;
     add_voter(s, g->id);
     g->stats.votes++;
-    struct gossip_item *item = suspect_item(g, s);
+    struct gossip_item *item = suspicion_item(g, s, GOSSIP_SUSPECT);
     spread_rumour(g, NULL, item, g->now);
     gossip_item_unref(item);
     decide(g, host);
@@ -390,11 +389,10 @@ static void probe(struct gossip *g, struct suspicion *s)
     if (gossip_link_find(g, s->host) != NULL)
         return;
     size_t n = rings_watchers(g, s->host, watchers);
-    for (size_t i = 0; i < n; i++)
-        if (watchers[i] == g->id) {
-            s->probed_at = g->now;
-            links_demand(g, s->host);
-        }
+    if (ARRAY_CONTAINS(watchers, n, g->id)) {
+        s->probed_at = g->now;
+        links_demand(g, s->host);
+    }
 }
 
 static void watch_suspicion(struct gossip *g, struct suspicion *s)

@@ -20,23 +20,14 @@ void gossip_wake(struct gossip *g, msec at)
 
 struct gossip_effect *gossip_effect(struct gossip *g, enum gossip_effect_kind kind, gossip_id host)
 {
-    struct gossip_effect *e = ARRAY_APPEND(g->out->items, g->out->n, g->out->cap,
-                                           (struct gossip_effect){.kind = kind, .host = host});
-    return e;
+    return ARRAY_APPEND(g->out->items, g->out->n, g->out->cap,
+                        (struct gossip_effect){.kind = kind, .host = host});
 }
 
 static struct gossip_item *own_item(const struct gossip *g, uint64_t incarnation, uint32_t epoch)
 {
-    struct gossip_item *item = gossip_item_new(GOSSIP_MEMBER, g->id, g->id);
-    const char *domain = g->conf.domain != NULL ? g->conf.domain : "";
-    item->incarnation = incarnation;
-    item->epoch = epoch;
-    item->urgent = true;
-    item->name = xstrdup(g->conf.host);
-    item->address = xstrdup(g->conf.address);
-    item->domain = xstrdup(domain);
-    /* A host without a domain is one of its own. */
-    item->domain_hash = domain[0] != '\0' ? gossip_id_of(domain) : g->id;
+    struct gossip_item *item =
+        gossip_item_new_member(g->conf.host, g->conf.address, g->conf.domain, incarnation, epoch);
     item->wire_len = 64 + strlen(item->name) + strlen(item->address) + strlen(item->domain);
     return item;
 }

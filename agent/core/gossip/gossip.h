@@ -47,7 +47,6 @@ struct gossip_item {
     unsigned refs;
     enum gossip_kind kind;
     bool urgent;          /* SUMMARY: goes as a rumour does */
-    bool verified;        /* its signature was looked at, and holds */
     gossip_id by;         /* who says it */
     gossip_id host;       /* of whom */
     uint64_t incarnation; /* of host: wall ms at its start */
@@ -65,6 +64,10 @@ struct gossip_item {
 };
 
 struct gossip_item *gossip_item_new(enum gossip_kind kind, gossip_id by, gossip_id host);
+/* A MEMBER item. The strings are copied; domain may be NULL. */
+struct gossip_item *gossip_item_new_member(const char *name, const char *address,
+                                           const char *domain, uint64_t incarnation,
+                                           uint32_t epoch);
 struct gossip_item *gossip_item_ref(struct gossip_item *item);
 void gossip_item_unref(struct gossip_item *item); /* NULL is fine */
 

@@ -115,10 +115,9 @@ struct gossip_link {
     bool parent, orphan;
     bool said_mesh, said_parent, said_orphan, said; /* what the peer was told last */
     uint32_t said_sequence;                         /* of the root, likewise */
-    msec up_at, heard_at, sent_at, used_at;
+    msec heard_at, sent_at, used_at;
     msec asked_at; /* of the first ping since it was heard; 0: none */
     bool voted;
-    bool answer;                  /* a ping waits for any message */
     struct gossip_carried *queue; /* age: mono birth while it waits */
     size_t n_queue, cap_queue, queue_bytes;
     msec flush_at; /* QUANTITY_UNKNOWN: nothing waits */
@@ -154,7 +153,6 @@ struct suspicion {
 struct avoid {
     gossip_id id;
     msec until;
-    unsigned times;
 };
 
 struct clone { /* a host whose incarnation was raised by hand: it met an older life of itself */
@@ -167,7 +165,7 @@ struct clone { /* a host whose incarnation was raised by hand: it met an older l
 struct gossip {
     struct gossip_conf conf;
     gossip_id id;
-    uint64_t domain_hash, incarnation;
+    uint64_t domain_hash;
     struct gossip_item *own; /* MEMBER */
     struct gossip_item *own_news;
     msec began, now, deadline, ticked;

@@ -1,5 +1,6 @@
 #include "agent/core/gossip/gossip_priv.h"
 #include "proto/base/hash.h"
+#include "proto/base/texts.h"
 
 /* FNV-1a of 64 bits, then mixed: names differ in their last letters alone. */
 gossip_id gossip_id_of(const char *host)
@@ -15,6 +16,22 @@ struct gossip_item *gossip_item_new(enum gossip_kind kind, gossip_id by, gossip_
     item->kind = kind;
     item->by = by;
     item->host = host;
+    return item;
+}
+
+struct gossip_item *gossip_item_new_member(const char *name, const char *address,
+                                           const char *domain, uint64_t incarnation, uint32_t epoch)
+{
+    gossip_id id = gossip_id_of(name);
+    struct gossip_item *item = gossip_item_new(GOSSIP_MEMBER, id, id);
+    item->incarnation = incarnation;
+    item->epoch = epoch;
+    item->urgent = true;
+    item->name = xstrdup(name);
+    item->address = xstrdup(address);
+    item->domain = xstrdup(or_empty(domain));
+    /* A host without a domain is one of its own. */
+    item->domain_hash = is_nonempty(domain) ? gossip_id_of(domain) : id;
     return item;
 }
 

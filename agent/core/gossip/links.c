@@ -325,7 +325,6 @@ void links_up(struct gossip *g, gossip_id id)
     struct gossip_link *l = xcalloc(1, sizeof *l);
     *l = (struct gossip_link){.id = id,
                               .mine = is_mine(targets, n, id),
-                              .up_at = g->now,
                               .heard_at = g->now,
                               .sent_at = g->now,
                               .used_at = g->now,
@@ -454,14 +453,10 @@ void links_call_stranger(struct gossip *g)
 /* Alone: by some of the seeds, by others after a while. */
 static void try_seeds(struct gossip *g)
 {
-    if (!is_alone(g) || g->conf.n_seeds == 0) {
-        if (g->now >= g->seeds_at) {
-            release_seeds(g);
-            g->seeds_at = g->now + SEEDS_AFTER;
-        }
-    } else if (g->now >= g->seeds_at) {
+    if (g->now >= g->seeds_at) {
         release_seeds(g);
-        call_seeds(g);
+        if (is_alone(g) && g->conf.n_seeds > 0)
+            call_seeds(g);
         g->seeds_at = g->now + SEEDS_AFTER;
     }
     gossip_wake(g, g->seeds_at);

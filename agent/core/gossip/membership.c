@@ -14,11 +14,9 @@ struct peer { /* a link stands */
 struct membership {
     struct view *view;
     struct gossip *gossip; /* made at the first event: it needs to know when that is */
-    struct gossip_conf conf;
     uint64_t seed;
     membership_news_cb on_news;
     void *arg;
-    struct gossip_out out;
     struct peer *peers;
     size_t n_peers, cap_peers;
 };
@@ -39,7 +37,6 @@ void membership_free(struct membership *m)
     if (m == NULL)
         return;
     gossip_free(m->gossip);
-    gossip_out_done(&m->out);
     for (size_t i = 0; i < m->n_peers; i++)
         free(m->peers[i].host);
     free(m->peers);
@@ -55,17 +52,17 @@ static struct gossip *gossip_of(struct membership *m, const struct step *s)
     bool votes = step_votes(c, c->host);
     const char *address = c->mesh_address != NULL ? c->mesh_address : "";
     const Skein__HostCapability *own = c->own->capability;
-    m->conf = (struct gossip_conf){.host = c->host,
-                                   .address = address,
-                                   .domain = own != NULL ? own->failure_domain : NULL,
-                                   .incarnation = c->incarnation,
-                                   .seed = m->seed,
-                                   .seeds = c->seeds,
-                                   .n_seeds = c->n_seeds,
-                                   .keep = c->voters,
-                                   .n_keep = votes ? c->n_voters : 0,
-                                   .summary_every = c->summary_every};
-    m->gossip = gossip_new(&m->conf, s->now.mono);
+    const struct gossip_conf conf = {.host = c->host,
+                                     .address = address,
+                                     .domain = own != NULL ? own->failure_domain : NULL,
+                                     .incarnation = c->incarnation,
+                                     .seed = m->seed,
+                                     .seeds = c->seeds,
+                                     .n_seeds = c->n_seeds,
+                                     .keep = c->voters,
+                                     .n_keep = votes ? c->n_voters : 0,
+                                     .summary_every = c->summary_every};
+    m->gossip = gossip_new(&conf, s->now.mono);
     return m->gossip;
 }
 
@@ -128,11 +125,11 @@ static void member_changed(struct membership *m, struct step *s, const struct go
                  e->suspected ? ", suspected" : "", e->cloned ? ", cloned" : "");
 }
 
-/* Taken out first: news may name a planner that is to be reached, which feeds again. */
-static void take_effects(struct membership *m, struct step *s)
+/* Reentrant: news may name a planner that is to be reached, which feeds again. */
+static void feed(struct membership *m, struct step *s, const struct gossip_event *event)
 {
-    struct gossip_out out = m->out;
-    m->out = (struct gossip_out){0};
+    struct gossip_out out = {0};
+    gossip_step(gossip_of(m, s), event, s->now.mono, &out);
     for (size_t i = 0; i < out.n; i++) {
         const struct gossip_effect *e = &out.items[i];
         switch (e->kind) {
@@ -160,12 +157,6 @@ static void take_effects(struct membership *m, struct step *s)
         }
     }
     gossip_out_done(&out);
-}
-
-static void feed(struct membership *m, struct step *s, const struct gossip_event *event)
-{
-    gossip_step(gossip_of(m, s), event, s->now.mono, &m->out);
-    take_effects(m, s);
 }
 
 void membership_tick(struct membership *m, struct step *s)

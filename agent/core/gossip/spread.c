@@ -14,21 +14,16 @@ void spread_rumour(struct gossip *g, const struct gossip_link *from, struct goss
             gossip_link_queue(g, g->links[i], item, born, true);
 }
 
-static void along_tree(struct gossip *g, const struct gossip_link *from, struct gossip_item *item,
-                       msec born)
-{
-    for (size_t i = 0; i < g->n_links; i++)
-        if (g->links[i] != from && tree_link(g, g->links[i]))
-            gossip_link_queue(g, g->links[i], item, born, false);
-}
-
 static void pass_on(struct gossip *g, const struct gossip_link *from, struct gossip_item *item,
                     msec born)
 {
-    if (item->urgent)
+    if (item->urgent) {
         spread_rumour(g, from, item, born);
-    else
-        along_tree(g, from, item, born);
+        return;
+    }
+    for (size_t i = 0; i < g->n_links; i++)
+        if (g->links[i] != from && tree_link(g, g->links[i]))
+            gossip_link_queue(g, g->links[i], item, born, false);
 }
 
 /* ---- two lives of one host ---- */
@@ -313,24 +308,15 @@ static void answer_digest(struct gossip *g, struct gossip_link *l, const uint64_
     gossip_link_send(g, l, m);
 }
 
-static void want(struct gossip_message *m, gossip_id id)
-{
-    ARRAY_APPEND(m->want, m->n_want, m->cap_want, id);
-}
-
 static void compare(struct gossip *g, struct gossip_link *l, const struct gossip_listed *listed,
                     struct gossip_message *back)
 {
     size_t place = members_find(g, listed->id);
-    if (place == NO_PLACE) {
-        want(back, listed->id);
-        return;
-    }
-    const struct member *m = &g->members[place];
-    uint64_t mine = member_version(m);
-    if (mine < listed->version || !member_is_told(m)) /* perhaps it was heard there */
-        want(back, listed->id);
-    else if (mine > listed->version)
+    const struct member *m = place != NO_PLACE ? &g->members[place] : NULL;
+    /* A member that is silent here was perhaps heard there. */
+    if (m == NULL || member_version(m) < listed->version || !member_is_told(m))
+        ARRAY_APPEND(back->want, back->n_want, back->cap_want, listed->id);
+    else if (member_version(m) > listed->version)
         give(g, l, m);
 }
 
@@ -364,7 +350,7 @@ static void answer_list(struct gossip *g, struct gossip_link *l, const struct go
         if (i == 0 || sorted[i].id != sorted[i - 1].id)
             compare(g, l, &sorted[i], back);
     give_unlisted(g, l, m->listed, sorted, m->n_list);
-    if (back->n_want > 0 || back->n_list > 0)
+    if (back->n_want > 0)
         gossip_link_send(g, l, back);
     else
         gossip_message_free(back);

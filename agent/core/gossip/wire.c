@@ -87,42 +87,34 @@ struct gossip_item *gossip_wire_summary(const Skein__HostSummary *summary, bool 
 
 /* ---- messages to bytes ---- */
 
-struct packing {
-    Skein__GossipSigned *items, **pointers;
-    uint32_t *ages;
-    uint64_t *hosts, *versions;
-};
-
-static void pack_items(const struct gossip_message *m, struct packing *p, Skein__GossipMessage *w)
+/* Returns the array that w->items points into. */
+static Skein__GossipSigned *pack_items(const struct gossip_message *m, Skein__GossipMessage *w)
 {
-    p->items = xcalloc(m->n_items, sizeof *p->items);
-    p->pointers = xcalloc(m->n_items, sizeof *p->pointers);
-    p->ages = xcalloc(m->n_items, sizeof *p->ages);
+    Skein__GossipSigned *items = xcalloc(m->n_items, sizeof *items);
+    w->items = xcalloc(m->n_items, sizeof *w->items);
+    w->ages_ms = xcalloc(m->n_items, sizeof *w->ages_ms);
     for (size_t i = 0; i < m->n_items; i++) {
         struct gossip_item *item = m->items[i].item;
         item_pack(item);
-        skein__gossip_signed__init(&p->items[i]);
-        p->items[i].has_item = 1;
-        p->items[i].item = (ProtobufCBinaryData){.data = item->wire, .len = item->wire_len};
-        p->pointers[i] = &p->items[i];
-        p->ages[i] = (uint32_t)MIN(MAX(m->items[i].age, (msec)0), (msec)AGE_MAX);
+        skein__gossip_signed__init(&items[i]);
+        items[i].has_item = 1;
+        items[i].item = (ProtobufCBinaryData){.data = item->wire, .len = item->wire_len};
+        w->items[i] = &items[i];
+        w->ages_ms[i] = (uint32_t)MIN(MAX(m->items[i].age, (msec)0), (msec)AGE_MAX);
     }
     w->n_items = w->n_ages_ms = m->n_items;
-    w->items = p->pointers;
-    w->ages_ms = p->ages;
+    return items;
 }
 
-static void pack_list(const struct gossip_message *m, struct packing *p, Skein__GossipMessage *w)
+static void pack_list(const struct gossip_message *m, Skein__GossipMessage *w)
 {
-    p->hosts = xcalloc(m->n_list, sizeof *p->hosts);
-    p->versions = xcalloc(m->n_list, sizeof *p->versions);
+    w->list_hosts = xcalloc(m->n_list, sizeof *w->list_hosts);
+    w->list_versions = xcalloc(m->n_list, sizeof *w->list_versions);
     for (size_t i = 0; i < m->n_list; i++) {
-        p->hosts[i] = m->list[i].id;
-        p->versions[i] = m->list[i].version;
+        w->list_hosts[i] = m->list[i].id;
+        w->list_versions[i] = m->list[i].version;
     }
     w->n_list_hosts = w->n_list_versions = m->n_list;
-    w->list_hosts = p->hosts;
-    w->list_versions = p->versions;
     w->has_listed = m->listed != 0;
     w->listed = m->listed;
 }
@@ -136,13 +128,12 @@ static uint32_t flags_of(const struct gossip_message *m)
 uint8_t *gossip_wire_pack(const struct gossip_message *m, size_t *ret_len)
 {
     Skein__GossipMessage w = SKEIN__GOSSIP_MESSAGE__INIT;
-    struct packing p = {0};
     CODEC_SET(&w, root, m->root);
     CODEC_SET(&w, root_sequence, m->root_sequence);
     CODEC_SET(&w, distance, m->distance);
     CODEC_SET(&w, flags, flags_of(m));
-    pack_items(m, &p, &w);
-    pack_list(m, &p, &w);
+    Skein__GossipSigned *items = pack_items(m, &w);
+    pack_list(m, &w);
     w.n_digest = m->digest != NULL ? GOSSIP_BUCKETS : 0;
     w.digest = m->digest;
     w.n_want = m->n_want;
@@ -151,11 +142,11 @@ uint8_t *gossip_wire_pack(const struct gossip_message *m, size_t *ret_len)
     w.pull = m->pull;
     w.pull_sequences = m->pull_sequence;
     uint8_t *bytes = codec_pack(&w.base, ret_len);
-    free(p.items);
-    free(p.pointers);
-    free(p.ages);
-    free(p.hosts);
-    free(p.versions);
+    free(items);
+    free(w.items);
+    free(w.ages_ms);
+    free(w.list_hosts);
+    free(w.list_versions);
     return bytes;
 }
 
@@ -192,16 +183,7 @@ static int get_member(const Skein__GossipMember *m, struct gossip_item **ret, st
                        "a gossip member entry lacks its name, address or incarnation");
     if (m->epoch > GOSSIP_EPOCH_MAX)
         return err_set(err, ERR_LIMIT, "member %s: the epoch is out of range", m->host);
-    gossip_id id = gossip_id_of(m->host);
-    struct gossip_item *item = gossip_item_new(GOSSIP_MEMBER, id, id);
-    item->incarnation = m->incarnation;
-    item->epoch = m->epoch;
-    item->urgent = true;
-    item->name = xstrdup(m->host);
-    item->address = xstrdup(m->address);
-    item->domain = xstrdup(m->failure_domain != NULL ? m->failure_domain : "");
-    item->domain_hash = item->domain[0] != '\0' ? gossip_id_of(item->domain) : id;
-    *ret = item;
+    *ret = gossip_item_new_member(m->host, m->address, m->failure_domain, m->incarnation, m->epoch);
     return 0;
 }
 
