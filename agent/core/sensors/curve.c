@@ -48,12 +48,8 @@ void curve_learn(struct curve *c, milli used, milli cores, milli watts, msec now
 
 /* ---- the curve ---- */
 
-struct line {
-    double base, slope;
-};
-
 /* Least squares through the trusted means; false: they are too few or too near each other. */
-static bool fit(const struct curve *c, struct line *ret)
+static bool fit(const struct curve *c, double *ret_slope)
 {
     double n = 0, x = 0, y = 0, xx = 0, xy = 0, least = 1, most = 0;
     for (size_t i = 0; i < CURVE_LOADS; i++) {
@@ -71,13 +67,12 @@ static bool fit(const struct curve *c, struct line *ret)
     }
     if (most - least < SPREAD)
         return false;
-    ret->slope = fmax((n * xy - x * y) / (n * xx - x * x), 0);
-    ret->base = (y - ret->slope * x) / n;
+    *ret_slope = fmax((n * xy - x * y) / (n * xx - x * x), 0);
     return true;
 }
 
 /* Between two means on the line through them; beside them along the line through all. */
-static double watts_at(const struct curve *c, const struct line *line, double load)
+static double watts_at(const struct curve *c, double slope, double load)
 {
     const struct curve_mean *below = NULL, *above = NULL;
     for (size_t i = 0; i < CURVE_LOADS; i++) {
@@ -91,7 +86,7 @@ static double watts_at(const struct curve *c, const struct line *line, double lo
         return below->watts +
                (above->watts - below->watts) * (load - below->load) / (above->load - below->load);
     const struct curve_mean *near = below != NULL ? below : above;
-    return near->watts + line->slope * (load - near->load);
+    return near->watts + slope * (load - near->load);
 }
 
 /* More load never draws less: neighbours that say so get their common mean (Ayer et al., 1955). */
@@ -115,13 +110,13 @@ static void make_monotone(double values[CURVE_LOADS])
 
 const milli *curve_tell(struct curve *c)
 {
-    struct line line;
+    double slope;
     double values[CURVE_LOADS];
     bool wrong = !c->tells;
-    if (!fit(c, &line))
+    if (!fit(c, &slope))
         return c->tells ? c->told : NULL;
     for (size_t i = 0; i < CURVE_LOADS; i++)
-        values[i] = fmax(watts_at(c, &line, (double)i / (CURVE_LOADS - 1)), 1);
+        values[i] = fmax(watts_at(c, slope, (double)i / (CURVE_LOADS - 1)), 1);
     make_monotone(values);
     for (size_t i = 0; i < CURVE_LOADS; i++)
         wrong =

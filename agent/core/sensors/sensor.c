@@ -92,29 +92,15 @@ static const char *doubt(const struct sensor *s, const struct claim *claim)
     return NULL;
 }
 
-static milli *value_of(struct sensors_reading *r, enum sensor_place place)
-{
-    switch (place) {
-    case PLACE_CPU:
-        return &r->cpu;
-    case PLACE_INLET:
-        return &r->inlet;
-    case PLACE_OUTLET:
-        return &r->outlet;
-    case PLACE_WATTS:
-        return &r->watts;
-    case PLACE_NONE:
-    case PLACE_N:
-        break;
-    }
-    return NULL;
-}
-
 /* Of the believed ones of the place's best rank all that are added up count, or the highest. */
 static void choose(struct sensor *sensors, const struct claim *claims, size_t n,
                    enum sensor_place place, struct sensors_reading *ret)
 {
-    milli *value = value_of(ret, place), limit = QUANTITY_UNKNOWN;
+    milli *const values[PLACE_N] = {[PLACE_CPU] = &ret->cpu,
+                                    [PLACE_INLET] = &ret->inlet,
+                                    [PLACE_OUTLET] = &ret->outlet,
+                                    [PLACE_WATTS] = &ret->watts};
+    milli *value = values[place], limit = QUANTITY_UNKNOWN;
     enum chip_rank best = RANK_LAST + 1;
     size_t highest = n;
     for (size_t i = 0; i < n; i++)
