@@ -159,13 +159,6 @@ json_t *plan_summary(const struct plan *p)
 
 /* ---- the report ---- */
 
-/* Who let it happen: "anna, bert". */
-static void set_approvers(const struct plan *p, json_t *o)
-{
-    _cleanup_(freep) char *names = plan_approvers(p);
-    json_object_set_new(o, "approvers", text_json(names));
-}
-
 static void add_how(struct buf *b, const struct migration_choice *how)
 {
     if (migrate_is_postcopy(how->mode)) /* a person switches with virsh migrate-postcopy */
@@ -186,46 +179,49 @@ static void add_how(struct buf *b, const struct migration_choice *how)
         shell_addf(b, " --migrate-disks %s", how->disks);
 }
 
-/* What a person would have typed to do the same by hand. virsh's --bandwidth is MiB/s. */
-static void set_virsh(const struct plan_move *m, json_t *o)
+/* virsh's --bandwidth is MiB/s. */
+static void add_migration(struct buf *b, const struct plan_move *m)
 {
-    struct buf b = {0};
-    _cleanup_(freep) char *from = xasprintf("qemu+tls://%s/system", m->from);
     _cleanup_(freep) char *to = xasprintf("qemu+tls://%s/system", m->to);
-    shell_addf(&b, "virsh -c %s", from);
     bool offline = m->how.mode == MIGRATE_OFFLINE;
-    buf_adds(&b, offline ? " migrate --p2p --offline" : " migrate --live --p2p");
+    buf_adds(b, offline ? " migrate --p2p --offline" : " migrate --live --p2p");
     if (!offline)
-        buf_adds(&b, m->how.plain ? " --abort-on-error" : " --tls --abort-on-error");
-    buf_adds(&b, " --persistent --undefinesource");
-    add_how(&b, &m->how);
+        buf_adds(b, m->how.plain ? " --abort-on-error" : " --tls --abort-on-error");
+    buf_adds(b, " --persistent --undefinesource");
+    add_how(b, &m->how);
     if (m->how.bandwidth_mib_s > 0)
-        buf_addf(&b, " --bandwidth %u", m->how.bandwidth_mib_s);
+        buf_addf(b, " --bandwidth %u", m->how.bandwidth_mib_s);
     if (m->how.bandwidth_mib_s > 0 && migrate_is_postcopy(m->how.mode))
-        buf_addf(&b, " --postcopy-bandwidth %u", m->how.bandwidth_mib_s);
-    shell_addf(&b, " %s", shell_vm_arg(m->vm, m->uuid));
-    shell_addf(&b, " %s", to);
-    json_object_set_new(o, "virsh", json_string(b.data));
-    buf_done(&b);
+        buf_addf(b, " --postcopy-bandwidth %u", m->how.bandwidth_mib_s);
+    shell_addf(b, " %s", shell_vm_arg(m->vm, m->uuid));
+    shell_addf(b, " %s", to);
 }
 
 /* A copy's file is named by its host, when it begins. */
-static void set_virsh_in_place(const struct plan_move *m, json_t *o)
+static void add_action_in_place(struct buf *b, const struct plan_move *m)
 {
-    struct buf b = {0};
-    _cleanup_(freep) char *at = xasprintf("qemu+tls://%s/system", m->from);
-    shell_addf(&b, "virsh -c %s", at);
     if (m->type == PLAN_COPY_STORAGE)
-        buf_adds(&b, " blockcopy");
+        buf_adds(b, " blockcopy");
     else if (m->type == PLAN_SUSPEND)
-        buf_adds(&b, " managedsave --running");
+        buf_adds(b, " managedsave --running");
     else
-        buf_adds(&b, m->type == PLAN_START ? " start" : " shutdown");
-    shell_addf(&b, " %s", shell_vm_arg(m->vm, m->uuid));
+        buf_adds(b, m->type == PLAN_START ? " start" : " shutdown");
+    shell_addf(b, " %s", shell_vm_arg(m->vm, m->uuid));
     if (m->type == PLAN_COPY_STORAGE)
-        shell_addf(&b, " %s --dest \"$FILE_IN_POOL\" --transient-job --wait --pivot", m->how.disks);
-    json_object_set_new(o, "virsh", json_string(b.data));
-    buf_done(&b);
+        shell_addf(b, " %s --dest \"$FILE_IN_POOL\" --transient-job --wait --pivot", m->how.disks);
+}
+
+/* What a person would have typed to do the same by hand. */
+static json_t *virsh_json(const struct plan_move *m)
+{
+    _cleanup_(buf_done) struct buf b = {0};
+    _cleanup_(freep) char *from = xasprintf("qemu+tls://%s/system", m->from);
+    shell_addf(&b, "virsh -c %s", from);
+    if (plan_move_is_in_place(m))
+        add_action_in_place(&b, m);
+    else
+        add_migration(&b, m);
+    return json_string(b.data);
 }
 
 /* Cause and remedy beside what failed. */
@@ -269,13 +265,12 @@ static json_t *move_json(const struct plan *p, const struct plan_item *i,
     migration_write(&m->how, o);
     if (m->map != NULL)
         site_map_write(m->map, o);
-    set_approvers(p, o);
+    _cleanup_(freep) char *approvers = plan_approvers(p);
+    json_object_set_new(o, "approvers", text_json(approvers));
     if (plan_move_is_power(m) || (i->report != NULL && i->report->holder != NULL))
         json_object_set_new(o, "virsh", json_null()); /* there is none, or it is the manager's */
-    else if (plan_move_is_in_place(m))
-        set_virsh_in_place(m, o);
     else
-        set_virsh(m, o);
+        json_object_set_new(o, "virsh", virsh_json(m));
     set_failure(i, o);
     if (m->down_since > 0 && plan_item_state(i) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
         json_put_integer(o, "outage_ms",
