@@ -71,18 +71,13 @@ static void looked(struct holder *h, struct step *s, const struct hv_result *res
 
 /* ---- closing and opening ---- */
 
-static struct closing *closing_of(struct holder *h, const char *host)
-{
-    return FIND_BY_TEXT(h->closings, h->n_closings, host, host);
-}
-
 /* Until the facts are as the host wants them. What others have closed is theirs. Returns why the
  * manager refuses, or NULL. */
 static const char *close_or_open(struct holder *h, struct step *s, const char *host,
                                  const char *reason)
 {
     const Skein__ManagerHost *theirs = part_host(&s->conf->manager, h->facts, host);
-    struct closing *c = closing_of(h, host);
+    struct closing *c = FIND_BY_TEXT(h->closings, h->n_closings, host, host);
     if (theirs == NULL ||
         (reason[0] != '\0' ? theirs->closed != NULL || theirs->ours : !theirs->ours)) {
         if (c != NULL && c->job == 0)

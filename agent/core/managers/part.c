@@ -55,9 +55,8 @@ static int is_uuid(const void *uuid, const void *item)
 
 static void rename_host(char **name, const char *theirs, const char *ours)
 {
-    if (!text_is(*name, theirs))
-        return;
-    replace_copy(name, ours);
+    if (text_is(*name, theirs))
+        replace_copy(name, ours);
 }
 
 static Skein__ManagerVm *cut_vm(const Skein__ManagerVm *whole, const char *theirs, const char *ours)

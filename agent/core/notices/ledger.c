@@ -46,17 +46,11 @@ struct ledger *ledger_new(const char *receiver, const Skein__Told *known, msec a
     return l;
 }
 
-static void forget_next(struct ledger *l)
-{
-    if (l->next != NULL)
-        skein__told__free_unpacked(TAKE_PTR(l->next), NULL);
-}
-
 void ledger_free(struct ledger *l)
 {
     if (l == NULL)
         return;
-    forget_next(l);
+    skein__told__free_unpacked(TAKE_PTR(l->next), NULL);
     skein__told__free_unpacked(l->told, NULL);
     json_decref(l->since);
     free(l);
@@ -131,7 +125,7 @@ static json_t *gather(const struct ledger *l, const json_t *wanted, const struct
 json_t *ledger_due(struct ledger *l, const json_t *wanted, const struct state *state, msec now)
 {
     _cleanup_json_ json_t *keys = keys_of(l->told);
-    forget_next(l);
+    skein__told__free_unpacked(TAKE_PTR(l->next), NULL);
     if (compare(l, wanted, keys, now) < l->after)
         return NULL;
     _cleanup_json_ json_t *notices = gather(l, wanted, state, keys, now);

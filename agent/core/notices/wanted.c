@@ -77,10 +77,7 @@ static json_t *notice_of(json_t *finding, const struct health_check *check, cons
 static void put(json_t *wanted, json_t *finding, const char *const *ignored, size_t n_ignored)
 {
     const struct health_check *check = check_named(text_of(finding, "code"));
-    for (size_t i = 0; check != NULL && i < n_ignored; i++)
-        if (strcmp(ignored[i], check->code) == 0)
-            check = NULL;
-    if (check == NULL) {
+    if (check == NULL || texts_contain_n(ignored, n_ignored, check->code)) {
         json_decref(finding);
         return;
     }
