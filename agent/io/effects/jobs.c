@@ -504,7 +504,7 @@ static void on_timer(uv_timer_t *timer)
     expire_queries(jobs, LANE_START, now);
     expire_migrations(jobs, now);
     pthread_mutex_unlock(&jobs->pool->lock);
-    if (hung)
+    if (hung && jobs->pool->hv->ops->reset != NULL)
         jobs->pool->hv->ops->reset(jobs->pool->hv);
     rearm(jobs);
 }

@@ -111,7 +111,7 @@ static void serve(int listener, int session)
     for (char byte; poll(files, ARRAY_SIZE(files), -1) >= 0 || errno == EINTR;) {
         if (files[0].revents != 0 && read(session, &byte, 1) <= 0)
             return;
-        if (files[0].revents != 0)
+        if (files[0].revents != 0 && hostd.guard.hv->ops->reset != NULL)
             hostd.guard.hv->ops->reset(hostd.guard.hv);
         if (clock_mono() >= sweep_at) {
             ledger_sweep(hostd.guard.ledger);

@@ -1,16 +1,16 @@
 #include "agent/io/hypervisor/fence_driver.h"
 
-#include <dirent.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/io/base/command_run.h"
 #include "agent/setup/fence_devices.h"
+#include "proto/base/fd.h"
 #include "proto/base/installed.h"
 #include "proto/base/sorted.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
-#include "proto/base/util.h"
 #include "proto/fence.pb-c.h"
 #include "tls/pki/file.h"
 
@@ -73,27 +73,20 @@ static Skein__FenceReport *list(const char *directory)
     char **hosts = NULL;
     size_t n = 0, cap_hosts = 0, cap = 0;
     skein__fence_report__init(report);
-    DIR *dir = opendir(directory);
-    if (dir == NULL)
-        return report;
-    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;) {
+    FOR_EACH_DIR_ENTRY (entry, dir, directory) {
         _cleanup_(freep) char *host = xstrdup(entry->d_name);
         char *suffix = strrchr(host, '.');
         if (suffix == NULL || strcmp(suffix, FENCE_FILE_SUFFIX) != 0)
             continue;
         *suffix = '\0';
-        if (!fence_name_is_valid(host))
-            continue;
-        ARRAY_APPEND(hosts, n, cap_hosts, TAKE_PTR(host));
+        if (fence_name_is_valid(host))
+            ARRAY_APPEND(hosts, n, cap_hosts, TAKE_PTR(host));
     }
-    closedir(dir);
     if (n > 0)
         qsort(hosts, n, sizeof *hosts, compare_texts);
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n; i++)
         list_host(directory, hosts[i], report, &cap);
-        free(hosts[i]);
-    }
-    free(hosts);
+    texts_free(hosts, n);
     return report;
 }
 

@@ -32,17 +32,6 @@ static const struct {
 } implementations[] = {
     {"libvirt", NULL}, {"sim", &hypervisor_sim_ops}, {"kubevirt", &hypervisor_kubevirt_ops}};
 
-static int call_open(const struct hypervisor_ops *ops, const struct hypervisor_conf *conf,
-                     const char *rest, struct hypervisor **ret, struct err *err)
-{
-    void *module = NULL;
-    int rc = 0;
-    if (ops == NULL &&
-        (rc = module_symbol(LIBVIRT_MODULE, "hypervisor_libvirt_ops", &module, err)) == 0)
-        ops = module;
-    return rc < 0 ? rc : ops->open(conf, rest, ret, err);
-}
-
 /* Returns the index of the URI's implementation, or an error. */
 static int find_scheme(const char *uri, struct err *err)
 {
@@ -56,14 +45,12 @@ static int find_scheme(const char *uri, struct err *err)
                            scheme);
         return (int)i;
     }
-    struct buf known = {0};
+    _cleanup_(buf_done) struct buf known = {0};
     for (size_t i = 0; i < ARRAY_SIZE(implementations); i++)
         buf_addf(&known, "%s\"%s:...\"", i > 0 ? ", " : "", implementations[i].scheme);
-    err_set(err, ERR_INVALID,
-            "hypervisor \"%s\": unknown scheme; known: %s, or \"none\" on a witness", uri,
-            known.data);
-    buf_done(&known);
-    return -(int)ERR_INVALID;
+    return err_set(err, ERR_INVALID,
+                   "hypervisor \"%s\": unknown scheme; known: %s, or \"none\" on a witness", uri,
+                   known.data);
 }
 
 int hypervisor_check_uri(const char *uri, struct err *err)
@@ -82,7 +69,15 @@ static int open_scheme(const struct hypervisor_conf *conf, struct hypervisor **r
     int i = find_scheme(conf->uri, err);
     if (i < 0)
         return i;
-    return call_open(implementations[i].ops, conf, strchr(conf->uri, ':') + 1, ret, err);
+    const struct hypervisor_ops *ops = implementations[i].ops;
+    if (ops == NULL) {
+        void *module = NULL;
+        int rc = module_symbol(LIBVIRT_MODULE, "hypervisor_libvirt_ops", &module, err);
+        if (rc < 0)
+            return rc;
+        ops = module;
+    }
+    return ops->open(conf, strchr(conf->uri, ':') + 1, ret, err);
 }
 
 int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err)
@@ -244,7 +239,7 @@ static int call_precheck(struct hypervisor *hv, const struct hv_move *move, stru
 static int call_examine(struct hypervisor *hv, const struct hv_move *move, struct hv_result *ret)
 {
     ret->findings = xcalloc(1, sizeof *ret->findings);
-    return hv->ops->examine(hv, move, ret->findings, &ret->err);
+    return hv->ops->examine != NULL ? hv->ops->examine(hv, move, ret->findings, &ret->err) : 0;
 }
 
 static int call_admit(struct hypervisor *hv, const struct hv_job *job, struct err *err)
@@ -299,7 +294,7 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     case HV_PROGRESS:
         return ops->progress(hv, move->uuid, &ret->progress, err);
     case HV_TUNE:
-        return ops->tune(hv, move, err);
+        return ops->tune != NULL ? ops->tune(hv, move, err) : 0;
     case HV_POSTCOPY:
         return ops->postcopy(hv, move->uuid, err);
     case HV_ABORT:
@@ -313,7 +308,7 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     case HV_HANDOVER:
         return ops->handover != NULL ? ops->handover(hv, move, err) : 0;
     case HV_AUTOSTART:
-        return ops->autostart(hv, move->uuid, err);
+        return ops->autostart != NULL ? ops->autostart(hv, move->uuid, err) : 0;
     case HV_TRANSFER:
         return ops->transfer != NULL ? ops->transfer(hv, move, err) : 0;
     case HV_SHUTDOWN:

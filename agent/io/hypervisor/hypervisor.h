@@ -53,7 +53,7 @@ struct hypervisor_ops {
     void (*close)(struct hypervisor *hv);
     /* Call changed from now on; NULL: no more, and none is running when this returns. */
     void (*watch)(struct hypervisor *hv, hypervisor_changed changed, void *arg);
-    /* A call hung: use fresh connections from now on. Never blocks. */
+    /* A call hung: use fresh connections from now on. Never blocks. NULL: it keeps none. */
     void (*reset)(struct hypervisor *hv);
     /* summary (observed_at, cores, used, memory, pressure, temperature, vms, hypervisor_ok),
      * capability (what the hypervisor and the hardware have) and vms, sorted by UUID. What only the
@@ -66,7 +66,7 @@ struct hypervisor_ops {
                        struct err *err);
     int (*precheck)(struct hypervisor *hv, const struct hv_move *move, struct err *err);
     /* Adds what is in the way, or (no move.uuid) wrong with this host; fails only where it cannot
-     * look. */
+     * look. NULL: there are never any findings. */
     int (*examine)(struct hypervisor *hv, const struct hv_move *move, struct hv_findings *ret,
                    struct err *err);
     /* What the VM is like, to be compared after a move, and whether its guest is heard at
@@ -83,6 +83,7 @@ struct hypervisor_ops {
                    struct err *err);
     int (*progress)(struct hypervisor *hv, const char *uuid, struct hv_progress *ret,
                     struct err *err);
+    /* NULL: a running migration needs no tuning. */
     int (*tune)(struct hypervisor *hv, const struct hv_move *move, struct err *err);
     int (*postcopy)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*abort)(struct hypervisor *hv, const char *uuid, struct err *err);
@@ -94,6 +95,7 @@ struct hypervisor_ops {
     int (*start)(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);
     /* HV_GATE. NULL: this hypervisor has no start gate. */
     int (*gate)(struct hypervisor *hv, const char *uuids, struct err *err);
+    /* NULL: a VM keeps its autostart flag when it migrates. */
     int (*autostart)(struct hypervisor *hv, const char *uuid, struct err *err);
     /* NULL: this hypervisor never reports a pending transfer. */
     int (*transfer)(struct hypervisor *hv, const struct hv_move *move, struct err *err);

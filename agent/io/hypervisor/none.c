@@ -24,10 +24,6 @@ static void none_watch(struct hypervisor *hv _unused_, hypervisor_changed change
 {
 }
 
-static void none_reset(struct hypervisor *hv _unused_)
-{
-}
-
 static int none_observe(struct hypervisor *hv _unused_, Skein__HostDetail **ret,
                         struct hv_clock *ret_clock _unused_, struct err *err _unused_)
 {
@@ -50,19 +46,11 @@ static int none_look(struct hypervisor *hv _unused_, const char *uuid _unused_, 
     return 0;
 }
 
-static int none_examine(struct hypervisor *hv _unused_, const struct hv_move *move _unused_,
-                        struct hv_findings *ret _unused_, struct err *err _unused_)
-{
-    return 0;
-}
-
 const struct hypervisor_ops hypervisor_none_ops = {
     .scheme = HYPERVISOR_NONE,
     .open = none_open,
     .close = none_close,
     .watch = none_watch,
-    .reset = none_reset,
     .observe = none_observe,
     .look = none_look,
-    .examine = none_examine,
 };

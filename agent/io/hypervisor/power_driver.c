@@ -7,11 +7,10 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
-#include <unistd.h>
 
+#include "proto/base/fd.h"
 #include "proto/base/process.h"
 #include "proto/base/units.h"
-#include "proto/base/util.h"
 
 #define COMMAND_PATIENCE 120000 /* ms that a command may take, then it is killed */
 #define WAKE_PORT 9             /* discard: nobody listens, cards do */
@@ -136,21 +135,20 @@ static void send_on_mesh(const struct power_driver *p, int fd)
 static int send_packets(const struct power_driver *p, const unsigned char *packet, struct err *err)
 {
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(WAKE_PORT)};
-    int on = 1, rc = 0;
+    int on = 1;
     if (inet_pton(AF_INET, p->broadcast, &to.sin_addr) != 1)
         return err_set(err, ERR_INVALID, "power.broadcast: \"%s\" is not an IP address",
                        p->broadcast);
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    _cleanup_(closep) int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     if (fd < 0)
         return err_set(err, ERR_IO, "cannot open a socket for wake-on-LAN: %m");
     setsockopt(fd, SOL_SOCKET, SO_BROADCAST, &on, sizeof on);
     if (to.sin_addr.s_addr == htonl(INADDR_BROADCAST))
         send_on_mesh(p, fd);
-    for (int i = 0; i < WAKE_PACKETS && rc == 0; i++)
+    for (int i = 0; i < WAKE_PACKETS; i++)
         if (sendto(fd, packet, POWER_DRIVER_PACKET, 0, (struct sockaddr *)&to, sizeof to) < 0)
-            rc = err_set(err, ERR_IO, "wake-on-LAN to %s: %m", p->broadcast);
-    close(fd);
-    return rc;
+            return err_set(err, ERR_IO, "wake-on-LAN to %s: %m", p->broadcast);
+    return 0;
 }
 
 /* ---- both ---- */

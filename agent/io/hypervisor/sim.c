@@ -32,6 +32,12 @@ struct sim {
 
 /* ---- one call ---- */
 
+/* A temporary request of one kind, such as REQUEST(PRECHECK, .precheck = &move). */
+#define REQUEST(kind, ...)                                                                         \
+    (&(Skein__SimRequest){.base = PROTOBUF_C_MESSAGE_INIT(&skein__sim_request__descriptor),        \
+                          .kind_case = SKEIN__SIM_REQUEST__KIND_##kind,                            \
+                          __VA_ARGS__})
+
 static int reply_error(const Skein__SimReply *reply, struct err *err)
 {
     if (reply->code == NULL)
@@ -85,15 +91,11 @@ static void reply_drop(Skein__SimReply **p)
 
 #define _cleanup_reply_ _cleanup_(reply_drop)
 
-/* A request whose only argument is a VM's UUID, and whose reply has no content. */
-static int call_on_vm(struct hypervisor *hv, Skein__SimRequest__KindCase kind, const char *uuid,
-                      struct err *err)
+/* Sends a request whose reply has no content. */
+static int command(struct hypervisor *hv, Skein__SimRequest *request, struct err *err)
 {
     _cleanup_reply_ Skein__SimReply *reply = NULL;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    request.kind_case = kind;
-    request.abort = (char *)(uintptr_t)uuid; /* the members of the union share this pointer */
-    return call((struct sim *)hv, &request, &reply, err);
+    return call((struct sim *)hv, request, &reply, err);
 }
 
 static int unexpected(struct err *err)
@@ -101,30 +103,31 @@ static int unexpected(struct err *err)
     return err_set(err, ERR_HYPERVISOR, "the simulator sent an unexpected response");
 }
 
-static void fill_move(const struct hv_move *move, Skein__SimMove *ret)
+static Skein__SimMove move_message(const struct hv_move *move)
 {
-    skein__sim_move__init(ret);
-    ret->uuid = (char *)(uintptr_t)move->uuid;
-    ret->vm = (char *)(uintptr_t)move->vm;
-    ret->to = (char *)(uintptr_t)move->to;
-    ret->has_persistent = ret->has_auto_converge = ret->has_bandwidth_mib_s = 1;
-    ret->has_downtime_ms = ret->has_parallel = 1;
-    ret->persistent = move->persistent;
-    ret->has_recover = ret->has_xbzrle = 1;
-    ret->recover = move->recover;
-    ret->xbzrle = move->how.xbzrle;
-    ret->mode = (char *)(uintptr_t)migrate_mode_name(move->how.mode);
-    ret->copy_storage = (char *)(uintptr_t)migrate_storage_name(move->how.storage);
-    ret->auto_converge = move->how.auto_converge;
-    ret->bandwidth_mib_s = move->bandwidth_mib_s;
-    ret->downtime_ms = move->how.downtime_ms;
-    ret->parallel = move->how.parallel;
-    ret->disk = (char *)(uintptr_t)move->how.disks;
-    ret->pool = (char *)(uintptr_t)move->how.pool;
-    ret->copy = (char *)(uintptr_t)move->copy;
-    ret->left = (char *)(uintptr_t)move->left;
-    ret->map_networks = (char *)(uintptr_t)move->map.networks;
-    ret->map_pools = (char *)(uintptr_t)move->map.pools;
+    Skein__SimMove m = SKEIN__SIM_MOVE__INIT;
+    m.uuid = (char *)(uintptr_t)move->uuid;
+    m.vm = (char *)(uintptr_t)move->vm;
+    m.to = (char *)(uintptr_t)move->to;
+    m.has_persistent = m.has_auto_converge = m.has_bandwidth_mib_s = 1;
+    m.has_downtime_ms = m.has_parallel = 1;
+    m.persistent = move->persistent;
+    m.has_recover = m.has_xbzrle = 1;
+    m.recover = move->recover;
+    m.xbzrle = move->how.xbzrle;
+    m.mode = (char *)(uintptr_t)migrate_mode_name(move->how.mode);
+    m.copy_storage = (char *)(uintptr_t)migrate_storage_name(move->how.storage);
+    m.auto_converge = move->how.auto_converge;
+    m.bandwidth_mib_s = move->bandwidth_mib_s;
+    m.downtime_ms = move->how.downtime_ms;
+    m.parallel = move->how.parallel;
+    m.disk = (char *)(uintptr_t)move->how.disks;
+    m.pool = (char *)(uintptr_t)move->how.pool;
+    m.copy = (char *)(uintptr_t)move->copy;
+    m.left = (char *)(uintptr_t)move->left;
+    m.map_networks = (char *)(uintptr_t)move->map.networks;
+    m.map_pools = (char *)(uintptr_t)move->map.pools;
+    return m;
 }
 
 /* ---- observe, look ---- */
@@ -147,10 +150,7 @@ static int sim_observe(struct hypervisor *hv, Skein__HostDetail **ret, struct hv
 {
     _cleanup_reply_ Skein__SimReply *reply = NULL;
     Skein__SimNothing nothing = SKEIN__SIM_NOTHING__INIT;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_OBSERVE;
-    request.observe = &nothing;
-    int rc = call((struct sim *)hv, &request, &reply, err);
+    int rc = call((struct sim *)hv, REQUEST(OBSERVE, .observe = &nothing), &reply, err);
     if (rc < 0)
         return rc;
     const Skein__SimClock *clock = reply->clock;
@@ -178,10 +178,8 @@ static int look(const struct sim *sim, const char *host, const char *uuid, struc
                 struct err *err)
 {
     _cleanup_reply_ Skein__SimReply *reply = NULL;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_LOOK;
-    request.look = (char *)(uintptr_t)uuid;
-    int rc = call_host(sim, host, QUERY_PATIENCE, &request, &reply, err);
+    int rc = call_host(sim, host, QUERY_PATIENCE, REQUEST(LOOK, .look = (char *)(uintptr_t)uuid),
+                       &reply, err);
     if (rc < 0)
         return rc;
     if (reply->kind_case != SKEIN__SIM_REPLY__KIND_SEEN)
@@ -212,13 +210,8 @@ static int sim_look_remote(struct hypervisor *hv, const struct hv_move *move, st
 
 static int sim_precheck(struct hypervisor *hv, const struct hv_move *move, struct err *err)
 {
-    _cleanup_reply_ Skein__SimReply *reply = NULL;
-    Skein__SimMove m;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    fill_move(move, &m);
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_PRECHECK;
-    request.precheck = &m;
-    return call((struct sim *)hv, &request, &reply, err);
+    Skein__SimMove m = move_message(move);
+    return command(hv, REQUEST(PRECHECK, .precheck = &m), err);
 }
 
 /* A simulated guest has one thing at most in its way. */
@@ -239,16 +232,11 @@ static int sim_examine(struct hypervisor *hv, const struct hv_move *move, struct
 static int sim_admit(struct hypervisor *hv, const struct hv_move *move, const Skein__VmDetail *vm,
                      struct err *err)
 {
-    _cleanup_reply_ Skein__SimReply *reply = NULL;
-    Skein__SimMove m;
+    Skein__SimMove m = move_message(move);
     Skein__SimAdmit admit = SKEIN__SIM_ADMIT__INIT;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    fill_move(move, &m);
     admit.move = &m;
     admit.vm = (Skein__VmDetail *)(uintptr_t)vm;
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_ADMIT;
-    request.admit = &admit;
-    return call((struct sim *)hv, &request, &reply, err);
+    return command(hv, REQUEST(ADMIT, .admit = &admit), err);
 }
 
 static int sim_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv_stats *ret,
@@ -256,12 +244,8 @@ static int sim_migrate(struct hypervisor *hv, const struct hv_move *move, struct
 {
     const struct sim *sim = (struct sim *)hv;
     _cleanup_reply_ Skein__SimReply *reply = NULL;
-    Skein__SimMove m;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    fill_move(move, &m);
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_MIGRATE;
-    request.migrate = &m;
-    int rc = call_host(sim, sim->host, -1, &request, &reply, err);
+    Skein__SimMove m = move_message(move);
+    int rc = call_host(sim, sim->host, -1, REQUEST(MIGRATE, .migrate = &m), &reply, err);
     if (reply != NULL && reply->kind_case == SKEIN__SIM_REPLY__KIND_STATS)
         *ret = (struct hv_stats){.downtime_ms = reply->stats->downtime_ms,
                                  .transferred_mib = reply->stats->transferred_mib,
@@ -275,10 +259,8 @@ static int sim_progress(struct hypervisor *hv, const char *uuid, struct hv_progr
                         struct err *err)
 {
     _cleanup_reply_ Skein__SimReply *reply = NULL;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_PROGRESS;
-    request.progress = (char *)(uintptr_t)uuid;
-    int rc = call((struct sim *)hv, &request, &reply, err);
+    int rc =
+        call((struct sim *)hv, REQUEST(PROGRESS, .progress = (char *)(uintptr_t)uuid), &reply, err);
     if (rc < 0)
         return rc;
     if (reply->kind_case != SKEIN__SIM_REPLY__KIND_PROGRESS)
@@ -297,43 +279,35 @@ static int sim_progress(struct hypervisor *hv, const char *uuid, struct hv_progr
     return 0;
 }
 
-/* Its migrations begin with the longest pause that is allowed: nothing is left to be raised. */
-static int sim_tune(struct hypervisor *hv _unused_, const struct hv_move *move _unused_,
-                    struct err *err _unused_)
-{
-    return 0;
-}
-
 static int sim_postcopy(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    return call_on_vm(hv, SKEIN__SIM_REQUEST__KIND_POSTCOPY, uuid, err);
+    return command(hv, REQUEST(POSTCOPY, .postcopy = (char *)(uintptr_t)uuid), err);
 }
 
 static int sim_abort(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    return call_on_vm(hv, SKEIN__SIM_REQUEST__KIND_ABORT, uuid, err);
+    return command(hv, REQUEST(ABORT, .abort = (char *)(uintptr_t)uuid), err);
 }
 
 static int sim_tidy(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    return call_on_vm(hv, SKEIN__SIM_REQUEST__KIND_TIDY, uuid, err);
+    return command(hv, REQUEST(TIDY, .tidy = (char *)(uintptr_t)uuid), err);
 }
 
 static int sim_shutdown(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    return call_on_vm(hv, SKEIN__SIM_REQUEST__KIND_SHUTDOWN, uuid, err);
+    return command(hv, REQUEST(SHUTDOWN, .shutdown = (char *)(uintptr_t)uuid), err);
 }
 
 static int sim_suspend(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    return call_on_vm(hv, SKEIN__SIM_REQUEST__KIND_SUSPEND, uuid, err);
+    return command(hv, REQUEST(SUSPEND, .suspend = (char *)(uintptr_t)uuid), err);
 }
 
 static int sim_start(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
 {
     _cleanup_reply_ Skein__SimReply *reply = NULL;
     Skein__SimStart start = SKEIN__SIM_START__INIT;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
     start.uuid = (char *)(uintptr_t)job->move.uuid;
     start.has_definition = job->definition != NULL;
     if (start.has_definition)
@@ -343,18 +317,12 @@ static int sim_start(struct hypervisor *hv, const struct hv_job *job, struct hv_
         return err_set(&ret->err, ERR_CONFLICT, "the simulator ends broken migrations by itself");
     if (job->kind == HV_FORGET && job->move.forget == HV_FORGET_PANIC)
         return err_set(&ret->err, ERR_CONFLICT, "simulated guests do not panic");
-    if (job->kind == HV_FORGET) {
-        request.kind_case = SKEIN__SIM_REQUEST__KIND_FORGET;
-        request.forget = start.uuid;
-    } else if (job->kind == HV_START) {
-        request.kind_case = SKEIN__SIM_REQUEST__KIND_START;
-        request.start = &start;
-    } else {
-        request.kind_case = SKEIN__SIM_REQUEST__KIND_DESCRIBE;
-        request.describe = &start;
-    }
-    int rc = call((struct sim *)hv, &request, &reply, &ret->err);
-    if (rc < 0 || job->kind != HV_DESCRIBE)
+    if (job->kind == HV_FORGET)
+        return command(hv, REQUEST(FORGET, .forget = start.uuid), &ret->err);
+    if (job->kind == HV_START)
+        return command(hv, REQUEST(START, .start = &start), &ret->err);
+    int rc = call((struct sim *)hv, REQUEST(DESCRIBE, .describe = &start), &reply, &ret->err);
+    if (rc < 0)
         return rc;
     if (reply->kind_case != SKEIN__SIM_REPLY__KIND_VM)
         return err_set(&ret->err, ERR_HYPERVISOR, "the simulator did not describe the VM");
@@ -366,15 +334,11 @@ static int sim_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_mo
                     struct hv_disk *ret, struct err *err)
 {
     _cleanup_reply_ Skein__SimReply *reply = NULL;
-    Skein__SimMove m;
+    Skein__SimMove m = move_message(move);
     Skein__SimDiskRequest disk = SKEIN__SIM_DISK_REQUEST__INIT;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    fill_move(move, &m);
     CODEC_SET(&disk, verb, (Skein__SimDiskVerb)(kind - HV_DISK_LOOK));
     disk.move = &m;
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_DISK;
-    request.disk = &disk;
-    int rc = call((struct sim *)hv, &request, &reply, err);
+    int rc = call((struct sim *)hv, REQUEST(DISK, .disk = &disk), &reply, err);
     if (rc < 0 || kind != HV_DISK_LOOK)
         return rc;
     if (reply->kind_case != SKEIN__SIM_REPLY__KIND_DISK || reply->disk->place > HV_DISK_BUSY)
@@ -392,13 +356,6 @@ static int sim_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_mo
 static int sim_no_repair(struct hypervisor *hv _unused_, const char *uuid, struct err *err)
 {
     return err_set(err, ERR_UNSUPPORTED, "the simulator cannot repair VM %s", uuid);
-}
-
-/* Its guests keep their definition wherever they are. */
-static int sim_autostart(struct hypervisor *hv _unused_, const char *uuid _unused_,
-                         struct err *err _unused_)
-{
-    return 0;
 }
 
 /* ---- changes ---- */
@@ -431,12 +388,9 @@ static bool watch_wait(const struct sim *sim, int fd, int timeout)
 static int watch_begin(const struct sim *sim, struct err *err)
 {
     Skein__SimNothing nothing = SKEIN__SIM_NOTHING__INIT;
-    Skein__SimRequest request = SKEIN__SIM_REQUEST__INIT;
-    request.host = sim->host;
-    request.kind_case = SKEIN__SIM_REQUEST__KIND_WATCH;
-    request.watch = &nothing;
+    Skein__SimRequest *request = REQUEST(WATCH, .host = sim->host, .watch = &nothing);
     int fd = frame_connect(sim->socket, err);
-    if (fd >= 0 && frame_send(fd, &request.base, err) < 0) {
+    if (fd >= 0 && frame_send(fd, &request->base, err) < 0) {
         close(fd);
         fd = -1;
     }
@@ -489,11 +443,6 @@ static int sim_definition(struct hypervisor *hv _unused_, const char *uuid,
 
 /* ---- open, close ---- */
 
-static void sim_reset(struct hypervisor *hv)
-{
-    (void)hv; /* calls share nothing */
-}
-
 static void sim_free(struct sim *sim)
 {
     close(sim->stop[0]);
@@ -539,12 +488,12 @@ static void sim_close(struct hypervisor *hv)
     sim_free(sim);
 }
 
+/* Simulated migrations start with the longest allowed downtime, so they need no tuning. */
 const struct hypervisor_ops hypervisor_sim_ops = {
     .scheme = "sim",
     .open = sim_open,
     .close = sim_close,
     .watch = sim_watch,
-    .reset = sim_reset,
     .observe = sim_observe,
     .look = sim_look,
     .look_remote = sim_look_remote,
@@ -554,7 +503,6 @@ const struct hypervisor_ops hypervisor_sim_ops = {
     .admit = sim_admit,
     .migrate = sim_migrate,
     .progress = sim_progress,
-    .tune = sim_tune,
     .postcopy = sim_postcopy,
     .abort = sim_abort,
     .tidy = sim_tidy,
@@ -563,6 +511,5 @@ const struct hypervisor_ops hypervisor_sim_ops = {
     .shutdown = sim_shutdown,
     .suspend = sim_suspend,
     .start = sim_start,
-    .autostart = sim_autostart,
     .disk = sim_disk,
 };

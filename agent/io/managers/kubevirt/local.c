@@ -61,11 +61,6 @@ static void local_watch(struct hypervisor *hv, hypervisor_changed changed, void 
     pthread_mutex_unlock(&l->told_lock);
 }
 
-static void local_reset(struct hypervisor *hv)
-{
-    (void)hv; /* it has no connections */
-}
-
 static void local_told(struct hypervisor *hv, const Skein__ManagerFacts *facts)
 {
     struct local *l = (struct local *)hv;
@@ -185,7 +180,6 @@ const struct hypervisor_ops hypervisor_kubevirt_ops = {
     .open = local_open,
     .close = local_close,
     .watch = local_watch,
-    .reset = local_reset,
     .observe = local_observe,
     .look = local_look,
     .examine = local_examine,
