@@ -101,141 +101,120 @@ static void set_progress(Skein__SimReply *reply, const struct hv_progress *p)
 
 /* ---- of a host that answers ---- */
 
-static void look(struct world *w, size_t host, const char *uuid, Skein__SimReply *reply,
-                 struct err *err)
-{
-    struct hv_seen seen;
-    if (read_uuid(uuid, err) < 0)
-        return;
-    world_look(w, host, uuid, &seen);
-    set_seen(reply, &seen);
-}
-
-static void progress(struct world *w, size_t host, const char *uuid, Skein__SimReply *reply,
-                     struct err *err)
-{
-    struct hv_progress p;
-    if (read_uuid(uuid, err) == 0 && world_progress(w, host, uuid, &p, err) == 0)
-        set_progress(reply, &p);
-}
-
-static void admit(struct world *w, size_t host, const Skein__SimAdmit *request, struct err *err)
+static int admit(struct world *w, size_t host, const Skein__SimAdmit *request, struct err *err)
 {
     struct hv_move move;
     if (request->move == NULL || request->vm == NULL)
-        err_set(err, ERR_INVALID, "the admission request lacks the VM or the migration");
-    else if (read_move(request->move, &move, err) == 0)
-        world_admit(w, host, &move, request->vm, err);
+        return err_set(err, ERR_INVALID, "the admission request lacks the VM or the migration");
+    int rc = read_move(request->move, &move, err);
+    return rc < 0 ? rc : world_admit(w, host, &move, request->vm, err);
 }
 
-static void disk(struct world *w, size_t host, const Skein__SimDiskRequest *request,
-                 Skein__SimReply *reply, struct err *err)
+static int disk(struct world *w, size_t host, const Skein__SimDiskRequest *request,
+                Skein__SimReply *reply, struct err *err)
 {
     struct hv_move move;
     struct hv_disk seen;
     if (request->move == NULL)
-        err_set(err, ERR_INVALID, "the request does not specify a disk");
-    else if (read_move(request->move, &move, err) == 0 &&
-             world_disk(w, host, HV_DISK_LOOK + (enum hv_kind)request->verb, &move, &seen, err) ==
-                 0 &&
-             request->verb == SKEIN__SIM_DISK_VERB__DISK_LOOK) {
-        Skein__SimDisk *d = codec_new(&skein__sim_disk__descriptor);
-        d->has_running = d->has_place = d->has_total_mib = d->has_done_mib = 1;
-        d->running = seen.running;
-        d->place = seen.place;
-        d->total_mib = seen.total_mib;
-        d->done_mib = seen.done_mib;
-        d->path = xstrdup(seen.path);
-        reply->kind_case = SKEIN__SIM_REPLY__KIND_DISK;
-        reply->disk = d;
-    }
+        return err_set(err, ERR_INVALID, "the request does not specify a disk");
+    int rc = read_move(request->move, &move, err);
+    if (rc == 0)
+        rc = world_disk(w, host, HV_DISK_LOOK + (enum hv_kind)request->verb, &move, &seen, err);
+    if (rc < 0 || request->verb != SKEIN__SIM_DISK_VERB__DISK_LOOK)
+        return rc;
+    reply->kind_case = SKEIN__SIM_REPLY__KIND_DISK;
+    reply->disk = codec_new(&skein__sim_disk__descriptor);
+    CODEC_SET(reply->disk, running, seen.running);
+    CODEC_SET(reply->disk, place, seen.place);
+    CODEC_SET(reply->disk, total_mib, seen.total_mib);
+    CODEC_SET(reply->disk, done_mib, seen.done_mib);
+    reply->disk->path = xstrdup(seen.path);
+    return 0;
 }
 
-static void start(struct world *w, size_t host, const Skein__SimStart *request, bool describe_only,
-                  Skein__SimReply *reply, struct err *err)
+static int start(struct world *w, size_t host, const Skein__SimStart *request, bool describe_only,
+                 Skein__SimReply *reply, struct err *err)
 {
     _cleanup_(freep) char *definition =
         request->has_definition && request->definition.len > 0
             ? xasprintf("%.*s", (int)request->definition.len, request->definition.data)
             : NULL;
-    if (read_uuid(request->uuid, err) < 0)
-        return;
+    int rc = read_uuid(request->uuid, err);
+    if (rc < 0)
+        return rc;
     if (!describe_only)
-        world_start(w, host, request->uuid, definition, err);
-    else if (world_describe(w, host, request->uuid, definition, &reply->vm, err) == 0)
+        return world_start(w, host, request->uuid, definition, err);
+    if ((rc = world_describe(w, host, request->uuid, definition, &reply->vm, err)) == 0)
         reply->kind_case = SKEIN__SIM_REPLY__KIND_VM;
+    return rc;
 }
 
-/* True: the reply comes with the migration's end. */
-static bool ask_host(struct world *w, size_t host, const Skein__SimRequest *r,
-                     Skein__SimReply *reply, uint64_t *ret_migration, struct err *err)
+/* These requests consist of a VM's UUID. They share one pointer in the request's union. */
+static const Skein__SimRequest__KindCase uuid_requests[] = {
+    SKEIN__SIM_REQUEST__KIND_LOOK,     SKEIN__SIM_REQUEST__KIND_PROGRESS,
+    SKEIN__SIM_REQUEST__KIND_ABORT,    SKEIN__SIM_REQUEST__KIND_POSTCOPY,
+    SKEIN__SIM_REQUEST__KIND_SHUTDOWN, SKEIN__SIM_REQUEST__KIND_SUSPEND,
+    SKEIN__SIM_REQUEST__KIND_FORGET,   SKEIN__SIM_REQUEST__KIND_TIDY};
+
+static int ask_host(struct world *w, size_t host, const Skein__SimRequest *r,
+                    Skein__SimReply *reply, uint64_t *ret_migration, struct err *err)
 {
     struct hv_move move;
+    struct hv_seen seen;
+    struct hv_progress progress;
+    int rc;
+    if (ARRAY_CONTAINS(uuid_requests, ARRAY_SIZE(uuid_requests), r->kind_case) &&
+        (rc = read_uuid(r->look, err)) < 0)
+        return rc;
     switch (r->kind_case) {
     case SKEIN__SIM_REQUEST__KIND_WATCH:
-        break;
+        return 0;
     case SKEIN__SIM_REQUEST__KIND_OBSERVE:
         reply->kind_case = SKEIN__SIM_REPLY__KIND_DETAIL;
         reply->detail = world_observe(w, host);
-        break;
+        return 0;
     case SKEIN__SIM_REQUEST__KIND_LOOK:
-        look(w, host, r->look, reply, err);
-        break;
+        world_look(w, host, r->look, &seen);
+        set_seen(reply, &seen);
+        return 0;
     case SKEIN__SIM_REQUEST__KIND_PRECHECK:
-        if (read_move(r->precheck, &move, err) == 0)
-            world_precheck(w, host, &move, err);
-        break;
+        rc = read_move(r->precheck, &move, err);
+        return rc < 0 ? rc : world_precheck(w, host, &move, err);
     case SKEIN__SIM_REQUEST__KIND_ADMIT:
-        admit(w, host, r->admit, err);
-        break;
+        return admit(w, host, r->admit, err);
     case SKEIN__SIM_REQUEST__KIND_MIGRATE:
-        return read_move(r->migrate, &move, err) == 0 &&
-               world_migrate(w, host, &move, ret_migration, err) == 0;
+        rc = read_move(r->migrate, &move, err);
+        return rc < 0 ? rc : world_migrate(w, host, &move, ret_migration, err);
     case SKEIN__SIM_REQUEST__KIND_PROGRESS:
-        progress(w, host, r->progress, reply, err);
-        break;
+        if ((rc = world_progress(w, host, r->progress, &progress, err)) == 0)
+            set_progress(reply, &progress);
+        return rc;
     case SKEIN__SIM_REQUEST__KIND_ABORT:
-        if (read_uuid(r->abort, err) == 0)
-            world_abort(w, host, r->abort, err);
-        break;
+        return world_abort(w, host, r->abort, err);
     case SKEIN__SIM_REQUEST__KIND_POSTCOPY:
-        if (read_uuid(r->postcopy, err) == 0)
-            world_postcopy(w, host, r->postcopy, err);
-        break;
+        return world_postcopy(w, host, r->postcopy, err);
     case SKEIN__SIM_REQUEST__KIND_SHUTDOWN:
-        if (read_uuid(r->shutdown, err) == 0)
-            world_stop(w, host, r->shutdown, "shut down", err);
-        break;
+        return world_stop(w, host, r->shutdown, "shut down", err);
     case SKEIN__SIM_REQUEST__KIND_SUSPEND:
-        if (read_uuid(r->suspend, err) == 0)
-            world_stop(w, host, r->suspend, "saved", err);
-        break;
+        return world_stop(w, host, r->suspend, "saved", err);
     case SKEIN__SIM_REQUEST__KIND_DESCRIBE:
-        start(w, host, r->describe, true, reply, err);
-        break;
+        return start(w, host, r->describe, true, reply, err);
     case SKEIN__SIM_REQUEST__KIND_START:
-        start(w, host, r->start, false, reply, err);
-        break;
+        return start(w, host, r->start, false, reply, err);
     case SKEIN__SIM_REQUEST__KIND_FORGET:
-        if (read_uuid(r->forget, err) == 0)
-            world_forget(w, host, r->forget, err);
-        break;
+        return world_forget(w, host, r->forget, err);
     case SKEIN__SIM_REQUEST__KIND_DISK:
-        disk(w, host, r->disk, reply, err);
-        break;
+        return disk(w, host, r->disk, reply, err);
     case SKEIN__SIM_REQUEST__KIND_TIDY:
-        if (read_uuid(r->tidy, err) == 0)
-            world_tidy(w, host, r->tidy, err);
-        break;
+        return world_tidy(w, host, r->tidy, err);
     case SKEIN__SIM_REQUEST__KIND_INJECT:
     case SKEIN__SIM_REQUEST__KIND_STATUS:
     case SKEIN__SIM_REQUEST__KIND_SPEED: /* the server's */
     case SKEIN__SIM_REQUEST__KIND__NOT_SET:
     case _SKEIN__SIM_REQUEST__KIND__CASE_IS_INT_SIZE:
-        err_set(err, ERR_UNSUPPORTED, "the simulator does not know this request");
         break;
     }
-    return false;
+    return err_set(err, ERR_UNSUPPORTED, "the simulator does not know this request");
 }
 
 static enum answer answer_host(struct world *w, const Skein__SimRequest *r, Skein__SimReply *reply,
@@ -253,7 +232,8 @@ static enum answer answer_host(struct world *w, const Skein__SimRequest *r, Skei
     case WORLD_ANSWERS:
         break;
     }
-    return ask_host(w, host, r, reply, ret_migration, err) ? ANSWER_MOVED : ANSWER_NOW;
+    int rc = ask_host(w, host, r, reply, ret_migration, err);
+    return rc == 0 && r->kind_case == SKEIN__SIM_REQUEST__KIND_MIGRATE ? ANSWER_MOVED : ANSWER_NOW;
 }
 
 enum answer answer_request(struct world *w, const Skein__SimRequest *r, Skein__SimReply **ret,

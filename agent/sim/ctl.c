@@ -51,14 +51,13 @@ int ctl_read_number(const char *word, double *ret, struct err *err)
     return 0;
 }
 
-static int read_choice(const char *word, const char *const *choices, unsigned *ret, struct err *err)
+/* Returns the index of the word, or an error. */
+static int read_choice(const char *word, const char *const *choices, struct err *err)
 {
     _cleanup_(buf_done) struct buf known = {0};
-    for (unsigned i = 0; choices[i] != NULL; i++) {
-        if (strcmp(word, choices[i]) == 0) {
-            *ret = i;
-            return 0;
-        }
+    for (int i = 0; choices[i] != NULL; i++) {
+        if (strcmp(word, choices[i]) == 0)
+            return i;
         buf_addf(&known, "%s%s", i > 0 ? ", " : "", choices[i]);
     }
     return err_set(err, ERR_INVALID, "invalid value \"%s\": expected one of %s", word, known.data);
@@ -88,9 +87,9 @@ static int parse_load(const char *word, Skein__SimInject *i, struct err *err)
 static int parse_power(const char *word, Skein__SimInject *i, struct err *err)
 {
     static const char *const choices[] = {"on", "off", "standby", NULL};
-    unsigned which = 0;
-    if (read_choice(word, choices, &which, err) < 0)
-        return -(int)err->code;
+    int which = read_choice(word, choices, err);
+    if (which < 0)
+        return which;
     CODEC_SET(i, on, which == 0);
     CODEC_SET(i, standby, which == 2);
     return 0;
@@ -99,9 +98,9 @@ static int parse_power(const char *word, Skein__SimInject *i, struct err *err)
 static int parse_switch(const char *word, Skein__SimInject *i, struct err *err)
 {
     static const char *const choices[] = {"off", "on", NULL};
-    unsigned which = 0;
-    if (read_choice(word, choices, &which, err) < 0)
-        return -(int)err->code;
+    int which = read_choice(word, choices, err);
+    if (which < 0)
+        return which;
     CODEC_SET(i, on, which == 1);
     return 0;
 }
@@ -119,9 +118,9 @@ static int parse_fate(const char *word, Skein__SimInject *i, struct err *err)
     static const char *const choices[] = {
         "none",   "fail", "error-after-success", "success-without-move", "stuck", "leftover",
         "paused", NULL}; /* as enum SimFate */
-    unsigned which = 0;
-    if (read_choice(word, choices, &which, err) < 0)
-        return -(int)err->code;
+    int which = read_choice(word, choices, err);
+    if (which < 0)
+        return which;
     CODEC_SET(i, fate, (Skein__SimFate)which);
     return 0;
 }
@@ -144,12 +143,9 @@ static const struct command {
 
 static int unknown_command(const char *name, struct err *err)
 {
-    const char *names[ARRAY_SIZE(commands) + 3];
+    const char *names[] = {[ARRAY_SIZE(commands)] = "status", "speed", NULL};
     for (size_t i = 0; i < ARRAY_SIZE(commands); i++)
         names[i] = commands[i].name;
-    names[ARRAY_SIZE(commands)] = "status";
-    names[ARRAY_SIZE(commands) + 1] = "speed";
-    names[ARRAY_SIZE(commands) + 2] = NULL;
     return err_set(err, ERR_INVALID, "unknown command \"%s\"%s", name, SUGGEST(name, names, ""));
 }
 

@@ -53,7 +53,6 @@ struct server {
     size_t n_pending, cap_pending;
     bool *changed; /* host by host: to be told */
     bool tell_all; /* whether or not something changed */
-    bool stopping;
 };
 
 /* ---- connections ---- */
@@ -161,8 +160,8 @@ static void note_watch(struct conn *c, const Skein__SimRequest *r)
         c->watched = NO_HOST;
 }
 
-/* Takes request. False: it has to wait once more. */
-static bool serve(struct conn *c, Skein__SimRequest *request)
+/* Takes request. */
+static void serve(struct conn *c, Skein__SimRequest *request)
 {
     struct server *s = c->server;
     struct pending p = {.conn = c, .request = request};
@@ -177,10 +176,9 @@ static bool serve(struct conn *c, Skein__SimRequest *request)
             note_watch(c, request);
         skein__sim_request__free_unpacked(request, NULL);
         conn_reply(c, reply);
-        return true;
+        return;
     }
     ARRAY_APPEND(s->pending, s->n_pending, s->cap_pending, p);
-    return answer == ANSWER_MOVED;
 }
 
 /* Every waiting request once: what can be answered is, the rest waits on. */
@@ -343,9 +341,8 @@ static void knocked(uv_stream_t *listener, int status)
 
 static void stop(struct server *s)
 {
-    if (s->stopping)
+    if (uv_is_closing((uv_handle_t *)&s->listener))
         return;
-    s->stopping = true;
     while (s->conns != NULL)
         conn_close(s->conns);
     uv_close((uv_handle_t *)&s->listener, NULL);

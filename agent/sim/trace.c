@@ -1,9 +1,6 @@
 #include "agent/sim/trace.h"
 
-#include <dirent.h>
-#include <stdio.h>
-
-#include "proto/base/util.h"
+#include "proto/base/fd.h"
 
 #define PERIOD_MS 300000
 #define NUMBERS_MAX 1000000
@@ -18,13 +15,12 @@ static int by_bytes(const struct dirent **a, const struct dirent **b)
     return strcmp((*a)->d_name, (*b)->d_name);
 }
 
-struct numbers {
-    uint8_t *items;
-    size_t n, cap;
-};
-
-static int read_numbers(FILE *f, const char *path, struct numbers *ret, struct err *err)
+static int load_one(const char *path, struct world *w, size_t guest, struct err *err)
 {
+    _cleanup_(buf_done) struct buf percent = {0};
+    _cleanup_(fclosep) FILE *f = fopen(path, "re");
+    if (f == NULL)
+        return err_set(err, ERR_IO, "%s: %m", path);
     char line[64];
     for (size_t number = 1; fgets(line, sizeof line, f) != NULL; number++) {
         char *end;
@@ -32,25 +28,14 @@ static int read_numbers(FILE *f, const char *path, struct numbers *ret, struct e
         if (end == line || (*end != '\n' && *end != '\r' && *end != '\0') || v < 0 || v > 100)
             return err_set(err, ERR_INVALID, "%s:%zu: expected a whole number from 0 to 100", path,
                            number);
-        if (ret->n == NUMBERS_MAX)
+        if (percent.len == NUMBERS_MAX)
             return err_set(err, ERR_LIMIT, "%s: more than %d lines", path, NUMBERS_MAX);
-        ARRAY_APPEND(ret->items, ret->n, ret->cap, (uint8_t)v);
+        buf_add(&percent, &(uint8_t){(uint8_t)v}, 1);
     }
-    return ret->n > 0 ? 0 : err_set(err, ERR_INVALID, "%s: empty", path);
-}
-
-static int load_one(const char *path, struct world *w, size_t guest, struct err *err)
-{
-    struct numbers numbers = {0};
-    FILE *f = fopen(path, "re");
-    if (f == NULL)
-        return err_set(err, ERR_IO, "%s: %m", path);
-    int rc = read_numbers(f, path, &numbers, err);
-    fclose(f);
-    if (rc == 0)
-        world_trace(w, guest, numbers.items, numbers.n, PERIOD_MS);
-    free(numbers.items);
-    return rc;
+    if (percent.len == 0)
+        return err_set(err, ERR_INVALID, "%s: empty", path);
+    world_trace(w, guest, (const uint8_t *)percent.data, percent.len, PERIOD_MS);
+    return 0;
 }
 
 int trace_load(const char *directory, struct world *w, struct err *err)

@@ -18,9 +18,7 @@ struct world_event *world_event_add(struct world *w, enum world_event_kind kind)
 {
     if (w->first_event > 0 && w->first_event == w->n_events)
         w->first_event = w->n_events = 0;
-    struct world_event *e =
-        ARRAY_APPEND(w->events, w->n_events, w->cap_events, (struct world_event){.kind = kind});
-    return e;
+    return ARRAY_APPEND(w->events, w->n_events, w->cap_events, (struct world_event){.kind = kind});
 }
 
 void world_changed(struct world *w, const struct host *h)

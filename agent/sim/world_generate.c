@@ -51,14 +51,10 @@ static void give_storage(Skein__HostCapability *c)
 
 static void give_curve(struct host *h, const struct generation *g)
 {
-    Skein__HostCapability *c = h->capability;
-    c->curve_milliwatts = xcalloc(CURVE_POINTS, sizeof *c->curve_milliwatts);
-    c->n_curve_milliwatts = CURVE_POINTS;
     for (size_t i = 0; i < CURVE_POINTS; i++) {
         double load = (double)i / (CURVE_POINTS - 1);
         h->curve_watts[i] =
             g->idle_watts + (g->full_watts - g->idle_watts) * (0.7 * load + 0.3 * sqrt(load));
-        c->curve_milliwatts[i] = (uint32_t)lround(h->curve_watts[i] * 1000);
     }
 }
 

@@ -162,20 +162,10 @@ int world_inject(struct world *w, const Skein__SimInject *i, struct err *err)
 
 /* ---- status ---- */
 
-static const char *power_text(const struct host *h)
-{
-    switch (h->power) {
-    case POWER_ON:
-        return "on";
-    case POWER_BOOTING:
-        return "booting";
-    case POWER_STANDBY:
-        return "standby";
-    case POWER_OFF:
-        break;
-    }
-    return "off";
-}
+static const char *const power_names[] = {[POWER_ON] = "on",
+                                          [POWER_OFF] = "off",
+                                          [POWER_BOOTING] = "booting",
+                                          [POWER_STANDBY] = "standby"};
 
 static char *trouble_text(const struct host *h)
 {
@@ -217,7 +207,7 @@ static Skein__SimHostStatus *host_status(const struct host *h)
 {
     Skein__SimHostStatus *s = codec_new(&skein__sim_host_status__descriptor);
     s->name = xstrdup(h->name);
-    s->power = xstrdup(power_text(h));
+    s->power = xstrdup(power_names[h->power]);
     s->trouble = trouble_text(h);
     s->has_running = 1;
     CODEC_SET(s, cores, (uint32_t)h->cores);

@@ -92,18 +92,13 @@ static int by_rack(const void *a, const void *b)
     return order != 0 ? order : strcmp(x->name, y->name);
 }
 
-static bool same_rack(const struct host *a, const struct host *b)
-{
-    const char *x = a->capability->failure_domain, *y = b->capability->failure_domain;
-    return x != NULL && y != NULL && strcmp(x, y) == 0;
-}
-
 static void place_in_racks(struct world *w)
 {
     w->by_rack = xmemdup(w->hosts, w->n_hosts * sizeof *w->hosts);
     qsort(w->by_rack, w->n_hosts, sizeof *w->by_rack, by_rack);
     for (size_t i = 0, rack = 0; i < w->n_hosts; i++) {
-        rack += i > 0 && !same_rack(w->by_rack[i - 1], w->by_rack[i]);
+        const char *domain = w->by_rack[i]->capability->failure_domain;
+        rack += i > 0 && !text_is(w->by_rack[i - 1]->capability->failure_domain, domain);
         w->by_rack[i]->rack = rack;
         w->by_rack[i]->rank = i;
     }
@@ -129,8 +124,15 @@ DEFINE_TEXT_ORDER(by_name, struct host *, ->name)
 void make_finish(struct world *w)
 {
     qsort(w->hosts, w->n_hosts, sizeof *w->hosts, by_name);
-    for (size_t i = 0; i < w->n_hosts; i++)
-        w->hosts[i]->index = i;
+    for (size_t i = 0; i < w->n_hosts; i++) {
+        struct host *h = w->hosts[i];
+        Skein__HostCapability *c = h->capability;
+        h->index = i;
+        c->n_curve_milliwatts = CURVE_POINTS;
+        c->curve_milliwatts = xcalloc(CURVE_POINTS, sizeof *c->curve_milliwatts);
+        for (size_t k = 0; k < CURVE_POINTS; k++)
+            c->curve_milliwatts[k] = (uint32_t)lround(h->curve_watts[k] * 1000);
+    }
     place_in_racks(w);
     load_reckon(w);
     heat_pass(w, 0);
@@ -222,11 +224,6 @@ static void copy_power(const struct model_host *from, struct host *to)
                 ? real(from->curve_watts[i])
                 : IDLE_WATTS + to->cores * (IDLE_WATTS_CORE +
                                             BUSY_WATTS_CORE * (double)i / (CURVE_POINTS - 1));
-    Skein__HostCapability *c = to->capability;
-    c->curve_milliwatts = xcalloc(CURVE_POINTS, sizeof *c->curve_milliwatts);
-    for (; c->n_curve_milliwatts < CURVE_POINTS; c->n_curve_milliwatts++)
-        c->curve_milliwatts[c->n_curve_milliwatts] =
-            (uint32_t)lround(to->curve_watts[c->n_curve_milliwatts] * 1000);
 }
 
 static void copy_settings(const struct model_host *from, Skein__HostSummary *to)
@@ -278,18 +275,11 @@ static int copy_host(struct world *w, const struct model_host *from, struct err 
 
 static Skein__VmState vm_state(const struct model_vm *from, const struct host *h)
 {
-    switch (from->state) {
-    case VM_PAUSED:
-    case VM_SUSPENDED:
-        return host_runs(h) ? SKEIN__VM_STATE__VM_PAUSED : SKEIN__VM_STATE__VM_STOPPED;
-    case VM_STOPPED:
-    case VM_CRASHED:
+    if (!host_runs(h) || from->state == VM_STOPPED || from->state == VM_CRASHED)
         return SKEIN__VM_STATE__VM_STOPPED;
-    case VM_UNKNOWN:
-    case VM_RUNNING:
-        break;
-    }
-    return host_runs(h) ? SKEIN__VM_STATE__VM_RUNNING : SKEIN__VM_STATE__VM_STOPPED;
+    if (from->state == VM_PAUSED || from->state == VM_SUSPENDED)
+        return SKEIN__VM_STATE__VM_PAUSED;
+    return SKEIN__VM_STATE__VM_RUNNING;
 }
 
 static void copy_definition(const struct model_vm *from, Skein__VmDetail *to)

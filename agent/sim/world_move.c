@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #include "agent/sim/world_priv.h"
+#include "proto/base/texts.h"
 
 #define SWITCH_MS 25         /* device state and resuming */
 #define OFFLINE_MS 200       /* a definition alone */
@@ -170,18 +171,13 @@ static void target_undo(struct world *w, struct domain *d)
         domain_remove(w, d);
 }
 
-static void source_resume(struct world *w, struct migration *m)
+static void undo(struct world *w, struct migration *m)
 {
     m->source->job = NULL;
     if (m->source->state == SKEIN__VM_STATE__VM_PAUSED)
         domain_set(w, m->source, SKEIN__VM_STATE__VM_RUNNING, "migration cancelled");
     else
         world_changed(w, m->source->host);
-}
-
-static void undo(struct world *w, struct migration *m)
-{
-    source_resume(w, m);
     target_undo(w, m->target);
 }
 
@@ -235,10 +231,8 @@ static void map_names(const char *list, char **names, size_t n)
 {
     char mapped[SITE_MAP_NAME_SIZE];
     for (size_t i = 0; i < n; i++)
-        if (site_map_find(list, false, names[i], mapped)) {
-            free(names[i]);
-            names[i] = xstrdup(mapped);
-        }
+        if (site_map_find(list, false, names[i], mapped))
+            replace_copy(&names[i], mapped);
 }
 
 void guest_apply_map(Skein__VmDetail *vm, const struct site_map *map)

@@ -111,10 +111,8 @@ Skein__HostDetail *world_observe(const struct world *w, size_t host)
     detail->summary = observe_host(h);
     detail->capability = observe_capability(h);
     detail->vms = xcalloc(h->n_domains, sizeof *detail->vms);
-    while (detail->n_vms < h->n_domains) {
-        detail->vms[detail->n_vms] = observe_domain(h->domains[detail->n_vms]);
-        detail->n_vms++;
-    }
+    for (size_t i = 0; i < h->n_domains; i++)
+        detail->vms[detail->n_vms++] = observe_domain(h->domains[i]);
     if (detail->n_vms > 1)
         qsort(detail->vms, detail->n_vms, sizeof *detail->vms, by_uuid);
     return detail;
