@@ -17,12 +17,9 @@ static const char *text(const json_t *o, const char *key)
 
 static bool has_all(const json_t *have, const json_t *want)
 {
-    if (json_array_size(want) > 0 && !json_is_array(have))
-        return false;
-    JSON_EACH (v, want) {
-        if (!json_is_string(v) || !json_has_text(have, json_string_value(v)))
+    JSON_EACH (v, want)
+        if (!json_has_text(have, json_string_value(v)))
             return false;
-    }
     return true;
 }
 
@@ -111,8 +108,7 @@ int world_processor(const struct world *w, int h)
     for (int i = 0; i < h && model != NULL; i++) {
         const json_t *other = json_object_get(w->hosts[i].json, "cpu");
         const json_t *its = json_object_get(other, "features");
-        if (w->hosts[i].processor == i && text(other, "model") != NULL &&
-            strcmp(model, text(other, "model")) == 0 &&
+        if (w->hosts[i].processor == i && text_is(model, text(other, "model")) &&
             (json_equal(mine, its) || (sees_all(mine, its, NULL) && sees_all(its, mine, NULL))))
             return json_is_array(mine) ? i : h;
     }
@@ -386,11 +382,10 @@ bool world_is_blocked(const struct w_vm *vm)
 
 static const char *libvirt_problem(const json_t *vm, const json_t *host, const json_t *from)
 {
-    const char *uuid = text(host, "host_uuid"), *uuid_from = text(from, "host_uuid");
     const char *locks = text(host, "lock_manager"), *locks_from = text(from, "lock_manager");
     if (text(vm, "carrier") != NULL)
         return NULL;
-    if (uuid != NULL && uuid_from != NULL && strcmp(uuid, uuid_from) == 0)
+    if (text_is(text(host, "host_uuid"), text(from, "host_uuid")))
         return "both hosts have the same host UUID";
     if (locks != NULL && locks_from != NULL && strcmp(locks, locks_from) != 0)
         return "the hosts use different lock managers";
@@ -442,10 +437,8 @@ bool world_site_allows(const struct world *w, int source, int host, bool restart
 
 bool world_link_has_budget(const struct world *w, int source, int host)
 {
-    const json_t *links = json_object_get(w->doc, "site_links");
     const char *from = text(w->hosts[source].json, "site"), *to = text(w->hosts[host].json, "site");
-    for (size_t i = 0; from != NULL && to != NULL && i < json_array_size(links); i++) {
-        const json_t *link = json_array_get(links, i);
+    JSON_EACH (link, json_object_get(w->doc, "site_links")) {
         const char *a = text(link, "a"), *b = text(link, "b");
         if ((text_is(from, a) && text_is(to, b)) || (text_is(from, b) && text_is(to, a)))
             return number(link, "mbps") > 0;

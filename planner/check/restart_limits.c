@@ -134,12 +134,9 @@ static bool allows_exclusive(const struct w_rule *r, const int *at, const int *n
                              int host)
 {
     int members = 0;
-    bool is_member = false;
-    for (int i = 0; i < r->n_vms; i++) {
+    for (int i = 0; i < r->n_vms; i++)
         members += at[r->vms[i]] == host;
-        is_member |= r->vms[i] == vm;
-    }
-    return members == (is_member ? n_on[host] : 0);
+    return members == (rule_has_member(r, vm) ? n_on[host] : 0);
 }
 
 /* Whichever of the dependent VM and its providers restarts later joins the other. */
@@ -159,9 +156,7 @@ static bool allows_dependency(const struct world *w, const struct w_rule *r, con
 static bool allows_separation(const struct world *w, const struct w_rule *r, const int *hosts,
                               int vm, int host)
 {
-    bool is_first = false;
-    for (int i = 0; i < r->n_first; i++)
-        is_first |= r->vms[i] == vm;
+    bool is_first = ARRAY_CONTAINS(r->vms, r->n_first, vm);
     for (int i = 0; i < r->n_vms; i++)
         if ((i < r->n_first) != is_first && hosts[i] >= 0 &&
             world_same_domain(w, r, hosts[i], host))

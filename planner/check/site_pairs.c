@@ -1,6 +1,7 @@
 #include "planner/check/site_pairs.h"
 
 #include "proto/base/util.h"
+#include "proto/canon.h"
 #include "proto/json_read.h"
 
 struct crossing {
@@ -93,16 +94,15 @@ static json_t *pool_name(const json_t *host, const char *side)
 /* The source's local pools, and the destination's pools that they are mapped to. */
 static json_t *read_pools(const struct crossing *x)
 {
-    json_t *sides = read_pairs(x, "pools"), *pools = json_object();
+    _cleanup_json_ json_t *sides = read_pairs(x, "pools");
+    json_t *pools = json_object();
     JSON_EACH_MEMBER (from, to, sides) {
-        json_t *name = pool_name(x->from, from);
+        _cleanup_json_ json_t *name = pool_name(x->from, from);
         const char *pool = json_is_string(name) ? json_string_value(name) : "";
         if (json_is_false(json_object_get(
                 json_find(json_object_get(x->from, "storage"), "name", pool), "shared")))
             json_object_set_new(pools, pool, pool_name(x->to, json_string_value(to)));
-        json_decref(name);
     }
-    json_decref(sides);
     return pools;
 }
 
@@ -159,10 +159,8 @@ bool site_pairs_allow_policy(const struct world *w, const char *policy, int from
     struct crossing x;
     if (!find_crossing(w, from, to, &x))
         return false;
-    json_t *policies = read_pairs(&x, "policies");
-    bool is_listed = json_object_get(policies, policy) != NULL;
-    json_decref(policies);
-    return is_listed;
+    _cleanup_json_ json_t *policies = read_pairs(&x, "policies");
+    return json_object_get(policies, policy) != NULL;
 }
 
 json_t *site_pairs_translate(const struct world *w, const json_t *vm, int from, int to)
@@ -170,14 +168,12 @@ json_t *site_pairs_translate(const struct world *w, const json_t *vm, int from, 
     struct crossing x;
     if (!find_crossing(w, from, to, &x) || text_of(vm, "carrier")[0] != '\0')
         return NULL;
-    json_t *networks = read_pairs(&x, "networks"), *pools = read_pools(&x);
+    _cleanup_json_ json_t *networks = read_pairs(&x, "networks"), *pools = read_pools(&x);
     json_t *copy = json_copy((json_t *)vm);
     json_object_set_new(copy, "networks",
                         translate_networks(json_object_get(vm, "networks"), networks));
     json_object_set_new(copy, "needs",
                         translate_needs(json_object_get(vm, "needs"), networks, pools));
     translate_storage(&x, pools, copy);
-    json_decref(networks);
-    json_decref(pools);
     return copy;
 }

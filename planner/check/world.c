@@ -9,34 +9,24 @@
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
-/* A whole amount, or -1. up: what is needed is rounded up, what there is down. */
-static int64_t amount(const json_t *o, const char *key, bool up)
-{
-    const json_t *v = json_object_get(o, key);
-    if (!json_is_number(v))
-        return -1;
-    double x = json_number_value(v);
-    if (x < 0 || x > 1e15)
-        return -1;
-    return (int64_t)(up ? ceil(x) : floor(x));
-}
-
 static double number_or(const json_t *o, const char *key, double otherwise)
 {
     const json_t *v = json_object_get(o, key);
     return json_is_number(v) ? json_number_value(v) : otherwise;
 }
 
-static bool exceeds(const json_t *o, const char *a, const char *b)
+/* A whole amount, or -1. up: what is needed is rounded up, what there is down. */
+static int64_t amount(const json_t *o, const char *key, bool up)
 {
-    const json_t *x = json_object_get(o, a), *y = json_object_get(o, b);
-    return json_is_number(x) && json_is_number(y) && json_number_value(x) > json_number_value(y);
+    double x = number_or(o, key, -1);
+    if (x < 0 || x > 1e15)
+        return -1;
+    return (int64_t)(up ? ceil(x) : floor(x));
 }
 
-static bool zero(const json_t *o, const char *key)
+static bool exceeds(const json_t *o, const char *a, const char *b)
 {
-    const json_t *v = json_object_get(o, key);
-    return json_is_number(v) && json_number_value(v) <= 0;
+    return number_or(o, a, -INFINITY) > number_or(o, b, INFINITY);
 }
 
 static double pools_mib(const json_t *host, bool *known, bool *plausible)
@@ -63,8 +53,9 @@ static void read_host(const json_t *o, struct w_host *h)
     if (text_at(o, "failure_domain") != NULL)
         h->domain = failure_domain_normalize(text_at(o, "failure_domain"));
     double pools = pools_mib(o, &known, &plausible);
-    plausible = plausible && !zero(cpu, "cores") && !exceeds(cpu, "used_cores", "cores") &&
-                !zero(memory, "total_mib") && !exceeds(memory, "used_mib", "total_mib") &&
+    plausible = plausible && number_or(cpu, "cores", 1) > 0 &&
+                !exceeds(cpu, "used_cores", "cores") && number_or(memory, "total_mib", 1) > 0 &&
+                !exceeds(memory, "used_mib", "total_mib") &&
                 !exceeds(memory, "reserved_mib", "total_mib") &&
                 !(pools > number_or(memory, "total_mib", INFINITY));
     JSON_EACH (s, json_object_get(o, "storage"))
@@ -197,9 +188,8 @@ static json_t *group_members(const struct world *w, const struct w_rule *r, cons
         const char *value =
             tag != NULL ? json_string_value(json_object_get(json_object_get(vm, "tags"), tag))
                         : text_at(vm, "owner");
-        if (value == NULL)
-            continue;
-        json_array_append_new(json_put_array(groups, value), json_integer(r->vms[i]));
+        if (value != NULL)
+            json_array_append_new(json_put_array(groups, value), json_integer(r->vms[i]));
     }
     return groups;
 }
