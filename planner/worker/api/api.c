@@ -154,7 +154,6 @@ static int l_new_caches(lua_State *L)
 static struct view *new_view(struct api *a)
 {
     const struct model *m = a->model;
-    a->views = xrealloc(a->views, (size_t)a->n_views + 1, sizeof *a->views);
     struct view *v = &a->views[a->n_views++];
     *v = (struct view){.place = xcalloc((size_t)m->n_vms, sizeof *v->place),
                        .figures = xcalloc((size_t)m->n_hosts, sizeof *v->figures),
@@ -172,9 +171,7 @@ static int add_base_view(struct api *a, struct err *err)
         v->place[i] = m->vms[i].host;
     for (int i = 0; i < m->n_hosts; i++)
         figures_of_host(m, i, &v->figures[i]);
-    lua_pushcfunction(a->L, l_new_caches);
-    lua_pushlightuserdata(a->L, v);
-    return sandbox_call(a->policy->sb, 1, 0, err);
+    return sandbox_run(a->policy->sb, l_new_caches, v, 0, err);
 }
 
 /* What Lua holds of the projected view is dropped. */
@@ -204,9 +201,7 @@ int api_project(struct api *a, const struct planner_move *moves, int n, struct e
         api_move_figures(a, &v->figures[moves[i].to], vm, moves[i].to, 1);
         v->place[vm] = moves[i].to;
     }
-    lua_pushcfunction(a->L, l_new_caches);
-    lua_pushlightuserdata(a->L, v);
-    return sandbox_call(a->policy->sb, 1, 0, err);
+    return sandbox_run(a->policy->sb, l_new_caches, v, 0, err);
 }
 
 int policy_api_new(struct policy *p, const struct model *m, msec now, uint64_t seed,
@@ -232,9 +227,7 @@ int policy_api_new(struct policy *p, const struct model *m, msec now, uint64_t s
     for (int v = 0; v < m->n_vms; v++)
         a->movable[v] =
             fit_movable(m, v, now, cooldown_ms, policy_overrides_holds(p), NULL) == FIT_OK;
-    lua_pushcfunction(a->L, l_setup);
-    lua_pushlightuserdata(a->L, a);
-    int rc = sandbox_call(p->sb, 1, 0, err);
+    int rc = sandbox_run(p->sb, l_setup, a, 0, err);
     if (rc == 0)
         rc = add_base_view(a, err);
     if (rc < 0)
@@ -251,7 +244,6 @@ void policy_api_free(struct api *a)
         free(a->views[i].place);
         free(a->views[i].figures);
     }
-    free(a->views);
     free(a->heat);
     free(a->first_arrival);
     free(a->next_arrival);

@@ -63,7 +63,7 @@ struct api {
     int *first_arrival; /* [host] by api_place(): a VM, or MODEL_NONE */
     int *next_arrival;  /* [vm] the next one on its host, in the model's order */
     int ref_keys;       /* the names of the fields that api_place() changes, in a Lua table */
-    struct view *views;
+    struct view views[API_PROJECTED + 1];
     int n_views;
     int ref_class[KIND_CONTEXT + 1]; /* metatable of the values behind an object */
     int ref_part[N_PARTS];
@@ -124,7 +124,6 @@ static inline struct api *api_of(lua_State *L)
 void l_put_milli(lua_State *L, const char *key, milli v);
 void l_put_integer(lua_State *L, const char *key, int64_t v);
 void l_put_text(lua_State *L, const char *key, const char *s);
-void l_put_tri(lua_State *L, const char *key, enum tri t);
 void l_put_seconds(lua_State *L, const char *key, msec wall);
 
 /* Push the value, or nil where it is unknown. */

@@ -7,25 +7,12 @@
 
 #include "proto/base/texts.h"
 
-void hooks_init(struct hooks *k, struct policy *p, struct api *a, const struct model *m)
-{
-    *k = (struct hooks){.policy = p,
-                        .api = a,
-                        .model = m,
-                        .L = a != NULL ? sandbox_lua(p->sb) : NULL,
-                        .judge_view = -1};
-    hooks_reserve_judge(k);
-}
-
 /* Run f(call) protected; a failure goes into the hook's health. */
 int hooks_run(struct call *c, lua_CFunction f, struct err *err)
 {
-    lua_State *L = c->k->L;
     struct err mine;
     err = err != NULL ? err : &mine;
-    lua_pushcfunction(L, f);
-    lua_pushlightuserdata(L, c);
-    int rc = sandbox_call(c->k->policy->sb, 1, 0, err);
+    int rc = sandbox_run(c->k->policy->sb, f, c, 0, err);
     if (rc < 0)
         policy_failed(c->k->policy, c->hook, err);
     return rc;
@@ -152,23 +139,19 @@ int hook_select(struct hooks *k, int host, bool *candidate, struct err *err)
 #define WEIGHT_MAX 1e7
 #define LOAD_MAX_MILLI 1000000000000LL /* what the planner takes is somewhat more */
 
-static void l_check_field(lua_State *L, const char *what, const char *const *names)
-{
-    const char *key = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "?";
-    if (texts_contain(names, key))
-        return;
-    const char *near = nearest_word(key, names);
-    if (near != NULL)
-        luaL_error(L, "%s: unknown field '%s'; did you mean '%s'?", what, key, near);
-    luaL_error(L, "%s: unknown field '%s'", what, key);
-}
-
 void l_hook_fields(lua_State *L, const char *what, const char *const *names)
 {
     if (!lua_istable(L, -1))
         luaL_error(L, "%s: a table was expected, not a %s", what, luaL_typename(L, -1));
-    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1))
-        l_check_field(L, what, names);
+    for (lua_pushnil(L); lua_next(L, -2); lua_pop(L, 1)) {
+        const char *key = lua_type(L, -2) == LUA_TSTRING ? lua_tostring(L, -2) : "?";
+        if (texts_contain(names, key))
+            continue;
+        const char *near = nearest_word(key, names);
+        if (near != NULL)
+            luaL_error(L, "%s: unknown field '%s'; did you mean '%s'?", what, key, near);
+        luaL_error(L, "%s: unknown field '%s'", what, key);
+    }
 }
 
 /* A field that counts something, from 0 to max; absent leaves *to as it is. The bounds keep the
@@ -219,7 +202,6 @@ static void l_take_resource(lua_State *L, struct objective *o)
         o->ref_gain = l_hook_function(L, "gain");
         if (o->ref_load == LUA_NOREF)
             luaL_error(L, "objective: resource.load is missing");
-        o->has_resource = true;
     }
     lua_pop(L, 1);
 }
@@ -401,16 +383,15 @@ static int l_numbers(lua_State *L)
     return 0;
 }
 
-int hook_host_numbers(struct hooks *k, int ref, const bool *want, int64_t *ret, struct err *err)
+int hook_numbers(struct hooks *k, int ref, enum numbers_of of, const bool *want, int64_t **ret,
+                 struct err *err)
 {
-    struct call c = {.k = k, .hook = HOOK_OBJECTIVE, .ref = ref, .want = want, .numbers = ret};
-    return hooks_run(&c, l_numbers, err);
-}
-
-int hook_vm_numbers(struct hooks *k, int ref, const bool *want, int64_t *ret, struct err *err)
-{
-    struct call c = {.k = k, .hook = HOOK_OBJECTIVE, .ref = ref, .want = want, .numbers = ret};
-    c.of_vms = true;
+    if (ref < 0)
+        return 0;
+    struct call c = {
+        .k = k, .hook = HOOK_OBJECTIVE, .ref = ref, .want = want, .of_vms = of == OF_VMS};
+    int n = c.of_vms ? k->model->n_vms : k->model->n_hosts;
+    *ret = c.numbers = xcalloc((size_t)n, sizeof **ret);
     return hooks_run(&c, l_numbers, err);
 }
 

@@ -55,7 +55,6 @@ struct objective {
     bool *start; /* [n_vms] to be started; likewise */
     enum planner_even even;
     enum planner_mode goal; /* of this run; the policy's where it names none */
-    bool has_resource;
     char unit[64];
     int ref_load, ref_room, ref_relief, ref_gain; /* Lua functions, or LUA_NOREF */
     int ref_move_cost, ref_order;                 /* likewise */
@@ -78,10 +77,13 @@ int hook_select(struct hooks *k, int host, bool *candidate, struct err *err);
 
 int hook_objective(struct hooks *k, struct objective *o, struct err *err);
 
-/* One number a host (VM) from a function of the objective's resource, in thousandths;
- * QUANTITY_UNKNOWN for nil. want[] may be NULL: all. */
-int hook_host_numbers(struct hooks *k, int ref, const bool *want, int64_t *ret, struct err *err);
-int hook_vm_numbers(struct hooks *k, int ref, const bool *want, int64_t *ret, struct err *err);
+enum numbers_of { OF_HOSTS, OF_VMS };
+
+/* One number a host or VM from a function of the objective, in thousandths; QUANTITY_UNKNOWN for
+ * nil. want[] may be NULL: all. Does nothing if ref is LUA_NOREF. The caller frees *ret, also after
+ * a failure. */
+int hook_numbers(struct hooks *k, int ref, enum numbers_of of, const bool *want, int64_t **ret,
+                 struct err *err);
 
 /* objective.exclude, for each host: ret has n_hosts elements. */
 int hook_exclude(struct hooks *k, int ref, struct planner_verdict *ret, struct err *err);

@@ -11,9 +11,15 @@
 /* From k->judge_base on. */
 enum slot { SLOT_FILTER, SLOT_SCORE, SLOT_BOTH, SLOT_CONTEXT, SLOT_HOSTS, SLOT_VMS, N_SLOTS };
 
-void hooks_reserve_judge(struct hooks *k)
+/* Reserves the slots. Between calls, nothing else may stand above them on Lua's stack. */
+void hooks_init(struct hooks *k, struct policy *p, struct api *a, const struct model *m)
 {
-    if (k->api == NULL)
+    *k = (struct hooks){.policy = p,
+                        .api = a,
+                        .model = m,
+                        .L = a != NULL ? sandbox_lua(p->sb) : NULL,
+                        .judge_view = -1};
+    if (a == NULL)
         return;
     k->judge_base = lua_gettop(k->L) + 1;
     lua_settop(k->L, k->judge_base + N_SLOTS - 1);
@@ -34,19 +40,18 @@ static int l_take_filter(lua_State *L)
     lua_pop(L, 1);
     if (allow)
         return 0;
-    if (!hooks_has_class(L, -1, c->k->policy->ref_reject)) {
-        if (type != LUA_TBOOLEAN)
-            luaL_error(L,
-                       "'filter' returned a %s; return nil to accept the move, or reject(...) to "
-                       "refuse it",
-                       luaL_typename(L, -1));
+    if (hooks_has_class(L, -1, c->k->policy->ref_reject)) {
+        l_hook_part(L, -1, 1, v->code, sizeof v->code);
+        l_hook_part(L, -1, 2, v->message, sizeof v->message);
+    } else if (type == LUA_TBOOLEAN) {
         snprintf(v->code, sizeof v->code, "POLICY");
         snprintf(v->message, sizeof v->message, "%s says no", c->k->policy->name);
-        v->reject = true;
-        return 0;
+    } else {
+        luaL_error(L,
+                   "'filter' returned a %s; return nil to accept the move, or reject(...) to "
+                   "refuse it",
+                   luaL_typename(L, -1));
     }
-    l_hook_part(L, -1, 1, v->code, sizeof v->code);
-    l_hook_part(L, -1, 2, v->message, sizeof v->message);
     v->reject = true;
     return 0;
 }
@@ -104,9 +109,7 @@ static int open_view(struct call *c, struct err *err)
     lua_State *L = k->L;
     if (c->view == k->judge_view && c->view != API_PROJECTED)
         return 0;
-    lua_pushcfunction(L, l_open_view);
-    lua_pushlightuserdata(L, c);
-    int rc = sandbox_call(k->policy->sb, 1, N_SLOTS, err);
+    int rc = sandbox_run(k->policy->sb, l_open_view, c, N_SLOTS, err);
     if (rc < 0)
         return rc;
     for (int i = N_SLOTS - 1; i >= 0; i--)
@@ -132,9 +135,7 @@ static int push_pair(struct call *c, struct err *err)
     made = lua_rawgeti(L, k->judge_base + SLOT_HOSTS, c->host + 1) == LUA_TTABLE && made;
     if (!made) {
         lua_pop(L, 2);
-        lua_pushcfunction(L, l_make_pair);
-        lua_pushlightuserdata(L, c);
-        int rc = sandbox_call(k->policy->sb, 1, 2, err);
+        int rc = sandbox_run(k->policy->sb, l_make_pair, c, 2, err);
         if (rc < 0)
             return rc;
     }

@@ -77,16 +77,6 @@ static void l_push_neighbours(struct api *a, int view, int host)
 /* ---- hosts and VMs: an object's table holds what was read of it so far. Of ten thousand VMs a
  * policy reads few fields, and tables that stay small stay in the cache. */
 
-struct host_field {
-    const char *name;
-    void (*push)(const struct api *a, const struct model_host *h); /* one value, nil: unknown */
-};
-
-struct vm_field {
-    const char *name;
-    void (*push)(const struct api *a, const struct model_vm *vm, int i);
-};
-
 static void push_age(const struct api *a, msec observed_at)
 {
     api_push_milli(a->L, observed_at == QUANTITY_UNKNOWN
@@ -127,11 +117,11 @@ static bool is_starting(const struct model *m, const struct model_vm *vm)
     X(persistent, api_push_tri(a->L, vm->persistent))                                              \
     X(autostart, api_push_tri(a->L, vm->autostart))                                                \
     X(vcpus, api_push_integer(a->L, vm->vcpus))                                                    \
-    X(heat, api_push_milli(a->L, a->heat[i]))                                                      \
+    X(heat, api_push_milli(a->L, a->heat[o.index]))                                                \
     X(local_disk, api_push_integer(a->L, vm->local_disk_mib))                                      \
     X(machine, lua_pushstring(a->L, vm->machine))                                                  \
     X(cpu_model, lua_pushstring(a->L, vm->cpu_model))                                              \
-    X(movable, lua_pushboolean(a->L, a->movable[i]))                                               \
+    X(movable, lua_pushboolean(a->L, a->movable[o.index]))                                         \
     X(starting, lua_pushboolean(a->L, is_starting(a->model, vm)))                                  \
     X(stopped_by, lua_pushstring(a->L, vm->stopped_by))                                            \
     X(last_move, api_push_seconds(a->L, vm->last_move))                                            \
@@ -142,32 +132,17 @@ static bool is_starting(const struct model *m, const struct model_vm *vm)
     X(destinations, lua_pushcfunction(a->L, l_destinations))                                       \
     X(history, lua_pushcfunction(a->L, l_history))
 
-#define DEFINE_HOST_FIELD(name, push)                                                              \
-    static void host_##name(const struct api *a, _unused_ const struct model_host *h)              \
-    {                                                                                              \
-        push;                                                                                      \
-    }
-#define DEFINE_VM_FIELD(name, push)                                                                \
-    static void vm_##name(const struct api *a, _unused_ const struct model_vm *vm, _unused_ int i) \
-    {                                                                                              \
-        push;                                                                                      \
-    }
-#define LIST_HOST_FIELD(name, push) {#name, host_##name},
-#define LIST_VM_FIELD(name, push) {#name, vm_##name},
-HOST_FIELDS(DEFINE_HOST_FIELD)
-VM_FIELDS(DEFINE_VM_FIELD)
+/* If `key` names this field, pushes its value (nil if unknown) and returns from the caller. */
+#define PUSH_IF_ASKED(name, push)                                                                  \
+    if (strcmp(key, #name) == 0)                                                                   \
+        return push, 1;
 
 /* The rows of metrics.h. */
-#define DEFINE_HOST_METRIC(member, wire, type, group, key, part, field, ...)                       \
+#define PUSH_METRIC(item, member, wire, type, group, key, part, field, ...)                        \
     METRIC_IF(top, part)                                                                           \
-    (DEFINE_HOST_FIELD(member, api_push_metric(a->L, h->member, METRIC_SCALE_##type)))
-#define DEFINE_VM_METRIC(member, wire, type, group, key, part, field, ...)                         \
-    METRIC_IF(top, part)                                                                           \
-    (DEFINE_VM_FIELD(member, api_push_metric(a->L, vm->member, METRIC_SCALE_##type)))
-#define LIST_HOST_METRIC(member, wire, type, group, key, part, field, ...)                         \
-    METRIC_IF(top, part)({#field, host_##member}, )
-#define LIST_VM_METRIC(member, wire, type, group, key, part, field, ...)                           \
-    METRIC_IF(top, part)({#field, vm_##member}, )
+    (PUSH_IF_ASKED(field, api_push_metric(L, item->member, METRIC_SCALE_##type)))
+#define PUSH_HOST_METRIC(...) PUSH_METRIC(h, __VA_ARGS__)
+#define PUSH_VM_METRIC(...) PUSH_METRIC(vm, __VA_ARGS__)
 #define NAME_METRIC(member, wire, type, group, key, part, field, ...) METRIC_IF(top, part)(#field, )
 #define PUT_METRIC(wanted, member, wire, type, group, key, part, field, ...)                       \
     METRIC_IF(wanted, part)                                                                        \
@@ -176,12 +151,6 @@ VM_FIELDS(DEFINE_VM_FIELD)
 #define PUT_MEM_METRIC(...) PUT_METRIC(mem, __VA_ARGS__)
 #define NAME_PART_METRIC(member, wire, type, group, key, part, field, ...)                         \
     METRIC_IF(cpu, part)(#field, ) METRIC_IF(mem, part)(#field, )
-HOST_METRICS(DEFINE_HOST_METRIC)
-VM_METRICS(DEFINE_VM_METRIC)
-
-static const struct host_field host_values[] = {HOST_FIELDS(LIST_HOST_FIELD)
-                                                    HOST_METRICS(LIST_HOST_METRIC)};
-static const struct vm_field vm_values[] = {VM_FIELDS(LIST_VM_FIELD) VM_METRICS(LIST_VM_METRIC)};
 
 static void l_fill_numa(lua_State *L, const struct model_host *h)
 {
@@ -218,9 +187,8 @@ static int l_host_part(struct api *a, struct object o, const char *key)
     const struct model_host *h = &a->model->hosts[o.index];
     const struct part *part = api_part_named(key);
     lua_State *L = a->L;
-    for (size_t i = 0; i < ARRAY_SIZE(host_values); i++)
-        if (strcmp(key, host_values[i].name) == 0)
-            return host_values[i].push(a, h), 1;
+    HOST_FIELDS(PUSH_IF_ASKED)
+    HOST_METRICS(PUSH_HOST_METRIC)
     if (part != NULL) {
         l_push_part(a, part, (struct seen){h, &a->views[o.view].figures[o.index]});
         l_freeze(L, key, 0);
@@ -275,7 +243,7 @@ static void l_push_vm_cpu(lua_State *L, const struct model_vm *vm)
     l_freeze_named(L, "part of a VM", api_vm_part_fields);
 }
 
-static void l_push_devices(lua_State *L, const struct model_vm *vm)
+static void l_fill_devices(lua_State *L, const struct model_vm *vm)
 {
     lua_createtable(L, vm->n_devices, 0);
     for (int i = 0; i < vm->n_devices; i++) {
@@ -286,7 +254,6 @@ static void l_push_devices(lua_State *L, const struct model_vm *vm)
         l_freeze(L, "device", 0);
         lua_rawseti(L, -2, i + 1);
     }
-    l_freeze(L, "devices", 0);
 }
 
 static int l_vm_part(struct api *a, struct object o, const char *key)
@@ -294,34 +261,29 @@ static int l_vm_part(struct api *a, struct object o, const char *key)
     const struct model_vm *vm = &a->model->vms[o.index];
     lua_State *L = a->L;
     int host = a->views[o.view].place[o.index];
-    for (size_t i = 0; i < ARRAY_SIZE(vm_values); i++)
-        if (strcmp(key, vm_values[i].name) == 0)
-            return vm_values[i].push(a, vm, o.index), 1;
+    VM_FIELDS(PUSH_IF_ASKED)
+    VM_METRICS(PUSH_VM_METRIC)
     if (strcmp(key, "host") == 0 && host != MODEL_NONE)
-        l_push_host(a, o.view, host);
-    else if (strcmp(key, "mem") == 0)
-        l_push_vm_mem(L, vm);
-    else if (strcmp(key, "cpu") == 0)
-        l_push_vm_cpu(L, vm);
-    else if (strcmp(key, "devices") == 0)
-        l_push_devices(L, vm);
-    else if (strcmp(key, "tags") == 0) {
+        return l_push_host(a, o.view, host), 1;
+    if (strcmp(key, "mem") == 0)
+        return l_push_vm_mem(L, vm), 1;
+    if (strcmp(key, "cpu") == 0)
+        return l_push_vm_cpu(L, vm), 1;
+    if (strcmp(key, "devices") == 0)
+        l_fill_devices(L, vm);
+    else if (strcmp(key, "tags") == 0)
         l_fill_tags(L, &vm->tags);
-        l_freeze(L, key, 0);
-    } else if (strcmp(key, "external") == 0) {
+    else if (strcmp(key, "external") == 0)
         l_fill_values(L, &vm->external);
-        l_freeze(L, key, 0);
-    } else if (strcmp(key, "blockers") == 0 && vm->blockers.known) {
+    else if (strcmp(key, "blockers") == 0 && vm->blockers.known)
         l_fill_strings(L, &vm->blockers);
-        l_freeze(L, key, 0);
-    } else if (strcmp(key, "storage") == 0 && vm->storage.known) {
+    else if (strcmp(key, "storage") == 0 && vm->storage.known)
         l_fill_strings(L, &vm->storage);
-        l_freeze(L, key, 0);
-    } else if (strcmp(key, "networks") == 0 && vm->networks.known) {
+    else if (strcmp(key, "networks") == 0 && vm->networks.known)
         l_fill_strings(L, &vm->networks);
-        l_freeze(L, key, 0);
-    } else
+    else
         return 0;
+    l_freeze(L, key, 0);
     return 1;
 }
 

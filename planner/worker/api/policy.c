@@ -8,6 +8,7 @@
 #include "planner/core/model/settings.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/planner.h"
+#include "planner/worker/api/hooks_internal.h"
 #include "planner/worker/api/prelude_lists_lua.h"
 #include "planner/worker/api/prelude_lua.h" /* generated from policies/prelude.lua */
 #include "planner/worker/api/zone.h"
@@ -253,12 +254,9 @@ static int l_prelude(lua_State *L)
                                        {"windows", l_native_windows},
                                        {NULL, NULL}};
     luaL_setfuncs(L, natives, 0);
+    static const luaL_Reg of_policy[] = {{"settings", l_settings}, {"log", l_log}, {NULL, NULL}};
     lua_pushlightuserdata(L, p);
-    lua_pushcclosure(L, l_settings, 1);
-    lua_setfield(L, -2, "settings");
-    lua_pushlightuserdata(L, p);
-    lua_pushcclosure(L, l_log, 1);
-    lua_setfield(L, -2, "log");
+    luaL_setfuncs(L, of_policy, 1);
     sandbox_push_globals(p->sb);
     lua_getfield(L, -1, "pairs");
     lua_setfield(L, -3, "pairs");
@@ -354,12 +352,8 @@ static int l_take_declaration(lua_State *L)
     p->moves_per_hour = lua_tointeger(L, -1);
     lua_pop(L, 5);
     l_take_scope(L, p);
-    lua_getfield(L, -1, "guards");
-    p->guards = lua_toboolean(L, -1);
-    lua_pop(L, 1);
-    lua_getfield(L, -1, "shares_rules");
-    p->shares_rules = lua_toboolean(L, -1);
-    lua_pop(L, 1);
+    p->guards = l_hook_flag(L, "guards");
+    p->shares_rules = l_hook_flag(L, "shares_rules");
     p->has_schedule = lua_getfield(L, -1, "schedule") != LUA_TNIL;
     p->ref_schedule = luaL_ref(L, LUA_REGISTRYINDEX);
     lua_getfield(L, -1, "hooks");
@@ -452,10 +446,7 @@ int policy_load(struct policy *p, struct sandbox *sb, const char *text, size_t l
         rc = sandbox_call(sb, 0, 0, err);
     if (rc < 0)
         return names_file(file, err) ? rc : err_wrap(err, "%s", file);
-    lua_State *L = sandbox_lua(sb);
-    lua_pushcfunction(L, l_take_declaration);
-    lua_pushlightuserdata(L, p);
-    return sandbox_call(sb, 1, 0, err);
+    return sandbox_run(sb, l_take_declaration, p, 0, err);
 }
 
 /* The scalars among the fields of the table on top, into out; numbers that no document holds, such

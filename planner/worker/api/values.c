@@ -25,12 +25,6 @@ void l_put_text(lua_State *L, const char *key, const char *s)
     lua_setfield(L, -2, key);
 }
 
-void l_put_tri(lua_State *L, const char *key, enum tri t)
-{
-    api_push_tri(L, t);
-    lua_setfield(L, -2, key);
-}
-
 void l_put_seconds(lua_State *L, const char *key, msec wall)
 {
     api_push_seconds(L, wall);
@@ -159,7 +153,8 @@ void l_fill_storage(lua_State *L, const struct model_host *h)
     for (int i = 0; i < h->n_storage; i++) {
         lua_createtable(L, 0, 4);
         l_put_text(L, "name", h->storage[i].name);
-        l_put_tri(L, "shared", h->storage[i].shared);
+        api_push_tri(L, h->storage[i].shared);
+        lua_setfield(L, -2, "shared");
         l_put_integer(L, "free", h->storage[i].free_mib);
         l_put_integer(L, "total", h->storage[i].total_mib);
         l_freeze(L, "storage", 0);

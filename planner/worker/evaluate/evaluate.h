@@ -37,7 +37,6 @@ struct evaluation {
     uint64_t seed;
     unsigned trigger_reads; /* api_cluster_reads() after trigger and sources */
     bool triggered;
-    bool has_objective; /* evaluation_prepare_may_move() has read the objective and its limits */
     char reason[FIT_TEXT_MAX];
 
     struct objective objective;

@@ -30,24 +30,6 @@ static int64_t *numbers(int n)
     return xcalloc((size_t)n, sizeof(int64_t));
 }
 
-/* One number for each VM or host, if the objective has a function for it. */
-static int of_vms(struct evaluation *e, int ref, const bool *wanted, int64_t **ret, struct err *err)
-{
-    if (ref < 0)
-        return 0;
-    *ret = numbers(e->model->n_vms);
-    return hook_vm_numbers(&e->hooks, ref, wanted, *ret, err);
-}
-
-static int of_hosts(struct evaluation *e, int ref, const bool *wanted, int64_t **ret,
-                    struct err *err)
-{
-    if (ref < 0)
-        return 0;
-    *ret = numbers(e->model->n_hosts);
-    return hook_host_numbers(&e->hooks, ref, wanted, *ret, err);
-}
-
 /* ---- limits */
 
 static int64_t thousandths(int64_t n)
@@ -111,6 +93,7 @@ static int add_limit(struct evaluation *e, const struct objective_limit *given, 
                  [LIMIT_MEMORY_USED] = {"memory use", "MiB"},
                  [LIMIT_TEMPERATURE] = {"temperature", "°C"}};
 
+    struct hooks *k = &e->hooks;
     struct planner_limit *limit = &e->limits[e->n_limits++];
     limit->optional = given->optional;
     memcpy(limit->code, given->code, sizeof limit->code);
@@ -119,11 +102,11 @@ static int add_limit(struct evaluation *e, const struct objective_limit *given, 
     snprintf(limit->unit, sizeof limit->unit, "%s",
              given->unit[0] != '\0' ? given->unit : words[given->of].unit);
     if (given->of == LIMIT_CUSTOM) {
-        int rc = of_vms(e, given->ref_load, wanted, &limit->load, err);
-        return rc < 0 ? rc : of_hosts(e, given->ref_room, NULL, &limit->room, err);
+        int rc = hook_numbers(k, given->ref_load, OF_VMS, wanted, &limit->load, err);
+        return rc < 0 ? rc : hook_numbers(k, given->ref_room, OF_HOSTS, NULL, &limit->room, err);
     }
     _cleanup_(freep) int64_t *max = NULL;
-    int rc = of_hosts(e, given->ref_max, NULL, &max, err);
+    int rc = hook_numbers(k, given->ref_max, OF_HOSTS, NULL, &max, err);
     limit->load = numbers(e->model->n_vms);
     limit->room = numbers(e->model->n_hosts);
     for (int v = 0; v < e->model->n_vms; v++)
@@ -150,22 +133,23 @@ static int add_limits(struct evaluation *e, bool comfort, const bool *wanted, st
 int evaluation_numbers(struct evaluation *e, const bool *wanted, struct err *err)
 {
     const struct objective *o = &e->objective;
+    struct hooks *k = &e->hooks;
     int rc;
-    if ((rc = of_vms(e, o->ref_move_cost, wanted, &e->vm_cost, err)) < 0 ||
-        (rc = of_vms(e, o->ref_order, wanted, &e->vm_order, err)) < 0 ||
-        (rc = of_vms(e, o->ref_tier, wanted, &e->vm_tier, err)) < 0 ||
-        (rc = of_vms(e, o->ref_load, wanted, &e->vm_load, err)) < 0 ||
-        (rc = of_hosts(e, o->ref_room, NULL, &e->host_room, err)) < 0 ||
-        (rc = of_hosts(e, o->ref_relief, e->is_source, &e->host_relief, err)) < 0 ||
-        (rc = of_hosts(e, o->ref_gain, NULL, &e->host_gain, err)) < 0 ||
-        (rc = of_hosts(e, o->ref_host_tier, e->is_source, &e->host_tier, err)) < 0 ||
+    if ((rc = hook_numbers(k, o->ref_move_cost, OF_VMS, wanted, &e->vm_cost, err)) < 0 ||
+        (rc = hook_numbers(k, o->ref_order, OF_VMS, wanted, &e->vm_order, err)) < 0 ||
+        (rc = hook_numbers(k, o->ref_tier, OF_VMS, wanted, &e->vm_tier, err)) < 0 ||
+        (rc = hook_numbers(k, o->ref_load, OF_VMS, wanted, &e->vm_load, err)) < 0 ||
+        (rc = hook_numbers(k, o->ref_room, OF_HOSTS, NULL, &e->host_room, err)) < 0 ||
+        (rc = hook_numbers(k, o->ref_relief, OF_HOSTS, e->is_source, &e->host_relief, err)) < 0 ||
+        (rc = hook_numbers(k, o->ref_gain, OF_HOSTS, NULL, &e->host_gain, err)) < 0 ||
+        (rc = hook_numbers(k, o->ref_host_tier, OF_HOSTS, e->is_source, &e->host_tier, err)) < 0 ||
         (rc = add_limits(e, false, wanted, err)) < 0)
         return rc;
     e->n_firm_limits = e->n_limits;
     if ((rc = add_limits(e, true, wanted, err)) < 0 || o->ref_exclude < 0)
         return rc;
     e->excluded = xcalloc((size_t)e->model->n_hosts, sizeof *e->excluded);
-    return hook_exclude(&e->hooks, o->ref_exclude, e->excluded, err);
+    return hook_exclude(k, o->ref_exclude, e->excluded, err);
 }
 
 bool evaluation_objective_refuses(struct evaluation *e, int vm, int host,
@@ -210,7 +194,6 @@ int evaluation_prepare_may_move(struct evaluation *e, const bool *wanted, struct
     if ((rc = hook_objective(&e->hooks, &e->objective, err)) == 0 &&
         e->objective.n_limits + (e->objective.ref_exclude >= 0) > 0)
         rc = evaluation_numbers(e, wanted, err);
-    e->has_objective = rc == 0;
     if (rc < 0 && !e->triggered) {
         e->objective.n_limits = 0;
         for (; e->n_limits > 0; e->n_limits--)

@@ -418,6 +418,13 @@ int sandbox_call(struct sandbox *sb, int nargs, int nresults, struct err *err)
     return status == LUA_OK ? 0 : error_from_top(sb, status, err);
 }
 
+int sandbox_run(struct sandbox *sb, lua_CFunction f, void *arg, int nresults, struct err *err)
+{
+    lua_pushcfunction(sb->L, f);
+    lua_pushlightuserdata(sb->L, arg);
+    return sandbox_call(sb, 1, nresults, err);
+}
+
 void sandbox_count(struct sandbox *sb, bool on)
 {
     int mask = (sb->coverage != NULL ? LUA_MASKLINE : 0) | (on ? LUA_MASKCOUNT : 0);

@@ -85,6 +85,9 @@ int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *n
  * pushed. */
 int sandbox_call(struct sandbox *sb, int nargs, int nresults, struct err *err);
 
+/* sandbox_call() of a C function whose only argument is the light userdata arg. */
+int sandbox_run(struct sandbox *sb, lua_CFunction f, void *arg, int nresults, struct err *err);
+
 /* Count Lua's instructions from now on, or stop counting. Counting slows Lua down. */
 void sandbox_count(struct sandbox *sb, bool on);
 int64_t sandbox_counted(const struct sandbox *sb);

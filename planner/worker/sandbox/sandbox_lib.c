@@ -113,6 +113,15 @@ static int l_lib_tostring(lua_State *L)
     return 1;
 }
 
+/* Passes all arguments to the library function in the first upvalue. */
+static int l_call_wrapped(lua_State *L)
+{
+    lua_pushvalue(L, lua_upvalueindex(1));
+    lua_insert(L, 1);
+    lua_call(L, lua_gettop(L) - 1, 1);
+    return 1;
+}
+
 /* string.format without %p, and without the addresses that %s shows of tables. */
 static int l_format(lua_State *L)
 {
@@ -130,10 +139,7 @@ static int l_format(lua_State *L)
             l_tostring(L, i, NULL);
             lua_replace(L, i);
         }
-    lua_pushvalue(L, lua_upvalueindex(1));
-    lua_insert(L, 1);
-    lua_call(L, n, 1);
-    return 1;
+    return l_call_wrapped(L);
 }
 
 /* ---- pairs in a fixed order: integers and floats rising, then strings by bytes, then booleans */
@@ -145,7 +151,7 @@ static int key_rank(lua_State *L, int idx)
 }
 
 /* Keys at a and b on the stack. strcmp would stop at a NUL and follow the locale. */
-static bool key_less(lua_State *L, int a, int b)
+static bool key_less(lua_State *L, int a, int b, int comparator _unused_)
 {
     int ra = key_rank(L, a), rb = key_rank(L, b);
     if (ra != rb)
@@ -162,11 +168,6 @@ static bool key_less(lua_State *L, int a, int b)
 
 /* May raise; the arguments are two stack positions. */
 typedef bool (*less_fn)(lua_State *L, int a, int b, int comparator);
-
-static bool l_less_key(lua_State *L, int a, int b, int comparator _unused_)
-{
-    return key_less(L, a, b);
-}
 
 static bool l_less_value(lua_State *L, int a, int b, int comparator)
 {
@@ -288,7 +289,7 @@ static int l_pairs(lua_State *L)
         lua_pushvalue(L, -1);
         lua_rawseti(L, 3, ++n);
     }
-    l_sort_range(L, 3, n, l_less_key, 0);
+    l_sort_range(L, 3, n, key_less, 0);
     lua_pushinteger(L, 0);
     lua_pushvalue(L, 1);
     lua_pushcclosure(L, l_pairs_next, 3);
@@ -306,9 +307,7 @@ static int l_setmetatable(lua_State *L)
     if (luaL_getmetafield(L, 1, "__metatable") != LUA_TNIL)
         return luaL_error(L, "setmetatable: the table is protected");
     if (lua_isnil(L, 2)) {
-        lua_pushvalue(L, 2);
         lua_setmetatable(L, 1);
-        lua_settop(L, 1);
         return 1;
     }
     static const char *const refused[] = {"__gc", "__mode", "__close", "__metatable", "__name"};
@@ -355,22 +354,14 @@ static int l_move(lua_State *L)
     l_check_range(L, "table.move", luaL_checkinteger(L, 2), luaL_checkinteger(L, 3));
     if (push_frozen_meta(L, lua_istable(L, 5) ? 5 : 1))
         return luaL_error(L, "table.move: the destination table is read-only");
-    int n = lua_gettop(L);
-    lua_pushvalue(L, lua_upvalueindex(1));
-    lua_insert(L, 1);
-    lua_call(L, n, 1);
-    return 1;
+    return l_call_wrapped(L);
 }
 
 static int l_concat(lua_State *L)
 {
     if (lua_gettop(L) >= 4)
         l_check_range(L, "table.concat", luaL_optinteger(L, 3, 1), luaL_optinteger(L, 4, 1));
-    int n = lua_gettop(L);
-    lua_pushvalue(L, lua_upvalueindex(1));
-    lua_insert(L, 1);
-    lua_call(L, n, 1);
-    return 1;
+    return l_call_wrapped(L);
 }
 
 /* ---- the globals */
@@ -524,13 +515,10 @@ void l_open_libraries(lua_State *L, lua_Integer seed)
     luaL_requiref(L, LUA_GNAME, luaopen_base, 0);
     copy_fields(L, backing, base_names);
     lua_pop(L, 1);
-    lua_pushvalue(L, backing);
-    lua_pushvalue(L, backing);
     add_function(L, "pairs", l_pairs, NULL);
     add_function(L, "tostring", l_lib_tostring, NULL);
     add_function(L, "setmetatable", l_setmetatable, NULL);
     add_function(L, "getmetatable", l_getmetatable, NULL);
-    lua_pop(L, 2);
     open_string(L, backing);
     open_library(L, "table", luaopen_table, table_names);
     add_function(L, "sort", l_sort, NULL);
