@@ -125,15 +125,13 @@ int fork_server_begin(struct fork_server *s, const int files[FORK_SERVER_FILES],
     REQUIRE(!s->busy);
     if (s->pid != 0 && send_files(s->control, files) < 0)
         fork_server_rest(s); /* somebody has ended it meanwhile */
-    else if (s->pid != 0)
-        s->busy = true;
-    if (!s->busy) {
+    if (s->pid == 0) {
         if (start(s, err) < 0)
             return -(int)err->code;
         if (send_files(s->control, files) < 0)
             return err_set(err, ERR_IO, "cannot start the policy worker: %s", strerror(errno));
-        s->busy = true;
     }
+    s->busy = true;
     s->run = 0;
     return 0;
 }

@@ -97,6 +97,7 @@ static int write_texts(int fd, const struct text *texts)
     return 0;
 }
 
+/* The caller closes *ret_fd, also after a failure. */
 static int write_request(const struct worker_request *req, const struct worker_limits *limits,
                          int *ret_fd, struct err *err)
 {
@@ -121,20 +122,18 @@ static int write_request(const struct worker_request *req, const struct worker_l
                                .limits = *limits};
     for (int i = 0; i < N_TEXTS; i++)
         h.len[i] = texts[i].data != NULL ? texts[i].len : TEXT_ABSENT;
-    _cleanup_(closep) int fd = memory_file("skein-policy-request");
+    int fd = *ret_fd = memory_file("skein-policy-request");
     if (fd < 0 || write_all(fd, &h, sizeof h) < 0 || write_texts(fd, texts) < 0 ||
         fcntl(fd, F_ADD_SEALS, F_SEAL_WRITE | F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) < 0)
         return err_set(err, ERR_IO, "cannot create the request for the policy worker: %s",
                        strerror(errno));
-    *ret_fd = fd;
-    fd = -1;
     return 0;
 }
 
-/* The page in which the worker tells how long Lua ran. */
+/* The page in which the worker tells how long Lua ran. *ret_fd is as in write_request(). */
 static int make_clock(struct sandbox_clock **ret, int *ret_fd, struct err *err)
 {
-    _cleanup_(closep) int fd = memory_file("skein-policy-clock");
+    int fd = *ret_fd = memory_file("skein-policy-clock");
     if (fd < 0 || ftruncate(fd, sizeof(struct sandbox_clock)) < 0 ||
         fcntl(fd, F_ADD_SEALS, F_SEAL_GROW | F_SEAL_SHRINK | F_SEAL_SEAL) < 0)
         return err_set(err, ERR_IO, "cannot create the shared clock for the policy worker: %s",
@@ -144,8 +143,6 @@ static int make_clock(struct sandbox_clock **ret, int *ret_fd, struct err *err)
         return err_set(err, ERR_IO, "cannot create the shared clock for the policy worker: %s",
                        strerror(errno));
     *ret = p;
-    *ret_fd = fd;
-    fd = -1;
     return 0;
 }
 
@@ -179,9 +176,8 @@ int worker_start(const struct worker_request *req, struct worker **ret, struct e
         w->limits.lua_ms *= 8;
     _cleanup_(closep) int request = -1, clock = -1, theirs = -1;
     int rc = write_request(req, &w->limits, &request, err);
-    if (rc < 0)
-        return rc;
-    rc = make_clock(&w->clock, &clock, err);
+    if (rc == 0)
+        rc = make_clock(&w->clock, &clock, err);
     if (rc < 0)
         return rc;
     int pair[2];

@@ -32,7 +32,7 @@ enum shortlist_outcome {
     SHORTLIST_TOO_SHORT, /* the policies must see all hosts */
 };
 
-/* notes is the worker's reply to a partial consultation (planner/worker/evaluate/placement.h). */
+/* notes is the worker's reply to a partial consultation (planner/worker/evaluate/handlers.h). */
 enum shortlist_outcome shortlist_decide(struct shortlist *s, struct place_job *job,
                                         const json_t *notes, json_t **ret);
 

@@ -13,7 +13,7 @@ static bool is_candidate(const struct view_host *h)
     return !h->gone && h->summary != NULL && h->summary->state == SKEIN__HOST_STATE__HOST_UP;
 }
 
-/* As planner/worker/evaluate/validate.h describes them. An action's ID is "UUID HOST". Returns NULL
+/* As planner/worker/evaluate/handlers.h describes them. An action's ID is "UUID HOST". Returns NULL
  * if there is no choice to make. */
 static char *pairs_text(const struct view *view, const struct restart_vm *vms, size_t n,
                         size_t *ret_hosts)

@@ -1,4 +1,5 @@
-#include "planner/worker/api/placement_state.h"
+/* placement_state.c - can a policy's trigger pass data to the hooks that a placement uses? */
+#include "planner/worker/api/policy.h"
 
 #include <lua.h>
 #include <string.h>

@@ -107,6 +107,10 @@ void policy_mark_code(struct policy *p, struct sandbox_coverage *c);
 /* Has the VM the tags of the policy's scope? */
 bool policy_in_scope(const struct policy *p, const struct model_vm *vm);
 
+/* False only if filter, objective and rules can reach no variable of the policy's file, other than
+ * functions for which the same holds. Never raises. */
+bool placement_hooks_keep_state(const struct policy *p);
+
 /* Lent to trusted Lua: nearest(word, list of words), freeze(table, name). */
 int l_native_nearest(lua_State *L);
 int l_native_freeze(lua_State *L);

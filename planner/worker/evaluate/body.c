@@ -143,21 +143,6 @@ static void refuse_all(struct planner_result *r, const struct fit_refusal *why)
     snprintf(r->refusals[0].code, sizeof r->refusals[0].code, "%s", fit_code_name(why->code));
 }
 
-static void refuse_unguarded(struct evaluation *e)
-{
-    struct fit_refusal why;
-    fit_refuse(&why, FIT_GUARD_BROKEN, "%s", e->unguarded);
-    refuse_all(e->result, &why);
-}
-
-/* What the hour's moves left out. */
-static void refuse_allowance(struct evaluation *e)
-{
-    struct fit_refusal why;
-    allowance_say(&e->allowance, &e->policy, &why);
-    refuse_all(e->result, &why);
-}
-
 /* Does the plan take a VM off an urgent host, in a class that has an hourly bound? */
 static bool is_urgent(const struct evaluation *e)
 {
@@ -172,11 +157,16 @@ static bool is_urgent(const struct evaluation *e)
 
 void evaluation_add_reasons(struct evaluation *e)
 {
+    struct fit_refusal why;
     add_refusals(e);
-    if (e->triggered && e->unguarded[0] != '\0')
-        refuse_unguarded(e);
-    if (e->triggered && (e->limited || e->allowance.left == 0))
-        refuse_allowance(e);
+    if (e->triggered && e->unguarded[0] != '\0') {
+        fit_refuse(&why, FIT_GUARD_BROKEN, "%s", e->unguarded);
+        refuse_all(e->result, &why);
+    }
+    if (e->triggered && (e->limited || e->allowance.left == 0)) {
+        allowance_say(&e->allowance, &e->policy, &why);
+        refuse_all(e->result, &why);
+    }
     repair_texts(e->result);
     explain_nothing(e);
 }
@@ -311,23 +301,21 @@ static void warn_of_endless(const struct evaluation *e, json_t *list)
 
 json_t *evaluation_warnings(const struct evaluation *e)
 {
+    char text[SANDBOX_TEXT_MAX];
     json_t *list = snapshot_warnings(e->model);
     warn_of_sleepless(e, list);
     warn_of_endless(e, list);
     if (unwakeable(e) != NULL) {
-        char text[SANDBOX_TEXT_MAX];
         sandbox_text(text, sizeof text, UNWAKEABLE, unwakeable(e)->name);
         json_array_append_new(list, json_string(text));
     }
     if (e->objective.zero_moves) {
-        char text[SANDBOX_TEXT_MAX];
         sandbox_text(text, sizeof text,
                      "%s: max_moves = 0 means no limit; to make no moves, return {} from `sources`",
                      e->req->policy_name);
         json_array_append_new(list, json_string(text));
     }
     if (e->hooks.beyond != 0) {
-        char text[SANDBOX_TEXT_MAX];
         sandbox_text(text, sizeof text,
                      "%s: score returned %.6g: scores are clamped to the range 0 to 100",
                      e->req->policy_name, e->hooks.beyond);

@@ -4,7 +4,6 @@
 #include "planner/core/planner.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
-#include "planner/worker/evaluate/vm_power.h"
 #include "proto/base/clock.h"
 #include "proto/canon.h"
 
@@ -365,10 +364,9 @@ static int evaluate(struct evaluation *e, struct err *err)
         return rc;
     sandbox_text(e->reason, sizeof e->reason, "%s", why[0] != '\0' ? why : e->policy.name);
     if (!e->triggered) {
-        char text[FIT_TEXT_MAX];
-        sandbox_text(text, sizeof text, "not triggered%s%.200s", why[0] != '\0' ? ": " : "", why);
-        sandbox_text(e->reason, sizeof e->reason, "%s", text);
-        return evaluation_propose_nothing(e, text, err);
+        sandbox_text(e->reason, sizeof e->reason, "not triggered%s%.200s",
+                     why[0] != '\0' ? ": " : "", why);
+        return evaluation_propose_nothing(e, e->reason, err);
     }
     if (data_is_implausible(e, why, sizeof why)) {
         e->triggered = false;

@@ -46,4 +46,17 @@ int evaluation_fail_if_spent(const struct evaluation *e, struct err *err);
  * triggered. The wake plan replaces a consolidation plan, but not the migrations of a drain. */
 int evaluation_wake_hosts(struct evaluation *e, struct err *err);
 
+/* Sets e->result for an objective with `stop` or `start`. A VM that is already in the requested
+ * state is skipped without a refusal. */
+int evaluation_plan_vm_power(struct evaluation *e, struct err *err);
+
+/* A waiting plan's moves, from the snapshot's decision_state: {"waiting": [{"policy": NAME,
+ * "moves": [{"vm": UUID, "to": HOST}]}]}. How many; 0 where one of them is not possible any more.
+ * *ret is to be freed. */
+int waiting_moves(const struct evaluation *e, struct planner_move **ret);
+
+/* By the measure of the goal, does the old result do no worse than the new? */
+bool waiting_is_as_good(const struct evaluation *e, const struct planner_result *old,
+                        const struct planner_result *new);
+
 #endif

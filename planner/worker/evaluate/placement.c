@@ -1,11 +1,14 @@
-#include "planner/worker/evaluate/placement.h"
+/* placement.c - a placement that consults the active policies.
+ *
+ * As in a plan, only the filter of a guard is binding. The limits, exclusions and filters of all
+ * other policies mark hosts from which a policy would move VMs away, so these hosts rank last. */
+#include "planner/worker/evaluate/handlers.h"
 
 #include <stdio.h>
 
 #include "planner/core/constraints/lower.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/place.h"
-#include "planner/worker/api/placement_state.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/canon.h"
 
@@ -171,9 +174,8 @@ static int consult(struct consultation *c, struct consulted *p, struct err *err)
  * share half of the time, so that one slow policy cannot starve the rest. */
 static int consult_all(struct consultation *c, const json_t *list, bool guards, struct err *err)
 {
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const char *name = json_string_value(json_object_get(json_array_get(list, i), "name"));
-        const char *source = json_string_value(json_object_get(json_array_get(list, i), "source"));
+    JSON_EACH (item, list) {
+        const char *name = text_at(item, "name"), *source = text_at(item, "source");
         size_t len = source != NULL ? strlen(source) : 0;
         if (name != NULL && source == NULL)
             source = shipped_policy(name, &len);
@@ -282,13 +284,6 @@ static json_t *partial_notes(struct consultation *c)
                      "needs_cluster", incomplete, "needs_racks", incomplete && racks_may_help);
 }
 
-/* A partial snapshot may lack the source of a reserved migration, and therefore its VM. */
-static void reserve_as_new_vms(const json_t *reserved)
-{
-    for (size_t i = 0; i < json_array_size(reserved); i++)
-        json_object_del(json_object_get(json_array_get(reserved, i), "vm"), "host");
-}
-
 static void consultation_done(struct consultation *c)
 {
     if (c->clock != NULL) /* the worker's process ends next, which frees the sandboxes faster */
@@ -313,8 +308,10 @@ int placement_run(const struct worker_request *req, struct sandbox_clock *clock,
         return err_set(err, ERR_INVALID, "the request describes no placement");
     if ((rc = canon_parse(req->moves, strlen(req->moves), "placement", &task, err)) < 0)
         return rc;
-    if (json_is_true(json_object_get(task, "partial")))
-        reserve_as_new_vms(json_object_get(task, "reserved"));
+    /* A partial snapshot may lack the source of a reserved migration, and therefore its VM. */
+    if (flag_at(task, "partial"))
+        JSON_EACH (item, json_object_get(task, "reserved"))
+            json_object_del(json_object_get(item, "vm"), "host");
     if ((rc = model_base_parse(req->snapshot, req->snapshot_len, &base, err)) < 0 ||
         (rc = place_job_init(base, json_object_get(task, "request"),
                              json_object_get(task, "reserved"), &c.job, err)) < 0)

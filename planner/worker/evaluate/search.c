@@ -9,7 +9,6 @@
 #include "planner/core/tiers.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
-#include "planner/worker/evaluate/waiting.h"
 #include "proto/base/clock.h"
 
 /* Searches at most: each round forbids what the filter refused in a projected state. */
@@ -486,6 +485,15 @@ static int moves_left(const struct evaluation *e, struct planner_move *ret)
     return n;
 }
 
+/* One round: searches, and asks the policy about the result. Returns 1 if the policy accepts it. */
+static int search_once(struct evaluation *e, const struct planner_problem *p, struct err *err)
+{
+    int rc = run_search(e, p, err);
+    if (rc == 0)
+        rc = accepts_states(e, err);
+    return rc >= 0 && evaluation_fail_if_spent(e, err) < 0 ? -(int)err->code : rc;
+}
+
 /* The rounds are over: what is left of the plan without the moves that the policy refuses. Fewer
  * moves mean fuller sources only, so that this comes to an end; it gives up all the same. */
 static int prune(struct evaluation *e, struct err *err)
@@ -499,29 +507,12 @@ static int prune(struct evaluation *e, struct err *err)
         p.packed = e->objective.goal == PLANNER_CONSOLIDATE;
         p.moves = moves;
         p.n_moves = moves_left(e, moves);
-        int rc = run_search(e, &p, err);
-        if (rc == 0)
-            rc = accepts_states(e, err);
-        if (rc >= 0 && evaluation_fail_if_spent(e, err) < 0)
-            return -(int)err->code;
+        int rc = search_once(e, &p, err);
         if (rc != 0)
             return MIN(rc, 0);
     }
     return evaluation_propose_nothing(
         e, "the policy's filter rejects each move once the plan's earlier moves are applied", err);
-}
-
-static int search_rounds(struct evaluation *e, const struct planner_problem *p, struct err *err)
-{
-    int rc = 0;
-    for (int round = 0; round < ROUNDS_MAX && rc == 0; round++) {
-        rc = run_search(e, p, err);
-        if (rc == 0)
-            rc = accepts_states(e, err);
-        if (rc >= 0 && evaluation_fail_if_spent(e, err) < 0)
-            return -(int)err->code;
-    }
-    return rc;
 }
 
 int evaluation_search(struct evaluation *e, struct err *err)
@@ -530,8 +521,12 @@ int evaluation_search(struct evaluation *e, struct err *err)
     size_t refused = e->n_refused;
     evaluation_problem(e, &p);
     int rc = recheck_waiting(e, p, err);
-    if (rc == 0 && (rc = search_rounds(e, &p, err)) >= 0)
-        rc = rc > 0 ? keep_waiting(e, err) : prune(e, err);
+    if (rc == 0) {
+        for (int round = 0; round < ROUNDS_MAX && rc == 0; round++)
+            rc = search_once(e, &p, err);
+        if (rc >= 0)
+            rc = rc > 0 ? keep_waiting(e, err) : prune(e, err);
+    }
     rc = MIN(rc, 0);
     if (rc >= 0 && e->lua_ran_late)
         e->result->stopped_by = "clock";

@@ -30,8 +30,8 @@ enum worker_task {
     WORKER_PLAN,     /* evaluate: snapshot and policy -> plan body */
     WORKER_CHECK,    /* load the policy only and describe it; no snapshot */
     WORKER_TEST,     /* run its tests; the snapshot is {NAME: snapshot} of fixtures */
-    WORKER_VALIDATE, /* does the policy still allow these moves? See validate.h */
-    WORKER_PLACE,    /* choose hosts for VMs; see placement.h */
+    WORKER_VALIDATE, /* does the policy still allow these moves? See handlers.h */
+    WORKER_PLACE,    /* choose hosts for VMs; see handlers.h */
     WORKER_REQUEST,  /* any planning request (plan/planning.h); WORKER_PLAN is the kind "policy" */
 };
 

@@ -1,4 +1,5 @@
-#include "planner/worker/evaluate/testing.h"
+/* testing.c - a policy's own tests (NAME_test.lua), run beside it in the worker. */
+#include "planner/worker/evaluate/handlers.h"
 
 #include <lauxlib.h>
 #include <math.h>
@@ -6,6 +7,7 @@
 
 #include "planner/check/check.h"
 #include "planner/core/plan/plan_doc.h"
+#include "planner/worker/api/hooks_internal.h"
 #include "planner/worker/evaluate/evaluate.h"
 #include "planner/worker/evaluate/testkit_lua.h" /* generated from testkit.lua */
 #include "planner/worker/evaluate/variations.h"
@@ -21,11 +23,9 @@ struct testing {
     struct sandbox *sandbox;              /* the tests' own */
     json_t *fixtures, *snapshot, *answer; /* of the last run */
     char *params;                         /* of the last run, JSON or NULL */
-    bool has_at, has_seed;
-    msec at;
-    uint64_t seed;
-    json_t *tests, *failures;        /* what came of them */
-    char name[SANDBOX_TEXT_MAX + 1]; /* of the test that runs */
+    struct worker_request run;            /* req with the options of the last run */
+    json_t *tests, *failures;             /* what came of them */
+    char name[SANDBOX_TEXT_MAX + 1];      /* of the test that runs */
     int64_t runs, checks;
     struct sandbox_coverage coverage;
     int ref_tests, ref_begin, ref_array;
@@ -97,23 +97,12 @@ static json_t *to_json(lua_State *L, const struct testing *t, int idx, int depth
     }
 }
 
-static bool is_array(lua_State *L, const struct testing *t, int idx)
-{
-    if (lua_rawlen(L, idx) > 0)
-        return true;
-    if (!lua_getmetatable(L, idx))
-        return false;
-    lua_rawgeti(L, LUA_REGISTRYINDEX, t->ref_array);
-    bool yes = lua_rawequal(L, -1, -2);
-    lua_pop(L, 2);
-    return yes;
-}
-
 static json_t *table_to_json(lua_State *L, const struct testing *t, int idx, int depth)
 {
     idx = lua_absindex(L, idx);
-    _cleanup_json_ json_t *out = is_array(L, t, idx) ? json_array() : json_object();
-    if (json_is_array(out)) {
+    bool is_list = lua_rawlen(L, idx) > 0 || hooks_has_class(L, idx, t->ref_array);
+    _cleanup_json_ json_t *out = is_list ? json_array() : json_object();
+    if (is_list) {
         for (lua_Integer i = 1; i <= (lua_Integer)lua_rawlen(L, idx); i++) {
             lua_rawgeti(L, idx, i);
             json_t *v = to_json(L, t, -1, depth + 1);
@@ -149,14 +138,10 @@ static json_t *run_once(struct testing *t, const json_t *snapshot)
 {
     _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT | JSON_REAL_PRECISION(15));
     struct err err = {0};
-    struct worker_request req = *t->req;
+    struct worker_request req = t->run;
     req.snapshot = text;
     req.snapshot_len = text != NULL ? strlen(text) : 0;
     req.params = t->params;
-    req.has_at = t->has_at;
-    req.at = t->at;
-    req.has_seed = t->has_seed;
-    req.seed = t->seed;
     req.limits.lua_ms = req.limits.search_ms = POLICY_MS;
     _cleanup_(evaluation_done) struct evaluation e = {.req = &req, .coverage = &t->coverage};
     json_t *body = NULL;
@@ -202,7 +187,7 @@ static void check_step_safe(struct testing *t, const json_t *snapshot, json_t *b
     }
     _cleanup_(freep) char *plan = json_dumps(doc, JSON_COMPACT);
     _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT | JSON_REAL_PRECISION(15));
-    struct check_options options = {.now = t->has_at ? t->at : QUANTITY_UNKNOWN};
+    struct check_options options = {.now = t->run.has_at ? t->run.at : QUANTITY_UNKNOWN};
     if (plan_check(text, strlen(text), plan, strlen(plan), &options, &report, &err) < 0)
         add_failure(t, property, err.msg);
     else if (!report->ok)
@@ -255,11 +240,11 @@ static void l_take_options(lua_State *L, struct testing *t)
         t->params = params != NULL ? json_dumps(params, JSON_COMPACT) : NULL;
         json_decref(params);
     }
-    t->has_at = lua_getfield(L, 2, "at") == LUA_TSTRING;
-    if (t->has_at && time_parse(lua_tostring(L, -1), &t->at, &err) < 0)
+    t->run.has_at = lua_getfield(L, 2, "at") == LUA_TSTRING;
+    if (t->run.has_at && time_parse(lua_tostring(L, -1), &t->run.at, &err) < 0)
         luaL_error(L, "at: %s", err.msg);
-    t->has_seed = lua_getfield(L, 2, "seed") == LUA_TNUMBER;
-    t->seed = (uint64_t)lua_tointeger(L, -1);
+    t->run.has_seed = lua_getfield(L, 2, "seed") == LUA_TNUMBER;
+    t->run.seed = (uint64_t)lua_tointeger(L, -1);
     lua_pop(L, 3);
 }
 
@@ -411,7 +396,7 @@ int testing_run(const struct worker_request *req, struct sandbox_clock *clock, j
                 struct err *err)
 {
     _cleanup_(testing_done) struct testing t = {
-        .req = req, .tests = json_array(), .failures = json_array()};
+        .req = req, .run = *req, .tests = json_array(), .failures = json_array()};
     if (req->test == NULL)
         return err_set(err, ERR_INVALID, "there are no tests to run");
     int rc = prepare(&t, clock, err);

@@ -1,4 +1,7 @@
-#include "planner/worker/evaluate/trial.h"
+/* trial.c - each hook of a policy asked once about a small fleet of which everything is known, so
+ * that `check` finds what only shows when a hook runs: fields that do not exist, answers of a wrong
+ * type. */
+#include "planner/worker/evaluate/handlers.h"
 
 #include "planner/core/planner.h"
 #include "planner/worker/evaluate/evaluate_priv.h"

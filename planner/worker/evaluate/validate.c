@@ -1,4 +1,6 @@
-#include "planner/worker/evaluate/validate.h"
+/* validate.c - does a policy still allow the migrations that it planned earlier?
+ * The policy's trigger may be false by now: that alone refuses nothing. */
+#include "planner/worker/evaluate/handlers.h"
 
 #include <stdio.h>
 

@@ -4,6 +4,7 @@
 
 #include "planner/worker/api/figures.h"
 #include "proto/base/texts.h"
+#include "proto/canon.h"
 #include "proto/json_read.h"
 
 /* The item of an array whose "name" or "uuid" it is. */
@@ -58,13 +59,12 @@ static json_t *actions(const json_t *body, const char *type)
 /* Hosts that are woken come before the first move, those that go to sleep after the last. */
 static void set_power(json_t *hosts, const json_t *body, const char *type, const char *state)
 {
-    json_t *list = actions(body, type);
+    _cleanup_json_ json_t *list = actions(body, type);
     JSON_EACH (action, list) {
         json_t *host = named(hosts, text_at(action, "host"));
         if (host != NULL)
             json_object_set_new(host, "state", json_string(state));
     }
-    json_decref(list);
 }
 
 json_t *variation_apply(const json_t *snapshot, const json_t *body, int n)
@@ -79,7 +79,7 @@ json_t *variation_apply(const json_t *snapshot, const json_t *body, int n)
     _cleanup_(freep) milli *heat = xcalloc(m != NULL ? (size_t)m->n_vms : 0, sizeof *heat);
     if (m != NULL)
         figures_heat(m, heat);
-    json_t *list = actions(body, "migrate");
+    _cleanup_json_ json_t *list = actions(body, "migrate");
     set_power(hosts, body, "wake", "up");
     if (n >= (int)json_array_size(list))
         set_power(hosts, body, "standby", "standby");
@@ -93,7 +93,6 @@ json_t *variation_apply(const json_t *snapshot, const json_t *body, int n)
         shift(named(hosts, text_at(action, "to")), vm, degrees, 1);
         json_object_set(vm, "host", json_object_get(action, "to"));
     }
-    json_decref(list);
     return after;
 }
 
@@ -125,23 +124,20 @@ json_t *variation_noise(const json_t *snapshot, uint64_t seed)
 bool variation_moves_again(const json_t *body, const json_t *next, bool back, char *text,
                            size_t size)
 {
-    json_t *first = actions(body, "migrate"), *second = actions(next, "migrate");
-    bool found = false;
+    _cleanup_json_ json_t *first = actions(body, "migrate"), *second = actions(next, "migrate");
     JSON_EACH (a, first) {
         JSON_EACH (b, second) {
             bool same = json_equal(json_object_get(a, "uuid"), json_object_get(b, "uuid")) &&
                         json_equal(json_object_get(a, "vm"), json_object_get(b, "vm"));
             bool home = json_equal(json_object_get(a, "from"), json_object_get(b, "to"));
-            if (!same || (back && !home) || found)
+            if (!same || (back && !home))
                 continue;
             snprintf(
                 text, size,
                 "%.60s moved from %.60s to %.60s, and the next run would move it again to %.60s",
                 text_at(a, "vm"), text_at(a, "from"), text_at(a, "to"), text_at(b, "to"));
-            found = true;
+            return true;
         }
     }
-    json_decref(first);
-    json_decref(second);
-    return found;
+    return false;
 }

@@ -1,9 +1,12 @@
-#include "planner/worker/evaluate/vm_power.h"
-
+/* vm_power.c - the plan for an objective with `stop` or `start`.
+ *
+ * The plan has one step and no migrations. A start never relies on the capacity that a shutdown of
+ * the same plan frees, because a guest can ignore the shutdown request. */
 #include "planner/core/model/tag_key.h"
 #include "planner/core/place.h"
 #include "planner/core/planner.h"
 #include "planner/core/wake.h"
+#include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 

@@ -1,6 +1,6 @@
-/* What was proposed before and waits for its approval. */
-#include "planner/worker/evaluate/waiting.h"
-
+/* waiting.c - a policy's own proposal that nobody has answered yet: proposed again while it is as
+ * good as what a new search finds, so that a plan does not change under its approver's eyes. */
+#include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/canon.h"
 
 int waiting_moves(const struct evaluation *e, struct planner_move **ret)

@@ -1,9 +1,6 @@
 /* What the worker answers to each task. */
 #include "planner/worker/evaluate/evaluate.h"
-#include "planner/worker/evaluate/placement.h"
-#include "planner/worker/evaluate/testing.h"
-#include "planner/worker/evaluate/trial.h"
-#include "planner/worker/evaluate/validate.h"
+#include "planner/worker/evaluate/handlers.h"
 #include "planner/worker/plan/planning.h"
 #include "proto/canon.h"
 
@@ -24,22 +21,15 @@ static int answer_request(const struct worker_request *req, struct sandbox_clock
 
 static json_t *answer_task(const struct worker_request *req, struct sandbox_clock *clock)
 {
+    static task_handler *const handlers[] = {
+        [WORKER_PLAN] = answer_request, [WORKER_REQUEST] = answer_request,
+        [WORKER_CHECK] = policy_trial,  [WORKER_VALIDATE] = policy_validate,
+        [WORKER_PLACE] = placement_run, [WORKER_TEST] = testing_run};
     struct err err = {0};
     json_t *answer = NULL;
-    switch (req->task) {
-    case WORKER_PLAN:
-    case WORKER_REQUEST:
-        return answer_request(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
-    case WORKER_CHECK:
-        return policy_trial(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
-    case WORKER_VALIDATE:
-        return policy_validate(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
-    case WORKER_PLACE:
-        return placement_run(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
-    case WORKER_TEST:
-        return testing_run(req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
-    }
-    return NULL;
+    if ((size_t)req->task >= ARRAY_SIZE(handlers))
+        return NULL;
+    return handlers[req->task](req, clock, &answer, &err) < 0 ? error_answer(&err) : answer;
 }
 
 char *worker_answer(const struct worker_request *req, struct sandbox_clock *clock, size_t *ret_len)

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "planner/worker/evaluate/placement.h"
+#include "planner/worker/evaluate/handlers.h"
 #include "proto/canon.h"
 
 #define HOST(name, cores)                                                                          \
