@@ -43,18 +43,17 @@ static int load_own(struct creds *creds, const char *directory, const struct clu
 {
     _cleanup_(freep) char *crt_path = xasprintf("%s/host.pem", directory);
     _cleanup_(freep) char *key_path = xasprintf("%s/host.key", directory);
-    _cleanup_(freep) char *crt = NULL, *key = NULL;
-    size_t key_len = 0;
+    _cleanup_(freep) char *crt = NULL;
+    _cleanup_(secret_freep) char *key = NULL;
     int rc;
     if ((rc = file_read(crt_path, PEM_MAX, &crt, NULL, err)) < 0 ||
-        (rc = file_read(key_path, PEM_MAX, &key, &key_len, err)) < 0)
+        (rc = file_read(key_path, PEM_MAX, &key, NULL, err)) < 0)
         return rc;
     if ((rc = judge_own(creds, crt, cluster, host, wall, err)) < 0)
         return err_wrap(err, "%s", crt_path);
     gnutls_datum_t crt_in = datum_text(crt), key_in = datum_text(key);
     rc = gnutls_certificate_set_x509_key_mem2(creds->gnutls, &crt_in, &key_in, GNUTLS_X509_FMT_PEM,
                                               NULL, 0);
-    explicit_bzero(key, key_len);
     return rc < 0 ? tls_error(err, rc, "%s", key_path) : 0;
 }
 
