@@ -480,7 +480,7 @@ void api_relayed(struct api *api, struct api_context *c, const char *from, uint6
         struct err err;
         err_set(&err, ERR_NOT_LEADER, "%s is not the leader; %s%s", c->step->conf->host,
                 c->leader[0] != '\0' ? c->leader : "nobody",
-                c->leader[0] != '\0' ? " does" : " is elected");
+                c->leader[0] != '\0' ? " is" : " is elected");
         effect_reply(c->step, from, id, NULL, &err);
         return;
     }
