@@ -174,17 +174,11 @@ static int admit_start(const struct libvirt *lv, virConnectPtr conn, const struc
  * that the VM has nothing in are let be: one that cannot be read would be switched off. */
 static void refresh_pools(virConnectPtr conn, const Skein__VmDetail *vm)
 {
-    virStoragePoolPtr *list = NULL;
-    int n = virConnectListAllStoragePools(conn, &list,
-                                          VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE |
-                                              VIR_CONNECT_LIST_STORAGE_POOLS_DIR |
-                                              VIR_CONNECT_LIST_STORAGE_POOLS_FS);
-    for (int i = 0; i < n; i++) {
-        if (texts_contain_n(vm->storage, vm->n_storage, virStoragePoolGetName(list[i])))
-            virStoragePoolRefresh(list[i], 0);
-        virStoragePoolFree(list[i]);
-    }
-    free(list);
+    const unsigned flags = VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE |
+                           VIR_CONNECT_LIST_STORAGE_POOLS_DIR | VIR_CONNECT_LIST_STORAGE_POOLS_FS;
+    LIBVIRT_EACH (virStoragePool, pool, virConnectListAllStoragePools, conn, flags)
+        if (texts_contain_n(vm->storage, vm->n_storage, virStoragePoolGetName(pool)))
+            virStoragePoolRefresh(pool, 0);
 }
 
 int libvirt_admit(struct hypervisor *hv, const struct hv_move *move, const Skein__VmDetail *vm,

@@ -56,10 +56,10 @@ static void find_ports(const struct hv_move *move, virConnectPtr there, struct h
 
 /* ---- the other host, as its libvirt has it ---- */
 
-static void add_name(char ***items, size_t *n, const char *name)
+static void add_name(Skein__HostCapability *cap, const char *name)
 {
     if (name != NULL && codec_text_ok(name, CODEC_NAME_MAX))
-        strings_add(items, n, name);
+        strings_add(&cap->networks, &cap->n_networks, name);
 }
 
 /* Bridges and cards are among its interfaces, whether a cable is in them or not. One that lists
@@ -67,22 +67,14 @@ static void add_name(char ***items, size_t *n, const char *name)
 static void networks_there(virConnectPtr there, const Skein__VmDetail *vm,
                            Skein__HostCapability *cap)
 {
-    virInterfacePtr *cards = NULL;
-    virNetworkPtr *nets = NULL;
-    int n = virConnectListAllInterfaces(there, &cards, 0);
-    int n_nets = virConnectListAllNetworks(there, &nets, VIR_CONNECT_LIST_NETWORKS_ACTIVE);
-    for (int i = 0; i < n; i++) {
-        add_name(&cap->networks, &cap->n_networks, virInterfaceGetName(cards[i]));
-        virInterfaceFree(cards[i]);
-    }
-    for (int i = 0; i < n_nets; i++) {
-        add_name(&cap->networks, &cap->n_networks, virNetworkGetName(nets[i]));
-        virNetworkFree(nets[i]);
-    }
-    free(cards);
-    free(nets);
-    for (size_t i = 0; n <= 0 && i < vm->n_networks; i++)
-        add_name(&cap->networks, &cap->n_networks, vm->networks[i]);
+    LIBVIRT_LIST(virInterface, cards, virConnectListAllInterfaces, there, 0);
+    for (int i = 0; i < cards.n; i++)
+        add_name(cap, virInterfaceGetName(cards.items[i]));
+    LIBVIRT_EACH (virNetwork, net, virConnectListAllNetworks, there,
+                  VIR_CONNECT_LIST_NETWORKS_ACTIVE)
+        add_name(cap, virNetworkGetName(net));
+    for (size_t i = 0; cards.n <= 0 && i < vm->n_networks; i++)
+        add_name(cap, vm->networks[i]);
 }
 
 /* A libvirt does not tell all: not of Open vSwitch's bridges in user space, of cards that are part
@@ -98,7 +90,7 @@ static void assume_untold(virConnectPtr here, const struct subject *s, Skein__Ho
     for (size_t i = 0; i < vm->n_networks; i++)
         if (if_nametoindex(vm->networks[i]) != 0 &&
             !texts_contain_n(told->networks, told->n_networks, vm->networks[i]))
-            add_name(&cap->networks, &cap->n_networks, vm->networks[i]);
+            add_name(cap, vm->networks[i]);
     for (size_t i = 0; i < has->n_offers; i++)
         if (strncmp(has->offers[i], "mtu:", 4) == 0 &&
             !texts_contain_n(told->offers, told->n_offers, has->offers[i]))

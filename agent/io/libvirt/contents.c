@@ -1,7 +1,6 @@
 /* libvirt/contents.c - a definition refers to network filters, networks and secrets by name, but
  * the same name may stand for something else on another host. Hosts therefore offer a digest of
  * each, and a VM needs the digests of the host that it is on (planner/core/constraints/needs.h). */
-#include <dirent.h>
 #include <stdio.h>
 #include <sys/stat.h>
 
@@ -12,6 +11,7 @@
 #include "agent/io/host/file_records.h"
 #include "agent/io/libvirt/state.h"
 #include "planner/core/constraints/needs.h"
+#include "proto/base/fd.h"
 #include "proto/base/hash.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
@@ -35,17 +35,14 @@ static void offer_all(Skein__HostCapability *cap, const char *kind, struct state
 
 static void offer_filters(virConnectPtr conn, Skein__HostCapability *cap)
 {
-    virNWFilterPtr *list = NULL;
-    int n = virConnectListAllNWFilters(conn, &list, 0);
-    struct state_strings texts = {.items = xcalloc((size_t)MAX(n, 0) + 1, sizeof(char *))};
+    LIBVIRT_LIST(virNWFilter, filters, virConnectListAllNWFilters, conn, 0);
+    struct state_strings texts = {.items = xcalloc((size_t)MAX(filters.n, 0) + 1, sizeof(char *))};
     struct state_strings digests = {0};
-    for (int i = 0; i < n; i++) {
-        char *text = virNWFilterGetXMLDesc(list[i], 0);
+    for (int i = 0; i < filters.n; i++) {
+        char *text = virNWFilterGetXMLDesc(filters.items[i], 0);
         if (text != NULL)
             texts.items[texts.n++] = text;
-        virNWFilterFree(list[i]);
     }
-    free(list);
     state_filter_digests(texts.items, texts.n, &digests);
     state_strings_done(&texts);
     offer_all(cap, "rules", &digests);
@@ -53,34 +50,28 @@ static void offer_filters(virConnectPtr conn, Skein__HostCapability *cap)
 
 static void offer_networks(virConnectPtr conn, Skein__HostCapability *cap)
 {
-    virNetworkPtr *list = NULL;
     struct state_strings digests = {0};
-    int n = virConnectListAllNetworks(conn, &list, VIR_CONNECT_LIST_NETWORKS_ACTIVE);
-    for (int i = 0; i < n; i++) {
-        _cleanup_(freep) char *text = virNetworkGetXMLDesc(list[i], 0);
+    LIBVIRT_EACH (virNetwork, network, virConnectListAllNetworks, conn,
+                  VIR_CONNECT_LIST_NETWORKS_ACTIVE) {
+        _cleanup_(freep) char *text = virNetworkGetXMLDesc(network, 0);
         if (text != NULL)
             state_network_digests(text, &digests);
-        virNetworkFree(list[i]);
     }
-    free(list);
     offer_all(cap, "segment", &digests);
 }
 
 /* libvirt never reveals the value of a private secret, so it has no digest. */
 static void offer_private_secrets(virConnectPtr conn, Skein__HostCapability *cap)
 {
-    virSecretPtr *list = NULL;
     struct state_strings names = {0};
-    int n = virConnectListAllSecrets(conn, &list, VIR_CONNECT_LIST_SECRETS_PRIVATE);
-    for (int i = 0; i < n; i++) {
+    LIBVIRT_EACH (virSecret, secret, virConnectListAllSecrets, conn,
+                  VIR_CONNECT_LIST_SECRETS_PRIVATE) {
         char uuid[VIR_UUID_STRING_BUFLEN];
-        if (virSecretGetUUIDString(list[i], uuid) == 0)
+        if (virSecretGetUUIDString(secret, uuid) == 0)
             strings_add(&names.items, &names.n, uuid);
-        if (virSecretGetUsageType(list[i]) != VIR_SECRET_USAGE_TYPE_NONE)
-            strings_add(&names.items, &names.n, virSecretGetUsageID(list[i]));
-        virSecretFree(list[i]);
+        if (virSecretGetUsageType(secret) != VIR_SECRET_USAGE_TYPE_NONE)
+            strings_add(&names.items, &names.n, virSecretGetUsageID(secret));
     }
-    free(list);
     offer_all(cap, "private", &names);
 }
 
@@ -175,40 +166,33 @@ static void add_secret_digest(struct state_strings *digests, const char *name,
 
 static void offer_secrets(virConnectPtr conn, Skein__HostCapability *cap)
 {
-    virSecretPtr *list = NULL;
     struct state_strings digests = {0};
     unsigned budget = SECRETS_PER_PASS;
-    int n = virConnectListAllSecrets(conn, &list, VIR_CONNECT_LIST_SECRETS_NO_PRIVATE);
-    for (int i = 0; i < n; i++) {
+    LIBVIRT_EACH (virSecret, secret, virConnectListAllSecrets, conn,
+                  VIR_CONNECT_LIST_SECRETS_NO_PRIVATE) {
         char uuid[VIR_UUID_STRING_BUFLEN];
         _cleanup_(secret_value_done) struct secret_value value = {0};
-        if (virSecretGetUUIDString(list[i], uuid) == 0 && secret_read(list[i], &value)) {
+        if (virSecretGetUUIDString(secret, uuid) == 0 && secret_read(secret, &value)) {
             add_secret_digest(&digests, uuid, &value, &budget);
-            if (virSecretGetUsageType(list[i]) != VIR_SECRET_USAGE_TYPE_NONE)
-                add_secret_digest(&digests, virSecretGetUsageID(list[i]), &value, &budget);
+            if (virSecretGetUsageType(secret) != VIR_SECRET_USAGE_TYPE_NONE)
+                add_secret_digest(&digests, virSecretGetUsageID(secret), &value, &budget);
         }
-        virSecretFree(list[i]);
     }
-    free(list);
     offer_all(cap, "value", &digests);
 }
 
 /* A definition names a secret by its UUID or by its usage. */
 static bool secret_read_named(virConnectPtr conn, const char *name, struct secret_value *ret)
 {
-    virSecretPtr *list = NULL;
-    bool known = false;
-    int n = virConnectListAllSecrets(conn, &list, VIR_CONNECT_LIST_SECRETS_NO_PRIVATE);
-    for (int i = 0; i < n; i++) {
+    LIBVIRT_EACH (virSecret, secret, virConnectListAllSecrets, conn,
+                  VIR_CONNECT_LIST_SECRETS_NO_PRIVATE) {
         char uuid[VIR_UUID_STRING_BUFLEN] = "";
-        const char *usage = virSecretGetUsageID(list[i]);
-        virSecretGetUUIDString(list[i], uuid);
-        if (!known && (strcmp(uuid, name) == 0 || (usage != NULL && strcmp(usage, name) == 0)))
-            known = secret_read(list[i], ret);
-        virSecretFree(list[i]);
+        const char *usage = virSecretGetUsageID(secret);
+        virSecretGetUUIDString(secret, uuid);
+        if ((strcmp(uuid, name) == 0 || text_is(usage, name)) && secret_read(secret, ret))
+            return true;
     }
-    free(list);
-    return known;
+    return false;
 }
 
 void contents_compare_secrets(virConnectPtr here, const Skein__VmDetail *vm, const char *to,
@@ -235,10 +219,9 @@ void contents_compare_secrets(virConnectPtr here, const Skein__VmDetail *vm, con
 static void list_saved_images(const struct host_pools *pools, Skein__HostCapability *cap)
 {
     static const char suffix[] = ".save";
-    DIR *dir = state_is_shared(pools, STATE_SAVE_DIRECTORY) ? NULL : opendir(STATE_SAVE_DIRECTORY);
-    if (dir == NULL)
+    if (state_is_shared(pools, STATE_SAVE_DIRECTORY))
         return;
-    for (const struct dirent *e; (e = readdir(dir)) != NULL;) {
+    FOR_EACH_DIR_ENTRY (e, dir, STATE_SAVE_DIRECTORY) {
         size_t len = strlen(e->d_name);
         if (len <= strlen(suffix) || strcmp(e->d_name + len - strlen(suffix), suffix) != 0)
             continue;
@@ -246,7 +229,6 @@ static void list_saved_images(const struct host_pools *pools, Skein__HostCapabil
         _cleanup_(freep) char *label = text_label(name, CODEC_NAME_MAX);
         strings_add(&cap->saved_images, &cap->n_saved_images, label);
     }
-    closedir(dir);
     strings_sort(cap->saved_images, cap->n_saved_images);
 }
 

@@ -15,14 +15,19 @@
 
 char *host_volume_path(virConnectPtr conn, const char *pool, const char *volume)
 {
-    virStoragePoolPtr p = virStoragePoolLookupByName(conn, pool);
-    virStorageVolPtr v = p != NULL ? virStorageVolLookupByName(p, volume) : NULL;
-    char *path = v != NULL ? virStorageVolGetPath(v) : NULL;
-    if (v != NULL)
-        virStorageVolFree(v);
-    if (p != NULL)
-        virStoragePoolFree(p);
-    return path;
+    _cleanup_pool_ virStoragePoolPtr p = virStoragePoolLookupByName(conn, pool);
+    _cleanup_volume_ virStorageVolPtr v = p != NULL ? virStorageVolLookupByName(p, volume) : NULL;
+    return v != NULL ? virStorageVolGetPath(v) : NULL;
+}
+
+int libvirt_fresh_pool(virConnectPtr conn, const char *name, virStoragePoolPtr *ret,
+                       struct err *err)
+{
+    *ret = virStoragePoolLookupByName(conn, name);
+    if (*ret == NULL)
+        return libvirt_error(err, "cannot find pool %s", name);
+    virStoragePoolRefresh(*ret, 0);
+    return 0;
 }
 
 static bool is_locked(const struct device *device)

@@ -177,8 +177,7 @@ int disks_add_sparse_params(virDomainPtr dom, const struct hv_move *move,
 void disks_stayed(virDomainPtr dom, const struct hv_move *move)
 {
     size_t n;
-    int state, reason;
-    if (virDomainGetState(dom, &state, &reason, 0) < 0 || state != VIR_DOMAIN_RUNNING)
+    if (!libvirt_is_running(dom))
         return;
     _cleanup_(freep) struct file_record *records = file_records_list(&n);
     for (const struct file_record *r = records; r < records + n; r++)
@@ -250,9 +249,7 @@ struct copies {
 
 static struct copy *copies_add(struct copies *copies, Skein__DiskImage disk)
 {
-    ARRAY_RESERVE(copies->items, copies->cap, copies->n + 1);
-    copies->items[copies->n] = (struct copy){.disk = disk};
-    return &copies->items[copies->n++];
+    return ARRAY_APPEND(copies->items, copies->n, copies->cap, (struct copy){.disk = disk});
 }
 
 static void copies_done(struct copies *copies)
@@ -471,25 +468,19 @@ static int create_volume(virConnectPtr conn, const struct disk_move *move, const
 {
     const Skein__DiskImage *disk = &copy->disk;
     _cleanup_(freep) char *xml = volume_xml(disk, disk_copy_backing(disk, move->how));
-    virStoragePoolPtr pool = virStoragePoolLookupByName(conn, copy->pool->xml.name);
-    if (pool == NULL)
-        return libvirt_error(err, "cannot find pool %s", copy->pool->xml.name);
-    virStoragePoolRefresh(pool, 0); /* libvirt may still list a file that was deleted by hand */
-    virStorageVolPtr volume;
+    _cleanup_pool_ virStoragePoolPtr pool = NULL;
+    _cleanup_volume_ virStorageVolPtr volume = NULL;
+    if (libvirt_fresh_pool(conn, copy->pool->xml.name, &pool, err) < 0)
+        return -(int)err->code;
     unsigned attempts = 0;
     do
         volume = virStorageVolCreateXML(pool, xml, 0);
     while (volume == NULL && disks_retry_creation(&attempts));
-    int rc = 0;
-    if (volume == NULL) {
-        rc = libvirt_error(err, "cannot create %s on %s", disk->path, move->to);
-    } else {
-        rc = complete_volume(volume, move, disk, err);
-        if (rc < 0)
-            virStorageVolDelete(volume, 0);
-        virStorageVolFree(volume);
-    }
-    virStoragePoolFree(pool);
+    if (volume == NULL)
+        return libvirt_error(err, "cannot create %s on %s", disk->path, move->to);
+    int rc = complete_volume(volume, move, disk, err);
+    if (rc < 0)
+        virStorageVolDelete(volume, 0);
     return rc;
 }
 
@@ -562,11 +553,9 @@ static void discover_volume(virConnectPtr conn, const char *pool_name, const cha
     if (pool_name == NULL || slash == NULL)
         return;
     _cleanup_(freep) char *known = host_volume_path(conn, pool_name, slash + 1);
-    virStoragePoolPtr pool = known == NULL ? virStoragePoolLookupByName(conn, pool_name) : NULL;
-    if (pool == NULL)
-        return;
-    virStoragePoolRefresh(pool, 0);
-    virStoragePoolFree(pool);
+    _cleanup_pool_ virStoragePoolPtr pool = NULL;
+    if (known == NULL)
+        libvirt_fresh_pool(conn, pool_name, &pool, NULL);
 }
 
 int disks_prepare(virConnectPtr conn, const struct host_pools *pools,

@@ -98,15 +98,11 @@ struct context {
 static char *read_checkpoints(virDomainPtr dom)
 {
     struct buf all = {0};
-    virDomainCheckpointPtr *list = NULL;
-    int n = virDomainListAllCheckpoints(dom, &list, 0);
-    for (int i = 0; i < n; i++) {
+    LIBVIRT_EACH (virDomainCheckpoint, checkpoint, virDomainListAllCheckpoints, dom, 0) {
         _cleanup_(freep) char *text =
-            virDomainCheckpointGetXMLDesc(list[i], VIR_DOMAIN_CHECKPOINT_XML_NO_DOMAIN);
+            virDomainCheckpointGetXMLDesc(checkpoint, VIR_DOMAIN_CHECKPOINT_XML_NO_DOMAIN);
         buf_adds(&all, or_empty(text));
-        virDomainCheckpointFree(list[i]);
     }
-    free(list);
     return buf_take(&all);
 }
 

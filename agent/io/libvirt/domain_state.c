@@ -9,6 +9,12 @@ int libvirt_domain(virConnectPtr conn, const char *uuid, virDomainPtr *ret, stru
     return *ret != NULL ? 0 : libvirt_error(err, "VM %s", uuid);
 }
 
+bool libvirt_is_running(virDomainPtr dom)
+{
+    int state, reason;
+    return virDomainGetState(dom, &state, &reason, 0) == 0 && state == VIR_DOMAIN_RUNNING;
+}
+
 bool libvirt_maybe_incoming(int state, int reason)
 {
     return state == VIR_DOMAIN_PAUSED &&

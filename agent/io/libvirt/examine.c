@@ -11,55 +11,45 @@
 
 static void examine_pools(virConnectPtr conn, struct hv_findings *f)
 {
-    virStoragePoolPtr *list = NULL;
-    int n = virConnectListAllStoragePools(conn, &list, VIR_CONNECT_LIST_STORAGE_POOLS_INACTIVE);
-    for (int i = 0; i < n; i++) {
+    LIBVIRT_EACH (virStoragePool, pool, virConnectListAllStoragePools, conn,
+                  VIR_CONNECT_LIST_STORAGE_POOLS_INACTIVE) {
         int wanted = 0;
-        if (virStoragePoolGetAutostart(list[i], &wanted) == 0 && wanted)
+        if (virStoragePoolGetAutostart(pool, &wanted) == 0 && wanted)
             finding_add(f, "POOL_INACTIVE", NULL,
                         "storage pool %s has autostart enabled but is not active, so VMs with a "
                         "disk in it cannot migrate to this host",
-                        virStoragePoolGetName(list[i]));
-        virStoragePoolFree(list[i]);
+                        virStoragePoolGetName(pool));
     }
-    free(list);
 }
 
 static void examine_networks(virConnectPtr conn, struct hv_findings *f)
 {
-    virNetworkPtr *list = NULL;
-    int n = virConnectListAllNetworks(conn, &list, VIR_CONNECT_LIST_NETWORKS_INACTIVE);
-    for (int i = 0; i < n; i++) {
+    LIBVIRT_EACH (virNetwork, network, virConnectListAllNetworks, conn,
+                  VIR_CONNECT_LIST_NETWORKS_INACTIVE) {
         int wanted = 0;
-        if (virNetworkGetAutostart(list[i], &wanted) == 0 && wanted)
+        if (virNetworkGetAutostart(network, &wanted) == 0 && wanted)
             finding_add(f, "NETWORK_INACTIVE", NULL,
                         "network %s has autostart enabled but is not active, so VMs that use it "
                         "cannot migrate to this host",
-                        virNetworkGetName(list[i]));
-        virNetworkFree(list[i]);
+                        virNetworkGetName(network));
     }
-    free(list);
 }
 
 /* A secret may be defined and never have been given its value. */
 static void examine_secrets(virConnectPtr conn, struct hv_findings *f)
 {
-    virSecretPtr *list = NULL;
-    int n = virConnectListAllSecrets(conn, &list, 0);
-    for (int i = 0; i < n; i++) {
+    LIBVIRT_EACH (virSecret, secret, virConnectListAllSecrets, conn, 0) {
         char uuid[VIR_UUID_STRING_BUFLEN] = "?";
         size_t size = 0;
-        virSecretGetUUIDString(list[i], uuid);
-        unsigned char *value = virSecretGetValue(list[i], &size, 0);
+        virSecretGetUUIDString(secret, uuid);
+        unsigned char *value = virSecretGetValue(secret, &size, 0);
         if (value == NULL && virGetLastErrorCode() == VIR_ERR_NO_SECRET)
             finding_add(f, "SECRET_EMPTY", NULL,
                         "secret %s has no value, so disks that need it cannot be opened", uuid);
         if (value != NULL)
             explicit_bzero(value, size);
         free(value);
-        virSecretFree(list[i]);
     }
-    free(list);
 }
 
 static void examine_processor(virConnectPtr conn, struct hv_findings *f)

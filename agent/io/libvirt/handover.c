@@ -18,13 +18,12 @@ static int connect_peer(struct libvirt *lv, const struct hv_move *move, enum lib
 static int resume(virConnectPtr destination, const struct hv_move *move, struct err *err)
 {
     _cleanup_dom_ virDomainPtr dom = NULL;
-    int state, reason;
     if (libvirt_domain(destination, move->uuid, &dom, err) < 0)
         return -(int)err->code;
     if (virDomainResume(dom) == 0)
         return 0;
     int rc = libvirt_error(err, "resuming VM \"%s\" on the destination", move->vm);
-    if (virDomainGetState(dom, &state, &reason, 0) < 0 || state != VIR_DOMAIN_RUNNING)
+    if (!libvirt_is_running(dom))
         return rc;
     *err = (struct err){0};
     return 0;
@@ -76,12 +75,6 @@ int libvirt_finish_handover(struct hypervisor *hv, const struct hv_move *move, s
 
 /* ---- within HV_MIGRATE ---- */
 
-static bool is_running(virDomainPtr dom)
-{
-    int state, reason;
-    return virDomainGetState(dom, &state, &reason, 0) == 0 && state == VIR_DOMAIN_RUNNING;
-}
-
 void handover_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
                     struct handover *ret)
 {
@@ -113,7 +106,7 @@ void handover_blocklist_dest(const struct handover *h, virDomainPtr dom, const s
 {
     struct hv_seen there;
     struct err ignored;
-    if (json_object_size(h->ceph_clients) == 0 || !is_running(dom))
+    if (json_object_size(h->ceph_clients) == 0 || !libvirt_is_running(dom))
         return;
     /* Use only the existing connection: a new one has no keepalive and could hang on libvirtd. */
     bool is_gone = h->destination != NULL &&

@@ -121,7 +121,7 @@ static int use_pool(virStoragePoolPtr pool, enum file_action action, struct host
     const char *name = strrchr(f->path, '/') + 1;
     if (virStoragePoolRefresh(pool, 0) < 0)
         return libvirt_error(err, "cannot read the directory of %s", f->path);
-    virStorageVolPtr volume = virStorageVolLookupByName(pool, name);
+    _cleanup_volume_ virStorageVolPtr volume = virStorageVolLookupByName(pool, name);
     if (volume == NULL && virGetLastErrorCode() != VIR_ERR_NO_STORAGE_VOL)
         return libvirt_error(err, "cannot look up %s", f->path);
     f->exists = volume != NULL;
@@ -130,11 +130,9 @@ static int use_pool(virStoragePoolPtr pool, enum file_action action, struct host
     if (!f->exists && (volume = create_volume(pool, name, f->size)) == NULL)
         return libvirt_error(err, "cannot create %s", f->path);
     *created = *created || !f->exists;
-    int rc = action == FILE_UPLOAD && !*created
-                 ? err_set(err, ERR_INCOMPATIBLE, "%s already exists", f->path)
-                 : use_volume(volume, action, f, err);
-    virStorageVolFree(volume);
-    return rc;
+    if (action == FILE_UPLOAD && !*created)
+        return err_set(err, ERR_INCOMPATIBLE, "%s already exists", f->path);
+    return use_volume(volume, action, f, err);
 }
 
 static char *directory_of(const char *path)
@@ -264,11 +262,9 @@ int host_file_upload_if_empty(struct libvirt *lv, const char *uuid, virConnectPt
     _cleanup_(host_file_close) struct host_file f = {.path = path, .is_sparse = true};
     _cleanup_(freep) char *directory = directory_of(path);
     enum host_file_state state;
-    virStoragePoolPtr pool = virStoragePoolLookupByTargetPath(conn, directory);
+    _cleanup_pool_ virStoragePoolPtr pool = virStoragePoolLookupByTargetPath(conn, directory);
     if (pool == NULL && virGetLastErrorCode() == VIR_ERR_NO_STORAGE_POOL)
         return 0;
-    if (pool != NULL)
-        virStoragePoolFree(pool);
     if (open_local(&f, err) < 0 || perform(conn, FILE_FILL, &f, err) < 0)
         return -(int)err->code;
     if (f.stream == NULL)

@@ -143,20 +143,17 @@ static int create_volume(const struct job *job, off_t size, virStorageVolPtr *re
         xasprintf("<volume><name>%s</name><capacity>%lld</capacity><allocation>0</allocation>"
                   "<target><format type='raw'/></target></volume>",
                   name, (long long)size);
-    virStoragePoolPtr pool = virStoragePoolLookupByName(job->conn, job->pool);
-    if (pool == NULL)
-        return libvirt_error(err, "cannot find pool %s", job->pool);
-    virStoragePoolRefresh(pool, 0); /* libvirt may still list a file that was deleted by hand */
+    _cleanup_pool_ virStoragePoolPtr pool = NULL;
+    if (libvirt_fresh_pool(job->conn, job->pool, &pool, err) < 0)
+        return -(int)err->code;
     *ret = virStorageVolCreateXML(pool, xml, 0);
-    int rc = *ret != NULL ? 0 : libvirt_error(err, "cannot create %s", job->path);
-    virStoragePoolFree(pool);
-    return rc;
+    return *ret != NULL ? 0 : libvirt_error(err, "cannot create %s", job->path);
 }
 
 static int save_file(const struct job *job, struct err *err)
 {
     struct stat st;
-    virStorageVolPtr volume = NULL;
+    _cleanup_volume_ virStorageVolPtr volume = NULL;
     _cleanup_(freep) char *chunk = xmalloc(CHUNK_BYTES);
     _cleanup_(closep) int fd = open(job->kept.path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0 || fstat(fd, &st) < 0)
@@ -166,7 +163,6 @@ static int save_file(const struct job *job, struct err *err)
     int rc = fill_volume(job, volume, &(struct source){fd, 0, st.st_size, chunk}, err);
     if (rc < 0 && virStorageVolDelete(volume, 0) == 0)
         file_record_forget(job->path);
-    virStorageVolFree(volume);
     return rc;
 }
 

@@ -142,33 +142,28 @@ static bool definition_uses(const struct search *s, virDomainPtr dom, unsigned f
 
 static bool domain_uses(const struct search *s, virDomainPtr dom)
 {
-    virDomainSnapshotPtr *list = NULL;
-    bool found = definition_uses(s, dom, 0) || (virDomainGetID(dom) != (unsigned)-1 &&
-                                                definition_uses(s, dom, VIR_DOMAIN_XML_INACTIVE));
-    int n = found ? 0 : virDomainListAllSnapshots(dom, &list, 0);
-    for (int i = 0; i < n; i++) {
-        _cleanup_(freep) char *text = virDomainSnapshotGetXMLDesc(list[i], 0);
-        found = found || mentions(s, text);
-        virDomainSnapshotFree(list[i]);
+    if (definition_uses(s, dom, 0) ||
+        (virDomainGetID(dom) != (unsigned)-1 && definition_uses(s, dom, VIR_DOMAIN_XML_INACTIVE)))
+        return true;
+    LIBVIRT_EACH (virDomainSnapshot, snapshot, virDomainListAllSnapshots, dom, 0) {
+        _cleanup_(freep) char *text = virDomainSnapshotGetXMLDesc(snapshot, 0);
+        if (mentions(s, text))
+            return true;
     }
-    free(list);
-    return found;
+    return false;
 }
 
 static int search_domains(struct search *s, const char *except, struct err *err)
 {
-    virDomainPtr *list = NULL;
-    int n = virConnectListAllDomains(s->conn, &list, 0);
-    if (n < 0)
+    LIBVIRT_LIST(virDomain, vms, virConnectListAllDomains, s->conn, 0);
+    if (vms.n < 0)
         return libvirt_error(err, "cannot list the VMs");
-    for (int i = 0; i < n; i++) {
+    for (int i = 0; i < vms.n && s->user == NULL; i++) {
         char uuid[VIR_UUID_STRING_BUFLEN] = "";
-        virDomainGetUUIDString(list[i], uuid);
-        if (s->user == NULL && !text_is(except, uuid) && domain_uses(s, list[i]))
-            s->user = xasprintf("VM %s", virDomainGetName(list[i]));
-        virDomainFree(list[i]);
+        virDomainGetUUIDString(vms.items[i], uuid);
+        if (!text_is(except, uuid) && domain_uses(s, vms.items[i]))
+            s->user = xasprintf("VM %s", virDomainGetName(vms.items[i]));
     }
-    free(list);
     return 0;
 }
 
@@ -186,22 +181,18 @@ static bool search_image(const char *path, void *arg)
 /* An overlay on shared storage can have a local backing file. libvirt's list is used there. */
 static int search_shared_pool(struct search *s, const struct host_pool *p, struct err *err)
 {
-    virStorageVolPtr *list = NULL;
+    _cleanup_(virStorageVol_list_done) struct virStorageVol_list volumes = {0};
     if (mounts_verify(s->pools->mounts, p->xml.path, err) < 0)
         return -(int)err->code;
-    virStoragePoolPtr pool = virStoragePoolLookupByName(s->conn, p->xml.name);
-    int n = pool != NULL ? virStoragePoolListAllVolumes(pool, &list, 0) : -1;
-    int rc = n < 0 ? libvirt_error(err, "cannot list the volumes of pool %s", p->xml.name) : 0;
-    for (int i = 0; i < n; i++) {
-        _cleanup_(freep) char *text = s->user == NULL ? virStorageVolGetXMLDesc(list[i], 0) : NULL;
+    _cleanup_pool_ virStoragePoolPtr pool = virStoragePoolLookupByName(s->conn, p->xml.name);
+    if (pool == NULL || (volumes.n = virStoragePoolListAllVolumes(pool, &volumes.items, 0)) < 0)
+        return libvirt_error(err, "cannot list the volumes of pool %s", p->xml.name);
+    for (int i = 0; i < volumes.n && s->user == NULL; i++) {
+        _cleanup_(freep) char *text = virStorageVolGetXMLDesc(volumes.items[i], 0);
         if (text != NULL && mentions(s, strstr(text, "<backingStore>")))
-            s->user = xasprintf("the volume %s", virStorageVolGetName(list[i]));
-        virStorageVolFree(list[i]);
+            s->user = xasprintf("the volume %s", virStorageVolGetName(volumes.items[i]));
     }
-    free(list);
-    if (pool != NULL)
-        virStoragePoolFree(pool);
-    return rc;
+    return 0;
 }
 
 static int search_all(struct search *s, const char *except, struct err *err)
@@ -246,18 +237,13 @@ int leftovers_find_vm_using(virConnectPtr conn, const struct host_pools *pools, 
 int leftovers_delete_volume(virConnectPtr conn, const struct host_pool *pool, const char *path,
                             struct err *err)
 {
-    virStoragePoolPtr p = virStoragePoolLookupByName(conn, pool->xml.name);
-    if (p == NULL)
-        return libvirt_error(err, "cannot find pool %s", pool->xml.name);
-    virStoragePoolRefresh(p, 0); /* the file may have been created without libvirt's pool */
-    virStorageVolPtr volume = virStorageVolLookupByName(p, strrchr(path, '/') + 1);
-    int rc = 0;
+    _cleanup_pool_ virStoragePoolPtr p = NULL;
+    if (libvirt_fresh_pool(conn, pool->xml.name, &p, err) < 0)
+        return -(int)err->code;
+    _cleanup_volume_ virStorageVolPtr volume = virStorageVolLookupByName(p, strrchr(path, '/') + 1);
     if (volume != NULL ? virStorageVolDelete(volume, 0) < 0 : access(path, F_OK) == 0)
-        rc = libvirt_error(err, "cannot delete %s", path);
-    if (volume != NULL)
-        virStorageVolFree(volume);
-    virStoragePoolFree(p);
-    return rc;
+        return libvirt_error(err, "cannot delete %s", path);
+    return 0;
 }
 
 /* Returns a lasting reason not to delete the file, or NULL. */

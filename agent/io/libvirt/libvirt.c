@@ -170,11 +170,6 @@ static void domain_news(struct libvirt *lv, virDomainPtr dom, bool leaves)
     tell_changed(lv);
 }
 
-static void domain_changed(struct libvirt *lv, virDomainPtr dom)
-{
-    domain_news(lv, dom, false);
-}
-
 /* Of a migration that leaves, whoever began it. */
 static void on_iteration(virConnectPtr conn _unused_, virDomainPtr dom, int iteration, void *arg)
 {
@@ -199,47 +194,47 @@ static int on_lifecycle(virConnectPtr conn _unused_, virDomainPtr dom, int event
 {
     if (event == VIR_DOMAIN_EVENT_SUSPENDED && detail == VIR_DOMAIN_EVENT_SUSPENDED_MIGRATED)
         note_pause(arg, dom);
-    domain_changed(arg, dom);
+    domain_news(arg, dom, false);
     return 0;
 }
 
 static void on_metadata(virConnectPtr conn _unused_, virDomainPtr dom, int type _unused_,
                         const char *uri _unused_, void *arg)
 {
-    domain_changed(arg, dom);
+    domain_news(arg, dom, false);
 }
 
 static void on_device(virConnectPtr conn _unused_, virDomainPtr dom, const char *device _unused_,
                       void *arg)
 {
-    domain_changed(arg, dom);
+    domain_news(arg, dom, false);
 }
 
 static void on_block_job(virConnectPtr conn _unused_, virDomainPtr dom, const char *disk _unused_,
                          int type _unused_, int status _unused_, void *arg)
 {
-    domain_changed(arg, dom);
+    domain_news(arg, dom, false);
 }
 
 static void on_disk(virConnectPtr conn _unused_, virDomainPtr dom, const char *before _unused_,
                     const char *after _unused_, const char *device _unused_, int reason _unused_,
                     void *arg)
 {
-    domain_changed(arg, dom);
+    domain_news(arg, dom, false);
 }
 
 /* The only sign that a medium is put in or ejected. */
 static void on_tray(virConnectPtr conn _unused_, virDomainPtr dom, const char *device _unused_,
                     int reason _unused_, void *arg)
 {
-    domain_changed(arg, dom);
+    domain_news(arg, dom, false);
 }
 
 /* It was pinned anew. */
 static void on_tunable(virConnectPtr conn _unused_, virDomainPtr dom,
                        virTypedParameterPtr params _unused_, int n _unused_, void *arg)
 {
-    domain_changed(arg, dom);
+    domain_news(arg, dom, false);
 }
 
 static void on_job_completed(virConnectPtr conn _unused_, virDomainPtr dom,

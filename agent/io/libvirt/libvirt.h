@@ -90,6 +90,12 @@ int libvirt_error(struct err *err, const char *fmt, ...) __attribute__((format(p
 /* The domain, or ERR_NOT_FOUND. */
 int libvirt_domain(virConnectPtr conn, const char *uuid, virDomainPtr *ret, struct err *err);
 
+/* Looks the pool up and refreshes it, because files can be created or deleted without libvirt. */
+int libvirt_fresh_pool(virConnectPtr conn, const char *name, virStoragePoolPtr *ret,
+                       struct err *err);
+
+bool libvirt_is_running(virDomainPtr dom); /* false if the state cannot be read */
+
 /* A virDomainJobType: one that has ended, well or not, may be told of until its call returns. */
 bool libvirt_job_runs(int type);
 /* What libvirt knows of this domain's state; asks for the job only where it matters. */
@@ -210,5 +216,50 @@ static inline void libvirt_domp(virDomainPtr *p)
 
 #define _cleanup_call_ _cleanup_(libvirt_end)
 #define _cleanup_dom_ _cleanup_(libvirt_domp)
+
+DEFINE_CLEANUP(virStoragePool, virStoragePoolFree)
+DEFINE_CLEANUP(virStorageVol, virStorageVolFree)
+#define _cleanup_pool_ _cleanup_(virStoragePoolFreep)
+#define _cleanup_volume_ _cleanup_(virStorageVolFreep)
+
+/* ---- the results of libvirt's ListAll functions ---- */
+
+#define LIBVIRT_DEFINE_LIST(type)                                                                  \
+    struct type##_list {                                                                           \
+        type##Ptr *items;                                                                          \
+        int n; /* negative: the call has failed */                                                 \
+    };                                                                                             \
+    static inline void type##_list_done(struct type##_list *list)                                  \
+    {                                                                                              \
+        for (int i = 0; i < list->n; i++)                                                          \
+            type##Free(list->items[i]);                                                            \
+        free(list->items);                                                                         \
+    }
+
+LIBVIRT_DEFINE_LIST(virDomain)
+LIBVIRT_DEFINE_LIST(virDomainCheckpoint)
+LIBVIRT_DEFINE_LIST(virDomainSnapshot)
+LIBVIRT_DEFINE_LIST(virInterface)
+LIBVIRT_DEFINE_LIST(virNetwork)
+LIBVIRT_DEFINE_LIST(virNWFilter)
+LIBVIRT_DEFINE_LIST(virSecret)
+LIBVIRT_DEFINE_LIST(virStoragePool)
+LIBVIRT_DEFINE_LIST(virStorageVol)
+
+/* Declares `list` with the result of list_all(). Its objects are freed at the end of the scope. */
+#define LIBVIRT_LIST(type, list, list_all, owner, flags)                                           \
+    _cleanup_(type##_list_done) struct type##_list list = ({                                       \
+        type##Ptr *items_ = NULL;                                                                  \
+        int n_ = list_all(owner, &items_, flags);                                                  \
+        (struct type##_list){items_, n_};                                                          \
+    })
+
+/* Loops over such a list, and declares `item`. A call that fails has no items. The body can use
+ * continue and return, but not break. */
+#define LIBVIRT_EACH(type, item, list_all, owner, flags)                                           \
+    for (int item##_at_ = 0; item##_at_ == 0; item##_at_ = -1)                                     \
+        for (LIBVIRT_LIST(type, item##_of_, list_all, owner, flags); item##_at_ < item##_of_.n;    \
+             item##_at_++)                                                                         \
+            for (type##Ptr item = item##_of_.items[item##_at_]; item != NULL; item = NULL)
 
 #endif

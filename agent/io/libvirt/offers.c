@@ -30,45 +30,35 @@ static void offer_amount(Skein__HostCapability *cap, const char *kind, size_t n)
 
 static void offer_secrets(virConnectPtr conn, Skein__HostCapability *cap)
 {
-    virSecretPtr *items = NULL;
     char uuid[VIR_UUID_STRING_BUFLEN];
-    int n = virConnectListAllSecrets(conn, &items, 0);
-    if (n >= 0)
+    LIBVIRT_LIST(virSecret, secrets, virConnectListAllSecrets, conn, 0);
+    if (secrets.n >= 0)
         xml_offer(cap, "secret", NULL);
-    for (int i = 0; i < n; i++) {
-        if (virSecretGetUUIDString(items[i], uuid) == 0)
+    for (int i = 0; i < secrets.n; i++) {
+        if (virSecretGetUUIDString(secrets.items[i], uuid) == 0)
             xml_offer(cap, "secret", uuid);
-        if (virSecretGetUsageType(items[i]) != VIR_SECRET_USAGE_TYPE_NONE)
-            xml_offer(cap, "secret", virSecretGetUsageID(items[i]));
-        virSecretFree(items[i]);
+        if (virSecretGetUsageType(secrets.items[i]) != VIR_SECRET_USAGE_TYPE_NONE)
+            xml_offer(cap, "secret", virSecretGetUsageID(secrets.items[i]));
     }
-    free(items);
 }
 
 static void offer_filters(virConnectPtr conn, Skein__HostCapability *cap)
 {
-    virNWFilterPtr *items = NULL;
-    int n = virConnectListAllNWFilters(conn, &items, 0);
-    if (n >= 0)
+    LIBVIRT_LIST(virNWFilter, filters, virConnectListAllNWFilters, conn, 0);
+    if (filters.n >= 0)
         xml_offer(cap, "filter", NULL);
-    for (int i = 0; i < n; i++) {
-        xml_offer(cap, "filter", virNWFilterGetName(items[i]));
-        virNWFilterFree(items[i]);
-    }
-    free(items);
+    for (int i = 0; i < filters.n; i++)
+        xml_offer(cap, "filter", virNWFilterGetName(filters.items[i]));
 }
 
 static void offer_pools(virConnectPtr conn, Skein__HostCapability *cap)
 {
-    virStoragePoolPtr *items = NULL;
-    int n = virConnectListAllStoragePools(conn, &items, VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE);
-    if (n >= 0)
+    LIBVIRT_LIST(virStoragePool, pools, virConnectListAllStoragePools, conn,
+                 VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE);
+    if (pools.n >= 0)
         xml_offer(cap, "pool", NULL);
-    for (int i = 0; i < n; i++) {
-        xml_offer(cap, "pool", virStoragePoolGetName(items[i]));
-        virStoragePoolFree(items[i]);
-    }
-    free(items);
+    for (int i = 0; i < pools.n; i++)
+        xml_offer(cap, "pool", virStoragePoolGetName(pools.items[i]));
 }
 
 static void offer_network(virNetworkPtr network, Skein__HostCapability *cap)
@@ -89,15 +79,12 @@ static void offer_network(virNetworkPtr network, Skein__HostCapability *cap)
 
 static void offer_networks(virConnectPtr conn, Skein__HostCapability *cap)
 {
-    virNetworkPtr *items = NULL;
-    int n = virConnectListAllNetworks(conn, &items, VIR_CONNECT_LIST_NETWORKS_ACTIVE);
-    if (n >= 0)
+    LIBVIRT_LIST(virNetwork, networks, virConnectListAllNetworks, conn,
+                 VIR_CONNECT_LIST_NETWORKS_ACTIVE);
+    if (networks.n >= 0)
         xml_offer(cap, "portgroup", NULL);
-    for (int i = 0; i < n; i++) {
-        offer_network(items[i], cap);
-        virNetworkFree(items[i]);
-    }
-    free(items);
+    for (int i = 0; i < networks.n; i++)
+        offer_network(networks.items[i], cap);
 }
 
 static void offer_labels(virConnectPtr conn, Skein__HostCapability *cap)

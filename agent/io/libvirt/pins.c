@@ -39,20 +39,15 @@ void libvirt_compare_pins(virDomainPtr dom, const char *to, virConnectPtr there,
                           struct hv_findings *f)
 {
     struct pins mine, other;
-    virDomainPtr *list = NULL;
     int cpus = virNodeGetCPUMap(virDomainGetConnect(dom), NULL, NULL, 0);
     int cpus_there = virNodeGetCPUMap(there, NULL, NULL, 0), shared = -1;
     if (!has_its_own(dom, cpus, &mine))
         return;
-    int n = virConnectListAllDomains(there, &list, VIR_CONNECT_LIST_DOMAINS_ACTIVE);
-    for (int i = 0; i < n; i++) {
-        if (shared < 0 && has_its_own(list[i], cpus_there, &other) &&
+    LIBVIRT_EACH (virDomain, vm, virConnectListAllDomains, there, VIR_CONNECT_LIST_DOMAINS_ACTIVE)
+        if (shared < 0 && has_its_own(vm, cpus_there, &other) &&
             (shared = first_shared(&mine, &other)) >= 0)
             finding_advise(
                 f, "PINNING", "choose another host, or pin the VM to other CPUs (virsh vcpupin)",
                 "CPU %d of host %s is dedicated to VM %s, and this VM is pinned to the same CPU",
-                shared, to, virDomainGetName(list[i]));
-        virDomainFree(list[i]);
-    }
-    free(list);
+                shared, to, virDomainGetName(vm));
 }

@@ -34,13 +34,10 @@ static bool is_pool_file(const struct known_host *host, const char *path)
 
 static bool is_pool_device(const struct known_host *host, const char *path)
 {
-    virStorageVolPtr volume = virStorageVolLookupByPath(host->conn, path);
+    _cleanup_volume_ virStorageVolPtr volume = virStorageVolLookupByPath(host->conn, path);
     virStorageVolInfo info;
-    if (volume == NULL)
-        return false;
-    bool is_block = virStorageVolGetInfo(volume, &info) == 0 && info.type == VIR_STORAGE_VOL_BLOCK;
-    virStorageVolFree(volume);
-    return is_block;
+    return volume != NULL && virStorageVolGetInfo(volume, &info) == 0 &&
+           info.type == VIR_STORAGE_VOL_BLOCK;
 }
 
 /* A guest can write a qcow2 header to its raw disk that names any host file as the backing file.

@@ -9,7 +9,9 @@
 #include "agent/io/libvirt/libvirt.h"
 #include "proto/base/base64.h"
 #include "proto/base/clock.h"
+#include "proto/base/fd.h"
 #include "proto/base/log.h"
+#include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 
@@ -186,11 +188,9 @@ static bool is_on_other_host(const char *client)
         xasprintf("%.*s", (int)(port - client) - 2 * brackets, client + brackets);
     if (getaddrinfo(ip, NULL, &hints, &address) != 0)
         return false;
-    int fd = socket(address->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    _cleanup_(closep) int fd = socket(address->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     bool is_foreign =
         fd >= 0 && bind(fd, address->ai_addr, address->ai_addrlen) < 0 && errno == EADDRNOTAVAIL;
-    if (fd >= 0)
-        close(fd);
     freeaddrinfo(address);
     return is_foreign;
 }
@@ -253,22 +253,18 @@ static void examine_user(virConnectPtr conn, const char *vm, const struct rbd_di
 void rbd_examine(virConnectPtr conn, struct hv_findings *ret)
 {
     _cleanup_json_ json_t *examined = json_object();
-    virDomainPtr *domains = NULL;
     msec deadline = clock_mono() + EXAMINE_TIMEOUT_MS;
-    int n = virConnectListAllDomains(conn, &domains, VIR_CONNECT_LIST_DOMAINS_ACTIVE);
-    for (int i = 0; i < n; i++) {
-        _cleanup_dom_ virDomainPtr dom = domains[i];
+    LIBVIRT_EACH (virDomain, dom, virConnectListAllDomains, conn, VIR_CONNECT_LIST_DOMAINS_ACTIVE) {
         _cleanup_(rbd_disks_done) struct rbd_disks disks = {0};
         if (clock_mono() < deadline)
             read_disks(dom, &disks);
         for (size_t k = 0; k < disks.n; k++) {
             const struct rbd_disk *disk = &disks.items[k];
-            _cleanup_(freep) char *user = xasprintf("%s@%s", disk->user != NULL ? disk->user : "",
-                                                    disk->monitors != NULL ? disk->monitors : "");
+            _cleanup_(freep) char *user =
+                xasprintf("%s@%s", or_empty(disk->user), or_empty(disk->monitors));
             if (json_object_get(examined, user) == NULL)
                 examine_user(conn, virDomainGetName(dom), disk, deadline, ret);
             json_object_set_new(examined, user, json_true());
         }
     }
-    free(domains);
 }

@@ -2,44 +2,36 @@
 #include "agent/io/libvirt/backup.h"
 #include "agent/io/libvirt/libvirt.h"
 
-/* The domain, if it runs and would be left behind as a definition. */
-static int running_domain(const struct libvirt_call *call, const char *uuid, virDomainPtr *ret,
-                          struct err *err)
+/* The VM must be running, and must have a definition that stays behind. */
+static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err *err)
 {
     struct hv_seen seen;
+    _cleanup_call_ struct libvirt_call call = {0};
     _cleanup_dom_ virDomainPtr dom = NULL;
-    if (libvirt_domain(call->conn, uuid, &dom, err) < 0 || libvirt_seen(dom, &seen, err) < 0)
+    if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
+        libvirt_domain(call.conn, uuid, &dom, err) < 0 || libvirt_seen(dom, &seen, err) < 0)
         return -(int)err->code;
     if (seen.job || seen.state != SKEIN__VM_STATE__VM_RUNNING || !seen.persistent)
         return err_set(err, ERR_CONFLICT, "cannot stop VM %s: %s", uuid,
                        seen.job           ? "a job is running on the VM"
                        : !seen.persistent ? "it is transient"
                                           : "the VM is not running");
-    if (backup_check_not_running(call->lv, dom, err) <
-        0) /* a stop would break the backup's block commit */
+    /* A stop would break the backup's block commit. */
+    if (backup_check_not_running(call.lv, dom, err) < 0)
         return -(int)err->code;
-    *ret = TAKE_PTR(dom);
+    if (saves && virDomainManagedSave(dom, VIR_DOMAIN_SAVE_RUNNING) < 0)
+        return libvirt_error(err, "saving VM %s", uuid);
+    if (!saves && virDomainShutdown(dom) < 0)
+        return libvirt_error(err, "asking VM %s to shut down", uuid);
     return 0;
 }
 
 int libvirt_shutdown(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
-    if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
-        running_domain(&call, uuid, &dom, err) < 0)
-        return -(int)err->code;
-    return virDomainShutdown(dom) < 0 ? libvirt_error(err, "asking VM %s to shut down", uuid) : 0;
+    return stop(hv, uuid, false, err);
 }
 
 int libvirt_suspend(struct hypervisor *hv, const char *uuid, struct err *err)
 {
-    _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
-    if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
-        running_domain(&call, uuid, &dom, err) < 0)
-        return -(int)err->code;
-    return virDomainManagedSave(dom, VIR_DOMAIN_SAVE_RUNNING) < 0
-               ? libvirt_error(err, "saving VM %s", uuid)
-               : 0;
+    return stop(hv, uuid, true, err);
 }

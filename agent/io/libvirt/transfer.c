@@ -21,6 +21,7 @@
 #include "agent/io/libvirt/site_move.h"
 #include "agent/io/libvirt/state.h"
 #include "proto/base/log.h"
+#include "proto/base/texts.h"
 #include "proto/json_read.h"
 #include "tls/pki/file.h"
 
@@ -49,16 +50,6 @@ static void transfer_done(struct transfer *t)
 {
     json_decref(t->record);
     libvirt_peer_end(&t->peer);
-}
-
-static const char *record_member(const struct transfer *t, const char *key)
-{
-    return json_string_value(json_object_get(t->record, key));
-}
-
-static bool flag_of(const struct transfer *t, const char *key)
-{
-    return json_is_true(json_object_get(t->record, key));
 }
 
 static int connect_peer(struct transfer *t, struct err *err)
@@ -169,21 +160,18 @@ static bool is_unsupported(void)
 
 static int collect_checkpoints(struct transfer *t, virDomainPtr dom, struct err *err)
 {
-    virDomainCheckpointPtr *list = NULL;
-    int n = virDomainListAllCheckpoints(dom, &list, VIR_DOMAIN_CHECKPOINT_LIST_TOPOLOGICAL);
-    int rc = n < 0 && !is_unsupported() ? libvirt_error(err, "cannot list the checkpoints") : 0;
-    if (n > 0)
+    LIBVIRT_LIST(virDomainCheckpoint, list, virDomainListAllCheckpoints, dom,
+                 VIR_DOMAIN_CHECKPOINT_LIST_TOPOLOGICAL);
+    int rc =
+        list.n < 0 && !is_unsupported() ? libvirt_error(err, "cannot list the checkpoints") : 0;
+    if (list.n > 0)
         json_object_set_new(t->record, "checkpoints", json_array());
-    for (int i = 0; i < n; i++) {
+    for (int i = 0; i < list.n && rc == 0; i++) {
         _cleanup_(freep) char *xml =
-            virDomainCheckpointGetXMLDesc(list[i], VIR_DOMAIN_CHECKPOINT_XML_SECURE);
-        if (rc == 0)
-            rc = xml != NULL
-                     ? record_text(json_object_get(t->record, "checkpoints"), NULL, xml, err)
-                     : libvirt_error(err, "cannot read a checkpoint");
-        virDomainCheckpointFree(list[i]);
+            virDomainCheckpointGetXMLDesc(list.items[i], VIR_DOMAIN_CHECKPOINT_XML_SECURE);
+        rc = xml != NULL ? record_text(json_object_get(t->record, "checkpoints"), NULL, xml, err)
+                         : libvirt_error(err, "cannot read a checkpoint");
     }
-    free(list);
     return rc;
 }
 
@@ -203,24 +191,21 @@ static int check_snapshots(struct transfer *t, virDomainPtr dom, struct err *err
 
 static int collect_snapshots(struct transfer *t, virDomainPtr dom, struct err *err)
 {
-    virDomainSnapshotPtr *list = NULL;
-    int n = virDomainListAllSnapshots(dom, &list, VIR_DOMAIN_SNAPSHOT_LIST_TOPOLOGICAL);
-    int rc = n < 0 && !is_unsupported() ? libvirt_error(err, "cannot list the snapshots") : 0;
-    if (n > 0) {
-        json_object_set_new(t->record, "snapshots", json_array());
-        rc = check_snapshots(t, dom, err);
-    }
-    for (int i = 0; i < n; i++) {
+    LIBVIRT_LIST(virDomainSnapshot, list, virDomainListAllSnapshots, dom,
+                 VIR_DOMAIN_SNAPSHOT_LIST_TOPOLOGICAL);
+    if (list.n <= 0)
+        return list.n < 0 && !is_unsupported() ? libvirt_error(err, "cannot list the snapshots")
+                                               : 0;
+    json_object_set_new(t->record, "snapshots", json_array());
+    int rc = check_snapshots(t, dom, err);
+    for (int i = 0; i < list.n && rc == 0; i++) {
         _cleanup_(freep) char *xml =
-            virDomainSnapshotGetXMLDesc(list[i], VIR_DOMAIN_SNAPSHOT_XML_SECURE);
-        if (rc == 0)
-            rc = xml != NULL ? record_text(json_object_get(t->record, "snapshots"), NULL, xml, err)
-                             : libvirt_error(err, "cannot read a snapshot");
-        if (virDomainSnapshotIsCurrent(list[i], 0) == 1)
+            virDomainSnapshotGetXMLDesc(list.items[i], VIR_DOMAIN_SNAPSHOT_XML_SECURE);
+        rc = xml != NULL ? record_text(json_object_get(t->record, "snapshots"), NULL, xml, err)
+                         : libvirt_error(err, "cannot read a snapshot");
+        if (virDomainSnapshotIsCurrent(list.items[i], 0) == 1)
             json_object_set_new(t->record, "current_snapshot", json_integer(i));
-        virDomainSnapshotFree(list[i]);
     }
-    free(list);
     return rc;
 }
 
@@ -279,22 +264,18 @@ static void collect_autostart(struct transfer *t, const struct hv_seen *here)
 /* libvirt has no lookup by NVRAM path. This runs only before an existing file is replaced. */
 static int check_nvram_unused(const struct transfer *t, const char *path, struct err *err)
 {
-    virDomainPtr *list = NULL;
-    int n = virConnectListAllDomains(t->peer.conn, &list, 0);
-    int rc = n < 0 ? libvirt_error(err, "cannot list the VMs on %s", t->move->to) : 0;
-    for (int i = 0; i < n; i++) {
+    LIBVIRT_LIST(virDomain, vms, virConnectListAllDomains, t->peer.conn, 0);
+    for (int i = 0; i < vms.n; i++) {
         char uuid[VIR_UUID_STRING_BUFLEN] = "";
-        _cleanup_(freep) char *xml = virDomainGetXMLDesc(list[i], 0);
+        _cleanup_(freep) char *xml = virDomainGetXMLDesc(vms.items[i], 0);
         _cleanup_(freep) char *used = xml != NULL ? state_nvram_path(xml) : NULL;
-        virDomainGetUUIDString(list[i], uuid);
-        if (rc == 0 && used != NULL && strcmp(used, path) == 0 && strcmp(uuid, t->move->uuid) != 0)
-            rc = err_set_cause(err, ERR_INCOMPATIBLE, "NVRAM_IN_USE",
-                               "VM \"%s\" on %s already uses the same UEFI variables file, %s",
-                               virDomainGetName(list[i]), t->move->to, path);
-        virDomainFree(list[i]);
+        virDomainGetUUIDString(vms.items[i], uuid);
+        if (text_is(used, path) && strcmp(uuid, t->move->uuid) != 0)
+            return err_set_cause(err, ERR_INCOMPATIBLE, "NVRAM_IN_USE",
+                                 "VM \"%s\" on %s already uses the same UEFI variables file, %s",
+                                 virDomainGetName(vms.items[i]), t->move->to, path);
     }
-    free(list);
-    return rc;
+    return vms.n < 0 ? libvirt_error(err, "cannot list the VMs on %s", t->move->to) : 0;
 }
 
 /* A VM that has never started has no variables, and must not inherit those of an old file. */
@@ -354,18 +335,14 @@ static int send_save(struct transfer *t, virDomainPtr dom, const char *path, str
 /* libvirt refuses to migrate a VM that has snapshot metadata. */
 static int remove_snapshots(virDomainPtr dom, struct err *err)
 {
-    virDomainSnapshotPtr *roots = NULL;
-    int n = virDomainListAllSnapshots(dom, &roots, VIR_DOMAIN_SNAPSHOT_LIST_ROOTS);
-    int rc = n < 0 ? libvirt_error(err, "cannot list the snapshots") : 0;
-    for (int i = 0; i < n; i++) {
-        if (rc == 0 &&
-            virDomainSnapshotDelete(roots[i], VIR_DOMAIN_SNAPSHOT_DELETE_CHILDREN |
-                                                  VIR_DOMAIN_SNAPSHOT_DELETE_METADATA_ONLY) < 0)
-            rc = libvirt_error(err, "cannot remove the snapshot metadata");
-        virDomainSnapshotFree(roots[i]);
-    }
-    free(roots);
-    return rc;
+    LIBVIRT_LIST(virDomainSnapshot, roots, virDomainListAllSnapshots, dom,
+                 VIR_DOMAIN_SNAPSHOT_LIST_ROOTS);
+    for (int i = 0; i < roots.n; i++)
+        if (virDomainSnapshotDelete(roots.items[i], VIR_DOMAIN_SNAPSHOT_DELETE_CHILDREN |
+                                                        VIR_DOMAIN_SNAPSHOT_DELETE_METADATA_ONLY) <
+            0)
+            return libvirt_error(err, "cannot remove the snapshot metadata");
+    return roots.n < 0 ? libvirt_error(err, "cannot list the snapshots") : 0;
 }
 
 static int begin(struct transfer *t, virDomainPtr dom, const struct host_pools *pools,
@@ -386,7 +363,7 @@ static int begin(struct transfer *t, virDomainPtr dom, const struct host_pools *
     }
     if (json_object_size(t->record) == 0)
         return 0;
-    const char *nvram = record_member(t, "nvram"), *save = record_member(t, "save");
+    const char *nvram = text_at(t->record, "nvram"), *save = text_at(t->record, "save");
     if (record_write(t, err) < 0 || (nvram != NULL && send_nvram(t, nvram, err) < 0) ||
         (save != NULL && !state_is_shared(pools, save) && send_save(t, dom, save, err) < 0))
         return -(int)err->code;
@@ -450,7 +427,7 @@ static int register_save(struct transfer *t, virDomainPtr dom, struct err *err)
     if (virDomainGetState(dom, &state, &reason, 0) < 0)
         return libvirt_error(err, "cannot read the VM's state");
     if (state == VIR_DOMAIN_SHUTOFF && virDomainHasManagedSaveImage(dom, 0) != 1) {
-        int exists = host_file_exists(t->peer.conn, record_member(t, "save"), err);
+        int exists = host_file_exists(t->peer.conn, text_at(t->record, "save"), err);
         if (exists <= 0) /* a user has started the VM in the meantime */
             return exists;
         if (record_flag(t, "save_registering", err) < 0)
@@ -463,10 +440,11 @@ static int register_save(struct transfer *t, virDomainPtr dom, struct err *err)
                        : err_set(err, ERR_UNAVAILABLE, "the connection to %s was lost",
                                  t->move->to);
         }
-    } else if (state != VIR_DOMAIN_PAUSED || !flag_of(t, "save_registering")) {
+    } else if (state != VIR_DOMAIN_PAUSED || !flag_at(t->record, "save_registering")) {
         return 0;
     }
-    unsigned flags = flag_of(t, "save_running") ? VIR_DOMAIN_SAVE_RUNNING : VIR_DOMAIN_SAVE_PAUSED;
+    unsigned flags =
+        flag_at(t->record, "save_running") ? VIR_DOMAIN_SAVE_RUNNING : VIR_DOMAIN_SAVE_PAUSED;
     return virDomainManagedSave(dom, flags) < 0
                ? libvirt_error(err, "cannot recreate the VM's managed save image")
                : 0;
@@ -478,14 +456,14 @@ static int deliver(struct transfer *t, struct err *err)
     const json_t *autostart = json_object_get(t->record, "autostart");
     if (connect_peer(t, err) < 0 || libvirt_domain(t->peer.conn, t->move->uuid, &dom, err) < 0 ||
         redefine_checkpoints(t, dom, err) < 0 ||
-        (!flag_of(t, "drop_snapshots") && redefine_snapshots(t, dom, err) < 0))
+        (!flag_at(t->record, "drop_snapshots") && redefine_snapshots(t, dom, err) < 0))
         return -(int)err->code;
     if (autostart != NULL && virDomainSetAutostart(dom, json_is_true(autostart)) < 0)
         return libvirt_error(err, "cannot set autostart");
     struct err warning = {0}; /* resuming the VM also activates them */
-    if (flag_of(t, "paused") && paused_activate_disks(dom, &warning) < 0)
+    if (flag_at(t->record, "paused") && paused_activate_disks(dom, &warning) < 0)
         log_warn("VM \"%s\" on %s: %s", t->move->vm, t->move->to, warning.msg);
-    return record_member(t, "save") != NULL ? register_save(t, dom, err) : 0;
+    return text_at(t->record, "save") != NULL ? register_save(t, dom, err) : 0;
 }
 
 /* Old saved memory would corrupt the disks if it were ever restored, so it is deleted. The NVRAM
@@ -493,10 +471,12 @@ static int deliver(struct transfer *t, struct err *err)
 static int clean_source(const struct transfer *t, virConnectPtr here, struct err *err)
 {
     struct err ignored;
-    const char *nvram = record_member(t, "nvram");
+    const char *nvram = text_at(t->record, "nvram");
     if (nvram != NULL && access(nvram, F_OK) == 0)
         file_record_leftover(nvram, t->move->uuid, t->move->vm, FILE_KIND_NVRAM, &ignored);
-    return flag_of(t, "save_copied") ? host_file_delete(here, record_member(t, "save"), err) : 0;
+    return flag_at(t->record, "save_copied")
+               ? host_file_delete(here, text_at(t->record, "save"), err)
+               : 0;
 }
 
 /* A file that cannot be deleted now does no harm: an old save image blocks later migrations to
@@ -509,8 +489,8 @@ static void clean_destination(struct transfer *t)
 
     for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
         struct err err = {0};
-        const char *path = record_member(t, files[i].path);
-        if (path != NULL && flag_of(t, files[i].flag) &&
+        const char *path = text_at(t->record, files[i].path);
+        if (path != NULL && flag_at(t->record, files[i].flag) &&
             (connect_peer(t, &err) < 0 || host_file_delete(t->peer.conn, path, &err) < 0))
             log_warn("VM \"%s\": cannot delete the unused copy of %s on %s: %s", t->move->vm, path,
                      t->move->to, err.msg);
