@@ -1,7 +1,6 @@
 #include "agent/io/http/doctor.h"
 
 #include <stdio.h>
-#include <time.h>
 
 #include "agent/core/fleet/view.h"
 #include "agent/core/state/state.h"
@@ -48,9 +47,7 @@ void doctor_free(struct doctor *d)
 
 static msec wall_now(void)
 {
-    struct timespec now;
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (msec)now.tv_sec * 1000;
+    return clock_wall() / 1000 * 1000;
 }
 
 /* ---- answers ---- */

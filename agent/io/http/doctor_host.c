@@ -9,6 +9,7 @@
 #include "agent/io/config/libvirt_check.h"
 #include "agent/io/host/listener.h"
 #include "agent/io/http/doctor.h"
+#include "proto/base/fd.h"
 #include "tls/pki/anchor.h"
 #include "tls/pki/pki.h"
 
@@ -135,13 +136,11 @@ static void check_files_of(const char *daemon, struct hv_findings *f)
     unsigned long pid = 0;
     _cleanup_(freep) char *own = xasprintf("/run/%s.pid", daemon);
     _cleanup_(freep) char *remedy = more_files(daemon);
-    FILE *file = fopen(own, "re");
-    if (file != NULL && fgets(line, sizeof line, file) != NULL)
+    _cleanup_(fclosep) FILE *pid_file = fopen(own, "re");
+    if (pid_file != NULL && fgets(line, sizeof line, pid_file) != NULL)
         pid = strtoul(line, NULL, 10);
-    if (file != NULL)
-        fclose(file);
     _cleanup_(freep) char *path = xasprintf("/proc/%lu/limits", pid);
-    file = pid != 0 ? fopen(path, "re") : NULL;
+    _cleanup_(fclosep) FILE *file = pid != 0 ? fopen(path, "re") : NULL;
     while (file != NULL && fgets(line, sizeof line, file) != NULL) {
         if (strncmp(line, row, strlen(row)) != 0)
             continue;
@@ -150,8 +149,6 @@ static void check_files_of(const char *daemon, struct hv_findings *f)
             finding_add(f, "FEW_FILES", remedy, "the open file limit of %s is only %lu", daemon,
                         limit);
     }
-    if (file != NULL)
-        fclose(file);
 }
 
 static void check_libvirt(const struct doctor_conf *conf, msec wall, struct hv_findings *f)

@@ -91,19 +91,13 @@ static msec now_of(const struct http *http)
     return (msec)uv_now(http->conf.loop);
 }
 
-/* Those that came long ago leave the hosts' door; *soonest, how long the loop may sleep, is brought
- * forward to the next. */
-static void end_guests(struct http *http, bool *waits, MHD_UNSIGNED_LONG_LONG *soonest)
+/* Those that came long ago leave the hosts' door. Returns the time until the next one leaves. */
+static uint64_t end_guests(struct http *http)
 {
     struct connection_limit *crowd = &http->doors[HTTP_HOSTS].crowd;
     connection_limit_end(crowd, now_of(http) - HTTP_HOSTS_S * 1000);
     msec since = connection_limit_since(crowd);
-    if (since < 0)
-        return;
-    MHD_UNSIGNED_LONG_LONG left =
-        (MHD_UNSIGNED_LONG_LONG)(since + HTTP_HOSTS_S * 1000 + 1 - now_of(http));
-    *soonest = *waits ? MIN(*soonest, left) : left;
-    *waits = true;
+    return since < 0 ? UINT64_MAX : (uint64_t)(since + HTTP_HOSTS_S * 1000 + 1 - now_of(http));
 }
 
 /* Let MHD do what it can, then come back when it wants to. */
@@ -120,15 +114,11 @@ static void run(struct http *http)
                 again |= was_full(d);
             }
     } while (http->resumed || again);
-    MHD_UNSIGNED_LONG_LONG wait, soonest = 0;
-    bool waits = false;
+    MHD_UNSIGNED_LONG_LONG wait, soonest = end_guests(http);
     for (struct door *d = http->doors; d < http->doors + HTTP_DOORS; d++)
-        if (d->daemon != NULL && MHD_get_timeout(d->daemon, &wait) == MHD_YES) {
-            soonest = waits ? MIN(soonest, wait) : wait;
-            waits = true;
-        }
-    end_guests(http, &waits, &soonest);
-    if (waits)
+        if (d->daemon != NULL && MHD_get_timeout(d->daemon, &wait) == MHD_YES)
+            soonest = MIN(soonest, wait);
+    if (soonest != UINT64_MAX)
         uv_timer_start(&http->timer, on_timer, soonest, 0);
     else
         uv_timer_stop(&http->timer);
