@@ -14,12 +14,12 @@
 #include "agent/io/agent_console.h"
 #include "agent/io/agent_places.h"
 #include "agent/io/agent_priv.h"
-#include "agent/io/agent_roots.h"
 #include "agent/io/agent_start_gate.h"
 #include "agent/io/base/sd_notify.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/certificates/issuer.h"
 #include "agent/io/certificates/renewer.h"
+#include "agent/io/certificates/revoker.h"
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/config/devices.h"
 #include "agent/io/config/policy_files.h"
@@ -29,7 +29,6 @@
 #include "agent/io/effects/performer.h"
 #include "agent/io/effects/recorder.h"
 #include "agent/io/host/mounts.h"
-#include "agent/io/http/api_local.h"
 #include "agent/io/http/doctor.h"
 #include "agent/io/http/history_calls.h"
 #include "agent/io/http/http.h"
@@ -181,7 +180,7 @@ void agent_store_failed(void *arg, const struct err *err)
 
 /* ---- the audit beyond this disk ---- */
 
-static void propose(void *arg, const uint8_t *entry, size_t len)
+void agent_propose(void *arg, const uint8_t *entry, size_t len)
 {
     struct agent *a = arg;
     struct err err = {0};
@@ -189,36 +188,15 @@ static void propose(void *arg, const uint8_t *entry, size_t len)
         log_debug("cannot propose a Raft log entry: %s", err.msg);
 }
 
-void agent_record(struct agent *a, const char *event, const json_t *fields)
+void agent_record(struct agent *a, const char *event, const char *fmt, ...)
 {
     struct effects effects = {0};
     struct step step = {.now = agent_now(), .conf = a->node_conf, .out = &effects};
-    effect_audit(&step, event, "O", fields);
+    va_list ap;
+    va_start(ap, fmt);
+    effect_audit(&step, event, "o", json_vpack_ex(NULL, 0, fmt, ap));
+    va_end(ap);
     performer_take(a->performer, step.now.wall, &effects);
-}
-
-static void audit_conflict(void *arg, const char *host, const char *message)
-{
-    _cleanup_json_ json_t *fields = json_pack("{s:s, s:s}", "of", host, "reason", message);
-    agent_record(arg, "audit.conflict", fields);
-}
-
-static int open_audit(struct agent *a, struct err *err)
-{
-    struct agent_audit_conf conf = {
-        .loop = &a->loop,
-        .config = a->config,
-        .cluster = trust_cluster(a->trust),
-        .store = a->store,
-        .store_path = a->store_path,
-        .http = a->http,
-        .mesh = a->mesh,
-        .node = a->node,
-        .arg = a,
-        .propose = propose,
-        .conflict = audit_conflict,
-    };
-    return agent_audit_open(&conf, clock_wall(), &a->audit, err);
 }
 
 static bool plans(const struct agent *a);
@@ -245,7 +223,7 @@ int agent_open_senders(struct agent *a, struct err *err)
                                                             .settings = &c->notices,
                                                             .host = a->node_conf,
                                                             .node = a->node,
-                                                            .propose = propose,
+                                                            .propose = agent_propose,
                                                             .arg = a});
     return a->renewer == NULL ? agent_open_renewer(a, err) : 0;
 }
@@ -321,7 +299,7 @@ static int open_jobs(struct agent *a, struct err *err)
     return rc < 0 ? rc : jobs_open(&a->loop, hv, &jobs_conf, &a->jobs, err);
 }
 
-static int open_evaluator(struct agent *a, struct err *err)
+static void open_evaluator(struct agent *a)
 {
     struct evaluator_conf conf = {
         .loop = &a->loop,
@@ -329,7 +307,7 @@ static int open_evaluator(struct agent *a, struct err *err)
         .arg = a,
         .done = evaluated,
     };
-    return evaluator_open(&conf, &a->evaluator, err);
+    a->evaluator = evaluator_open(&conf);
 }
 
 /* Goodbye; then stop once that has had time to go out. */
@@ -391,11 +369,14 @@ static void on_signal(uv_signal_t *handle, int number)
     leave(a);
 }
 
-static void watch_signal(struct agent *a, uv_signal_t *handle, int number)
+static void watch_signals(struct agent *a)
 {
-    uv_signal_init(&a->loop, handle);
-    handle->data = a;
-    uv_signal_start(handle, on_signal, number);
+    static const int numbers[ARRAY_SIZE(a->signals)] = {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2};
+    for (size_t i = 0; i < ARRAY_SIZE(numbers); i++) {
+        uv_signal_init(&a->loop, &a->signals[i]);
+        a->signals[i].data = a;
+        uv_signal_start(&a->signals[i], on_signal, numbers[i]);
+    }
 }
 
 static int check_cluster(const struct config *config, struct trust_store *trust, struct err *err)
@@ -425,9 +406,11 @@ static int open_all(struct agent *a, struct err *err)
     if ((rc = open_stores(a, err)) < 0 || (rc = open_node(a, err)) < 0)
         return rc;
     agent_open_performer(a);
-    if ((rc = open_jobs(a, err)) < 0 || (rc = open_evaluator(a, err)) < 0 ||
-        (rc = agent_open_mesh(a, err)) < 0 || (rc = agent_open_http(a, err)) < 0 ||
-        (rc = open_audit(a, err)) < 0)
+    if ((rc = open_jobs(a, err)) < 0)
+        return rc;
+    open_evaluator(a);
+    if ((rc = agent_open_mesh(a, err)) < 0 || (rc = agent_open_http(a, err)) < 0 ||
+        (rc = agent_audit_open(a, &a->audit, err)) < 0)
         return rc;
     agent_open_roots(a);
     if ((rc = agent_open_council(a, err)) < 0 || (rc = agent_open_senders(a, err)) < 0)
@@ -441,11 +424,7 @@ static int open_all(struct agent *a, struct err *err)
     uv_timer_init(&a->loop, &a->trim);
     a->trim.data = a;
     uv_timer_start(&a->trim, tidy, TRIM_AFTER_MS, TRIM_EVERY_MS);
-    watch_signal(a, &a->on_term, SIGTERM);
-    watch_signal(a, &a->on_int, SIGINT);
-    watch_signal(a, &a->on_hup, SIGHUP);
-    watch_signal(a, &a->on_usr1, SIGUSR1);
-    watch_signal(a, &a->on_usr2, SIGUSR2);
+    watch_signals(a);
     return 0;
 }
 
@@ -467,7 +446,7 @@ static void council_closed(void *arg)
     struct agent *a = arg;
     a->council = NULL;
     if (a->mesh != NULL)
-        mesh_close(a->mesh, part_closed, NULL);
+        mesh_close(a->mesh);
     if (a->store != NULL)
         store_close(a->store, part_closed, NULL);
     if (a->consensus_store != NULL)
@@ -485,11 +464,8 @@ static void stop(struct agent *a)
     close_handle(&a->tick);
     close_handle(&a->trim);
     close_handle(&a->left);
-    close_handle(&a->on_term);
-    close_handle(&a->on_int);
-    close_handle(&a->on_hup);
-    close_handle(&a->on_usr1);
-    close_handle(&a->on_usr2);
+    for (size_t i = 0; i < ARRAY_SIZE(a->signals); i++)
+        close_handle(&a->signals[i]);
     agent_roll_stop(a);
     agent_stop_checks(a);
     agent_stop_settings(a);
@@ -497,13 +473,10 @@ static void stop(struct agent *a)
         performer_stop(a->performer);
     if (a->audit != NULL)
         agent_audit_stop(a->audit);
-    if (a->roots != NULL)
-        agent_roots_stop(a->roots);
+    revoker_close(TAKE_PTR(a->roots.revoker));
     renewer_close(TAKE_PTR(a->renewer));
     exporter_close(TAKE_PTR(a->exporter));
     notifier_close(TAKE_PTR(a->notifier));
-    if (a->api_local != NULL)
-        api_local_stop(a->api_local);
     if (a->doctor != NULL)
         doctor_stop(a->doctor);
     gate_socket_close(TAKE_PTR(a->gate_socket));
@@ -512,7 +485,7 @@ static void stop(struct agent *a)
     if (a->http != NULL)
         http_close(a->http, part_closed, NULL);
     if (a->evaluator != NULL)
-        evaluator_close(a->evaluator, part_closed, NULL);
+        evaluator_close(a->evaluator);
     if (a->jobs != NULL) {
         a->abandons = jobs_load(a->jobs).running > 0;
         jobs_close(a->jobs, part_closed, NULL);
@@ -528,10 +501,8 @@ static void agent_done(struct agent *a)
     stop(a);
     uv_run(&a->loop, UV_RUN_DEFAULT);
     uv_loop_close(&a->loop);
-    api_local_free(a->api_local);
     console_free(a->console);
     doctor_free(a->doctor);
-    agent_roots_free(a->roots);
     agent_audit_free(a->audit);
     issuer_free(a->issuer);
     performer_free(a->performer);

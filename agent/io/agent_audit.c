@@ -1,15 +1,19 @@
 #include "agent/io/agent_audit.h"
 
+#include "agent/io/agent_priv.h"
 #include "agent/io/audit/api_audit.h"
 #include "agent/io/audit/events.h"
 #include "agent/io/audit/notary.h"
+#include "agent/io/certificates/trust_store.h"
 #include "agent/io/integrations/publish.h"
+#include "agent/io/mesh.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
 
 struct agent_audit {
-    struct agent_audit_conf conf;
+    struct agent *agent;
     struct notary *notary;
     struct api_audit *api;
     struct events *events;
@@ -24,10 +28,8 @@ struct agent_audit {
 
 static void send_frame(struct agent_audit *a, const char *host, const Skein__Frame *frame)
 {
-    size_t len;
     struct err err = {0};
-    _cleanup_(freep) uint8_t *bytes = codec_pack(&frame->base, &len);
-    if (!a->stopped && mesh_send(a->conf.mesh, host, bytes, len, &err) < 0)
+    if (!a->stopped && mesh_send(a->agent->mesh, host, frame, &err) < 0)
         log_debug("nothing sent to %s: %s", host, err.msg);
 }
 
@@ -44,16 +46,16 @@ static void propose_head(struct agent_audit *a, msec wall, const Skein__AuditHea
     Skein__Entry entry = SKEIN__ENTRY__INIT;
     size_t len;
     CODEC_SET(&entry, at_ms, (uint64_t)wall);
-    entry.proposer = a->conf.config->host;
+    entry.proposer = a->agent->config->host;
     entry.kind_case = SKEIN__ENTRY__KIND_HEAD;
     entry.head = (Skein__AuditHead *)(uintptr_t)head;
     _cleanup_(freep) uint8_t *bytes = codec_pack(&entry.base, &len);
-    a->conf.propose(a->conf.arg, bytes, len);
+    agent_propose(a->agent, bytes, len);
 }
 
 static bool plans(const struct agent_audit *a)
 {
-    return strcmp(node_planner(a->conf.node), a->conf.config->host) == 0;
+    return strcmp(node_planner(a->agent->node), a->agent->config->host) == 0;
 }
 
 static void commit(void *arg, Skein__AuditHead *head)
@@ -62,17 +64,17 @@ static void commit(void *arg, Skein__AuditHead *head)
     Skein__AuditFrame frame = SKEIN__AUDIT_FRAME__INIT;
     if (plans(a)) {
         propose_head(a, a->now.wall, head);
-    } else if (node_planner(a->conf.node)[0] != '\0') {
+    } else if (node_planner(a->agent->node)[0] != '\0') {
         frame.kind_case = SKEIN__AUDIT_FRAME__KIND_HEAD;
         frame.head = head;
-        send_audit(a, node_planner(a->conf.node), &frame);
+        send_audit(a, node_planner(a->agent->node), &frame);
     }
 }
 
 static void publish_checkpoint(void *arg, const char *checkpoint)
 {
     struct agent_audit *a = arg;
-    const struct config *config = a->conf.config;
+    const struct config *config = a->agent->config;
     if (!a->stopped)
         publish((const char *const *)config->audit_anchors, config->n_audit_anchors, checkpoint);
 }
@@ -82,7 +84,7 @@ static void conflict(void *arg, const char *host, const char *message)
     struct agent_audit *a = arg;
     log_warn("audit: %s", message);
     if (!a->stopped)
-        a->conf.conflict(a->conf.arg, host, message);
+        agent_record(a->agent, "audit.conflict", "{s:s, s:s}", "of", host, "reason", message);
 }
 
 void agent_audit_tell_all(struct agent_audit *a, const Skein__Frame *frame)
@@ -106,7 +108,7 @@ void agent_audit_recorded(struct agent_audit *a, const json_t *record)
     frame.event = &event;
     if (len <= EVENTS_RECORD_MAX)
         agent_audit_tell_all(a, &frame);
-    events_add(a->events, a->conf.config->host, a->seq, text, len);
+    events_add(a->events, a->agent->config->host, a->seq, text, len);
 }
 
 /* A host commits its own head alone; whether it is sound its readers verify. */
@@ -161,10 +163,10 @@ bool agent_audit_call(struct agent_audit *a, struct moment now, uint64_t token,
 
 static int open_notary(struct agent_audit *a, msec wall, struct err *err)
 {
-    const struct config *config = a->conf.config;
+    const struct config *config = a->agent->config;
     struct notary_conf conf = {
-        .store = a->conf.store,
-        .cluster = a->conf.cluster,
+        .store = a->agent->store,
+        .cluster = trust_cluster(a->agent->trust),
         .host = config->host,
         .tls_directory = config->tls_directory,
         .voters = (const char *const *)config->raft_voters,
@@ -179,47 +181,36 @@ static int open_notary(struct agent_audit *a, msec wall, struct err *err)
     return notary_open(&conf, wall, &a->notary, err);
 }
 
-int agent_audit_open(const struct agent_audit_conf *conf, msec wall, struct agent_audit **ret,
-                     struct err *err)
+int agent_audit_open(struct agent *agent, struct agent_audit **ret, struct err *err)
 {
     struct agent_audit *a = xcalloc(1, sizeof *a);
     uint8_t root[HASH_SIZE];
-    a->conf = *conf;
-    a->events = events_new(conf->http);
-    store_audit_head(conf->store, &a->seq, root);
-    int rc = open_notary(a, wall, err);
+    a->agent = agent;
+    a->events = events_new(agent->http);
+    store_audit_head(agent->store, &a->seq, root);
+    int rc = open_notary(a, clock_wall(), err);
     if (rc < 0) {
         agent_audit_free(a);
         return rc;
     }
     struct api_audit_conf api = {
-        .loop = conf->loop,
-        .store = conf->store,
-        .path = conf->store_path,
-        .http = conf->http,
+        .loop = &agent->loop,
+        .store = agent->store,
+        .path = agent->store_path,
+        .http = agent->http,
         .notary = a->notary,
-        .cluster = conf->cluster,
-        .host = conf->config->host,
-        .state = node_state(conf->node),
+        .cluster = trust_cluster(agent->trust),
+        .host = agent->config->host,
+        .state = node_state(agent->node),
     };
     a->api = api_audit_new(&api);
     *ret = a;
     return 0;
 }
 
-void agent_audit_voters(struct agent_audit *a, const char *const *voters, size_t n)
-{
-    notary_voters(a->notary, voters, n);
-}
-
-const struct notary *agent_audit_notary(const struct agent_audit *a)
+struct notary *agent_audit_notary(const struct agent_audit *a)
 {
     return a->notary;
-}
-
-int agent_audit_reload(struct agent_audit *a, msec wall, struct err *err)
-{
-    return notary_reload(a->notary, wall, err);
 }
 
 void agent_audit_stop(struct agent_audit *a)

@@ -5,38 +5,16 @@
 #define SKEIN_AGENT_IO_AGENT_AUDIT_H
 
 #include <jansson.h>
-#include <uv.h>
 
 #include "agent/core/node.h"
 #include "agent/io/audit/notary.h"
-#include "agent/io/config/config.h"
-#include "agent/io/http/http.h"
-#include "agent/io/mesh.h"
-#include "agent/io/store/store.h"
 
 struct agent_audit; /* opaque */
 
-struct agent_audit_conf {
-    uv_loop_t *loop;
-    const struct config *config;
-    const struct cluster *cluster;
-    struct store *store;
-    const char *store_path;
-    struct http *http;
-    struct mesh *mesh;
-    const struct node *node;
-    void *arg;
-    void (*propose)(void *arg, const uint8_t *entry, size_t len); /* when this host plans */
-    /* A log contradicts what was seen of it: to be audited. */
-    void (*conflict)(void *arg, const char *host, const char *message);
-};
+struct agent;
 
-int agent_audit_open(const struct agent_audit_conf *conf, msec wall, struct agent_audit **ret,
-                     struct err *err);
-/* Others vote now: they cosign. Borrowed. */
-void agent_audit_voters(struct agent_audit *a, const char *const *voters, size_t n);
-const struct notary *agent_audit_notary(const struct agent_audit *a);
-int agent_audit_reload(struct agent_audit *a, msec wall, struct err *err);
+int agent_audit_open(struct agent *agent, struct agent_audit **ret, struct err *err);
+struct notary *agent_audit_notary(const struct agent_audit *a);
 void agent_audit_stop(struct agent_audit *a); /* nothing goes out any more; closes its handles */
 void agent_audit_free(struct agent_audit *a); /* after the loop has run out */
 

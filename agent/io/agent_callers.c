@@ -6,27 +6,17 @@
 #include "agent/io/agent_priv.h"
 #include "agent/io/api_metrics.h"
 #include "agent/io/certificates/trust_store.h"
-#include "agent/io/http/api_local.h"
 #include "agent/io/http/doctor.h"
 #include "agent/io/http/history_calls.h"
 #include "agent/io/http/http.h"
 #include "agent/io/http/json.h"
 #include "agent/io/mesh.h"
+#include "agent/io/store/store.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
-#include "proto/base/util.h"
-#include "proto/codec.h"
+#include "proto/base/texts.h"
 #include "tls/authority/join.h"
 #include "tls/pki/file.h"
-
-/* An own call, as if it had come in by a door. */
-static void ask_snapshot(void *arg, uint64_t token)
-{
-    Skein__ApiCall call = SKEIN__API_CALL__INIT;
-    call.method = (char *)"GET";
-    call.path = (char *)"/v1/snapshot";
-    agent_step(arg, &(struct event){.kind = EVENT_API, .token = token, .call = &call});
-}
 
 static const char *planner(void *arg)
 {
@@ -38,15 +28,42 @@ static bool send_frame(void *arg, const char *host, const Skein__Frame *frame)
 {
     const struct agent *a = arg;
     struct err unused = {0};
-    size_t len;
-    _cleanup_(freep) uint8_t *bytes = codec_pack(&frame->base, &len);
-    return a->mesh != NULL && mesh_send(a->mesh, host, bytes, len, &unused) >= 0;
+    return a->mesh != NULL && mesh_send(a->mesh, host, frame, &unused) >= 0;
 }
 
 static void answer(void *arg, uint64_t token, unsigned status, json_t *body)
 {
     const struct agent *a = arg;
     http_json_answer(a->http, token, status, body);
+}
+
+/* An answer that the store owes; ends with its callback. */
+struct waiting {
+    struct agent *agent;
+    uint64_t token;
+};
+
+static void snapshot_got(void *arg, const struct err *err, const void *data, size_t len)
+{
+    _cleanup_(freep) struct waiting *w = arg;
+    if (w->agent->stopping) /* the HTTP server has closed */
+        return;
+    if (err != NULL)
+        http_json_err(w->agent->http, w->token, err, 500);
+    else
+        http_answer(w->agent->http, w->token, 200, data, len);
+}
+
+bool agent_snapshot_call(struct agent *a, uint64_t token, const Skein__ApiCall *call)
+{
+    static const char prefix[] = "/v1/snapshots/";
+    struct err err = {0};
+    if (strcmp(call->method, "GET") != 0 || !starts_with(call->path, prefix))
+        return false;
+    struct waiting *w = xmemdup(&(struct waiting){a, token}, sizeof *w);
+    if (store_snapshot_get(a->store, call->path + strlen(prefix), snapshot_got, w, &err) < 0)
+        snapshot_got(w, &err, NULL, 0);
+    return true;
 }
 
 /* A placement is not signed, so the role of a user who connects over HTTPS is checked here. */
@@ -70,7 +87,7 @@ static void api_called(void *arg, uint64_t token, const Skein__ApiCall *call)
         agent_step(a, &(struct event){.kind = EVENT_API, .token = token, .call = call});
     else if (!api_metrics_call(a->http, a->node, a->mesh, a->config, a->node_conf->settings,
                                agent_now(), token, call) &&
-             !api_local_call(a->api_local, token, call) && !agent_roots_call(a, token, call) &&
+             !agent_snapshot_call(a, token, call) && !agent_roots_call(a, token, call) &&
              !agent_settings_call(a, token, call) && !agent_leftovers_call(a, token, call) &&
              !doctor_call(a->doctor, token, call) && !places_call(a->places, token, call) &&
              !history_calls_call(a->history, clock_wall(), token, call) &&
@@ -179,8 +196,7 @@ int agent_open_http(struct agent *a, struct err *err)
         rc = start_http(a, err);
     if (rc < 0)
         return rc;
-    a->api_local = api_local_new(a->store, a->http);
-    a->places = places_open(&a->loop, a->http, ask_snapshot, a);
+    a->places = places_open(a);
     a->history = history_calls_open(&(struct history_calls_conf){.loop = &a->loop,
                                                                  .state_dir = a->config->state_dir,
                                                                  .node = a->node_conf,

@@ -92,13 +92,9 @@ int console_admit(struct console *c, const char *cookie, msec wall, char ret_nam
 static json_t *domains(const struct roster *roster)
 {
     json_t *list = json_array();
-    for (size_t i = 0; i < roster->n_passkeys; i++) {
-        bool known = false;
-        for (size_t k = 0; k < json_array_size(list) && !known; k++)
-            known = strcmp(json_string_value(json_array_get(list, k)), roster->passkeys[i].rp) == 0;
-        if (!known)
+    for (size_t i = 0; i < roster->n_passkeys; i++)
+        if (!json_has_text(list, roster->passkeys[i].rp))
             json_array_append_new(list, json_string(roster->passkeys[i].rp));
-    }
     return list;
 }
 

@@ -15,26 +15,13 @@
 #include "proto/base/util.h"
 #include "proto/json_read.h"
 
-static void do_send(void *arg, struct effect *e)
+static void do_send(struct agent *a, struct effect *e)
 {
-    struct agent *a = arg;
     struct err err = {0};
-    int rc = e->gossip ? mesh_send(a->mesh, e->key, e->data, e->len, &err)
+    int rc = e->gossip ? transport_send(mesh_transport(a->mesh), e->key, e->data, e->len, &err)
                        : mesh_send_soon(a->mesh, e->key, e->data, e->len, &err);
     if (rc < 0)
         log_debug("nothing sent to %s: %s", e->key, err.msg);
-}
-
-static void do_dial(void *arg, const struct effect *e)
-{
-    struct agent *a = arg;
-    struct err err = {0};
-    if (e->kind == EFFECT_UNDIAL)
-        mesh_undial(a->mesh, e->key);
-    else if (e->kind == EFFECT_CLOSE)
-        mesh_disconnect(a->mesh, e->key, "the connection is no longer needed");
-    else if (mesh_dial(a->mesh, e->key, &err) < 0)
-        log_err(&err, "mesh");
 }
 
 struct proposal {
@@ -70,9 +57,8 @@ static void refusal_due(uv_timer_t *timer)
     uv_close((uv_handle_t *)timer, refusal_closed);
 }
 
-static void do_propose(void *arg, struct effect *e)
+static void do_propose(struct agent *a, struct effect *e)
 {
-    struct agent *a = arg;
     struct err err = {0};
     struct proposal *p = xcalloc(1, sizeof *p);
     *p = (struct proposal){a, e->token};
@@ -88,18 +74,16 @@ static void do_propose(void *arg, struct effect *e)
     uv_timer_start(&r->timer, refusal_due, 0, 0);
 }
 
-static void do_answer(void *arg, struct effect *e)
+static void do_answer(struct agent *a, struct effect *e)
 {
-    struct agent *a = arg;
     if (!gate_socket_answered(a->gate_socket, e->token, e->data, e->len) &&
         !agent_issuer_answered(a, e->token, e->status, e->data, e->len) &&
         !places_answered(a->places, e->token, e->status, e->data, e->len))
         http_answer(a->http, e->token, e->status, e->data, e->len);
 }
 
-static void do_job(void *arg, struct effect *e)
+static void do_job(struct agent *a, struct effect *e)
 {
-    struct agent *a = arg;
     const Skein__Vote *consent = hostd_is_used() ? node_consent(a->node) : NULL;
     bool may_need_consent =
         e->job->action != NULL || e->job->kind == HV_FENCE || e->job->kind == HV_FORGET;
@@ -108,9 +92,8 @@ static void do_job(void *arg, struct effect *e)
     jobs_submit(a->jobs, e->job);
 }
 
-static void do_evaluate(void *arg, struct effect *e)
+static void do_evaluate(struct agent *a, struct effect *e)
 {
-    struct agent *a = arg;
     const struct evaluation *question = e->evaluation;
     if (!question->is_trial && question->request == NULL && question->validate == NULL)
         recorder_offer(a->recorder, (msec)uv_now(&a->loop), clock_wall(), question->snapshot,
@@ -118,17 +101,8 @@ static void do_evaluate(void *arg, struct effect *e)
     evaluator_run(a->evaluator, e->token, TAKE_PTR(e->evaluation));
 }
 
-static void do_yield(void *arg, const char *host)
+static void do_voters(struct agent *a, const struct effect *e)
 {
-    struct agent *a = arg;
-    struct err err = {0};
-    if (a->council != NULL && voter_groups_transfer(a->council, host, &err) < 0)
-        log_debug("cannot transfer leadership to %s: %s", host, err.msg);
-}
-
-static void do_voters(void *arg, const struct effect *e)
-{
-    struct agent *a = arg;
     struct err err = {0};
     Skein__VoterGroups *said = NULL;
     if (a->council == NULL)
@@ -142,20 +116,9 @@ static void do_voters(void *arg, const struct effect *e)
     voter_history_free(said);
 }
 
-static void do_notice(void *arg _unused_, const char *line)
-{
-    log_info("%s", line);
-}
-
-static void do_trace(void *arg _unused_, const char *line)
-{
-    log_debug("%s", line);
-}
-
 /* What is audited is what people want to see in the log: "move.started plan=... vm=...". */
-static void do_audited(void *arg, const json_t *record)
+static void do_audited(struct agent *a, const json_t *record)
 {
-    struct agent *a = arg;
     _cleanup_(buf_done) struct buf line = {0};
     agent_audit_recorded(a->audit, record);
     JSON_EACH_MEMBER (key, value, record) {
@@ -167,6 +130,62 @@ static void do_audited(void *arg, const json_t *record)
         buf_addf(&line, " %s=%s", key, text != NULL ? text : "?");
     }
     log_info("%s%s", text_at(record, "event"), line.len > 0 ? line.data : "");
+}
+
+static void perform(void *arg, struct effect *e)
+{
+    struct agent *a = arg;
+    struct err err = {0};
+    switch (e->kind) {
+    case EFFECT_SEND:
+        do_send(a, e);
+        break;
+    case EFFECT_DIAL:
+        if (transport_dial(mesh_transport(a->mesh), e->key, &err) < 0)
+            log_err(&err, "mesh");
+        break;
+    case EFFECT_UNDIAL:
+        transport_undial(mesh_transport(a->mesh), e->key);
+        break;
+    case EFFECT_CLOSE:
+        transport_close(mesh_transport(a->mesh), e->key, "the connection is no longer needed");
+        break;
+    case EFFECT_PROPOSE:
+        do_propose(a, e);
+        break;
+    case EFFECT_ANSWER:
+        do_answer(a, e);
+        break;
+    case EFFECT_JOB:
+        do_job(a, e);
+        break;
+    case EFFECT_EVALUATE:
+        do_evaluate(a, e);
+        break;
+    case EFFECT_VOTERS:
+        do_voters(a, e);
+        break;
+    case EFFECT_YIELD:
+        if (a->council != NULL && voter_groups_transfer(a->council, e->key, &err) < 0)
+            log_debug("cannot transfer leadership to %s: %s", e->key, err.msg);
+        break;
+    case EFFECT_ROLL:
+        agent_roll_asked(a, e->key, (const struct roll_task *)(const void *)e->data,
+                         e->data + sizeof(struct roll_task), e->len - sizeof(struct roll_task));
+        break;
+    case EFFECT_NOTICE:
+        log_info("%s", e->key);
+        break;
+    case EFFECT_TRACE:
+        log_debug("%s", e->key);
+        break;
+    case EFFECT_AUDIT:
+        do_audited(a, e->record);
+        break;
+    case EFFECT_JOURNAL: /* on the disk already */
+    case EFFECT_SNAPSHOT:
+        break;
+    }
 }
 
 static void open_recorder(struct agent *a)
@@ -183,22 +202,7 @@ static void open_recorder(struct agent *a)
 
 void agent_open_performer(struct agent *a)
 {
-    struct performer_hands hands = {
-        .arg = a,
-        .send = do_send,
-        .dial = do_dial,
-        .propose = do_propose,
-        .answer = do_answer,
-        .job = do_job,
-        .evaluate = do_evaluate,
-        .voters = do_voters,
-        .yield = do_yield,
-        .roll = agent_roll_asked,
-        .notice = do_notice,
-        .trace = do_trace,
-        .audited = do_audited,
-        .failed = agent_store_failed,
-    };
+    const struct performer_hands hands = {a, perform, agent_store_failed};
     open_recorder(a);
     a->performer = performer_new(a->store, &hands);
 }

@@ -4,7 +4,6 @@
 #include "agent/io/agent_audit.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/effects/performer.h"
-#include "agent/io/http/api_local.h"
 #include "agent/io/http/doctor.h"
 #include "agent/io/http/json.h"
 #include "agent/io/http/query.h"
@@ -54,7 +53,7 @@ bool agent_forwarded_frame(struct agent *a, const char *host, const Skein__Frame
     snprintf(call->host, sizeof call->host, "%s", host);
     if (check_destination(a, request->query, &err) == 0) {
         if (agent_leftovers_call(a, token, request) || doctor_call(a->doctor, token, request) ||
-            api_local_call(a->api_local, token, request) ||
+            agent_snapshot_call(a, token, request) ||
             agent_audit_call(a->audit, agent_now(), token, request))
             return true;
         err_set(&err, ERR_NOT_FOUND, "%s cannot answer this request", a->config->host);

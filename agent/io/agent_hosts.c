@@ -1,8 +1,7 @@
 /* agent_hosts.c - which hosts there are, kept from one life of the agent to the next: one that
  * stays off while all others begin anew is known to nobody else. */
-#include "agent/io/agent_priv.h"
+#include "agent/io/agent_roots.h"
 #include "agent/io/base/state_file.h"
-#include "agent/io/certificates/trust_store.h"
 #include "proto/canon.h"
 #include "tls/pki/revoked.h"
 
@@ -21,8 +20,7 @@ void agent_recall_hosts(struct agent *a)
  * another certificate has spoken since. */
 static bool has_left_for_good(const struct agent *a, const json_t *host)
 {
-    const struct trust *trust = trust_of(a->trust);
-    const char *crl = trust->roots(trust)->crl;
+    const char *crl = agent_roots_own(a)->crl;
     if (!json_is_true(json_object_get(host, "gone")) || crl == NULL || crl[0] == '\0')
         return false;
     msec at = revoked_at(crl, USE_AGENT, json_string_value(json_object_get(host, "name")));

@@ -45,7 +45,7 @@ static const Skein__Token *remembered(void *arg, const char *hash)
 
 static void audit(void *arg, const char *event, const json_t *fields)
 {
-    agent_record(arg, event, fields);
+    agent_record(arg, event, "O", fields);
 }
 
 /* An answer to one of its questions comes while effects are performed: dealt with after them. */

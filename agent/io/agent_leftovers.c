@@ -15,11 +15,10 @@
 static void record(struct agent *a, const char *event, const struct err *err)
 {
     const struct leftover_release *r = &a->release.command;
-    _cleanup_json_ json_t *fields = json_pack(
-        "{s:s, s:s, s:s, s:s, s:s, s:s, s:s*}", "person", r->person, "command", r->digest, "path",
-        r->path, "uuid", r->uuid, "runs_on", r->runs_on, "reason",
-        err != NULL ? err->msg : r->reason, "code", err != NULL ? err_name(err->code) : NULL);
-    agent_record(a, event, fields);
+    agent_record(a, event, "{s:s, s:s, s:s, s:s, s:s, s:s, s:s*}", "person", r->person, "command",
+                 r->digest, "path", r->path, "uuid", r->uuid, "runs_on", r->runs_on, "reason",
+                 err != NULL ? err->msg : r->reason, "code",
+                 err != NULL ? err_name(err->code) : NULL);
 }
 
 static int start(struct agent *a, const Skein__ApiCall *call, struct err *err)

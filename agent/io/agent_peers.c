@@ -13,20 +13,27 @@
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
+#include "proto/base/version.h"
 #include "proto/codec.h"
 
 #define REFUSED_EVERY_MS 1000 /* strangers at the port are logged at most once in this time */
 #define SNAPSHOT_COPY_MAX (16u << 20) /* bytes of a snapshot that another host sends */
 
-static void peer_up(void *arg, const char *host)
+/* The cores ask their neighbours themselves; this is for links that stand for requests alone. */
+#define PING_MS 5000
+#define SILENCE_MS 15000
+
+static void peer_up(void *arg, const struct transport_peer *peer)
 {
     struct agent *a = arg;
-    log_info("linked to %s", host);
+    log_info("linked to %s", peer->host);
     if (a->audit != NULL)
-        agent_audit_peer(a->audit, host, true);
-    if (a->roots != NULL)
-        agent_roots_tell(a->roots, host);
-    agent_step(arg, &(struct event){.kind = EVENT_PEER_UP, .host = host});
+        agent_audit_peer(a->audit, peer->host, true);
+    if (a->roots.is_open && a->mesh != NULL)
+        agent_roots_tell(a, peer->host);
+    agent_step(arg, &(struct event){.kind = EVENT_PEER_UP, .host = peer->host});
+    if (a->mesh != NULL)
+        mesh_send_waiting(a->mesh, peer->host);
 }
 
 static void peer_down(void *arg, const char *host, const char *reason)
@@ -131,7 +138,7 @@ static void frame(void *arg, const char *host, const uint8_t *bytes, size_t len)
     else if (frame->kind_case == SKEIN__FRAME__KIND_SETTINGS)
         agent_settings_received(a, frame->settings);
     else if (frame->kind_case == SKEIN__FRAME__KIND_ROOTS)
-        agent_roots_told(a->roots, host, frame->roots);
+        agent_roots_told(a, host, frame->roots);
     else if (frame->kind_case == SKEIN__FRAME__KIND_AUDIT ||
              frame->kind_case == SKEIN__FRAME__KIND_EVENT)
         agent_audit_frame(a->audit, agent_now(), host, frame);
@@ -142,12 +149,16 @@ static void frame(void *arg, const char *host, const uint8_t *bytes, size_t len)
 
 int agent_open_mesh(struct agent *a, struct err *err)
 {
-    struct mesh_conf conf = {
-        .loop = &a->loop,
-        .config = a->config,
-        .cluster = trust_cluster(a->trust),
+    const struct transport_conf conf = {
+        .cluster = *trust_cluster(a->trust),
+        .host = a->config->host,
+        .listen = a->config->mesh_listen,
+        .directory = a->config->tls_directory,
+        .version = skein_version,
         .incarnation = a->incarnation,
         .seed = a->incarnation,
+        .ping_ms = PING_MS,
+        .silence_ms = SILENCE_MS,
         .arg = a,
         .on_up = peer_up,
         .on_down = peer_down,
@@ -155,5 +166,5 @@ int agent_open_mesh(struct agent *a, struct err *err)
         .on_refused = peer_refused,
         .on_newer = newer_life,
     };
-    return mesh_open(&conf, &a->mesh, err);
+    return mesh_open(&a->loop, &conf, &a->mesh, err);
 }

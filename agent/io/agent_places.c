@@ -1,5 +1,6 @@
 #include "agent/io/agent_places.h"
 
+#include "agent/io/agent_priv.h"
 #include "agent/io/http/json.h"
 #include "agent/io/http/later.h"
 #include "planner/core/elsewhere.h"
@@ -15,10 +16,8 @@ struct asked {
 };
 
 struct agent_places {
-    struct http *http;
+    struct agent *agent;
     struct later *later;
-    void (*snapshot)(void *arg, uint64_t token);
-    void *arg;
     struct asked asked[ASKED_MAX];
 };
 
@@ -35,14 +34,11 @@ static int answer(const void *arg, json_t **ret, struct err *err)
     return elsewhere_ask(q->snapshot, q->len, q->uuid, ret, err);
 }
 
-struct agent_places *places_open(uv_loop_t *loop, struct http *http,
-                                 void (*snapshot)(void *arg, uint64_t token), void *arg)
+struct agent_places *places_open(struct agent *agent)
 {
     struct agent_places *p = xcalloc(1, sizeof *p);
-    p->http = http;
-    p->later = later_open(loop, http, ASKED_MAX);
-    p->snapshot = snapshot;
-    p->arg = arg;
+    p->agent = agent;
+    p->later = later_open(&agent->loop, agent->http, ASKED_MAX);
     return p;
 }
 
@@ -75,12 +71,15 @@ bool places_call(struct agent_places *p, uint64_t token, const Skein__ApiCall *c
         a++;
     if (a == p->asked + ASKED_MAX) {
         err_set(&err, ERR_CAPACITY, "too many concurrent placement queries; try again in a moment");
-        http_json_err(p->http, token, &err, 503);
+        http_json_err(p->agent->http, token, &err, 503);
         return true;
     }
     a->token = token;
     snprintf(a->uuid, sizeof a->uuid, "%s", uuid);
-    p->snapshot(p->arg, token);
+    Skein__ApiCall own = SKEIN__API_CALL__INIT; /* as if it had come in by a door */
+    own.method = (char *)"GET";
+    own.path = (char *)"/v1/snapshot";
+    agent_step(p->agent, &(struct event){.kind = EVENT_API, .token = token, .call = &own});
     return true;
 }
 

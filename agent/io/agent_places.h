@@ -3,15 +3,13 @@
 #ifndef SKEIN_AGENT_IO_AGENT_PLACES_H
 #define SKEIN_AGENT_IO_AGENT_PLACES_H
 
-#include <uv.h>
-
 #include "agent/io/http/http.h"
 
 struct agent_places; /* opaque; belongs to the loop thread */
 
-/* snapshot: have the core answer this token with /v1/snapshot. http is borrowed. */
-struct agent_places *places_open(uv_loop_t *loop, struct http *http,
-                                 void (*snapshot)(void *arg, uint64_t token), void *arg);
+struct agent;
+
+struct agent_places *places_open(struct agent *agent);
 /* Before http closes. The loop has to run on, to close a handle. */
 void places_close(struct agent_places *p); /* NULL is fine */
 

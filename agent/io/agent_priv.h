@@ -9,6 +9,7 @@
 
 #include <uv.h>
 
+#include "agent/core/base/pace.h"
 #include "agent/core/node.h"
 #include "agent/core/orders/leftover_release.h"
 #include "agent/io/agent.h"
@@ -22,7 +23,7 @@ struct agent {
     uv_timer_t tick, trim, left;
     msec began, tick_at; /* clock_since_power(): the first tick; the next one, 0: none is set */
     msec resign_by;      /* uv_now(): told to stop, it waits until then for another planner */
-    uv_signal_t on_term, on_int, on_hup, on_usr1, on_usr2;
+    uv_signal_t signals[5];
     uint64_t incarnation;
     char *store_path;
 
@@ -38,7 +39,6 @@ struct agent {
     struct evaluator *evaluator;
     struct recorder *recorder;
     struct http *http;
-    struct api_local *api_local;
     struct console *console;
     struct agent_places *places;
     struct history_calls *history;
@@ -47,13 +47,20 @@ struct agent {
     struct agent_audit *audit;
     bool in_roots_request, files_changed; /* the next tick loads the changed certificates */
     uint64_t roster_followed; /* the newest roster version that the audit log mentions */
-    struct agent_roots *roots;
     struct agent_settings *settings;
     struct agent_checks *checks;
     struct exporter *exporter; /* NULL: nobody is sent reports */
     struct notifier *notifier; /* NULL: nobody is sent notices */
     struct renewer *renewer;   /* NULL: this host does not renew by itself */
     struct issuer *issuer;     /* NULL: this host issues no certificates */
+
+    struct {
+        bool is_open;
+        struct revoker *revoker;     /* NULL: no hypervisor that reads lists */
+        char complaint[ERR_MSG_MAX]; /* of the hypervisor, as it was logged last */
+        char refusal[ERR_MSG_MAX];   /* of other hosts' roots, likewise */
+        struct pace refusals;
+    } roots;
 
     struct {
         struct roll_look *examined; /* waits for the hypervisor's findings; owned */
@@ -104,8 +111,10 @@ int agent_open_mesh(struct agent *a, struct err *err);
 int agent_open_http(struct agent *a, struct err *err);
 int agent_open_council(struct agent *a, struct err *err);
 
-/* Into this host's audit; fields: an object, borrowed. */
-void agent_record(struct agent *a, const char *event, const json_t *fields);
+/* Into this host's audit; json_pack's format and arguments make the record's object. */
+void agent_record(struct agent *a, const char *event, const char *fmt, ...);
+/* Proposes a Raft log entry without waiting for the outcome. arg is the agent. */
+void agent_propose(void *arg, const uint8_t *entry, size_t len);
 
 /* Before the doors are opened, where the configuration wants it. */
 int agent_open_issuer(struct agent *a, struct err *err);
@@ -119,11 +128,13 @@ void agent_host_asks(void *arg, uint64_t token, void *session, const char *netwo
 bool agent_forwarded_frame(struct agent *a, const char *host, const Skein__Frame *frame);
 void agent_forwarded_answer(void *arg, uint64_t token, unsigned status, const void *body,
                             size_t len);
+/* GET /v1/snapshots/DIGEST. True if the call is that one; the answer follows. */
+bool agent_snapshot_call(struct agent *a, uint64_t token, const Skein__ApiCall *call);
 struct doctor_conf agent_doctor_conf(const struct agent *a);
 
 /* The performer's hand; and true: the result was for it. */
-void agent_roll_asked(void *arg, const char *asker, const struct roll_task *task, const void *ask,
-                      size_t len);
+void agent_roll_asked(struct agent *a, const char *asker, const struct roll_task *task,
+                      const void *ask, size_t len);
 bool agent_roll_examined(struct agent *a, const struct hv_result *result);
 void agent_roll_stop(struct agent *a);
 
@@ -166,6 +177,10 @@ void agent_free_checks(struct agent *a);
 int agent_renew_http(struct agent *a, struct err *err);
 
 void agent_open_roots(struct agent *a);
+/* Others' files were followed: who reads them has to read them again. */
+void agent_roots_followed(struct agent *a);
+/* What this host believes now, its hypervisor does too. */
+void agent_roots_held(struct agent *a);
 int agent_open_renewer(struct agent *a, struct err *err);
 /* The host says so when one of its certificates ends soon. */
 void agent_watch_certificates(struct agent *a);

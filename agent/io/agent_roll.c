@@ -88,10 +88,9 @@ bool agent_roll_examined(struct agent *a, const struct hv_result *result)
     return true;
 }
 
-void agent_roll_asked(void *arg, const char *asker, const struct roll_task *task, const void *ask,
-                      size_t len)
+void agent_roll_asked(struct agent *a, const char *asker, const struct roll_task *task,
+                      const void *ask, size_t len)
 {
-    struct agent *a = arg;
     if (a->roll.examined != NULL || a->roll.thread != NULL)
         return;
     if (a->roll.done.data == NULL) {

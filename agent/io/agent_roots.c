@@ -2,10 +2,11 @@
 
 #include <stdio.h>
 
-#include "agent/core/base/pace.h"
 #include "agent/core/state/state.h"
+#include "agent/io/agent_audit.h"
 #include "agent/io/certificates/revoker.h"
-#include "agent/io/hostd/client.h"
+#include "agent/io/effects/jobs.h"
+#include "agent/io/mesh.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
@@ -15,17 +16,9 @@
 #define REFUSAL_EVERY_MS 60000
 #define REFUSALS_AT_ONCE 20
 
-struct agent_roots {
-    struct agent_roots_conf conf;
-    struct revoker *revoker;                      /* NULL: no hypervisor that reads lists */
-    char complaint[sizeof((struct err *)0)->msg]; /* of the hypervisor, as it was logged last */
-    char refusal[sizeof((struct err *)0)->msg];   /* of other hosts' roots, likewise */
-    struct pace refusals;
-};
-
-static const struct trust_roots *own(const struct agent_roots *r)
+const struct trust_roots *agent_roots_own(const struct agent *a)
 {
-    const struct trust *trust = trust_of(r->conf.trust);
+    const struct trust *trust = trust_of(a->trust);
     return trust->roots(trust);
 }
 
@@ -39,135 +32,113 @@ static bool goes_to_revoked(void *arg, const struct hv_move *move)
 static void revoker_done(void *arg, const struct revoked *revoked, unsigned ended,
                          const struct err *err)
 {
-    struct agent_roots *r = arg;
+    struct agent *a = arg;
     if (err->code == ERR_OK)
-        r->conf.held(r->conf.arg);
-    if (err->code != ERR_OK && strcmp(err->msg, r->complaint) != 0)
+        agent_roots_held(a);
+    if (err->code != ERR_OK && strcmp(err->msg, a->roots.complaint) != 0)
         log_warn("the hypervisor does not enforce the new revocation list yet: %s", err->msg);
-    snprintf(r->complaint, sizeof r->complaint, "%s", err->code != ERR_OK ? err->msg : "");
+    snprintf(a->roots.complaint, sizeof a->roots.complaint, "%s",
+             err->code != ERR_OK ? err->msg : "");
     if (revoked == NULL)
         return;
-    unsigned aborted = jobs_abort_moves(r->conf.jobs, goes_to_revoked, (void *)(uintptr_t)revoked);
+    unsigned aborted = jobs_abort_moves(a->jobs, goes_to_revoked, (void *)(uintptr_t)revoked);
     log_info("the hypervisor now enforces the new revocation list: closed %u sessions, aborted %u "
              "migrations",
              ended, aborted);
-    r->conf.hypervisor_told(r->conf.arg, ended);
+    agent_record(a, "revocations.held", "{s:I, s:i}", "revocations",
+                 (json_int_t)agent_roots_own(a)->revocations, "sessions_ended", (int)ended);
 }
 
-static void open_revoker(struct agent_roots *r)
+static void open_revoker(struct agent *a)
 {
-    const struct config *config = r->conf.config;
+    const struct config *config = a->config;
     if (!config_drives_libvirt(config) ||
         (config->tls_libvirt_crl[0] == '\0' && config->tls_qemu_crl[0] == '\0'))
         return;
-    r->revoker = revoker_open(&(struct revoker_conf){
-        .loop = r->conf.loop,
+    a->roots.revoker = revoker_open(&(struct revoker_conf){
+        .loop = &a->loop,
         .state_dir = config->host_dir,
         .apply = hostd_is_used() ? hostd_revoke : NULL,
         .libvirt_crl = config->tls_libvirt_crl,
         .qemu_crl = config->tls_qemu_crl,
-        .arg = r,
+        .arg = a,
         .done = revoker_done,
     });
 }
 
-static void tell_hypervisor(struct agent_roots *r)
+static void tell_hypervisor(struct agent *a)
 {
-    if (r->revoker != NULL)
-        revoker_take(r->revoker, own(r)->machines, own(r)->crl);
+    if (a->roots.revoker != NULL)
+        revoker_take(a->roots.revoker, agent_roots_own(a)->machines, agent_roots_own(a)->crl);
     else
-        r->conf.held(r->conf.arg);
+        agent_roots_held(a);
 }
 
 /* ---- life ---- */
 
-struct agent_roots *agent_roots_open(const struct agent_roots_conf *conf)
+void agent_open_roots(struct agent *a)
 {
-    struct agent_roots *r = xcalloc(1, sizeof *r);
-    r->conf = *conf;
-    r->refusals = (struct pace){.every = REFUSAL_EVERY_MS, .burst = REFUSALS_AT_ONCE};
-    open_revoker(r);
-    tell_hypervisor(r);
-    return r;
-}
-
-void agent_roots_stop(struct agent_roots *r)
-{
-    revoker_close(TAKE_PTR(r->revoker));
-}
-
-void agent_roots_free(struct agent_roots *r)
-{
-    free(r);
+    a->roster_followed = trust_roster(a->trust)->version;
+    a->roots.refusals = (struct pace){.every = REFUSAL_EVERY_MS, .burst = REFUSALS_AT_ONCE};
+    open_revoker(a);
+    tell_hypervisor(a);
+    a->roots.is_open = true;
 }
 
 /* ---- peers ---- */
 
-void agent_roots_tell(struct agent_roots *r, const char *host)
+void agent_roots_tell(struct agent *a, const char *host)
 {
     Skein__Frame frame = SKEIN__FRAME__INIT;
     struct err err;
-    size_t len;
     frame.kind_case = SKEIN__FRAME__KIND_ROOTS;
-    frame.roots = state_roots_message(own(r));
-    _cleanup_(freep) uint8_t *bytes = codec_pack(&frame.base, &len);
+    frame.roots = state_roots_message(agent_roots_own(a));
     if (host == NULL)
-        agent_audit_tell_all(r->conf.audit, &frame);
+        agent_audit_tell_all(a->audit, &frame);
     else
-        mesh_send(r->conf.mesh, host, bytes, len, &err);
+        mesh_send(a->mesh, host, &frame, &err);
     skein__roots__free_unpacked(frame.roots, NULL);
 }
 
-static int reload_users(struct agent_roots *r, struct err *err)
+static int reload_users(struct agent *a, struct err *err)
 {
-    tell_hypervisor(r);
-    int rc = mesh_reload(r->conf.mesh, err); /* links of those who were revoked end */
-    return rc < 0 ? rc : agent_audit_reload(r->conf.audit, clock_wall(), err);
+    tell_hypervisor(a);
+    int rc = transport_reload(mesh_transport(a->mesh), err); /* ends links of revoked hosts */
+    return rc < 0 ? rc : notary_reload(agent_audit_notary(a->audit), clock_wall(), err);
 }
 
 /* A peer repeats itself each time it is linked. */
-static void refuse(struct agent_roots *r, const char *from, const struct err *err)
+static void refuse(struct agent *a, const char *from, const struct err *err)
 {
-    if (strcmp(err->msg, r->refusal) == 0 || !pace_take(&r->refusals, (msec)uv_now(r->conf.loop)))
+    if (strcmp(err->msg, a->roots.refusal) == 0 ||
+        !pace_take(&a->roots.refusals, (msec)uv_now(&a->loop)))
         return;
-    snprintf(r->refusal, sizeof r->refusal, "%s", err->msg);
+    snprintf(a->roots.refusal, sizeof a->roots.refusal, "%s", err->msg);
     log_warn("rejected the root CA and roster update from %s: %s: %s", from, err_name(err->code),
              err->msg);
-    r->conf.refused(r->conf.arg, from, err);
+    agent_record(a, "roots.refused", "{s:s, s:s, s:s}", "from", from, "code", err_name(err->code),
+                 "reason", err->msg);
 }
 
-/* Followed where it is newer and proves itself. */
-static int follow(struct agent_roots *r, const char *from, const struct trust_roots *told,
-                  struct err *err)
+int agent_roots_follow(struct agent *a, const char *from, const struct trust_roots *told,
+                       struct err *err)
 {
     bool changed = false;
-    int rc = trust_adopt(r->conf.trust, told, clock_wall(), &changed, err);
+    int rc = trust_adopt(a->trust, told, clock_wall(), &changed, err);
     if (rc < 0)
-        refuse(r, from, err);
+        refuse(a, from, err);
     if (rc < 0 || !changed)
         return rc;
     struct err why = {0};
     log_info("applied the root CA and roster update from %s: roster version %llu, revocation list "
              "number %llu",
-             from, (unsigned long long)own(r)->roster_version,
-             (unsigned long long)own(r)->revocations);
-    if (reload_users(r, &why) < 0)
+             from, (unsigned long long)agent_roots_own(a)->roster_version,
+             (unsigned long long)agent_roots_own(a)->revocations);
+    if (reload_users(a, &why) < 0)
         log_err(&why, "roots");
-    r->conf.followed(r->conf.arg);
-    agent_roots_tell(r, NULL);
+    agent_roots_followed(a);
+    agent_roots_tell(a, NULL);
     return 0;
-}
-
-int agent_roots_offer(struct agent_roots *r, const struct trust_roots *offered, struct err *err)
-{
-    return follow(r, "an API client", offered, err);
-}
-
-void agent_roots_agreed(struct agent_roots *r, const struct trust_roots *agreed)
-{
-    struct err err;
-    if (agreed != NULL)
-        follow(r, "the voters", agreed, &err);
 }
 
 static char *copy_as_text(const ProtobufCBinaryData *bytes)
@@ -175,19 +146,20 @@ static char *copy_as_text(const ProtobufCBinaryData *bytes)
     return xasprintf("%.*s", (int)bytes->len, bytes->data != NULL ? (char *)bytes->data : "");
 }
 
-void agent_roots_told(struct agent_roots *r, const char *host, const Skein__Roots *roots)
+void agent_roots_told(struct agent *a, const char *host, const Skein__Roots *roots)
 {
     _cleanup_(freep) char *machines = copy_as_text(&roots->machines),
                           *people = copy_as_text(&roots->people);
     _cleanup_(freep) char *crl = copy_as_text(&roots->crl), *roster = copy_as_text(&roots->roster);
     struct err err;
-    follow(r, host, &(struct trust_roots){machines, people, crl, roster, 0, 0, 0}, &err);
+    agent_roots_follow(a, host, &(struct trust_roots){machines, people, crl, roster, 0, 0, 0},
+                       &err);
 }
 
-int agent_roots_reload(struct agent_roots *r, struct err *err)
+int agent_roots_reload(struct agent *a, struct err *err)
 {
-    int rc = trust_reload(r->conf.trust, clock_wall(), err);
+    int rc = trust_reload(a->trust, clock_wall(), err);
     if (rc < 0)
-        refuse(r, r->conf.config->host, err);
-    return rc < 0 ? rc : reload_users(r, err);
+        refuse(a, a->config->host, err);
+    return rc < 0 ? rc : reload_users(a, err);
 }

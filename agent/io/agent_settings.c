@@ -223,14 +223,11 @@ void agent_settings_report(const struct agent *a, Skein__HostChecks *checks)
 {
     const struct agent_settings *s = a->settings;
     const struct err *problems[] = {&s->rejected, &s->invalid, &s->unopened, &s->unsaved};
-    json_t *compared = effective_compared(s->effective), *value;
-    const char *key;
+    json_t *compared = effective_compared(s->effective);
     CODEC_SET(checks, settings_ms, (uint64_t)settings_changed_at(s->held));
     checks->settings = xcalloc(json_object_size(compared), sizeof(Skein__Tag *));
-    json_object_foreach(compared, key, value)
-    {
+    JSON_EACH_MEMBER (key, value, compared)
         checks->settings[checks->n_settings++] = codec_new_tag(key, json_string_value(value));
-    }
     for (size_t i = 0; i < ARRAY_SIZE(problems); i++)
         if (problems[i]->code != ERR_OK)
             health_report(checks, CHECK_SETTINGS_DIFFER, "cluster",
@@ -243,10 +240,8 @@ void agent_settings_report(const struct agent *a, Skein__HostChecks *checks)
  * a receiver has its new name. */
 static json_t *values_after(const struct agent *a, json_t *changes)
 {
-    json_t *values = json_deep_copy(settings_values(a->settings->held)), *value;
-    const char *key;
-    json_object_foreach(changes, key, value)
-    {
+    json_t *values = json_deep_copy(settings_values(a->settings->held));
+    JSON_EACH_MEMBER (key, value, changes) {
         json_object_del(values, key);
         json_object_set_new(values, key, json_deep_copy(value));
     }

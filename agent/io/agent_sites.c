@@ -45,16 +45,13 @@ void agent_sites_report(const struct agent *a, const Skein__HostChecks *previous
                         Skein__HostChecks *checks)
 {
     _cleanup_json_ json_t *sites = sites_read(a->node_conf->settings), *shortest = json_object();
-    const char *name;
-    json_t *site;
     if (a->node == NULL || a->mesh == NULL || json_object_size(sites) < 2)
         return;
     const struct view *view = node_view(a->node);
     struct measurement m = {view, sites, sites_of_host(sites, view, a->config->host), shortest};
-    mesh_links(a->mesh, note_link, &m);
+    transport_links(mesh_transport(a->mesh), note_link, &m);
     checks->round_trips = xcalloc(json_object_size(sites), sizeof(Skein__SiteRoundTrip *));
-    json_object_foreach(sites, name, site)
-    {
+    JSON_EACH_MEMBER (name, site, sites) {
         const json_t *ms = json_object_get(shortest, name);
         if (ms == NULL)
             continue;

@@ -49,7 +49,7 @@ static void take_hook_files(struct agent *a)
     _cleanup_json_ json_t *files =
         hostd_is_used() ? hostd_gate_files() : start_gate_take_files(a->config->host_dir);
     JSON_EACH (fields, json_object_get(files, "overrides"))
-        agent_record(a, "ha.gate_overridden", fields);
+        agent_record(a, "ha.gate_overridden", "O", fields);
     JSON_EACH (uuid, json_object_get(files, "deferred")) {
         Skein__ApiCall call = SKEIN__API_CALL__INIT;
         call.method = (char *)"deferred";

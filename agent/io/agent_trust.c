@@ -14,17 +14,6 @@
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 
-static void hypervisor_told(void *arg, unsigned ended)
-{
-    struct agent *a = arg;
-    struct effects effects = {0};
-    struct step step = {.now = agent_now(), .conf = a->node_conf, .out = &effects};
-    const struct trust *trust = trust_of(a->trust);
-    effect_audit(&step, "revocations.held", "{s:I, s:i}", "revocations",
-                 (json_int_t)trust->roots(trust)->revocations, "sessions_ended", (int)ended);
-    performer_take(a->performer, step.now.wall, &effects);
-}
-
 void agent_watch_certificates(struct agent *a)
 {
     Skein__HostCapability *own = a->node_conf->own->capability;
@@ -66,13 +55,11 @@ void agent_use_changed_files(struct agent *a)
 }
 
 /* Also a reason to sign the audit's head anew, by a certificate that is believed from now on. */
-static void roots_followed(void *arg)
+void agent_roots_followed(struct agent *a)
 {
-    struct agent *a = arg;
     struct effects effects = {0};
     struct step step = {.now = agent_now(), .conf = a->node_conf, .out = &effects};
-    const struct trust *trust = trust_of(a->trust);
-    const struct trust_roots *own = trust->roots(trust);
+    const struct trust_roots *own = agent_roots_own(a);
     const struct roster *roster = trust_roster(a->trust);
     effect_audit(&step, "roots.followed", "{s:I, s:I, s:s}", "roster_version",
                  (json_int_t)own->roster_version, "revocations", (json_int_t)own->revocations,
@@ -96,44 +83,16 @@ static void roots_followed(void *arg)
 static bool is_superseded(void *arg)
 {
     const struct agent *a = arg;
-    const struct trust *trust = trust_of(a->trust);
     if (hostd_is_used())
         return hostd_certificates().superseded;
-    return ending_is_superseded(a->config, trust->roots(trust)->machines, clock_wall());
+    return ending_is_superseded(a->config, agent_roots_own(a)->machines, clock_wall());
 }
 
-static void roots_held(void *arg)
+void agent_roots_held(struct agent *a)
 {
-    struct agent *a = arg;
-    const struct trust *trust = trust_of(a->trust);
-    const struct trust_roots *own = trust->roots(trust);
+    const struct trust_roots *own = agent_roots_own(a);
     a->node_conf->trust_number = own->roster_version + own->revocations;
     a->node_conf->renewed = !is_superseded(a);
-}
-
-static void roots_refused(void *arg, const char *from, const struct err *err)
-{
-    _cleanup_json_ json_t *fields =
-        json_pack("{s:s, s:s, s:s}", "from", from, "code", err_name(err->code), "reason", err->msg);
-    agent_record(arg, "roots.refused", fields);
-}
-
-void agent_open_roots(struct agent *a)
-{
-    a->roster_followed = trust_roster(a->trust)->version;
-    a->roots = agent_roots_open(&(struct agent_roots_conf){
-        .loop = &a->loop,
-        .config = a->config,
-        .trust = a->trust,
-        .mesh = a->mesh,
-        .audit = a->audit,
-        .jobs = a->jobs,
-        .arg = a,
-        .hypervisor_told = hypervisor_told,
-        .refused = roots_refused,
-        .followed = roots_followed,
-        .held = roots_held,
-    });
 }
 
 /* ---- renewal ---- */
@@ -141,27 +100,25 @@ void agent_open_roots(struct agent *a)
 void agent_read_again(struct agent *a)
 {
     struct err err = {0};
-    if (agent_roots_reload(a->roots, &err) < 0 || use_files(a, &err) < 0) {
+    if (agent_roots_reload(a, &err) < 0 || use_files(a, &err) < 0) {
         log_err(&err, "reload failed; the old certificates and roster stay in use");
         return;
     }
     log_info("reloaded the certificates, the revocation list and the roster");
-    agent_roots_tell(a->roots, NULL);
+    agent_roots_tell(a, NULL);
 }
 
 static void renewed(void *arg, const struct err *err)
 {
     struct agent *a = arg;
-    struct effects effects = {0};
-    struct step step = {.now = agent_now(), .conf = a->node_conf, .out = &effects};
     if (err->code != ERR_OK) {
         log_warn("cannot renew this host's certificates yet: %s: %s", err_name(err->code),
                  err->msg);
         return;
     }
-    effect_audit(&step, "certificates.renewed", "{}");
-    performer_take(a->performer, step.now.wall, &effects);
-    agent_read_again(a);
+    agent_record(a, "certificates.renewed", "{}");
+    if (!a->stopping)
+        agent_read_again(a);
 }
 
 static bool is_migrating(void *arg)
@@ -210,7 +167,7 @@ static int take_roots(struct agent *a, const Skein__ApiCall *call, struct err *e
             "the request must contain only the string fields machines, people, crl and roster");
     /* New root CAs restart the HTTPS server, which must not happen inside one of its requests. */
     a->in_roots_request = true;
-    rc = agent_roots_offer(a->roots, &roots, err);
+    rc = agent_roots_follow(a, "an API client", &roots, err);
     a->in_roots_request = false;
     return rc;
 }
@@ -220,14 +177,13 @@ static int take_roots(struct agent *a, const Skein__ApiCall *call, struct err *e
 bool agent_admits_roots(void *arg, void *session, const char *method, const char *path)
 {
     const struct agent *a = arg;
-    const struct trust *trust = trust_of(a->trust);
     _cleanup_(chain_done) struct chain chain = {.n = 0};
     _cleanup_(anchor_freep) struct anchor *users = NULL;
     struct subject subject;
     struct err err;
     return strcmp(method, "POST") == 0 && strcmp(path, "/v1/roots") == 0 &&
            chain_of_peer(session, &chain, &err) == 0 &&
-           anchor_new(trust->roots(trust)->people, trust->roots(trust)->crl, &users, &err) == 0 &&
+           anchor_new(agent_roots_own(a)->people, agent_roots_own(a)->crl, &users, &err) == 0 &&
            anchor_verify(users, chain.crts, chain.n, trust_cluster(a->trust)->name, USE_PERSON,
                          clock_wall(), &subject, &err) == 0;
 }
@@ -258,8 +214,7 @@ bool agent_roots_call(struct agent *a, uint64_t token, const Skein__ApiCall *cal
         http_json_err(a->http, token, &err, api_status_of(err.code));
         return true;
     }
-    const struct trust *trust = trust_of(a->trust);
-    const struct trust_roots *own = trust->roots(trust);
+    const struct trust_roots *own = agent_roots_own(a);
     http_json_answer(a->http, token, 200,
                      json_pack("{s:I, s:I}", "roster_version", (json_int_t)own->roster_version,
                                "revocations", (json_int_t)own->revocations));

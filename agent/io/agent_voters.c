@@ -15,8 +15,10 @@
 
 static void follow_agreed(struct agent *a)
 {
-    if (!a->stopping && a->roots != NULL)
-        agent_roots_agreed(a->roots, state_roots(node_state(a->node)));
+    const struct trust_roots *agreed = state_roots(node_state(a->node));
+    struct err err;
+    if (!a->stopping && a->roots.is_open && agreed != NULL)
+        agent_roots_follow(a, "the voters", agreed, &err);
     agent_write_member_marker(a);
 }
 
@@ -26,10 +28,8 @@ static int raft_send(void *arg, const char *host, const uint8_t *bytes, size_t l
     Skein__Frame frame = SKEIN__FRAME__INIT;
     frame.kind_case = SKEIN__FRAME__KIND_RAFT;
     frame.raft = (ProtobufCBinaryData){.data = (uint8_t *)(uintptr_t)bytes, .len = len};
-    size_t packed_len;
-    _cleanup_(freep) uint8_t *packed = codec_pack(&frame.base, &packed_len);
     struct err err;
-    return mesh_send(a->mesh, host, packed, packed_len, &err);
+    return mesh_send(a->mesh, host, &frame, &err);
 }
 
 static bool applied(void *arg, uint64_t index, uint64_t term, const void *bytes, size_t len,
@@ -114,7 +114,7 @@ static void group_changed(void *arg, const struct voter_groups *council)
              voter_groups_votes(council)    ? "is a voter"
              : voter_groups_is_new(council) ? "is waiting for the other initial voters"
                                             : "is not a voter");
-    agent_audit_voters(a->audit, conf->voters, conf->n_voters);
+    notary_voters(agent_audit_notary(a->audit), conf->voters, conf->n_voters);
     agent_step(a, &(struct event){.kind = EVENT_VOTERS});
 }
 

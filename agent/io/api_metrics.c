@@ -1,6 +1,5 @@
 #include "agent/io/api_metrics.h"
 
-#include <dirent.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -8,20 +7,17 @@
 #include "agent/core/api/metrics.h"
 #include "agent/core/fleet/sites.h"
 #include "agent/io/config/libvirt_conf.h"
+#include "proto/base/fd.h"
 #include "proto/base/version.h"
 #include "proto/canon.h"
 #include "tls/pki/pki.h"
 
 static double descriptors(void)
 {
-    DIR *d = opendir("/proc/self/fd");
-    double n = -3; /* ".", "..", and the directory's own */
-    if (d == NULL)
-        return 0;
-    while (readdir(d) != NULL)
+    int n = -3; /* ".", "..", and the directory's own */
+    FOR_EACH_DIR_ENTRY (e, dir, "/proc/self/fd")
         n++;
-    closedir(d);
-    return n;
+    return MAX(n, 0);
 }
 
 /* The names and meanings are those of Prometheus' own client libraries. */
@@ -53,7 +49,7 @@ static void process(struct buf *b)
 static void certificates(struct buf *b, const struct mesh *mesh, msec wall)
 {
     msec certificate, crl;
-    mesh_validity(mesh, &certificate, &crl);
+    transport_validity(mesh_transport(mesh), &certificate, &crl);
     metrics_single(b, "skein_certificate_remaining_seconds", "gauge",
                    "Time until this agent's certificate expires.",
                    (double)(certificate - wall) / 1e3);
@@ -128,15 +124,12 @@ static void round_trips(struct buf *b, const struct mesh *mesh, const struct set
 {
     static const char name[] = "skein_peer_round_trip_seconds";
     _cleanup_json_ json_t *sites = sites_read(settings), *times = json_object();
-    const char *peer;
-    json_t *ms;
     if (json_object_size(sites) == 0)
         return;
-    mesh_links(mesh, note_round_trip, times);
+    transport_links(mesh_transport(mesh), note_round_trip, times);
     metrics_family(b, name, "gauge",
                    "Latest round-trip time to each connected agent, if the cluster has sites.");
-    json_object_foreach(times, peer, ms)
-    {
+    JSON_EACH_MEMBER (peer, ms, times) {
         _cleanup_(freep) char *labels = xasprintf("peer=\"%s\"", peer);
         metrics_sample(b, name, labels, (double)json_integer_value(ms) / 1e3);
     }

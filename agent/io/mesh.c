@@ -1,7 +1,7 @@
 #include "agent/io/mesh.h"
 
 #include "proto/base/log.h"
-#include "proto/base/version.h"
+#include "proto/codec.h"
 
 /* Messages taken in one turn of the loop: enough to keep up with any peer, few enough that timers
  * and other sockets are not kept waiting for more than some milliseconds. */
@@ -12,10 +12,6 @@
 #define WAITING_MAX 1024
 #define WAITING_BYTES_MAX (8u << 20)
 
-/* The cores ask their neighbours themselves; this is for links that stand for requests alone. */
-#define PING_MS 5000
-#define SILENCE_MS 15000
-
 struct waiting {
     char *host;
     uint8_t *bytes;
@@ -25,7 +21,7 @@ struct waiting {
 
 struct mesh {
     struct transport *transport;
-    struct mesh_conf conf;
+    uv_loop_t *loop;
     uv_poll_t poll;
     uv_prepare_t prepare;
     uv_check_t check;
@@ -36,13 +32,11 @@ struct mesh {
     struct waiting *waiting; /* in their order */
     size_t n_waiting, cap_waiting, waiting_bytes;
     unsigned open_handles;
-    void (*closed)(void *arg);
-    void *closed_arg;
 };
 
 static msec mono_now(const struct mesh *mesh)
 {
-    return (msec)uv_now(mesh->conf.loop);
+    return (msec)uv_now(mesh->loop);
 }
 
 static void on_idle(uv_idle_t *idle)
@@ -50,11 +44,9 @@ static void on_idle(uv_idle_t *idle)
     (void)idle; /* its being active is what counts: the loop does not sleep */
 }
 
-static void on_poll(uv_poll_t *poll, int status, int events)
+static void on_poll(uv_poll_t *poll, int status _unused_, int events _unused_)
 {
     struct mesh *mesh = poll->data;
-    (void)status;
-    (void)events;
     mesh->readable = true; /* check does the work */
 }
 
@@ -107,7 +99,7 @@ static void waiting_expire(struct mesh *mesh)
         waiting_drop(mesh, 0);
 }
 
-static void waiting_send(struct mesh *mesh, const char *host)
+void mesh_send_waiting(struct mesh *mesh, const char *host)
 {
     struct err err = {0};
     for (size_t i = 0; i < mesh->n_waiting;) {
@@ -143,62 +135,6 @@ int mesh_send_soon(struct mesh *mesh, const char *host, const uint8_t *bytes, si
     return 0;
 }
 
-/* ---- the transport's word ---- */
-
-static void peer_up(void *arg, const struct transport_peer *peer)
-{
-    struct mesh *mesh = arg;
-    mesh->conf.on_up(mesh->conf.arg, peer->host);
-    waiting_send(mesh, peer->host);
-}
-
-static void peer_down(void *arg, const char *host, const char *reason)
-{
-    struct mesh *mesh = arg;
-    mesh->conf.on_down(mesh->conf.arg, host, reason);
-}
-
-static void frame(void *arg, const char *host, const uint8_t *bytes, size_t len)
-{
-    struct mesh *mesh = arg;
-    mesh->conf.on_frame(mesh->conf.arg, host, bytes, len);
-}
-
-static void refused(void *arg, const char *address, const struct err *err)
-{
-    struct mesh *mesh = arg;
-    mesh->conf.on_refused(mesh->conf.arg, address, err);
-}
-
-static void newer(void *arg, uint64_t incarnation)
-{
-    struct mesh *mesh = arg;
-    mesh->conf.on_newer(mesh->conf.arg, incarnation);
-}
-
-static int transport_open(struct mesh *mesh, struct err *err)
-{
-    const struct config *config = mesh->conf.config;
-    struct transport_conf conf = {
-        .cluster = *mesh->conf.cluster,
-        .host = config->host,
-        .listen = config->mesh_listen,
-        .directory = config->tls_directory,
-        .version = skein_version,
-        .incarnation = mesh->conf.incarnation,
-        .seed = mesh->conf.seed,
-        .ping_ms = PING_MS,
-        .silence_ms = SILENCE_MS,
-        .arg = mesh,
-        .on_up = peer_up,
-        .on_down = peer_down,
-        .on_frame = frame,
-        .on_refused = refused,
-        .on_newer = newer,
-    };
-    return transport_new(&conf, &mesh->transport, err);
-}
-
 static void handle_closed(uv_handle_t *handle)
 {
     struct mesh *mesh = handle->data;
@@ -208,28 +144,27 @@ static void handle_closed(uv_handle_t *handle)
     while (mesh->n_waiting > 0)
         waiting_drop(mesh, mesh->n_waiting - 1);
     free(mesh->waiting);
-    if (mesh->closed != NULL)
-        mesh->closed(mesh->closed_arg);
     free(mesh);
 }
 
-int mesh_open(const struct mesh_conf *conf, struct mesh **ret, struct err *err)
+int mesh_open(uv_loop_t *loop, const struct transport_conf *conf, struct mesh **ret,
+              struct err *err)
 {
     struct mesh *mesh = xcalloc(1, sizeof *mesh);
-    mesh->conf = *conf;
+    mesh->loop = loop;
     mesh->timer_at = QUANTITY_UNKNOWN;
-    uv_update_time(conf->loop);
-    int rc = transport_open(mesh, err);
+    uv_update_time(loop);
+    int rc = transport_new(conf, &mesh->transport, err);
     if (rc < 0) {
         transport_free(mesh->transport);
         free(mesh);
         return rc;
     }
-    uv_poll_init(conf->loop, &mesh->poll, transport_fd(mesh->transport));
-    uv_prepare_init(conf->loop, &mesh->prepare);
-    uv_check_init(conf->loop, &mesh->check);
-    uv_idle_init(conf->loop, &mesh->idle);
-    uv_timer_init(conf->loop, &mesh->timer);
+    uv_poll_init(loop, &mesh->poll, transport_fd(mesh->transport));
+    uv_prepare_init(loop, &mesh->prepare);
+    uv_check_init(loop, &mesh->check);
+    uv_idle_init(loop, &mesh->idle);
+    uv_timer_init(loop, &mesh->timer);
     mesh->poll.data = mesh->prepare.data = mesh->check.data = mesh->idle.data = mesh->timer.data =
         mesh;
     mesh->open_handles = 5;
@@ -240,47 +175,20 @@ int mesh_open(const struct mesh_conf *conf, struct mesh **ret, struct err *err)
     return 0;
 }
 
-int mesh_send(struct mesh *mesh, const char *host, const uint8_t *bytes, size_t len,
-              struct err *err)
+struct transport *mesh_transport(const struct mesh *mesh)
 {
+    return mesh->transport;
+}
+
+int mesh_send(struct mesh *mesh, const char *host, const Skein__Frame *frame, struct err *err)
+{
+    size_t len;
+    _cleanup_(freep) uint8_t *bytes = codec_pack(&frame->base, &len);
     return transport_send(mesh->transport, host, bytes, len, err);
 }
 
-int mesh_dial(struct mesh *mesh, const char *address, struct err *err)
+void mesh_close(struct mesh *mesh)
 {
-    return transport_dial(mesh->transport, address, err);
-}
-
-void mesh_undial(struct mesh *mesh, const char *address)
-{
-    transport_undial(mesh->transport, address);
-}
-
-void mesh_disconnect(struct mesh *mesh, const char *host, const char *reason)
-{
-    transport_close(mesh->transport, host, reason);
-}
-
-void mesh_links(const struct mesh *mesh,
-                bool (*visit)(void *arg, const struct transport_link *link), void *arg)
-{
-    transport_links(mesh->transport, visit, arg);
-}
-
-void mesh_validity(const struct mesh *mesh, msec *ret_certificate, msec *ret_crl)
-{
-    transport_validity(mesh->transport, ret_certificate, ret_crl);
-}
-
-int mesh_reload(struct mesh *mesh, struct err *err)
-{
-    return transport_reload(mesh->transport, err);
-}
-
-void mesh_close(struct mesh *mesh, void (*closed)(void *arg), void *arg)
-{
-    mesh->closed = closed;
-    mesh->closed_arg = arg;
     uv_close((uv_handle_t *)&mesh->poll, handle_closed);
     uv_close((uv_handle_t *)&mesh->prepare, handle_closed);
     uv_close((uv_handle_t *)&mesh->check, handle_closed);

@@ -60,8 +60,6 @@ struct evaluator {
     unsigned next_version;
     unsigned open_handles;
     bool closing;
-    void (*closed)(void *arg);
-    void *closed_arg;
 };
 
 static void begin_next(struct lane *l);
@@ -202,6 +200,21 @@ static void introduced(struct lane *l, const struct worker_result *result)
         wake_lane(its);
 }
 
+static int read_result(struct evaluator *ev, const struct evaluation *e,
+                       const struct worker_result *result, struct evaluated *ret, struct err *err)
+{
+    if (e->is_trial)
+        return canon_dump(result->manifest, &ret->outcome, NULL, err);
+    if (e->request != NULL)
+        return outcome_of(result, ret, err);
+    if (e->validate != NULL)
+        return canon_dump(result->pairs != NULL ? result->pairs : result->notes, &ret->refusals,
+                          NULL, err);
+    /* again: a version may run well and not have been able to say what it is */
+    learn_class(ev, e, result->manifest);
+    return body_of(result, ret, err);
+}
+
 static void worker_ended(struct lane *l)
 {
     struct worker_result result = {0};
@@ -210,24 +223,9 @@ static void worker_ended(struct lane *l)
     int rc = worker_finish(TAKE_PTR(l->worker), &result, &err);
     if (!l->queue[0].introduced) {
         introduced(l, &result);
-    } else if (l->queue[0].evaluation->is_trial) {
-        if (rc == 0)
-            canon_dump(result.manifest, &evaluated.outcome, NULL, &err);
-        answer(l, &err, &evaluated);
-    } else if (l->queue[0].evaluation->request != NULL) {
-        if (rc == 0)
-            outcome_of(&result, &evaluated, &err);
-        answer(l, &err, &evaluated);
-    } else if (l->queue[0].evaluation->validate != NULL) {
-        if (rc == 0)
-            canon_dump(result.pairs != NULL ? result.pairs : result.notes, &evaluated.refusals,
-                       NULL, &err);
-        answer(l, &err, &evaluated);
     } else {
-        if (rc == 0) /* again: a version may run well and not have been able to say what it is */
-            learn_class(l->ev, l->queue[0].evaluation, result.manifest);
         if (rc == 0)
-            body_of(&result, &evaluated, &err);
+            read_result(l->ev, l->queue[0].evaluation, &result, &evaluated, &err);
         answer(l, &err, &evaluated);
     }
     worker_result_done(&result);
@@ -364,24 +362,19 @@ static void begin_next(struct lane *l)
 
 /* ---- the whole ---- */
 
-int evaluator_open(const struct evaluator_conf *conf, struct evaluator **ret, struct err *err)
+struct evaluator *evaluator_open(const struct evaluator_conf *conf)
 {
     struct evaluator *ev = xcalloc(1, sizeof *ev);
     ev->conf = *conf;
-    for (size_t i = 0; i < LANES; i++)
-        if (uv_timer_init(conf->loop, &ev->lanes[i].timer) != 0) {
-            free(ev);
-            return err_set(err, ERR_INTERNAL, "cannot create the timer for policy evaluations");
-        }
     for (size_t i = 0; i < LANES; i++) {
         struct lane *l = &ev->lanes[i];
+        uv_timer_init(conf->loop, &l->timer);
         l->timer.data = l;
         l->ev = ev;
         l->stem = fork_server_new();
     }
     ev->open_handles = LANES;
-    *ret = ev;
-    return 0;
+    return ev;
 }
 
 void evaluator_run(struct evaluator *ev, uint64_t token, struct evaluation *e)
@@ -414,16 +407,12 @@ static void handle_closed(uv_handle_t *handle)
         return;
     for (size_t i = 0; i < LANES; i++)
         lane_done(&ev->lanes[i]);
-    if (ev->closed != NULL)
-        ev->closed(ev->closed_arg);
     free(ev);
 }
 
-void evaluator_close(struct evaluator *ev, void (*closed)(void *arg), void *arg)
+void evaluator_close(struct evaluator *ev)
 {
     ev->closing = true;
-    ev->closed = closed;
-    ev->closed_arg = arg;
     for (size_t i = 0; i < LANES; i++) {
         struct lane *l = &ev->lanes[i];
         if (l->polling) {

@@ -19,10 +19,10 @@ struct evaluator_conf {
                  const struct evaluated *evaluated);
 };
 
-int evaluator_open(const struct evaluator_conf *conf, struct evaluator **ret, struct err *err);
+struct evaluator *evaluator_open(const struct evaluator_conf *conf);
 /* Takes e. It replaces a question to the same policy that has not begun: that gets no answer. */
 void evaluator_run(struct evaluator *ev, uint64_t token, struct evaluation *e);
 /* Kills what runs; no done comes any more. */
-void evaluator_close(struct evaluator *ev, void (*closed)(void *arg), void *arg);
+void evaluator_close(struct evaluator *ev);
 
 #endif

@@ -1,6 +1,5 @@
 #include "agent/io/effects/performer.h"
 
-#include "proto/base/log.h"
 #include "proto/base/util.h"
 
 /* The effects of one step. */
@@ -33,66 +32,25 @@ static void group_free(struct group *g)
     free(g);
 }
 
-static void hand_out(struct performer *p, struct effect *e)
-{
-    void *arg = p->hands.arg;
-    switch (e->kind) {
-    case EFFECT_SEND:
-        if (!e->gossip)
-            p->hands.send(arg, e);
-        break;
-    case EFFECT_DIAL:
-    case EFFECT_UNDIAL:
-    case EFFECT_CLOSE: /* done at once, as gossip is */
-        break;
-    case EFFECT_PROPOSE:
-        p->hands.propose(arg, e);
-        break;
-    case EFFECT_ANSWER:
-        p->hands.answer(arg, e);
-        break;
-    case EFFECT_JOB:
-        p->hands.job(arg, e);
-        break;
-    case EFFECT_EVALUATE:
-        p->hands.evaluate(arg, e);
-        break;
-    case EFFECT_VOTERS:
-        p->hands.voters(arg, e);
-        break;
-    case EFFECT_YIELD:
-        p->hands.yield(arg, e->key);
-        break;
-    case EFFECT_ROLL:
-        p->hands.roll(arg, e->key, (const struct roll_task *)(const void *)e->data,
-                      e->data + sizeof(struct roll_task), e->len - sizeof(struct roll_task));
-        break;
-    case EFFECT_NOTICE:
-        p->hands.notice(arg, e->key);
-        break;
-    case EFFECT_TRACE:
-        p->hands.trace(arg, e->key);
-        break;
-    case EFFECT_AUDIT:
-        p->hands.audited(arg, e->record);
-        break;
-    case EFFECT_JOURNAL: /* on the disk already */
-    case EFFECT_SNAPSHOT:
-        break;
-    }
-}
-
 static bool is_job(enum effect_kind kind)
 {
     return kind == EFFECT_JOB || kind == EFFECT_EVALUATE;
+}
+
+/* Gossip and changes of links promise nothing that has to be on the disk. */
+static bool is_immediate(const struct effect *e)
+{
+    return (e->kind == EFFECT_SEND && e->gossip) || e->kind == EFFECT_DIAL ||
+           e->kind == EFFECT_UNDIAL || e->kind == EFFECT_CLOSE;
 }
 
 static void perform(struct performer *p, struct group *g)
 {
     for (int jobs = 0; jobs <= 1; jobs++)
         for (size_t i = 0; i < g->effects.n; i++)
-            if (is_job(g->effects.items[i].kind) == (jobs == 1))
-                hand_out(p, &g->effects.items[i]);
+            if (is_job(g->effects.items[i].kind) == (jobs == 1) &&
+                !is_immediate(&g->effects.items[i]))
+                p->hands.perform(p->hands.arg, &g->effects.items[i]);
 }
 
 static void perform_ready(struct performer *p)
@@ -119,21 +77,14 @@ static void stored(void *arg, const struct err *err)
     perform_ready(p);
 }
 
-static bool is_link(enum effect_kind kind)
-{
-    return kind == EFFECT_DIAL || kind == EFFECT_UNDIAL || kind == EFFECT_CLOSE;
-}
-
-/* Gossip promises nothing that has to be on the disk. Returns whether anything else is left. */
-static bool perform_gossip(struct performer *p, struct effects *effects)
+/* Returns whether anything else is left. */
+static bool perform_immediate(struct performer *p, struct effects *effects)
 {
     bool rest = false;
     for (size_t i = 0; i < effects->n; i++) {
         struct effect *e = &effects->items[i];
-        if (e->kind == EFFECT_SEND && e->gossip)
-            p->hands.send(p->hands.arg, e);
-        else if (is_link(e->kind))
-            p->hands.dial(p->hands.arg, e);
+        if (is_immediate(e))
+            p->hands.perform(p->hands.arg, e);
         else
             rest = true;
     }
@@ -171,7 +122,7 @@ static struct store_batch *durable_part(const struct effects *effects, msec wall
 
 void performer_take(struct performer *p, msec wall, struct effects *effects)
 {
-    if (effects->n == 0 || p->stopped || !perform_gossip(p, effects)) {
+    if (effects->n == 0 || p->stopped || !perform_immediate(p, effects)) {
         effects_clear(effects);
         return;
     }

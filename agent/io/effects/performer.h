@@ -10,23 +10,11 @@
 
 struct performer; /* opaque; belongs to the loop thread */
 
-/* Each carries out one effect; it may take parts of it (set them to NULL). Never called from
- * within performer_take when something before it still waits for the disk. */
 struct performer_hands {
     void *arg;
-    void (*send)(void *arg, struct effect *effect);
-    void (*dial)(void *arg, const struct effect *effect); /* DIAL, UNDIAL, CLOSE */
-    void (*propose)(void *arg, struct effect *effect);
-    void (*answer)(void *arg, struct effect *effect);
-    void (*job)(void *arg, struct effect *effect);
-    void (*evaluate)(void *arg, struct effect *effect);
-    void (*voters)(void *arg, const struct effect *effect);
-    void (*yield)(void *arg, const char *host);
-    void (*roll)(void *arg, const char *asker, const struct roll_task *task, const void *ask,
-                 size_t len); /* the packed Skein__RollAsk */
-    void (*notice)(void *arg, const char *line);
-    void (*trace)(void *arg, const char *line);
-    void (*audited)(void *arg, const json_t *record); /* it is on the disk */
+    /* Carries out one effect; it may take parts of it (set them to NULL). Never called from within
+     * performer_take when something before it still waits for the disk. */
+    void (*perform)(void *arg, struct effect *effect);
     void (*failed)(void *arg, const struct err *err); /* the store refused; nothing more happens */
 };
 

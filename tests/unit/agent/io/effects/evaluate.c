@@ -31,16 +31,15 @@ static void done(void *arg, uint64_t token, const struct err *err,
     snprintf(f->said, sizeof f->said, "%s", said);
     f->order[strlen(f->order)] = (char)token;
     if (strlen(f->order) == f->expected)
-        evaluator_close(f->ev, NULL, NULL);
+        evaluator_close(f->ev);
 }
 
 static void begin(struct fixture *f, size_t expected)
 {
-    struct err err = {0};
     *f = (struct fixture){.expected = expected};
     assert_int_equal(uv_loop_init(&f->loop), 0);
     const struct evaluator_conf conf = {.loop = &f->loop, .lua_ms = LUA_MS, .arg = f, .done = done};
-    assert_ok(evaluator_open(&conf, &f->ev, &err), &err);
+    f->ev = evaluator_open(&conf);
 }
 
 static void end(struct fixture *f)
