@@ -23,25 +23,14 @@ static bool knows(const struct admin *a, const char *host)
     return a->only == NULL || strcmp(a->only, host) == 0;
 }
 
-void admin_drop_hold(struct holds *l, size_t i)
-{
-    skein__hold__free_unpacked(l->items[i], NULL);
-    memmove(&l->items[i], &l->items[i + 1], (--l->n - i) * sizeof *l->items);
-}
-
 void admin_clear(struct admin *a)
 {
-    for (size_t i = 0; i < a->n_hosts; i++)
-        skein__host_admin__free_unpacked(a->hosts[i], NULL);
-    for (size_t i = 0; i < a->n_freezes; i++)
-        skein__freeze__free_unpacked(a->freezes[i], NULL);
-    while (a->holds.n > 0)
-        admin_drop_hold(&a->holds, a->holds.n - 1);
-    while (a->exceptions.n > 0)
-        admin_drop_hold(&a->exceptions, a->exceptions.n - 1);
-    while (a->releases.n > 0)
-        admin_drop_hold(&a->releases, a->releases.n - 1);
-    a->n_hosts = a->n_freezes = 0;
+    codec_free_list(a->hosts, a->n_hosts);
+    codec_free_list(a->freezes, a->n_freezes);
+    codec_free_list(a->holds.items, a->holds.n);
+    codec_free_list(a->exceptions.items, a->exceptions.n);
+    codec_free_list(a->releases.items, a->releases.n);
+    *a = (struct admin){.only = a->only};
 }
 
 void admin_free(struct admin *a)
@@ -49,11 +38,6 @@ void admin_free(struct admin *a)
     if (a == NULL)
         return;
     admin_clear(a);
-    free(a->hosts);
-    free(a->freezes);
-    free(a->holds.items);
-    free(a->exceptions.items);
-    free(a->releases.items);
     free(a);
 }
 
@@ -187,10 +171,8 @@ struct reported_holds admin_reported_holds(const struct admin *a, const Skein__V
 bool admin_excepts(const struct admin *a, const char *uuid, enum admin_without what, msec wall)
 {
     const Skein__Hold *h = admin_find_hold(&a->exceptions, uuid);
-    bool found = false;
-    for (size_t i = 0; h != NULL && i < h->n_without; i++)
-        found = found || strcmp(h->without[i], admin_without_name(what)) == 0;
-    return found && (msec)h->until_ms > wall;
+    return h != NULL && (msec)h->until_ms > wall &&
+           texts_contain_n(h->without, h->n_without, admin_without_name(what));
 }
 
 static int check_hold(const struct admin *a, const struct plan_body *body,
@@ -208,10 +190,8 @@ static int check_hold(const struct admin *a, const struct plan_body *body,
 
 const char *admin_fallback_of(const Skein__HostAdmin *r, const char *uuid)
 {
-    for (size_t i = 0; i < r->n_fallbacks; i++)
-        if (strcmp(r->fallbacks[i]->uuid, uuid) == 0)
-            return r->fallbacks[i]->fallback;
-    return NULL;
+    const Skein__VmFallback *f = FIND_POINTER_BY_TEXT(r->fallbacks, r->n_fallbacks, uuid, uuid);
+    return f != NULL ? f->fallback : NULL;
 }
 
 /* Apart from a VM's power policy, only the drain's own order lets a VM be stopped. */
@@ -281,7 +261,7 @@ static void expire_holds(struct holds *l, msec at)
 {
     for (size_t i = l->n; i-- > 0;)
         if ((msec)l->items[i]->until_ms <= at)
-            admin_drop_hold(l, i);
+            messages_remove(l->items, &l->n, i);
 }
 
 void admin_expire(struct admin *a, msec at)

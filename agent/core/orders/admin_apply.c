@@ -32,10 +32,8 @@ Skein__HostAdmin *admin_add_host(struct admin *a, const char *host)
 void admin_drop_host(struct admin *a, const char *host)
 {
     size_t i = admin_host_place(a, host);
-    if (i == a->n_hosts || strcmp(a->hosts[i]->host, host) != 0)
-        return;
-    skein__host_admin__free_unpacked(a->hosts[i], NULL);
-    memmove(&a->hosts[i], &a->hosts[i + 1], (--a->n_hosts - i) * sizeof *a->hosts);
+    if (i < a->n_hosts && strcmp(a->hosts[i]->host, host) == 0)
+        messages_remove(a->hosts, &a->n_hosts, i);
 }
 
 static int check_host(const struct admin *a, const char *host, enum admin_verb verb,
@@ -192,7 +190,7 @@ static int apply_hold(struct holds *l, const struct admin_command *c,
         return err_set(err, ERR_LIMIT,
                        "the limit of %zu VMs with a hold or an exception is reached", l->n);
     if (old != NULL)
-        admin_drop_hold(l, admin_hold_place(l, c->uuid));
+        messages_remove(l->items, &l->n, admin_hold_place(l, c->uuid));
     admin_add_hold(l, hold_new(c, envelope, at));
     return 0;
 }
@@ -211,7 +209,7 @@ static int apply_release(struct holds *l, const struct admin_command *c, struct 
         return err_set(err, ERR_DENIED,
                        "the hold on VM %s was set by %s; only that user or an admin can end it",
                        h->vm, h->vote->person);
-    admin_drop_hold(l, admin_hold_place(l, c->uuid));
+    messages_remove(l->items, &l->n, admin_hold_place(l, c->uuid));
     return 0;
 }
 
@@ -225,7 +223,7 @@ static int apply_release_all(struct admin *a, const struct admin_command *c,
     if (admin_find_hold(&a->holds, c->uuid) != NULL && apply_release(&a->holds, c, err) < 0)
         return -(int)err->code;
     if (old != NULL)
-        admin_drop_hold(&a->releases, admin_hold_place(&a->releases, c->uuid));
+        messages_remove(a->releases.items, &a->releases.n, admin_hold_place(&a->releases, c->uuid));
     admin_add_hold(&a->releases, hold_new(c, envelope, at));
     return 0;
 }
@@ -271,9 +269,7 @@ static size_t find_departure(const Skein__HostAdmin *r, const char *uuid)
 
 static void forget_departure(struct admin *a, Skein__HostAdmin *home, size_t i)
 {
-    skein__departure__free_unpacked(home->departures[i], NULL);
-    memmove(&home->departures[i], &home->departures[i + 1],
-            (--home->n_departures - i) * sizeof(*home->departures));
+    messages_remove(home->departures, &home->n_departures, i);
     if (home->n_departures == 0 && home->state == UP)
         admin_drop_host(a, home->host);
 }

@@ -3,22 +3,13 @@
 #include "agent/core/orders/roll.h"
 #include "proto/codec.h"
 
-static void copy_list(const void *from, size_t n, ProtobufCMessage ***ret, size_t *ret_n)
-{
-    ProtobufCMessage *const *items = from;
-    *ret = xcalloc(n, sizeof **ret);
-    for (*ret_n = 0; *ret_n < n; ++*ret_n)
-        (*ret)[*ret_n] = codec_copy(items[*ret_n]);
-}
-
 void admin_image(const struct admin *a, Skein__StateImage *m)
 {
-    copy_list(a->hosts, a->n_hosts, (ProtobufCMessage ***)&m->hosts, &m->n_hosts);
-    copy_list(a->freezes, a->n_freezes, (ProtobufCMessage ***)&m->freezes, &m->n_freezes);
-    copy_list(a->holds.items, a->holds.n, (ProtobufCMessage ***)&m->holds, &m->n_holds);
-    copy_list(a->exceptions.items, a->exceptions.n, (ProtobufCMessage ***)&m->exceptions,
-              &m->n_exceptions);
-    copy_list(a->releases.items, a->releases.n, (ProtobufCMessage ***)&m->releases, &m->n_releases);
+    m->hosts = messages_copy(a->hosts, a->n_hosts, &m->n_hosts);
+    m->freezes = messages_copy(a->freezes, a->n_freezes, &m->n_freezes);
+    m->holds = messages_copy(a->holds.items, a->holds.n, &m->n_holds);
+    m->exceptions = messages_copy(a->exceptions.items, a->exceptions.n, &m->n_exceptions);
+    m->releases = messages_copy(a->releases.items, a->releases.n, &m->n_releases);
 }
 
 static bool vote_is_whole(const Skein__Vote *v)
@@ -93,17 +84,14 @@ Skein__Bulletin *admin_bulletin(const struct admin *a, const char *host, uint64_
     Skein__Bulletin *b = codec_new(&skein__bulletin__descriptor);
     CODEC_SET(b, index, index);
     size_t at = admin_host_place(a, host);
-    copy_list(a->hosts + at, admin_find_host(a, host) != NULL, (ProtobufCMessage ***)&b->hosts,
-              &b->n_hosts);
-    copy_list(a->freezes, a->n_freezes, (ProtobufCMessage ***)&b->freezes, &b->n_freezes);
-    copy_list(a->holds.items, a->holds.n, (ProtobufCMessage ***)&b->holds, &b->n_holds);
-    copy_list(a->exceptions.items, a->exceptions.n, (ProtobufCMessage ***)&b->exceptions,
-              &b->n_exceptions);
-    copy_list(a->releases.items, a->releases.n, (ProtobufCMessage ***)&b->releases, &b->n_releases);
+    b->hosts = messages_copy(a->hosts + at, admin_find_host(a, host) != NULL, &b->n_hosts);
+    b->freezes = messages_copy(a->freezes, a->n_freezes, &b->n_freezes);
+    b->holds = messages_copy(a->holds.items, a->holds.n, &b->n_holds);
+    b->exceptions = messages_copy(a->exceptions.items, a->exceptions.n, &b->n_exceptions);
+    b->releases = messages_copy(a->releases.items, a->releases.n, &b->n_releases);
     /* Who left is the planner's business, and may be long. */
     for (size_t i = 0; i < b->n_hosts; i++) {
-        for (size_t k = 0; k < b->hosts[i]->n_departures; k++)
-            skein__departure__free_unpacked(b->hosts[i]->departures[k], NULL);
+        codec_free_list(TAKE_PTR(b->hosts[i]->departures), b->hosts[i]->n_departures);
         b->hosts[i]->n_departures = 0;
     }
     return b;

@@ -2,6 +2,7 @@
 #ifndef SKEIN_AGENT_CORE_ORDERS_ADMIN_PRIV_H
 #define SKEIN_AGENT_CORE_ORDERS_ADMIN_PRIV_H
 
+#include "agent/core/base/messages.h"
 #include "agent/core/orders/admin.h"
 
 #define UP SKEIN__HOST_STATE__HOST_UP
@@ -33,8 +34,7 @@ void admin_take_for_shutdown(struct admin *a, const char *host, msec at);
 size_t admin_hold_place(const struct holds *l, const char *uuid);
 Skein__Hold *admin_find_hold(const struct holds *l, const char *uuid); /* or NULL */
 void admin_add_hold(struct holds *l, Skein__Hold *h);                  /* takes h */
-void admin_drop_hold(struct holds *l, size_t i);
-Skein__HostState admin_state_after(enum admin_verb verb); /* of a host */
+Skein__HostState admin_state_after(enum admin_verb verb);              /* of a host */
 void admin_set_drain(Skein__HostAdmin *r, const struct admin_command *c);
 
 #endif

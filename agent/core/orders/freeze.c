@@ -24,10 +24,8 @@ const Skein__Freeze *admin_find_plan_freeze(const struct admin *a, const struct 
 /* The shutdown freeze is stored first, so that messages name it. It is exempt from the limit. */
 void admin_freeze_for_shutdown(struct admin *a, const Skein__Vote *vote)
 {
-    if (a->n_freezes > 0 && a->freezes[0]->shutdown) {
-        skein__freeze__free_unpacked(a->freezes[0], NULL);
-        memmove(a->freezes, a->freezes + 1, --a->n_freezes * sizeof(Skein__Freeze *));
-    }
+    if (a->n_freezes > 0 && a->freezes[0]->shutdown)
+        messages_remove(a->freezes, &a->n_freezes, 0);
     if (vote == NULL)
         return;
     Skein__Freeze f = SKEIN__FREEZE__INIT;

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/base/messages.h"
 #include "planner/core/model/shipped.h"
 #include "proto/base/sorted.h"
 #include "proto/codec.h"
@@ -142,8 +143,7 @@ static void set_version(Skein__PolicyVersion **place_of, Skein__PolicyVersion *v
 /* Stores a copy of v, which may be NULL. */
 static void set_vote(Skein__Vote **place_of, const Skein__Vote *v)
 {
-    if (*place_of != NULL)
-        skein__vote__free_unpacked(*place_of, NULL);
+    skein__vote__free_unpacked(*place_of, NULL);
     *place_of = v != NULL ? (Skein__Vote *)codec_copy(&v->base) : NULL;
 }
 
@@ -440,9 +440,7 @@ int library_apply(struct library *l, const struct library_command *c,
 void library_image(const struct library *l, Skein__StateImage *image)
 {
     set_vote(&image->policies_paused, l->pause);
-    image->policies = xcalloc(l->n, sizeof *image->policies);
-    for (size_t i = 0; i < l->n; i++)
-        image->policies[image->n_policies++] = CODEC_COPY(l->items[i]);
+    image->policies = messages_copy(l->items, l->n, &image->n_policies);
 }
 
 static bool vote_is_whole(const Skein__Vote *v)
@@ -475,8 +473,7 @@ int library_restore(struct library *l, const Skein__StateImage *image, struct er
             (r->switched == NULL) != (r->switched_to == NULL) ||
             (l->n > 0 && strcmp(l->items[l->n - 1]->name, r->name) >= 0))
             return err_set(err, ERR_INVALID, "policies[%zu]", i);
-        ARRAY_RESERVE(l->items, l->cap, l->n + 1);
-        Skein__PolicyRecord *copy = l->items[l->n++] = (Skein__PolicyRecord *)codec_copy(&r->base);
+        Skein__PolicyRecord *copy = *ARRAY_APPEND(l->items, l->n, l->cap, CODEC_COPY(r));
         share_source(copy->active);
         share_source(copy->previous);
         share_source(copy->shadow);

@@ -1,5 +1,6 @@
 #include "agent/core/orders/rulebook.h"
 
+#include "agent/core/base/messages.h"
 #include "planner/core/model/model.h"
 #include "proto/base/shell.h"
 #include "proto/base/sorted.h"
@@ -195,8 +196,7 @@ int rulebook_apply(struct rulebook *b, const struct rulebook_command *c,
         return 0;
     }
     if (c->verb == RULEBOOK_REMOVE) {
-        skein__rule__free_unpacked(b->items[i], NULL);
-        memmove(&b->items[i], &b->items[i + 1], (--b->n - i) * sizeof(*b->items));
+        messages_remove(b->items, &b->n, i);
         return 0;
     }
     if (found)
@@ -214,9 +214,7 @@ int rulebook_apply(struct rulebook *b, const struct rulebook_command *c,
 
 void rulebook_image(const struct rulebook *b, Skein__StateImage *image)
 {
-    image->rules = xcalloc(b->n, sizeof *image->rules);
-    for (size_t i = 0; i < b->n; i++)
-        image->rules[image->n_rules++] = CODEC_COPY(b->items[i]);
+    image->rules = messages_copy(b->items, b->n, &image->n_rules);
 }
 
 static bool is_whole(const Skein__Rule *r)

@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
+#include "agent/core/base/messages.h"
 #include "proto/base/shell.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -296,9 +297,7 @@ static bool forget_one(struct tokens *t, msec at)
             first = i;
     if (first == t->n)
         return false;
-    skein__token__free_unpacked(t->items[first], NULL);
-    memmove(&t->items[first], &t->items[first + 1], (t->n - first - 1) * sizeof *t->items);
-    t->n--;
+    messages_remove(t->items, &t->n, first);
     return true;
 }
 
@@ -373,9 +372,7 @@ int tokens_use(struct tokens *t, const Skein__TokenUse *use, msec at, const Skei
 
 void tokens_image(const struct tokens *t, Skein__StateImage *image)
 {
-    image->tokens = xcalloc(t->n, sizeof *image->tokens);
-    for (size_t i = 0; i < t->n; i++)
-        image->tokens[image->n_tokens++] = CODEC_COPY(t->items[i]);
+    image->tokens = messages_copy(t->items, t->n, &image->n_tokens);
 }
 
 static bool vote_is_whole(const Skein__Vote *v)

@@ -85,12 +85,11 @@ int state_apply_permit(struct state *st, const Skein__Permit *t, struct err *err
 
 static bool same_permit(const Skein__Permit *a, const Skein__Permit *b)
 {
-    return b->plan != NULL && b->digest != NULL && b->action != NULL && b->source != NULL &&
-           b->destination != NULL && strcmp(a->plan, b->plan) == 0 &&
-           strcmp(a->digest, b->digest) == 0 && strcmp(a->action, b->action) == 0 &&
-           strcmp(a->source, b->source) == 0 && strcmp(a->destination, b->destination) == 0 &&
-           a->term == b->term && a->issued_at_ms == b->issued_at_ms &&
-           a->expires_at_ms == b->expires_at_ms && a->attempt == b->attempt;
+    return text_is(a->plan, b->plan) && text_is(a->digest, b->digest) &&
+           text_is(a->action, b->action) && text_is(a->source, b->source) &&
+           text_is(a->destination, b->destination) && a->term == b->term &&
+           a->issued_at_ms == b->issued_at_ms && a->expires_at_ms == b->expires_at_ms &&
+           a->attempt == b->attempt;
 }
 
 int state_confirm(const struct state *st, const Skein__Permit *permit, msec wall, struct err *err)

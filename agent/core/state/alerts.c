@@ -56,16 +56,10 @@ static size_t position_of(const struct state *st, const Skein__Alert *a)
     return i;
 }
 
-static void forget(struct state *st, size_t i)
-{
-    skein__alert__free_unpacked(st->alerts[i], NULL);
-    memmove(&st->alerts[i], &st->alerts[i + 1], (--st->n_alerts - i) * sizeof *st->alerts);
-}
-
 static Skein__Alert *add(struct state *st, const Skein__Alert *a)
 {
     if (st->n_alerts == STATE_ALERTS_MAX)
-        forget(st, 0);
+        messages_remove(st->alerts, &st->n_alerts, 0);
     return *ARRAY_APPEND(st->alerts, st->n_alerts, st->cap_alerts, CODEC_COPY(a));
 }
 
@@ -73,7 +67,7 @@ static void take(struct state *st, const Skein__Alert *a)
 {
     size_t i = position_of(st, a);
     if (i < st->n_alerts && a->resolved)
-        forget(st, i);
+        messages_remove(st->alerts, &st->n_alerts, i);
     if (a->resolved)
         return;
     if (i < st->n_alerts) {
@@ -108,25 +102,12 @@ int state_apply_alerts(struct state *st, const Skein__AlertsPut *put, struct err
     }
     for (size_t i = st->n_alerts; i-- > 0;)
         if (!state_alert_fires(st->alerts[i], st->last.at))
-            forget(st, i);
+            messages_remove(st->alerts, &st->n_alerts, i);
     st->last.kind = STATE_ALERTS;
     st->last.repeated = true;
     for (size_t i = 0; i < put->n_alerts; i++)
         take(st, put->alerts[i]);
     return 0;
-}
-
-void state_alerts_clear(struct state *st)
-{
-    codec_free_list(st->alerts, st->n_alerts);
-    st->n_alerts = 0;
-}
-
-void state_alerts_image(const struct state *st, Skein__StateImage *m)
-{
-    m->alerts = xcalloc(st->n_alerts, sizeof *m->alerts);
-    for (size_t i = 0; i < st->n_alerts; i++)
-        m->alerts[m->n_alerts++] = (Skein__Alert *)codec_copy(&st->alerts[i]->base);
 }
 
 int state_alerts_restore(struct state *st, const Skein__StateImage *m, struct err *err)

@@ -8,10 +8,8 @@
 /* The record is created on first use, so the state image is unchanged until a cluster needs it. */
 Skein__ClusterRecord *state_cluster_record(struct state *st)
 {
-    if (st->cluster == NULL) {
-        st->cluster = xmalloc(sizeof *st->cluster);
-        skein__cluster_record__init(st->cluster);
-    }
+    if (st->cluster == NULL)
+        st->cluster = codec_new(&skein__cluster_record__descriptor);
     return st->cluster;
 }
 

@@ -45,12 +45,6 @@ static void insert(const struct state *st, Skein__FenceChange ***list, size_t *n
     (*n)++;
 }
 
-static void drop(Skein__FenceChange **list, size_t *n, size_t at)
-{
-    skein__fence_change__free_unpacked(list[at], NULL);
-    memmove(list + at, list + at + 1, (--*n - at) * sizeof(Skein__FenceChange *));
-}
-
 /* ---- verified devices ---- */
 
 /* Returns the position of the host's first device. */
@@ -95,7 +89,7 @@ static bool revoke_device(struct state *st, const char *host, const char *id)
     size_t n, first = range_of(fence_of(st), host, &n);
     for (size_t i = first; i < first + n; i++)
         if (strcmp(st->fence->verified[i]->device, id) == 0) {
-            drop(st->fence->verified, &st->fence->n_verified, i);
+            messages_remove(st->fence->verified, &st->fence->n_verified, i);
             return true;
         }
     return false;
@@ -107,7 +101,7 @@ static void verify_device(struct state *st, const Skein__FenceChange *change, co
     size_t n, first = range_of(f, change->about->host, &n);
     insert(st, &f->verified, &f->n_verified, first + n, change, fencer);
     if (n == FENCE_VERIFIED_MAX)
-        drop(f->verified, &f->n_verified, first);
+        messages_remove(f->verified, &f->n_verified, first);
 }
 
 /* ---- losses ---- */
@@ -171,7 +165,7 @@ static int grant(struct state *st, const Skein__FenceChange *change, const char 
         return err_set(err, ERR_EXISTS, "the power-off is already granted");
     Skein__FenceState *f = writable(st);
     while (f->n_grants > 0 && (msec)f->grants[0]->at_ms + HOUR_MS <= st->last.at)
-        drop(f->grants, &f->n_grants, 0);
+        messages_remove(f->grants, &f->n_grants, 0);
     insert(st, &f->grants, &f->n_grants, f->n_grants, change, fencer);
     return 0;
 }
@@ -352,12 +346,7 @@ void state_clear_fence_cases(struct state *st)
         return;
     skein__fence_drill__free_unpacked(TAKE_PTR(st->fence->drill), NULL);
     while (st->fence->n_grants > 0)
-        drop(st->fence->grants, &st->fence->n_grants, 0);
-}
-
-void state_fence_clear(struct state *st)
-{
-    skein__fence_state__free_unpacked(TAKE_PTR(st->fence), NULL);
+        messages_remove(st->fence->grants, &st->fence->n_grants, 0);
 }
 
 void state_fence_image(const struct state *st, Skein__StateImage *m)

@@ -10,11 +10,9 @@ static Skein__PlanRecord *plan_record(const struct plan *p)
     CODEC_SET(r, made_at_ms, (uint64_t)p->made_at);
     CODEC_SET(r, made_in_term, p->made_in_term);
     CODEC_SET(r, changed_at_ms, (uint64_t)p->changed_at);
-    r->votes = xcalloc(p->n_votes, sizeof(Skein__Vote *));
+    r->votes = messages_copy(p->votes, p->n_votes, &r->n_votes);
     r->permits = xcalloc(p->body->n_moves, sizeof(Skein__Permit *));
     r->reports = xcalloc(p->body->n_moves, sizeof(Skein__ActionReport *));
-    for (size_t i = 0; i < p->n_votes; i++)
-        r->votes[r->n_votes++] = CODEC_COPY(p->votes[i]);
     for (size_t i = 0; i < p->body->n_moves; i++) {
         const struct plan_item *item = &p->items[i];
         if (item->permit != NULL)
@@ -31,14 +29,10 @@ Skein__StateImage *state_image(const struct state *st)
     CODEC_SET(m, index, st->index);
     CODEC_SET(m, term, st->term);
     m->plans = xcalloc(st->n_plans, sizeof(Skein__PlanRecord *));
-    m->used = xcalloc(st->n_used, sizeof(Skein__UsedCommand *));
-    m->requests = xcalloc(st->n_requests, sizeof(Skein__RequestRecord *));
     for (size_t i = 0; i < st->n_plans; i++)
         m->plans[m->n_plans++] = plan_record(st->plans[i]);
-    for (size_t i = 0; i < st->n_used; i++)
-        m->used[m->n_used++] = CODEC_COPY(st->used[i]);
-    for (size_t i = 0; i < st->n_requests; i++)
-        m->requests[m->n_requests++] = CODEC_COPY(st->requests[i]);
+    m->used = messages_copy(st->used, st->n_used, &m->n_used);
+    m->requests = messages_copy(st->requests, st->n_requests, &m->n_requests);
     admin_image(st->admin, m);
     library_image(st->library, m);
     rulebook_image(st->rulebook, m);
@@ -47,18 +41,14 @@ Skein__StateImage *state_image(const struct state *st)
     tokens_image(st->tokens, m);
     m->inventory = ha_image(st->ha);
     timeline_image(st->timeline, m);
-    m->orders = xcalloc(st->n_orders, sizeof(Skein__Vote *));
-    for (size_t i = 0; i < st->n_orders; i++)
-        m->orders[m->n_orders++] = CODEC_COPY(st->orders[i]);
+    m->orders = messages_copy(st->orders, st->n_orders, &m->n_orders);
     if (st->agreed != NULL)
         m->roots = state_roots_message(st->agreed->roots(st->agreed));
-    m->heads = xcalloc(st->n_heads, sizeof(Skein__AuditHead *));
-    for (size_t i = 0; i < st->n_heads; i++)
-        m->heads[m->n_heads++] = CODEC_COPY(st->heads[i]);
-    state_power_image(st, m);
-    state_told_image(st, m);
+    m->heads = messages_copy(st->heads, st->n_heads, &m->n_heads);
+    m->power = messages_copy(st->power, st->n_power, &m->n_power);
+    m->told = messages_copy(st->told, st->n_told, &m->n_told);
     state_fence_image(st, m);
-    state_alerts_image(st, m);
+    m->alerts = messages_copy(st->alerts, st->n_alerts, &m->n_alerts);
     state_reservations_image(st, m);
     if (st->cluster != NULL)
         m->cluster = CODEC_COPY(st->cluster);
@@ -121,26 +111,24 @@ static int restore_plan(struct state *st, const Skein__PlanRecord *r, struct err
 
 static int restore_rest(struct state *st, const Skein__StateImage *m, struct err *err)
 {
-    ARRAY_RESERVE(st->used, st->cap_used, m->n_used);
-    ARRAY_RESERVE(st->requests, st->cap_requests, m->n_requests);
     for (size_t i = 0; i < m->n_used; i++) {
         if (m->used[i]->digest == NULL)
             return err_set(err, ERR_INVALID, "used[%zu]", i);
-        st->used[st->n_used++] = CODEC_COPY(m->used[i]);
+        ARRAY_APPEND(st->used, st->n_used, st->cap_used, CODEC_COPY(m->used[i]));
     }
     for (size_t i = 0; i < m->n_requests; i++) {
         const Skein__RequestRecord *r = m->requests[i];
         if (r->nonce == NULL || !vote_is_whole(r->vote) || r->uuid == NULL || r->to == NULL)
             return err_set(err, ERR_INVALID, "requests[%zu]", i);
-        st->requests[st->n_requests++] = CODEC_COPY(r);
+        ARRAY_APPEND(st->requests, st->n_requests, st->cap_requests, CODEC_COPY(r));
     }
     for (size_t i = 0; i < m->n_orders; i++) {
         struct order order;
         if (!vote_is_whole(m->orders[i]) || state_read_order(m->orders[i], &order, err) < 0)
             return err_set(err, ERR_INVALID, "orders[%zu]", i);
-        state_add_order(st, CODEC_COPY(m->orders[i]));
+        ARRAY_APPEND(st->orders, st->n_orders, st->cap_orders, CODEC_COPY(m->orders[i]));
     }
-    if (m->roots != NULL && state_restore_roots(st, m->roots, INT64_MAX / 2, err) < 0)
+    if (m->roots != NULL && state_follow_roots(st, m->roots, INT64_MAX / 2, err) < 0)
         return -(int)err->code;
     for (size_t i = 0; i < m->n_heads; i++)
         if (state_apply_head(st, m->heads[i], err) < 0)

@@ -22,12 +22,6 @@ int state_read_order(const Skein__Vote *v, struct order *ret, struct err *err)
     return order_read(command, ret, err);
 }
 
-static void forget(struct state *st, size_t i)
-{
-    skein__vote__free_unpacked(st->orders[i], NULL);
-    memmove(&st->orders[i], &st->orders[i + 1], (--st->n_orders - i) * sizeof *st->orders);
-}
-
 static bool has_expired(const struct state *st, size_t i)
 {
     return (msec)st->orders[i]->expires_at_ms <= st->last.at;
@@ -44,7 +38,7 @@ static size_t forget_expired(struct state *st)
         if (expired < ORDERS_MAX && st->last.at < automation_reported_until(st->orders[i]))
             expired++;
         else
-            forget(st, i);
+            messages_remove(st->orders, &st->n_orders, i);
     }
     return st->n_orders - expired;
 }
@@ -57,7 +51,7 @@ static void forget_expired_of(struct state *st, const struct order *changed)
     for (size_t i = st->n_orders; changed->rolled[0] == '\0' && i-- > 0;)
         if (has_expired(st, i) && state_read_order(st->orders[i], &o, &err) == 0 &&
             strcmp(o.policy, changed->policy) == 0)
-            forget(st, i);
+            messages_remove(st->orders, &st->n_orders, i);
 }
 
 /* The order that the new one replaces, or NULL. */
@@ -93,11 +87,6 @@ static int find_order(const struct state *st, const char *id, size_t *ret, struc
                    found == 0 ? "is no" : "is more than one", id);
 }
 
-void state_add_order(struct state *st, Skein__Vote *vote)
-{
-    ARRAY_APPEND(st->orders, st->n_orders, st->cap_orders, vote);
-}
-
 int state_apply_order(struct state *st, const struct gate_vote *v, const json_t *command,
                       const ProtobufCBinaryData *envelope, struct err *err)
 {
@@ -122,7 +111,7 @@ int state_apply_order(struct state *st, const struct gate_vote *v, const json_t 
     replace_copy(&vote->key, v->envelope_digest);
     vote->rollback = v->order.rollback;
     CODEC_SET(vote, command, (ProtobufCBinaryData){len, (uint8_t *)TAKE_PTR(text)});
-    state_add_order(st, vote);
+    ARRAY_APPEND(st->orders, st->n_orders, st->cap_orders, vote);
     st->last.kind = STATE_ORDER;
     st->last.verb = GATE_ORDER;
     snprintf(st->last.about, sizeof st->last.about, "%s (%.12s)", v->order.name,
@@ -151,7 +140,7 @@ void state_drop_order(struct state *st, const char *id)
     if (state_read_order(st->orders[i], &o, &none) == 0 && o.until_revoked)
         settings_revoke(st->settings, st->orders[i]->key, st->last.at);
     take_back(st, st->orders[i]->key);
-    forget(st, i);
+    messages_remove(st->orders, &st->n_orders, i);
 }
 
 void state_pause_site_drains(struct state *st, const char *rolled_back)

@@ -82,18 +82,6 @@ void state_power_reported(struct state *st, const struct plan_move *m, const Ske
                   (uint32_t)MIN(r->ended_at_ms - r->started_at_ms, (uint64_t)UINT32_MAX));
 }
 
-void state_power_clear(struct state *st)
-{
-    codec_free_list(st->power, st->n_power);
-}
-
-void state_power_image(const struct state *st, Skein__StateImage *m)
-{
-    m->power = xcalloc(st->n_power, sizeof(Skein__HostPower *));
-    for (size_t i = 0; i < st->n_power; i++)
-        m->power[m->n_power++] = CODEC_COPY(st->power[i]);
-}
-
 int state_power_restore(struct state *st, const Skein__StateImage *m, struct err *err)
 {
     for (size_t i = 0; i < m->n_power; i++) {

@@ -6,18 +6,11 @@
 #define RECORDS_MAX 4096
 #define BYTES_MAX (8u << 20)
 
-static void drop(struct state *st, size_t i)
-{
-    skein__reservation__free_unpacked(st->reservations[i], NULL);
-    memmove(&st->reservations[i], &st->reservations[i + 1],
-            (--st->n_reservations - i) * sizeof(Skein__Reservation *));
-}
-
 static void drop_key(struct state *st, uint64_t key)
 {
     for (size_t i = 0; i < st->n_reservations; i++)
         if (st->reservations[i]->key == key) {
-            drop(st, i);
+            messages_remove(st->reservations, &st->n_reservations, i);
             return;
         }
 }
@@ -29,7 +22,7 @@ static void apply_limits(struct state *st)
         bytes += st->reservations[i]->vm.len;
     while (st->n_reservations > RECORDS_MAX || bytes > BYTES_MAX) {
         bytes -= st->reservations[0]->vm.len;
-        drop(st, 0);
+        messages_remove(st->reservations, &st->n_reservations, 0);
     }
 }
 
@@ -58,12 +51,6 @@ size_t state_reservations(const struct state *st, Skein__Reservation *const **re
 {
     *ret = st->reservations;
     return st->n_reservations;
-}
-
-void state_reservations_clear(struct state *st)
-{
-    codec_free_list(st->reservations, st->n_reservations);
-    st->n_reservations = 0;
 }
 
 void state_reservations_image(const struct state *st, Skein__StateImage *m)

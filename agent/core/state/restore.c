@@ -220,10 +220,8 @@ static void keep_current(const struct state *st, Skein__StateImage *m)
 static void renew_settings(const struct state *st, Skein__StateImage *m)
 {
     const Skein__Settings *current = settings_message(st->settings);
-    if (m->settings == NULL) {
-        m->settings = xmalloc(sizeof *m->settings);
-        skein__settings__init(m->settings);
-    }
+    if (m->settings == NULL)
+        m->settings = codec_new(&skein__settings__descriptor);
     Skein__Settings *next = m->settings;
     next->has_changed_ms = 1;
     next->changed_ms = (uint64_t)MAX(st->last.at, settings_changed_at(st->settings) + 1);

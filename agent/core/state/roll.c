@@ -78,12 +78,6 @@ static void end_if_over(struct state *st)
 
 /* ---- what people say ---- */
 
-void state_roll_clear(struct state *st)
-{
-    if (st->roll != NULL)
-        skein__roll__free_unpacked(TAKE_PTR(st->roll), NULL);
-}
-
 static Skein__RollHost *host_new(const char *name, msec at)
 {
     Skein__RollHost h = SKEIN__ROLL_HOST__INIT;
@@ -113,7 +107,7 @@ static int start(struct state *st, const struct trust_command *t, const struct r
     r.id = (char *)c->id;
     r.vote = &signed_;
     r.has_state = r.has_changed_ms = 1;
-    state_roll_clear(st);
+    skein__roll__free_unpacked(st->roll, NULL);
     st->roll = CODEC_COPY(&r);
     st->roll_terms = c->terms;
     st->roll->hosts = xcalloc(json_array_size(hosts), sizeof *st->roll->hosts);

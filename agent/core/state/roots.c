@@ -11,8 +11,7 @@ static char *copy_as_text(const ProtobufCBinaryData *bytes)
     return text;
 }
 
-static int follow(struct state *st, const Skein__Roots *roots, const struct trust *previous,
-                  msec at, struct err *err)
+int state_follow_roots(struct state *st, const Skein__Roots *roots, msec at, struct err *err)
 {
     const struct trust *trust = st->conf->trust;
     if (trust->follow == NULL)
@@ -25,7 +24,7 @@ static int follow(struct state *st, const Skein__Roots *roots, const struct trus
     struct trust_roots texts = {
         .machines = machines, .people = people, .crl = crl, .roster = roster};
     struct trust *next;
-    int rc = trust->follow(trust->arg, &texts, previous, at, &next, err);
+    int rc = trust->follow(trust->arg, &texts, st->agreed, at, &next, err);
     if (rc < 0)
         return rc;
     state_drop_roots(st);
@@ -54,7 +53,7 @@ static void open_waiting(struct state *st)
 int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *err)
 {
     bool is_first = st->agreed == NULL;
-    int rc = follow(st, roots, st->agreed, st->last.at, err);
+    int rc = state_follow_roots(st, roots, st->last.at, err);
     if (rc < 0)
         return rc;
     if (is_first && roots->state_lost)
@@ -109,9 +108,4 @@ Skein__Roots *state_roots_message(const struct trust_roots *roots)
     CODEC_SET(&m, crl, bytes_of(roots->crl));
     CODEC_SET(&m, roster, bytes_of(roots->roster));
     return (Skein__Roots *)codec_copy(&m.base);
-}
-
-int state_restore_roots(struct state *st, const Skein__Roots *roots, msec at, struct err *err)
-{
-    return follow(st, roots, NULL, at, err);
 }

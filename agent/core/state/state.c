@@ -1,5 +1,7 @@
 #include "agent/core/state/state_priv.h"
 
+#include "proto/fence.pb-c.h"
+
 /* A state without voters is a test's: it has the whole log. */
 struct state *state_new(const struct node_conf *conf)
 {
@@ -17,32 +19,26 @@ struct state *state_new(const struct node_conf *conf)
     return st;
 }
 
-static void clear(struct state *st)
+void state_free(struct state *st)
 {
+    if (st == NULL)
+        return;
     for (size_t i = 0; i < st->n_plans; i++)
         plan_free(st->plans[i]);
-    for (size_t i = 0; i < st->n_requests; i++)
-        skein__request_record__free_unpacked(st->requests[i], NULL);
-    for (size_t i = 0; i < st->n_used; i++)
-        skein__used_command__free_unpacked(st->used[i], NULL);
-    for (size_t i = 0; i < st->n_heads; i++)
-        skein__audit_head__free_unpacked(st->heads[i], NULL);
-    free(st->heads);
-    for (size_t i = 0; i < st->n_orders; i++)
-        skein__vote__free_unpacked(st->orders[i], NULL);
-    free(st->orders);
+    free(st->plans);
+    codec_free_list(st->requests, st->n_requests);
+    codec_free_list(st->used, st->n_used);
+    codec_free_list(st->heads, st->n_heads);
+    codec_free_list(st->orders, st->n_orders);
+    codec_free_list(st->power, st->n_power);
+    codec_free_list(st->told, st->n_told);
+    codec_free_list(st->alerts, st->n_alerts);
+    codec_free_list(st->reservations, st->n_reservations);
     json_decref(st->signer_checks);
     state_drop_roots(st);
-    state_power_clear(st);
-    state_told_clear(st);
-    state_fence_clear(st);
-    state_alerts_clear(st);
-    state_reservations_clear(st);
-    state_roll_clear(st);
+    skein__fence_state__free_unpacked(st->fence, NULL);
+    skein__roll__free_unpacked(st->roll, NULL);
     skein__cluster_record__free_unpacked(st->cluster, NULL);
-    free(st->plans);
-    free(st->requests);
-    free(st->used);
     admin_free(st->admin);
     library_free(st->library);
     rulebook_free(st->rulebook);
@@ -50,13 +46,6 @@ static void clear(struct state *st)
     tokens_free(st->tokens);
     ha_free(st->ha);
     timeline_free(st->timeline);
-}
-
-void state_free(struct state *st)
-{
-    if (st == NULL)
-        return;
-    clear(st);
     free(st);
 }
 

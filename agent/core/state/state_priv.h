@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/base/messages.h"
 #include "agent/core/state/state.h"
 #include "agent/core/state/timeline.h"
 #include "proto/codec.h"
@@ -89,8 +90,7 @@ int state_apply_order(struct state *st, const struct gate_vote *v, const json_t 
                       const ProtobufCBinaryData *envelope, struct err *err);
 int state_apply_order_remove(struct state *st, const struct gate_vote *v, struct err *err);
 int state_apply_order_use(struct state *st, const Skein__OrderUse *use, struct err *err);
-void state_add_order(struct state *st, Skein__Vote *vote); /* takes vote */
-void state_drop_order(struct state *st, const char *id);   /* if there is such a one */
+void state_drop_order(struct state *st, const char *id); /* if there is such a one */
 /* Removes the site drains that would undo a rollback of this plan. The ID may be NULL. */
 void state_pause_site_drains(struct state *st, const char *rolled_back);
 
@@ -100,7 +100,6 @@ int state_apply_roll(struct state *st, const struct trust_command *t, const Skei
                      struct err *err);
 int state_apply_roll_step(struct state *st, const Skein__RollStep *step, struct err *err);
 void state_roll_moved(struct state *st, const struct plan_move *m);
-void state_roll_clear(struct state *st);
 int state_roll_restore(struct state *st, const Skein__Roll *r, struct err *err);
 
 /* ---- state/cluster_settings.c ---- */
@@ -115,7 +114,8 @@ void state_note_change(struct state *st); /* records st->last, if the timeline s
 /* ---- state/roots.c ---- */
 
 int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *err);
-int state_restore_roots(struct state *st, const Skein__Roots *roots, msec at, struct err *err);
+/* Replaces the agreed roots. The new roots must follow the agreed roots, if there are any. */
+int state_follow_roots(struct state *st, const Skein__Roots *roots, msec at, struct err *err);
 void state_drop_roots(struct state *st);
 /* By what commands are judged when they are applied. */
 int state_trust(const struct state *st, const struct trust **ret, struct err *err);
@@ -131,7 +131,6 @@ int state_apply_fence(struct state *st, const Skein__HostSigned *m, struct err *
 int state_begin_fence_drill(struct state *st, const struct ha_command *c,
                             const ProtobufCBinaryData *envelope, struct err *err);
 void state_clear_fence_cases(struct state *st); /* keeps only the verified devices */
-void state_fence_clear(struct state *st);
 void state_fence_image(const struct state *st, Skein__StateImage *m);
 int state_fence_restore(struct state *st, const Skein__StateImage *m, struct err *err);
 
@@ -140,28 +139,21 @@ int state_fence_restore(struct state *st, const Skein__StateImage *m, struct err
 /* What an action's report, just taken, says of a host's sleep; others change nothing. */
 void state_power_reported(struct state *st, const struct plan_move *m,
                           const Skein__ActionReport *r);
-void state_power_clear(struct state *st);
-void state_power_image(const struct state *st, Skein__StateImage *m);
 int state_power_restore(struct state *st, const Skein__StateImage *m, struct err *err);
 
 /* ---- state/told.c ---- */
 
 int state_apply_told(struct state *st, const Skein__Told *told, struct err *err);
-void state_told_clear(struct state *st);
-void state_told_image(const struct state *st, Skein__StateImage *m);
 int state_told_restore(struct state *st, const Skein__StateImage *m, struct err *err);
 
 /* ---- state/alerts.c ---- */
 
 int state_apply_alerts(struct state *st, const Skein__AlertsPut *put, struct err *err);
-void state_alerts_clear(struct state *st);
-void state_alerts_image(const struct state *st, Skein__StateImage *m);
 int state_alerts_restore(struct state *st, const Skein__StateImage *m, struct err *err);
 
 /* ---- state/reservations.c ---- */
 
 int state_apply_reservations(struct state *st, const Skein__Reservations *m, struct err *err);
-void state_reservations_clear(struct state *st);
 void state_reservations_image(const struct state *st, Skein__StateImage *m);
 
 /* ---- state/inventory.c ---- */

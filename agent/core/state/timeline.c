@@ -30,10 +30,8 @@ void timeline_free(struct timeline *t)
 {
     if (t == NULL)
         return;
-    for (size_t i = 0; i < t->n; i++)
-        skein__timeline_record__free_unpacked(t->records[i], NULL);
+    codec_free_list(t->records, t->n);
     json_decref(t->manual);
-    free(t->records);
     free(t);
 }
 
@@ -61,8 +59,7 @@ static void drop_oldest(struct timeline *t)
     Skein__TimelineRecord *oldest = t->records[0];
     if (timeline_manual_move(t, oldest->uuid) == oldest)
         json_object_del(t->manual, oldest->uuid);
-    skein__timeline_record__free_unpacked(oldest, NULL);
-    memmove(t->records, t->records + 1, --t->n * sizeof *t->records);
+    messages_remove(t->records, &t->n, 0);
     t->dropped++;
 }
 
@@ -78,8 +75,7 @@ static void add(struct timeline *t, Skein__TimelineRecord *r)
     else if (manual != NULL && r->to != NULL && text_is(r->state, "SUCCEEDED") &&
              r->at_ms > manual->at_ms)
         json_object_del(t->manual, r->uuid);
-    ARRAY_RESERVE(t->records, t->cap, t->n + 1);
-    t->records[t->n++] = r;
+    ARRAY_APPEND(t->records, t->n, t->cap, r);
 }
 
 /* A copy that the codec accepts; NULL for an empty text. */
@@ -90,8 +86,7 @@ static char *label(const char *text)
 
 static Skein__TimelineRecord *record_new(const char *event, msec at, const char *person)
 {
-    Skein__TimelineRecord *r = xmalloc(sizeof *r);
-    skein__timeline_record__init(r);
+    Skein__TimelineRecord *r = codec_new(&skein__timeline_record__descriptor);
     r->has_at_ms = 1;
     r->at_ms = (uint64_t)at;
     r->event = label(event);
@@ -199,10 +194,7 @@ void timeline_note_command(struct timeline *t, const struct admin_command *c, ms
 /* Appends text like "role=db, room removed". Returns false if no tag of the subject changes. */
 static bool describe_tags(const json_t *command, const char *subject, struct buf *text)
 {
-    const char *key;
-    json_t *value;
-    json_object_foreach(json_object_get(command, "values"), key, value)
-    {
+    JSON_EACH_MEMBER (key, value, json_object_get(command, "values")) {
         struct tag_key tag;
         if (!tag_setting_parse(key, &tag) || !text_is(subject, tag.id))
             continue;
@@ -276,10 +268,7 @@ static void note_subject(struct state *st, const struct trust_command *c, const 
 static size_t note_tags(struct state *st, const struct trust_command *c)
 {
     _cleanup_json_ json_t *seen = json_object();
-    const char *key;
-    json_t *value;
-    json_object_foreach(settings_command_values(c), key, value)
-    {
+    JSON_EACH_MEMBER (key, value, settings_command_values(c)) {
         struct tag_key tag;
         if (!tag_setting_parse(key, &tag) || json_object_get(seen, tag.id) != NULL)
             continue;
@@ -413,10 +402,7 @@ int state_apply_manual_move(struct state *st, const Skein__TimelineRecord *seen,
 
 void timeline_image(const struct timeline *t, Skein__StateImage *image)
 {
-    image->timeline = xcalloc(t->n, sizeof *image->timeline);
-    for (size_t i = 0; i < t->n; i++)
-        image->timeline[image->n_timeline++] =
-            (Skein__TimelineRecord *)codec_copy(&t->records[i]->base);
+    image->timeline = messages_copy(t->records, t->n, &image->n_timeline);
 }
 
 void timeline_restore(struct timeline *t, const Skein__StateImage *image)

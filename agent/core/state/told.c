@@ -4,12 +4,6 @@
 
 #define RECEIVERS_MAX 64 /* those that no configuration names any more are the first to go */
 
-static void forget(struct state *st, size_t i)
-{
-    skein__told__free_unpacked(st->told[i], NULL);
-    memmove(&st->told[i], &st->told[i + 1], (--st->n_told - i) * sizeof *st->told);
-}
-
 const Skein__Told *state_told(const struct state *st, const char *receiver)
 {
     return FIND_POINTER_BY_TEXT(st->told, st->n_told, receiver, receiver);
@@ -27,25 +21,12 @@ int state_apply_told(struct state *st, const Skein__Told *told, struct err *err)
         return err_set(err, ERR_STALE, "notification record: message %llu was already recorded",
                        (unsigned long long)told->number);
     if (i < st->n_told)
-        forget(st, i);
+        messages_remove(st->told, &st->n_told, i);
     else if (st->n_told == RECEIVERS_MAX)
-        forget(st, 0);
+        messages_remove(st->told, &st->n_told, 0);
     ARRAY_APPEND(st->told, st->n_told, st->cap_told, (Skein__Told *)codec_copy(&told->base));
     st->last.kind = STATE_TOLD;
     return 0;
-}
-
-void state_told_clear(struct state *st)
-{
-    codec_free_list(st->told, st->n_told);
-    st->n_told = 0;
-}
-
-void state_told_image(const struct state *st, Skein__StateImage *m)
-{
-    m->told = xcalloc(st->n_told, sizeof *m->told);
-    for (size_t i = 0; i < st->n_told; i++)
-        m->told[m->n_told++] = (Skein__Told *)codec_copy(&st->told[i]->base);
 }
 
 int state_told_restore(struct state *st, const Skein__StateImage *m, struct err *err)

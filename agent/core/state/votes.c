@@ -173,8 +173,7 @@ int state_judge(const struct state *st, const struct plan *p, msec at, struct er
 
 void state_add_vote(struct plan *p, Skein__Vote *vote)
 {
-    ARRAY_RESERVE(p->votes, p->cap_votes, p->n_votes + 1);
-    p->votes[p->n_votes++] = vote;
+    ARRAY_APPEND(p->votes, p->n_votes, p->cap_votes, vote);
 }
 
 /* ---- people's commands ---- */
@@ -217,8 +216,7 @@ static void remember_used(struct state *st, const struct trust_command *c)
     u.has_expires_at_ms = 1;
     bool lasts = json_is_true(json_object_get(c->command, "until_revoked"));
     u.expires_at_ms = (uint64_t)(lasts ? sat_add(c->issued_at, ORDER_SUBMIT_MS) : c->expires_at);
-    ARRAY_RESERVE(st->used, st->cap_used, st->n_used + 1);
-    st->used[st->n_used++] = (Skein__UsedCommand *)codec_copy(&u.base);
+    ARRAY_APPEND(st->used, st->n_used, st->cap_used, CODEC_COPY(&u));
 }
 
 static int make_room_for_request(struct state *st, struct err *err)
@@ -228,9 +226,7 @@ static int make_room_for_request(struct state *st, struct err *err)
     for (size_t i = 0; i < st->n_requests; i++) {
         if (state_request_open(st->requests[i]))
             continue;
-        skein__request_record__free_unpacked(st->requests[i], NULL);
-        memmove(&st->requests[i], &st->requests[i + 1],
-                (--st->n_requests - i) * sizeof *st->requests);
+        messages_remove(st->requests, &st->n_requests, i);
         return 0;
     }
     return err_set(err, ERR_LIMIT, "%d requests are already waiting; try again later",
@@ -273,8 +269,7 @@ static int apply_request(struct state *st, const struct gate_vote *v,
     r.parameters = v->parameters[0] != '\0' ? (char *)v->parameters : NULL;
     r.rolls_back = v->verb == GATE_ROLLBACK ? (char *)v->plan : NULL;
     r.has_drill = r.drill = gate_is_power_verb(v->verb);
-    ARRAY_RESERVE(st->requests, st->cap_requests, st->n_requests + 1);
-    st->requests[st->n_requests++] = (Skein__RequestRecord *)codec_copy(&r.base);
+    ARRAY_APPEND(st->requests, st->n_requests, st->cap_requests, CODEC_COPY(&r));
     skein__vote__free_unpacked(r.vote, NULL);
     state_pause_site_drains(st, r.rolls_back);
     st->last.kind = STATE_COMMAND;
@@ -439,7 +434,6 @@ static int apply_plan_command(struct state *st, const struct trust_command *c,
 static void describe(const struct admin_command *c, char *ret, size_t size)
 {
     struct buf text = {0};
-    char until[TIME_TEXT_SIZE];
     for (size_t i = 0; i < c->n_hosts; i++)
         buf_addf(&text, "%s%s", i > 0 ? ", " : "", c->hosts[i]);
     if (c->uuid[0] != '\0')
@@ -447,10 +441,8 @@ static void describe(const struct admin_command *c, char *ret, size_t size)
     for (unsigned w = 0; w < ADMIN_WITHOUT_COUNT; w++)
         if ((c->without & 1u << w) != 0)
             buf_addf(&text, " without %s", admin_without_name(w));
-    if (c->until != 0) {
-        time_format(c->until, until);
-        buf_addf(&text, "%suntil %s", text.len > 0 ? " " : "", until);
-    }
+    if (c->until != 0)
+        buf_addf(&text, "%suntil %s", text.len > 0 ? " " : "", TIME_TEXT(c->until));
     buf_adds(&text, c->id);
     snprintf(ret, size, "%s", text.data != NULL ? text.data : "");
     buf_done(&text);
