@@ -14,13 +14,6 @@ Skein__HostState admin_state_after(enum admin_verb verb)
                                        : UP;
 }
 
-static Skein__Vote *vote_new(const struct admin_command *c, const ProtobufCBinaryData *envelope,
-                             msec at)
-{
-    Skein__Vote r = command_vote(admin_verb_name(c->verb), COMMAND_BY(c), envelope, at);
-    return CODEC_COPY(&r);
-}
-
 Skein__HostAdmin *admin_add_host(struct admin *a, const char *host)
 {
     size_t i = admin_host_place(a, host);
@@ -83,7 +76,7 @@ void admin_set_drain(Skein__HostAdmin *r, const struct admin_command *c)
 }
 
 static void order_host(struct admin *a, const char *host, const struct admin_command *c,
-                       const ProtobufCBinaryData *envelope, msec at)
+                       const Skein__Vote *vote)
 {
     Skein__HostAdmin *r = admin_find_host(a, host);
     Skein__HostState to = admin_state_after(c->verb);
@@ -95,16 +88,16 @@ static void order_host(struct admin *a, const char *host, const struct admin_com
     if (r == NULL)
         r = admin_add_host(a, host);
     skein__vote__free_unpacked(r->vote, NULL);
-    r->vote = vote_new(c, envelope, at);
+    r->vote = CODEC_COPY(vote);
     CODEC_SET(r, state, to);
-    CODEC_SET(r, since_ms, (uint64_t)at);
+    CODEC_SET(r, since_ms, vote->at_ms);
     admin_set_drain(r, c);
 }
 
-static int apply_freeze(struct admin *a, const struct admin_command *c,
-                        const ProtobufCBinaryData *envelope, msec at, struct err *err)
+static int apply_freeze(struct admin *a, const struct admin_command *c, const Skein__Vote *vote,
+                        struct err *err)
 {
-    if (c->until <= at)
+    if (c->until <= (msec)vote->at_ms)
         return err_set(err, ERR_EXPIRED, "the freeze by %s has already expired", c->person);
     if (a->n_freezes >= ADMIN_FREEZES_MAX)
         return err_set(err, ERR_LIMIT, "the limit of %zu active freezes is reached", a->n_freezes);
@@ -113,11 +106,10 @@ static int apply_freeze(struct admin *a, const struct admin_command *c,
     snprintf(id, sizeof id, "%.*s", ADMIN_ID_SIZE - 1, c->nonce);
     f.id = id;
     f.has_keeps_ha = f.keeps_ha = c->keeps_ha;
-    CODEC_SET(&f, since_ms, (uint64_t)at);
+    CODEC_SET(&f, since_ms, vote->at_ms);
     CODEC_SET(&f, until_ms, (uint64_t)c->until);
-    Skein__Freeze *copy = CODEC_COPY(&f);
-    copy->vote = vote_new(c, envelope, at);
-    ARRAY_APPEND(a->freezes, a->n_freezes, a->cap_freezes, copy);
+    f.vote = (Skein__Vote *)vote;
+    ARRAY_APPEND(a->freezes, a->n_freezes, a->cap_freezes, CODEC_COPY(&f));
     return 0;
 }
 
@@ -156,14 +148,13 @@ static int apply_unfreeze(struct admin *a, const struct admin_command *c, struct
     return 0;
 }
 
-static Skein__Hold *hold_new(const struct admin_command *c, const ProtobufCBinaryData *envelope,
-                             msec at)
+static Skein__Hold *hold_new(const struct admin_command *c, const Skein__Vote *vote)
 {
     char *without[ADMIN_WITHOUT_COUNT];
     Skein__Hold h = SKEIN__HOLD__INIT;
     h.uuid = (char *)c->uuid;
     h.vm = (char *)(c->vm[0] != '\0' ? c->vm : c->uuid);
-    CODEC_SET(&h, since_ms, (uint64_t)at);
+    CODEC_SET(&h, since_ms, vote->at_ms);
     CODEC_SET(&h, until_ms, (uint64_t)c->until);
     h.has_metadata_until_ms = c->metadata_until > 0;
     h.metadata_until_ms = (uint64_t)c->metadata_until;
@@ -171,17 +162,16 @@ static Skein__Hold *hold_new(const struct admin_command *c, const ProtobufCBinar
     for (unsigned w = 0; w < ADMIN_WITHOUT_COUNT; w++)
         if ((c->without & 1u << w) != 0)
             without[h.n_without++] = (char *)(uintptr_t)admin_without_name(w);
-    Skein__Hold *copy = CODEC_COPY(&h);
-    copy->vote = vote_new(c, envelope, at);
-    return copy;
+    h.vote = (Skein__Vote *)vote;
+    return CODEC_COPY(&h);
 }
 
 /* An exception as well: it replaces the one before it. */
-static int apply_hold(struct holds *l, const struct admin_command *c,
-                      const ProtobufCBinaryData *envelope, msec at, struct err *err)
+static int apply_hold(struct holds *l, const struct admin_command *c, const Skein__Vote *vote,
+                      struct err *err)
 {
     const Skein__Hold *old = admin_find_hold(l, c->uuid);
-    if (c->until <= at)
+    if (c->until <= (msec)vote->at_ms)
         return err_set(err, ERR_EXPIRED, "the %s by %s has already expired",
                        c->verb == ADMIN_HOLD ? "hold" : "exception", c->person);
     if (old != NULL && !may_take_back(c, old->vote))
@@ -191,7 +181,7 @@ static int apply_hold(struct holds *l, const struct admin_command *c,
                        "the limit of %zu VMs with a hold or an exception is reached", l->n);
     if (old != NULL)
         messages_remove(l->items, &l->n, admin_hold_place(l, c->uuid));
-    admin_add_hold(l, hold_new(c, envelope, at));
+    admin_add_hold(l, hold_new(c, vote));
     return 0;
 }
 
@@ -214,7 +204,7 @@ static int apply_release(struct holds *l, const struct admin_command *c, struct 
 }
 
 static int apply_release_all(struct admin *a, const struct admin_command *c,
-                             const ProtobufCBinaryData *envelope, msec at, struct err *err)
+                             const Skein__Vote *vote, struct err *err)
 {
     const Skein__Hold *old = admin_find_hold(&a->releases, c->uuid);
     if (old == NULL && a->releases.n >= ADMIN_HOLDS_MAX)
@@ -224,13 +214,14 @@ static int apply_release_all(struct admin *a, const struct admin_command *c,
         return -(int)err->code;
     if (old != NULL)
         messages_remove(a->releases.items, &a->releases.n, admin_hold_place(&a->releases, c->uuid));
-    admin_add_hold(&a->releases, hold_new(c, envelope, at));
+    admin_add_hold(&a->releases, hold_new(c, vote));
     return 0;
 }
 
 int admin_apply(struct admin *a, const struct admin_command *c, const ProtobufCBinaryData *envelope,
                 msec at, struct err *err)
 {
+    const Skein__Vote vote = command_vote(admin_verb_name(c->verb), COMMAND_BY(c), envelope, at);
     switch (c->verb) {
     case ADMIN_CORDON:
     case ADMIN_UNCORDON:
@@ -240,20 +231,20 @@ int admin_apply(struct admin *a, const struct admin_command *c, const ProtobufCB
         if (check_hosts(a, c, err) < 0)
             return -(int)err->code;
         for (size_t i = 0; i < c->n_hosts; i++)
-            order_host(a, c->hosts[i], c, envelope, at);
+            order_host(a, c->hosts[i], c, &vote);
         return 0;
     case ADMIN_FREEZE:
-        return apply_freeze(a, c, envelope, at, err);
+        return apply_freeze(a, c, &vote, err);
     case ADMIN_UNFREEZE:
         return apply_unfreeze(a, c, err);
     case ADMIN_HOLD:
-        return apply_hold(&a->holds, c, envelope, at, err);
+        return apply_hold(&a->holds, c, &vote, err);
     case ADMIN_RELEASE:
         return apply_release(&a->holds, c, err);
     case ADMIN_RELEASE_ALL:
-        return apply_release_all(a, c, envelope, at, err);
+        return apply_release_all(a, c, &vote, err);
     case ADMIN_EXCEPT:
-        return apply_hold(&a->exceptions, c, envelope, at, err);
+        return apply_hold(&a->exceptions, c, &vote, err);
     case ADMIN_INCLUDE:
         return apply_release(&a->exceptions, c, err);
     }

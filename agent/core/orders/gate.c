@@ -4,6 +4,7 @@
 
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/orders/start_request.h"
+#include "agent/core/orders/tags.h"
 #include "proto/canon.h"
 
 const char *gate_verb_name(enum gate_verb v)
@@ -316,41 +317,17 @@ static bool names_a_host(const struct gate_rule *rule, const struct plan_body *b
     return false;
 }
 
-static bool has_tag(Skein__Tag *const *tags, size_t n, const struct gate_tag *wanted)
-{
-    for (size_t i = 0; i < n; i++)
-        if (tags[i]->key != NULL && tags[i]->value != NULL &&
-            strcmp(tags[i]->key, wanted->key) == 0 && strcmp(tags[i]->value, wanted->value) == 0)
-            return true;
-    return false;
-}
-
-bool gate_rule_tags(const struct gate_rule *rule, const Skein__VmDetail *vm)
-{
-    for (size_t i = 0; i < rule->n_tags; i++)
-        if (vm == NULL || !has_tag(vm->tags, vm->n_tags, &rule->tags[i]))
-            return false;
-    return true;
-}
-
-bool gate_rule_host_tags(const struct gate_rule *rule, const Skein__HostCapability *host)
-{
-    for (size_t i = 0; i < rule->n_host_tags; i++)
-        if (host == NULL || !has_tag(host->tags, host->n_tags, &rule->host_tags[i]))
-            return false;
-    return true;
-}
-
 static bool brings_tags(const struct gate_rule *rule, const struct gate_facts *facts)
 {
     if (rule->n_tags == 0 && rule->n_host_tags == 0)
         return true;
     if (facts == NULL)
         return false;
-    for (size_t i = 0; i < facts->n_rules; i++)
-        if (strcmp(facts->rules[i], rule->name) == 0)
-            return true;
-    return gate_rule_tags(rule, facts->vm) && gate_rule_host_tags(rule, facts->host);
+    if (texts_contain_n(facts->rules, facts->n_rules, rule->name))
+        return true;
+    /* facts->rules covers the signed tags, so only the local tags remain. */
+    return tags_vm_matches(NULL, rule, facts->vm) &&
+           tags_host_matches(NULL, rule, NULL, facts->host);
 }
 
 bool gate_rule_concerns(const struct gate_rule *rule, const struct plan_body *body,

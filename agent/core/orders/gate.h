@@ -117,9 +117,6 @@ bool gate_ordered_by(const struct gate_vote *v, const struct gate_facts *facts,
  * known has them, or where it is named. */
 bool gate_rule_concerns(const struct gate_rule *rule, const struct plan_body *body,
                         const struct gate_facts *facts);
-/* Does a VM, a host, carry all of the rule's tags? NULL has none. */
-bool gate_rule_tags(const struct gate_rule *rule, const Skein__VmDetail *vm);
-bool gate_rule_host_tags(const struct gate_rule *rule, const Skein__HostCapability *host);
 
 /* The rules over votes already verified; those expired at wall or about another plan do not count.
  * 0 when open; else ERR_DENIED with the reason in one line. ret is filled either way. rules and

@@ -1,16 +1,14 @@
 /* gate_check.c - a gate from bytes: the body and the envelopes as whoever acts was given them. */
 #include "agent/core/orders/gate.h"
+#include "proto/base/texts.h"
 #include "proto/json_read.h"
 
 /* {"moves": [{"uuid", "to"}]} of a signed rollback: is this one among them? */
 static bool names_move(const json_t *command, const struct plan_move *m)
 {
-    JSON_EACH (move, json_object_get(command, "moves")) {
-        const char *uuid = json_string_value(json_object_get(move, "uuid"));
-        const char *to = json_string_value(json_object_get(move, "to"));
-        if (uuid != NULL && to != NULL && strcmp(uuid, m->uuid) == 0 && strcmp(to, m->to) == 0)
+    JSON_EACH (move, json_object_get(command, "moves"))
+        if (text_is(text_at(move, "uuid"), m->uuid) && text_is(text_at(move, "to"), m->to))
             return true;
-    }
     return false;
 }
 

@@ -273,12 +273,10 @@ static Skein__PolicyVersion *version_new(const char *digest, const void *source,
 }
 
 /* Takes a new place by this command. */
-static void sign_version(Skein__PolicyVersion *v, const struct library_command *c,
-                         const ProtobufCBinaryData *envelope, msec at)
+static void sign_version(Skein__PolicyVersion *v, const Skein__Vote *vote)
 {
-    Skein__Vote r = command_vote(library_verb_name(c->verb), COMMAND_BY(c), envelope, at);
-    v->since_ms = (uint64_t)at;
-    set_vote(&v->vote, &r);
+    v->since_ms = vote->at_ms;
+    set_vote(&v->vote, vote);
 }
 
 static bool is_version(const Skein__PolicyVersion *v, const char *digest)
@@ -303,8 +301,8 @@ int library_put(struct library *l, const Skein__PolicyPut *put, msec at, struct 
     return 0;
 }
 
-static int apply_shadow(struct library *l, const struct library_command *c,
-                        const ProtobufCBinaryData *envelope, msec at, struct err *err)
+static int apply_shadow(struct library *l, const struct library_command *c, const Skein__Vote *vote,
+                        struct err *err)
 {
     const Skein__PolicyRecord *r = find(l, c->policy);
     if (r != NULL && is_version(r->active, c->digest))
@@ -314,8 +312,8 @@ static int apply_shadow(struct library *l, const struct library_command *c,
                        c->policy);
     if (check_room(l, r == NULL, c->source_len, err) < 0)
         return -(int)err->code;
-    Skein__PolicyVersion *v = version_new(c->digest, c->source, c->source_len, at);
-    sign_version(v, c, envelope, at);
+    Skein__PolicyVersion *v = version_new(c->digest, c->source, c->source_len, (msec)vote->at_ms);
+    sign_version(v, vote);
     set_version(&need(l, c->policy)->shadow, v);
     return 0;
 }
@@ -331,7 +329,7 @@ static Skein__PolicyVersion *take_held(Skein__PolicyRecord *r, const char *diges
 }
 
 static int apply_promote(struct library *l, const struct library_command *c,
-                         const ProtobufCBinaryData *envelope, msec at, struct err *err)
+                         const Skein__Vote *vote, struct err *err)
 {
     Skein__PolicyRecord *r = find(l, c->policy);
     if (r != NULL && is_version(r->active, c->digest))
@@ -344,10 +342,10 @@ static int apply_promote(struct library *l, const struct library_command *c,
     if (v == NULL) {
         if (check_room(l, r == NULL, c->source_len, err) < 0)
             return -(int)err->code;
-        v = version_new(c->digest, c->source, c->source_len, at);
+        v = version_new(c->digest, c->source, c->source_len, (msec)vote->at_ms);
         r = need(l, c->policy);
     }
-    sign_version(v, c, envelope, at);
+    sign_version(v, vote);
     if (r->active != NULL)
         set_version(&r->previous, TAKE_PTR(r->active));
     r->active = v;
@@ -355,8 +353,8 @@ static int apply_promote(struct library *l, const struct library_command *c,
     return 0;
 }
 
-static int apply_revert(struct library *l, const struct library_command *c,
-                        const ProtobufCBinaryData *envelope, msec at, struct err *err)
+static int apply_revert(struct library *l, const struct library_command *c, const Skein__Vote *vote,
+                        struct err *err)
 {
     Skein__PolicyRecord *r = find(l, c->policy);
     if (r == NULL)
@@ -374,39 +372,36 @@ static int apply_revert(struct library *l, const struct library_command *c,
         set_version(&r->retired, TAKE_PTR(r->active));
     set_version(&r->active, TAKE_PTR(r->previous));
     if (r->active != NULL)
-        sign_version(r->active, c, envelope, at);
+        sign_version(r->active, vote);
     return 0;
 }
 
-static int apply_switch(struct library *l, const struct library_command *c,
-                        const ProtobufCBinaryData *envelope, msec at, struct err *err)
+static int apply_switch(struct library *l, const struct library_command *c, const Skein__Vote *vote,
+                        struct err *err)
 {
     Skein__PolicyRecord *r = find(l, c->policy);
-    Skein__Vote vote = command_vote(library_verb_name(c->verb), COMMAND_BY(c), envelope, at);
     bool on = strcmp(c->to, "on") == 0;
     if (r == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no policy %s; try: skein policy list",
                        c->policy);
     free(r->switched_to);
     r->switched_to = on ? NULL : xstrdup(c->to);
-    set_vote(&r->switched, on ? NULL : &vote);
+    set_vote(&r->switched, on ? NULL : vote);
     return 0;
 }
 
-static int apply_pause(struct library *l, const struct library_command *c,
-                       const ProtobufCBinaryData *envelope, msec at, struct err *err)
+static int apply_pause(struct library *l, const struct library_command *c _unused_,
+                       const Skein__Vote *vote, struct err *err)
 {
-    Skein__Vote vote = command_vote(library_verb_name(c->verb), COMMAND_BY(c), envelope, at);
     if (l->pause != NULL)
         return err_set(err, ERR_EXISTS, "the policies are already paused by %s", l->pause->person);
-    set_vote(&l->pause, &vote);
+    set_vote(&l->pause, vote);
     return 0;
 }
 
 /* As with a freeze, only the user who paused the policies, or an admin, ends the pause. */
 static int apply_resume(struct library *l, const struct library_command *c,
-                        const ProtobufCBinaryData *envelope _unused_, msec at _unused_,
-                        struct err *err)
+                        const Skein__Vote *vote _unused_, struct err *err)
 {
     if (l->pause == NULL)
         return err_set(err, ERR_CONFLICT, "the policies are not paused");
@@ -422,14 +417,15 @@ int library_apply(struct library *l, const struct library_command *c,
                   const ProtobufCBinaryData *envelope, msec at, struct err *err)
 {
     static int (*const apply[])(struct library *, const struct library_command *,
-                                const ProtobufCBinaryData *, msec, struct err *) = {
+                                const Skein__Vote *, struct err *) = {
         [LIBRARY_SHADOW] = apply_shadow, [LIBRARY_PROMOTE] = apply_promote,
         [LIBRARY_REVERT] = apply_revert, [LIBRARY_SWITCH] = apply_switch,
         [LIBRARY_PAUSE] = apply_pause,   [LIBRARY_RESUME] = apply_resume,
     };
 
     REQUIRE((size_t)c->verb < ARRAY_SIZE(apply));
-    int rc = apply[c->verb](l, c, envelope, at, err);
+    const Skein__Vote vote = command_vote(library_verb_name(c->verb), COMMAND_BY(c), envelope, at);
+    int rc = apply[c->verb](l, c, &vote, err);
     drop_retired_beyond_limit(l);
     l->generation += rc == 0;
     return rc;

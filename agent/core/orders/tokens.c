@@ -255,24 +255,6 @@ int tokens_judge(const struct tokens *t, const Skein__TokenUse *use, msec wall,
 
 /* ---- changes ---- */
 
-static Skein__Vote *vote_new(const struct tokens_command *c, const ProtobufCBinaryData *envelope,
-                             msec at)
-{
-    Skein__Vote v = command_vote(tokens_verb_name(c->verb), COMMAND_BY(c), envelope, at);
-    return CODEC_COPY(&v);
-}
-
-static Skein__Token *token_new(const struct tokens_command *c, const ProtobufCBinaryData *envelope,
-                               msec at)
-{
-    Skein__Token *token = codec_new(&skein__token__descriptor);
-    token->hash = xstrdup(c->hash);
-    token->host = xstrdup(c->host);
-    token->role = xstrdup(c->role);
-    token->vote = vote_new(c, envelope, at);
-    return token;
-}
-
 /* Those that ended long ago are forgotten. */
 static void forget(struct tokens *t, msec at)
 {
@@ -307,21 +289,26 @@ static void insert(struct tokens *t, Skein__Token *token)
     ARRAY_INSERT(t->items, t->n, t->cap, at, token);
 }
 
-static int create(struct tokens *t, const struct tokens_command *c,
-                  const ProtobufCBinaryData *envelope, msec at, struct err *err)
+static int create(struct tokens *t, const struct tokens_command *c, const Skein__Vote *vote,
+                  msec at, struct err *err)
 {
     forget(t, at);
     if (find(t, c->id) != NULL)
         return err_set(err, ERR_EXISTS, "token %s already exists", c->id);
     if (t->n >= TOKENS_MAX && !forget_one(t, at))
         return err_set(err, ERR_LIMIT, "the limit of %d unexpired tokens is reached", TOKENS_MAX);
-    insert(t, token_new(c, envelope, at));
+    Skein__Token *token = codec_new(&skein__token__descriptor);
+    token->hash = xstrdup(c->hash);
+    token->host = xstrdup(c->host);
+    token->role = xstrdup(c->role);
+    token->vote = CODEC_COPY(vote);
+    insert(t, token);
     return 0;
 }
 
 /* A later approval by the same admin replaces the earlier one, which may have expired. */
-static int approve(Skein__Token *token, const struct tokens_command *c,
-                   const ProtobufCBinaryData *envelope, msec at, struct err *err)
+static int approve(Skein__Token *token, const struct tokens_command *c, const Skein__Vote *vote,
+                   struct err *err)
 {
     size_t i = INDEX_BY_TEXT(token->approvals, token->n_approvals, ->person, c->person);
     if (strcmp(token->vote->person, c->person) == 0)
@@ -333,23 +320,24 @@ static int approve(Skein__Token *token, const struct tokens_command *c,
         skein__vote__free_unpacked(token->approvals[i], NULL);
     else
         token->approvals = xrealloc(token->approvals, ++token->n_approvals, sizeof(Skein__Vote *));
-    token->approvals[i] = vote_new(c, envelope, at);
+    token->approvals[i] = CODEC_COPY(vote);
     return 0;
 }
 
 int tokens_apply(struct tokens *t, const struct tokens_command *c,
                  const ProtobufCBinaryData *envelope, msec at, struct err *err)
 {
+    const Skein__Vote vote = command_vote(tokens_verb_name(c->verb), COMMAND_BY(c), envelope, at);
     if (c->verb == TOKENS_CREATE)
-        return create(t, c, envelope, at, err);
+        return create(t, c, &vote, at, err);
     Skein__Token *token = find(t, c->id);
     if (token == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no token %s; try: skein token list", c->id);
     int rc = judge(token, at, err);
     if (rc == 0 && c->verb == TOKENS_APPROVE)
-        return approve(token, c, envelope, at, err);
+        return approve(token, c, &vote, err);
     if (rc == 0)
-        token->revoked = vote_new(c, envelope, at);
+        token->revoked = CODEC_COPY(&vote);
     return rc;
 }
 
