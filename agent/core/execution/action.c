@@ -125,18 +125,6 @@ void action_late(const struct action *a, struct err *err)
                       p->dirty_milli_mib_s / 1000, p->bandwidth_milli_mib_s / 1000);
 }
 
-void action_set_text(char **at, const char *text)
-{
-    char *copy = xstrdup(text);
-    free(*at);
-    *at = copy;
-}
-
-const char *action_text(const char *text)
-{
-    return text != NULL ? text : "";
-}
-
 /* NULL until there is something. */
 static json_t *measured(const Skein__JournalRecord *r)
 {
@@ -155,9 +143,9 @@ void action_audit(const struct action *a, struct step *s, const char *event)
     const Skein__JournalRecord *r = a->record;
     effect_audit(s, event, "{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:o*}", "plan",
                  r->plan, "action", r->action, "vm", r->vm, "uuid", r->uuid, "from", r->from, "to",
-                 r->to, "permit", action_text(r->permit != NULL ? r->permit->id : NULL), "code",
-                 action_text(r->code), "reason", action_text(r->message), "evidence",
-                 action_text(r->evidence), "measured", measured(r));
+                 r->to, "permit", or_empty(r->permit != NULL ? r->permit->id : NULL), "code",
+                 or_empty(r->code), "reason", or_empty(r->message), "evidence",
+                 or_empty(r->evidence), "measured", measured(r));
 }
 
 /* "move", "standby", "wake": what records of it begin with. */
@@ -206,6 +194,18 @@ uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind)
     return effect_job(s, OWNER_EXEC, &job);
 }
 
+void action_look(struct action *a, struct step *s)
+{
+    a->look_job = action_job(a, s, a->type == PLAN_COPY_STORAGE ? HV_DISK_LOOK : HV_LOOK);
+    a->round_mono = s->now.mono;
+}
+
+void action_watch(struct action *a, struct step *s)
+{
+    if (s->now.mono - a->round_mono >= EXEC_WATCH_EVERY)
+        action_look(a, s);
+}
+
 void action_free(struct action *a)
 {
     skein__journal_record__free_unpacked(a->record, NULL);
@@ -224,7 +224,7 @@ static Skein__ActionState told_state(const struct action *a)
         return SKEIN__ACTION_STATE__ACTION_RUNNING;
     if (a->state != EXEC_UNDONE)
         return states[a->state].told;
-    enum err_code code = err_from_name(action_text(a->record->code));
+    enum err_code code = err_from_name(or_empty(a->record->code));
     if (code == ERR_CANCELLED)
         return SKEIN__ACTION_STATE__ACTION_CANCELLED;
     return code == ERR_EXISTS ? SKEIN__ACTION_STATE__ACTION_SKIPPED
@@ -336,6 +336,16 @@ void action_asked(struct exec *e, struct action *a, struct step *s, const struct
         action_forget(e, s, a, err);
 }
 
+void action_begin(struct exec *e, struct action *a, struct step *s, const char *why)
+{
+    a->outcome = (struct err){0};
+    CODEC_SET(a->record, started_at_ms, (uint64_t)s->now.wall);
+    action_goto(a, s, EXEC_RUNNING, why);
+    action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_STARTED);
+    budget_spend(e->budget, s, &a->order, a->record->plan, a->record->action);
+    action_audit_what(a, s, "started");
+}
+
 /* ---- ends ---- */
 
 /* Some failures at the very end, as a disk's lock that is not had, leave the VM's definition at the
@@ -415,10 +425,7 @@ void action_forget(struct exec *e, struct step *s, struct action *a, const struc
 
 void action_forget_baseline(Skein__JournalRecord *r)
 {
-    for (size_t i = 0; i < r->n_before; i++)
-        free(r->before[i]);
-    free(r->before);
-    r->before = NULL;
+    texts_free(TAKE_PTR(r->before), r->n_before);
     r->n_before = 0;
 }
 
@@ -443,9 +450,9 @@ static void action_end(struct action *a, struct step *s, enum exec_state to,
     Skein__JournalRecord *r = a->record;
     a->away = false;
     action_goto(a, s, to, err->code == ERR_OK ? "ended" : err->msg);
-    action_set_text(&r->code, err->code == ERR_OK ? "" : err_name(err->code));
-    action_set_text(&r->message, err->msg);
-    action_set_text(&r->cause, err->cause);
+    replace_copy(&r->code, err->code == ERR_OK ? "" : err_name(err->code));
+    replace_copy(&r->message, err->msg);
+    replace_copy(&r->cause, err->cause);
     r->has_ended_at_ms = 1;
     r->ended_at_ms = (uint64_t)MAX(s->now.wall, (msec)r->started_at_ms);
     release(a, s, what);
@@ -506,11 +513,11 @@ void action_resolved(struct action *a, struct step *s, bool done, const char *no
 {
     Skein__JournalRecord *r = a->record;
     _cleanup_(freep) char *text =
-        xasprintf("%s; the action previously needed an operator: %s", now, action_text(r->message));
+        xasprintf("%s; the action previously needed an operator: %s", now, or_empty(r->message));
     action_goto(a, s, done ? EXEC_DONE : EXEC_UNDONE, now);
-    action_set_text(&r->code, done ? "" : err_name(ERR_CONFLICT));
-    action_set_text(&r->message, text);
-    action_set_text(&r->cause, "");
+    replace_copy(&r->code, done ? "" : err_name(ERR_CONFLICT));
+    replace_copy(&r->message, text);
+    replace_copy(&r->cause, "");
     strip(r);
     r->has_reported = 1;
     r->reported = 0;

@@ -9,6 +9,7 @@
 #include "agent/core/permits/verify.h"
 #include "agent/core/plan/plan.h"
 #include "planner/core/model/manager.h"
+#include "proto/codec.h"
 
 /* All in ms. */
 #define EXEC_RETRY 1000            /* between tries of what may come right by itself */
@@ -229,6 +230,10 @@ Skein__ActionReport action_report(const struct action *a, const struct step *s);
 /* The plan, approvals and permit for hv_job.action; NULL once the action has ended. */
 Skein__StartAction *action_evidence(const struct action *a);
 uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind);
+void action_look(struct action *a, struct step *s);  /* at the VM or its disk, on this host */
+void action_watch(struct action *a, struct step *s); /* the same, every EXEC_WATCH_EVERY */
+/* Enters RUNNING. The journal is durable before the shell starts any job of this step. */
+void action_begin(struct exec *e, struct action *a, struct step *s, const char *why);
 /* Nothing was started: forget it, tell who asked; a is freed. */
 void action_forget(struct exec *e, struct step *s, struct action *a, const struct err *err);
 /* The three ends. The report goes out from the next tick on. */
@@ -247,8 +252,6 @@ void action_answer(struct step *s, const char *to, uint64_t id, Skein__ActionRep
 /* Out of the collection and the journal; a is freed. */
 void action_remove(struct exec *e, struct step *s, struct action *a);
 void action_free(struct action *a);
-void action_set_text(char **at, const char *text); /* an owned text, replaced */
-const char *action_text(const char *text);         /* "" for NULL */
 void action_progress(const struct exec *e, const struct action *a, struct step *s,
                      const char *phase);
 
@@ -261,6 +264,8 @@ void move_confirm(struct exec *e, struct action *a, struct step *s);
 bool move_may_begin(const struct exec *e, struct action *a, struct step *s);
 bool move_tick(struct exec *e, struct action *a, struct step *s);
 bool move_hv(struct exec *e, struct action *a, struct step *s, const struct hv_result *result);
+/* Requests capacity from the destination. sources: the addresses for its firewall, or NULL. */
+void move_send_reserve(struct action *a, struct step *s, Skein__VmDetail *vm, const char *sources);
 void move_reserved(struct exec *e, struct action *a, struct step *s, const Skein__Reply *reply);
 /* Journals the reservation of the reply. False: there is none; a refusal may have ended a. */
 bool move_keep_reservation(struct action *a, struct step *s, const Skein__Reply *reply);
@@ -269,7 +274,7 @@ void move_expire(struct action *a, struct step *s); /* it has had its time */
 void move_tidy(struct action *a, struct step *s);
 void move_adopt(struct action *a, struct step *s);
 /* Asks the gate rules' hooks, by this host itself: the planner may lie. a->job is the question;
- * false: there is none to ask. */
+ * false: there is none to ask, or the hooks were asked before. */
 bool move_ask_hooks(const struct exec *e, struct action *a, struct step *s);
 
 /* What people ordered since the voters confirmed, and the time: may it begin now? False: not yet,

@@ -186,7 +186,7 @@ static void refused(struct action *a, struct step *s, const Skein__Reply *reply)
     if (a->outcome.code == ERR_OK && (!passes || s->now.mono >= a->start_by_mono))
         err_set_cause(&a->outcome, code, CAUSE_MANAGER,
                       "%s refuses to send the request to the manager: %s", a->record->holder,
-                      action_text(reply->message));
+                      or_empty(reply->message));
     if (a->carry.wish == SKEIN__CARRY_WISH__WISH_ABORT)
         ended(a, s, &(Skein__Carried){.phase = SKEIN__CARRY_PHASE__CARRY_FAILED});
 }

@@ -14,12 +14,6 @@
 #define LOOK_EVERY 1000
 #define COPY_DIGITS 12 /* of the permit's random id */
 
-static void look(struct action *a, struct step *s)
-{
-    a->look_job = action_job(a, s, HV_DISK_LOOK);
-    a->round_mono = s->now.mono;
-}
-
 static void order(struct action *a, struct step *s, enum hv_kind kind)
 {
     if (a->job != 0 && s->now.mono - a->job_mono < EXEC_JOB_PATIENCE)
@@ -52,7 +46,7 @@ static void keep_evidence(struct action *a, const struct hv_disk *d)
     _cleanup_(freep) char *text =
         xasprintf("%s: %s %s (%s)%s", a->record->from, a->move.how.disks, places[d->place], d->path,
                   d->running ? "" : "; the VM is not running");
-    action_set_text(&a->record->evidence, text);
+    replace_copy(&a->record->evidence, text);
 }
 
 /* ---- before the order ---- */
@@ -62,15 +56,10 @@ static void begin(struct exec *e, struct action *a, struct step *s, const char *
 {
     Skein__JournalRecord *r = a->record;
     name_copy(a);
-    a->outcome = (struct err){0};
     r->before = xcalloc(1, sizeof *r->before);
     r->before[r->n_before++] = xstrdup(path);
-    CODEC_SET(r, started_at_ms, (uint64_t)s->now.wall);
     a->run_until_mono = a->deadline_mono = sat_add(s->now.mono, s->conf->action_timeout);
-    action_goto(a, s, EXEC_RUNNING, "the disk can be copied");
-    action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_STARTED);
-    budget_spend(e->budget, s, &a->order, r->plan, r->action);
-    action_audit_what(a, s, "started");
+    action_begin(e, a, s, "the disk can be copied");
     a->migrate = action_job(a, s, HV_DISK_COPY);
     a->migrating = true;
     a->round_mono = s->now.mono;
@@ -90,11 +79,9 @@ static void looked(struct exec *e, struct action *a, struct step *s, const struc
     else if (d->path[0] == '\0')
         err_set(&err, ERR_UNSUPPORTED, "disk %s of %s is neither a file nor a block device",
                 a->move.how.disks, a->record->vm);
-    bool first = !a->hooks_asked;
-    a->hooks_asked = true;
     if (err.code != ERR_OK)
         action_undone(a, s, &err);
-    else if ((!first || !move_ask_hooks(e, a, s)) && action_may_begin(e, a, s))
+    else if (!move_ask_hooks(e, a, s) && action_may_begin(e, a, s))
         begin(e, a, s, d->path);
 }
 
@@ -253,15 +240,14 @@ static void disk_tick(struct exec *e _unused_, struct action *a, struct step *s)
         action_needs_operator(
             a, s, "the hypervisor is not responding, so the location of the disk is unknown");
     } else if (since >= (a->look_job != 0 ? EXEC_JOB_PATIENCE : LOOK_EVERY)) {
-        look(a, s);
+        action_look(a, s);
     }
 }
 
 static void disk_watch(struct action *a, struct step *s)
 {
     name_copy(a); /* an earlier life may have given it up */
-    if (s->now.mono - a->round_mono >= EXEC_WATCH_EVERY)
-        look(a, s);
+    action_watch(a, s);
 }
 
 static void disk_adopt(struct action *a, struct step *s)

@@ -55,9 +55,7 @@ static struct action *action_add(struct exec *e, Skein__JournalRecord *record)
     size_t at = 0;
     while (at < e->n && compare(e->actions[at], record->plan, record->action) < 0)
         at++;
-    ARRAY_RESERVE(e->actions, e->cap, e->n + 1);
-    memmove(&e->actions[at + 1], &e->actions[at], (e->n++ - at) * sizeof *e->actions);
-    struct action *a = e->actions[at] = xcalloc(1, sizeof *a);
+    struct action *a = *ARRAY_INSERT(e->actions, e->n, e->cap, at, xcalloc(1, sizeof *a));
     a->record = record;
     snprintf(a->move.uuid, sizeof a->move.uuid, "%s", record->uuid);
     snprintf(a->move.vm, sizeof a->move.vm, "%s", record->vm);
@@ -243,7 +241,7 @@ static bool answer_known(struct exec *e, struct step *s, const char *from, uint6
     }
     look_for_cancel(e, s, a, start);
     if (a->state == EXEC_CONFIRM) { /* the newest question gets the answer */
-        action_set_text(&a->asker, from);
+        replace_copy(&a->asker, from);
         a->asked = id;
     } else {
         Skein__ActionReport report = action_report(a, s);
@@ -387,7 +385,7 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     }
     struct action *a = find(e, permit->plan, permit->action);
     msec deadline = deadline_before(e, permit);
-    bool lacks_zstd = a != NULL && strstr(action_text(a->record->message), "zstd") != NULL;
+    bool lacks_zstd = a != NULL && strstr(or_empty(a->record->message), "zstd") != NULL;
     if (a != NULL) /* what became of the earlier attempt is told and audited */
         action_remove(e, s, a);
     a = action_add(e, record_new(body, move, start));
@@ -617,7 +615,7 @@ void exec_item(const struct exec *e, size_t i, struct exec_item *ret)
     REQUIRE(i < e->n);
     const struct action *a = e->actions[i];
     const Skein__JournalRecord *r = a->record;
-    const char *code = action_text(r->code);
+    const char *code = or_empty(r->code);
     *ret = (struct exec_item){.type = a->type,
                               .plan = r->plan,
                               .action = r->action,
@@ -629,8 +627,8 @@ void exec_item(const struct exec *e, size_t i, struct exec_item *ret)
                               .active = !action_is_terminal(a),
                               .reported = r->reported,
                               .code = code[0] != '\0' ? err_from_name(code) : ERR_OK,
-                              .message = action_text(r->message),
-                              .evidence = action_text(r->evidence),
+                              .message = or_empty(r->message),
+                              .evidence = or_empty(r->evidence),
                               .started_at_ms = r->started_at_ms,
                               .ended_at_ms = r->ended_at_ms,
                               .progress = a->progress};

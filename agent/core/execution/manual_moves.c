@@ -23,15 +23,10 @@ void manual_moves_free(struct manual_moves *h)
     free(h);
 }
 
-static void add(struct manual_moves *h, const Skein__JournalRecord *record)
-{
-    ARRAY_APPEND(h->records, h->n, h->cap, CODEC_COPY(record));
-}
-
 void manual_moves_load(struct manual_moves *h, const Skein__JournalRecord *record)
 {
     if (record->by_hand && record->uuid != NULL)
-        add(h, record);
+        ARRAY_APPEND(h->records, h->n, h->cap, CODEC_COPY(record));
 }
 
 static void journal(struct step *s, const char *uuid, const Skein__JournalRecord *record)
@@ -58,7 +53,6 @@ static bool was_running(const struct view_host *before, const char *uuid)
 
 static void note(struct manual_moves *h, struct step *s, const Skein__VmDetail *vm)
 {
-    char until[TIME_TEXT_SIZE];
     Skein__JournalRecord r = SKEIN__JOURNAL_RECORD__INIT;
     r.has_by_hand = r.by_hand = 1;
     r.uuid = vm->uuid;
@@ -66,11 +60,10 @@ static void note(struct manual_moves *h, struct step *s, const Skein__VmDetail *
     r.has_started_at_ms = r.has_reserved_until_ms = 1;
     r.started_at_ms = (uint64_t)s->now.wall;
     r.reserved_until_ms = (uint64_t)(moment_world(&s->now) + SNAPSHOT_HUMAN_MS);
-    add(h, &r);
+    ARRAY_APPEND(h->records, h->n, h->cap, CODEC_COPY(&r));
     journal(s, vm->uuid, &r);
-    time_format((msec)r.reserved_until_ms, until);
     effect_audit(s, "vm.came_by_hand", "{s:s*, s:s, s:s}", "vm", vm->name, "uuid", vm->uuid,
-                 "until", until);
+                 "until", TIME_TEXT((msec)r.reserved_until_ms));
 }
 
 static Skein__VmDetail *find(const Skein__HostDetail *seen, const char *uuid)

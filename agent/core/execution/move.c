@@ -175,6 +175,9 @@ bool move_ask_hooks(const struct exec *e, struct action *a, struct step *s)
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
     struct gate_facts facts = {.vm = view_vm_on(e->view, s->conf->host, a->record->uuid),
                                .host = s->conf->own->capability};
+    if (a->hooks_asked)
+        return false;
+    a->hooks_asked = true;
     if (plan_body_parse(a->record->body.data, a->record->body.len, &body, &err) < 0)
         return false; /* it was read before */
     const struct plan_move *move = plan_body_move(body, a->record->action);
@@ -200,9 +203,7 @@ static void keep_baseline(Skein__JournalRecord *r, const struct baseline *b)
 /* True: forgotten. */
 static bool prechecked(struct exec *e, struct action *a, struct step *s, const struct err *err)
 {
-    bool first = !a->hooks_asked;
-    a->hooks_asked = true;
-    if (err->code == ERR_OK && first && move_ask_hooks(e, a, s))
+    if (err->code == ERR_OK && move_ask_hooks(e, a, s))
         return false;
     if (err->code == ERR_OK) {
         action_goto(a, s, EXEC_RESERVE, "it may leave");
@@ -219,6 +220,22 @@ static bool prechecked(struct exec *e, struct action *a, struct step *s, const s
 
 /* ---- RESERVE ---- */
 
+void move_send_reserve(struct action *a, struct step *s, Skein__VmDetail *vm, const char *sources)
+{
+    Skein__Reserve reserve = SKEIN__RESERVE__INIT;
+    CODEC_SET(&reserve, body, a->record->body);
+    reserve.n_approvals = a->record->n_approvals;
+    reserve.approvals = a->record->approvals;
+    reserve.permit = a->record->permit;
+    reserve.vm = vm;
+    reserve.has_handover = reserve.handover = a->move.handover;
+    reserve.source_addresses = (char *)sources;
+    Skein__Request request = SKEIN__REQUEST__INIT;
+    request.kind_case = SKEIN__REQUEST__KIND_RESERVE;
+    request.reserve = &reserve;
+    verify_ask(s, OWNER_EXEC, a->record->to, &request, &a->request);
+}
+
 static void ask_reserve(struct exec *e, struct action *a, struct step *s)
 {
     const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
@@ -233,25 +250,13 @@ static void ask_reserve(struct exec *e, struct action *a, struct step *s)
         return;
     }
     if (site_mapping_verify_source(s->conf, e->view, vm, &a->move, &a->outcome) < 0)
-        return; /* this host may receive newer settings while the permit lasts */
-    Skein__Reserve reserve = SKEIN__RESERVE__INIT;
-    reserve.has_body = 1;
-    reserve.body = a->record->body;
-    reserve.n_approvals = a->record->n_approvals;
-    reserve.approvals = a->record->approvals;
-    reserve.permit = a->record->permit;
+        return;                  /* this host may receive newer settings while the permit lasts */
     Skein__VmDetail fresh = *vm; /* nothing tells when its autostart changes */
     fresh.has_persistent = fresh.has_autostart = 1;
     fresh.persistent = a->move.persistent;
     fresh.autostart = a->autostart;
     fresh.home = (Skein__HostCapability *)view_find(e->view, s->conf->host)->capability;
-    reserve.vm = &fresh;
-    reserve.has_handover = reserve.handover = a->move.handover;
-    reserve.source_addresses = (char *)s->conf->source_addresses;
-    Skein__Request request = SKEIN__REQUEST__INIT;
-    request.kind_case = SKEIN__REQUEST__KIND_RESERVE;
-    request.reserve = &reserve;
-    verify_ask(s, OWNER_EXEC, a->record->to, &request, &a->request);
+    move_send_reserve(a, s, &fresh, s->conf->source_addresses);
 }
 
 static bool sends_shaped_data(const struct action *a)
@@ -349,8 +354,7 @@ bool move_keep_reservation(struct action *a, struct step *s, const Skein__Reply 
                  (a->move.restarts || (msec)reply->reserved->expires_at_ms > s->now.wall);
     if (!whole) /* a late answer, or a defect: ask again */
         return false;
-    free(a->record->reservation);
-    a->record->reservation = xstrdup(reply->reserved->id);
+    replace_copy(&a->record->reservation, reply->reserved->id);
     CODEC_SET(a->record, reserved_until_ms, reply->reserved->expires_at_ms);
     action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_RESERVED);
     return true;

@@ -80,18 +80,12 @@ static void order(struct action *a, struct step *s)
 /* Journal first, as for a move. */
 static void begin(struct exec *e, struct action *a, struct step *s, const char *why)
 {
-    a->outcome = (struct err){0};
-    a->record->has_started_at_ms = 1;
-    a->record->started_at_ms = (uint64_t)s->now.wall;
     a->ordered_mono = s->now.mono;
     a->away = a->type == PLAN_STANDBY;
     a->seen_wall = s->now.wall;
     a->run_until_mono =
         s->now.mono + MAX(s->conf->action_timeout, sat_mul(4, a->estimate_ms)); /* wake */
-    action_goto(a, s, EXEC_RUNNING, why);
-    action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_STARTED);
-    budget_spend(e->budget, s, &a->order, a->record->plan, a->record->action);
-    action_audit_what(a, s, "started");
+    action_begin(e, a, s, why);
     order(a, s);
 }
 

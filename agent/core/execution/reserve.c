@@ -29,10 +29,8 @@ struct reserve *reserve_new(const struct view *view, const struct state *state)
 
 static void hold_free(struct hold *h)
 {
-    if (h->record != NULL)
-        skein__journal_record__free_unpacked(h->record, NULL);
-    if (h->vm != NULL)
-        skein__vm_detail__free_unpacked(h->vm, NULL);
+    skein__journal_record__free_unpacked(h->record, NULL);
+    skein__vm_detail__free_unpacked(h->vm, NULL);
     skein__start_action__free_unpacked(h->action, NULL);
     confirm_free(h->confirm);
     free(h->asker);
@@ -54,8 +52,7 @@ void reserve_free(struct reserve *r)
 
 static struct hold *hold_add(struct reserve *r)
 {
-    ARRAY_RESERVE(r->holds, r->cap, r->n + 1);
-    return r->holds[r->n++] = xcalloc(1, sizeof(struct hold));
+    return *ARRAY_APPEND(r->holds, r->n, r->cap, xcalloc(1, sizeof(struct hold)));
 }
 
 void reserve_load(struct reserve *r, const Skein__JournalRecord *record)
@@ -346,8 +343,7 @@ static Skein__StartAction *evidence_new(const Skein__Reserve *q)
 
 static void hold_wait_for(struct hold *h, const char *from, uint64_t id)
 {
-    free(h->asker);
-    h->asker = xstrdup(from);
+    replace_copy(&h->asker, from);
     h->request = id;
 }
 
@@ -373,11 +369,8 @@ void reserve_request(struct reserve *r, struct step *s, const char *from, uint64
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
     const struct plan_move *move = NULL;
     struct budget_order order;
-    if (check_request(r, q, s, from, &order, &body, &move, &err) < 0) {
-        answer_refused(r, s, from, id, q->permit, &err);
-        return;
-    }
-    if (verify_orders(s, r->state, body, move, q->permit, &err) < 0) {
+    if (check_request(r, q, s, from, &order, &body, &move, &err) < 0 ||
+        verify_orders(s, r->state, body, move, q->permit, &err) < 0) {
         answer_refused(r, s, from, id, q->permit, &err);
         return;
     }

@@ -44,9 +44,8 @@ static void round_begin(struct action *a, struct step *s)
 {
     a->here = a->there = (struct glance){0};
     a->round = true;
-    a->round_mono = s->now.mono;
     a->remote_job = 0;
-    a->look_job = action_job(a, s, HV_LOOK);
+    action_look(a, s);
     a->look_request = settle_ask_there(a, s);
 }
 
@@ -73,10 +72,8 @@ static void round_tick(struct action *a, struct step *s)
 
 void settle_look_here(struct action *a, struct step *s)
 {
-    if (a->look_job == 0 && !a->here.done && s->now.mono >= a->next_round_mono) {
-        a->look_job = action_job(a, s, HV_LOOK);
-        a->round_mono = s->now.mono;
-    }
+    if (a->look_job == 0 && !a->here.done && s->now.mono >= a->next_round_mono)
+        action_look(a, s);
     if (a->look_job != 0 && s->now.mono - a->round_mono >= EXEC_JOB_PATIENCE) {
         a->look_job = 0;
         glance_fail(&a->here, "the hypervisor is not responding");
@@ -122,8 +119,8 @@ bool settle_reply(struct action *a, const char *from, const Skein__Reply *reply)
     glance_take(&a->there, &copy, 0);
     a->there.told = !seen->not_compared;
     a->there.blind = seen->not_compared;
-    snprintf(a->changed, sizeof a->changed, "%s", action_text(seen->changed_reason));
-    snprintf(a->wrong, sizeof a->wrong, "%s", action_text(seen->wrong_reason));
+    snprintf(a->changed, sizeof a->changed, "%s", or_empty(seen->changed_reason));
+    snprintf(a->wrong, sizeof a->wrong, "%s", or_empty(seen->wrong_reason));
     return true;
 }
 
@@ -266,21 +263,12 @@ enum settled settle_decide(const struct action *a)
 
 const char *settle_state_word(const struct hv_seen *v)
 {
-    switch (v->state) {
-    case SKEIN__VM_STATE__VM_RUNNING:
-        return "running";
-    case SKEIN__VM_STATE__VM_PAUSED:
-        return "paused";
-    case SKEIN__VM_STATE__VM_STOPPED:
-        return "shut off";
-    case SKEIN__VM_STATE__VM_CRASHED:
-        return "crashed";
-    case SKEIN__VM_STATE__VM_INCOMING:
-        return "arriving";
-    case _SKEIN__VM_STATE_IS_INT_SIZE:
-        break;
-    }
-    return "in an unknown state";
+    static const char *const words[] = {
+        [SKEIN__VM_STATE__VM_RUNNING] = "running",   [SKEIN__VM_STATE__VM_PAUSED] = "paused",
+        [SKEIN__VM_STATE__VM_STOPPED] = "shut off",  [SKEIN__VM_STATE__VM_CRASHED] = "crashed",
+        [SKEIN__VM_STATE__VM_INCOMING] = "arriving",
+    };
+    return (size_t)v->state < ARRAY_SIZE(words) ? words[v->state] : "in an unknown state";
 }
 
 static void describe(struct buf *b, const char *host, const struct glance *g)
@@ -310,8 +298,7 @@ static void keep_evidence(struct action *a)
     struct err line; /* makes it one line of UTF-8 */
     err_set(&line, ERR_UNKNOWN, "%s", b.data);
     buf_done(&b);
-    free(a->record->evidence);
-    a->record->evidence = xstrdup(line.msg);
+    replace_copy(&a->record->evidence, line.msg);
 }
 
 /* ---- SETTLE ---- */
@@ -544,29 +531,16 @@ static msec patience_for(const struct action *a, enum settled what)
 {
     if (a->carry.done) /* the hosts contradict the manager */
         return EXEC_AGREE_ODD;
-    switch (what) {
-    case SETTLED_STAYED: /* a definition's way cannot be seen: one of an earlier life may be on it
-                          */
+    /* An offline migration cannot be observed, and an earlier agent process may have started one.
+     */
+    if (what == SETTLED_STAYED)
         return a->move.how.mode == MIGRATE_OFFLINE && a->migrate == 0 ? EXEC_AGREE_ODD : EXEC_AGREE;
-    case SETTLED_ELSEWHERE:
-    case SETTLED_BROKEN: /* the guest may stand still meanwhile */
+    if (what == SETTLED_BROKEN) /* the guest may stand still meanwhile */
         return EXEC_AGREE;
-    case SETTLED_ALONE:
+    if (what == SETTLED_ELSEWHERE || (what == SETTLED_GONE && !action_has_started(a)))
+        return EXEC_AGREE;
+    if (what == SETTLED_ALONE)
         return a->move.unlocked ? EXEC_AGREE_UNLOCKED : EXEC_AGREE_ALONE;
-    case SETTLED_GONE:
-        if (!action_has_started(a))
-            return EXEC_AGREE;
-        break;
-    case SETTLED_NOT:
-    case SETTLED_MOVED:
-    case SETTLED_STOPPED:
-    case SETTLED_HALTED:
-    case SETTLED_DOUBLE:
-    case SETTLED_HANDOVER:
-    case SETTLED_LOST:
-    case SETTLED_ODD:
-        break;
-    }
     return EXEC_AGREE_ODD;
 }
 

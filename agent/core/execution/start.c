@@ -26,7 +26,7 @@ static void keep_evidence(struct action *a, const struct hv_seen *seen)
 {
     _cleanup_(freep) char *text =
         xasprintf("%s: %s", a->record->to, seen->present ? settle_state_word(seen) : "not defined");
-    action_set_text(&a->record->evidence, text);
+    replace_copy(&a->record->evidence, text);
 }
 
 static void call_start(struct action *a, struct step *s)
@@ -44,30 +44,10 @@ void start_continue(struct exec *e, struct action *a, struct step *s)
     if (a->cancelled || a->confirm != NULL || (a->move.restarts && !restart_claim(e, a, s)) ||
         !action_may_begin(e, a, s))
         return;
-    a->record->has_started_at_ms = 1;
-    a->record->started_at_ms = (uint64_t)s->now.wall;
     a->run_until_mono = s->now.mono + LOCK_TIMEOUT;
-    action_goto(a, s, EXEC_RUNNING, "capacity is reserved");
-    action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_STARTED);
-    budget_spend(e->budget, s, &a->order, a->record->plan, a->record->action);
-    action_audit_what(a, s, "started");
+    action_begin(e, a, s, "capacity is reserved");
     action_progress(e, a, s, "starting");
     call_start(a, s);
-}
-
-static void ask_reserve(struct action *a, struct step *s, Skein__VmDetail *vm)
-{
-    Skein__Reserve reserve = SKEIN__RESERVE__INIT;
-    Skein__Request request = SKEIN__REQUEST__INIT;
-    reserve.has_body = 1;
-    reserve.body = a->record->body;
-    reserve.n_approvals = a->record->n_approvals;
-    reserve.approvals = a->record->approvals;
-    reserve.permit = a->record->permit;
-    reserve.vm = vm;
-    request.kind_case = SKEIN__REQUEST__KIND_RESERVE;
-    request.reserve = &reserve;
-    verify_ask(s, OWNER_EXEC, a->record->to, &request, &a->request);
 }
 
 static int check_described(const struct action *a, const struct hv_result *result, struct err *err)
@@ -108,12 +88,10 @@ static void described(struct exec *e, struct action *a, struct step *s,
     a->record->persistent = result->seen.present; /* the definition is not this action's */
     if (a->restart.in_place && result->seen.present)
         free(TAKE_PTR(a->definition));
-    bool first = !a->hooks_asked;
-    a->hooks_asked = true;
-    if (first && move_ask_hooks(e, a, s))
+    if (move_ask_hooks(e, a, s))
         return;
     if (a->record->reservation == NULL)
-        ask_reserve(a, s, result->vm);
+        move_send_reserve(a, s, result->vm, NULL);
     else
         start_continue(e, a, s);
 }
@@ -131,17 +109,11 @@ bool start_reply(struct exec *e, struct action *a, struct step *s, const char *f
 
 /* ---- after the start call ---- */
 
-static void look(struct action *a, struct step *s)
-{
-    a->look_job = action_job(a, s, HV_LOOK);
-    a->round_mono = s->now.mono;
-}
-
 static void settle(struct action *a, struct step *s, const char *why)
 {
     action_goto(a, s, EXEC_SETTLE, why);
     a->deadline_mono = s->now.mono + START_TIMEOUT;
-    look(a, s);
+    action_look(a, s);
 }
 
 static void start_returned(const struct exec *e, struct action *a, struct step *s,
@@ -211,14 +183,8 @@ static void start_tick(struct exec *e, struct action *a, struct step *s)
         action_needs_operator(a, s, "the VM is neither running nor shut off after the start");
     } else if (a->state == EXEC_SETTLE &&
                since >= (a->look_job != 0 ? EXEC_JOB_PATIENCE : LOOK_EVERY)) {
-        look(a, s);
+        action_look(a, s);
     }
-}
-
-static void start_watch(struct action *a, struct step *s)
-{
-    if (s->now.mono - a->round_mono >= EXEC_WATCH_EVERY)
-        look(a, s);
 }
 
 static void start_adopt(struct action *a, struct step *s)
@@ -255,5 +221,5 @@ static bool start_hv(struct exec *e, struct action *a, struct step *s,
 const struct action_way start_way = {.look = HV_DESCRIBE,
                                      .adopt = start_adopt,
                                      .tick = start_tick,
-                                     .watch = start_watch,
+                                     .watch = action_watch,
                                      .hv = start_hv};

@@ -15,12 +15,6 @@ static bool is_suspend(const struct action *a)
     return a->type == PLAN_SUSPEND;
 }
 
-static void look(struct action *a, struct step *s)
-{
-    a->look_job = action_job(a, s, HV_LOOK);
-    a->round_mono = s->now.mono;
-}
-
 static void keep_evidence(struct action *a, const struct hv_seen *seen)
 {
     _cleanup_(freep) char *text = xasprintf(
@@ -30,25 +24,18 @@ static void keep_evidence(struct action *a, const struct hv_seen *seen)
         : seen->state == SKEIN__VM_STATE__VM_RUNNING ? "running"
                                                      : "neither running nor shut off",
         seen->reason[0] != '\0' ? " (" : "", seen->reason, seen->reason[0] != '\0' ? ")" : "");
-    action_set_text(&a->record->evidence, text);
+    replace_copy(&a->record->evidence, text);
 }
 
 /* Journal first, as for a move. */
 static void begin(struct exec *e, struct action *a, struct step *s)
 {
     msec patience = MAX(s->conf->action_timeout, sat_mul(4, a->estimate_ms));
-    a->outcome = (struct err){0};
-    a->record->has_started_at_ms = 1;
-    a->record->started_at_ms = (uint64_t)s->now.wall;
     a->run_until_mono = sat_add(s->now.mono, patience);
     a->move.timeout_ms = (uint32_t)MIN(patience, (msec)UINT32_MAX);
-    action_goto(a, s, EXEC_RUNNING, "the VM runs on this host");
-    action_journal(a, s, SKEIN__JOURNAL_STATE__JOURNAL_STARTED);
-    budget_spend(e->budget, s, &a->order, a->record->plan, a->record->action);
-    action_audit_what(a, s, "started");
+    action_begin(e, a, s, "the VM runs on this host");
     a->migrate = action_job(a, s, is_suspend(a) ? HV_SUSPEND : HV_SHUTDOWN);
     a->migrating = true;
-    a->next_round_mono = s->now.mono + LOOK_EVERY;
 }
 
 /* Before the order. */
@@ -67,11 +54,9 @@ static void looked(struct exec *e, struct action *a, struct step *s, const struc
     else if (!seen->persistent)
         err_set(&err, ERR_CONFLICT, "%s is transient, so stopping it would delete it",
                 a->record->vm);
-    bool first = !a->hooks_asked;
-    a->hooks_asked = true;
     if (err.code != ERR_OK)
         action_undone(a, s, &err);
-    else if ((!first || !move_ask_hooks(e, a, s)) && action_may_begin(e, a, s))
+    else if (!move_ask_hooks(e, a, s) && action_may_begin(e, a, s))
         begin(e, a, s);
 }
 
@@ -79,7 +64,7 @@ static void settle(struct action *a, struct step *s, const char *why)
 {
     action_goto(a, s, EXEC_SETTLE, why);
     a->deadline_mono = s->now.mono + EXEC_JOB_PATIENCE;
-    look(a, s);
+    action_look(a, s);
 }
 
 /* It runs on: because it was not asked, or because it does not listen. */
@@ -139,14 +124,8 @@ static void vm_tick(struct exec *e _unused_, struct action *a, struct step *s)
         a->migrating = false;
         settle(a, s, "the hypervisor did not respond to the request to stop the VM");
     } else if (a->look_job == 0 && since >= LOOK_EVERY) {
-        look(a, s);
+        action_look(a, s);
     }
-}
-
-static void vm_watch(struct action *a, struct step *s)
-{
-    if (s->now.mono - a->round_mono >= EXEC_WATCH_EVERY)
-        look(a, s);
 }
 
 static void vm_adopt(struct action *a, struct step *s)
@@ -186,4 +165,4 @@ static bool vm_hv(struct exec *e, struct action *a, struct step *s, const struct
 }
 
 const struct action_way vm_way = {
-    .look = HV_LOOK, .adopt = vm_adopt, .tick = vm_tick, .watch = vm_watch, .hv = vm_hv};
+    .look = HV_LOOK, .adopt = vm_adopt, .tick = vm_tick, .watch = action_watch, .hv = vm_hv};
