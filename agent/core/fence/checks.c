@@ -10,50 +10,7 @@
 #define RECHECK_MS 60000 /* after a failure */
 #define REPORT_EVERY_MS 30000
 #define REPORT_PACE_MS 1000
-#define CHECKS_AT_ONCE 2
 #define MESSAGES_MAX 200 /* further failures are reported without their details */
-
-struct check {
-    uint64_t job; /* 0: the slot is free, or waits for a pong */
-    char host[HV_NAME_MAX], id[FENCE_ID_SIZE];
-    uint64_t version;
-    bool was_reachable;
-    msec began_wall;
-    msec off_at; /* when the device reported "off" for a reachable host; 0: it did not */
-};
-
-struct fence_checks {
-    Skein__FenceReport *report; /* NULL: the files have not been read */
-    uint64_t list_job;
-    msec list_at, list_began, listed_at, report_at, reported_at;
-    struct check checks[CHECKS_AT_ONCE];
-};
-
-struct fence_checks *fence_checks_new(void)
-{
-    return xcalloc(1, sizeof(struct fence_checks));
-}
-
-void fence_checks_free(struct fence_checks *k)
-{
-    skein__fence_report__free_unpacked(k->report, NULL);
-    free(k);
-}
-
-const Skein__FenceReport *fence_checks_report(const struct fence_checks *k)
-{
-    return k->report;
-}
-
-msec fence_checks_listed_at(const struct fence_checks *k)
-{
-    return k->listed_at;
-}
-
-void fence_checks_list_soon(struct fence_checks *k)
-{
-    k->list_at = 0;
-}
 
 size_t fence_report_devices(const Skein__FenceReport *report, const char *host,
                             Skein__FenceDevice *const **ret)
@@ -89,7 +46,7 @@ static void changed(struct fence_checks *k)
     k->report_at = MIN(k->report_at, k->reported_at + REPORT_PACE_MS);
 }
 
-static void send_report(struct fence_checks *k, const struct fence_context *c)
+void fence_checks_send_report(struct fence_checks *k, const struct fence_context *c)
 {
     if (k->report == NULL || c->leader[0] == '\0')
         return;
@@ -117,11 +74,6 @@ static void send_revocation(const struct fence_context *c, const Skein__FenceDev
     fence_note(c, &note, FENCE_VERB(REVOKE), device->id,
                removed ? "the device was removed"
                        : "the device reported \"off\" while the host was running");
-}
-
-void fence_checks_role(struct fence_checks *k, const struct fence_context *c)
-{
-    send_report(k, c);
 }
 
 void fence_checks_miswired(struct fence_checks *k, const struct fence_context *c, const char *host,
@@ -188,15 +140,15 @@ static void listed(struct fence_checks *k, const struct fence_context *c,
     k->report = report;
     k->listed_at = k->list_began;
     if (old == NULL || !codec_equal(&old->base, &report->base))
-        send_report(k, c);
+        fence_checks_send_report(k, c);
     for (size_t i = 0; old != NULL && i < old->n_devices; i++)
         if (was_removed(report, old->devices[i]))
             send_revocation(c, old->devices[i], true);
     skein__fence_report__free_unpacked(old, NULL);
 }
 
-static void checked(struct fence_checks *k, const struct fence_context *c, struct check *check,
-                    const struct hv_result *result)
+static void checked(struct fence_checks *k, const struct fence_context *c,
+                    struct fence_check *check, const struct hv_result *result)
 {
     Skein__FenceDevice *device = find(k, check->host, check->id);
     char message[FENCE_MESSAGE_SIZE];
@@ -230,7 +182,7 @@ void fence_checks_hv(struct fence_checks *k, const struct fence_context *c,
         if (result->fence.devices != NULL)
             listed(k, c, result->fence.devices);
     }
-    for (size_t i = 0; i < CHECKS_AT_ONCE; i++)
+    for (size_t i = 0; i < FENCE_CHECKS_AT_ONCE; i++)
         if (result->job == k->checks[i].job)
             checked(k, c, &k->checks[i], result);
 }
@@ -238,8 +190,8 @@ void fence_checks_hv(struct fence_checks *k, const struct fence_context *c,
 void fence_checks_pong(struct fence_checks *k, const struct fence_context *c, const char *from,
                        const Skein__FencePing *pong)
 {
-    for (size_t i = 0; i < CHECKS_AT_ONCE; i++) {
-        struct check *check = &k->checks[i];
+    for (size_t i = 0; i < FENCE_CHECKS_AT_ONCE; i++) {
+        struct fence_check *check = &k->checks[i];
         if (check->off_at == 0 || strcmp(check->host, from) != 0 ||
             (msec)pong->asked_at < check->off_at)
             continue;
@@ -256,14 +208,15 @@ static bool is_due(const struct fence_checks *k, const struct fence_context *c,
                    const Skein__FenceDevice *device)
 {
     msec age = c->step->now.wall - (msec)device->checked_ms;
-    for (size_t i = 0; i < CHECKS_AT_ONCE; i++)
+    for (size_t i = 0; i < FENCE_CHECKS_AT_ONCE; i++)
         if (k->checks[i].job != 0 && strcmp(k->checks[i].host, device->host) == 0)
             return false;
     return device->id != NULL &&
            (age < 0 || age >= (device->power == FENCE_POWER(ON) ? CHECK_EVERY_MS : RECHECK_MS));
 }
 
-static void start_check(struct fence_checks *k, const struct fence_context *c, struct check *check)
+static void start_check(struct fence_checks *k, const struct fence_context *c,
+                        struct fence_check *check)
 {
     const Skein__FenceDevice *oldest = NULL;
     for (size_t i = 0; i < k->report->n_devices; i++) {
@@ -273,9 +226,9 @@ static void start_check(struct fence_checks *k, const struct fence_context *c, s
     }
     if (oldest == NULL)
         return;
-    *check = (struct check){.version = oldest->version,
-                            .was_reachable = fence_is_reachable(c, oldest->host),
-                            .began_wall = c->step->now.wall};
+    *check = (struct fence_check){.version = oldest->version,
+                                  .was_reachable = fence_is_reachable(c, oldest->host),
+                                  .began_wall = c->step->now.wall};
     snprintf(check->host, sizeof check->host, "%s", oldest->host);
     snprintf(check->id, sizeof check->id, "%s", oldest->id);
     check->job = fence_device_job(c->step, check->host, FENCE_OP_STATUS, check->id);
@@ -295,11 +248,11 @@ void fence_checks_tick(struct fence_checks *k, const struct fence_context *c)
     }
     if (k->report == NULL)
         return;
-    for (size_t i = 0; i < CHECKS_AT_ONCE; i++) {
-        struct check *check = &k->checks[i];
+    for (size_t i = 0; i < FENCE_CHECKS_AT_ONCE; i++) {
+        struct fence_check *check = &k->checks[i];
         if (check->job == 0 && (check->off_at == 0 || now - check->off_at > FENCE_FORGET_MS))
             start_check(k, c, check);
     }
     if (now >= k->report_at)
-        send_report(k, c);
+        fence_checks_send_report(k, c);
 }

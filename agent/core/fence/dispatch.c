@@ -5,12 +5,7 @@
 #define ORDER_EVERY_MS 1000
 #define NEWS_MAX 1024
 
-struct fence_dispatch *fence_dispatch_new(void)
-{
-    return xcalloc(1, sizeof(struct fence_dispatch));
-}
-
-static void clear(struct fence_dispatch *d)
+void fence_dispatch_clear(struct fence_dispatch *d)
 {
     for (size_t i = 0; i < d->n_fencers; i++)
         skein__fence_report__free_unpacked(d->fencers[i].report, NULL);
@@ -21,16 +16,10 @@ static void clear(struct fence_dispatch *d)
     *d = (struct fence_dispatch){0};
 }
 
-void fence_dispatch_free(struct fence_dispatch *d)
-{
-    clear(d);
-    free(d);
-}
-
 void fence_dispatch_role(struct fence_dispatch *d, const struct fence_context *c)
 {
     if (!fence_leads(c))
-        clear(d);
+        fence_dispatch_clear(d);
     else if (d->leads_since == 0)
         d->leads_since = c->step->now.mono;
 }

@@ -257,7 +257,7 @@ static void take_devices(struct fence_drill *d, struct step *s, const Skein__Fen
 static bool lacks_devices(struct fence_drill *d, struct step *s, const struct fence_checks *k)
 {
     Skein__FenceDevice *const *devices;
-    return fence_report_devices(fence_checks_report(k), host_of(d), &devices) == 0 &&
+    return fence_report_devices(k->report, host_of(d), &devices) == 0 &&
            fence_poll_majority(&d->poll, s, fence_is_open, NULL);
 }
 
@@ -273,9 +273,9 @@ static void begin(struct fence_drill *d, struct step *s, const struct fence_chec
         if (fence_poll_majority(&d->poll, s, fence_is_open, NULL))
             fail(d, s);
     } else if (intent == NULL &&
-               (fence_checks_listed_at(k) >= d->stage_at || s->now.mono - d->stage_at > LIST_MS) &&
+               (k->listed_at >= d->stage_at || s->now.mono - d->stage_at > LIST_MS) &&
                (lacks_devices(d, s, k) || is_safe(d, s))) {
-        take_devices(d, s, fence_checks_report(k));
+        take_devices(d, s, k->report);
     }
 }
 

@@ -11,11 +11,7 @@
 
 struct fence *fence_new(void)
 {
-    struct fence *f = xcalloc(1, sizeof *f);
-    f->voter = fence_voter_new();
-    f->checks = fence_checks_new();
-    f->dispatch = fence_dispatch_new();
-    return f;
+    return xcalloc(1, sizeof(struct fence));
 }
 
 void fence_free(struct fence *f)
@@ -26,9 +22,9 @@ void fence_free(struct fence *f)
         fence_loss_free(f->losses[i]);
     free(f->losses);
     fence_drill_free(f->drill);
-    fence_dispatch_free(f->dispatch);
-    fence_checks_free(f->checks);
-    fence_voter_free(f->voter);
+    fence_dispatch_clear(&f->dispatch);
+    skein__fence_report__free_unpacked(f->checks.report, NULL);
+    free(f->voter.watches);
     free(f);
 }
 
@@ -120,12 +116,12 @@ static void step_cases(struct fence *f, const struct fence_context *c)
 {
     size_t kept = 0;
     for (size_t i = 0; i < f->n_losses; i++)
-        if (fence_loss_step(f->losses[i], c, f->checks))
+        if (fence_loss_step(f->losses[i], c, &f->checks))
             f->losses[kept++] = f->losses[i];
         else
             fence_loss_free(f->losses[i]);
     f->n_losses = kept;
-    if (f->drill != NULL && !fence_drill_step(f->drill, c, f->checks))
+    if (f->drill != NULL && !fence_drill_step(f->drill, c, &f->checks))
         fence_drill_free(TAKE_PTR(f->drill));
 }
 
@@ -151,7 +147,7 @@ static void ordered(struct fence *f, const struct fence_context *c, const Skein_
     if (order->about->drill != 0) {
         if (f->drill == NULL) {
             f->drill = fence_drill_new(c, order);
-            fence_checks_list_soon(f->checks);
+            f->checks.list_at = 0;
         }
         if (is_about(fence_drill_poll(f->drill), order->about))
             fence_drill_ordered(f->drill, c->step);
@@ -210,11 +206,11 @@ static void route(struct fence *f, const struct fence_context *c, const char *fr
 {
     switch (frame->kind_case) {
     case SKEIN__FENCE_FRAME__KIND_REPORT:
-        fence_dispatch_report(f->dispatch, c, from, frame->report);
+        fence_dispatch_report(&f->dispatch, c, from, frame->report);
         break;
     case SKEIN__FENCE_FRAME__KIND_NOTE:
         if (frame->note->about != NULL && frame->note->about->host != NULL)
-            fence_dispatch_note(f->dispatch, c, from, frame->note);
+            fence_dispatch_note(&f->dispatch, c, from, frame->note);
         break;
     case SKEIN__FENCE_FRAME__KIND_ORDER:
         if (step_votes(c->step->conf, from) && is_case(frame->order->about))
@@ -222,7 +218,7 @@ static void route(struct fence *f, const struct fence_context *c, const char *fr
         break;
     case SKEIN__FENCE_FRAME__KIND_ASK:
         if (is_case(frame->ask->about))
-            fence_voter_asked(f->voter, c, from, frame->ask);
+            fence_voter_asked(&f->voter, c, from, frame->ask);
         break;
     case SKEIN__FENCE_FRAME__KIND_ANSWER:
         if (is_case(frame->answer->about))
@@ -232,8 +228,8 @@ static void route(struct fence *f, const struct fence_context *c, const char *fr
         pinged(c, from, frame->ping);
         break;
     case SKEIN__FENCE_FRAME__KIND_PONG:
-        fence_voter_pong(f->voter, c->step, from);
-        fence_checks_pong(f->checks, c, from, frame->pong);
+        fence_voter_pong(&f->voter, c->step, from);
+        fence_checks_pong(&f->checks, c, from, frame->pong);
         if (f->drill != NULL)
             fence_drill_pong(f->drill, from, frame->pong);
         break;
@@ -258,17 +254,12 @@ void fence_frame(struct fence *f, struct fence_context context, const char *from
     step_cases(f, c);
 }
 
-void fence_heard(struct fence *f, const struct step *s, const char *host)
-{
-    fence_voter_heard(f->voter, s, host);
-}
-
 void fence_hv(struct fence *f, struct fence_context context, const struct hv_result *result)
 {
     const struct fence_context *c = &context;
-    fence_checks_hv(f->checks, c, result);
+    fence_checks_hv(&f->checks, c, result);
     for (size_t i = 0; i < f->n_losses; i++)
-        fence_loss_hv(f->losses[i], c, f->checks, result);
+        fence_loss_hv(f->losses[i], c, &f->checks, result);
     if (f->drill != NULL)
         fence_drill_hv(f->drill, c, result);
     step_cases(f, c);
@@ -277,9 +268,9 @@ void fence_hv(struct fence *f, struct fence_context context, const struct hv_res
 void fence_role(struct fence *f, struct fence_context context)
 {
     const struct fence_context *c = &context;
-    fence_voter_role(f->voter, c);
-    fence_dispatch_role(f->dispatch, c);
-    fence_checks_role(f->checks, c);
+    fence_voter_role(&f->voter, c);
+    fence_dispatch_role(&f->dispatch, c);
+    fence_checks_send_report(&f->checks, c);
 }
 
 void fence_applied(struct fence *f, struct fence_context context, const struct state_change *change)
@@ -291,17 +282,17 @@ void fence_applied(struct fence *f, struct fence_context context, const struct s
                      change->digest[0] != '\0' ? change->digest : NULL, "reason",
                      change->reason[0] != '\0' ? change->reason : NULL);
     if (change->kind == STATE_LOST || change->kind == STATE_HA) {
-        f->dispatch->order_at = 0;
-        fence_dispatch_tick(f->dispatch, c);
+        f->dispatch.order_at = 0;
+        fence_dispatch_tick(&f->dispatch, c);
     }
 }
 
 void fence_tick(struct fence *f, struct fence_context context)
 {
     const struct fence_context *c = &context;
-    fence_voter_tick(f->voter, c->step);
-    fence_checks_tick(f->checks, c);
-    fence_dispatch_tick(f->dispatch, c);
+    fence_voter_tick(&f->voter, c->step);
+    fence_checks_tick(&f->checks, c);
+    fence_dispatch_tick(&f->dispatch, c);
     step_cases(f, c);
 }
 

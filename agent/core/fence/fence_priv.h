@@ -17,15 +17,6 @@
 
 /* ---- fence.c ---- */
 
-struct fence {
-    struct fence_voter *voter;
-    struct fence_checks *checks;
-    struct fence_dispatch *dispatch;
-    struct fence_loss **losses;
-    size_t n_losses, cap_losses;
-    struct fence_drill *drill; /* NULL: none */
-};
-
 #define FENCE_SEND(s, to, KIND, member, message)                                                   \
     fence_send(s, to,                                                                              \
                &(Skein__FenceFrame){PROTOBUF_C_MESSAGE_INIT(&skein__fence_frame__descriptor),      \
@@ -95,28 +86,55 @@ void fence_leases_step(struct fence_leases *l, const struct fence_context *c,
 
 /* ---- voter.c ---- */
 
-struct fence_voter *fence_voter_new(void);
-void fence_voter_free(struct fence_voter *v);
+#define FENCE_NEIGHBOURS 64
+
+struct fence_voter {
+    /* The last frame from each host, by the hash of its name. A collision only loses an entry. */
+    struct fence_neighbour {
+        uint64_t hash;
+        msec heard_at;
+    } neighbours[FENCE_NEIGHBOURS];
+
+    struct watch *watches; /* owned */
+    size_t n, cap;
+    msec leaderless_since; /* 0: a leader is known, or none has been known yet */
+    msec seen_after;       /* a host that was seen after this time needs no quiet time */
+    msec quiet_until;      /* 0: there has never been a quorum */
+};
+
 void fence_voter_role(struct fence_voter *v, const struct fence_context *c);
 void fence_voter_asked(struct fence_voter *v, const struct fence_context *c, const char *from,
                        const Skein__FenceAsk *ask);
-void fence_voter_heard(struct fence_voter *v, const struct step *s, const char *host);
 void fence_voter_pong(struct fence_voter *v, const struct step *s, const char *from);
 void fence_voter_tick(struct fence_voter *v, const struct step *s);
 
 /* ---- checks.c ---- */
 
-struct fence_checks *fence_checks_new(void);
-void fence_checks_free(struct fence_checks *k);
+#define FENCE_CHECKS_AT_ONCE 2
+
+struct fence_check {
+    uint64_t job; /* 0: the slot is free, or waits for a pong */
+    char host[HV_NAME_MAX], id[FENCE_ID_SIZE];
+    uint64_t version;
+    bool was_reachable;
+    msec began_wall;
+    msec off_at; /* when the device reported "off" for a reachable host; 0: it did not */
+};
+
+struct fence_checks {
+    Skein__FenceReport *report; /* NULL: the files have not been read */
+    uint64_t list_job;
+    msec listed_at; /* the start of the last reading */
+    msec list_at, list_began, report_at, reported_at;
+    struct fence_check checks[FENCE_CHECKS_AT_ONCE];
+};
+
 /* The host's devices in this report, in order. report may be NULL. */
 size_t fence_report_devices(const Skein__FenceReport *report, const char *host,
                             Skein__FenceDevice *const **ret);
 const Skein__FenceDevice *fence_report_find(const Skein__FenceReport *report, const char *host,
                                             const char *id);
-const Skein__FenceReport *fence_checks_report(const struct fence_checks *k); /* NULL: not read */
-msec fence_checks_listed_at(const struct fence_checks *k); /* the start of the last reading */
-void fence_checks_list_soon(struct fence_checks *k);
-void fence_checks_role(struct fence_checks *k, const struct fence_context *c);
+void fence_checks_send_report(struct fence_checks *k, const struct fence_context *c);
 void fence_checks_hv(struct fence_checks *k, const struct fence_context *c,
                      const struct hv_result *result);
 void fence_checks_pong(struct fence_checks *k, const struct fence_context *c, const char *from,
@@ -169,8 +187,7 @@ struct fence_dispatch {
     uint64_t drill;
 };
 
-struct fence_dispatch *fence_dispatch_new(void);
-void fence_dispatch_free(struct fence_dispatch *d);
+void fence_dispatch_clear(struct fence_dispatch *d);
 void fence_dispatch_role(struct fence_dispatch *d, const struct fence_context *c);
 void fence_dispatch_report(struct fence_dispatch *d, const struct fence_context *c,
                            const char *from, const Skein__FenceReport *report);
@@ -194,5 +211,14 @@ const struct fence_news *fence_dispatch_news(const struct fence_dispatch *d,
 /* The number of the host's devices on this fencer that have passed a drill, or have not. */
 size_t fence_dispatch_count(const struct fence_dispatch *d, const struct fence_context *c,
                             const char *fencer, const char *host, bool verified);
+
+struct fence {
+    struct fence_voter voter;
+    struct fence_checks checks;
+    struct fence_dispatch dispatch;
+    struct fence_loss **losses;
+    size_t n_losses, cap_losses;
+    struct fence_drill *drill; /* NULL: none */
+};
 
 #endif

@@ -10,17 +10,12 @@ static bool has_leases(const Skein__FenceAnswer *a, const void *arg _unused_)
     return a->open && a->n_leases > 0;
 }
 
-static bool is_listed(const Skein__FenceAnswer *a, const char *uuid)
-{
-    for (size_t i = 0; i < a->n_leases; i++)
-        if (a->leases[i]->uuid != NULL && strcmp(a->leases[i]->uuid, uuid) == 0)
-            return true;
-    return false;
-}
-
 static bool is_done(const Skein__FenceAnswer *a, const void *uuid)
 {
-    return !is_listed(a, uuid);
+    for (size_t i = 0; i < a->n_leases; i++)
+        if (text_is(a->leases[i]->uuid, uuid))
+            return false;
+    return true;
 }
 
 bool fence_leases_exist(const struct fence_poll *poll, const struct step *s)

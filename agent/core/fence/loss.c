@@ -126,11 +126,10 @@ static bool grants(const Skein__FenceAnswer *a, const void *wait)
 static void take_devices(struct fence_loss *l, const struct step *s, const struct fence_checks *k)
 {
     Skein__FenceDevice *const *own;
-    size_t n = fence_report_devices(fence_checks_report(k), l->poll.about->host, &own);
+    size_t n = fence_report_devices(k->report, l->poll.about->host, &own);
     for (size_t i = 0; i < n && l->n_devices < FENCE_HOST_DEVICES_MAX; i++) {
-        bool known = own[i]->id == NULL || own[i]->miswired;
-        for (size_t d = 0; d < l->n_devices && !known; d++)
-            known = strcmp(l->devices[d].id, own[i]->id) == 0;
+        bool known = own[i]->id == NULL || own[i]->miswired ||
+                     FIND_BY_TEXT(l->devices, l->n_devices, id, own[i]->id) != NULL;
         if (known || !fence_poll_majority(&l->poll, s, fence_is_verified, own[i]->id))
             continue;
         struct device *d = &l->devices[l->n_devices++];

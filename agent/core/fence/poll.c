@@ -43,11 +43,9 @@ void fence_poll_hurry(struct fence_poll *p)
 void fence_poll_answer(struct fence_poll *p, const struct step *s, const char *from,
                        const Skein__FenceAnswer *answer)
 {
-    size_t i = 0;
     if (!has_vote(p, s, from) || answer->asked_at > (uint64_t)s->now.mono)
         return;
-    while (i < p->n && strcmp(p->votes[i].voter, from) != 0)
-        i++;
+    size_t i = INDEX_BY_TEXT(p->votes, p->n, .voter, from);
     if (i == p->n) {
         ARRAY_APPEND(p->votes, p->n, p->cap, (struct fence_vote){0});
         snprintf(p->votes[i].voter, sizeof p->votes[i].voter, "%s", from);

@@ -66,14 +66,14 @@ json_t *fence_show(const struct fence *f, const struct fence_context *c)
     json_t *fencers = json_array(), *devices = json_array(), *losses = json_array();
     const char *fencer;
     for (size_t i = 0; (fencer = fence_fencer_at(c, i)) != NULL; i++) {
-        const Skein__FenceReport *report = fence_dispatch_report_of(f->dispatch, fencer);
+        const Skein__FenceReport *report = fence_dispatch_report_of(&f->dispatch, fencer);
         json_array_append_new(fencers, json_pack("{s:s, s:b}", "host", fencer, "reachable",
                                                  fence_is_reachable(c, fencer)));
         for (size_t k = 0; report != NULL && k < report->n_devices; k++)
             json_array_append_new(devices, device_json(c, fencer, report->devices[k]));
     }
     FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(c->state)) {
-        const struct fence_news *news = news_of(f->dispatch, host);
+        const struct fence_news *news = news_of(&f->dispatch, host);
         if (news != NULL)
             json_array_append_new(losses,
                                   json_pack("{s:s, s:s, s:s, s:b}", "host", host->host, "fencer",
@@ -81,7 +81,7 @@ json_t *fence_show(const struct fence *f, const struct fence_context *c)
                                             news->note->blocked));
     }
     return json_pack("{s:o, s:o, s:o, s:o}", "fencers", fencers, "devices", devices, "losses",
-                     losses, "drill", drill_json(f->dispatch, c));
+                     losses, "drill", drill_json(&f->dispatch, c));
 }
 
 json_t *fence_show_fencers(const struct fence *f, const struct fence_context *c, const char *host)
@@ -89,7 +89,7 @@ json_t *fence_show_fencers(const struct fence *f, const struct fence_context *c,
     json_t *names = json_array();
     const char *fencer;
     for (size_t i = 0; (fencer = fence_fencer_at(c, i)) != NULL; i++)
-        if (fence_dispatch_can_fence(f->dispatch, c, fencer, host))
+        if (fence_dispatch_can_fence(&f->dispatch, c, fencer, host))
             json_array_append_new(names, json_string(fencer));
     return names;
 }
@@ -167,11 +167,11 @@ void fence_health(const struct fence *f, const struct fence_context *c, json_t *
 {
     const char *fencer;
     for (size_t i = 0; (fencer = fence_fencer_at(c, i)) != NULL; i++) {
-        const Skein__FenceReport *report = fence_dispatch_report_of(f->dispatch, fencer);
+        const Skein__FenceReport *report = fence_dispatch_report_of(&f->dispatch, fencer);
         for (size_t k = 0; report != NULL && k < report->n_devices; k++)
             if (fence_is_reachable(c, fencer))
                 check_device(c, fencer, report->devices[k], health);
     }
     FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(c->state))
-        check_host(f->dispatch, c, host, health);
+        check_host(&f->dispatch, c, host, health);
 }

@@ -10,7 +10,6 @@
  * connection of its own to the host assumes the minimum. */
 #define DETECTION_MIN_MS 3000
 #define DETECTION_MAX_MS 6000
-#define NEIGHBOURS 64
 /* A longer time without a leader is a loss of quorum, and a shorter one is an election. */
 #define ELECTION_MS 5000
 /* A host that has not been seen since the quorum returned gets this much time to reconnect, because
@@ -27,31 +26,6 @@ struct watch {
     size_t n_guests;
     bool has_leases;
 };
-
-struct fence_voter {
-    /* The last frame from each host, by the hash of its name. A collision only loses an entry. */
-    struct neighbour {
-        uint64_t hash;
-        msec heard_at;
-    } neighbours[NEIGHBOURS];
-
-    struct watch *watches;
-    size_t n, cap;
-    msec leaderless_since; /* 0: a leader is known, or none has been known yet */
-    msec seen_after;       /* a host that was seen after this time needs no quiet time */
-    msec quiet_until;      /* 0: there has never been a quorum */
-};
-
-struct fence_voter *fence_voter_new(void)
-{
-    return xcalloc(1, sizeof(struct fence_voter));
-}
-
-void fence_voter_free(struct fence_voter *v)
-{
-    free(v->watches);
-    free(v);
-}
 
 void fence_voter_role(struct fence_voter *v, const struct fence_context *c)
 {
@@ -86,16 +60,16 @@ static struct watch *find_watch(const struct fence_voter *v, const char *host)
     return FIND_BY_TEXT(v->watches, v->n, host, host);
 }
 
-void fence_voter_heard(struct fence_voter *v, const struct step *s, const char *host)
+void fence_heard(struct fence *f, const struct step *s, const char *host)
 {
     uint64_t hash = hash_fnv(HASH_FNV_START, host, strlen(host));
-    v->neighbours[hash % NEIGHBOURS] = (struct neighbour){hash, s->now.mono};
+    f->voter.neighbours[hash % FENCE_NEIGHBOURS] = (struct fence_neighbour){hash, s->now.mono};
 }
 
 static msec last_heard(const struct fence_voter *v, const char *host, msec now)
 {
     uint64_t hash = hash_fnv(HASH_FNV_START, host, strlen(host));
-    const struct neighbour *n = &v->neighbours[hash % NEIGHBOURS];
+    const struct fence_neighbour *n = &v->neighbours[hash % FENCE_NEIGHBOURS];
     return n->hash == hash && now - n->heard_at <= DETECTION_MAX_MS ? n->heard_at
                                                                     : now - DETECTION_MIN_MS;
 }
