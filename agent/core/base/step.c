@@ -32,32 +32,26 @@ void hv_job_set_command(struct hv_job *job, const ProtobufCBinaryData *envelope,
 
 void hv_job_done(struct hv_job *job)
 {
-    if (job->vm != NULL)
-        skein__vm_detail__free_unpacked(TAKE_PTR(job->vm), NULL);
+    skein__vm_detail__free_unpacked(TAKE_PTR(job->vm), NULL);
     free(TAKE_PTR(job->definition));
     free(TAKE_PTR(job->questions));
     free(TAKE_PTR(job->call));
     free(TAKE_PTR(job->fence));
-    if (job->facts != NULL)
-        skein__manager_facts__free_unpacked(TAKE_PTR(job->facts), NULL);
-    if (job->sought != NULL)
-        skein__sought__free_unpacked(TAKE_PTR(job->sought), NULL);
+    skein__manager_facts__free_unpacked(TAKE_PTR(job->facts), NULL);
+    skein__sought__free_unpacked(TAKE_PTR(job->sought), NULL);
     skein__start_action__free_unpacked(TAKE_PTR(job->action), NULL);
     skein__vote__free_unpacked(TAKE_PTR(job->command), NULL);
 }
 
 void hv_result_done(struct hv_result *result)
 {
-    if (result->detail != NULL)
-        skein__host_detail__free_unpacked(TAKE_PTR(result->detail), NULL);
-    if (result->vm != NULL)
-        skein__vm_detail__free_unpacked(TAKE_PTR(result->vm), NULL);
+    skein__host_detail__free_unpacked(TAKE_PTR(result->detail), NULL);
+    skein__vm_detail__free_unpacked(TAKE_PTR(result->vm), NULL);
     free(TAKE_PTR(result->findings));
     skein__fence_report__free_unpacked(TAKE_PTR(result->fence.devices), NULL);
     baseline_done(&result->baseline);
     skein__vm_definition__free_unpacked(TAKE_PTR(result->definition), NULL);
-    if (result->facts != NULL)
-        skein__manager_facts__free_unpacked(TAKE_PTR(result->facts), NULL);
+    skein__manager_facts__free_unpacked(TAKE_PTR(result->facts), NULL);
 }
 
 void trust_command_done(struct trust_command *command)
@@ -122,8 +116,7 @@ void effect_gossip(struct step *s, const char *host, const Skein__Frame *frame)
 uint64_t effect_request(struct step *s, enum owner owner, const char *host, Skein__Request *request)
 {
     Skein__Frame frame = SKEIN__FRAME__INIT;
-    request->has_id = 1;
-    request->id = token_new(s, owner);
+    CODEC_SET(request, id, token_new(s, owner));
     frame.kind_case = SKEIN__FRAME__KIND_REQUEST;
     frame.request = request;
     effect_send(s, host, &frame);
@@ -137,8 +130,7 @@ void effect_reply(struct step *s, const char *host, uint64_t id, Skein__Reply *r
     Skein__Reply empty = SKEIN__REPLY__INIT;
     if (reply == NULL)
         reply = &empty;
-    reply->has_id = 1;
-    reply->id = id;
+    CODEC_SET(reply, id, id);
     if (err != NULL && err->code != ERR_OK) {
         reply->code = (char *)err_name(err->code);
         reply->message = (char *)err->msg;
@@ -152,8 +144,7 @@ void effect_reply(struct step *s, const char *host, uint64_t id, Skein__Reply *r
 uint64_t effect_propose(struct step *s, enum owner owner, Skein__Entry *entry)
 {
     struct effect *e = effect_add(s, EFFECT_PROPOSE, NULL);
-    entry->has_at_ms = 1;
-    entry->at_ms = (uint64_t)s->now.wall;
+    CODEC_SET(entry, at_ms, (uint64_t)s->now.wall);
     entry->proposer = (char *)s->conf->host;
     e->token = token_new(s, owner);
     e->data = codec_pack(&entry->base, &e->len);
@@ -169,10 +160,7 @@ void effect_journal(struct step *s, const char *key, const Skein__JournalRecord 
 
 static bool is_refusal(const char *event)
 {
-    static const char refused[] = ".refused";
-    size_t len = strlen(event);
-    return (len >= sizeof refused && strcmp(event + len - strlen(refused), refused) == 0) ||
-           strcmp(event, "report.conflict") == 0;
+    return ends_with(event, ".refused") || strcmp(event, "report.conflict") == 0;
 }
 
 void effect_audit(struct step *s, const char *event, const char *fmt, ...)
@@ -184,9 +172,7 @@ void effect_audit(struct step *s, const char *event, const char *fmt, ...)
     va_end(ap);
     if (record == NULL) /* a name that is no UTF-8 never gets this far: codec and parsers check */
         record = json_pack("{s:s}", "defect", where.text);
-    char at[TIME_TEXT_SIZE];
-    time_format(s->now.wall, at);
-    json_object_set_new(record, "at", json_string(at));
+    json_object_set_new(record, "at", json_string(TIME_TEXT(s->now.wall)));
     json_object_set_new(record, "host", json_string(s->conf->host));
     json_object_set_new(record, "event", json_string(event));
     if (s->refusals != NULL && is_refusal(event))

@@ -77,8 +77,7 @@ void action_journal(struct action *a, struct step *s, Skein__JournalState state)
 {
     char key[2 * HV_NAME_MAX + 32];
     journal_key(a, key, sizeof key);
-    a->record->has_state = 1;
-    a->record->state = state;
+    CODEC_SET(a->record, state, state);
     a->journaled = true;
     effect_journal(s, key, a->record);
 }
@@ -237,8 +236,7 @@ Skein__ActionReport action_report(const struct action *a, const struct step *s)
     Skein__ActionReport report = SKEIN__ACTION_REPORT__INIT;
     report.plan = r->plan;
     report.action = r->action;
-    report.has_state = 1;
-    report.state = told_state(a);
+    CODEC_SET(&report, state, told_state(a));
     report.code = r->code;
     report.message = r->message;
     report.cause = r->cause;
@@ -301,8 +299,7 @@ void action_progress(const struct exec *e, const struct action *a, struct step *
     m.has_throttle_percent = p->running;
     m.throttle_percent = p->throttle_percent;
     m.has_shaped = m.shaped = p->shaped;
-    m.has_elapsed_ms = 1;
-    m.elapsed_ms = p->elapsed_ms;
+    CODEC_SET(&m, elapsed_ms, p->elapsed_ms);
     Skein__Frame frame = SKEIN__FRAME__INIT;
     frame.kind_case = SKEIN__FRAME__KIND_PROGRESS;
     frame.progress = &m;
@@ -453,8 +450,7 @@ static void action_end(struct action *a, struct step *s, enum exec_state to,
     replace_copy(&r->code, err->code == ERR_OK ? "" : err_name(err->code));
     replace_copy(&r->message, err->msg);
     replace_copy(&r->cause, err->cause);
-    r->has_ended_at_ms = 1;
-    r->ended_at_ms = (uint64_t)MAX(s->now.wall, (msec)r->started_at_ms);
+    CODEC_SET(r, ended_at_ms, (uint64_t)MAX(s->now.wall, (msec)r->started_at_ms));
     release(a, s, what);
     if (to != EXEC_NEEDS_OPERATOR)
         strip(r);
@@ -519,8 +515,7 @@ void action_resolved(struct action *a, struct step *s, bool done, const char *no
     replace_copy(&r->message, text);
     replace_copy(&r->cause, "");
     strip(r);
-    r->has_reported = 1;
-    r->reported = 0;
+    CODEC_SET(r, reported, 0);
     a->tries = 0;
     action_journal(
         a, s, done ? SKEIN__JOURNAL_STATE__JOURNAL_DONE : SKEIN__JOURNAL_STATE__JOURNAL_UNDONE);

@@ -109,16 +109,14 @@ void carry_ask(const struct exec *e, struct action *a, struct step *s)
     Skein__Reserve move = SKEIN__RESERVE__INIT;
     move.permit = a->record->permit;
     if (!c->taken) {
-        move.has_body = 1;
-        move.body = a->record->body;
+        CODEC_SET(&move, body, a->record->body);
         move.n_approvals = a->record->n_approvals;
         move.approvals = a->record->approvals;
         move.vm = &vm;
     }
     Skein__Carry carry = SKEIN__CARRY__INIT;
     carry.move = &move;
-    carry.has_wish = 1;
-    carry.wish = wish_of(a, s);
+    CODEC_SET(&carry, wish, wish_of(a, s));
     if (carry.wish != c->wish)
         c->request = 0;
     c->wish = carry.wish;
@@ -161,10 +159,9 @@ static void ended(struct action *a, struct step *s, const Skein__Carried *said)
             said->message != NULL
                 ? said->message
                 : "the host that holds the manager's credentials has no record of the migration");
-    if (a->carry.done && a->progress.transferred_mib > 0) {
-        a->record->has_transferred_mib = 1;
-        a->record->transferred_mib = a->progress.transferred_mib + a->progress.remaining_mib;
-    }
+    if (a->carry.done && a->progress.transferred_mib > 0)
+        CODEC_SET(a->record, transferred_mib,
+                  a->progress.transferred_mib + a->progress.remaining_mib);
     if (said->untouched && !a->carry.done && a->state != EXEC_SETTLE)
         action_goto(a, s, EXEC_SETTLE, "the request was never sent to the manager");
     if (said->untouched && !a->carry.done)

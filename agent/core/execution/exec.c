@@ -174,8 +174,7 @@ static void answer_pending(const struct exec *e, struct step *s, const char *fro
     Skein__ActionReport report = SKEIN__ACTION_REPORT__INIT;
     report.plan = permit->plan;
     report.action = permit->action;
-    report.has_state = 1;
-    report.state = SKEIN__ACTION_STATE__ACTION_PENDING;
+    CODEC_SET(&report, state, SKEIN__ACTION_STATE__ACTION_PENDING);
     report.reporter = (char *)s->conf->host;
     const struct forgotten *f = find_forgotten(e, permit);
     if (f != NULL) {
@@ -311,16 +310,14 @@ static Skein__JournalRecord *record_new(const struct plan_body *body, const stru
                                         const Skein__StartAction *start)
 {
     Skein__JournalRecord r = SKEIN__JOURNAL_RECORD__INIT;
-    r.has_state = 1;
-    r.state = SKEIN__JOURNAL_STATE__JOURNAL_NONE;
+    CODEC_SET(&r, state, SKEIN__JOURNAL_STATE__JOURNAL_NONE);
     r.plan = (char *)body->id;
     r.action = move->id;
     r.uuid = move->uuid;
     r.vm = move->vm;
     r.from = move->from;
     r.to = move->to;
-    r.has_body = 1;
-    r.body = start->body;
+    CODEC_SET(&r, body, start->body);
     r.n_approvals = start->n_approvals;
     r.approvals = start->approvals;
     r.permit = start->permit;

@@ -158,8 +158,8 @@ static bool looked(struct exec *e, struct action *a, struct step *s, const struc
     }
     a->autostart = seen->autostart;
     a->record->has_paused = a->record->paused = hv_paused_by_user(seen);
-    a->record->has_persistent = 1;
-    a->record->persistent = a->move.persistent = seen->persistent;
+    a->move.persistent = seen->persistent;
+    CODEC_SET(a->record, persistent, seen->persistent);
     view_find_way(e->view, &a->move);
     action_goto(a, s, EXEC_PRECHECK,
                 offline ? "the VM is defined on this host" : "the VM runs on this host");
@@ -250,7 +250,8 @@ static void ask_reserve(struct exec *e, struct action *a, struct step *s)
         return;
     }
     if (site_mapping_verify_source(s->conf, e->view, vm, &a->move, &a->outcome) < 0)
-        return;                  /* this host may receive newer settings while the permit lasts */
+        return; /* this host may receive newer settings while the permit lasts */
+
     Skein__VmDetail fresh = *vm; /* nothing tells when its autostart changes */
     fresh.has_persistent = fresh.has_autostart = 1;
     fresh.persistent = a->move.persistent;

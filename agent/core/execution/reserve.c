@@ -206,8 +206,7 @@ static void answer_held(struct step *s, const struct hold *h, const char *from, 
 {
     Skein__Reserved reserved = SKEIN__RESERVED__INIT;
     reserved.id = (char *)h->id;
-    reserved.has_expires_at_ms = 1;
-    reserved.expires_at_ms = h->record->reserved_until_ms;
+    CODEC_SET(&reserved, expires_at_ms, h->record->reserved_until_ms);
     reserved.migration_address = (char *)s->conf->migration_address;
     reserved.migration_ports = (char *)s->conf->migration_ports;
     Skein__Reply reply = SKEIN__REPLY__INIT;
@@ -324,8 +323,7 @@ static Skein__JournalRecord *record_new(const struct plan_body *body, const stru
     record.vcpus = q->vm->vcpus;
     record.memory_mib = q->vm->memory_mib;
     record.persistent = q->vm->persistent;
-    record.has_autostart = 1;
-    record.autostart = q->vm->persistent && q->vm->autostart;
+    CODEC_SET(&record, autostart, q->vm->persistent && q->vm->autostart);
     record.source_addresses = q->source_addresses;
     record.has_handover = record.handover = q->handover;
     return (Skein__JournalRecord *)codec_copy(&record.base);
@@ -408,8 +406,8 @@ static void hold_keep(struct reserve *reserve, struct step *s, struct hold *h)
     h->state = HOLD_HELD;
     h->since_mono = h->awaited_mono = s->now.mono;
     h->deadline_mono = s->now.mono + s->conf->reservation_lifetime;
-    h->record->has_reserved_until_ms = 1;
-    h->record->reserved_until_ms = (uint64_t)(s->now.wall + s->conf->reservation_lifetime);
+    CODEC_SET(h->record, reserved_until_ms,
+              (uint64_t)(s->now.wall + s->conf->reservation_lifetime));
     h->record->reservation = xstrdup(h->id);
     journal_key(h->record, key, sizeof key);
     reserve_start_forget(reserve, key);

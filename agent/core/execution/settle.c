@@ -531,8 +531,7 @@ static msec patience_for(const struct action *a, enum settled what)
 {
     if (a->carry.done) /* the hosts contradict the manager */
         return EXEC_AGREE_ODD;
-    /* An offline migration cannot be observed, and an earlier agent process may have started one.
-     */
+    /* An offline migration cannot be observed. An earlier agent process may have started one. */
     if (what == SETTLED_STAYED)
         return a->move.how.mode == MIGRATE_OFFLINE && a->migrate == 0 ? EXEC_AGREE_ODD : EXEC_AGREE;
     if (what == SETTLED_BROKEN) /* the guest may stand still meanwhile */

@@ -42,8 +42,7 @@ void fence_send(struct step *s, const char *to, const Skein__FenceFrame *frame)
 void fence_ping(struct step *s, const char *host)
 {
     Skein__FencePing ping = SKEIN__FENCE_PING__INIT;
-    ping.has_asked_at = 1;
-    ping.asked_at = (uint64_t)s->now.mono;
+    CODEC_SET(&ping, asked_at, (uint64_t)s->now.mono);
     FENCE_SEND(s, host, PING, ping, &ping);
 }
 

@@ -107,12 +107,8 @@ static void take_answer(struct voter *v, const struct confirm *c, const struct s
                 (long long)s->conf->clock_skew_limit);
         return;
     }
-    if (!confirmed->valid)
-        v->said = SAID_NO;
-    else if (confirmed->term != c->permit->term) /* yes to something else: not believed */
-        v->said = SAID_NO;
-    else
-        v->said = SAID_YES;
+    /* A confirmation for another term does not count. */
+    v->said = confirmed->valid && confirmed->term == c->permit->term ? SAID_YES : SAID_NO;
     err_set(&v->why, ERR_DENIED, "%s",
             confirmed->reason != NULL ? confirmed->reason
                                       : "the voter responded for another Raft term");

@@ -87,8 +87,7 @@ static char *label(const char *text)
 static Skein__TimelineRecord *record_new(const char *event, msec at, const char *person)
 {
     Skein__TimelineRecord *r = codec_new(&skein__timeline_record__descriptor);
-    r->has_at_ms = 1;
-    r->at_ms = (uint64_t)at;
+    CODEC_SET(r, at_ms, (uint64_t)at);
     r->event = label(event);
     r->person = label(person);
     return r;

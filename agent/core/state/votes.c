@@ -11,8 +11,7 @@ Skein__Vote *state_vote_record(const struct gate_vote *v, const ProtobufCBinaryD
                                msec at)
 {
     Skein__Vote r = command_vote(gate_verb_name(v->verb), COMMAND_BY(v), envelope, at);
-    r.has_rollback = 1;
-    r.rollback = v->rollback;
+    CODEC_SET(&r, rollback, v->rollback);
     r.has_privileged = r.privileged = v->privileged;
     r.ticket = v->ticket[0] != '\0' ? (char *)v->ticket : NULL;
     if (v->verb == GATE_ROLLBACK) {
