@@ -153,10 +153,7 @@ void leader_tick_cluster_power(struct leader *d, struct step *s, const struct vi
         plan_shutdown(&r);
     if (r.step.n_due > 0)
         d->cluster_power.progress_at = s->now.mono;
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
-    entry.kind_case = SKEIN__ENTRY__KIND_CLUSTER_STEP;
-    entry.cluster_step = &r.step;
     if (r.step.n_agents + r.step.n_due + r.step.n_done > 0 || r.step.ends)
-        leader_propose(d, s, KEY, &entry);
+        leader_propose(d, s, KEY, LEADER_ENTRY(CLUSTER_STEP, cluster_step, &r.step));
     free(r.step.agents);
 }

@@ -80,11 +80,8 @@ struct proposal *leader_propose_report(struct leader *d, struct step *s,
                                        const Skein__ActionReport *report)
 {
     char key[LEADER_KEY_SIZE];
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
     leader_action_key(key, report->plan, report->action);
-    entry.kind_case = SKEIN__ENTRY__KIND_REPORT;
-    entry.report = (Skein__ActionReport *)report;
-    return leader_propose(d, s, key, &entry);
+    return leader_propose(d, s, key, LEADER_ENTRY(REPORT, report, (Skein__ActionReport *)report));
 }
 
 /* The planner's own finding. */

@@ -136,14 +136,11 @@ void leader_change(struct leader *d, struct step *s, const struct plan *p, Skein
     if (leader_busy(d, p->body->id))
         return;
     Skein__PlanChange change = SKEIN__PLAN_CHANGE__INIT;
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
     change.plan = p->body->id;
     CODEC_SET(&change, state, to);
     _cleanup_(freep) char *text = leader_text(reason);
     change.reason = text;
-    entry.kind_case = SKEIN__ENTRY__KIND_CHANGE;
-    entry.change = &change;
-    leader_propose(d, s, p->body->id, &entry);
+    leader_propose(d, s, p->body->id, LEADER_ENTRY(CHANGE, change, &change));
 }
 
 /* The report that a proposal stood for is in the state now, or was refused. */
@@ -246,12 +243,9 @@ static void use_order(struct leader *d, struct step *s, const struct state *stat
     if (order == NULL || leader_busy(d, p->body->id))
         return;
     Skein__OrderUse use = SKEIN__ORDER_USE__INIT;
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
     use.plan = p->body->id;
     use.order = order->key;
-    entry.kind_case = SKEIN__ENTRY__KIND_ORDER_USE;
-    entry.order_use = &use;
-    leader_propose(d, s, p->body->id, &entry);
+    leader_propose(d, s, p->body->id, LEADER_ENTRY(ORDER_USE, order_use, &use));
 }
 
 static void tend_waiting(struct leader *d, struct step *s, const struct state *state,
@@ -392,14 +386,11 @@ static void agree_on_roots(struct leader *d, struct step *s, const struct view *
         effect_trace(s, "duty: cannot propose the root CA update: %s", err.msg);
         return;
     }
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
-    entry.kind_case = SKEIN__ENTRY__KIND_ROOTS;
-    entry.roots = state_roots_message(&next);
-    entry.roots->has_judge = entry.roots->judge = 1;
-    entry.roots->has_state_lost = entry.roots->state_lost =
-        agreed == NULL && had_state_before(d, view);
-    leader_propose(d, s, "roots", &entry);
-    skein__roots__free_unpacked(entry.roots, NULL);
+    Skein__Roots *roots = state_roots_message(&next);
+    CODEC_SET(roots, judge, 1);
+    roots->has_state_lost = roots->state_lost = agreed == NULL && had_state_before(d, view);
+    leader_propose(d, s, "roots", LEADER_ENTRY(ROOTS, roots, roots));
+    skein__roots__free_unpacked(roots, NULL);
 }
 
 void leader_tick(struct leader *d, struct step *s, const struct view *view,

@@ -317,6 +317,10 @@ bool leader_policy_has_reservation(const struct state *state, const char *policy
 
 /* Is there a proposal about this, not yet answered or just refused? */
 bool leader_busy(const struct leader *d, const char *key);
+/* A log entry of this kind, which is valid until the end of the enclosing block. */
+#define LEADER_ENTRY(kind, member, content)                                                        \
+    (&(Skein__Entry){PROTOBUF_C_MESSAGE_INIT(&skein__entry__descriptor),                           \
+                     .kind_case = SKEIN__ENTRY__KIND_##kind, .member = (content)})
 /* Proposes; borrowed until the next call. */
 struct proposal *leader_propose(struct leader *d, struct step *s, const char *key,
                                 Skein__Entry *entry);

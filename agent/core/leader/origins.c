@@ -62,7 +62,6 @@ static void propose_manual_move(struct leader *d, struct step *s, const Skein__V
                                 const char *source, const char *destination)
 {
     Skein__TimelineRecord record = SKEIN__TIMELINE_RECORD__INIT;
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
     char key[LEADER_KEY_SIZE];
     snprintf(key, sizeof key, "manual move %.40s", vm->uuid);
     if (leader_busy(d, key))
@@ -72,9 +71,7 @@ static void propose_manual_move(struct leader *d, struct step *s, const Skein__V
     record.uuid = vm->uuid;
     record.host = source != NULL && strcmp(source, destination) != 0 ? (char *)source : NULL;
     record.to = (char *)destination;
-    entry.kind_case = SKEIN__ENTRY__KIND_MANUAL_MOVE;
-    entry.manual_move = &record;
-    leader_propose(d, s, key, &entry);
+    leader_propose(d, s, key, LEADER_ENTRY(MANUAL_MOVE, manual_move, &record));
 }
 
 static void look_at_vm(struct leader *d, struct step *s, const struct state *state,

@@ -134,13 +134,10 @@ static void put_next(struct leader *d, struct step *s, const struct library *l)
         if (leader_busy(d, key))
             continue;
         Skein__PolicyPut put = SKEIN__POLICY_PUT__INIT;
-        Skein__Entry entry = SKEIN__ENTRY__INIT;
         put.name = p->name;
         put.has_source = 1;
         put.source = (ProtobufCBinaryData){.len = p->source_len, .data = (uint8_t *)p->source};
-        entry.kind_case = SKEIN__ENTRY__KIND_POLICY;
-        entry.policy = &put;
-        leader_propose(d, s, key, &entry);
+        leader_propose(d, s, key, LEADER_ENTRY(POLICY, policy, &put));
         return;
     }
 }

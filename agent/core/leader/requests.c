@@ -24,13 +24,10 @@ void leader_close_request(struct leader *d, struct step *s, const char *nonce, c
     if (leader_busy(d, key))
         return;
     Skein__RequestClose close = SKEIN__REQUEST_CLOSE__INIT;
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
     close.nonce = (char *)nonce;
     _cleanup_(freep) char *text = leader_text(reason);
     close.reason = text;
-    entry.kind_case = SKEIN__ENTRY__KIND_CLOSE;
-    entry.close = &close;
-    leader_propose(d, s, key, &entry);
+    leader_propose(d, s, key, LEADER_ENTRY(CLOSE, close, &close));
 }
 
 /* The oldest request that is not answered and not just being answered; expired ones are closed. */

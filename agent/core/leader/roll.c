@@ -50,7 +50,6 @@ static struct roll_watch *watch_of(const struct rolling *v, size_t i)
 
 static void propose(const struct rolling *v, Skein__RollStep *step, const char *reason)
 {
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
     char key[LEADER_KEY_SIZE];
     _cleanup_(freep) char *text = leader_text(reason);
     snprintf(key, sizeof key, "roll %.140s", step->n_hosts > 0 ? step->hosts[0] : "");
@@ -58,9 +57,7 @@ static void propose(const struct rolling *v, Skein__RollStep *step, const char *
         return;
     step->roll = v->roll->id;
     step->reason = text;
-    entry.kind_case = SKEIN__ENTRY__KIND_ROLL;
-    entry.roll = step;
-    leader_propose(v->d, v->s, key, &entry);
+    leader_propose(v->d, v->s, key, LEADER_ENTRY(ROLL, roll, step));
 }
 
 static void advance(const struct rolling *v, Skein__RollHost *h, Skein__RollStage to,

@@ -13,7 +13,6 @@ void leader_shutdowns(struct leader *d, struct step *s, const struct view *view,
     d->shutdowns_at = s->now.mono + LEADER_EXPLAIN_MS;
     FOR_EACH_VIEW_HOST (h, view) {
         Skein__HostShutdown m = SKEIN__HOST_SHUTDOWN__INIT;
-        Skein__Entry entry = SKEIN__ENTRY__INIT;
         char key[LEADER_KEY_SIZE];
         if (h->summary == NULL || h->gone || !view_fresh(h, s->now, d->conf->stale_after))
             continue;
@@ -25,8 +24,6 @@ void leader_shutdowns(struct leader *d, struct step *s, const struct view *view,
         if (leader_busy(d, key) || !view_voters_speak(view, d->conf, VIEW_SPEAKS_ROLLS))
             continue;
         m.host = (char *)(uintptr_t)h->name;
-        entry.kind_case = SKEIN__ENTRY__KIND_SHUTDOWN;
-        entry.shutdown = &m;
-        leader_propose(d, s, key, &entry);
+        leader_propose(d, s, key, LEADER_ENTRY(SHUTDOWN, shutdown, &m));
     }
 }

@@ -67,11 +67,9 @@ static struct voters_host describe(struct leader *d, const struct step *s,
 
 static void propose_group(struct leader *d, struct step *s, const struct voter_group *next)
 {
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
-    entry.kind_case = SKEIN__ENTRY__KIND_VOTERS;
-    entry.voters = group_message(next);
-    leader_propose(d, s, "voters", &entry);
-    skein__voter_group__free_unpacked(entry.voters, NULL);
+    Skein__VoterGroup *group = group_message(next);
+    leader_propose(d, s, "voters", LEADER_ENTRY(VOTERS, voters, group));
+    skein__voter_group__free_unpacked(group, NULL);
     d->voters_at = s->now.mono + AGAIN_MS;
 }
 
