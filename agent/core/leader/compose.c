@@ -38,13 +38,10 @@ static char *common(const struct plan_body *a, const struct plan_body *b)
 char *leader_gives_way(const struct state *state, const struct plan_body *body,
                        const struct plan *self)
 {
-    struct plan *const *plans;
-    size_t n = state_plans(state, &plans); /* the earlier ones first */
     bool earlier = true;
     if (body->policy[0] == '\0' || is_needed(body->class))
         return NULL;
-    for (size_t i = 0; i < n; i++) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN (p, state) { /* the earlier ones first */
         earlier = earlier && p != self;
         if (plan_state_ended(p->state) || p->state == SKEIN__PLAN_STATE__PLAN_RECOMMENDED ||
             strcmp(p->body->policy, body->policy) == 0 || !(earlier || is_needed(p->body->class)))

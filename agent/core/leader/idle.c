@@ -39,25 +39,25 @@ static void explain_leading(struct leader *d, const struct step *s, const struct
                             const struct state *state)
 {
     _cleanup_(buf_done) struct buf text = {0};
-    struct plan *const *plans;
-    size_t n = state_plans(state, &plans), fresh, all;
+    size_t fresh, all;
     bool running = false;
     add_freeze(s, state, &text);
     struct err open;
     if (breaker_check(state, "", s->now.wall, &open) < 0)
         buf_addf(&text, "%s%s", text.len > 0 ? "; " : "", open.msg);
     bool frozen = text.len > 0;
-    for (size_t i = 0; i < n && !frozen; i++) {
-        bool approved = plans[i]->state == SKEIN__PLAN_STATE__PLAN_APPROVED;
-        bool later = approved && leader_hour_allows(d, s, view, state, plans[i], &open) < 0;
-        later = later || leader_validation_holds(d, plans[i], &open) < 0;
+    FOR_EACH_PLAN (p, state) {
+        if (frozen)
+            break;
+        bool approved = p->state == SKEIN__PLAN_STATE__PLAN_APPROVED;
+        bool later = approved && leader_hour_allows(d, s, view, state, p, &open) < 0;
+        later = later || leader_validation_holds(d, p, &open) < 0;
         if (later)
-            buf_addf(&text, "%splan %s waits: %s", text.len > 0 ? "; " : "", plans[i]->body->id,
-                     open.msg);
-        running = running || ((plan_state_running(plans[i]->state) || approved) && !later);
-        if (plan_state_waits(plans[i]->state))
+            buf_addf(&text, "%splan %s waits: %s", text.len > 0 ? "; " : "", p->body->id, open.msg);
+        running = running || ((plan_state_running(p->state) || approved) && !later);
+        if (plan_state_waits(p->state))
             buf_addf(&text, "%splan %s waits for an approval", text.len > 0 ? "; " : "",
-                     plans[i]->body->id);
+                     p->body->id);
     }
     if (text.len == 0 && !leader_time_known(d, s))
         buf_adds(&text, "the simulation's clock is not known yet");

@@ -115,10 +115,8 @@ void leader_inventory_committed(struct step *s, const struct state *state, const
 
 static bool holds_vms(const struct ha *ha, const char *host)
 {
-    Skein__VmRecord *const *vms;
-    size_t n = ha_vms_of(ha, host, &vms);
-    for (size_t i = 0; i < n; i++)
-        if (ha_holder(vms[i], host) != NULL)
+    FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, ha, host)
+        if (ha_holder(vm, host) != NULL)
             return true;
     return false;
 }

@@ -192,17 +192,17 @@ void leader_proposed(struct leader *d, struct step *s, const struct state *state
 const struct plan *leader_vms_busy(const struct state *state, const struct plan_body *body,
                                    const struct plan *p, const char **ret_vm)
 {
-    struct plan *const *plans;
-    size_t n = state_plans(state, &plans);
-    for (size_t i = 0; i < n && !plan_class_is_recovery(body->class); i++) {
-        if (plans[i] == p || !plan_state_running(plans[i]->state))
+    if (plan_class_is_recovery(body->class))
+        return NULL;
+    FOR_EACH_PLAN (other, state) {
+        if (other == p || !plan_state_running(other->state))
             continue;
         for (size_t k = 0; k < body->n_moves; k++)
-            for (size_t j = 0; j < plans[i]->body->n_moves; j++)
-                if (plan_move_same_subject(&body->moves[k], &plans[i]->body->moves[j]) &&
-                    !start_request_shares_wake(body, &plans[i]->body->moves[j])) {
+            for (size_t j = 0; j < other->body->n_moves; j++)
+                if (plan_move_same_subject(&body->moves[k], &other->body->moves[j]) &&
+                    !start_request_shares_wake(body, &other->body->moves[j])) {
                     *ret_vm = body->moves[k].vm;
-                    return plans[i];
+                    return other;
                 }
     }
     return NULL;
@@ -314,18 +314,15 @@ static void tend(struct leader *d, struct step *s, const struct view *view,
 static void tend_all(struct leader *d, struct step *s, const struct view *view,
                      const struct state *state)
 {
-    struct plan *const *plans;
-    size_t n = state_plans(state, &plans);
     for (unsigned rank = 0; rank < PLAN_CLASS_RANKS; rank++)
-        for (size_t i = 0; i < n; i++)
-            if (!plan_state_ended(plans[i]->state) &&
-                plan_class_rank(plans[i]->body->class) == rank)
-                tend(d, s, view, state, plans[i]);
+        FOR_EACH_PLAN (p, state)
+            if (!plan_state_ended(p->state) && plan_class_rank(p->body->class) == rank)
+                tend(d, s, view, state, p);
     if (s->now.mono < d->revisit_at)
         return;
     d->revisit_at = s->now.mono + LEADER_REVISIT_MS;
-    for (size_t i = 0; i < n; i++)
-        leader_revisit(d, s, view, state, plans[i]);
+    FOR_EACH_PLAN (p, state)
+        leader_revisit(d, s, view, state, p);
 }
 
 void leader_advance_plan_now(struct leader *d, struct step *s, const struct view *view,

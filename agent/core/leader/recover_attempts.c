@@ -26,9 +26,7 @@ static msec end_of(const struct recovery_round *r, const struct plan *p,
 
 void recovery_collect_attempts(struct recovery_round *r)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(r->state, &plans); i-- > 0;) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, r->state) {
         for (size_t k = 0; plan_class_is_recovery(p->body->class) && k < p->body->n_moves; k++) {
             const struct plan_item *item = &p->items[k];
             ARRAY_RESERVE(r->attempts, r->cap_attempts, r->n_attempts + 1);

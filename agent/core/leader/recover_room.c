@@ -65,12 +65,10 @@ static bool may_migrate(const struct recovery_round *r)
 
 json_t *recovery_immobile_vms(const struct recovery_round *r)
 {
-    struct plan *const *plans;
     if (!may_migrate(r))
         return NULL;
     json_t *vms = json_object();
-    for (size_t i = state_plans(r->state, &plans); i-- > 0;) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, r->state) {
         bool has_ended_lately = makes_room(p) && plan_state_ended(p->state) &&
                                 recovery_is_recent(r, p->changed_at, AVOID_MS);
         for (size_t k = 0; k < p->body->n_moves; k++) {
@@ -99,9 +97,8 @@ static bool is_under_way(const struct recovery_round *r, const struct plan *p)
 /* Without this wait, a lower-priority VM could take the capacity that the migrations free. */
 void recovery_await_capacity(struct recovery_round *r)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(r->state, &plans); i-- > 0;) {
-        if (!makes_room(plans[i]) || !is_under_way(r, plans[i]))
+    FOR_EACH_PLAN_NEWEST_FIRST (p, r->state) {
+        if (!makes_room(p) || !is_under_way(r, p))
             continue;
         for (struct restart_vm *vm = r->vms; vm < r->vms + r->n_vms; vm++) {
             if (vm->planned ||
@@ -110,7 +107,7 @@ void recovery_await_capacity(struct recovery_round *r)
             vm->postponed = true;
             free(TAKE_PTR(vm->host));
             err_set(&vm->why, ERR_CAPACITY, "plan %s is migrating other VMs to make room",
-                    plans[i]->body->id);
+                    p->body->id);
         }
     }
 }
@@ -118,12 +115,10 @@ void recovery_await_capacity(struct recovery_round *r)
 /* Includes a plan that has just ended, because its hosts may not have reported the result yet. */
 static const struct plan *find_open_plan(const struct recovery_round *r)
 {
-    struct plan *const *plans;
-    for (size_t i = state_plans(r->state, &plans); i-- > 0;) {
-        if (makes_room(plans[i]) && (!plan_state_ended(plans[i]->state) ||
-                                     recovery_is_recent(r, plans[i]->changed_at, LEADER_SEEN_MS)))
-            return plans[i];
-    }
+    FOR_EACH_PLAN_NEWEST_FIRST (p, r->state)
+        if (makes_room(p) &&
+            (!plan_state_ended(p->state) || recovery_is_recent(r, p->changed_at, LEADER_SEEN_MS)))
+            return p;
     return NULL;
 }
 

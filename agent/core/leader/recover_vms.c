@@ -54,9 +54,7 @@ static bool home_is_returning(const struct recovery_round *r, const struct resta
 static json_t *list_filled_hosts(const struct recovery_round *r)
 {
     json_t *hosts = json_object();
-    struct plan *const *plans;
-    for (size_t i = 0, n = state_plans(r->state, &plans); i < n; i++) {
-        const struct plan *p = plans[i];
+    FOR_EACH_PLAN (p, r->state) {
         for (size_t k = 0; plan_class_is_ha_approved(p->body->class) && k < p->body->n_moves; k++) {
             const struct plan_move *m = &p->body->moves[k];
             msec known = json_integer_value(json_object_get(hosts, m->to));
@@ -79,20 +77,19 @@ static bool must_fit(const struct recovery_round *r, const json_t *filled,
 
 void recovery_add_due_vms(struct recovery_round *r)
 {
-    Skein__VmRecord *const *down;
     msec since =
         r->d->recovery.returning_since != 0 ? r->d->recovery.returning_since : r->s->now.mono;
     _cleanup_json_ json_t *filled = list_filled_hosts(r);
     r->d->recovery.returning_since = 0;
-    for (size_t i = 0, n = ha_down_vms(state_ha(r->state), &down); i < n; i++) {
-        struct restart_vm *vm = recovery_is_due(r, down[i]) ? add_vm(r, down[i]) : NULL;
+    FOR_EACH_OF (Skein__VmRecord, down, ha_down_vms, state_ha(r->state)) {
+        struct restart_vm *vm = recovery_is_due(r, down) ? add_vm(r, down) : NULL;
         if (vm == NULL)
             continue;
-        vm->excluded = recovery_hosts_to_avoid(r, down[i]);
-        vm->unwanted = json_object_get(r->vetoes, down[i]->uuid);
+        vm->excluded = recovery_hosts_to_avoid(r, down);
+        vm->unwanted = json_object_get(r->vetoes, down->uuid);
         if (can_stay(r, vm))
-            vm->host = xstrdup(down[i]->host);
-        vm->must_fit = must_fit(r, filled, down[i]);
+            vm->host = xstrdup(down->host);
+        vm->must_fit = must_fit(r, filled, down);
         if (!home_is_returning(r, vm))
             continue;
         r->d->recovery.returning_since = since;
@@ -146,16 +143,15 @@ static bool may_be_down(const struct recovery_round *r, const Skein__VmRecord *v
 
 static void add_expected_of_host(struct recovery_round *r, const char *host, uint32_t above)
 {
-    Skein__VmRecord *const *vms;
-    for (size_t i = 0, n = ha_vms_of(state_ha(r->state), host, &vms); i < n; i++) {
-        if (!vms[i]->protect || vms[i]->state != HA_RECORD(RUNNING) || vms[i]->n_holders != 1 ||
-            strcmp(vms[i]->host, host) != 0 || !may_be_down(r, vms[i]))
+    FOR_EACH_OF (Skein__VmRecord, record, ha_vms_of, state_ha(r->state), host) {
+        if (!record->protect || record->state != HA_RECORD(RUNNING) || record->n_holders != 1 ||
+            strcmp(record->host, host) != 0 || !may_be_down(r, record))
             continue;
-        size_t first, end = recovery_find_attempts(r, vms[i]->uuid, &first);
+        size_t first, end = recovery_find_attempts(r, record->uuid, &first);
         bool is_listed = false; /* the VM is already listed as being started */
         for (size_t k = 0; first < end && k < r->n_vms; k++)
-            is_listed = is_listed || r->vms[k].record == vms[i];
-        struct restart_vm *vm = is_listed ? NULL : add_vm(r, vms[i]);
+            is_listed = is_listed || r->vms[k].record == record;
+        struct restart_vm *vm = is_listed ? NULL : add_vm(r, record);
         if (vm == NULL)
             continue;
         vm->expected = true;
