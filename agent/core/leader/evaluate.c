@@ -76,9 +76,7 @@ bool leader_data_fresh(const struct leader *d, const struct step *s, const struc
 
 void leader_outcome(struct question *q, const struct step *s, const char *text)
 {
-    char *copy = xstrdup(text);
-    free(q->outcome);
-    q->outcome = copy;
+    replace_copy(&q->outcome, text);
     q->at = s->now.wall;
 }
 
@@ -96,11 +94,9 @@ static void limit_drain(json_t *doc, const struct state *state)
 void leader_drop_back_off(json_t *snapshot)
 {
     json_t *rules = json_object_get(snapshot, "rules");
-    for (size_t i = json_array_size(rules); i-- > 0;) {
-        const char *name = json_string_value(json_object_get(json_array_get(rules, i), "name"));
-        if (name != NULL && strncmp(name, MODEL_BACK_OFF, strlen(MODEL_BACK_OFF)) == 0)
+    for (size_t i = json_array_size(rules); i-- > 0;)
+        if (starts_with(text_of(json_array_get(rules, i), "name"), MODEL_BACK_OFF))
             json_array_remove(rules, i);
-    }
 }
 
 static int freeze(const struct leader *d, struct step *s, const struct view *view,
@@ -420,14 +416,6 @@ static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
     ask_shadow(d, s, e, state);
 }
 
-static bool has_active(const struct leader *d, const struct evaluator *shadow)
-{
-    for (size_t i = 0; i < d->n_evaluators; i++)
-        if (!d->evaluators[i].in_shadow && strcmp(d->evaluators[i].policy, shadow->policy) == 0)
-            return true;
-    return false;
-}
-
 /* An answer that never came. */
 static void expire(struct question *q, const struct step *s)
 {
@@ -447,7 +435,8 @@ void leader_evaluate(struct leader *d, struct step *s, const struct view *view,
     for (size_t i = 0; i < d->n_evaluators; i++) {
         struct evaluator *e = &d->evaluators[i];
         expire(&e->q, s);
-        if (e->in_shadow && has_active(d, e)) /* asked with the active version */
+        if (e->in_shadow &&
+            leader_find_evaluator(d, e->policy, false) != NULL) /* asked with the active version */
             continue;
         bool awaits_trial = e->trial.token != 0 ||
                             (leader_is_drain_policy(d, e->policy) && !leader_knows_drain_policy(d));

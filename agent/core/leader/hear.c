@@ -46,14 +46,6 @@ bool leader_may_return(const struct plan *p, const struct plan_item *item)
            plan_report_allowed(plan_item_state(item), PENDING);
 }
 
-static void return_instead(const struct plan *p, const struct plan_item *item,
-                           Skein__ActionReport *report)
-{
-    if (report->state == FAILED && may_recover(report->code) && report->permit != NULL &&
-        leader_may_return(p, item))
-        report->state = PENDING;
-}
-
 /* Corrects a report from a host whose clock is wrong, which shows as an end time before the permit
  * or in the future. The restart back-off and the history compare these times with the leader's. */
 static void use_own_clock(const struct step *s, const struct plan *p, const struct plan_item *item,
@@ -108,14 +100,30 @@ static void know_better(const struct step *s, const struct view *view, const str
     report->cause = (char *)"";
 }
 
+/* Proposes a host's report after the leader's corrections. */
+static struct proposal *propose_corrected(struct leader *d, struct step *s, const struct view *view,
+                                          const struct plan *p, const struct plan_item *item,
+                                          const char *host, Skein__ActionReport report)
+{
+    char text[ERR_MSG_MAX];
+    report.plan = p->body->id;
+    report.reporter = (char *)host;
+    know_better(s, view, item, &report, text);
+    if (report.state == FAILED && may_recover(report.code) && report.permit != NULL &&
+        leader_may_return(p, item))
+        report.state = PENDING;
+    use_own_clock(s, p, item, &report);
+    return leader_propose_report(d, s, &report);
+}
+
 static void hear_report(struct leader *d, struct step *s, const struct view *view,
                         const struct plan *p, const struct plan_item *item, struct run *r,
                         bool final, const char *host, const Skein__ActionReport *report)
 {
     Skein__ActionState now = plan_item_state(item);
-    if (!report->has_state || report->plan == NULL || report->action == NULL ||
-        strcmp(report->plan, r->plan) != 0 || strcmp(report->action, r->action) != 0 ||
-        plan_report_is_stale(item, report) || plan_item_returned(item))
+    if (!report->has_state || !text_is(report->plan, r->plan) ||
+        !text_is(report->action, r->action) || plan_report_is_stale(item, report) ||
+        plan_item_returned(item))
         return;
     if (report->state == PENDING) {
         hear_not_started(r, item, final, host, report);
@@ -126,13 +134,7 @@ static void hear_report(struct leader *d, struct step *s, const struct view *vie
     leader_action_key(key, r->plan, r->action);
     if (report->state == now || !plan_report_allowed(now, report->state) || leader_busy(d, key))
         return;
-    Skein__ActionReport copy = *report;
-    char text[ERR_MSG_MAX];
-    copy.reporter = (char *)host;
-    know_better(s, view, item, &copy, text);
-    return_instead(p, item, &copy);
-    use_own_clock(s, p, item, &copy);
-    leader_propose_report(d, s, &copy);
+    propose_corrected(d, s, view, p, item, host, *report);
 }
 
 static bool is_final_refusal(enum err_code code)
@@ -278,14 +280,7 @@ void leader_report(struct leader *d, struct step *s, const struct view *view,
     }
     if (leader_busy(d, key))
         return; /* it will be repeated, and then there is an answer */
-    Skein__ActionReport copy = *report;
-    copy.plan = p->body->id;
-    char text[ERR_MSG_MAX];
-    copy.reporter = (char *)host;
-    know_better(s, view, item, &copy, text);
-    return_instead(p, item, &copy);
-    use_own_clock(s, p, item, &copy);
-    struct proposal *proposal = leader_propose_report(d, s, &copy);
+    struct proposal *proposal = propose_corrected(d, s, view, p, item, host, *report);
     snprintf(proposal->reply_host, sizeof proposal->reply_host, "%s", host);
     proposal->reply_id = id;
 }

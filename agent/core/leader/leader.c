@@ -19,25 +19,31 @@ struct leader *leader_new(const struct node_conf *conf)
     return d;
 }
 
+/* Drops the knowledge that is valid only while the term and the leader stay the same. */
+static void forget_term(struct leader *d)
+{
+    leader_runs_clear(d);
+    leader_hooks_clear(d);
+    leader_validations_forget(d, NULL);
+    leader_told_clear(d); /* a new planner does not know what another one told */
+    leader_roll_clear(d);
+    leader_protection_clear(d);
+    json_decref(TAKE_PTR(d->vm_hosts));
+    json_decref(TAKE_PTR(d->rule_states));
+}
+
 void leader_free(struct leader *d)
 {
     if (d == NULL)
         return;
-    leader_runs_clear(d);
-    leader_hooks_clear(d);
-    leader_validations_forget(d, NULL);
+    forget_term(d);
     leader_evaluators_free(d);
-    leader_told_clear(d);
-    leader_roll_clear(d);
-    json_decref(d->vm_hosts);
-    json_decref(d->rule_states);
     json_decref(d->recovery.waiting);
     reservations_free(d->reservations);
     json_decref(d->recovery.vetoes);
     json_decref(d->recovery.waking);
     json_decref(d->recovery.short_of_room);
     start_order_free(d->start_order);
-    leader_protection_clear(d);
     free(d->runs);
     free(d->validations);
     free(d->proposals);
@@ -72,17 +78,10 @@ void leader_role(struct leader *d, struct step *s, uint64_t term, const char *le
     d->term = term;
     snprintf(d->leader, sizeof d->leader, "%s", leader);
     d->n_proposals = 0;
-    leader_runs_clear(d);
-    leader_hooks_clear(d);
-    leader_validations_forget(d, NULL);
-    leader_told_clear(d); /* a new planner does not know what another one told */
-    leader_roll_clear(d);
-    leader_protection_clear(d);
+    forget_term(d);
     leader_evaluators_reset(d, s);
     d->explain_at = 0;
     d->yield_at = 0;
-    json_decref(TAKE_PTR(d->vm_hosts));
-    json_decref(TAKE_PTR(d->rule_states));
     d->rules_at = 0;
     d->n_absences = 0;
     /* until it has heard of all */

@@ -377,6 +377,8 @@ void leader_guards(const struct leader *d, const struct state *state, json_t *sn
 /* A version that fails before it ever answered makes way for the one before it. */
 void leader_policy_failed(struct step *s, struct evaluator *e, const struct state *state,
                           const char *why);
+/* Returns NULL if that version of the policy does not run. */
+struct evaluator *leader_find_evaluator(const struct leader *d, const char *policy, bool in_shadow);
 struct evaluator *leader_shadow_of(struct leader *d, const char *policy); /* or NULL */
 /* A shadow's answer, or its active version's, came: counts, compares, records. */
 void leader_shadow_heard(struct leader *d, struct step *s, struct evaluator *shadow);

@@ -3,6 +3,7 @@
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/orders/storage.h"
+#include "proto/base/sorted.h"
 #include "proto/codec.h"
 
 /* ---- hashes ---- */
@@ -131,16 +132,10 @@ static void copy_capability(struct model_host *h, const Skein__HostCapability *c
 
 static struct model_vm *find_vm_on(struct model *m, const struct model_host *h, const char *uuid)
 {
-    for (int low = 0, high = h->n_vms; uuid != NULL && low < high;) {
-        int middle = low + (high - low) / 2, order = strcmp(m->vms[h->vms[middle]].id, uuid);
-        if (order == 0)
-            return &m->vms[h->vms[middle]];
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return NULL;
+    if (uuid == NULL)
+        return NULL;
+    int at = LOWER_BOUND(i, h->n_vms, strcmp(m->vms[h->vms[i]].id, uuid) < 0);
+    return at < h->n_vms && strcmp(m->vms[h->vms[at]].id, uuid) == 0 ? &m->vms[h->vms[at]] : NULL;
 }
 
 static void copy_vms(struct model *m, const struct model_host *h, const struct view_host *host)

@@ -20,7 +20,7 @@ static void evaluator_done(struct evaluator *e)
     json_decref(e->shadow.recorded);
 }
 
-static struct evaluator *find(const struct leader *d, const char *policy, bool in_shadow)
+struct evaluator *leader_find_evaluator(const struct leader *d, const char *policy, bool in_shadow)
 {
     for (size_t i = 0; i < d->n_evaluators; i++)
         if (d->evaluators[i].in_shadow == in_shadow && strcmp(d->evaluators[i].policy, policy) == 0)
@@ -30,12 +30,12 @@ static struct evaluator *find(const struct leader *d, const char *policy, bool i
 
 struct evaluator *leader_shadow_of(struct leader *d, const char *policy)
 {
-    return find(d, policy, true);
+    return leader_find_evaluator(d, policy, true);
 }
 
 static void add(struct leader *d, const char *policy, bool in_shadow, bool implicit)
 {
-    if (find(d, policy, in_shadow) != NULL)
+    if (leader_find_evaluator(d, policy, in_shadow) != NULL)
         return;
     ARRAY_APPEND(d->evaluators, d->n_evaluators, d->cap_evaluators,
                  (struct evaluator){.policy = xstrdup(policy),
@@ -192,7 +192,7 @@ void leader_guards(const struct leader *d, const struct state *state, json_t *sn
     char digest[HASH_HEX_SIZE];
     JSON_EACH (guard, json_object_get(snapshot, "guards")) {
         const char *name = json_string_value(json_object_get(guard, "name"));
-        const struct evaluator *e = find(d, name, false);
+        const struct evaluator *e = leader_find_evaluator(d, name, false);
         const char *source =
             e != NULL && e->broken[0] != '\0' ? leader_source(d, e, state, &len, digest) : NULL;
         if (source != NULL)
@@ -252,7 +252,7 @@ static void record(struct leader *d, struct step *s, struct evaluator *e, const 
 void leader_shadow_heard(struct leader *d, struct step *s, struct evaluator *shadow)
 {
     struct shadow *w = &shadow->shadow;
-    const struct evaluator *active = find(d, shadow->policy, false);
+    const struct evaluator *active = leader_find_evaluator(d, shadow->policy, false);
     const char *said = active == NULL ? "none" : "unknown";
     if (shadow->heard[0] == '\0')
         return;

@@ -35,27 +35,17 @@ static void audit_vote(struct step *s, const struct plan *p, const struct state_
 
 static const char *report_event(Skein__ActionState s)
 {
-    switch (s) {
-    case SKEIN__ACTION_STATE__ACTION_RUNNING:
-        return "move.started";
-    case SKEIN__ACTION_STATE__ACTION_SUCCEEDED:
-        return "move.succeeded";
-    case SKEIN__ACTION_STATE__ACTION_FAILED:
-        return "move.failed";
-    case SKEIN__ACTION_STATE__ACTION_SKIPPED:
-        return "move.skipped";
-    case SKEIN__ACTION_STATE__ACTION_CANCELLED:
-        return "move.cancelled";
-    case SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR:
-        return "needs.operator";
-    case SKEIN__ACTION_STATE__ACTION_PENDING:
-        return "move.returned";
-    case SKEIN__ACTION_STATE__ACTION_UNKNOWN:
-    case SKEIN__ACTION_STATE__ACTION_PERMITTED:
-    case _SKEIN__ACTION_STATE_IS_INT_SIZE:
-        break;
-    }
-    return "move.unknown";
+    static const char *const events[] = {
+        [SKEIN__ACTION_STATE__ACTION_RUNNING] = "move.started",
+        [SKEIN__ACTION_STATE__ACTION_SUCCEEDED] = "move.succeeded",
+        [SKEIN__ACTION_STATE__ACTION_FAILED] = "move.failed",
+        [SKEIN__ACTION_STATE__ACTION_SKIPPED] = "move.skipped",
+        [SKEIN__ACTION_STATE__ACTION_CANCELLED] = "move.cancelled",
+        [SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR] = "needs.operator",
+        [SKEIN__ACTION_STATE__ACTION_PENDING] = "move.returned",
+    };
+
+    return (size_t)s < ARRAY_SIZE(events) && events[s] != NULL ? events[s] : "move.unknown";
 }
 
 static void audit_action(struct step *s, const struct plan *p, const struct state_change *c)

@@ -20,10 +20,9 @@ static struct restart_vm *add_vm(struct recovery_round *r, const Skein__VmRecord
         decoded_free(m);
         return NULL;
     }
-    ARRAY_RESERVE(r->vms, r->cap_vms, r->n_vms + 1);
-    r->vms[r->n_vms] =
-        (struct restart_vm){.record = record, .definition = (Skein__VmDefinition *)m};
-    return &r->vms[r->n_vms++];
+    return ARRAY_APPEND(
+        r->vms, r->n_vms, r->cap_vms,
+        (struct restart_vm){.record = record, .definition = (Skein__VmDefinition *)m});
 }
 
 /* A host that has rebooted takes its own VMs back, as it would with autostart. */

@@ -277,12 +277,9 @@ static void be_stuck(const struct rolling *v, const json_t *blocked, const char 
                      msec limit)
 {
     struct leader_roll *r = &v->d->roll;
-    const char *host = "", *vm = NULL, *code = "", *message = failure;
-    json_unpack((json_t *)(uintptr_t)blocked, "{s:s, s:s}", "host", &host, "code", &code);
-    if (blocked != NULL) {
-        vm = json_string_value(json_object_get(blocked, "vm"));
-        message = json_string_value(json_object_get(blocked, "message"));
-    }
+    const char *host = "", *code = "", *vm = text_at(blocked, "vm");
+    const char *message = blocked != NULL ? text_at(blocked, "message") : failure;
+    json_unpack(json_unconst(blocked), "{s:s, s:s}", "host", &host, "code", &code);
     _cleanup_(freep) char *why = xasprintf("%s%s%s%s: %s", vm != NULL ? "VM " : "", or_empty(vm),
                                            vm != NULL ? ": " : "", code, or_empty(message));
     snprintf(r->waits, sizeof r->waits, "%.64s cannot be emptied: %.300s", host, why);

@@ -9,6 +9,7 @@
 #include "proto/canon.h"
 #include "proto/codec.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 #define TIMEOUT_DEFAULT_S 300
 #define TIMEOUT_MAX_S 86400
@@ -72,9 +73,8 @@ static int64_t timeout_s(const struct state *state, const Skein__VmDetail *vm, s
         return TIMEOUT_DEFAULT_S;
     if (quantity_parse_whole(text, UNIT_SECONDS, 0, TIMEOUT_MAX_S, &seconds, NULL) == 0)
         return seconds;
-    if (problem != NULL)
-        err_set(problem, ERR_INVALID,
-                START_ORDER_TIMEOUT_TAG " \"%.64s\" is not a duration from 0s to 24h", text);
+    err_set(problem, ERR_INVALID,
+            START_ORDER_TIMEOUT_TAG " \"%.64s\" is not a duration from 0s to 24h", text);
     return TIMEOUT_DEFAULT_S;
 }
 
@@ -85,11 +85,8 @@ static void index_names(struct start_order *o, const struct state *state)
     json_decref(o->names);
     o->names = json_object();
     o->names_index = state_index(state);
-    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_vms, state_ha(state)) {
-        if (json_object_get(o->names, vm->name) == NULL)
-            json_object_set_new(o->names, vm->name, json_array());
-        json_array_append_new(json_object_get(o->names, vm->name), json_string(vm->uuid));
-    }
+    FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_vms, state_ha(state))
+        json_array_append_new(json_put_array(o->names, vm->name), json_string(vm->uuid));
 }
 
 /* Returns a new list of the UUIDs of the VMs in the tag. A name matches every VM with that name.
