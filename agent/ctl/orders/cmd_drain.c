@@ -1,5 +1,4 @@
 /* skein drain: a signed order to empty hosts, what stands in its way, and how far it is. */
-#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
@@ -96,7 +95,7 @@ static json_t *command_of(const struct drain_args *a, const struct drain_hosts *
 
 /* Waits for the offline migrations, and reads the hosts' records again. */
 static int follow_shut_off(const struct cli *cli, const struct drain_hosts *hosts,
-                           const json_t *shut_off, msec limit, FILE *to, json_t **records,
+                           const json_t *shut_off, msec limit, FILE *to, json_t *records,
                            struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
@@ -104,11 +103,10 @@ static int follow_shut_off(const struct cli *cli, const struct drain_hosts *host
     int rc = shut_off_wait(cli, shut_off, limit, to, err);
     if (cli_call(cli, "/v1/maintenance", NULL, &doc, &ignored) < 0)
         return rc;
-    json_t *all = json_object_get(doc, "hosts");
-    json_array_clear(*records);
-    JSON_EACH (item, all)
+    json_array_clear(records);
+    JSON_EACH (item, json_object_get(doc, "hosts"))
         if (drain_names(hosts, text_at(item, "host")))
-            json_array_append(*records, item);
+            json_array_append(records, item);
     return rc;
 }
 
@@ -118,18 +116,15 @@ static int follow(const struct cli *cli, const struct drain_args *a,
                   const json_t *shut_off, struct err *err)
 {
     _cleanup_json_ json_t *records = NULL, *plans = NULL;
-    int seconds = 0;
     FILE *to = cli->format == CLI_JSON ? stderr : stdout;
-    if (args_quantity("--wait", a->wait.seconds, UNIT_SECONDS, DEADLINE_MAX_S, &seconds, err) < 0)
-        return -(int)err->code;
-    msec began = clock_mono(), limit = (msec)seconds * 1000;
+    msec began = clock_mono(), limit = wait_limit_ms(&a->wait);
     int rc = drain_follow(cli, hosts, approval, a->wait.given ? DRAIN_DONE : DRAIN_PLANNED, limit,
                           to, &records, &plans, err);
     if (a->wait.given)
         drain_print_report(cli, plans, to);
     if (rc == 0 && a->wait.given && shut_off != NULL) {
         limit = limit > 0 ? MAX(limit - (clock_mono() - began), 1) : 0;
-        rc = follow_shut_off(cli, hosts, shut_off, limit, to, &records, err);
+        rc = follow_shut_off(cli, hosts, shut_off, limit, to, records, err);
     } else if (a->wait.given) {
         _cleanup_json_ json_t *staying = shut_off_of_records(records);
         shut_off_print(to, staying);

@@ -19,9 +19,7 @@
 
 int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *err)
 {
-    static const char allowed[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._";
-    if (host != NULL && (host[0] == '\0' || host[strspn(host, allowed)] != '\0'))
+    if (host != NULL && !consists_of(host, LETTERS DIGITS "-._", SIZE_MAX))
         return err_set(err, ERR_INVALID, "\"%.64s\" is not a host name; try: skein hosts", host);
     int rc = cli_fetch(cli, ret, err, "/v1/ha%s%s", host != NULL ? "?host=" : "", or_empty(host));
     if (rc == -ERR_NOT_FOUND)
@@ -76,20 +74,22 @@ static void print_consent(const json_t *ha)
                text_at(ha, "consent.problem"));
 }
 
+/* Prints nothing for an empty list. */
+static void print_hosts_line(const char *label, const json_t *hosts)
+{
+    if (json_array_size(hosts) == 0)
+        return;
+    fputs(label, stdout);
+    print_names(hosts);
+    puts("");
+}
+
 static void print_cluster(const json_t *ha)
 {
-    const json_t *voters = json_object_get(ha, "old_voters");
-    const json_t *hosts = json_object_get(ha, "old_hosts");
-    if (json_array_size(voters) > 0) {
-        fputs("High availability needs Skein 0.3.0 or later on all voters. Upgrade: ", stdout);
-        print_names(voters);
-        puts("");
-    }
-    if (json_array_size(hosts) > 0) {
-        fputs("These hosts have an older agent, and take no part in high availability: ", stdout);
-        print_names(hosts);
-        puts("");
-    }
+    print_hosts_line("High availability needs Skein 0.3.0 or later on all voters. Upgrade: ",
+                     json_object_get(ha, "old_voters"));
+    print_hosts_line("These hosts have an older agent, and take no part in high availability: ",
+                     json_object_get(ha, "old_hosts"));
     if (number_at(ha, "voters") < 3)
         printf("High availability needs three voters, but this cluster has %lld. Add a host or a "
                "witness.\n",
@@ -119,20 +119,14 @@ static void print_fencing(const json_t *ha)
     JSON_EACH (h, json_object_get(ha, "fencing"))
         json_array_append(json_array_size(json_object_get(h, "fencers")) > 0 ? automatic : manual,
                           json_object_get(h, "host"));
-    if (json_array_size(automatic) > 0) {
-        fputs(number_at(ha, "consent.fences_per_hour") > 0
-                  ? "Fenced automatically: "
-                  : "Fenced automatically, but only if already powered off: ",
-              stdout);
-        print_names(automatic);
-        puts("");
-    }
-    if (json_array_size(manual) > 0) {
-        fputs("Not fenced automatically: ", stdout);
-        print_names(manual);
-        puts("\n  If one of these hosts fails, VMs without a storage lease wait for skein ha "
+    print_hosts_line(number_at(ha, "consent.fences_per_hour") > 0
+                         ? "Fenced automatically: "
+                         : "Fenced automatically, but only if already powered off: ",
+                     automatic);
+    print_hosts_line("Not fenced automatically: ", manual);
+    if (json_array_size(manual) > 0)
+        puts("  If one of these hosts fails, VMs without a storage lease wait for skein ha "
              "confirm.\n  To set up a fence device, see: skein fence add --help");
-    }
 }
 
 static void print_losses(const json_t *ha)

@@ -58,23 +58,15 @@ static int put_terms(const struct start_args *a, json_t *command, struct err *er
     return 0;
 }
 
-static int check_named(const struct cli *cli, const json_t *known, struct err *err)
-{
-    for (int k = 0; k < cli->n_operands; k++) {
-        if (json_find(known, "name", cli->operands[k]) == NULL)
-            return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts",
-                           cli->operands[k]);
-    }
-    return 0;
-}
-
 /* Those that are named, whatever their state; else those that can have a turn. */
 static int choose_hosts(const struct cli *cli, const struct start_args *a, const json_t *snapshot,
                         json_t *names, struct err *err)
 {
     json_t *known = json_object_get(snapshot, "hosts");
-    if (check_named(cli, known, err) < 0)
-        return -(int)err->code;
+    for (int k = 0; k < cli->n_operands; k++)
+        if (json_find(known, "name", cli->operands[k]) == NULL)
+            return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts",
+                           cli->operands[k]);
     JSON_EACH (host, known) {
         const char *name = text_or(host, "name", ""), *state = text_or(host, "state", "unknown");
         if ((cli->n_operands > 0 && !texts_contain_n(cli->operands, cli->n_operands, name)) ||
@@ -163,15 +155,13 @@ static int start(const struct cli *cli, const struct start_args *a, json_t *comm
                  struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
-    int seconds = 0, rc;
-    if ((rc = args_quantity("--wait", a->wait.seconds, UNIT_SECONDS, 31 * DAY_S, &seconds, err)) <
-            0 ||
-        (rc = put_fallbacks(cli, a, command, err)) < 0 ||
+    int rc;
+    if ((rc = put_fallbacks(cli, a, command, err)) < 0 ||
         (rc = forecast(cli, a, command, err)) < 0 || a->dry_run ||
         (rc = sign_command(cli, &a->sign, json_incref(command), "/v1/roll", &answer, err)) < 0)
         return rc;
     if (a->wait.given)
-        return roll_follow(cli, (msec)seconds * 1000, err);
+        return roll_follow(cli, wait_limit_ms(&a->wait), err);
     cli_print_result(cli, answer, "roll %.12s has started; try: skein roll show --follow\n",
                      text_or(answer, "roll", "?"));
     return 0;

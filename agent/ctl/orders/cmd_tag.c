@@ -88,14 +88,6 @@ static const struct table_column columns[] = {
     {"SOURCE", .cell = source_cell},
 };
 
-static void print_table(json_t **list)
-{
-    text_tidy_json(list);
-    table_show(stdout, columns, ARRAY_SIZE(columns), *list, false);
-    if (json_array_size(*list) == 0)
-        puts("no tags; to set one: skein tag HOST|VM KEY=VALUE");
-}
-
 /* kind is "vm/", "host/" or "". */
 static int list_tags(const struct cli *cli, const char *kind, const json_t *subjects,
                      struct err *err)
@@ -117,7 +109,10 @@ static int list_tags(const struct cli *cli, const char *kind, const json_t *subj
         _cleanup_json_ json_t *doc = json_pack("{s:O}", "tags", list);
         cli_print_json(doc);
     } else {
-        print_table(&list);
+        text_tidy_json(&list);
+        table_show(stdout, columns, ARRAY_SIZE(columns), list, false);
+        if (n == 0)
+            puts("no tags; to set one: skein tag HOST|VM KEY=VALUE");
     }
     return 0;
 }

@@ -12,6 +12,7 @@
 #include "agent/ctl/common/run.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/constraints/fit.h"
+#include "proto/base/fd.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -37,17 +38,15 @@ static int tell_agent(const struct cli *cli, int number, struct err *err)
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     struct ucred peer = {0};
     socklen_t len = sizeof peer;
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), rc = 0;
+    _cleanup_(closep) int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     snprintf(address.sun_path, sizeof address.sun_path, "%s", cli->socket);
     if (fd < 0 || connect(fd, (const struct sockaddr *)&address, sizeof address) < 0 ||
         getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &len) < 0)
-        rc = err_set(err, ERR_UNAVAILABLE, "%s: %m", cli->socket);
-    else if (peer.pid <= 0 || kill(peer.pid, number) < 0)
-        rc = err_set(err, ERR_DENIED,
-                     "cannot signal the agent; run skein vacate as root on the agent's host");
-    if (fd >= 0)
-        close(fd);
-    return rc;
+        return err_set(err, ERR_UNAVAILABLE, "%s: %m", cli->socket);
+    if (peer.pid <= 0 || kill(peer.pid, number) < 0)
+        return err_set(err, ERR_DENIED,
+                       "cannot signal the agent; run skein vacate as root on the agent's host");
+    return 0;
 }
 
 /* The one of the answer's hosts whose member has that value; a new reference in *ret, or NULL. */
@@ -56,9 +55,7 @@ static int find(const struct cli *cli, const char *path, const char *member, con
 {
     _cleanup_json_ json_t *doc = NULL;
     int rc = cli_get(cli, path, &doc, err);
-    JSON_EACH (item, json_object_get(doc, "hosts"))
-        if (*ret == NULL && has_text(item, member, value))
-            *ret = json_incref(item);
+    *ret = json_incref(json_find(json_object_get(doc, "hosts"), member, value));
     return rc;
 }
 
@@ -78,16 +75,13 @@ static bool nobody_approves(const struct cli *cli, const char *policy)
 /* How long to wait for the next move. record: this host's in /v1/maintenance. */
 static msec patience(const json_t *record)
 {
-    size_t i;
-    const json_t *one;
-    json_array_foreach(json_object_get(record, "blocked"), i, one)
-    {
-        if (has_text(one, "code", fit_code_name(FIT_BACK_OFF)))
-            return INT64_MAX; /* its move has failed, and will be tried again */
-        if (has_text(one, "code", fit_code_name(FIT_BACKUP)))
-            return INT64_MAX; /* the backup may end before the timeout */
-    }
-    return i >= json_array_size(json_object_get(record, "vms")) ? BLOCKED_MS : IDLE_MS;
+    const json_t *blocked = json_object_get(record, "blocked");
+    if (json_find(blocked, "code", fit_code_name(FIT_BACK_OFF)) != NULL)
+        return INT64_MAX; /* its move has failed, and will be tried again */
+    if (json_find(blocked, "code", fit_code_name(FIT_BACKUP)) != NULL)
+        return INT64_MAX; /* the backup may end before the timeout */
+    size_t vms = json_array_size(json_object_get(record, "vms"));
+    return json_array_size(blocked) >= vms ? BLOCKED_MS : IDLE_MS;
 }
 
 static int follow(const struct cli *cli, const char *host, msec limit, struct err *err)

@@ -290,15 +290,6 @@ static const struct table_column columns[] = {
     {"REMARK", .path = "message", .absent = "", .wrap = true},
 };
 
-static void add_moves(struct table *t, const json_t *report, size_t *moved, size_t *all)
-{
-    JSON_EACH (move, json_object_get(report, "moves")) {
-        ++*all;
-        *moved += has_text(move, "state", "SUCCEEDED");
-        table_add(t, move);
-    }
-}
-
 void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to)
 {
     size_t n = 0, moved = 0, all = 0;
@@ -311,7 +302,11 @@ void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to)
             continue;
         n++;
         text_tidy_json(&report);
-        add_moves(t, report, &moved, &all);
+        JSON_EACH (move, json_object_get(report, "moves")) {
+            all++;
+            moved += has_text(move, "state", "SUCCEEDED");
+            table_add(t, move);
+        }
     }
     table_print(t, to);
     if (all > 0)

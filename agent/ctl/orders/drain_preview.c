@@ -49,13 +49,9 @@ static void print_moving(FILE *to, const json_t *preview)
 /* The plan can also move the VMs of other hosts: to make room, or because those hosts drain too. */
 static size_t count_own_moves(const json_t *preview)
 {
-    const json_t *moves = json_object_get(preview, "moves"),
-                 *hosts = json_object_get(preview, "hosts");
     size_t n = 0;
-    JSON_EACH (move, moves)
-        JSON_EACH (host, hosts)
-            if (json_equal(json_object_get(move, "from"), json_object_get(host, "host")))
-                n++;
+    JSON_EACH (move, json_object_get(preview, "moves"))
+        n += json_find(json_object_get(preview, "hosts"), "host", text_at(move, "from")) != NULL;
     return n;
 }
 

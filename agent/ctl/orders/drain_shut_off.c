@@ -39,14 +39,12 @@ json_t *shut_off_of_records(const json_t *records)
 
 void shut_off_print(FILE *to, const json_t *list)
 {
-    _cleanup_json_ json_t *shown = json_deep_copy(list);
+    _cleanup_json_ json_t *shown = text_tidy_copy(list);
     size_t n = json_array_size(shown), unplanned = 0;
     if (n == 0)
         return;
-    text_tidy_json(&shown);
     fprintf(to, "%zu VM%s shut off:\n", n, n == 1 ? " is" : "s are");
-    for (size_t i = 0; i < n; i++) {
-        const json_t *o = json_array_get(shown, i);
+    JSON_EACH (o, shown) {
         const char *vm = text_or(o, "vm", "?"), *host = text_or(o, "host", "?");
         const char *message = text_at(o, "message");
         if (text_at(o, "to") != NULL) {
@@ -115,10 +113,9 @@ void shut_off_request(struct self_approval *approval, const struct drain_hosts *
 /* 1: the plan has succeeded; 0: it has ended otherwise. */
 static int wait_for_one(const struct cli *cli, const char *plan, msec until, struct err *err)
 {
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", plan);
     for (msec answered = clock_mono();; follow_pause()) {
         _cleanup_json_ json_t *doc = NULL;
-        int rc = cli_call(cli, path, NULL, &doc, err);
+        int rc = cli_fetch(cli, &doc, err, "/v1/plans/%s", plan);
         if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
             return rc;
         if (rc == 0 && plan_has_ended(text_of(doc, "state")))

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/output.h"
 #include "agent/ctl/common/site_command.h"
 #include "agent/ctl/orders/drain_shut_off.h"
@@ -326,7 +325,7 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
     const json_t *orders = json_object_get(doc, "orders"), *newest = NULL;
     JSON_EACH (order, orders) {
         _cleanup_json_ json_t *answer = NULL;
-        if (text_at(order, "site") == NULL || strcmp(text_at(order, "site"), a->site) != 0)
+        if (!text_is(text_at(order, "site"), a->site))
             continue;
         if (sign_post(
                 cli, signer,
@@ -374,11 +373,9 @@ int site_drain_run(const struct cli *cli, const struct site_drain_args *a, struc
     struct err err = {0};
     bool starts = !a->follow && !a->pause && !a->report;
     int wave_size = SITE_WAVE_SIZE, rc = check_args(cli, a, starts);
-    if (rc != 0 || (rc = wait_check(cli, wait)) != 0)
+    if (rc != 0 || (rc = wait_check(cli, wait)) != 0 ||
+        (rc = cli_number(cli, "--wave-size", a->wave_size, SITE_WAVE_SIZE_MAX, &wave_size)) != 0)
         return rc;
-    if (a->wave_size != NULL &&
-        args_number("--wave-size", a->wave_size, SITE_WAVE_SIZE_MAX, &wave_size, &err) < 0)
-        return cli_usage(cli, "%s", err.msg);
     if (starts) {
         sign->lifetime_default = LIFETIME_S;
         sign->lifetime_max = LIFETIME_S + DAY_S;
