@@ -3,12 +3,12 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
-#include "agent/ctl/inspect/doctor_codes.h"
 #include "agent/ctl/inspect/doctor_planner.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/common_cpu.h"
 #include "proto/canon.h"
+#include "proto/refusals.h"
 
 /* The VM's UUID, and the API path that examines its migration on its host (to be freed). */
 static int find_vm(const struct cli *cli, const char *name, const char *to, char uuid[UUID_SIZE],
@@ -84,16 +84,40 @@ static void print_findings(const json_t *answer, const char *none)
     }
 }
 
+static const char *const about[] = {
+    [OF_VM] = "vm", [OF_MOVE] = "move", [OF_HOST] = "host", [OF_PLAN] = "plan"};
+static const char *const lasts[] = {
+    [FINAL] = "until changed", [PASSES] = "may pass", [ADVICE] = "advice"};
+
+static const struct table_column code_columns[] = {{"CODE", .path = "code"},
+                                                   {"OF", .path = "of"},
+                                                   {"LASTS", .path = "lasts"},
+                                                   {"MEANING", .path = "meaning", .wrap = true},
+                                                   {"TO DO", .path = "remedy", .wrap = true}};
+
+/* Lists every code of refusals and findings. */
+static json_t *codes_json(void)
+{
+    json_t *list = json_array();
+    for (int c = FIT_OK + 1; c < FIT_COUNT; c++) {
+        const struct refusal_info *why = refusal_get((enum fit_code)c);
+        json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s*}", "code", why->name,
+                                              "of", about[why->of], "lasts", lasts[why->lasts],
+                                              "meaning", why->text, "remedy", why->remedy,
+                                              "formerly", refusal_former((enum fit_code)c)));
+    }
+    return json_pack("{s:o}", "codes", list);
+}
+
 static int print_codes(const struct cli *cli)
 {
     if (cli->n_operands > 0)
         return cli_usage(cli, "--codes cannot be used with VM and HOST");
-    if (cli->format == CLI_JSON) {
-        _cleanup_json_ json_t *doc = doctor_codes_json();
+    _cleanup_json_ json_t *doc = codes_json();
+    if (cli->format == CLI_JSON)
         cli_print_json(doc);
-    } else {
-        doctor_codes_print();
-    }
+    else
+        table_show(stdout, code_columns, ARRAY_SIZE(code_columns), json_at(doc, "codes"), false);
     return 0;
 }
 

@@ -8,6 +8,7 @@
 #include "agent/ctl/orders/site_drain.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/wait.h"
+#include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/clock.h"
 #include "proto/base/failure_domain.h"
@@ -184,6 +185,36 @@ static int drain(const struct cli *cli, struct drain_args *a, struct err *err)
         cli_print_json(preview);
     else
         drain_print_preview(stdout, preview, true);
+    return 0;
+}
+
+static const struct table_column list_columns[] = {
+    {"HOST", .path = "host", .absent = "?"},
+    {"STATE", .path = "state", .unit = CELL_STATE, .absent = "?"},
+    {"VMS", .path = "vms", .unit = CELL_COUNT},
+    {"MOVING", .path = "moving", .unit = CELL_NUMBER},
+    {"STUCK", .path = "blocked", .unit = CELL_COUNT},
+    {"MOVED", .path = "away", .unit = CELL_COUNT},
+    {"UNTIL", .path = "deadline"},
+    {"BY", .path = "person", .absent = "?"},
+    {"SINCE", .path = "since"},
+    {"REASON", .path = "reason", .absent = "", .wrap = true},
+};
+
+/* What was ordered of which hosts, and how far that is: a table, or the records with -o json. */
+static int drain_list(const struct cli *cli, struct err *err)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    if (cli_call(cli, "/v1/maintenance", NULL, &doc, err) < 0)
+        return -(int)err->code;
+    if (cli->format == CLI_JSON) {
+        cli_print_json(json_object_get(doc, "hosts"));
+        return 0;
+    }
+    text_tidy_json(&doc);
+    table_show(stdout, list_columns, ARRAY_SIZE(list_columns), json_at(doc, "hosts"), false);
+    _cleanup_json_ json_t *shut_off = shut_off_of_records(json_object_get(doc, "hosts"));
+    shut_off_print(stdout, shut_off);
     return 0;
 }
 

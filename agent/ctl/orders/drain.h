@@ -16,9 +16,6 @@ struct drain_hosts {
     size_t n;
 };
 
-/* What was ordered of which hosts, and how far that is: a table, or the records with -o json. */
-int drain_list(const struct cli *cli, struct err *err);
-
 bool drain_names(const struct drain_hosts *hosts, const char *name); /* name may be NULL */
 
 /* What becomes of VMs that cannot move. End it with drain_fallbacks_done. */

@@ -268,6 +268,27 @@ static void warn_of_settings(const struct cli *cli)
             fputs("warning: some hosts are in no site; see: skein hosts -o wide\n", stderr);
 }
 
+/* Requests the offline migrations of a forecast's "shut_off". With --wait, also waits for them. */
+static int move_shut_off(const struct cli *cli, const struct signer *signer,
+                         const struct sign_args *sign, const struct wait_args *wait, json_t *list,
+                         FILE *to, struct err *err)
+{
+    _cleanup_json_ json_t *moving = json_array();
+    _cleanup_(freep) const char **names = xcalloc(json_array_size(list) + 1, sizeof(char *));
+    struct drain_hosts sources = {.names = names};
+    JSON_EACH (vm, list) {
+        if (text_at(vm, "to") == NULL)
+            continue;
+        json_array_append(moving, vm);
+        names[sources.n++] = text_at(vm, "host");
+    }
+    if (sources.n == 0)
+        return 0;
+    struct self_approval approval = self_approval_open(cli, signer, sign, wait);
+    shut_off_request(&approval, &sources, moving, to);
+    return wait->given ? shut_off_wait(cli, moving, wait_limit_ms(wait), to, err) : 0;
+}
+
 static int start(const struct cli *cli, const struct site_drain_args *a,
                  const struct sign_args *sign, const struct wait_args *wait, json_t *order,
                  struct err *err)
@@ -294,8 +315,8 @@ static int start(const struct cli *cli, const struct site_drain_args *a,
     _cleanup_(sign_closep) struct signer *signer = NULL;
     if (sign_open(cli, sign, &signer, err) < 0 ||
         sign_post(cli, signer, json_incref(order), "/v1/orders", &answer, err) < 0 ||
-        site_move_shut_off(cli, signer, sign, wait, json_object_get(doc, "shut_off"),
-                           progress_stream(cli), err) < 0)
+        move_shut_off(cli, signer, sign, wait, json_object_get(doc, "shut_off"),
+                      progress_stream(cli), err) < 0)
         return -(int)err->code;
     if (wait->given)
         return follow(cli, a, wait_limit_ms(wait), err);

@@ -38,11 +38,6 @@ int site_forecast(const struct cli *cli, json_t *order, bool with_shut_off, json
 /* remaining: the forecast for the VMs that have not moved yet. */
 int site_report(const struct cli *cli, const json_t *remaining, json_t **ret, struct err *err);
 
-/* Requests the offline migrations of a forecast's "shut_off". With --wait, also waits for them. */
-int site_move_shut_off(const struct cli *cli, const struct signer *signer,
-                       const struct sign_args *sign, const struct wait_args *wait, json_t *list,
-                       FILE *to, struct err *err);
-
 void site_print(FILE *to, const json_t *doc);
 void site_write_page(FILE *to, const json_t *doc);
 
