@@ -10,6 +10,7 @@
 #include "agent/ctl/show/text.h"
 #include "planner/worker/api/zone.h"
 #include "proto/base/hash.h"
+#include "proto/base/texts.h"
 
 #define OPTIONS_MAX 24
 #define OPERANDS_NAMED_MAX 4 /* a command that accepts more operands treats them as a list */
@@ -260,8 +261,7 @@ int cli_leading(int argc, char **argv)
 
 int cli_id(const struct cli *cli, const char *of, const char *id)
 {
-    size_t n = strspn(id, "0123456789abcdef");
-    if (n == 0 || id[n] != '\0' || n >= HASH_HEX_SIZE)
+    if (!consists_of(id, DIGITS "abcdef", HASH_HEX_SIZE - 1))
         return cli_usage(cli, "\"%.64s\" is not %s ID: an ID consists of hexadecimal digits", id,
                          of);
     return 0;
@@ -335,8 +335,7 @@ int cli_param(const struct cli *cli, const char *text, json_t **params)
     const char *equals = strchr(text, '=');
     if (equals == NULL || equals == text)
         return cli_usage(cli, "--param \"%.60s\" is not NAME=VALUE", text);
-    _cleanup_(freep) char *name = xmemdup(text, (size_t)(equals - text) + 1);
-    name[equals - text] = '\0';
+    _cleanup_(freep) char *name = xasprintf("%.*s", (int)(equals - text), text);
     json_t *value = json_loads(equals + 1, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, NULL);
     if (value == NULL || json_is_object(value) || json_is_array(value) || json_is_null(value)) {
         json_decref(value);

@@ -316,27 +316,22 @@ int cli_call(const struct cli *cli, const char *path, const char *body, json_t *
              struct err *err)
 {
     _cleanup_(buf_done) struct buf answer = {0};
-    json_error_t where;
     long status = 0;
     int rc = cli_exchange(cli, path, body, &answer, &status, err);
     if (rc < 0)
         return rc;
-    json_t *doc = json_loadb(or_empty(answer.data), answer.len, JSON_REJECT_DUPLICATES, &where);
-    if (!json_is_object(doc)) {
-        json_decref(doc);
+    _cleanup_json_ json_t *doc =
+        json_loadb(or_empty(answer.data), answer.len, JSON_REJECT_DUPLICATES, NULL);
+    if (!json_is_object(doc))
         return err_set(
             err, ERR_INTERNAL,
             "the agent at %s returned HTTP status %ld with a body that is not a JSON object",
             place(cli), status);
-    }
-    if (status == 200) {
-        learn_servers(cli, path, doc);
-        *ret = doc;
-        return 0;
-    }
-    rc = refusal(doc, status, err);
-    json_decref(doc);
-    return rc;
+    if (status != 200)
+        return refusal(doc, status, err);
+    learn_servers(cli, path, doc);
+    *ret = TAKE_PTR(doc);
+    return 0;
 }
 
 int cli_fetch(const struct cli *cli, json_t **ret, struct err *err, const char *fmt, ...)

@@ -61,13 +61,11 @@ int run_end_bytes(struct run *run, char **ret_out, size_t *ret_len)
 int run_end(struct run *run, char **ret_out, char **ret_errors)
 {
     int status = process_exit_code(process_wait(run->pid));
-    char *out = all_of(run->out, NULL), *errors = all_of(run->errors, NULL);
+    _cleanup_(freep) char *out = all_of(run->out, NULL), *errors = all_of(run->errors, NULL);
     if (ret_out != NULL)
         *ret_out = TAKE_PTR(out);
     if (ret_errors != NULL)
         *ret_errors = TAKE_PTR(errors);
-    free(out);
-    free(errors);
     return status;
 }
 

@@ -605,11 +605,6 @@ static int read_all(struct check *k, char *const *files, int n_files, struct err
 
 /* ---- logs that are not there ---- */
 
-static bool has_log(const struct check *k, const char *host)
-{
-    return json_find(k->logs, "host", host) != NULL;
-}
-
 static bool named_before(const struct check *k, size_t i)
 {
     for (size_t j = 0; j < i; j++)
@@ -623,7 +618,8 @@ static int check_absent(struct check *k, struct err *err)
 {
     _cleanup_(buf_done) struct buf names = {0};
     for (size_t i = 0; i < k->n_known && json_array_size(k->logs) > 0; i++)
-        if (k->known[i].c.size > 0 && !has_log(k, k->known[i].c.host) && !named_before(k, i))
+        if (k->known[i].c.size > 0 && json_find(k->logs, "host", k->known[i].c.host) == NULL &&
+            !named_before(k, i))
             buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", k->known[i].c.host);
     if (names.len == 0)
         return 0;

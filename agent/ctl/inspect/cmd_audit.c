@@ -290,19 +290,16 @@ static int prove_plan(const struct cli *cli, const char *plan, const char *actio
         _cleanup_json_ json_t *doc = NULL;
         _cleanup_(freep) char *path = entries_path((int)next, PAGE);
         int rc = cli_call(cli, path, NULL, &doc, err);
-        size_t i;
-        const json_t *entry;
         if (rc < 0)
             return rc;
-        json_array_foreach(json_object_get(doc, "entries"), i, entry)
-        {
+        JSON_EACH (entry, json_object_get(doc, "entries")) {
             if (!is_about(entry, plan, action))
                 continue;
             found = true;
             if ((rc = print_proof(cli, "proof?seq=", number_at(entry, "seq"), err)) < 0)
                 return rc;
         }
-        n = (int64_t)i;
+        n = (int64_t)json_array_size(json_object_get(doc, "entries"));
         next += n;
     }
     return found ? 0

@@ -38,10 +38,9 @@ static int check_name(const struct cli *cli, const char *route, const char *list
     if (cli_call(cli, route, NULL, &doc, err) < 0)
         return -(int)err->code;
     const json_t *items = json_object_get(doc, list);
-    for (size_t i = 0; name[0] != '\0' && i < json_array_size(items); i++)
-        if (has_value(json_array_get(items, i), "name", name) ||
-            has_value(json_array_get(items, i), "uuid", name))
-            return 0;
+    if (name[0] != '\0' &&
+        (json_find(items, "name", name) != NULL || json_find(items, "uuid", name) != NULL))
+        return 0;
     return err_set(err, ERR_NOT_FOUND, "there is no %s \"%.64s\"; skein %s lists the %ss", noun,
                    name, route + strlen("/v1/"), noun);
 }
@@ -69,8 +68,7 @@ static void print_files(FILE *to, const json_t *files, bool wide, const char *ti
         {"PATH", .path = "path"},
         {title, .path = last_key, .wrap = true},
     };
-    _cleanup_json_ json_t *list = json_deep_copy(files);
-    text_tidy_json(&list);
+    _cleanup_json_ json_t *list = text_tidy_copy(files);
     table_show(to, columns, ARRAY_SIZE(columns), list, wide);
 }
 

@@ -34,15 +34,12 @@ static const char *const orders[FLEET_ORDERS + 1] = {[FLEET_BY_NAME] = "name",
 static int look(const struct cli *cli, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *status = NULL, *hosts = NULL, *vms = NULL;
-    int rc = cli_get(cli, "/v1/status", &status, err);
-    if (rc == 0)
-        rc = cli_get(cli, "/v1/hosts", &hosts, err);
-    if (rc == 0)
-        rc = cli_get(cli, "/v1/vms", &vms, err);
-    if (rc == 0)
-        *ret = json_pack("{s:O, s:O, s:O}", "status", status, "hosts",
-                         json_object_get(hosts, "hosts"), "vms", json_object_get(vms, "vms"));
-    return rc;
+    if (cli_get(cli, "/v1/status", &status, err) < 0 ||
+        cli_get(cli, "/v1/hosts", &hosts, err) < 0 || cli_get(cli, "/v1/vms", &vms, err) < 0)
+        return -(int)err->code;
+    *ret = json_pack("{s:O, s:O, s:O}", "status", status, "hosts", json_object_get(hosts, "hosts"),
+                     "vms", json_object_get(vms, "vms"));
+    return 0;
 }
 
 static void write_page(const struct top *t, const json_t *seen, size_t rows, FILE *to)

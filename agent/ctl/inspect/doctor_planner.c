@@ -25,14 +25,6 @@ static void append(const char *code, const struct fit_refusal *why, json_t *find
                                               why->message, "remedy", remedy, "advice", 0));
 }
 
-/* The rest both hypervisors tell better, and of what is not known a move will tell. */
-static void add(const char *code, const struct fit_refusal *why, json_t *findings)
-{
-    enum fit_code c = fit_code_from_name(code);
-    if (c != FIT_COUNT && (refusal_get(c)->by & PASSED_ON) != 0 && !is_refused(findings, code))
-        append(code, why, findings);
-}
-
 /* The planner names one reason; all that the other host lacks is to be known. What the hypervisors
  * or the planner have told already is not told twice. */
 static void add_lacks(const struct model *m, const struct planner_move *move, json_t *findings)
@@ -94,7 +86,11 @@ static int add_refusals(const struct cli *cli, const json_t *snapshot, const str
         struct fit_refusal why = {0};
         snprintf(why.message, sizeof why.message, "%s", text_or(one, "message", ""));
         snprintf(why.relax, sizeof why.relax, "%s", text_or(one, "relax", ""));
-        add(text_or(one, "code", ""), &why, findings);
+        const char *code = text_of(one, "code");
+        enum fit_code c = fit_code_from_name(code);
+        /* The rest both hypervisors tell better, and of what is not known a move will tell. */
+        if (c != FIT_COUNT && (refusal_get(c)->by & PASSED_ON) != 0 && !is_refused(findings, code))
+            append(code, &why, findings);
     }
     return 0;
 }

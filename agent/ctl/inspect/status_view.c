@@ -75,19 +75,17 @@ static void print_head(FILE *to, const json_t *status)
 
 static void print_roll(FILE *to, const json_t *roll)
 {
-    size_t i, through = 0;
-    const json_t *host;
+    size_t n = json_array_size(json_object_get(roll, "hosts")), through = 0;
     _cleanup_(buf_done) struct buf turn = {0};
-    json_array_foreach(json_object_get(roll, "hosts"), i, host)
-    {
+    JSON_EACH (host, json_object_get(roll, "hosts")) {
         const char *stage = text_of(host, "stage");
         through += strcmp(stage, "done") == 0 || strcmp(stage, "skipped") == 0;
         if (turn.len == 0 && (strcmp(stage, "draining") == 0 || strcmp(stage, "working") == 0))
             buf_addf(&turn, ", %s is %s", text_or(host, "host", "?"), stage);
     }
-    if (i > 0)
+    if (n > 0)
         fprintf(to, "roll     %s: %zu of %zu hosts finished%s;  try: skein roll show\n",
-                text_or(roll, "state", "?"), through, i, turn.len > 0 ? turn.data : "");
+                text_or(roll, "state", "?"), through, n, or_empty(turn.data));
 }
 
 static void print_link(FILE *to, const json_t *link)

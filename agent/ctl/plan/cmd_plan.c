@@ -47,12 +47,6 @@ CLI_COMMAND(
 
 /* ---- show ---- */
 
-static int get_plan(const struct cli *cli, json_t **ret, struct err *err)
-{
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", cli->operands[0]);
-    return cli_get(cli, path, ret, err);
-}
-
 static int follow(const struct cli *cli, const json_t *doc)
 {
     _cleanup_json_ json_t *last = NULL;
@@ -83,7 +77,8 @@ CLI_COMMAND(cmd_plan_show, bool, follows,
     int rc = cli_plan_id(cli, cli->operands[0]);
     if (rc != 0)
         return rc;
-    if (get_plan(cli, &doc, err) < 0)
+    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", cli->operands[0]);
+    if (cli_get(cli, path, &doc, err) < 0)
         return cli_failed(err);
     if (cli->format != CLI_JSON)
         plan_view(stdout, doc, cli->format == CLI_WIDE);

@@ -88,10 +88,8 @@ static bool warn_of_site_drain(const struct cli *cli, const json_t *doc)
 /* Is a VM or a leftover file on the destination of its VM's move? */
 static bool is_at_destination(const json_t *item, const json_t *moves)
 {
-    JSON_EACH (move, moves)
-        if (json_equal(json_object_get(item, "uuid"), json_object_get(move, "uuid")))
-            return json_equal(json_object_get(item, "host"), json_object_get(move, "to"));
-    return false;
+    const json_t *move = json_find(moves, "uuid", text_at(item, "uuid"));
+    return json_equal(json_object_get(item, "host"), json_object_get(move, "to"));
 }
 
 static void warn_of_closed_hosts(const struct cli *cli, const json_t *moves)

@@ -35,8 +35,7 @@ bool follow_may_pass(const struct err *err)
 /* Is it news? Then remember it. */
 static bool is_news(struct plan_follower *f, const char *about, const char *what)
 {
-    const char *last = json_string_value(json_object_get(f->said, about));
-    if (last != NULL && strcmp(last, what) == 0)
+    if (text_is(json_string_value(json_object_get(f->said, about)), what))
         return false;
     json_object_set_new(f->said, about, json_string(what));
     return true;
@@ -151,11 +150,10 @@ int plan_follow(const struct cli *cli, const char *id, FILE *to, msec limit, jso
 {
     struct plan_follower f = {.to = to, .terminal = isatty(fileno(to)) != 0, .said = json_object()};
     _cleanup_json_ json_t *said _unused_ = f.said;
-    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", id);
     msec begin = clock_mono(), answered = begin;
     for (;;) {
         _cleanup_json_ json_t *doc = NULL;
-        int rc = cli_call(cli, path, NULL, &doc, err);
+        int rc = cli_fetch(cli, &doc, err, "/v1/plans/%s", id);
         if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
             return rc;
         if (rc < 0) {

@@ -65,11 +65,6 @@ static bool is_in(const struct plan_names *list, const char *name)
     return name != NULL && texts_contain_n(list->items, list->n, name);
 }
 
-static bool has_name(const struct names *x, const char *name)
-{
-    return texts_contain_n(x->items, x->n, name);
-}
-
 static void keep_name(struct names *x, const char *name)
 {
     ARRAY_APPEND(x->items, x->n, x->cap, xstrdup(or_empty(name)));
@@ -80,7 +75,7 @@ static int check_names(struct names *have, const struct plan_names *list, const 
                        struct err *err)
 {
     for (int i = 0; i < list->n; i++) {
-        if (has_name(have, list->items[i]))
+        if (texts_contain_n(have->items, have->n, list->items[i]))
             continue;
         ARRAY_RESERVE(have->items, have->cap, have->n + 1);
         have->items[have->n] = NULL;
@@ -173,9 +168,7 @@ static int keep_member(struct rewrite *x, const char *key, const struct jnode *v
 static int on_piece(void *ctx, const char *key, int index, const struct jnode *v, struct err *err)
 {
     struct rewrite *x = ctx;
-    int list = 0;
-    while (list < N_LISTS && strcmp(list_keys[list], key) != 0)
-        list++;
+    int list = (int)INDEX_BY_TEXT(list_keys, N_LISTS, , key);
     if (list == N_LISTS)
         return keep_member(x, key, v, err);
     if (index < 0)
@@ -197,7 +190,7 @@ static int add_host(struct rewrite *x, json_t *host, const char *path, struct er
 {
     const char *name = text_at(host, "name") != NULL ? text_at(host, "name") : "";
     _cleanup_(freep) char *text = NULL;
-    if (has_name(&x->names[HOSTS], name))
+    if (texts_contain_n(x->names[HOSTS].items, x->names[HOSTS].n, name))
         return err_set(err, ERR_CONFLICT, "%s: the snapshot already has a host \"%.64s\"", path,
                        name);
     const char *state = host_state(x, name, text_at(host, "failure_domain"));
