@@ -44,7 +44,6 @@ static int take_lists(struct plan_args *a, const struct plan_texts *t)
 {
     int rc = 0;
     a->names = json_array();
-    memcpy(a->typed_params, t->params, sizeof a->typed_params);
     for (size_t i = 0; rc == 0 && t->params[i] != NULL; i++)
         rc = cli_param(&a->cli, t->params[i], &a->params);
     for (size_t i = 0; rc == 0 && t->add[i] != NULL; i++)
@@ -125,7 +124,7 @@ int plan_args_run(const struct plan_args *a, const char *snapshot, size_t len,
     int rc = policy_source_read(a->policy, &policy, &request.policy_len, err);
     if (rc == 0 && a->params != NULL) {
         _cleanup_json_ json_t *typed =
-            params_for_policy(a->params, a->typed_params, policy, request.policy_len);
+            params_for_policy(a->params, a->texts.params, policy, request.policy_len);
         rc = canon_dump(typed, &params, NULL, err);
     }
     request.policy = policy;

@@ -42,7 +42,6 @@ struct plan_args {
     int64_t n_plus, vcpus, memory_mib, most; /* QUANTITY_UNKNOWN: not given */
     json_t *params;                          /* owned; NULL while there are none */
     json_t *names;                           /* owned; holds the items of the lists above */
-    const char *typed_params[CLI_MANY_MAX + 1];
 };
 
 /* Converts and validates the parsed options. Returns 0 or the exit status. */
