@@ -176,7 +176,7 @@ static bool has_policy(const struct leader *d, const struct state *state, const 
     return policy_text(d, state, p->body, &len) != NULL;
 }
 
-/* As planner/worker/evaluate/validate.h describes them. To be freed. */
+/* As planner/worker/evaluate/handlers.h describes them. To be freed. */
 static char *moves_text(const struct leader *d, const struct state *state, const struct plan *p)
 {
     size_t n, asked = 0;
