@@ -1,6 +1,5 @@
 /* agent_leftovers.c - POST /v1/leftovers/release: this host verifies a user's command, and deletes
  * one kept source disk. libvirt/leftovers_release.c decides whether that is safe. */
-#include <stdio.h>
 
 #include "agent/core/api/api.h"
 #include "agent/io/agent_priv.h"
@@ -8,7 +7,6 @@
 #include "agent/io/host/file_records.h"
 #include "agent/io/http/json.h"
 #include "proto/base/clock.h"
-#include "proto/canon.h"
 
 #define JOB (UINT64_C(1) << 61) /* no other job of this agent has this ID */
 

@@ -2,7 +2,6 @@
 
 #include <unistd.h>
 
-#include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"

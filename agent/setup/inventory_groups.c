@@ -1,7 +1,5 @@
 /* inventory_groups.c - which groups hold a host, and which variables it has by them. */
 
-#include <stdio.h>
-
 #include "agent/setup/inventory.h"
 #include "proto/base/names.h"
 #include "proto/base/util.h"

@@ -1,7 +1,6 @@
 #include "proto/base/shell.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 #include <sys/types.h>
 
 #include "proto/base/err.h"

@@ -1,5 +1,4 @@
 /* api/command.c - what people signed: verified, proposed, and answered when it was applied. */
-#include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"

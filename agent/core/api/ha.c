@@ -4,7 +4,6 @@
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/ha/protection.h"
 #include "planner/core/model/tag_list.h"
-#include "proto/base/shell.h"
 #include "proto/canon.h"
 
 static json_t *time_json(uint64_t wall)

@@ -5,7 +5,6 @@
  * placement. In a large cluster, the leader therefore keeps a model (leader/placement_model.h), and
  * consults the policies about a shortlist (placement_shortlist.h). In a small cluster, and if a
  * shortlist does not suffice, a whole snapshot is taken and cached with the policies' terms. */
-#include <inttypes.h>
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/placement_shortlist.h"

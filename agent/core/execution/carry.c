@@ -2,7 +2,6 @@
  * holder of the manager's credentials is asked (managers/holder.h), again and again, until it says
  * that the manager is through. Nothing is done to the domain from here. The end is settled as any
  * other, by what both hosts show. */
-#include <stdio.h>
 
 #include "agent/core/execution/action.h"
 

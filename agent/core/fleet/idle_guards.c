@@ -2,7 +2,6 @@
 
 #include <strings.h>
 
-#include "agent/core/orders/gate.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
 

@@ -1,5 +1,4 @@
 /* snapshot_vms.c - the snapshot's VMs, and where they are. */
-#include "agent/core/base/hv_needs.h"
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/snapshot_priv.h"
 #include "agent/core/fleet/stopped_by.h"

@@ -1,6 +1,5 @@
 #include "agent/core/fleet/sought.h"
 
-#include "agent/core/base/hv_needs.h"
 #include "proto/base/sorted.h"
 #include "proto/codec.h"
 

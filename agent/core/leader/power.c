@@ -1,7 +1,6 @@
 /* leader/power.c - standby and wake, where the planner treats them differently from moves: who
  * acts, what is seen of it. A host that sleeps says nothing: that it told so before, and is silent
  * since, is all there is to see. */
-#include <stdio.h>
 
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"

@@ -4,7 +4,6 @@
  * Placement rules and N+1 are checked here, in the tick that proposes the permit. The policy's
  * filter needs a worker, so its answer may be up to ANSWER_FRESH_MS old. Without an answer, nothing
  * starts. */
-#include <stdio.h>
 
 #include "agent/core/fleet/defined_twice.h"
 #include "agent/core/fleet/disk_check.h"

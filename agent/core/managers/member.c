@@ -1,7 +1,5 @@
 #include "agent/core/managers/member.h"
 
-#include <stdio.h>
-
 #include "agent/core/managers/part.h"
 #include "proto/codec.h"
 

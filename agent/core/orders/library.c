@@ -1,7 +1,5 @@
 #include "agent/core/orders/library.h"
 
-#include <stdio.h>
-
 #include "agent/core/base/messages.h"
 #include "planner/core/model/shipped.h"
 #include "proto/base/sorted.h"

@@ -12,7 +12,6 @@
 #include "proto/canon.h"
 #include "tls/authority/authority.h"
 #include "tls/pki/handles.h"
-#include "tls/pki/roots.h"
 
 #define WAIT_S 300
 #define WAIT_REACHABLE_S 60

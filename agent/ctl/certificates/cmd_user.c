@@ -7,7 +7,6 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/finding.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "tls/authority/authority_users.h"

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"

@@ -3,7 +3,6 @@
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "tls/authority/authority.h"
 

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 #define LEARN_EVERY_MS ((msec)10 * 60000) /* the list of hosts costs an additional request */

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/ctl/show/text.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"

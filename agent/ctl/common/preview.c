@@ -2,7 +2,6 @@
 
 #include <unistd.h>
 
-#include "agent/ctl/show/text.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/plan_request.h"

@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "agent/ctl/common/vm_find.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/suggest.h"
 #include "proto/canon.h"
 

@@ -8,7 +8,6 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
 

@@ -4,7 +4,6 @@
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/inspect/fleet_view.h"
 #include "agent/ctl/orders/vm_holds.h"
-#include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_list.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"

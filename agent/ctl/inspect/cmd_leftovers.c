@@ -4,7 +4,6 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"

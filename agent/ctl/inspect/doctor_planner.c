@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "agent/ctl/common/preview.h"
-#include "agent/ctl/show/text.h"
 #include "planner/core/constraints/problem.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"

@@ -3,7 +3,6 @@
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/texts.h"
-#include "proto/canon.h"
 #include "proto/local_hold.h"
 
 /* "role=web,tier=front" */

@@ -1,12 +1,10 @@
 /* skein host wake, skein host standby, and skein drill, which tests that a host can do both. */
-#include <stdio.h>
 #include <string.h>
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/plan/wait.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 static int request(const struct cli *cli, const struct signer *signer, const char *type,

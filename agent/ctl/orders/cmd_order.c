@@ -5,7 +5,6 @@
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/policy/order_limits.h"
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/names.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"

@@ -6,7 +6,6 @@
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/windows.h"
 #include "agent/ctl/orders/drain.h"
-#include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/orders/roll.h"
 #include "agent/ctl/plan/wait.h"
 #include "agent/ctl/show/text.h"

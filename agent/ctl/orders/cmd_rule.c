@@ -13,7 +13,6 @@
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_list.h"
 #include "proto/base/names.h"
 #include "proto/base/shell.h"

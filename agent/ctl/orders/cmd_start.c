@@ -1,12 +1,10 @@
 /* skein start: a signed request to start a VM on the best host. */
-#include <stdio.h>
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/plan/self_approval.h"
-#include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_key.h"
 #include "proto/canon.h"
 

@@ -1,7 +1,6 @@
 /* site_forecast.c - builds the forecast and the report of a site drain. */
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/orders/site_drain.h"
-#include "agent/ctl/show/text.h"
 #include "planner/core/site_waves.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"

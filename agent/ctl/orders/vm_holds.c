@@ -5,7 +5,6 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/common/vm_find.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 

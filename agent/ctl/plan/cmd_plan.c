@@ -1,13 +1,11 @@
 /* skein plan list, show: reading plans. */
 #include <getopt.h>
 
-#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 /* ---- list ---- */

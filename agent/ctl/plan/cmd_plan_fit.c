@@ -6,7 +6,6 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/whatif.h"
-#include "agent/ctl/show/table.h"
 #include "planner/core/constraints/headroom.h"
 #include "proto/canon.h"
 

@@ -13,7 +13,6 @@
 #include "proto/base/suggest.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
-#include "tls/pki/file.h"
 
 /* ---- for people */
 

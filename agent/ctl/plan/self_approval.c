@@ -1,6 +1,5 @@
 #include "agent/ctl/plan/self_approval.h"
 
-#include <strings.h>
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"

@@ -5,7 +5,6 @@
 #include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/backtest.h"
-#include "agent/ctl/show/text.h"
 #include "planner/worker/fork_server.h"
 #include "planner/worker/worker.h"
 #include "proto/base/texts.h"

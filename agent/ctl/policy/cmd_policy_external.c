@@ -4,7 +4,6 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 static void add_values(json_t *values, const char *variable, const char *of, const json_t *object)

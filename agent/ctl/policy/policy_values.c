@@ -1,7 +1,6 @@
 #include "agent/ctl/policy/policy_values.h"
 
 #include "agent/ctl/policy/order_limits.h"
-#include "agent/ctl/show/text.h"
 #include "planner/core/model/shipped.h"
 #include "planner/worker/worker.h"
 #include "proto/base/tidy.h"

@@ -1,6 +1,5 @@
 /* month_csv.c - a month as tables for spreadsheets. */
 #include "agent/ctl/report/month_show.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 struct column {

@@ -7,7 +7,6 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/report/month_hosts.h"
 #include "agent/ctl/report/month_plans.h"
-#include "agent/ctl/show/text.h"
 #include "planner/trace/ring.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"

@@ -4,7 +4,6 @@
 #include "agent/ctl/show/html.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/util.h"
-#include "proto/canon.h"
 
 static const char style[] =
     "h1 .state { font-size: .5em; vertical-align: middle; margin-left: .6em }\n"

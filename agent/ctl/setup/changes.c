@@ -15,7 +15,6 @@
 #include "agent/ctl/setup/witness.h"
 #include "agent/setup/settings.h"
 #include "proto/base/util.h"
-#include "proto/canon.h"
 #include "proto/json_read.h"
 #include "tls/pki/beside.h"
 #include "tls/pki/file.h"

@@ -9,7 +9,6 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/setup/fleet.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/suggest.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"

@@ -1,7 +1,6 @@
 /* fleet_issuer.c - which host issues certificates, and how that role moves to another host. */
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/setup/fleet_priv.h"
-#include "proto/canon.h"
 #include "proto/json_write.h"
 #include "tls/pki/handles.h"
 

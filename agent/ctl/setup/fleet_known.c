@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "agent/ctl/setup/fleet_priv.h"
-#include "proto/canon.h"
 #include "proto/json_write.h"
 
 void fleet_remember(struct fleet *f)

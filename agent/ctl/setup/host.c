@@ -8,7 +8,6 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/agent_program.h"
-#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/run.h"
 #include "agent/ctl/setup/changes.h"
 #include "agent/ctl/setup/identity.h"
@@ -16,7 +15,6 @@
 #include "agent/ctl/setup/services.h"
 #include "agent/ctl/setup/witness.h"
 #include "agent/setup/daemons.h"
-#include "agent/setup/virconf.h"
 #include "proto/base/fd.h"
 #include "proto/base/version.h"
 #include "proto/canon.h"

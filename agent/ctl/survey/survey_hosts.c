@@ -1,6 +1,5 @@
 #include "agent/ctl/survey/survey_hosts.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #include "agent/survey/target.h"

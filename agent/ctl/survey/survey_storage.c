@@ -1,7 +1,6 @@
 #include "agent/ctl/survey/survey_storage.h"
 
 #include "agent/ctl/common/storage_needs.h"
-#include "agent/ctl/show/text.h"
 #include "planner/core/plan/predict.h"
 #include "proto/canon.h"
 

@@ -1,6 +1,5 @@
 #include "agent/ctl/tune/verdict.h"
 
-#include "agent/ctl/show/text.h"
 #include "planner/core/model/way.h"
 #include "proto/base/shell.h"
 #include "proto/base/sorted.h"

@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 
-#include "agent/core/base/hv_needs.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/files.h"
 #include "agent/io/hypervisor/hypervisor.h"

@@ -7,7 +7,6 @@
 #include <stdio.h>
 
 #include "agent/io/definition/xml_priv.h"
-#include "planner/core/model/blocker.h"
 #include "proto/codec.h"
 
 void xml_add_blocker(Skein__VmDetail *vm, const char *code, const char *remedy, const char *said,

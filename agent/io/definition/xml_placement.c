@@ -6,7 +6,6 @@
 #include "agent/io/definition/needs.h"
 #include "agent/io/definition/xml_priv.h"
 #include "proto/base/hash.h"
-#include "proto/canon.h"
 #include "proto/json_write.h"
 
 static void set_child(xmlNode *root, const char *name, const char *text)

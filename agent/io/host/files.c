@@ -11,7 +11,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "agent/core/base/hv_needs.h"
 #include "agent/io/host/digest.h"
 #include "agent/io/host/file_records.h"
 #include "agent/io/host/image.h"

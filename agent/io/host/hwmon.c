@@ -5,7 +5,6 @@
 #include <pthread.h>
 #include <sensors/error.h>
 #include <sensors/sensors.h>
-#include <stdio.h>
 
 #include "proto/base/clock.h"
 #include "proto/base/fd.h"

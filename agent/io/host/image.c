@@ -1,6 +1,5 @@
 #include "agent/io/host/image.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdio.h>

@@ -11,7 +11,6 @@
 #include "proto/base/fd.h"
 #include "proto/base/file_read.h"
 #include "proto/base/log.h"
-#include "proto/base/texts.h"
 
 #define CONNECT_MS 15000 /* systemd restarts skein-hostd much sooner */
 #define CONNECT_AGAIN_US 20000

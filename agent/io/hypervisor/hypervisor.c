@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "agent/core/base/hv_needs.h"
 #include "agent/io/base/module.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"

@@ -1,7 +1,5 @@
 #include "agent/io/integrations/prometheus.h"
 
-#include <ctype.h>
-
 #include "agent/core/base/health_report.h"
 #include "agent/core/fleet/external.h"
 #include "agent/core/fleet/view.h"

@@ -1,6 +1,5 @@
 #include "agent/io/libvirt/backup.h"
 
-#include "agent/core/base/hv_needs.h"
 #include "agent/io/definition/xml_backup.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/readers.h"

@@ -7,7 +7,6 @@
 #include <net/if.h>
 #include <stdio.h>
 
-#include "agent/core/base/hv_needs.h"
 #include "agent/core/fleet/judge.h"
 #include "agent/io/definition/needs.h"
 #include "agent/io/host/probe.h"

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/core/base/hv_needs.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/definition/needs.h"
 #include "agent/io/definition/xml_priv.h"

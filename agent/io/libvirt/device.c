@@ -1,6 +1,5 @@
 /* libvirt/device.c - VMs' disks that are block devices: what they are on the host that
  * the VM leaves, and whether the one that it comes to has the same under the same name. */
-#include <stdio.h>
 
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/host/probe.h"

@@ -5,7 +5,6 @@
 #include "agent/io/managers/facts.h"
 #include "agent/io/managers/nova/migration.h"
 #include "agent/io/managers/nova/server.h"
-#include "proto/canon.h"
 #include "proto/json_read.h"
 
 #define SPEC_SCOPE "skein:" /* of a flavor's extra specs that are meant for us */

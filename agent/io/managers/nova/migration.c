@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "agent/io/managers/nova/server.h"
-#include "proto/canon.h"
 #include "proto/json_read.h"
 
 /* A record and its server that disagree for so long, with nothing written, will stay so: twice the

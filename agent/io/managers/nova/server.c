@@ -1,7 +1,6 @@
 #include "agent/io/managers/nova/server.h"
 
 #include "proto/base/shell.h"
-#include "proto/canon.h"
 #include "proto/json_read.h"
 
 #define SERVER_STATE "OS-EXT-STS:vm_state"

@@ -1,6 +1,5 @@
 #include "agent/io/managers/ovirt/access.h"
 
-#include <ctype.h>
 #include <strings.h>
 
 #include "agent/io/integrations/rest.h"
