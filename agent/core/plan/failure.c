@@ -193,7 +193,7 @@ static const struct entry {
 
 static const struct failure other = {
     "other", "see the message",
-    "read the agents' logs on both hosts (journalctl -u skein-agent) for that time"};
+    "read the agents' logs on both hosts (journalctl -u 'skein-*') for that time"};
 
 static bool has_cause(const struct entry *e, const char *cause)
 {

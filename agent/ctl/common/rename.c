@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 #define PROGRAM "skein "
 
@@ -30,10 +30,16 @@ static size_t match(const char *text)
     return n;
 }
 
+/* The examples of these commands are about several nouns, and would be wrong under one noun. */
+static const char *const general_commands[] = {"why", "history", "doctor", NULL};
+
 char *alias_rewrite_text(const char *text)
 {
     struct buf out = {0};
-    for (const char *at; (at = strstr(text, PROGRAM)) != NULL;) {
+    bool is_general = current.typed != NULL && strchr(current.typed, ' ') != NULL &&
+                      texts_contain(general_commands, current.declared);
+    const char *end = is_general ? strstr(text, "\nExamples:\n") : NULL;
+    for (const char *at; (at = strstr(text, PROGRAM)) != NULL && (end == NULL || at < end);) {
         at += strlen(PROGRAM);
         size_t n = match(at);
         buf_addf(&out, "%.*s%s", (int)(at - text), text, n > 0 ? current.typed : "");
