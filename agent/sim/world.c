@@ -149,7 +149,7 @@ static bool is_locked(const struct api_client *g)
     return false;
 }
 
-void host_boot(struct world *w, struct host *h)
+static void host_boot(struct world *w, struct host *h)
 {
     h->power = POWER_ON;
     h->silent = false;

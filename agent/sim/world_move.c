@@ -195,7 +195,8 @@ static void break_postcopy(struct world *w, struct migration *m, const char *why
     forget(w, m);
 }
 
-void migration_fail(struct world *w, struct migration *m, enum err_code code, const char *why)
+static void migration_fail(struct world *w, struct migration *m, enum err_code code,
+                           const char *why)
 {
     if (m->phase == PHASE_POSTCOPY || m->phase == PHASE_BROKEN) {
         break_postcopy(w, m, why);

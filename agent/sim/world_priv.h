@@ -149,7 +149,6 @@ bool domain_active(const struct domain *d); /* holds memory */
 void world_changed(struct world *w, const struct host *h);
 struct world_event *world_event_add(struct world *w, enum world_event_kind kind);
 void host_stop(struct world *w, struct host *h, enum power power);
-void host_boot(struct world *w, struct host *h);
 bool host_runs(const struct host *h);
 double host_memory_taken(const struct host *h);     /* MiB that active domains may use */
 double host_memory_available(const struct host *h); /* MiB that are not in use */
@@ -168,7 +167,6 @@ void strings_set(char ***list, size_t *n, const char *const *items, size_t n_ite
 uint64_t mix(uint64_t a, uint64_t b);    /* one well-stirred number of two */
 double mix_unit(uint64_t a, uint64_t b); /* [0, 1) */
 void load_reckon(struct world *w);
-double host_power_at(const struct host *h, double used_cores); /* watts when it runs */
 double heat_inlet_target(const struct world *w, const struct host *h);
 double heat_blown_back(const struct world *w, const struct host *h);
 void heat_pass(struct world *w, double seconds);
@@ -186,6 +184,5 @@ void moves_settle(struct world *w);     /* those that are due */
 void moves_rates(struct world *w);
 /* Gives a VM the networks and pools of another site. */
 void guest_apply_map(Skein__VmDetail *vm, const struct site_map *map);
-void migration_fail(struct world *w, struct migration *m, enum err_code code, const char *why);
 
 #endif

@@ -157,6 +157,17 @@ const struct replay_row *replay_rows(const struct replay *r, int *ret_n)
     return r->rows;
 }
 
+static double fleet_celsius_per_watt(const struct replay *r, int host)
+{
+    int sample = MIN(r->sample, r->t->n_samples - 1);
+    const milli *warming = r->t->warming;
+    double factor =
+        warming == NULL
+            ? 1
+            : (double)warming[(size_t)sample * (size_t)r->t->n_hosts + (size_t)host] / 1000;
+    return r->hosts[host].celsius_per_watt * factor;
+}
+
 void replay_host(const struct replay *r, int host, struct replay_host *ret)
 {
     const struct fleet_host *h = &r->hosts[host];
@@ -185,17 +196,6 @@ const struct replay_move *replay_moves(const struct replay *r, int *ret_n)
 {
     *ret_n = (int)r->n_log;
     return r->log;
-}
-
-double fleet_celsius_per_watt(const struct replay *r, int host)
-{
-    int sample = MIN(r->sample, r->t->n_samples - 1);
-    const milli *warming = r->t->warming;
-    double factor =
-        warming == NULL
-            ? 1
-            : (double)warming[(size_t)sample * (size_t)r->t->n_hosts + (size_t)host] / 1000;
-    return r->hosts[host].celsius_per_watt * factor;
 }
 
 double fleet_asked(const struct replay *r, int vm)

@@ -91,8 +91,7 @@ struct replay {
 };
 
 double fleet_asked(const struct replay *r, int vm); /* cores, now */
-double fleet_celsius_per_watt(const struct replay *r, int host);
-void fleet_count(struct replay *r); /* what each host is asked for */
+void fleet_count(struct replay *r);                 /* what each host is asked for */
 
 int fleet_host_named(const struct replay *r, const char *name); /* or -1 */
 int fleet_vm_named(const struct replay *r, const char *uuid, const char *name);

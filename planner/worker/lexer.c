@@ -103,7 +103,8 @@ struct token *lexer_read(const char *source)
     return list;
 }
 
-bool token_spells(const struct token *t, const char *text)
+/* The token may be in quotes or not. */
+static bool token_spells(const struct token *t, const char *text)
 {
     return strncmp(t->at, text, (size_t)t->len) == 0 && text[t->len] == '\0';
 }

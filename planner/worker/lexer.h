@@ -19,7 +19,6 @@ struct token {
 /* To be freed; the source's first token is at [TOKENS_AROUND]. */
 struct token *lexer_read(const char *source);
 
-bool token_spells(const struct token *t, const char *text);        /* in quotes or not */
 bool token_is(const struct token *t, const char *text);            /* not in quotes */
 bool token_among(const struct token *t, const char *const *texts); /* spells one; ended by NULL */
 

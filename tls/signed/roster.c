@@ -116,7 +116,8 @@ static size_t passkey_position(const struct roster *roster, const char *id)
     return LOWER_BOUND(i, roster->n_passkeys, strcmp(roster->passkeys[i].id, id) < 0);
 }
 
-const struct passkey *roster_passkey(const struct roster *roster, const char *id)
+/* NULL if no passkey has this ID. */
+static const struct passkey *roster_passkey(const struct roster *roster, const char *id)
 {
     return FIND_BY_TEXT(roster->passkeys, roster->n_passkeys, id, id);
 }

@@ -97,7 +97,6 @@ int roster_set(struct roster *roster, const struct roster_person *person, struct
 /* Takes the passkey over, also in the place of one with its id. ERR_NOT_FOUND when the roster does
  * not name its person; ERR_CONFLICT when another person has it. */
 int roster_set_passkey(struct roster *roster, struct passkey *passkey, struct err *err);
-const struct passkey *roster_passkey(const struct roster *roster, const char *id); /* or NULL */
 /* Whose passkey signed this challenge? assertion: see passkey.h. people: the root, by whose list a
  * person's certificates are revoked: passkeys do not count any more when one was after the roster
  * was signed, since what was lost may have been both; the next roster says which are left. *ret is

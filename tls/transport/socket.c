@@ -80,7 +80,7 @@ static size_t bucket_of(uint32_t id)
     return (id * 2654435761u) >> 22; /* Knuth's multiplicative hash, 10 bits */
 }
 
-struct route *route_find(struct transport *t, uint32_t id)
+static struct route *route_find(struct transport *t, uint32_t id)
 {
     struct route *r = t->routes[bucket_of(id)];
     while (r != NULL && r->id != id)

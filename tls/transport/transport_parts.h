@@ -87,7 +87,6 @@ struct transport {
 /* socket.c */
 int socket_open(struct transport *t, struct err *err);
 void socket_close(struct transport *t);
-struct route *route_find(struct transport *t, uint32_t id);
 void route_add(struct transport *t, uint32_t id, struct link *link);
 void routes_sweep(struct transport *t);
 void routes_free(struct transport *t);

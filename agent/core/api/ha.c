@@ -29,7 +29,8 @@ static json_t *old_hosts(const struct api_context *c, bool voters)
 
 /* ---- VMs ---- */
 
-const char *api_ha_obstacle(const struct api_context *c, const Skein__VmRecord *vm)
+/* Why the VM is not protected (ha/protection.h); NULL if it is. */
+static const char *api_ha_obstacle(const struct api_context *c, const Skein__VmRecord *vm)
 {
     if (vm->protect)
         return NULL;

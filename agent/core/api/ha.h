@@ -11,8 +11,6 @@ api_show api_show_ha, api_show_definition;
 void api_mark_vms(const struct api_context *c, json_t *vms);
 /* What only the leader can check before it proposes the command. */
 int api_check_ha(const struct api_context *c, const struct ha_command *command, struct err *err);
-/* Why the VM is not protected (ha/protection.h); NULL if it is. */
-const char *api_ha_obstacle(const struct api_context *c, const Skein__VmRecord *vm);
 
 /* ---- api/ha_waits.c ---- */
 

@@ -422,9 +422,6 @@ void leader_requests_heard(struct leader *d, struct step *s, const struct view *
                            const struct state *state, const struct err *failure,
                            const char *nothing, const struct evaluated *answer);
 void leader_close_request(struct leader *d, struct step *s, const char *nonce, const char *reason);
-/* Proposals' subjects: a person's request, and what comes home to a host. */
-void leader_request_key(char key[LEADER_KEY_SIZE], const char *nonce);
-void leader_return_key(char key[LEADER_KEY_SIZE], const char *host);
 
 /* ---- leader/sites.c ---- */
 

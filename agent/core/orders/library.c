@@ -14,7 +14,7 @@ struct library {
 
 /* ---- commands ---- */
 
-const char *library_verb_name(enum library_verb v)
+static const char *library_verb_name(enum library_verb v)
 {
     return command_family_table(FAMILY_LIBRARY)[v].type;
 }

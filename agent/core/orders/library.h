@@ -26,8 +26,6 @@
 #define LIBRARY_BYTES_MAX (2u << 20)    /* of all of them */
 #define LIBRARY_NAME_SIZE 65
 
-const char *library_verb_name(enum library_verb v);
-
 /* A verified command: {"type", "policy", "digest", "source"?, "shadow"?, "reason"}.
  * policy-shadow: source is wanted. policy-promote: a source, or the digest of a version that is
  * held. policy-revert: digest is that of the version to leave; shadow: the shadow is dropped.

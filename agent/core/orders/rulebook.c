@@ -14,7 +14,7 @@ struct rulebook {
 
 /* ---- commands ---- */
 
-const char *rulebook_verb_name(enum rulebook_verb v)
+static const char *rulebook_verb_name(enum rulebook_verb v)
 {
     return command_family_table(FAMILY_RULEBOOK)[v].type;
 }

@@ -17,8 +17,6 @@
 #define RULEBOOK_NAME_SIZE 65
 #define RULEBOOK_SUSPEND_MAX_S (365 * 86400)
 
-const char *rulebook_verb_name(enum rulebook_verb v);
-
 /* A verified command: {"type": "rule-add", "rule": {...}, "reason"} with a rule as snapshots have
  * it, or {"type": "rule-remove", "rule": NAME, "reason"}. "rule-set" replaces a rule, and can
  * suspend the rule. */

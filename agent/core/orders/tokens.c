@@ -18,7 +18,8 @@ struct tokens {
 
 /* ---- commands ---- */
 
-const char *tokens_verb_name(enum tokens_verb v)
+/* Not for TOKENS_USE. */
+static const char *tokens_verb_name(enum tokens_verb v)
 {
     return command_family_table(FAMILY_TOKENS)[v].type;
 }

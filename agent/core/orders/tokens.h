@@ -19,8 +19,7 @@
 #define TOKENS_APPROVALS_MAX 63                 /* a roster's threshold is at most 64 */
 #define TOKENS_ID_SIZE 13                       /* the first digits of its hash */
 
-const char *tokens_verb_name(enum tokens_verb v); /* not for TOKENS_USE */
-const char *tokens_event(enum tokens_verb v);     /* in the audit log */
+const char *tokens_event(enum tokens_verb v); /* in the audit log */
 
 /* A verified command: {"type": "token-create", "host": NAME, "role": "host" (agent, libvirt and
  * QEMU) or "agent" (a host without libvirt), "hash": HEX, "dns": [NAME], "addresses": [IP],

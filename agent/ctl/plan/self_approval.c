@@ -62,13 +62,13 @@ int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
     return 0;
 }
 
-bool plan_awaits_approval(const json_t *doc)
+static bool plan_awaits_approval(const json_t *doc)
 {
     const char *state = text_of(doc, "state");
     return strcmp(state, "PENDING_APPROVAL") == 0 || strcmp(state, "RECOMMENDED") == 0;
 }
 
-bool plan_approved_by(const json_t *doc, const char *user)
+static bool plan_approved_by(const json_t *doc, const char *user)
 {
     JSON_EACH (vote, json_object_get(doc, "approvals"))
         if (has_text(vote, "verdict", "approve") && has_text(vote, "person", user))

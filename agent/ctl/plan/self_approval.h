@@ -29,8 +29,6 @@ struct self_approval self_approval_open(const struct cli *cli, const struct sign
 /* Fetches a plan and verifies its digest. *ret is safe to print. */
 int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
                         char ret_digest[HASH_HEX_SIZE], struct err *err);
-bool plan_awaits_approval(const json_t *doc);
-bool plan_approved_by(const json_t *doc, const char *user);
 /* Call this before an approval. Warns if a signature expires before the plan can start. */
 void plan_warn_of_expiry(const json_t *doc, const struct signer *signer);
 

@@ -36,7 +36,7 @@ void xml_add_doubted(struct domain_xml *d, const char *code, const char *remedy,
     d->ask_qemu = true;
 }
 
-void xml_add_device(Skein__VmDetail *vm, bool migratable, const char *type, const char *what)
+static void xml_add_device(Skein__VmDetail *vm, bool migratable, const char *type, const char *what)
 {
     if (vm->n_devices >= XML_ITEMS_MAX)
         return;

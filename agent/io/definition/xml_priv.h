@@ -66,7 +66,6 @@ void xml_add_blocker(Skein__VmDetail *vm, const char *code, const char *remedy, 
                      ...) __attribute__((format(printf, 4, 5)));
 /* One that some QEMUs have and others not: it holds unless the VM's own says otherwise. */
 void xml_add_doubted(struct domain_xml *d, const char *code, const char *remedy, const char *said);
-void xml_add_device(Skein__VmDetail *vm, bool migratable, const char *type, const char *what);
 void xml_read_devices(struct domain_xml *d, node_t root);
 
 void xml_read_metadata(struct domain_xml *d, node_t root); /* definition/xml_metadata.c */
