@@ -77,12 +77,6 @@ static bool worst_is_too_much(struct survive *x, unsigned asked)
     return fails;
 }
 
-static bool all_suffice(struct survive *x)
-{
-    return survive_is_plenty(x) ||
-           (x->few && !worst_is_too_much(x, x->ways) && lose_from(x, 0, 0, x->ways) == x->ways);
-}
-
 static void note_move(struct survive *x, int vm)
 {
     int from = x->seen_at[vm], to = x->s->at[vm];
@@ -217,14 +211,9 @@ static struct survive *look_with(struct lower *l, const struct state *s, int k, 
     return x;
 }
 
-static struct survive *look(struct lower *l, const struct state *s, int k, bool with_rules)
-{
-    return look_with(l, s, k, with_rules, false);
-}
-
 struct survive *survive_look(struct lower *l, const struct state *s, int k)
 {
-    return look(l, s, k, true);
+    return look_with(l, s, k, true, false);
 }
 
 /* Return x if the loss is survivable now. Otherwise free it and return NULL. */
@@ -243,10 +232,10 @@ static struct survive *if_survivable(struct survive *x)
 
 struct survive *survive_new(struct lower *l, const struct state *s, int k)
 {
-    struct survive *x = look(l, s, k, true);
+    struct survive *x = survive_look(l, s, k);
     bool has_rules = x->rules != NULL;
     x = if_survivable(x);
-    return x != NULL || !has_rules ? x : if_survivable(look(l, s, k, false));
+    return x != NULL || !has_rules ? x : if_survivable(look_with(l, s, k, false, false));
 }
 
 struct survive *survive_new_by_class(struct lower *l, const struct state *s, int k)
@@ -275,7 +264,7 @@ void survive_free(struct survive *x)
 static bool survives(struct lower *l, const struct state *s, int64_t k, bool strictly)
 {
     struct survive *x =
-        strictly ? if_survivable(look(l, s, (int)k, true)) : survive_new(l, s, (int)k);
+        strictly ? if_survivable(survive_look(l, s, (int)k)) : survive_new(l, s, (int)k);
     survive_free(x);
     return x != NULL;
 }
@@ -307,7 +296,7 @@ int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t 
 
 bool survive_skips_any_vm(struct lower *l, const struct state *s, int k)
 {
-    struct survive *x = look(l, s, k, true);
+    struct survive *x = survive_look(l, s, k);
     bool any = false;
     for (int v = 0; v < s->in->n_vms && !any; v++)
         any = s->at[v] >= 0 && survive_vm_is_host_bound(x, v);
@@ -317,7 +306,7 @@ bool survive_skips_any_vm(struct lower *l, const struct state *s, int k)
 
 bool survive_is_whole(struct lower *l, const struct state *s, int k)
 {
-    struct survive *x = look(l, s, k, true);
+    struct survive *x = survive_look(l, s, k);
     free(TAKE_PTR(x->tied));
     x = if_survivable(x);
     survive_free(x);
@@ -366,7 +355,8 @@ bool survive_is_near(const struct survive *x, int host)
 bool survive_step(struct survive *x)
 {
     take_stock(x);
-    return all_suffice(x);
+    return survive_is_plenty(x) ||
+           (x->few && !worst_is_too_much(x, x->ways) && lose_from(x, 0, 0, x->ways) == x->ways);
 }
 
 void survive_set_up(struct survive *x, int host, bool is_up)

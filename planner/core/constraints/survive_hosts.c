@@ -316,8 +316,7 @@ static void list_vms(struct survive *x, const int *lost, int n_lost, bool with_t
         for (int v = x->head[lost[i]]; v >= 0; v = x->next[v])
             if (with_tied || !survive_vm_is_host_bound(x, v))
                 x->vms[x->n_vms++] = v;
-    if (x->n_vms > 0)
-        qsort_r(x->vms, (size_t)x->n_vms, sizeof *x->vms, survive_by_size, x);
+    qsort_r(x->vms, (size_t)x->n_vms, sizeof *x->vms, survive_by_size, x);
 }
 
 void survive_list_lost(struct survive *x, const int *lost, int n_lost)

@@ -193,9 +193,7 @@ static bool allows_separate(const struct instance *in, const struct restart_view
                             const struct inst_rule *rule, int vm, int host)
 {
     const struct inst_set *first = &in->sets[rule->set];
-    bool is_first = false;
-    for (int i = 0; i < first->n; i++)
-        is_first = is_first || first->members[i] == vm;
+    bool is_first = ARRAY_CONTAINS(first->members, first->n, vm);
     return members_near(in, view, is_first ? &in->sets[rule->other] : first, host) == 0;
 }
 
@@ -225,10 +223,7 @@ static bool allows_member(const struct instance *in, const struct restart_view *
 
 static bool is_member(const struct restart_rules *r, int vm, int rule)
 {
-    for (int i = r->first[vm]; i < r->first[vm + 1]; i++)
-        if (r->rule[i] == rule)
-            return true;
-    return false;
+    return ARRAY_CONTAINS(&r->rule[r->first[vm]], r->first[vm + 1] - r->first[vm], rule);
 }
 
 bool restart_rules_allow(const struct restart_rules *r, const struct restart_view *view, int vm,

@@ -334,16 +334,10 @@ int plan_doc_new(json_t *body, json_t **ret, struct err *err)
     if (rc < 0)
         return rc;
     plan_id(digest, id);
-    json_t *o = json_object();
-    put(o, "schema", json_string(PLAN_SCHEMA));
-    put(o, "id", json_string(id));
-    put(o, "digest", json_string(digest));
-    put(o, "body", json_incref(body));
-    put(o, "state", json_string("DRAFT"));
-    put(o, "made_in_term", json_null());
-    put(o, "approvals", json_array());
-    put(o, "results", json_array());
-    *ret = o;
+    *ret = json_pack("{s:s, s:s, s:s, s:O, s:s, s:n, s:[], s:[]}", "schema", PLAN_SCHEMA, "id", id,
+                     "digest", digest, "body", body, "state", "DRAFT", "made_in_term", "approvals",
+                     "results");
+    REQUIRE(*ret != NULL);
     return 0;
 }
 
@@ -413,18 +407,12 @@ static int read_names(const struct reading *r, const json_t *o, struct plan_acti
     bool host_only = a->type == PLAN_STANDBY || a->type == PLAN_WAKE;
     bool moves = a->type == PLAN_MIGRATE || a->type == PLAN_COPY_STORAGE ||
                  a->type == PLAN_SHUTDOWN || a->type == PLAN_SUSPEND;
-    int rc = get_text(r, o, "id", true, &a->id);
-    if (rc == 0)
-        rc = get_text(r, o, "vm", !host_only, &a->vm);
-    if (rc == 0)
-        rc = get_text(r, o, "uuid", false, &a->uuid);
-    if (rc == 0)
-        rc = get_text(r, o, "from", moves, &a->from);
-    if (rc == 0)
-        rc = get_text(r, o, "to", moves, &a->to);
-    if (rc == 0)
-        rc = get_text(r, o, "host", host_only, &a->host);
-    return rc < 0 ? rc : get_text(r, o, "reason", false, &a->reason);
+    if (get_text(r, o, "id", true, &a->id) < 0 || get_text(r, o, "vm", !host_only, &a->vm) < 0 ||
+        get_text(r, o, "uuid", false, &a->uuid) < 0 ||
+        get_text(r, o, "from", moves, &a->from) < 0 || get_text(r, o, "to", moves, &a->to) < 0 ||
+        get_text(r, o, "host", host_only, &a->host) < 0)
+        return -ERR_INVALID;
+    return get_text(r, o, "reason", false, &a->reason);
 }
 
 static int read_action(struct reading *r, const json_t *o, struct plan_action *a)
@@ -482,8 +470,7 @@ static int check_ids(const struct plan_doc *d, struct err *err)
     _cleanup_(freep) const char **ids = xcalloc(n + 1, sizeof *ids);
     for (size_t i = 0; i < n; i++)
         ids[i] = d->actions[i].id;
-    if (n > 0)
-        qsort(ids, n, sizeof *ids, compare_texts);
+    qsort(ids, n, sizeof *ids, compare_texts);
     for (size_t i = 1; i < n; i++)
         if (strcmp(ids[i - 1], ids[i]) == 0)
             return err_set(err, ERR_INVALID, "plan: the action ID \"%s\" is used twice", ids[i]);

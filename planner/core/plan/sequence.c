@@ -295,8 +295,7 @@ static void find_pending(struct worker *w)
     for (int v = 0; v < in->n_vms; v++)
         if (w->l->block[v] == v && in->initial[v] >= 0 && w->target[v] != w->s->at[v])
             list[w->n_pending++] = urgency_of(w, v);
-    if (w->n_pending > 0)
-        qsort(list, (size_t)w->n_pending, sizeof *list, by_urgency);
+    qsort(list, (size_t)w->n_pending, sizeof *list, by_urgency);
     w->pending = xcalloc((size_t)w->n_pending + 1, sizeof *w->pending);
     for (int i = 0; i < w->n_pending; i++)
         w->pending[i] = list[i].block;
