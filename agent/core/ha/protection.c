@@ -1,6 +1,6 @@
 #include "agent/core/ha/protection.h"
 
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 static const struct ha_obstacle obstacles[] = {
     {HA_OBSTACLE_DISABLED, "high availability is disabled", "run: skein ha enable"},
@@ -38,10 +38,8 @@ const struct ha_obstacle *ha_obstacle_describe(const char *code)
     static const struct ha_obstacle unknown = {
         "UNKNOWN", "a newer agent reported a reason that this version does not know",
         "upgrade Skein on the leader"};
-    for (size_t i = 0; i < ARRAY_SIZE(obstacles); i++)
-        if (strcmp(obstacles[i].code, code) == 0)
-            return &obstacles[i];
-    return &unknown;
+    const struct ha_obstacle *known = FIND_BY_TEXT(obstacles, ARRAY_SIZE(obstacles), code, code);
+    return known != NULL ? known : &unknown;
 }
 
 bool ha_accepts_fresh_nvram(const Skein__VmDetail *vm)
