@@ -15,9 +15,7 @@ void finding_warn(const struct cli *cli, const char *code, const char *about)
     if (cli_call(cli, "/v1/status", NULL, &status, &err) < 0)
         return;
     text_tidy_json(&status);
-    const json_t *health = json_object_get(status, "health");
-    for (size_t i = 0; i < json_array_size(health); i++) {
-        const json_t *f = json_array_get(health, i);
+    JSON_EACH (f, json_object_get(status, "health")) {
         if (strcmp(text_or(f, "code", ""), code) == 0 &&
             (about == NULL || strcmp(text_or(f, "about", ""), about) == 0))
             fprintf(stderr, "warning: %s; %s\n", text_or(f, "message", ""),
@@ -51,9 +49,7 @@ static void warn_signed(const struct cli *cli, const char *route, const char *li
     if (cli_call(cli, route, NULL, &doc, &err) < 0)
         return;
     text_tidy_json(&doc);
-    const json_t *entries = json_object_get(doc, list);
-    for (size_t i = 0; i < json_array_size(entries); i++) {
-        const json_t *entry = json_array_get(entries, i);
+    JSON_EACH (entry, json_object_get(doc, list)) {
         if (strcmp(text_or(entry, "person", ""), user) == 0 && n++ < KEYS_SHOWN)
             buf_addf(&keys, "%s%s", n > 1 ? ", " : "", text_or(entry, "key", "?"));
     }

@@ -145,10 +145,8 @@ static struct ranked *ranked(const struct fleet_view *view, const json_t *list,
 {
     size_t n = json_array_size(list);
     struct ranked *items = xcalloc(n + 1, sizeof *items);
-    for (size_t i = 0; i < n; i++) {
-        const json_t *item = json_array_get(list, i);
+    JSON_EACH_AT (i, item, list)
         items[i] = (struct ranked){item, rank_of(view, item, order)};
-    }
     qsort(items, n, sizeof *items, compare);
     return items;
 }

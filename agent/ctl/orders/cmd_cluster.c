@@ -89,10 +89,9 @@ static int poll_stopped(const struct cli *cli, const json_t *unused _unused_, js
                        "a user has cancelled the shutdown with skein cluster start");
     if (cli_call(cli, "/v1/vms", NULL, &doc, err) < 0)
         return -(int)err->code;
-    const json_t *vms = json_at(doc, "vms");
-    for (size_t i = 0; i < json_array_size(vms); i++)
-        if (runs(json_array_get(vms, i)))
-            json_array_append(pending, json_at(json_array_get(vms, i), "name"));
+    JSON_EACH (vm, json_at(doc, "vms"))
+        if (runs(vm))
+            json_array_append(pending, json_at(vm, "name"));
     return 0;
 }
 
@@ -122,16 +121,14 @@ static int poll_started(const struct cli *cli, const json_t *vms, json_t *pendin
         return -(int)err->code;
     if (is_shut_down(cluster))
         return err_set(err, ERR_CANCELLED, "a user has shut the cluster down again");
-    for (size_t i = 0; i < json_array_size(json_at(doc, "vms")); i++) {
-        const json_t *vm = json_array_get(json_at(doc, "vms"), i);
+    JSON_EACH (vm, json_at(doc, "vms"))
         if (runs(vm))
             json_object_set_new(running, text_of(vm, "uuid"), json_true());
-    }
-    for (size_t i = 0; i < json_array_size(json_at(cluster, "vms")); i++)
-        json_object_del(running, text_of(json_array_get(json_at(cluster, "vms"), i), "uuid"));
-    for (size_t i = 0; i < json_array_size(vms); i++)
-        if (json_object_get(running, text_of(json_array_get(vms, i), "uuid")) == NULL)
-            json_array_append(pending, json_at(json_array_get(vms, i), "name"));
+    JSON_EACH (vm, json_at(cluster, "vms"))
+        json_object_del(running, text_of(vm, "uuid"));
+    JSON_EACH (vm, vms)
+        if (json_object_get(running, text_of(vm, "uuid")) == NULL)
+            json_array_append(pending, json_at(vm, "name"));
     return json_array_size(pending) == 0;
 }
 

@@ -134,7 +134,7 @@ struct rule_args {
 };
 
 /* Names as the agent knows them now, into UUIDs. */
-static int vms_of(const struct cli *cli, const char *text, json_t **ret, struct err *err)
+static int set_vms(const struct cli *cli, json_t *rule, const char *text, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL, *words = names_split(text, NAMES_COMMAS),
                           *uuids = json_array();
@@ -147,13 +147,16 @@ static int vms_of(const struct cli *cli, const char *text, json_t **ret, struct 
             return rc;
         json_array_append(uuids, json_object_get(vm, "uuid"));
     }
-    *ret = json_incref(uuids);
+    json_object_set(rule, "vms", uuids);
     return 0;
 }
 
 /* A selector accepts only one value per key, so "role=db,web" would match nothing. */
-static int tags_of(const char *option, const char *text, json_t **ret, struct err *err)
+static int set_tags(json_t *rule, const char *field, const char *option, const char *text,
+                    struct err *err)
 {
+    if (text == NULL)
+        return 0;
     _cleanup_json_ json_t *tags = json_object();
     if (tag_list_parse_values(text, tags, err) < 0)
         return err_wrap(err, "%s", option);
@@ -162,7 +165,7 @@ static int tags_of(const char *option, const char *text, json_t **ret, struct er
         if (comma != NULL)
             return err_set(err, ERR_INVALID, "%s \"%.64s\" is not KEY=VALUE", option, comma + 1);
     }
-    *ret = TAKE_PTR(tags);
+    json_object_set(rule, field, tags);
     return 0;
 }
 
@@ -187,23 +190,12 @@ static int set_keys(json_t *rule, const char *field, const char *option, const c
     return 0;
 }
 
-static int set_tags(json_t *rule, const char *field, const char *option, const char *text,
-                    struct err *err)
-{
-    json_t *tags = NULL;
-    int rc = text != NULL ? tags_of(option, text, &tags, err) : 0;
-    if (tags != NULL)
-        json_object_set_new(rule, field, tags);
-    return rc;
-}
-
 /* Builds the rule's JSON members from the options, except for "enforcement". */
 static int members_of(const struct cli *cli, const struct rule_args *a, json_t **ret,
                       struct err *err)
 {
     _cleanup_json_ json_t *rule = json_pack("{s:s, s:s*, s:s*, s:s*}", "name", cli->operands[0],
                                             "type", a->type, "scope", a->scope, "each", a->each);
-    json_t *which = NULL;
     int rc;
     if (rule == NULL)
         return err_set(err, ERR_INVALID, "the rule's name or type is not UTF-8");
@@ -216,23 +208,11 @@ static int members_of(const struct cli *cli, const struct rule_args *a, json_t *
         (rc = set_tags(rule, "apart_from", "--apart-from", a->apart_from, err)) < 0 ||
         (rc = set_keys(rule, "without_tags", "--without", a->without, err)) < 0 ||
         (rc = set_keys(rule, "hosts_without_tags", "--hosts-without", a->hosts_without, err)) < 0 ||
-        (a->vms != NULL && (rc = vms_of(cli, a->vms, &which, err)) < 0))
+        (a->vms != NULL && (rc = set_vms(cli, rule, a->vms, err)) < 0))
         return rc;
-    if (which != NULL)
-        json_object_set_new(rule, "vms", which);
     if (a->hosts != NULL)
         json_object_set_new(rule, "hosts", host_list_parse(a->hosts));
     *ret = TAKE_PTR(rule);
-    return 0;
-}
-
-static int rule_of(const struct cli *cli, const struct rule_args *a, json_t **ret, struct err *err)
-{
-    json_t *rule = NULL;
-    if (members_of(cli, a, &rule, err) < 0)
-        return -(int)err->code;
-    json_object_set_new(rule, "enforcement", json_string(a->should ? "should" : "must"));
-    *ret = json_pack("{s:s, s:o}", "type", "rule-add", "rule", rule);
     return 0;
 }
 
@@ -296,14 +276,16 @@ static CLI_COMMAND(
              "  skein rule add --type run-on --select db=ora --select-hosts ora=yes ora\n"))
 {
     _cleanup_json_ json_t *answer = NULL;
-    json_t *command = NULL;
+    json_t *rule = NULL;
     int rc;
     if ((rc = check_args(cli, &args)) != 0 ||
         (rc = args.dry_run ? sign_check_values(cli, &args.sign) : sign_check(cli, &args.sign)) != 0)
         return rc;
-    if (rule_of(cli, &args, &command, err) < 0)
+    if (members_of(cli, &args, &rule, err) < 0)
         return cli_failed(err);
-    shortfall_warn_for_rule(cli, json_at(command, "rule"));
+    json_object_set_new(rule, "enforcement", json_string(args.should ? "should" : "must"));
+    json_t *command = json_pack("{s:s, s:o}", "type", "rule-add", "rule", rule);
+    shortfall_warn_for_rule(cli, rule);
     if (args.dry_run) {
         rc = subject_check_hosts(cli, json_at(command, "rule.hosts"), err);
         if (rc == 0)

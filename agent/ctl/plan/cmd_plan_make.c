@@ -58,27 +58,13 @@ static void add_field(json_t *doc, const char *name, json_t *value)
         json_object_set(doc, name, value);
 }
 
-static int show(json_t *doc, bool json, struct err *err)
-{
-    _cleanup_(plan_doc_freep) struct plan_doc *plan = NULL;
-    if (json)
-        return print_canonical(doc, err);
-    int rc = plan_doc_from_json(doc, &plan, err);
-    if (rc < 0)
-        return rc;
-    plan_print(stdout, plan);
-    print_n_plus(json_object_get(doc, "body"));
-    print_lines("warning", json_object_get(doc, "warnings"));
-    print_health(json_object_get(doc, "health"));
-    return 0;
-}
-
 /* ---- by a policy */
 
 /* The plan's envelope, with what the run said beside it. */
 static int show_result(const struct worker_result *r, bool json, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
+    _cleanup_(plan_doc_freep) struct plan_doc *plan = NULL;
     int rc = plan_doc_new(r->body, &doc, err);
     if (rc < 0)
         return rc;
@@ -86,7 +72,15 @@ static int show_result(const struct worker_result *r, bool json, struct err *err
     add_field(doc, "warnings", r->warnings);
     add_field(doc, "notes", r->notes);
     print_lines("policy", r->log);
-    return show(doc, json, err);
+    if (json)
+        return print_canonical(doc, err);
+    if ((rc = plan_doc_from_json(doc, &plan, err)) < 0)
+        return rc;
+    plan_print(stdout, plan);
+    print_n_plus(r->body);
+    print_lines("warning", r->warnings);
+    print_health(r->health);
+    return 0;
 }
 
 static int make_by_policy(const struct plan_args *a, const char *snapshot, size_t len,

@@ -30,12 +30,6 @@ struct vote_args {
     bool rollback;
 };
 
-/* Of a drain's plan: whose next one comes by itself. */
-static bool is_drain(const json_t *doc)
-{
-    return strcmp(text_or(doc, "body.class", ""), "drain") == 0;
-}
-
 static json_t *command_json(const struct verb *verb, const struct vote_args *args,
                             const char *digest)
 {
@@ -57,7 +51,7 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
     int rc = plan_fetch_verified(cli, cli->operands[0], &doc, ret_digest, err);
     if (rc < 0)
         return rc;
-    *ret_drain = is_drain(doc);
+    *ret_drain = has_text(doc, "body.class", "drain"); /* a drain proposes its next plan itself */
     plan_view(cli->format == CLI_JSON ? stderr : stdout, doc, true);
     fflush(stdout);
     if ((rc = sign_open(cli, &args->sign, &signer, err)) < 0)

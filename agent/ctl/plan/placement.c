@@ -295,16 +295,12 @@ static bool is_warm(const struct cli *cli, const char *name)
     struct err err;
     if (cli_call(cli, "/v1/hosts?fields=name,temperature", NULL, &answer, &err) < 0)
         return false;
-    JSON_EACH (host, json_at(answer, "hosts")) {
-        const json_t *inlet_max = json_at(host, "temperature.inlet_max_celsius");
-        if (strcmp(text_or(host, "name", ""), name) == 0)
-            return json_number_value(json_at(host, "temperature.cpu_celsius")) >=
-                       PLACE_WARM_CELSIUS ||
-                   (json_is_number(inlet_max) &&
-                    json_number_value(json_at(host, "temperature.inlet_celsius")) >=
-                        json_number_value(inlet_max));
-    }
-    return false;
+    const json_t *host = json_find(json_at(answer, "hosts"), "name", name);
+    const json_t *inlet_max = json_at(host, "temperature.inlet_max_celsius");
+    return json_number_value(json_at(host, "temperature.cpu_celsius")) >= PLACE_WARM_CELSIUS ||
+           (json_is_number(inlet_max) &&
+            json_number_value(json_at(host, "temperature.inlet_celsius")) >=
+                json_number_value(inlet_max));
 }
 
 void placement_warn_of_heat(const struct cli *cli, const char *uuid, const char *host)

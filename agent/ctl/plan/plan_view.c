@@ -29,17 +29,15 @@ char *plan_asks_of(const json_t *body, const char *action)
 
 char *plan_files_text(const json_t *action)
 {
-    size_t i;
-    const json_t *file;
+    const json_t *files = json_object_get(action, "files");
     int64_t mib = 0;
     _cleanup_(buf_done) struct buf deleted = {0};
-    json_array_foreach(json_object_get(action, "files"), i, file)
-    {
+    JSON_EACH (file, files) {
         mib = sat_add(mib, MAX(number_at(file, "mib"), 0));
         if (flag_at(file, "deleted"))
             buf_addf(&deleted, "%s%s", deleted.len > 0 ? ", " : "", text_or(file, "path", "?"));
     }
-    if (i == 0)
+    if (json_array_size(files) == 0)
         return xstrdup("");
     bool is_incremental = has_text(action, "parameters.copy_storage", "incremental");
     return xasprintf("copies %s%s of disk data, then deletes %s on %s",
@@ -337,18 +335,15 @@ static void view_head(FILE *to, const json_t *doc)
 
 static void view_approvals(FILE *to, const json_t *doc)
 {
-    size_t i;
-    const json_t *vote;
-    json_array_foreach(json_object_get(doc, "approvals"), i, vote)
-    {
+    const json_t *votes = json_object_get(doc, "approvals");
+    JSON_EACH_AT (i, vote, votes)
         fprintf(to, "%s%s by %s (%s) at %s%s%s\n", i == 0 ? "\n" : "", text_verdict(vote),
                 text_or(vote, "person", "?"), text_or(vote, "role", "?"), text_or(vote, "at", "?"),
                 text_at(vote, "reason") != NULL ? ": " : "", text_of(vote, "reason"));
-    }
     int64_t needed = number_at(doc, "gate.needed"), given = number_at(doc, "gate.approvals");
     if (needed != QUANTITY_UNKNOWN && given < needed)
-        fprintf(to, "%sapprovals: %lld of %lld\n", i == 0 ? "\n" : "", (long long)given,
-                (long long)needed);
+        fprintf(to, "%sapprovals: %lld of %lld\n", json_array_size(votes) == 0 ? "\n" : "",
+                (long long)given, (long long)needed);
     const char *gate = text_at(doc, "gate.message");
     if (gate != NULL && (json_array_size(json_at(doc, "gate.rules")) > 0 ||
                          json_array_size(json_at(doc, "body.approvals_required")) > 0))
