@@ -8,6 +8,7 @@
 
 #include "planner/core/constraints/survive.h"
 #include "planner/core/solve.h"
+#include "proto/base/shell.h"
 #include "proto/base/util.h"
 
 /* Up to so many VMs and hosts every move is looked at; of more, those that empty the hosts that
@@ -123,6 +124,11 @@ static void refuse(struct solve *x, int64_t k)
         "no small set of migrations frees enough capacity to tolerate the failure of %" PRId64
         " host%s",
         k, k == 1 ? "" : "s");
+    const struct model *m = x->l->m;
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+        if (h->state == HOST_CORDONED || h->state == HOST_DRAINING || h->state == HOST_MAINTENANCE)
+            snprintf(why.relax, sizeof why.relax, "add a host, or return %s to service: %s",
+                     h->name, SHELL("skein restore %s", h->name));
     solve_refuse(x, MODEL_NONE, MODEL_NONE, fit_code_name(why.code))->why = why;
 }
 

@@ -59,6 +59,9 @@ is night '[.standby_host_hours, .standby_bound_host_hours, .wake_ups, .most_powe
 is night .no_moves.standby_host_hours 0
 [[ $("$skein" policy backtest night_consolidation --trace "$tmp/night") == *"standby for 2.8 of at most 2.8 host-hours"* ]] ||
     fail "the text does not compare the standby with its bound"
+jq '.hosts[].power.can_wake = false' "$tmp/night/0.json" >"$tmp/night/untested" && mv "$tmp/night/untested" "$tmp/night/0.json"
+[[ $("$skein" policy backtest night_consolidation --trace "$tmp/night" 2>&1) == *"first snapshot"*"skein host drill h1"* ]] ||
+    fail "the text does not say why no host enters standby"
 
 # Several policies: a is drained from the second sample on, and a guard with a parameter steers an optimiser.
 mkdir "$tmp/drain"

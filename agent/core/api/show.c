@@ -195,6 +195,9 @@ static json_t *flight_json(const struct api_context *c, const struct plan *plan,
     json_object_update_new(o, json_pack("{s:s, s:s, s:s, s:s, s:s, s:s}", "plan", plan->body->id,
                                         "action", m->id, "vm", m->vm, "from", m->from, "to", m->to,
                                         "state", plan_action_name(plan_item_state(item))));
+    if (plan_move_is_power(m))
+        json_object_update_new(
+            o, json_pack("{s:s, s:s}", "type", plan_action_type_name(m->type), "host", m->to));
     return o;
 }
 

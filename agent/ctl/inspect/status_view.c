@@ -164,9 +164,8 @@ static void print_moves(FILE *to, const json_t *status)
     JSON_EACH_AT (i, move, moves) {
         if (i >= MOVES_LINES)
             continue;
-        _cleanup_(freep) char *route =
-            text_route(text_or(move, "from", "?"), text_or(move, "to", "?"));
-        fprintf(to, "  %s  %s  %s", text_or(move, "vm", "?"), route, text_or(move, "state", "?"));
+        _cleanup_(freep) char *action = text_action(move, 0);
+        fprintf(to, "  %s  %s", action, text_or(move, "state", "?"));
         if (number_at(move, "percent") != QUANTITY_UNKNOWN)
             fprintf(to, "  %lld %%", (long long)number_at(move, "percent"));
         if (number_at(move, "eta_ms") != QUANTITY_UNKNOWN)

@@ -4,9 +4,9 @@
 #include <sys/resource.h>
 
 #include "agent/ctl/common/output.h"
+#include "agent/ctl/common/saving.h"
 #include "agent/ctl/policy/backtest.h"
 #include "agent/ctl/show/text.h"
-#include "planner/core/standby_bound.h"
 #include "planner/trace/lr_mmt.h"
 #include "planner/trace/picture.h"
 #include "proto/canon.h"
@@ -95,9 +95,22 @@ static json_t *figures(const struct replay *r)
     return all;
 }
 
+static void warn_if_none_sleeps(const struct backtest *b, const struct model *first)
+{
+    bool consolidates = false;
+    for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++)
+        consolidates = consolidates || has_text(p->manifest, "goal", "consolidate");
+    _cleanup_(freep) char *why = standby_explain_no_host(first);
+    if (consolidates && !b->o->planetlab && why != NULL)
+        fprintf(stderr,
+                "warning: the replay takes its hosts from the first snapshot, in which %s\n"
+                "Correct this, and use a trace that begins after the correction.\n",
+                why);
+}
+
 /* Adds the upper bound on standby host-hours for this load, using the first snapshot's cluster. */
-static int add_standby_bound(const struct trace *t, const struct replay *r, json_t *results,
-                             struct err *err)
+static int add_standby_bound(const struct backtest *b, const struct trace *t,
+                             const struct replay *r, json_t *results, struct err *err)
 {
     _cleanup_(model_freep) struct model *m = NULL;
     _cleanup_(freep) char *text = NULL;
@@ -114,6 +127,7 @@ static int add_standby_bound(const struct trace *t, const struct replay *r, json
         hours += standby_bound(m, (milli)(1000 * rows[i].asked)) * (double)lasts / 3600000;
     }
     json_object_set_new(results, "standby_bound_host_hours", json_real(hours));
+    warn_if_none_sleeps(b, m);
     return 0;
 }
 
@@ -292,7 +306,7 @@ int backtest_report(const struct backtest *b, const struct trace *t, const struc
                   replay_totals(r)->migrations);
     int rc = o->svg != NULL ? write_picture(o->svg, title, r, err) : 0;
     if (rc == 0)
-        rc = add_standby_bound(t, r, results, err);
+        rc = add_standby_bound(b, t, r, results, err);
     if (rc == 0 && o->cloudsim)
         rc = add_lr_mmt(t, r, results, err);
     if (rc < 0)

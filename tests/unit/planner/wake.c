@@ -202,6 +202,8 @@ static void a_vm_that_cannot_restart_does_not_disable_the_reserve(void **state _
         add_vms(&f, "h1", n, 16, "");
         plan(&f, MODE(SECURE));
         assert_string_equal(subjects(&f, PLAN_WAKE), n > 0 ? "h5" : "");
+        assert_string_equal(f.r->refusals[0].why.relax,
+                            "add a host, or return h2 to service: skein restore h2");
     }
 }
 

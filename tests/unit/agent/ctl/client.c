@@ -6,16 +6,18 @@
 
 static void test_status(void **unused _unused_)
 {
-    answer_with("GET", "/v1/status", 200,
-                "{\"cluster\":\"dc1\",\"host\":\"hv1\",\"planner\":{\"host\":\"hv2\",\"term\":4},"
-                "\"voters\":[{\"host\":\"hv1\",\"up\":true},{\"host\":\"hv2\",\"up\":true},"
-                "{\"host\":\"hv3\",\"up\":false}],\"hosts\":{\"up\":3},\"vms\":12,"
-                "\"plans\":{\"PENDING_APPROVAL\":1},\"health\":[{\"code\":\"SKEIN_VOTER_DOWN\","
-                "\"severity\":\"warning\",\"message\":\"hv1 does not reach voter hv3\"}],"
-                "\"in_flight\":[{\"plan\":\"abcdef012345\",\"vm\":\"web1\",\"from\":\"hv3\","
-                "\"to\":\"hv7\",\"state\":\"RUNNING\",\"percent\":62,\"eta_ms\":8000}],"
-                "\"waiting\":[{\"id\":\"123456789abc\",\"actions\":1,\"reason\":\"hv1 is hot\"}],"
-                "\"idle_reason\":\"plan 123456789abc waits for an approval\",\"last_plan\":null}");
+    answer_with(
+        "GET", "/v1/status", 200,
+        "{\"cluster\":\"dc1\",\"host\":\"hv1\",\"planner\":{\"host\":\"hv2\",\"term\":4},"
+        "\"voters\":[{\"host\":\"hv1\",\"up\":true},{\"host\":\"hv2\",\"up\":true},"
+        "{\"host\":\"hv3\",\"up\":false}],\"hosts\":{\"up\":3},\"vms\":12,"
+        "\"plans\":{\"PENDING_APPROVAL\":1},\"health\":[{\"code\":\"SKEIN_VOTER_DOWN\","
+        "\"severity\":\"warning\",\"message\":\"hv1 does not reach voter hv3\"}],"
+        "\"in_flight\":[{\"plan\":\"abcdef012345\",\"vm\":\"web1\",\"from\":\"hv3\","
+        "\"to\":\"hv7\",\"state\":\"RUNNING\",\"percent\":62,\"eta_ms\":8000},"
+        "{\"plan\":\"abcdef012345\",\"type\":\"wake\",\"host\":\"hv4\",\"state\":\"RUNNING\"}],"
+        "\"waiting\":[{\"id\":\"123456789abc\",\"actions\":1,\"reason\":\"hv1 is hot\"}],"
+        "\"idle_reason\":\"plan 123456789abc waits for an approval\",\"last_plan\":null}");
     expect("status", 0,
            "cluster  dc1, seen from hv1;  health WARNING\n"
            "leader   hv2 (term 4);  voters 2 of 3 up: hv1 hv2 hv3(down)\n"
@@ -24,6 +26,7 @@ static void test_status(void **unused _unused_)
            "  warning  SKEIN_VOTER_DOWN: hv1 does not reach voter hv3\n"
            "moving\n"
            "  web1  hv3 -> hv7  RUNNING  62 %  ~8 s  (plan abcdef012345)\n"
+           "  wake hv4  RUNNING  (plan abcdef012345)\n"
            "waiting for an approval\n"
            "  123456789abc  1 move: hv1 is hot; try: skein plan approve 123456789abc\n"
            "idle: plan 123456789abc waits for an approval\n",
