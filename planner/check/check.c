@@ -1,12 +1,12 @@
 #include "planner/check/check.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "planner/check/site_pairs.h"
 #include "planner/check/world.h"
+#include "proto/base/format.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -45,10 +45,7 @@ static void find(struct checker *c, const char *action, enum fit_code code, cons
         ARRAY_APPEND(r->findings, r->n_findings, c->cap, (struct check_finding){.step = c->step});
     snprintf(f->action, sizeof f->action, "%s", action);
     snprintf(f->code, sizeof f->code, "%s", fit_code_name(code));
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(f->message, sizeof f->message, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(f->message, sizeof f->message, fmt);
 }
 
 /* ---- documents ---- */

@@ -1,10 +1,10 @@
 #include "planner/check/recheck.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "planner/check/world.h"
+#include "proto/base/format.h"
 #include "proto/base/tidy.h"
 #include "proto/base/util.h"
 
@@ -30,10 +30,7 @@ static void judge(struct item *it, enum recheck_verdict verdict, const char *fmt
 static void judge(struct item *it, enum recheck_verdict verdict, const char *fmt, ...)
 {
     char text[2 * sizeof it->a->message];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(text, sizeof text, fmt);
     text_cut(text, sizeof it->a->message - 1);
     memcpy(it->a->message, text, strlen(text) + 1);
     it->a->verdict = verdict;

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "proto/base/format.h"
 #include "tls/pki/file.h"
 
 #define PEM_MAX 65536
@@ -9,10 +10,7 @@
 int tls_error(struct err *err, int gnutls_code, const char *fmt, ...)
 {
     char what[256];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(what, sizeof what, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(what, sizeof what, fmt);
     return err_set(err, ERR_TLS, "%s: %s", what, gnutls_strerror(gnutls_code));
 }
 

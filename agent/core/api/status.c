@@ -15,6 +15,7 @@
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/backoff.h"
 #include "planner/core/model/blocker.h"
+#include "proto/base/format.h"
 #include "proto/base/version.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -36,10 +37,7 @@ static void add_health(json_t *list, enum check check, const char *about, const 
 static void add_health(json_t *list, enum check check, const char *about, const char *fmt, ...)
 {
     char text[1024];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(text, sizeof text, fmt);
     api_add_finding(list, check, about, api_text(text));
 }
 

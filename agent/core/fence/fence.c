@@ -1,8 +1,7 @@
 /* fence.c - routes frames, results and time to the roles. */
 #include "agent/core/fence/fence_priv.h"
 
-#include <stdarg.h>
-
+#include "proto/base/format.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
 
@@ -71,10 +70,7 @@ uint64_t fence_device_job(struct step *s, const char *host, enum fence_op op, co
 void fence_text(char ret[FENCE_MESSAGE_SIZE], const char *fmt, ...)
 {
     char text[2 * ERR_MSG_MAX];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(text, sizeof text, fmt);
     _cleanup_(freep) char *label = text_label(text, FENCE_MESSAGE_SIZE - 1);
     snprintf(ret, FENCE_MESSAGE_SIZE, "%s", label);
 }

@@ -5,6 +5,7 @@
 
 #include "agent/core/base/hv_needs.h"
 #include "planner/core/constraints/needs.h"
+#include "proto/base/format.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
@@ -150,10 +151,7 @@ __attribute__((format(printf, 5, 6))) static int refuse(struct err *err, enum fi
                                                         const char *fmt, ...)
 {
     char why[ERR_MSG_MAX];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(why, sizeof why, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(why, sizeof why, fmt);
     const char *name = fit_code_name(code);
     return err_set_cause(err, code == FIT_CHECKSUM_PENDING ? ERR_UNAVAILABLE : ERR_INCOMPATIBLE,
                          name, "%s: cannot copy disk %s of VM %s: %s", name, or_empty(disk->target),

@@ -1,9 +1,9 @@
 #include "agent/core/voters/voters.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/base/format.h"
 #include "proto/base/util.h"
 
 /* What is chosen from. The new set is the voters without one of them, with another host. */
@@ -161,12 +161,9 @@ static bool change(struct voters_change *ret, const struct voters_host *add,
 static bool change(struct voters_change *ret, const struct voters_host *add,
                    const struct voters_host *remove, const char *fmt, ...)
 {
-    va_list ap;
     *ret = (struct voters_change){.add = add != NULL ? add->name : NULL,
                                   .remove = remove != NULL ? remove->name : NULL};
-    va_start(ap, fmt);
-    vsnprintf(ret->why, sizeof ret->why, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(ret->why, sizeof ret->why, fmt);
     return true;
 }
 

@@ -1,7 +1,6 @@
 /* skein support-bundle PLAN: all that one agent knows of a plan, in files, for whoever has to find
  * out what went wrong; with a post-mortem form, filled in as far as it is known. */
 #include <errno.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -12,6 +11,7 @@
 #include "agent/ctl/report/bundle_logs.h"
 #include "agent/ctl/report/report_html.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/format.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
@@ -113,12 +113,9 @@ __attribute__((format(printf, 4, 5))) static void add_moment(struct moments *m, 
                                                              const char *key, const char *fmt, ...)
 {
     char what[512];
-    va_list ap;
     if (text_at(o, key) == NULL)
         return;
-    va_start(ap, fmt);
-    vsnprintf(what, sizeof what, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(what, sizeof what, fmt);
     ARRAY_APPEND(m->items, m->n, m->cap, xasprintf("%s: %s", text_at(o, key), what));
 }
 

@@ -3,20 +3,17 @@
  * By what libvirt refuses (qemuMigrationSrcIsAllowed) and what QEMU marks as not migratable or adds
  * a blocker for. Of some only QEMU itself can tell, of the running VM: those are left as not
  * migratable here, and asked for (libvirt/describe.c). */
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "agent/io/definition/xml_priv.h"
+#include "proto/base/format.h"
 #include "proto/codec.h"
 
 void xml_add_blocker(Skein__VmDetail *vm, const char *code, const char *remedy, const char *said,
                      ...)
 {
     char what[CODEC_NAME_MAX + 1], text[CODEC_NAME_MAX + 1];
-    va_list ap;
-    va_start(ap, said);
-    vsnprintf(what, sizeof what, said, ap);
-    va_end(ap);
+    FORMAT_ARGS(what, sizeof what, said);
     /* The first "; " starts the remedy, so a file name must not contain one. */
     for (char *at = what; (at = strstr(at, "; ")) != NULL;)
         *at = ',';

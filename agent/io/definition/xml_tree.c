@@ -3,6 +3,7 @@
 #include <strings.h>
 
 #include "agent/io/definition/xml_priv.h"
+#include "proto/base/format.h"
 #include "proto/base/sorted.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
@@ -235,10 +236,7 @@ void xml_add_content(char ***items, size_t *n, node_t node)
 bool xml_add_line(char ***items, size_t *n, const char *fmt, ...)
 {
     char line[CODEC_NAME_MAX + 2]; /* a line that is cut to this size is still too long */
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(line, sizeof line, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(line, sizeof line, fmt);
     bool fits = codec_text_ok(line, CODEC_NAME_MAX);
     if (fits)
         strings_add(items, n, line);

@@ -4,7 +4,6 @@
 #include <glob.h>
 #include <inttypes.h>
 #include <limits.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -12,6 +11,7 @@
 #include <unistd.h>
 
 #include "proto/base/fd.h"
+#include "proto/base/format.h"
 #include "proto/base/hash.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -27,10 +27,7 @@ __attribute__((format(printf, 3, 4))) static void read_line(char *ret, size_t si
                                                             ...)
 {
     char path[PATH_MAX];
-    va_list args;
-    va_start(args, fmt);
-    vsnprintf(path, sizeof path, fmt, args);
-    va_end(args);
+    FORMAT_ARGS(path, sizeof path, fmt);
     _cleanup_(fclosep) FILE *f = fopen(path, "re");
     if (f == NULL || fgets(ret, (int)size, f) == NULL)
         ret[0] = '\0';

@@ -8,6 +8,7 @@
 #include "agent/io/libvirt/definition.h"
 #include "agent/io/libvirt/handover.h"
 #include "proto/base/clock.h"
+#include "proto/base/format.h"
 #include "proto/base/log.h"
 
 #define KEEPALIVE_INTERVAL 2 /* seconds; of a silent libvirtd we know after 2 * (3 + 1) */
@@ -58,10 +59,7 @@ int libvirt_error(struct err *err, const char *fmt, ...)
 {
     char doing[256];
     const virError *e = virGetLastError();
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(doing, sizeof doing, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(doing, sizeof doing, fmt);
     if (e == NULL || e->code == VIR_ERR_OK)
         return err_set(err, ERR_HYPERVISOR, "%s: libvirt failed without an error message", doing);
     return err_set_cause(err, code_of(e->code), cause_of_hypervisor_text(e->message),

@@ -8,11 +8,11 @@
 #include "planner/core/model/blocker.h"
 #include "planner/core/model/manager.h"
 #include "planner/core/model/model_extend.h"
+#include "proto/base/format.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -21,10 +21,7 @@ enum fit_code fit_refuse(struct fit_refusal *ret, enum fit_code code, const char
     if (ret == NULL)
         return code;
     *ret = (struct fit_refusal){.code = code, .amount = QUANTITY_UNKNOWN};
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(ret->message, sizeof ret->message, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(ret->message, sizeof ret->message, fmt);
     snprintf(ret->relax, sizeof ret->relax, "%s", refusal_get(code)->remedy);
     return code;
 }
@@ -37,10 +34,7 @@ enum fit_code fit_relax(struct fit_refusal *ret, enum fit_code code, const char 
     ret->unit = unit;
     ret->amount = amount;
     ret->subject = subject;
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(ret->relax, sizeof ret->relax, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(ret->relax, sizeof ret->relax, fmt);
     return code;
 }
 

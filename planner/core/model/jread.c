@@ -8,6 +8,7 @@
 #include <yajl/yajl_parse.h>
 
 #include "planner/core/model/arena.h"
+#include "proto/base/format.h"
 #include "proto/base/order.h"
 #include "proto/canon.h"
 #include "proto/canon_number.h"
@@ -38,10 +39,7 @@ struct reader {
 __attribute__((format(printf, 2, 3))) static int fail(struct reader *r, const char *fmt, ...)
 {
     char text[512];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(text, sizeof text, fmt);
     r->failed = true;
     if (r->top_key == NULL)
         err_set(r->err, ERR_INVALID, "%s: %s", r->what, text);

@@ -13,6 +13,7 @@
 
 #include "planner/worker/sandbox/pool.h"
 #include "planner/worker/sandbox/sandbox_lib.h"
+#include "proto/base/format.h"
 #include "proto/base/tidy.h"
 
 /* Between two looks at the clock. The kernel makes it its own tick, 4 to 10 ms, where that is more.
@@ -517,9 +518,6 @@ void sandbox_repair_text(char *s)
 
 void sandbox_text(char *to, size_t size, const char *fmt, ...)
 {
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(to, size, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(to, size, fmt);
     sandbox_repair_text(to);
 }

@@ -5,6 +5,7 @@
 #include "agent/io/managers/kubevirt/instance.h"
 #include "agent/io/managers/kubevirt/placement.h"
 #include "planner/core/model/blocker.h"
+#include "proto/base/format.h"
 #include "proto/base/shell.h"
 
 /* KubeVirt waits five minutes for room on a node; the plan's node has it now or has not. */
@@ -93,11 +94,8 @@ bool vmim_strays(const struct manager_move *move, const json_t *migration, const
 __attribute__((format(printf, 3, 4))) static void say(struct manager_progress *ret,
                                                       Skein__CarryPhase phase, const char *fmt, ...)
 {
-    va_list ap;
-    va_start(ap, fmt);
     ret->phase = phase;
-    vsnprintf(ret->text, sizeof ret->text, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(ret->text, sizeof ret->text, fmt);
 }
 
 /* An abort may come too late, and then leaves no record either. */

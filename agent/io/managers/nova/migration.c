@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/io/managers/nova/server.h"
+#include "proto/base/format.h"
 #include "proto/json_read.h"
 
 /* A record and its server that disagree for so long, with nothing written, will stay so: twice the
@@ -107,10 +108,7 @@ __attribute__((format(printf, 2, 3))) static struct manager_progress said(Skein_
                                                                           const char *fmt, ...)
 {
     struct manager_progress progress = {.phase = phase};
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(progress.text, sizeof progress.text, fmt, ap);
-    va_end(ap);
+    FORMAT_ARGS(progress.text, sizeof progress.text, fmt);
     return progress;
 }
 
