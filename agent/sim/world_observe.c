@@ -113,8 +113,7 @@ Skein__HostDetail *world_observe(const struct world *w, size_t host)
     detail->vms = xcalloc(h->n_domains, sizeof *detail->vms);
     for (size_t i = 0; i < h->n_domains; i++)
         detail->vms[detail->n_vms++] = observe_domain(h->domains[i]);
-    if (detail->n_vms > 1)
-        qsort(detail->vms, detail->n_vms, sizeof *detail->vms, by_uuid);
+    ARRAY_SORT(detail->vms, detail->n_vms, by_uuid);
     return detail;
 }
 

@@ -91,8 +91,7 @@ static void add_networks(const char *answer, Skein__HostDetail *detail)
         for (size_t k = 0; k < vm->n_networks && vm->state == SKEIN__VM_STATE__VM_RUNNING; k++)
             add_network(c, vm->networks[k], strlen(vm->networks[k]));
     }
-    if (c->n_networks > 1)
-        qsort(c->networks, c->n_networks, sizeof *c->networks, compare_texts);
+    ARRAY_SORT(c->networks, c->n_networks, compare_texts);
 }
 
 /* ---- processors ---- */

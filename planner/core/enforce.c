@@ -118,8 +118,7 @@ static struct repair choose_repair(struct enforce *e)
     bool scores = x->p->judge != NULL && !x->p->judge_only_filters;
     size_t n = e->n_repairs, wanted = scores ? SCORED_REPAIRS : 1;
     e->n_repairs = 0;
-    if (n > 0)
-        qsort(e->repairs, n, sizeof *e->repairs, by_merit);
+    ARRAY_SORT(e->repairs, n, by_merit);
     verdicts_enter(x->l->verdicts, x->s->at);
     for (size_t i = 0; i < n && wanted > 0 && e->repairs[i].gain >= best.gain; i++) {
         struct repair r = e->repairs[i];

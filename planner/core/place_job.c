@@ -3,6 +3,7 @@
 #include "planner/core/constraints/processor.h"
 #include "planner/core/model/prefetch.h"
 #include "planner/core/place_priv.h"
+#include "proto/base/order.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -168,10 +169,7 @@ static void add_arrival(struct place_job *job, const char *uuid, int host)
         job->arrivals[job->n_arrivals++] = (struct place_arrival){v, host};
 }
 
-static int by_vm(const void *a, const void *b)
-{
-    return ((const struct place_arrival *)a)->vm - ((const struct place_arrival *)b)->vm;
-}
+DEFINE_NUMBER_ORDER(by_vm, struct place_arrival, .vm)
 
 int place_job_destination(const struct place_job *job, int vm)
 {

@@ -30,10 +30,7 @@ static bool is_awaited(const struct solve *x, int host)
     for (int v = 0; v < m->n_vms; v++)
         if (m->vms[v].in_flight && m->vms[v].in_flight_to == host)
             return true;
-    for (int i = 0; i < m->n_reservations; i++)
-        if (m->reservations[i].host == host)
-            return true;
-    return false;
+    return FIND_BY_VALUE(m->reservations, m->n_reservations, host, host) != NULL;
 }
 
 /* Only what is known to wake again, and whose owner lets it sleep; a voter never. */
@@ -84,8 +81,7 @@ static struct sleeper *find_sleepers(const struct solve *x, const struct planner
         if (may_sleep(x, h))
             list[(*ret_n)++] =
                 (struct sleeper){h, host_watts_at(&m->hosts[h], 0), r->before[h].vms};
-    if (*ret_n > 0)
-        qsort(list, (size_t)*ret_n, sizeof *list, by_watts);
+    ARRAY_SORT(list, *ret_n, by_watts);
     return list;
 }
 

@@ -9,6 +9,7 @@
 #include "planner/core/plan/predict.h"
 #include "planner/core/plan/tuning.h"
 #include "planner/core/planner.h"
+#include "proto/base/order.h"
 #include "proto/base/util.h"
 
 /* ---- hosts before and after ---- */
@@ -140,11 +141,7 @@ static int count_ends(const struct sequence *q, int first, int *out, int *in, in
     return i;
 }
 
-static int by_vm(const void *a, const void *b)
-{
-    const struct planner_action *x = a, *y = b;
-    return x->vm - y->vm;
-}
+DEFINE_NUMBER_ORDER(by_vm, struct planner_action, .vm)
 
 static void add_action(const struct lower *l, const struct sequence_move *move, int64_t out,
                        int64_t in, struct planner_action *a)

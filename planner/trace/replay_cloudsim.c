@@ -99,10 +99,7 @@ void cloudsim_pass(struct replay *r, msec until)
 
 static bool is_to_move(const struct replay *r, int vm)
 {
-    for (size_t i = 0; i < r->n_acts; i++)
-        if (r->acts[i].vm == vm)
-            return true;
-    return false;
+    return FIND_BY_VALUE(r->acts, r->n_acts, vm, vm) != NULL;
 }
 
 void cloudsim_end_idle(struct replay *r)

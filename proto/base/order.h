@@ -13,4 +13,12 @@
         return strcmp((*x)access, (*y)access);                                                     \
     }
 
+/* The same for one number, in ascending order. */
+#define DEFINE_NUMBER_ORDER(name, type, access)                                                    \
+    static int name(const void *a, const void *b)                                                  \
+    {                                                                                              \
+        __typeof__(type) const *x = a, *y = b;                                                     \
+        return ((*x)access > (*y)access) - ((*x)access < (*y)access);                              \
+    }
+
 #endif

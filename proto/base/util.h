@@ -80,6 +80,19 @@ void array_reserve(void **array, size_t *cap, size_t need, size_t item_size);
         index_ < (n);                                                                              \
     })
 
+/* The first of the n structs whose member equals the number or pointer, or NULL. */
+#define FIND_BY_VALUE(array, n, member, value)                                                     \
+    ({                                                                                             \
+        __typeof__((n) + 0) index_ = 0;                                                            \
+        while (index_ < (n) && (array)[index_].member != (value))                                  \
+            index_++;                                                                              \
+        index_ < (n) ? &(array)[index_] : NULL;                                                    \
+    })
+
+/* Sorts n items with qsort(). An empty array can be NULL, which qsort() does not accept. */
+#define ARRAY_SORT(array, n, order)                                                                \
+    ((n) > 1 ? qsort(array, (size_t)(n), sizeof *(array), order) : (void)0)
+
 /* Loops over the result of a function like `size_t list(ARGUMENTS, type *const **ret)`, which is
  * called once. The loop declares `type *item`. The body must not change the list. For example:
  *

@@ -78,8 +78,7 @@ static struct definition *list_shut_off(const struct view *view, const struct ha
             ARRAY_APPEND(list, n, cap, (struct definition){.uuid = vm->uuid, .host = host});
         }
     }
-    if (n > 0)
-        qsort(list, n, sizeof *list, by_uuid);
+    ARRAY_SORT(list, n, by_uuid);
     *ret_n = n;
     return list;
 }

@@ -26,8 +26,7 @@ static struct copy *running(const struct view *view, size_t *ret_n)
             ARRAY_APPEND(all, n, cap, (struct copy){host, host->vms[k], host->runs_since[k]});
         }
     }
-    if (n > 0)
-        qsort(all, n, sizeof *all, by_uuid);
+    ARRAY_SORT(all, n, by_uuid);
     *ret_n = n;
     return all;
 }

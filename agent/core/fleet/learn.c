@@ -188,8 +188,7 @@ void learn(const struct state *state, struct learnt *ret)
     *ret = (struct learnt){0};
     FOR_EACH_PLAN (p, state)
         add_plan(&l, p);
-    if (l.n > 0)
-        qsort(l.items, l.n, sizeof *l.items, newest_first);
+    ARRAY_SORT(l.items, l.n, newest_first);
     for (size_t i = 0; i < l.n; i++) {
         const struct migration_choice *how = &l.items[i].move->how;
         bool is_only_memory = how->storage == MIGRATE_STORAGE_NONE;

@@ -155,10 +155,7 @@ static void take_synced(struct reporter *r, struct step *s, const Skein__Invento
 
 static struct claim *find_claim(const struct reporter *r, uint64_t handle)
 {
-    for (size_t i = 0; i < r->n_claims; i++)
-        if (r->claims[i].handle == handle)
-            return &r->claims[i];
-    return NULL;
+    return FIND_BY_VALUE(r->claims, r->n_claims, handle, handle);
 }
 
 static struct claim *waiting_claim(const struct reporter *r)

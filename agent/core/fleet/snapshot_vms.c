@@ -385,8 +385,7 @@ static struct placed *place_vms(const struct view *view, const struct state *sta
             ARRAY_APPEND(all, n, cap, (struct placed){host, vm, sort_prefix(vm->uuid)});
         }
     }
-    if (n > 0)
-        qsort(all, n, sizeof *all, by_vm_uuid);
+    ARRAY_SORT(all, n, by_vm_uuid);
     size_t kept = 0;
     for (size_t i = 0; i < n; i++) {
         bool again = kept > 0 && all[kept - 1].prefix == all[i].prefix &&

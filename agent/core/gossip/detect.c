@@ -19,10 +19,7 @@ static msec patience(const struct gossip *g, msec base)
 
 static struct suspicion *suspicion_find(const struct gossip *g, gossip_id host)
 {
-    for (size_t i = 0; i < g->n_suspicions; i++)
-        if (g->suspicions[i].host == host)
-            return &g->suspicions[i];
-    return NULL;
+    return FIND_BY_VALUE(g->suspicions, g->n_suspicions, host, host);
 }
 
 bool detect_suspected(const struct gossip *g, gossip_id host)

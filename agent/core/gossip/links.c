@@ -11,10 +11,7 @@ struct gossip_link *gossip_link_find(const struct gossip *g, gossip_id id)
 
 static struct want *want_find(const struct gossip *g, gossip_id id)
 {
-    for (size_t i = 0; i < g->n_wants; i++)
-        if (g->wants[i].id == id)
-            return &g->wants[i];
-    return NULL;
+    return FIND_BY_VALUE(g->wants, g->n_wants, id, id);
 }
 
 /* ---- hosts that could not be reached ---- */

@@ -1,5 +1,6 @@
 /* Items taken in and passed on; agreement on who there is (anti-entropy); what is missed. */
 #include "agent/core/gossip/gossip_priv.h"
+#include "proto/base/order.h"
 
 #define EXPECT 32 /* items looked up together */
 
@@ -30,10 +31,7 @@ static void pass_on(struct gossip *g, const struct gossip_link *from, struct gos
 
 static struct clone *clone_find(const struct gossip *g, gossip_id id)
 {
-    for (size_t i = 0; i < g->n_clones; i++)
-        if (g->clones[i].id == id)
-            return &g->clones[i];
-    return NULL;
+    return FIND_BY_VALUE(g->clones, g->n_clones, id, id);
 }
 
 bool spread_is_clone(const struct gossip *g, gossip_id id)
@@ -320,11 +318,7 @@ static void compare(struct gossip *g, struct gossip_link *l, const struct gossip
         give(g, l, m);
 }
 
-static int by_id(const void *a, const void *b)
-{
-    gossip_id x = ((const struct gossip_listed *)a)->id, y = ((const struct gossip_listed *)b)->id;
-    return x < y ? -1 : x > y;
-}
+DEFINE_NUMBER_ORDER(by_id, struct gossip_listed, .id)
 
 static void give_unlisted(struct gossip *g, struct gossip_link *l, uint64_t listed,
                           const struct gossip_listed *sorted, size_t n)
@@ -344,8 +338,7 @@ static void answer_list(struct gossip *g, struct gossip_link *l, const struct go
     struct gossip_message *back = gossip_link_message(g, l);
     _cleanup_(freep) struct gossip_listed *sorted =
         m->n_list > 0 ? xmemdup(m->list, m->n_list * sizeof *m->list) : NULL;
-    if (m->n_list > 0)
-        qsort(sorted, m->n_list, sizeof *sorted, by_id);
+    ARRAY_SORT(sorted, m->n_list, by_id);
     for (size_t i = 0; i < m->n_list; i++)
         if (i == 0 || sorted[i].id != sorted[i - 1].id)
             compare(g, l, &sorted[i], back);

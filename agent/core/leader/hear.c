@@ -190,10 +190,7 @@ static bool may_report(const struct plan_item *i, const char *host)
 
 static const struct asked *find_asked(const struct run *r, uint64_t token)
 {
-    for (size_t i = 0; i < LEADER_ASKED; i++)
-        if (r->asked[i].token == token)
-            return &r->asked[i];
-    return NULL;
+    return FIND_BY_VALUE(r->asked, LEADER_ASKED, token, token);
 }
 
 void leader_reply(struct leader *d, struct step *s, const struct view *view,

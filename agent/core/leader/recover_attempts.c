@@ -36,8 +36,7 @@ void recovery_collect_attempts(struct recovery_round *r)
                 .ended = end_of(r, p, item)};
         }
     }
-    if (r->n_attempts > 0)
-        qsort(r->attempts, r->n_attempts, sizeof *r->attempts, by_uuid_and_time);
+    ARRAY_SORT(r->attempts, r->n_attempts, by_uuid_and_time);
 }
 
 size_t recovery_find_attempts(const struct recovery_round *r, const char *uuid, size_t *ret)

@@ -37,8 +37,7 @@ static size_t collect(const struct state *st, msec wall, struct ending **ret)
                 continue;
             ARRAY_APPEND(*ret, n, cap, (struct ending){p->items[k].move, r});
         }
-    if (n > 0)
-        qsort(*ret, n, sizeof **ret, by_vm_and_time);
+    ARRAY_SORT(*ret, n, by_vm_and_time);
     return n;
 }
 

@@ -258,8 +258,7 @@ static void compose(struct rewrite *x, struct buf *out)
         ARRAY_APPEND(x->members, x->n_members, x->cap_members,
                      (struct member){.key = xstrdup(list_keys[i]), .text = buf_take(&x->lists[i])});
     }
-    if (x->n_members > 0)
-        qsort(x->members, x->n_members, sizeof *x->members, by_member);
+    ARRAY_SORT(x->members, x->n_members, by_member);
     for (size_t i = 0; i < x->n_members; i++) {
         const struct jnode key = {
             .type = J_STRING, .text = x->members[i].key, .len = strlen(x->members[i].key)};

@@ -135,8 +135,7 @@ static void form_moments(FILE *f, const json_t *report)
             add_moment(&m, o, "started_at", "%s of %s begins", text_or(o, "type", "?"), vm);
         add_moment(&m, o, "ended_at", "%s: %s", vm, text_or(o, "state", "?"));
     }
-    if (m.n > 0)
-        qsort(m.items, m.n, sizeof *m.items, compare_texts);
+    ARRAY_SORT(m.items, m.n, compare_texts);
     add_moment(&m, report, "ended_at", "the plan ended: %s", text_or(report, "state", "?"));
     for (size_t i = 0; i < m.n; i++)
         fprintf(f, "- %s\n", m.items[i]);

@@ -1,6 +1,7 @@
 #include "agent/ctl/report/month_hosts.h"
 
 #include "agent/ctl/show/text.h"
+#include "proto/base/order.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
 
@@ -202,8 +203,7 @@ static void add_sleep(const struct month *month, struct host *h, msec from, msec
 static void find_sleep(const struct month *month, struct host *h)
 {
     bool ordered = false; /* this sleep began with an action that is known */
-    if (h->n > 0)
-        qsort(h->moments, h->n, sizeof *h->moments, by_time);
+    ARRAY_SORT(h->moments, h->n, by_time);
     for (size_t i = 0; i + 1 < h->n; i++) {
         struct moment now = h->moments[i], next = h->moments[i + 1];
         ordered = now.sign == SENT_TO_SLEEP || (ordered && now.sign == SEEN_ASLEEP);
@@ -272,17 +272,12 @@ static json_t *saved_json(const struct savings *all, msec span)
         "hours_without_watts", hours(all->without_watts));
 }
 
-static int bound_by_time(const void *a, const void *b)
-{
-    const struct bound *x = a, *y = b;
-    return (x->at > y->at) - (x->at < y->at);
-}
+DEFINE_NUMBER_ORDER(bound_by_time, struct bound, .at)
 
 static void add_bound(struct month_hosts *m, json_t *saved)
 {
     msec possible = 0, covered = 0;
-    if (m->n_bounds > 0)
-        qsort(m->bounds, m->n_bounds, sizeof *m->bounds, bound_by_time);
+    ARRAY_SORT(m->bounds, m->n_bounds, bound_by_time);
     for (size_t i = 0; i + 1 < m->n_bounds; i++) {
         msec lasts = MIN(m->bounds[i + 1].at - m->bounds[i].at, (msec)READING_MS);
         possible += lasts * m->bounds[i].hosts;
@@ -303,8 +298,7 @@ void month_hosts_sum(struct month_hosts *m, msec now, json_t *doc)
     json_t *hosts = json_array();
     int read = 0;
     json_object_clear(m->places);
-    if (m->n > 0)
-        qsort(m->hosts, m->n, sizeof *m->hosts, by_name);
+    ARRAY_SORT(m->hosts, m->n, by_name);
     for (size_t i = 0; i < m->n; i++) {
         find_sleep(&m->month, &m->hosts[i]);
         if (m->hosts[i].present)

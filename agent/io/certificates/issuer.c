@@ -195,10 +195,7 @@ static struct network *network_of(struct issuer *s, const char *name)
 /* Of this question; of none, 0: a free place. */
 static struct waiting *place_of(struct issuer *s, uint64_t token)
 {
-    for (size_t i = 0; i < WAITING_MAX; i++)
-        if (s->waiting[i].token == token)
-            return &s->waiting[i];
-    return NULL;
+    return FIND_BY_VALUE(s->waiting, WAITING_MAX, token, token);
 }
 
 static int ask_voters(struct issuer *s, struct waiting *w, struct err *err)

@@ -244,6 +244,5 @@ void xml_read_metadata(struct domain_xml *d, node_t root)
             read_skein_element(d, n);
     }
     d->of_cloudstack = is_of_cloudstack(root);
-    if (d->vm->n_tags > 1)
-        qsort(d->vm->tags, d->vm->n_tags, sizeof *d->vm->tags, compare_tags);
+    ARRAY_SORT(d->vm->tags, d->vm->n_tags, compare_tags);
 }

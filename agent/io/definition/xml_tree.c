@@ -215,8 +215,7 @@ void strings_add(char ***items, size_t *n, const char *text)
 
 void strings_sort(char **items, size_t n)
 {
-    if (n > 1)
-        qsort(items, n, sizeof *items, compare_texts);
+    ARRAY_SORT(items, n, compare_texts);
 }
 
 void xml_add_attr(char ***items, size_t *n, node_t node, const char *name)

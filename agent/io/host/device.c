@@ -353,8 +353,7 @@ char **device_list(const char *sysfs, size_t *ret_n)
             continue;
         ARRAY_APPEND(ids, n, cap, xstrdup(d.id));
     }
-    if (n > 1)
-        qsort(ids, n, sizeof *ids, compare_texts);
+    ARRAY_SORT(ids, n, compare_texts);
     for (size_t i = 0; i < n; i++) {
         if (kept < DEVICES_MAX && (kept == 0 || strcmp(ids[kept - 1], ids[i]) != 0))
             ids[kept++] = ids[i];

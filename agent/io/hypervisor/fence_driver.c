@@ -82,8 +82,7 @@ static Skein__FenceReport *list(const char *directory)
         if (fence_name_is_valid(host))
             ARRAY_APPEND(hosts, n, cap_hosts, TAKE_PTR(host));
     }
-    if (n > 0)
-        qsort(hosts, n, sizeof *hosts, compare_texts);
+    ARRAY_SORT(hosts, n, compare_texts);
     for (size_t i = 0; i < n; i++)
         list_host(directory, hosts[i], report, &cap);
     texts_free(hosts, n);

@@ -371,8 +371,7 @@ int host_storage(virConnectPtr conn, const char *far_mounts, Skein__HostCapabili
         return -(int)err->code;
     }
     host_add_mounts(pools.mounts, cap);
-    if (cap->n_storage > 1)
-        qsort(cap->storage, cap->n_storage, sizeof *cap->storage, compare_pools);
+    ARRAY_SORT(cap->storage, cap->n_storage, compare_pools);
     *ret = pools;
     return 0;
 }

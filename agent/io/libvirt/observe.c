@@ -672,8 +672,7 @@ static int observe_domains(struct observer *o, virConnectPtr conn, Skein__HostDe
     virDomainStatsRecordListFree(records);
     refresh_autostart(o, conn, detail);
     known_forget_absent(o);
-    if (detail->n_vms > 1)
-        qsort(detail->vms, detail->n_vms, sizeof *detail->vms, compare_vms);
+    ARRAY_SORT(detail->vms, detail->n_vms, compare_vms);
     sum_up(detail);
     return 0;
 }

@@ -48,10 +48,7 @@ const struct model_storage *fit_files_find_pool(const struct model_file *file,
 
 bool fit_files_has_read_only(const struct model_vm *vm)
 {
-    for (int i = 0; i < vm->n_files; i++)
-        if (vm->files[i].read_only == TRI_YES)
-            return true;
-    return false;
+    return FIND_BY_VALUE(vm->files, vm->n_files, read_only, TRI_YES) != NULL;
 }
 
 static bool accepts_file(const struct model_host *h, const struct model_file *file)

@@ -7,10 +7,7 @@
 
 static const struct model_storage *find_storage(const struct model_host *h, const char *name)
 {
-    for (int i = 0; i < h->n_storage; i++)
-        if (h->storage[i].name == name)
-            return &h->storage[i];
-    return NULL;
+    return FIND_BY_VALUE(h->storage, h->n_storage, name, name);
 }
 
 const char *fit_mount(const struct model_host *h, const char *storage)
@@ -108,10 +105,7 @@ static const struct model_storage *find_same(const struct model_host *h,
     const char *mount = fit_mount(from, name);
     if (mount == NULL || (there != NULL && (there->mount == NULL || there->mount == mount)))
         return there;
-    for (int i = 0; i < h->n_storage; i++)
-        if (h->storage[i].mount == mount)
-            return &h->storage[i];
-    return NULL;
+    return FIND_BY_VALUE(h->storage, h->n_storage, mount, mount);
 }
 
 enum fit_code fit_check_storage(const struct model *m, const struct model_vm *vm,

@@ -150,10 +150,7 @@ static void remember_answers(struct survive *x)
 
 bool survive_may_skip_vms(const struct model *m)
 {
-    for (int h = 0; h < m->n_hosts; h++)
-        if (m->hosts[h].can_wake == TRI_YES)
-            return true;
-    return false;
+    return FIND_BY_VALUE(m->hosts, m->n_hosts, can_wake, TRI_YES) != NULL;
 }
 
 static struct survive *look_with(struct lower *l, const struct state *s, int k, bool with_rules,

@@ -33,12 +33,10 @@ int model_refuse_duplicate_vm(const struct parser *p, int index, const char *id)
 static int sort_and_copy(struct parser *p)
 {
     struct model *m = p->m;
-    if (p->n_hosts > 0)
-        qsort(p->hosts, p->n_hosts, sizeof *p->hosts, hosts_by_name);
+    ARRAY_SORT(p->hosts, p->n_hosts, hosts_by_name);
     if (!vms_are_sorted(p))
         qsort(p->vms, p->n_vms, sizeof *p->vms, vms_by_id);
-    if (p->n_rules > 0)
-        qsort(p->rules, p->n_rules, sizeof *p->rules, rules_by_name);
+    ARRAY_SORT(p->rules, p->n_rules, rules_by_name);
     for (size_t i = 1; i < p->n_hosts; i++)
         if (p->hosts[i - 1].host.name == p->hosts[i].host.name)
             return err_set(p->c.err, ERR_INVALID,
@@ -203,11 +201,7 @@ static int find_named(const struct name_index *names, const char *name)
     return v != MODEL_NONE && names->m->vms[v].n_namesakes > 0 ? VM_AMBIGUOUS : v;
 }
 
-static int int_order(const void *a, const void *b)
-{
-    int x = *(const int *)a, y = *(const int *)b;
-    return (x > y) - (x < y);
-}
+DEFINE_NUMBER_ORDER(int_order, int, )
 
 static bool tags_match(const struct model_tags *have, const struct model_tags *want)
 {

@@ -79,7 +79,6 @@ void rule_groups_expand(struct parser *p)
     m->rules = arena_array(p->c.arena, list.n, sizeof *m->rules);
     for (size_t i = 0; i < list.n; i++)
         m->rules[i] = list.items[i];
-    if (list.n > 1)
-        qsort(m->rules, list.n, sizeof *m->rules, by_name);
+    ARRAY_SORT(m->rules, list.n, by_name);
     free(list.items);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "planner/core/search/state_parts.h"
+#include "proto/base/order.h"
 
 /* How many of the members from i on share its domain. */
 static int run_length(const struct kind_member *m, int i, int n)
@@ -272,11 +273,7 @@ const struct kind *kind_of(const struct inst_rule *r)
     return &kinds[r->kind];
 }
 
-static int by_domain(const void *a, const void *b)
-{
-    const struct kind_member *x = a, *y = b;
-    return (x->domain > y->domain) - (x->domain < y->domain);
-}
+DEFINE_NUMBER_ORDER(by_domain, struct kind_member, .domain)
 
 int64_t kind_count(const struct inst_rule *r, struct kind_member *members, int n)
 {

@@ -149,8 +149,7 @@ void tzdata_refresh(void)
     db.is_loaded = true;
     read_version();
     nftw(DIRECTORY, visit, 8, FTW_PHYS | FTW_ACTIONRETVAL);
-    if (db.n > 0)
-        qsort(db.zones, db.n, sizeof *db.zones, by_name);
+    ARRAY_SORT(db.zones, db.n, by_name);
 }
 
 const struct tz_zone *tzdata_find(const char *name)

@@ -5,6 +5,7 @@
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
 #include "proto/base/clock.h"
+#include "proto/base/order.h"
 #include "proto/canon.h"
 
 /* The search stops early enough to say what it has found. */
@@ -297,17 +298,10 @@ static enum plan_action_type fallback_of(const struct evaluation *e,
 
 static bool acts_on(const struct planner_result *r, int vm)
 {
-    for (int i = 0; i < r->n_actions; i++)
-        if (r->actions[i].vm == vm)
-            return true;
-    return false;
+    return FIND_BY_VALUE(r->actions, r->n_actions, vm, vm) != NULL;
 }
 
-static int by_vm(const void *a, const void *b)
-{
-    const struct planner_action *x = a, *y = b;
-    return (x->vm > y->vm) - (x->vm < y->vm);
-}
+DEFINE_NUMBER_ORDER(by_vm, struct planner_action, .vm)
 
 /* The drain's fallback, in a step of its own behind all moves: they may fail, and these need them
  * not. Why the VM cannot move stays said among the refusals. */

@@ -73,10 +73,7 @@ static const struct planner_refusal *refusal_of(const struct planner_result *r, 
 
 static const struct planner_action *action_of(const struct planner_result *r, int vm)
 {
-    for (int i = 0; i < r->n_actions; i++)
-        if (r->actions[i].vm == vm)
-            return &r->actions[i];
-    return NULL;
+    return FIND_BY_VALUE(r->actions, r->n_actions, vm, vm);
 }
 
 /* A drain does not stop a VM because of a temporary obstacle. */
