@@ -104,8 +104,7 @@ static void set_life(const struct plan *p, json_t *o)
     json_object_set_new(o, "state", json_string(plan_state_name(p->state)));
     json_object_set_new(o, "state_reason", text_json(p->reason));
     json_object_set_new(o, "author", text_json(p->put->author));
-    if (plan_rolls_back(p) != NULL)
-        json_object_set_new(o, "rolls_back", json_string(plan_rolls_back(p)));
+    json_put_string(o, "rolls_back", plan_rolls_back(p));
     json_object_set_new(o, "origins", plan_origins_json(p));
     json_object_set_new(o, "made_at", canon_time((uint64_t)p->made_at));
     json_object_set_new(o, "changed_at", canon_time((uint64_t)p->changed_at));
