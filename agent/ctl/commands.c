@@ -87,7 +87,7 @@ static const struct command plan_commands[] = {
     {"fit", "Calculate how many more VMs of a given size fit", cmd_plan_fit},
 };
 
-int cmd_plan(int argc, char **argv)
+static int cmd_plan(int argc, char **argv)
 {
     return commands_run("skein plan", plan_commands, ARRAY_SIZE(plan_commands), NULL, argc, argv);
 }
@@ -152,7 +152,7 @@ static const struct command host_commands[] = {
     {"drill", "Test that a host wakes from standby", host_drill},
 };
 
-int cmd_host(int argc, char **argv)
+static int cmd_host(int argc, char **argv)
 {
     return commands_run("skein host", host_commands, ARRAY_SIZE(host_commands), NULL, argc, argv);
 }
