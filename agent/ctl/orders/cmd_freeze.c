@@ -164,7 +164,6 @@ static int hold_locally(const struct cli *cli, int64_t seconds, const char *reas
 {
     const char *vm = cli->operands[0];
     msec until = (args_now() / 1000 + seconds + 1) * 1000;
-    char time[TIME_TEXT_SIZE];
     struct err err = {0};
     int rc;
     if (seconds == 0)
@@ -175,7 +174,7 @@ static int hold_locally(const struct cli *cli, int64_t seconds, const char *reas
         rc = local_hold_set(vm, until, reason, &err);
     if (rc < 0)
         return cli_failed(&err);
-    time_format(until, time);
+    const char *time = TIME_TEXT(until);
     _cleanup_json_ json_t *result =
         json_pack("{s:o?, s:s?}", "vm", json_string(vm), "until", seconds > 0 ? time : NULL);
     if (cli->format == CLI_JSON)

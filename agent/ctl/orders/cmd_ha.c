@@ -62,16 +62,6 @@ static const char enable_warning[] =
     "If you add fence devices, Skein powers off a hung host, including its unprotected VMs.\n"
     "Enable high availability?";
 
-static int parse_per_hour(const struct cli *cli, const char *text, json_t *command)
-{
-    int64_t n;
-    if (!quantity_parse_count(text, 0, FENCES_PER_HOUR_MAX, &n))
-        return cli_usage(cli, "--fences-per-hour: expected a number from 0 to %d",
-                         FENCES_PER_HOUR_MAX);
-    json_object_set_new(command, "fences_per_hour", json_integer(n));
-    return 0;
-}
-
 static bool has_tag(const json_t *vms, const char *selector)
 {
     size_t len = strcspn(selector, "=");
@@ -131,7 +121,7 @@ static CLI_COMMAND(
     EXAMPLES("  skein ha enable\n"
              "  skein ha enable --tag tier=gold --tag critical --yes\n"))
 {
-    int64_t seconds = 0;
+    int64_t seconds = 0, per_hour = 0;
     int rc;
     _cleanup_json_ json_t *ha = NULL;
     _cleanup_json_ json_t *command =
@@ -146,8 +136,12 @@ static CLI_COMMAND(
         return cli_usage(cli, "%s", err->msg);
     if (a.timeout != NULL)
         json_object_set_new(command, "fence_timeout_s", json_integer(seconds));
-    if ((a.per_hour != NULL && (rc = parse_per_hour(cli, a.per_hour, command)) != 0) ||
-        (rc = sign_check(cli, &a.sign)) != 0)
+    if (a.per_hour != NULL && !quantity_parse_count(a.per_hour, 0, FENCES_PER_HOUR_MAX, &per_hour))
+        return cli_usage(cli, "--fences-per-hour: expected a number from 0 to %d",
+                         FENCES_PER_HOUR_MAX);
+    if (a.per_hour != NULL)
+        json_object_set_new(command, "fences_per_hour", json_integer(per_hour));
+    if ((rc = sign_check(cli, &a.sign)) != 0)
         return rc;
     if (ha_fetch(cli, "-", &ha, err) < 0) /* no host has this name, so no VMs are listed */
         return cli_failed(err);
@@ -391,9 +385,8 @@ static CLI_PLAIN_COMMAND(
     _cleanup_json_ json_t *ha = NULL, *doc = NULL;
     const json_t *vm;
     if (ha_fetch(cli, NULL, &ha, err) < 0 ||
-        vm_find(json_object_get(ha, "vms"), cli->operands[0], &vm, err) < 0)
-        return cli_failed(err);
-    if (cli_fetch(cli, &doc, err, "/v1/vms/%s/definition", text_or(vm, "uuid", "?")) < 0)
+        vm_find(json_object_get(ha, "vms"), cli->operands[0], &vm, err) < 0 ||
+        cli_fetch(cli, &doc, err, "/v1/vms/%s/definition", text_or(vm, "uuid", "?")) < 0)
         return cli_failed(err);
     if (cli->format == CLI_JSON) {
         cli_print_json(doc);

@@ -14,11 +14,6 @@
 
 /* ---- for people ---- */
 
-static bool is_about(const json_t *o, const char *vm)
-{
-    return vm == NULL || strcmp(text_or(o, "vm", ""), vm) == 0;
-}
-
 /* What the goal asks for may cost more than staying: the cost is of the placement alone. */
 static void explain_staying(int64_t cost, bool first)
 {
@@ -69,14 +64,6 @@ static void explain_action(const json_t *action, size_t step)
     if (fit != QUANTITY_UNKNOWN)
         printf("          %lld host%s can run this VM\n", (long long)fit, fit == 1 ? "" : "s");
     explain_alternatives(action);
-}
-
-static void explain_moves(const json_t *doc, const char *vm)
-{
-    JSON_EACH_AT (i, step, json_at(doc, "body.steps"))
-        JSON_EACH (action, json_object_get(step, "actions"))
-            if (is_about(action, vm))
-                explain_action(action, i + 1);
 }
 
 /* ---- for programs ---- */
@@ -159,7 +146,10 @@ CLI_COMMAND(
     printf("plan %s: %s\n", text_or(doc, "id", "?"), text_or(doc, "body.reason", "-"));
     if (json_array_size(json_at(doc, "body.steps")) == 0)
         printf("there is nothing to do\n");
-    explain_moves(doc, vm);
+    JSON_EACH_AT (i, step, json_at(doc, "body.steps"))
+        JSON_EACH (action, json_object_get(step, "actions"))
+            if (vm == NULL || has_text(action, "vm", vm))
+                explain_action(action, i + 1);
     plan_view_refusals(stdout, doc, vm);
     return 0;
 }
