@@ -16,15 +16,13 @@
 static void settle(struct consensus *c);
 static void end(struct consensus *c);
 
-void consensus_enter(void *arg)
+void consensus_enter(struct consensus *c)
 {
-    struct consensus *c = arg;
     c->depth++;
 }
 
-void consensus_leave(void *arg)
+void consensus_leave(struct consensus *c)
 {
-    struct consensus *c = arg;
     if (c->depth == 1)
         settle(c);
     c->depth--;
@@ -44,9 +42,8 @@ static void fail(struct consensus *c, const struct err *err)
 
 static void notice_failure(struct consensus *c)
 {
-    const struct err *disk = raft_backend_failure(c->backend);
-    if (disk != NULL)
-        fail(c, disk);
+    if (c->backend->failure.code != ERR_OK)
+        fail(c, &c->backend->failure);
     if (c->failed || c->closing || c->raft.state != RAFT_UNAVAILABLE)
         return;
     struct err err;
@@ -111,7 +108,7 @@ static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
 {
     struct consensus *c = fsm->data;
     struct err err;
-    uint64_t index = raft_backend_restoring(c->backend);
+    uint64_t index = c->backend->restoring;
     if (c->cb.restore(c->cb.arg, index, buf->base, buf->len, &err) < 0) {
         err_wrap(&err, "cannot restore the replicated state at log entry %llu",
                  (unsigned long long)index);
@@ -268,17 +265,12 @@ static bool start_barrier(struct consensus *c)
     return true;
 }
 
-static const char *voter_name(const struct consensus *c, raft_id id)
-{
-    return id >= 1 && id <= c->conf.n_voters ? c->voters[id - 1] : NULL;
-}
-
 static struct role current_role(struct consensus *c)
 {
     struct role role = {.term = c->raft.current_term};
     if (c->failed || c->closing)
         return role;
-    if (raft_backend_promises(c->backend))
+    if (c->backend->promises > 0)
         return (struct role){.term = c->told.term};
     role.leader = is_ready_leader(c);
     raft_id id;
@@ -286,8 +278,8 @@ static struct role current_role(struct consensus *c)
     raft_leader(&c->raft, &id, &address);
     if (role.leader)
         role.host = c->voters[c->self];
-    else if (c->raft.state == RAFT_FOLLOWER)
-        role.host = voter_name(c, id);
+    else if (c->raft.state == RAFT_FOLLOWER && id >= 1 && id <= c->conf.n_voters)
+        role.host = c->voters[id - 1];
     return role;
 }
 
@@ -367,8 +359,9 @@ int consensus_receive(struct consensus *c, const char *from_host, const uint8_t 
 }
 
 /* Do what can be done at once, but call nobody back: see quiet. */
-static void leave_quietly(struct consensus *c)
+static void settle_quietly(struct consensus *c)
 {
+    consensus_enter(c);
     bool before = c->quiet;
     c->quiet = true;
     consensus_leave(c);
@@ -411,8 +404,7 @@ int consensus_propose(struct consensus *c, const void *bytes, size_t len, consen
     *c->waiting_end = p;
     c->waiting_end = &p->next;
     c->proposals++;
-    consensus_enter(c);
-    leave_quietly(c);
+    settle_quietly(c);
     return 0;
 }
 
@@ -424,7 +416,7 @@ static raft_id voter_id(const struct consensus *c, const char *host)
 
 int consensus_transfer(struct consensus *c, const char *host, struct err *err)
 {
-    if (c->failed || c->closing || !is_ready_leader(c))
+    if (!is_ready_leader(c))
         return not_leader(c, err);
     if (is_handing_over(c))
         return err_set(err, ERR_CONFLICT, "a leadership transfer is already in progress");
@@ -436,14 +428,13 @@ int consensus_transfer(struct consensus *c, const char *host, struct err *err)
                        "cannot transfer leadership to %s: it is not one of the other voters", host);
     c->transfer_to = host != NULL ? id : ANY_VOTER;
     c->transfer_until = c->seams.clock.now(c->seams.clock.arg) + c->conf.election_timeout_ms;
-    consensus_enter(c);
-    leave_quietly(c);
+    settle_quietly(c);
     return 0;
 }
 
 uint64_t consensus_group(const struct consensus *c)
 {
-    return raft_backend_group(c->backend);
+    return c->backend->wire.group;
 }
 
 void consensus_status(const struct consensus *c, struct consensus_status *ret)
@@ -453,12 +444,10 @@ void consensus_status(const struct consensus *c, struct consensus_status *ret)
                                      .leader_host = c->told.host,
                                      .term = r->current_term,
                                      .commit_index = r->commit_index,
-                                     .applied_index = r->last_applied,
                                      .last_index = raft_last_index((struct raft *)r),
                                      .snapshot_index = libraft_snapshot_index(r),
-                                     .proposals = c->proposals,
                                      .failed = c->failed,
-                                     .refused_messages = raft_backend_refused(c->backend)};
+                                     .refused_messages = c->backend->refused};
 }
 
 /* ---- closing ---- */
@@ -469,7 +458,6 @@ void consensus_free(struct consensus *c)
         raft_backend_free(c->backend);
     for (size_t i = 0; i < ARRAY_SIZE(c->voters); i++)
         free(c->voters[i]);
-    free(c->cluster);
     free(c);
 }
 

@@ -111,8 +111,7 @@ uint64_t consensus_group(const struct consensus *c);
 struct consensus_status {
     bool leader;             /* as told by on_role */
     const char *leader_host; /* lives as long as the consensus; NULL: nobody known */
-    uint64_t term, commit_index, applied_index, last_index, snapshot_index;
-    size_t proposals; /* not yet answered */
+    uint64_t term, commit_index, last_index, snapshot_index;
     bool failed;
     uint64_t refused_messages; /* not from a voter, or not sound */
 };

@@ -1,8 +1,8 @@
-/* consensus_impl.h - what consensus.c (the work) and consensus_open.c (the beginning) share. */
+/* consensus_impl.h - what consensus.c (the work), consensus_open.c and raft_disk.c share. */
 #ifndef SKEIN_AGENT_IO_CONSENSUS_CONSENSUS_IMPL_H
 #define SKEIN_AGENT_IO_CONSENSUS_CONSENSUS_IMPL_H
 
-#include "agent/io/consensus/raft_io.h"
+#include "agent/io/consensus/raft_backend.h"
 #include "proto/base/util.h"
 
 /* One group at a time is under way: libraft commits only up to what its leader wrote last, so a
@@ -26,7 +26,6 @@ struct role {
 struct consensus {
     struct consensus_conf conf; /* voters: owned copies, sorted */
     char *voters[CONSENSUS_VOTERS_MAX];
-    char *cluster;
     size_t self;
     struct consensus_callbacks cb;
     struct consensus_seams seams;
@@ -68,8 +67,8 @@ struct consensus {
 };
 
 /* Around everything that reaches libraft; what follows from it is done in the last leave. */
-void consensus_enter(void *consensus);
-void consensus_leave(void *consensus);
+void consensus_enter(struct consensus *c);
+void consensus_leave(struct consensus *c);
 
 void consensus_set_fsm(struct consensus *c);
 /* How long the log gets beside a state of that size, where the configuration does not say. */

@@ -63,15 +63,9 @@ static int check_conf(struct consensus *c, const struct consensus_conf *conf, st
     return copy_voters(c, conf, err);
 }
 
-static int backend_send(void *arg, const char *host, const uint8_t *bytes, size_t len)
+static int new_backend(struct consensus *c, const char *cluster, struct err *err)
 {
-    struct consensus *c = arg;
-    return c->cb.send(c->cb.arg, host, bytes, len);
-}
-
-static int new_backend(struct consensus *c, struct err *err)
-{
-    struct raft_backend_conf conf = {.cluster = c->cluster,
+    struct raft_backend_conf conf = {.cluster = cluster,
                                      .voters = (const char *const *)c->voters,
                                      .n_voters = c->conf.n_voters,
                                      .self = c->self,
@@ -81,10 +75,9 @@ static int new_backend(struct consensus *c, struct err *err)
                                      .election_timeout_ms = c->conf.election_timeout_ms,
                                      .disk = c->seams.disk,
                                      .clock = c->seams.clock,
-                                     .arg = c,
-                                     .send = backend_send,
-                                     .enter = consensus_enter,
-                                     .leave = consensus_leave};
+                                     .consensus = c,
+                                     .arg = c->cb.arg,
+                                     .send = c->cb.send};
     c->conf.group = NULL; /* the caller's */
     return raft_backend_new(&conf, &c->backend, err);
 }
@@ -123,7 +116,7 @@ static int start_raft(struct consensus *c, struct err *err)
 {
     struct raft *r = &c->raft;
     consensus_set_fsm(c);
-    if (raft_init(r, raft_backend_io(c->backend), &c->fsm, c->self + 1, c->voters[c->self]) != 0)
+    if (raft_init(r, &c->backend->io, &c->fsm, c->self + 1, c->voters[c->self]) != 0)
         return err_set(err, ERR_NO_MEMORY, "raft: %s", raft_errmsg(r));
     c->raft_ready = true;
     r->data = c;
@@ -141,14 +134,6 @@ static int start_raft(struct consensus *c, struct err *err)
     return 0;
 }
 
-/* Opening failed after raft_init: close at once. The disk has nothing under way then. */
-static void abandon(struct consensus *c)
-{
-    c->closing = true;
-    raft_close(&c->raft, NULL);
-    raft_backend_finish_close(c->backend);
-}
-
 int consensus_open_over(const struct consensus_conf *conf, const struct consensus_seams *seams,
                         const struct consensus_callbacks *cb, struct consensus **ret,
                         struct err *err)
@@ -157,16 +142,18 @@ int consensus_open_over(const struct consensus_conf *conf, const struct consensu
     c->cb = *cb;
     c->seams = *seams;
     c->waiting_end = &c->waiting;
-    c->cluster = xstrdup(conf->cluster);
     int rv;
-    if ((rv = check_conf(c, conf, err)) < 0 || (rv = new_backend(c, err)) < 0)
+    if ((rv = check_conf(c, conf, err)) < 0 || (rv = new_backend(c, conf->cluster, err)) < 0)
         return rv;
     c->quiet = true;
     consensus_enter(c);
     rv = start_raft(c, err);
     if (rv < 0) {
-        if (c->raft_ready)
-            abandon(c);
+        if (c->raft_ready) { /* close at once: the disk has nothing under way */
+            c->closing = true;
+            raft_close(&c->raft, NULL);
+            raft_backend_finish_close(c->backend);
+        }
         return rv;
     }
     consensus_leave(c);

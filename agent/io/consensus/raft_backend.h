@@ -1,5 +1,5 @@
 /* raft_backend.h - what the three files of raft_io.h's backend share: raft_io.c (life), raft_net.c
- * (messages and the guards on them), raft_disk.c (the log). For them only. */
+ * (messages and the guards on them), raft_disk.c (the log). consensus.c reads its state. */
 #ifndef SKEIN_AGENT_IO_CONSENSUS_RAFT_BACKEND_H
 #define SKEIN_AGENT_IO_CONSENSUS_RAFT_BACKEND_H
 
@@ -64,12 +64,12 @@ struct raft_backend {
     uint64_t term, vote; /* as on the disk, or on their way there: */
     size_t promises;     /* so many are. Until none is, nothing is said, and no term begun */
     uint64_t next_index; /* of the next append */
-    uint64_t restoring;  /* see raft_backend_restoring */
+    uint64_t restoring;  /* the last entry in the snapshot that libraft is restoring */
     struct later *later, **later_end;
     struct disk_work *stuck; /* the disk failed: answered at close */
     size_t disk_busy, appends_busy;
     bool drain; /* truncated while appends were under way: take no entries until they are done */
-    struct err failure;
+    struct err failure; /* code ERR_OK while the disk works */
     uint64_t refused;
 
     /* This log and that of match_term's leader are alike up to match_index. */

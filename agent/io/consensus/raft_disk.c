@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "proto/base/util.h"
+#include "agent/io/consensus/consensus_impl.h"
 
 static struct disk_work *work_new(struct raft_backend *b, int kind)
 {
@@ -85,7 +85,7 @@ static void on_written(void *arg, const struct err *err)
     struct disk_work *w = arg;
     struct raft_backend *b = w->b;
     int kind = w->kind;
-    b->conf.enter(b->conf.arg);
+    consensus_enter(b->conf.consensus);
     work_ended(b, kind);
     if (err != NULL && !b->closing)
         set_aside(w, err);
@@ -95,7 +95,7 @@ static void on_written(void *arg, const struct err *err)
         raft_net_deliver_held(b);
     if (kind == WORK_PROMISE && err == NULL && --b->promises == 0 && !b->closing)
         raft_net_keep_promises(b);
-    b->conf.leave(b->conf.arg);
+    consensus_leave(b->conf.consensus);
 }
 
 /* What a failed disk does not take waits for the end, too: libraft is not told of it, which would
@@ -183,7 +183,7 @@ static void on_snapshot_read(void *arg, const struct err *err, struct store_raft
 {
     struct disk_work *w = arg;
     struct raft_backend *b = w->b;
-    b->conf.enter(b->conf.arg);
+    consensus_enter(b->conf.consensus);
     work_ended(b, w->kind);
     if (err != NULL || b->closing) {
         answer_work(w, b->closing ? RAFT_CANCELED : RAFT_IOERR);
@@ -191,7 +191,7 @@ static void on_snapshot_read(void *arg, const struct err *err, struct store_raft
         w->get->cb(w->get, snapshot_of(b, snap), 0);
         free(w);
     }
-    b->conf.leave(b->conf.arg);
+    consensus_leave(b->conf.consensus);
 }
 
 int raft_disk_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req,

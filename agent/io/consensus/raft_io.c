@@ -147,11 +147,6 @@ static int make_configuration(struct raft_backend *b, struct err *err)
     return 0;
 }
 
-uint64_t raft_backend_group(const struct raft_backend *b)
-{
-    return b->wire.group;
-}
-
 DEFINE_CLEANUP(struct raft_backend, raft_backend_free)
 
 int raft_backend_new(const struct raft_backend_conf *conf, struct raft_backend **ret,
@@ -197,29 +192,4 @@ void raft_backend_free(struct raft_backend *b)
     raft_configuration_close(&b->configuration);
     raft_free(b->wire.encoded.base);
     free(b);
-}
-
-struct raft_io *raft_backend_io(struct raft_backend *b)
-{
-    return &b->io;
-}
-
-const struct err *raft_backend_failure(const struct raft_backend *b)
-{
-    return b->failure.code == ERR_OK ? NULL : &b->failure;
-}
-
-bool raft_backend_promises(const struct raft_backend *b)
-{
-    return b->promises > 0;
-}
-
-uint64_t raft_backend_restoring(const struct raft_backend *b)
-{
-    return b->restoring;
-}
-
-uint64_t raft_backend_refused(const struct raft_backend *b)
-{
-    return b->refused;
 }

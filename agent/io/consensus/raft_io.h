@@ -51,7 +51,7 @@ struct raft_clock {
 struct raft_backend;
 
 struct raft_backend_conf {
-    const char *cluster;
+    const char *cluster;       /* borrowed by raft_backend_new */
     const char *const *voters; /* sorted; a voter's id is its place, from 1; borrowed */
     size_t n_voters;
     size_t self;          /* place of this one, from 0 */
@@ -61,11 +61,9 @@ struct raft_backend_conf {
     bool eager; /* see consensus.h */
     struct raft_disk disk;
     struct raft_clock clock;
-    void *arg; /* of the functions below */
+    struct consensus *consensus; /* entered around libraft's work after a disk operation */
+    void *arg;                   /* of send */
     int (*send)(void *arg, const char *host, const uint8_t *bytes, size_t len);
-    /* Something arrived or was written: called with enter before and leave after libraft's work. */
-    void (*enter)(void *arg);
-    void (*leave)(void *arg);
 };
 
 /* The voters (sorted, numbered from 1) as the log names them, the same bytes everywhere; both are
@@ -78,7 +76,6 @@ int raft_backend_new(const struct raft_backend_conf *conf, struct raft_backend *
                      struct err *err);
 void raft_backend_free(struct raft_backend *b);
 
-struct raft_io *raft_backend_io(struct raft_backend *b);
 int raft_backend_receive(struct raft_backend *b, const char *from_host, const uint8_t *bytes,
                          size_t len, struct err *err);
 void raft_backend_tick(struct raft_backend *b);
@@ -88,15 +85,6 @@ bool raft_backend_flush(struct raft_backend *b);
 
 /* After raft_close: true when all has been answered and libraft has closed, once. */
 bool raft_backend_finish_close(struct raft_backend *b);
-
-/* NULL while the disk works. */
-const struct err *raft_backend_failure(const struct raft_backend *b);
-/* A term or a vote is on its way to the disk: for the others this voter is where it was. */
-bool raft_backend_promises(const struct raft_backend *b);
-uint64_t raft_backend_group(const struct raft_backend *b);
-/* The last entry in the snapshot that libraft restores just now. */
-uint64_t raft_backend_restoring(const struct raft_backend *b);
-uint64_t raft_backend_refused(const struct raft_backend *b);
 
 /* consensus_open over other seams; no timer runs: call consensus_tick every few ms of that clock.
  */

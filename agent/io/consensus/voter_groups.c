@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base/log.h"
+#include "proto/codec.h"
 #include "proto/raft.pb-c.h"
 
 #define SAY_EVERY_MS 100 /* to whoever has to hear of the next group */
@@ -73,10 +74,8 @@ static void say_to(struct voter_groups *c, const char *to)
     voter_history_free(part);
     m.kind_case = SKEIN__RAFT_MESSAGE__KIND_ENDED;
     m.ended = (ProtobufCBinaryData){.data = groups, .len = len};
-    size_t packed_len = skein__raft_message__get_packed_size(&m);
-    _cleanup_(freep) uint8_t *packed = xmalloc(packed_len);
-    skein__raft_message__pack(&m, packed);
-    c->cb.send(c->cb.arg, to, packed, packed_len);
+    _cleanup_(freep) uint8_t *packed = codec_pack(&m.base, &len);
+    c->cb.send(c->cb.arg, to, packed, len);
 }
 
 static bool may_say(struct voter_groups *c)
