@@ -1,7 +1,6 @@
 /* The audit: records are the leaves of a Merkle tree whose nodes are kept beside them, so that a
  * root and a proof cost some 20 rows; and the walk that needs nothing but the file. */
-#include "agent/io/store/db.h"
-#include "proto/base/util.h"
+#include "agent/io/store/request.h"
 
 /* ---- nodes ---- */
 
@@ -97,21 +96,15 @@ int store_db_audit_append(struct store_db *db, const struct store_op *op, struct
     return rv < 0 ? rv : merkle_append(&db->audit, hash, node_put, db, err);
 }
 
-void store_db_audit_head(const struct store_db *db, uint64_t *ret_size, uint8_t ret_root[HASH_SIZE])
+int store_read_proof(struct store_db *db, struct request *r, struct err *err)
 {
-    *ret_size = db->audit.size;
-    merkle_root(&db->audit, ret_root);
-}
-
-int store_db_audit_proof(struct store_db *db, enum store_proof kind, uint64_t from, uint64_t size,
-                         struct merkle_proof *ret, struct err *err)
-{
-    if (size > db->audit.size)
+    if (r->size > db->audit.size)
         return err_set(err, ERR_INVALID,
                        "the audit log has %llu records, but a proof for %llu was requested",
-                       (unsigned long long)db->audit.size, (unsigned long long)size);
-    return kind == STORE_PROOF_INCLUSION ? merkle_inclusion(node_get, db, from, size, ret, err)
-                                         : merkle_consistency(node_get, db, from, size, ret, err);
+                       (unsigned long long)db->audit.size, (unsigned long long)r->size);
+    if (r->proof_kind == STORE_PROOF_INCLUSION)
+        return merkle_inclusion(node_get, db, r->from_seq, r->size, &r->proof, err);
+    return merkle_consistency(node_get, db, r->from_seq, r->size, &r->proof, err);
 }
 
 /* ---- the walk ---- */

@@ -143,11 +143,6 @@ void store_db_note_free(struct store_db *db)
     db->busy_told = false;
 }
 
-void store_db_hurry(struct store_db *db)
-{
-    atomic_store(&db->closing, true);
-}
-
 /* ---- opening ---- */
 
 /* Two agents on one state directory would each believe that they remember: never both. */
@@ -266,11 +261,6 @@ static int open_locked(struct store_db *db, struct err *err)
     if ((rv = set_up(db, err)) < 0 || (rv = migrate(db, err)) < 0)
         return rv;
     return db->kind == STORE_OF_HOST ? store_db_audit_load(db, err) : 0;
-}
-
-void store_db_release_memory(struct store_db *db)
-{
-    sqlite3_db_release_memory(db->sql);
 }
 
 DEFINE_CLEANUP(struct store_db, store_db_close)

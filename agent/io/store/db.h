@@ -143,9 +143,7 @@ int store_compress(const void *data, size_t len, void **ret, size_t *ret_len, st
 int store_uncompress(const void *data, size_t len, void **ret, size_t *ret_len, struct err *err);
 
 int store_db_open(const struct store_conf *conf, struct store_db **ret, struct err *err);
-void store_db_release_memory(struct store_db *db); /* empties the page cache */
 void store_db_close(struct store_db *db);
-void store_db_hurry(struct store_db *db);     /* it is to be closed soon; from any thread */
 void store_db_note_free(struct store_db *db); /* no other process holds it any more */
 
 /* One transaction. A failed operation or commit rolls back, and all later writes fail. */
@@ -158,10 +156,5 @@ void store_db_rollback(struct store_db *db);
 
 int store_db_audit_load(struct store_db *db, struct err *err);
 int store_db_audit_append(struct store_db *db, const struct store_op *op, struct err *err);
-/* As of the last operation applied. */
-void store_db_audit_head(const struct store_db *db, uint64_t *ret_size,
-                         uint8_t ret_root[HASH_SIZE]);
-int store_db_audit_proof(struct store_db *db, enum store_proof kind, uint64_t from, uint64_t size,
-                         struct merkle_proof *ret, struct err *err);
 
 #endif

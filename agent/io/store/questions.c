@@ -18,15 +18,13 @@ static int ask_pairs(struct store *s, struct request *question, store_each_cb ea
 
 int store_journal_load(struct store *s, store_each_cb each, void *arg, struct err *err)
 {
-    static const struct request_kind kind = {.read = store_read_journal};
-    return ask_pairs(s, store_request_new(&kind, NULL), each, arg, err);
+    return ask_pairs(s, store_request_new(store_read_journal, NULL, NULL), each, arg, err);
 }
 
 int store_kv_load(struct store *s, const char *prefix, store_each_cb each, void *arg,
                   struct err *err)
 {
-    static const struct request_kind kind = {.read = store_read_values};
-    struct request *r = store_request_new(&kind, NULL);
+    struct request *r = store_request_new(store_read_values, NULL, NULL);
     r->key = xstrdup(prefix);
     return ask_pairs(s, r, each, arg, err);
 }
@@ -34,8 +32,8 @@ int store_kv_load(struct store *s, const char *prefix, store_each_cb each, void 
 int store_kv_get(struct store *s, const char *key, void **ret_value, size_t *ret_len,
                  struct err *err)
 {
-    static const struct request_kind kind = {.read = store_read_value};
-    _cleanup_(store_request_freep) struct request *r = store_request_new(&kind, NULL);
+    _cleanup_(store_request_freep) struct request *r =
+        store_request_new(store_read_value, NULL, NULL);
     r->key = xstrdup(key);
     int rv = store_ask(s, r, err);
     if (rv < 0)
@@ -47,8 +45,8 @@ int store_kv_get(struct store *s, const char *key, void **ret_value, size_t *ret
 
 int store_raft_load(struct store *s, struct store_raft_state *ret, struct err *err)
 {
-    static const struct request_kind kind = {.read = store_read_raft};
-    _cleanup_(store_request_freep) struct request *r = store_request_new(&kind, NULL);
+    _cleanup_(store_request_freep) struct request *r =
+        store_request_new(store_read_raft, NULL, NULL);
     int rv = store_ask(s, r, err);
     if (rv < 0)
         return rv;
@@ -67,17 +65,11 @@ static void answer_audit(struct request *r, const struct err *err)
 int store_audit_list(struct store *s, uint64_t from_seq, size_t limit, store_audit_cb cb, void *arg,
                      struct err *err)
 {
-    static const struct request_kind kind = {.read = store_read_audit, .answer = answer_audit};
-    struct request *r = store_request_new(&kind, arg);
+    struct request *r = store_request_new(store_read_audit, answer_audit, arg);
     r->from_seq = from_seq;
     r->limit = MIN(limit, (size_t)LIST_MAX);
     r->cb.audit = cb;
     return store_ask_later(s, r, err);
-}
-
-static int read_proof(struct store_db *db, struct request *r, struct err *err)
-{
-    return store_db_audit_proof(db, r->proof_kind, r->from_seq, r->size, &r->proof, err);
 }
 
 static void answer_proof(struct request *r, const struct err *err)
@@ -88,8 +80,7 @@ static void answer_proof(struct request *r, const struct err *err)
 int store_audit_proof(struct store *s, enum store_proof proof, uint64_t from, uint64_t size,
                       store_proof_cb cb, void *arg, struct err *err)
 {
-    static const struct request_kind kind = {.read = read_proof, .answer = answer_proof};
-    struct request *r = store_request_new(&kind, arg);
+    struct request *r = store_request_new(store_read_proof, answer_proof, arg);
     r->proof_kind = proof;
     r->from_seq = from;
     r->size = size;
@@ -105,8 +96,7 @@ static void answer_data(struct request *r, const struct err *err)
 int store_snapshot_get(struct store *s, const char *digest, store_data_cb cb, void *arg,
                        struct err *err)
 {
-    static const struct request_kind kind = {.read = store_read_snapshot, .answer = answer_data};
-    struct request *r = store_request_new(&kind, arg);
+    struct request *r = store_request_new(store_read_snapshot, answer_data, arg);
     r->key = xstrdup(digest);
     r->cb.data = cb;
     return store_ask_later(s, r, err);
@@ -119,9 +109,7 @@ static void answer_raft_snapshot(struct request *r, const struct err *err)
 
 int store_raft_snapshot_get(struct store *s, store_raft_snapshot_cb cb, void *arg, struct err *err)
 {
-    static const struct request_kind kind = {.read = store_read_raft_snapshot,
-                                             .answer = answer_raft_snapshot};
-    struct request *r = store_request_new(&kind, arg);
+    struct request *r = store_request_new(store_read_raft_snapshot, answer_raft_snapshot, arg);
     r->cb.raft_snapshot = cb;
     return store_ask_later(s, r, err);
 }

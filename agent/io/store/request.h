@@ -21,19 +21,17 @@ typedef int store_reader(struct store_db *db, struct request *r, struct err *err
 store_reader store_read_journal, store_read_values; /* into pairs, in the order of keys */
 store_reader store_read_value, store_read_snapshot; /* into data */
 store_reader store_read_audit;                      /* into audit */
+store_reader store_read_proof;                      /* into proof */
 store_reader store_read_raft;                       /* into raft */
 store_reader store_read_raft_snapshot;              /* into raft.snapshot */
 
-struct request_kind {
-    store_reader *read; /* NULL: it writes */
-    void (*answer)(struct request *r, const struct err *err);
-};
+typedef void store_answer(struct request *r, const struct err *err);
 
 struct request {
     struct request *next;
-    const struct request_kind *kind;
-    struct err err;  /* code ERR_OK: it went well */
-    bool waited_for; /* by the loop thread, which releases it */
+    store_reader *read;   /* NULL: it writes */
+    store_answer *answer; /* NULL: the caller waits for the result */
+    struct err err;       /* code ERR_OK: it went well */
     bool answered;
     struct store_batch *batch; /* owned */
     uint64_t audit_size;       /* the head after this write */
@@ -66,13 +64,13 @@ struct request {
     void *arg;
 };
 
-struct request *store_request_new(const struct request_kind *kind, void *arg);
+struct request *store_request_new(store_reader *read, store_answer *answer, void *arg);
 void store_request_free(struct request *r);
 DEFINE_CLEANUP(struct request, store_request_free)
 
 /* Queue and wait; answers of earlier requests stay for the loop. The request stays the caller's. */
 int store_ask(struct store *s, struct request *r, struct err *err);
-/* Its kind's answer is called from the loop. Takes the request. */
+/* Its answer function is called from the loop. Takes the request. */
 int store_ask_later(struct store *s, struct request *question, struct err *err);
 
 #endif

@@ -25,7 +25,6 @@ struct list {
 
 struct store {
     struct store_conf conf;
-    char *path;
     struct store_db *db; /* the storage thread's, while it runs */
     pthread_t thread;
     pthread_mutex_t lock;
@@ -73,7 +72,7 @@ DEFINE_CLEANUP(struct store_batch, store_batch_free)
 
 static bool is_write(const struct request *r)
 {
-    return r->kind->read == NULL;
+    return r->read == NULL;
 }
 
 /* Take the requests that are done together: one question, or writes up to a transaction's size. */
@@ -113,7 +112,8 @@ static int write_group(struct store_db *db, const struct list *group, struct err
     int rv = store_db_begin(db, err);
     for (struct request *r = group->first; r != NULL && rv >= 0; r = r->next) {
         rv = write_batch(db, r->batch, err);
-        store_db_audit_head(db, &r->audit_size, r->audit_root);
+        r->audit_size = db->audit.size;
+        merkle_root(&db->audit, r->audit_root);
     }
     return rv < 0 ? rv : store_db_commit(db, err);
 }
@@ -138,7 +138,7 @@ static void post(struct store *s, struct list *group)
     while (group->n > 0) {
         struct request *r = list_take(group);
         r->answered = true;
-        if (!r->waited_for)
+        if (r->answer != NULL)
             list_add(&s->answered, r);
     }
     pthread_cond_broadcast(&s->answer);
@@ -148,7 +148,7 @@ static void post(struct store *s, struct list *group)
 
 static void answer_question(struct store_db *db, struct request *r)
 {
-    if (r->kind->read(db, r, &r->err) >= 0)
+    if (r->read(db, r, &r->err) >= 0)
         r->err.code = ERR_OK; /* what a successful read came across on its way */
 }
 
@@ -163,7 +163,7 @@ static void *storage_thread(void *arg)
         else
             answer_question(s->db, r);
         post(s, &group);
-        store_db_release_memory(s->db); /* the kernel caches the same pages */
+        sqlite3_db_release_memory(s->db->sql); /* the kernel caches the same pages */
     }
     return NULL;
 }
@@ -214,7 +214,7 @@ static void deliver(struct store *s, struct request *r)
     if (is_write(r))
         note_write(s, r);
     announce_failure(s);
-    r->kind->answer(r, r->err.code == ERR_OK ? NULL : &r->err);
+    r->answer(r, r->err.code == ERR_OK ? NULL : &r->err);
     store_request_free(r);
 }
 
@@ -262,14 +262,14 @@ static bool is_full(struct store *s, size_t bytes)
 static int admit(struct store *s, const struct store_batch *b, struct err *err)
 {
     if (s->closing)
-        return err_set(err, ERR_IO, "%s is being closed", s->path);
+        return err_set(err, ERR_IO, "%s is being closed", s->conf.path);
     if (s->failure.code != ERR_OK)
         return err_set(err, ERR_IO, "the store has failed: %s", s->failure.msg);
     if (b->err.code != ERR_OK)
         return err_set(err, b->err.code, "%s", b->err.msg);
     REQUIRE(!b->raft || s->conf.kind == STORE_OF_CONSENSUS);
     if (!b->raft && is_full(s, b->bytes))
-        return err_set(err, ERR_LIMIT, "the write queue for %s is full", s->path);
+        return err_set(err, ERR_LIMIT, "the write queue for %s is full", s->conf.path);
     return 0;
 }
 
@@ -285,7 +285,6 @@ static void enqueue(struct store *s, struct request *r)
 
 int store_ask(struct store *s, struct request *r, struct err *err)
 {
-    r->waited_for = true;
     enqueue(s, r);
     pthread_mutex_lock(&s->lock);
     while (!r->answered)
@@ -304,9 +303,9 @@ int store_ask_later(struct store *s, struct request *question, struct err *err)
 {
     _cleanup_(store_request_freep) struct request *r = question;
     if (s->closing)
-        return err_set(err, ERR_IO, "%s is being closed", s->path);
+        return err_set(err, ERR_IO, "%s is being closed", s->conf.path);
     if (is_full(s, 0))
-        return err_set(err, ERR_LIMIT, "the request queue for %s is full", s->path);
+        return err_set(err, ERR_LIMIT, "the request queue for %s is full", s->conf.path);
     post_request(s, TAKE_PTR(r));
     return 0;
 }
@@ -319,12 +318,11 @@ static void answer_write(struct request *r, const struct err *err)
         r->cb.done(r->arg, err);
 }
 
-static const struct request_kind write_kind = {.answer = answer_write};
-
-struct request *store_request_new(const struct request_kind *kind, void *arg)
+struct request *store_request_new(store_reader *read, store_answer *answer, void *arg)
 {
     struct request *r = xcalloc(1, sizeof *r);
-    r->kind = kind;
+    r->read = read;
+    r->answer = answer;
     r->arg = arg;
     return r;
 }
@@ -336,7 +334,7 @@ int store_submit(struct store *s, struct store_batch *batch, store_done_cb cb, v
     int rv = admit(s, b, err);
     if (rv < 0)
         return rv;
-    struct request *r = store_request_new(&write_kind, arg);
+    struct request *r = store_request_new(NULL, answer_write, arg);
     r->batch = TAKE_PTR(b);
     r->cb.done = cb;
     post_request(s, r);
@@ -349,7 +347,7 @@ int store_submit_wait(struct store *s, struct store_batch *batch, struct err *er
     int rv = admit(s, b, err);
     if (rv < 0)
         return rv;
-    _cleanup_(store_request_freep) struct request *r = store_request_new(&write_kind, NULL);
+    _cleanup_(store_request_freep) struct request *r = store_request_new(NULL, NULL, NULL);
     r->batch = TAKE_PTR(b);
     rv = store_ask(s, r, err);
     note_write(s, r);
@@ -394,7 +392,6 @@ static void store_free(struct store *s)
     pthread_mutex_destroy(&s->lock);
     pthread_cond_destroy(&s->work);
     pthread_cond_destroy(&s->answer);
-    free(s->path);
     free(s);
 }
 
@@ -416,15 +413,15 @@ int store_open(const struct store_conf *conf, struct store **ret, struct err *er
     pthread_mutex_init(&s->lock, NULL);
     pthread_cond_init(&s->work, NULL);
     pthread_cond_init(&s->answer, NULL);
-    s->path = xstrdup(conf->path);
-    s->conf = *conf;
-    s->conf.path = s->path;
-    int rv = store_db_open(&s->conf, &s->db, err);
+    int rv = store_db_open(conf, &s->db, err);
     if (rv < 0)
         return rv;
-    store_db_audit_head(s->db, &s->audit_size, s->audit_root);
+    s->conf = *conf;
+    s->conf.path = s->db->path;
+    s->audit_size = s->db->audit.size;
+    merkle_root(&s->db->audit, s->audit_root);
     if ((rv = uv_async_init(conf->loop, &s->async, on_async)) < 0)
-        return err_set(err, ERR_IO, "%s: event loop: %s", s->path, uv_strerror(rv));
+        return err_set(err, ERR_IO, "%s: event loop: %s", s->conf.path, uv_strerror(rv));
     s->async.data = s;
     if ((rv = start_thread(s, err)) < 0) {
         uv_close((uv_handle_t *)&TAKE_PTR(s)->async, on_handle_closed);
@@ -439,7 +436,7 @@ void store_close(struct store *s, void (*closed)(void *arg), void *arg)
     s->closed = closed;
     s->closed_arg = arg;
     s->closing = true;
-    store_db_hurry(s->db);
+    atomic_store(&s->db->closing, true);
     pthread_mutex_lock(&s->lock);
     s->stop = true;
     pthread_cond_signal(&s->work);
