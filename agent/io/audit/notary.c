@@ -88,7 +88,7 @@ void notary_free(struct notary *n)
     serve(&n->served, &err, NULL);
     identity_free(n->identity);
     anchor_free(n->machines);
-    witness_done(&n->witness);
+    free(n->witness.items);
     free(n->voters);
     free(n->bare);
     free(n->text);

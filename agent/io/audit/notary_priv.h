@@ -62,6 +62,5 @@ struct notary {
 int witness_load(struct witness *w, struct store *store, struct err *err);
 void witness_ask(struct notary *n, struct moment now, const char *from,
                  const Skein__CosignAsk *ask);
-void witness_done(struct witness *w);
 
 #endif

@@ -11,11 +11,6 @@
 #define VALUE_SIZE (8 + HASH_SIZE) /* size, big endian, and root */
 #define KEY "witness/"             /* and the host's name */
 
-void witness_done(struct witness *w)
-{
-    free(w->items);
-}
-
 static struct seen *add_seen(struct witness *w, const char *host)
 {
     struct seen *seen = ARRAY_APPEND(w->items, w->n, w->cap, (struct seen){0});
@@ -43,10 +38,8 @@ int witness_load(struct witness *w, struct store *store, struct err *err)
 
 static struct seen *seen_of(struct witness *w, const char *host)
 {
-    for (size_t i = 0; i < w->n; i++)
-        if (strcmp(w->items[i].host, host) == 0)
-            return &w->items[i];
-    return w->n < HOSTS_MAX ? add_seen(w, host) : NULL;
+    struct seen *seen = FIND_BY_TEXT(w->items, w->n, host, host);
+    return seen == NULL && w->n < HOSTS_MAX ? add_seen(w, host) : seen;
 }
 
 static void answer(struct notary *n, const char *to, Skein__CosignAnswer *answer)
