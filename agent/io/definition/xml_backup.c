@@ -28,9 +28,7 @@ static uint64_t read_number(node_t element, const char *name)
 {
     uint64_t number;
     _xml_text_ text = xml_attr(element, name);
-    if (text == NULL || !xml_number(text, UINT32_MAX, &number))
-        return 0;
-    return number;
+    return xml_number(text, UINT32_MAX, &number) ? number : 0;
 }
 
 /* A hold with an unparsable expiry time lasts until it is released, which is the safe choice. */

@@ -32,7 +32,6 @@ static void read_guest(Skein__HostCapability *cap, struct caps_xml *c, node_t ro
         if (!xml_attr_is(arch, "name", c->arch) || !text_is(os, "hvm"))
             continue;
         c->kvm = has_domain_type(arch, "kvm");
-        free(c->emulator);
         c->emulator = xml_clean_content(xml_child(arch, "emulator"));
         read_machines(cap, arch, c->kvm);
         return;

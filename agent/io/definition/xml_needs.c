@@ -126,13 +126,6 @@ static void read_ties(struct vm_needs *n, node_t root)
 
 /* ---- disks ---- */
 
-static void disk_done(struct need_disk *disk)
-{
-    free(disk->target);
-    free(disk->path);
-    free(disk->cache);
-}
-
 /* One may open the way to it, another decrypt it; each is named by its UUID or by its usage. */
 static void read_secrets(struct vm_needs *n, const char *target, node_t disk)
 {
@@ -363,8 +356,11 @@ int needs_xml_parse(const char *text, struct vm_needs *ret, struct err *err)
 
 void needs_done(struct vm_needs *n)
 {
-    for (size_t i = 0; i < n->n_disks; i++)
-        disk_done(&n->disks[i]);
+    for (size_t i = 0; i < n->n_disks; i++) {
+        free(n->disks[i].target);
+        free(n->disks[i].path);
+        free(n->disks[i].cache);
+    }
     for (size_t i = 0; i < n->n_nics; i++)
         free(n->nics[i].source);
     for (size_t i = 0; i < n->n_files; i++) {
