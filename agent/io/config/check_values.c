@@ -272,7 +272,7 @@ void config_log_warnings(const struct config *c)
                  c->capacity_cpu_overcommit, c->capacity_cpu_overcommit);
 }
 
-static int check_values(const struct config *c, struct err *err)
+int config_check_values(const struct config *c, struct err *err)
 {
     static const char *const levels[] = {"error", "warning", "info", "debug", NULL};
     static const char *const firewalls[] = {"off", "nft", NULL};
@@ -316,9 +316,4 @@ static int check_values(const struct config *c, struct err *err)
                            ? "raft.wanted: must be 1, 3, 5 or 7"
                            : "raft.wanted requires raft.replace_after_s to be greater than 0");
     return 0;
-}
-
-int config_check_values(const struct config *c, const char *path, struct err *err)
-{
-    return check_values(c, err) < 0 ? err_wrap(err, "%s", path) : 0;
 }

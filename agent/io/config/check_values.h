@@ -4,8 +4,7 @@
 
 #include "agent/io/config/config.h"
 
-/* path names the file in the error message. */
-int config_check_values(const struct config *c, const char *path, struct err *err);
+int config_check_values(const struct config *c, struct err *err);
 
 int config_check_issuers(const struct config *c, struct err *err);
 /* Logs the values that are valid, but probably not what the operator meant. */

@@ -135,10 +135,8 @@ static void *field_at(struct config *c, size_t offset)
     return (char *)c + offset;
 }
 
-static int here(struct err *err, const config_setting_t *s, const char *path, const char *fmt, ...)
-    __attribute__((format(printf, 4, 5)));
-
-static int here(struct err *err, const config_setting_t *s, const char *path, const char *fmt, ...)
+__attribute__((format(printf, 4, 5))) static int here(struct err *err, const config_setting_t *s,
+                                                      const char *path, const char *fmt, ...)
 {
     struct err inner;
     va_list ap;
@@ -468,8 +466,8 @@ int config_load(const char *path, struct config **ret, struct err *err)
     lower_keywords(c);
     _cleanup_(freep) char *typed_domain = c->failure_domain;
     c->failure_domain = failure_domain_normalize(typed_domain);
-    if (rc >= 0)
-        rc = config_check_values(c, path, err);
+    if (rc >= 0 && config_check_values(c, err) < 0)
+        rc = err_wrap(err, "%s", path);
     config_destroy(&file);
     if (rc < 0) {
         config_free(c);
