@@ -357,7 +357,7 @@ void cli_print_json(const json_t *doc)
     puts(escaped);
 }
 
-void cli_print_result(const struct cli *cli, const json_t *doc, const char *fmt, ...)
+int cli_print_result(const struct cli *cli, const json_t *doc, const char *fmt, ...)
 {
     va_list ap;
     va_start(ap, fmt);
@@ -366,4 +366,5 @@ void cli_print_result(const struct cli *cli, const json_t *doc, const char *fmt,
     else
         vprintf(fmt, ap);
     va_end(ap);
+    return 0;
 }

@@ -118,8 +118,8 @@ int cli_follow(const struct cli *cli, const char *path,
 
 /* Indented, sorted, one document. */
 void cli_print_json(const json_t *doc);
-/* Prints the document with -o json, and otherwise the formatted text. */
-void cli_print_result(const struct cli *cli, const json_t *doc, const char *fmt, ...)
+/* Prints the document with -o json, and otherwise the formatted text. Returns the exit status 0. */
+int cli_print_result(const struct cli *cli, const json_t *doc, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
 #endif

@@ -22,15 +22,6 @@ struct power_args {
     bool force, keeps_hosts, no_wait;
 };
 
-int cluster_report(const struct cli *cli, const json_t *doc, const char *text)
-{
-    if (cli->format == CLI_JSON)
-        cli_print_json(doc);
-    else
-        puts(text);
-    return 0;
-}
-
 /* ---- waiting ---- */
 
 /* Returns 1 if the wait is over. Otherwise it adds the names that are still awaited to pending. */
@@ -166,7 +157,7 @@ static CLI_COMMAND(
     if (sign_command(cli, &a.sign, command, CLUSTER_ROUTE, &answer, err) < 0)
         return cli_failed(err);
     if (a.no_wait)
-        return cluster_report(cli, answer, "The cluster is shutting down.");
+        return cli_print_result(cli, answer, "The cluster is shutting down.\n");
     msec deadline = args_now() + seconds * 1000 + (a.force ? GRACE_MS : 0);
     if (wait_for(cli, poll_stopped, NULL, "VMs that are still running", deadline, err) < 0) {
         if (err->code == ERR_CANCELLED)
@@ -177,11 +168,12 @@ static CLI_COMMAND(
               stderr);
         return 1;
     }
-    return cluster_report(cli, answer,
-                          a.keeps_hosts ? "The cluster is down, and you can power the hosts off. "
-                                          "To start the VMs again, run: skein cluster start"
-                                        : "The cluster is down, and the hosts now power off. After "
-                                          "you have switched them on, run: skein cluster start");
+    return cli_print_result(cli, answer,
+                            a.keeps_hosts
+                                ? "The cluster is down, and you can power the hosts off. "
+                                  "To start the VMs again, run: skein cluster start\n"
+                                : "The cluster is down, and the hosts now power off. After "
+                                  "you have switched them on, run: skein cluster start\n");
 }
 
 static int poll_leader(const struct cli *cli, const json_t *unused _unused_, json_t *pending,
@@ -222,7 +214,7 @@ static CLI_COMMAND(
         return cli_failed(err);
     const json_t *vms = json_at(cluster, "vms");
     if (!is_shut_down(cluster))
-        return cluster_report(cli, cluster, "The cluster is not shut down.");
+        return cli_print_result(cli, cluster, "The cluster is not shut down.\n");
     if (wait_for(cli, poll_hosts, vms, "hosts that are not up", deadline, err) < 0 && !a.force) {
         cli_failed(err);
         fputs("Nothing was started. To start without these hosts, use --force.\n", stderr);
@@ -233,7 +225,7 @@ static CLI_COMMAND(
         return cli_failed(err);
     json_object_set(answer, "vms", (json_t *)vms);
     if (a.no_wait)
-        return cluster_report(cli, answer, "The cluster is starting.");
+        return cli_print_result(cli, answer, "The cluster is starting.\n");
     deadline = args_now() + MAX(seconds * 1000, (msec)GRACE_MS);
     if (wait_for(cli, poll_started, vms, "VMs that have not started yet", deadline, err) < 0) {
         if (err->code == ERR_CANCELLED)
@@ -243,7 +235,7 @@ static CLI_COMMAND(
               stderr);
         return 1;
     }
-    return cluster_report(cli, answer, "The cluster has started, and all its VMs are running.");
+    return cli_print_result(cli, answer, "The cluster has started, and all its VMs are running.\n");
 }
 
 RENAMED(cluster_status, cmd_status, "status", "cluster status")

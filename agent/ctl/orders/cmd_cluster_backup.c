@@ -140,9 +140,9 @@ static int accept_loss(const struct cli *cli, const struct sign_args *sign, stru
     if (sign_command(cli, sign, json_pack("{s:s}", "type", "cluster-accept-loss"), CLUSTER_ROUTE,
                      &answer, err) < 0)
         return cli_failed(err);
-    return cluster_report(cli, answer,
-                          "The cluster continues with its current state. To protect the VMs "
-                          "again, run: skein ha enable");
+    return cli_print_result(cli, answer,
+                            "The cluster continues with its current state. To protect the VMs "
+                            "again, run: skein ha enable\n");
 }
 
 CLI_COMMAND(
@@ -180,12 +180,12 @@ CLI_COMMAND(
         return cli_failed(err);
     describe(file, cli->format == CLI_JSON ? stderr : stdout);
     if (a.dry_run)
-        return cluster_report(cli, json_at(file, "backup"), "Nothing was restored.");
+        return cli_print_result(cli, json_at(file, "backup"), "Nothing was restored.\n");
     if ((rc = sign_confirm(cli, &a.sign, "Restore this backup?")) != 0)
         return rc;
     if (upload(cli, &a, file, &answer, err) < 0)
         return cli_failed(err);
-    return cluster_report(cli, answer,
-                          "The backup is restored. Repeat the changes that were made after the "
-                          "backup, and check: skein status");
+    return cli_print_result(cli, answer,
+                            "The backup is restored. Repeat the changes that were made after the "
+                            "backup, and check: skein status\n");
 }

@@ -182,8 +182,7 @@ static CLI_COMMAND(
     if (command_of(cli, &args, &command, err) < 0 ||
         sign_command(cli, &args.sign, command, "/v1/orders", &answer, err) < 0)
         return cli_failed(err);
-    cli_print_result(cli, answer, "%.12s\n", text_or(answer, "order", "?"));
-    return 0;
+    return cli_print_result(cli, answer, "%.12s\n", text_or(answer, "order", "?"));
 }
 
 /* ---- remove ---- */

@@ -161,9 +161,8 @@ static int start(const struct cli *cli, const struct start_args *a, json_t *comm
         return rc;
     if (a->wait.given)
         return roll_follow(cli, wait_limit_ms(&a->wait), err);
-    cli_print_result(cli, answer, "roll %.12s has started; try: skein roll show --follow\n",
-                     text_or(answer, "roll", "?"));
-    return 0;
+    return cli_print_result(cli, answer, "roll %.12s has started; try: skein roll show --follow\n",
+                            text_or(answer, "roll", "?"));
 }
 
 static CLI_COMMAND(

@@ -320,9 +320,8 @@ static int start(const struct cli *cli, const struct site_drain_args *a,
         return -(int)err->code;
     if (wait->given)
         return follow(cli, a, wait_limit_ms(wait), err);
-    cli_print_result(cli, doc, "The drain has started; try: %s\n",
-                     SHELL("skein drain --site %s --follow", a->site));
-    return 0;
+    return cli_print_result(cli, doc, "The drain has started; try: %s\n",
+                            SHELL("skein drain --site %s --follow", a->site));
 }
 
 /* The agent's refusal names the signed command, which the user has not typed. */

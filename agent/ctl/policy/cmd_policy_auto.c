@@ -368,6 +368,5 @@ CLI_COMMAND(
         return cli_failed(err);
     const char *name = v.name != NULL ? v.name : cli->operands[0];
     _cleanup_json_ json_t *answer = json_pack("{s:s, s:O}", "policy", name, "removed", removed);
-    cli_print_result(cli, answer, "%s is manual: its plans need approval\n", name);
-    return 0;
+    return cli_print_result(cli, answer, "%s is manual: its plans need approval\n", name);
 }

@@ -62,8 +62,7 @@ CLI_COMMAND(
         return policy_stop(cli, &sign, "off", err);
     _cleanup_json_ json_t *result =
         json_pack("{s:s, s:s}", "policy", cli->operands[0], "mode", "off");
-    cli_print_result(cli, result, "%s is off already\n", cli->operands[0]);
-    return 0;
+    return cli_print_result(cli, result, "%s is off already\n", cli->operands[0]);
 }
 
 static int sign_for_all(const struct cli *cli, const struct sign_args *sign, const char *type,
@@ -72,8 +71,7 @@ static int sign_for_all(const struct cli *cli, const struct sign_args *sign, con
     _cleanup_json_ json_t *answer = NULL;
     if (sign_command(cli, sign, json_pack("{s:s}", "type", type), "/v1/policies", &answer, err) < 0)
         return cli_failed(err);
-    cli_print_result(cli, answer, "%s\n", done);
-    return 0;
+    return cli_print_result(cli, answer, "%s\n", done);
 }
 
 CLI_COMMAND(
