@@ -7,19 +7,34 @@
 #include "agent/ctl/plan/wait.h"
 #include "proto/canon.h"
 
-static int request(const struct cli *cli, const struct signer *signer, const char *type,
-                   const char *route, json_t **ret, struct err *err)
-{
-    json_t *command = json_pack("{s:s, s:s}", "type", type, "host", cli->operands[0]);
-    if (command == NULL)
-        return err_set(err, ERR_INVALID, "the host name is not valid UTF-8 text");
-    return sign_post(cli, signer, command, route, ret, err);
-}
-
 struct drill_args {
     struct sign_args sign;
     struct wait_args wait;
 };
+
+/* Requests a plan for the host. The command never approves the plan of a drill itself. */
+static int request(const struct cli *cli, const char *type, struct drill_args *a, struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    _cleanup_json_ json_t *answer = NULL;
+    bool is_drill = strcmp(type, "drill") == 0;
+    int rc;
+    if ((rc = wait_check(cli, &a->wait)) != 0 || (rc = sign_check(cli, &a->sign)) != 0)
+        return rc;
+    if (sign_open(cli, &a->sign, &signer, err) < 0)
+        return cli_failed(err);
+    json_t *command = json_pack("{s:s, s:s}", "type", type, "host", cli->operands[0]);
+    if (command == NULL) {
+        err_set(err, ERR_INVALID, "the host name is not valid UTF-8 text");
+        return cli_failed(err);
+    }
+    if (sign_post(cli, signer, command, is_drill ? "/v1/drills" : "/v1/power", &answer, err) < 0)
+        return cli_failed(err);
+    if (is_drill)
+        return wait_answered(cli, answer, true, &a->wait);
+    struct self_approval approval = self_approval_open(cli, signer, &a->sign, &a->wait);
+    return self_approve_request(&approval, answer, &a->wait);
+}
 
 CLI_COMMAND(
     cmd_drill, struct drill_args, a, (.name = "drill", .formats = CLI_JSON, .min = 1, .max = 1),
@@ -33,30 +48,7 @@ CLI_COMMAND(
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein drain --wait hv3 && skein drill hv3\n"))
 {
-    _cleanup_(sign_closep) struct signer *signer = NULL;
-    _cleanup_json_ json_t *answer = NULL;
-    int rc;
-    if ((rc = wait_check(cli, &a.wait)) != 0 || (rc = sign_check(cli, &a.sign)) != 0)
-        return rc;
-    if (sign_open(cli, &a.sign, &signer, err) < 0 ||
-        request(cli, signer, "drill", "/v1/drills", &answer, err) < 0)
-        return cli_failed(err);
-    return wait_answered(cli, answer, true, &a.wait);
-}
-
-static int change_power(const struct cli *cli, const char *type, struct drill_args *a,
-                        struct err *err)
-{
-    _cleanup_(sign_closep) struct signer *signer = NULL;
-    _cleanup_json_ json_t *answer = NULL;
-    int rc;
-    if ((rc = wait_check(cli, &a->wait)) != 0 || (rc = sign_check(cli, &a->sign)) != 0)
-        return rc;
-    if (sign_open(cli, &a->sign, &signer, err) < 0 ||
-        request(cli, signer, type, "/v1/power", &answer, err) < 0)
-        return cli_failed(err);
-    struct self_approval approval = self_approval_open(cli, signer, &a->sign, &a->wait);
-    return self_approve_request(&approval, answer, &a->wait);
+    return request(cli, "drill", &a, err);
 }
 
 CLI_COMMAND(
@@ -70,7 +62,7 @@ CLI_COMMAND(
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein host wake --yes --wait hv4\n"))
 {
-    return change_power(cli, "wake", &a, err);
+    return request(cli, "wake", &a, err);
 }
 
 CLI_COMMAND(
@@ -85,5 +77,5 @@ CLI_COMMAND(
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     EXAMPLES("  skein host standby --yes --wait hv4\n"))
 {
-    return change_power(cli, "standby", &a, err);
+    return request(cli, "standby", &a, err);
 }
