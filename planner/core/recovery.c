@@ -46,11 +46,8 @@ static void mark_failed(struct search *x, int v)
 
 static void search_init(struct search *x, const struct recovery_problem *p)
 {
-    _cleanup_(freep) int *at = xcalloc((size_t)p->model->n_vms + 1, sizeof *at);
-    for (int v = 0; v < p->model->n_vms; v++)
-        at[v] = MODEL_NONE;
     x->p = p;
-    x->m = applied_new(p->model, at);
+    x->m = applied_new(p->model, NULL);
     x->failed = xcalloc((size_t)x->m->n_vms + 1, sizeof *x->failed);
     for (int i = 0; i < p->n_sources; i++) {
         struct model_host *host = &x->m->hosts[p->sources[i]];

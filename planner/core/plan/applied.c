@@ -119,7 +119,7 @@ struct model *applied_new(const struct model *m, const int *at)
     x->arena = (struct arena){0};
     copy_hosts(x);
     x->vms = copy_array(&x->arena, m->vms, m->n_vms, sizeof *x->vms);
-    for (int v = 0; v < m->n_vms; v++)
+    for (int v = 0; at != NULL && v < m->n_vms; v++)
         if (at[v] >= 0 && at[v] != x->vms[v].host)
             move(x, v, at[v]);
     list_vms(x);

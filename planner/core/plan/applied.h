@@ -6,7 +6,7 @@
 
 /* at: [vm] its host then, or -1 where the model's VM takes no part. Huge pages, local storage and
  * NUMA nodes of the hosts are counted on; all else is m's, which must outlive the copy. To be freed
- * with model_free(). */
+ * with model_free(). If at is NULL, no VM moves. */
 struct model *applied_new(const struct model *m, const int *at);
 
 /* Nodes of h's that take vm, the freest first, are given to it; false where they have no room. Both

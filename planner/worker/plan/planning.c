@@ -43,10 +43,7 @@ const char *planning_class(const struct planning *p)
 
 struct model *planning_copy_model(const struct model *m)
 {
-    _cleanup_(freep) int *at = xcalloc((size_t)m->n_vms + 1, sizeof *at);
-    for (int v = 0; v < m->n_vms; v++)
-        at[v] = m->vms[v].host;
-    return applied_new(m, at);
+    return applied_new(m, NULL);
 }
 
 int planning_find_host(const struct model *m, const json_t *name, int *ret, struct err *err)

@@ -26,14 +26,13 @@ int planning_run_policy(const struct planning *p, json_t **ret, struct err *err)
     if (evaluation_run(&e, err) < 0 || evaluation_body(&e, &body, err) < 0 ||
         explain_pairs(&e, &pairs, err) < 0)
         return -(int)err->code;
-    json_t *answer = json_pack("{s:O, s:o, s:o, s:O, s:o}", "body", body, "health",
-                               policy_health(&e.policy), "warnings", evaluation_warnings(&e),
-                               "notes", api_notes(e.api), "manifest", policy_manifest(&e.policy));
+    json_t *answer =
+        json_pack("{s:O, s:o, s:o, s:O, s:o, s:O*}", "body", body, "health",
+                  policy_health(&e.policy), "warnings", evaluation_warnings(&e), "notes",
+                  api_notes(e.api), "manifest", policy_manifest(&e.policy), "pairs", pairs);
     /* The leader keeps the health, so the console can show the values in effect. */
     json_object_set(json_object_get(answer, "health"), "params",
                     json_object_get(json_object_get(answer, "manifest"), "params"));
-    if (pairs != NULL)
-        json_object_set(answer, "pairs", pairs);
     json_object_set(answer, "log", e.policy.log);
     *ret = answer;
     return 0;

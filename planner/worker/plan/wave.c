@@ -85,11 +85,6 @@ static json_t *link_json(const struct model_link *link)
                                     link->windows);
 }
 
-static bool has_string(const struct model_strings *list, const char *text)
-{
-    return texts_contain_n(list->items, list->n, text);
-}
-
 /* The persistent definition can name further networks. */
 static bool uses_network(const struct model_vm *vm, const char *name)
 {
@@ -97,7 +92,7 @@ static bool uses_network(const struct model_vm *vm, const char *name)
         if (strcmp(vm->needs[i].kind, "network") == 0 &&
             strcmp(vm->needs[i].offer + strlen("network:"), name) == 0)
             return true;
-    return has_string(&vm->networks, name);
+    return texts_contain_n(vm->networks.items, vm->networks.n, name);
 }
 
 static const char *pool_in_directory(const struct model_host *h, const char *directory)
@@ -126,7 +121,8 @@ static int64_t count_users(const struct model *m, const char *site, enum site_ma
                                : name;
         if (used == NULL)
             return QUANTITY_UNKNOWN;
-        n += kind == SITE_MAP_NETWORKS ? uses_network(vm, used) : has_string(&vm->storage, used);
+        n += kind == SITE_MAP_NETWORKS ? uses_network(vm, used)
+                                       : texts_contain_n(vm->storage.items, vm->storage.n, used);
     }
     return n;
 }
@@ -163,8 +159,7 @@ static void add_shut_off(struct model *m, const json_t *order, json_t *forecast)
     for (int v = 0; v < m->n_vms; v++)
         m->vms[v].reach = REACH_ANY_SITE;
     planning_place_shut_off(m, json_object_get(order, "to_hosts"), NULL, list);
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *vm = json_array_get(list, i);
+    JSON_EACH (vm, list) {
         for (size_t k = json_array_size(blocked); json_object_get(vm, "to") != NULL && k-- > 0;) {
             const json_t *other = json_array_get(blocked, k);
             if (json_equal(json_object_get(other, "vm"), json_object_get(vm, "vm")) &&
