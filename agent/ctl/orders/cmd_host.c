@@ -88,19 +88,18 @@ static bool are_only_cordoned(const struct cli *cli, const struct drain_hosts *h
     return n == hosts->n;
 }
 
-/* Takes command. */
 static int restore_and_return(const struct cli *cli, const struct sign_args *sign,
                               const struct wait_args *wait, json_t *command, struct err *err)
 {
     const struct drain_hosts hosts = {(const char **)cli->operands, (size_t)cli->n_operands};
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    _cleanup_json_ json_t *owned = command, *answer = NULL;
+    _cleanup_json_ json_t *answer = NULL;
     if (sign_open(cli, sign, &signer, err) < 0)
         return -(int)err->code;
     struct self_approval approval = self_approval_open(cli, signer, sign, wait);
     bool was_drained = !are_only_cordoned(cli, &hosts);
     if (restore_confirm(&approval, &hosts, err) < 0 ||
-        sign_post(cli, signer, TAKE_PTR(owned), "/v1/maintenance", &answer, err) < 0)
+        sign_post(cli, signer, json_incref(command), "/v1/maintenance", &answer, err) < 0)
         return -(int)err->code;
     bool follows = approval.enabled || wait->given;
     _cleanup_json_ json_t *plans = follows ? NULL : restore_find_plans(cli, &hosts);
@@ -133,24 +132,22 @@ static int give(struct cli *cli, const struct order *order, struct order_args *a
     if ((rc = wait_check(cli, &a->wait)) != 0 ||
         (rc = a->dry_run ? sign_check_values(cli, &a->sign) : sign_check(cli, &a->sign)) != 0)
         return rc;
-    json_t *command = host_order(order->type, cli->operands, (size_t)cli->n_operands);
+    _cleanup_json_ json_t *command =
+        host_order(order->type, cli->operands, (size_t)cli->n_operands);
     if (a->no_return && command != NULL)
         json_object_set_new(command, "no_return", json_true());
     _cleanup_json_ json_t *shut_off = NULL;
     if ((a->dry_run && subject_check_hosts(cli, json_object_get(command, "hosts"), err) < 0) ||
-        (maintenance && check_empty(cli, a->force || a->dry_run, &shut_off, err) < 0)) {
-        json_decref(command);
+        (maintenance && check_empty(cli, a->force || a->dry_run, &shut_off, err) < 0))
         return cli_failed(err);
-    }
     if (a->dry_run) {
         host_order_dry_run(command);
         shut_off_print(stdout, shut_off);
-        json_decref(command);
         return 0;
     }
     if (restore && !a->no_return && command != NULL)
         return restore_and_return(cli, &a->sign, &a->wait, command, err) < 0 ? cli_failed(err) : 0;
-    if (host_order_sign(cli, &a->sign, command, &answer, err) < 0)
+    if (host_order_sign(cli, &a->sign, TAKE_PTR(command), &answer, err) < 0)
         return cli_failed(err);
     if (shut_off != NULL)
         json_object_set(answer, "shut_off", shut_off);

@@ -13,7 +13,4 @@ int host_order_sign(const struct cli *cli, const struct sign_args *sign, json_t 
                     json_t **ret, struct err *err);
 void host_order_dry_run(const json_t *command);
 
-/* "a,b,c"; a comma within a window's days belongs to them: a part without a colon goes with the
- * next. */
-
 #endif
