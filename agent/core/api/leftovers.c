@@ -3,7 +3,7 @@
 #include "agent/core/fleet/shared_files.h"
 #include "agent/core/fleet/sites.h"
 #include "agent/core/orders/leftover_release.h"
-#include "proto/canon.h"
+#include "proto/json_write.h"
 
 /* ---- whether a file can be released ---- */
 
@@ -84,8 +84,7 @@ int api_show_leftovers(const struct api_context *c, const struct api_request *r 
         for (size_t k = 0; current && cap != NULL && k < cap->n_leftovers; k++) {
             const Skein__Leftover *l = cap->leftovers[k];
             json_t *o = leftover_json(host->name, l);
-            if (site != NULL)
-                json_object_set_new(o, "site", json_string(site));
+            json_put_string(o, "site", site);
             if (l->reason != NULL && strcmp(l->reason, LEFTOVER_MODIFIED) == 0)
                 json_object_set_new(o, "modified", json_true());
             if (l->copy != NULL && l->path != NULL && l->uuid != NULL)

@@ -17,8 +17,7 @@ static json_t *version_json(const Skein__PolicyVersion *v, bool with_source)
                           v->vote != NULL ? v->vote->reason : NULL);
     json_t *params = NULL;
     struct err err;
-    if (settings_read((const char *)v->source.data, v->source.len, &params, NULL, &err) == 0 &&
-        params != NULL)
+    if (settings_read((const char *)v->source.data, v->source.len, &params, NULL, &err) == 0)
         json_object_set_new(o, "params", params);
     if (with_source) /* what is no UTF-8 was never signed: it came from a file */
         json_object_set_new(o, "source", json_stringn((const char *)v->source.data, v->source.len));
@@ -38,8 +37,7 @@ static const char *health_word(const Skein__PolicyRecord *r, const json_t *run)
         return "broken";
     if (json_integer_value(json_object_get(run, "failures")) > 0)
         return "fails";
-    const json_t *health = json_object_get(run, "health");
-    return json_integer_value(json_object_get(health, "errors")) > 0 ? "errors" : "ok";
+    return integer_of(run, "health.errors") > 0 ? "errors" : "ok";
 }
 
 static json_t *signer_json(const Skein__Vote *v)
@@ -50,29 +48,28 @@ static json_t *signer_json(const Skein__Vote *v)
                      canon_time(v->at_ms));
 }
 
-static json_t *record_json(const Skein__PolicyRecord *r, const json_t *duty, bool with_source)
+static json_t *record_json(const struct api_context *c, const Skein__PolicyRecord *r,
+                           const json_t *duty, bool with_source)
 {
     const json_t *run = json_find(json_at(duty, "policies"), "name", r->name);
     const json_t *shadow = json_find(json_at(duty, "shadows"), "name", r->name);
-    return json_pack("{s:s, s:s, s:o, s:o, s:o, s:O?, s:O?, s:o, s:o}", "name", r->name, "state",
-                     health_word(r, run), "active", version_json(r->active, with_source),
-                     "previous", version_json(r->previous, with_source), "shadow",
-                     version_json(r->shadow, with_source), "run", run, "shadow_run", shadow,
-                     "retired", version_json(r->retired, with_source), "switched",
-                     signer_json(r->switched));
+    json_t *o =
+        json_pack("{s:s, s:s, s:o, s:o, s:o, s:O?, s:O?, s:o, s:o}", "name", r->name, "state",
+                  health_word(r, run), "active", version_json(r->active, with_source), "previous",
+                  version_json(r->previous, with_source), "shadow",
+                  version_json(r->shadow, with_source), "run", run, "shadow_run", shadow, "retired",
+                  version_json(r->retired, with_source), "switched", signer_json(r->switched));
+    api_mark_policy(c, r, o);
+    return o;
 }
 
 int api_show_policies(const struct api_context *c, const struct api_request *r _unused_,
                       json_t **ret, struct err *err _unused_)
 {
-    Skein__PolicyRecord *const *records;
-    size_t n = library_records(state_library(c->state), &records);
     _cleanup_json_ json_t *duty = leader_status(c->duty);
     json_t *list = json_array();
-    for (size_t i = 0; i < n; i++) {
-        json_array_append_new(list, record_json(records[i], duty, false));
-        api_mark_policy(c, records[i], json_array_get(list, i));
-    }
+    FOR_EACH_OF (Skein__PolicyRecord, record, library_records, state_library(c->state))
+        json_array_append_new(list, record_json(c, record, duty, false));
     json_t *available = json_array();
     for (size_t i = 0; shipped_name(i) != NULL; i++)
         if (library_find(state_library(c->state), shipped_name(i)) == NULL)
@@ -90,7 +87,6 @@ int api_show_policy(const struct api_context *c, const struct api_request *r, js
         return err_set(err, ERR_NOT_FOUND, "there is no policy \"%.64s\"; try: skein policy list",
                        r->id);
     _cleanup_json_ json_t *duty = leader_status(c->duty);
-    *ret = record_json(record, duty, true);
-    api_mark_policy(c, record, *ret);
+    *ret = record_json(c, record, duty, true);
     return 0;
 }

@@ -67,13 +67,12 @@ int api_check_roll(const struct api_context *c, const struct roll_command *roll,
                        "agents");
     /* Any host may be a destination, which verifies the roll as the approval of the move. */
     unsigned version = roll->terms.has_fallbacks ? VIEW_SPEAKS_ROLL_FALLBACKS : VIEW_SPEAKS_ROLLS;
-    for (size_t i = 0; roll->verb == ROLL_START && i < view_count(c->view); i++) {
-        const struct view_host *h = view_at(c->view, i);
-        if (view_reachable(h) && h->capability != NULL && h->capability->speaks < version)
+    FOR_EACH_VIEW_HOST (h, c->view)
+        if (roll->verb == ROLL_START && view_reachable(h) && h->capability != NULL &&
+            h->capability->speaks < version)
             return err_set(err, ERR_UNAVAILABLE,
                            "the agent of %s does not support %s yet: upgrade it", h->name,
                            roll->terms.has_fallbacks ? "--fallback for rolling updates"
                                                      : "rolling updates");
-    }
     return api_check_windows(c, roll->terms.windows, roll->terms.n_windows, err);
 }

@@ -70,7 +70,7 @@ static json_t *host_json(const struct api_context *c, const struct view_host *ho
     bool own = strcmp(host->name, c->step->conf->host) == 0;
     json_put_flag(o, "linked", own || host->linked);
     json_put_flag(o, "alive", own || (host->member && !host->gone));
-    if (host->capability != NULL && host->capability->api_url != NULL)
+    if (host->capability != NULL)
         json_put_string(o, "api_url", host->capability->api_url);
     json_put_flag(o, "suspected", host->suspected);
     json_put_flag(o, "planner", strcmp(host->name, c->leader) == 0);
@@ -177,8 +177,7 @@ static json_t *progress_json(const Skein__Progress *p)
         json_object_set_new(o, "dirty_mib_s", canon_milli(p->dirty_milli_mib_s));
     if (p->has_bandwidth_milli_mib_s)
         json_object_set_new(o, "bandwidth_mib_s", canon_milli(p->bandwidth_milli_mib_s));
-    if (p->phase != NULL)
-        json_put_string(o, "phase", p->phase);
+    json_put_string(o, "phase", p->phase);
     if (p->has_remaining_mib && p->has_bandwidth_milli_mib_s && p->bandwidth_milli_mib_s > 0 &&
         p->remaining_mib < INT64_MAX / 1000000)
         json_put_integer(o, "eta_ms",

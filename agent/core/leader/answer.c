@@ -117,7 +117,6 @@ void leader_put_plan(struct leader *d, struct step *s, const struct view *view,
                      const struct leader_origin *origin)
 {
     Skein__PlanPut put = SKEIN__PLAN_PUT__INIT;
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
     if (leader_busy(d, origin->key))
         return;
     put.id = (char *)body->id;
@@ -135,11 +134,9 @@ void leader_put_plan(struct leader *d, struct step *s, const struct view *view,
     put.has_one_person = put.one_person = view_voters_speak(view, d->conf, VIEW_SPEAKS_ONE_PERSON);
     if (answer->health != NULL && strlen(answer->health) <= CODEC_TEXT_MAX)
         put.health = answer->health;
-    entry.kind_case = SKEIN__ENTRY__KIND_PLAN;
-    entry.plan = &put;
     leader_keep_snapshot(d, s, q);
     leader_origins(state, body, &put);
-    struct proposal *p = leader_propose(d, s, origin->key, &entry);
+    struct proposal *p = leader_propose(d, s, origin->key, LEADER_ENTRY(PLAN, plan, &put));
     leader_origins_free(&put);
     if (origin->request != NULL)
         snprintf(p->request, sizeof p->request, "%s", origin->request);
@@ -204,9 +201,7 @@ static bool ordered_otherwise(const struct leader *d, const struct state *state,
             return true;
     for (size_t i = 0; i < waiting->body->n_moves; i++) {
         const struct plan_move *m = &waiting->body->moves[i];
-        Skein__HostState now = admin_host_state(admin, m->from);
-        if (!plan_move_is_power(m) && now != SKEIN__HOST_STATE__HOST_DRAINING &&
-            now != SKEIN__HOST_STATE__HOST_MAINTENANCE)
+        if (!plan_move_is_power(m) && !admin_drains(admin, m->from))
             return true;
     }
     return false;

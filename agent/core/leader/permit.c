@@ -154,18 +154,15 @@ static struct places count_places(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
     struct places n = {0};
-    struct plan *const *plans;
-    size_t n_plans = state_plans(v->state, &plans);
-    for (size_t i = 0; i < n_plans; i++)
-        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves;
-             k++) {
-            const struct plan_item *item = &plans[i]->items[k];
+    FOR_EACH_PLAN (p, v->state)
+        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
             if (!plan_item_live(item) || item->move->type != PLAN_MIGRATE)
                 continue;
             n.total++;
             if (strcmp(item->move->from, m->from) == 0) {
                 const Skein__Progress *progress =
-                    leader_progress_of(v->d, plans[i]->body->id, item->move->id);
+                    leader_progress_of(v->d, p->body->id, item->move->id);
                 n.out++;
                 n.ending += is_ending(progress);
                 n.preparing += is_preparing(v, item->permit, progress);
@@ -235,11 +232,9 @@ static bool drain_has_room(const struct drive *v)
     if (drain == NULL || !drain->has_concurrency || drain->drain == NULL)
         return true;
     unsigned live = 0;
-    struct plan *const *plans;
-    for (size_t i = state_plans(v->state, &plans); i-- > 0;)
-        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves; k++)
-            live += plan_item_live(&plans[i]->items[k]) &&
-                    same_drain(v, plans[i]->items[k].move->from, drain);
+    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state)
+        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
+            live += plan_item_live(&p->items[k]) && same_drain(v, p->items[k].move->from, drain);
     for (size_t i = 0; i < v->d->n_proposals; i++)
         live += v->d->proposals[i].out[0] != '\0' && same_drain(v, v->d->proposals[i].out, drain);
     return live < drain->concurrency;
@@ -250,15 +245,13 @@ static bool drain_has_room(const struct drive *v)
 static bool start_has_room(const struct drive *v)
 {
     unsigned starting = 0;
-    struct plan *const *plans;
-    for (size_t i = state_plans(v->state, &plans); i-- > 0;)
-        for (size_t k = 0; plan_state_running(plans[i]->state) && k < plans[i]->body->n_moves;
-             k++) {
-            const struct plan_item *o = &plans[i]->items[k];
+    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state)
+        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++) {
+            const struct plan_item *o = &p->items[k];
             char key[LEADER_KEY_SIZE];
             if (o->move->type != PLAN_START || strcmp(o->move->to, v->i->move->to) != 0)
                 continue;
-            leader_action_key(key, plans[i]->body->id, o->move->id);
+            leader_action_key(key, p->body->id, o->move->id);
             starting += plan_item_live(o) || leader_busy(v->d, key);
         }
     return starting < STARTS_PER_HOST;
@@ -304,7 +297,6 @@ static void propose_permit(const struct drive *v)
     if (source == NULL)
         return;
     Skein__Permit t = SKEIN__PERMIT__INIT;
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
     char id[33], key[LEADER_KEY_SIZE];
     step_random_hex(v->s, id, 32);
     t.id = id;
@@ -319,10 +311,8 @@ static void propose_permit(const struct drive *v)
     t.source = (char *)source;
     t.destination = m->to;
     t.attempt = (v->i->permit != NULL ? v->i->permit->attempt : 0) + 1;
-    entry.kind_case = SKEIN__ENTRY__KIND_PERMIT;
-    entry.permit = &t;
     leader_action_key(key, v->p->body->id, m->id);
-    struct proposal *p = leader_propose(v->d, v->s, key, &entry);
+    struct proposal *p = leader_propose(v->d, v->s, key, LEADER_ENTRY(PERMIT, permit, &t));
     p->permit = true;
     /* A further permit of a live one keeps its place; only moves take one. */
     if (!plan_item_live(v->i) && m->type == PLAN_MIGRATE) {

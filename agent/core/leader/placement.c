@@ -47,14 +47,13 @@ void leader_load_reservations(const struct leader *d, const struct step *s,
 uint64_t leader_replicate_reservations(const struct leader *d, struct step *s,
                                        const struct view *view, enum owner owner)
 {
-    Skein__Entry entry = SKEIN__ENTRY__INIT;
-    if (view_voters_speak(view, d->conf, VIEW_SPEAKS_RESERVATIONS))
-        entry.reservations = reservations_take_changes(d->reservations, view, s->now);
-    if (entry.reservations == NULL)
+    if (!view_voters_speak(view, d->conf, VIEW_SPEAKS_RESERVATIONS))
         return 0;
-    entry.kind_case = SKEIN__ENTRY__KIND_RESERVATIONS;
-    uint64_t token = effect_propose(s, owner, &entry);
-    skein__reservations__free_unpacked(entry.reservations, NULL);
+    Skein__Reservations *changes = reservations_take_changes(d->reservations, view, s->now);
+    if (changes == NULL)
+        return 0;
+    uint64_t token = effect_propose(s, owner, LEADER_ENTRY(RESERVATIONS, reservations, changes));
+    skein__reservations__free_unpacked(changes, NULL);
     return token;
 }
 

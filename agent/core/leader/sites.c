@@ -36,10 +36,7 @@ static bool may_overlap(const struct drive *v, const struct crossing *c, const s
 {
     const struct plan_move *m = v->i->move;
     const struct run *r = leader_run(v->d, p->body->id, o->move->id);
-    const json_t *round_trip = json_object_get(c->link, "round_trip_ms");
-    msec after = site_overlap_after_ms(o->move->estimate_ms, round_trip != NULL
-                                                                 ? json_integer_value(round_trip)
-                                                                 : QUANTITY_UNKNOWN);
+    msec after = site_overlap_after_ms(o->move->estimate_ms, number_at(c->link, "round_trip_ms"));
     return leader_shares_shaper(m, o->move) && r != NULL && r->progress != NULL &&
            r->progress->shaped && o->permit != NULL && o->permit->attempt <= 1 &&
            after != QUANTITY_UNKNOWN && v->s->now.wall - (msec)o->permit->issued_at_ms >= after;
