@@ -42,7 +42,6 @@ struct gossip *gossip_new(const struct gossip_conf *conf, msec now)
     g->rng = conf->seed ^ g->id;
     g->began = g->now = g->ticked = now;
     g->own = own_item(g, conf->incarnation, 0);
-    g->domain_hash = g->own->domain_hash;
     members_add(g, g->own, HEARD);
     g->root = g->id;
     g->root_since = now;

@@ -40,7 +40,7 @@ enum gossip_kind {
 };
 
 #define GOSSIP_VOTERS_MAX 32
-#define GOSSIP_EPOCH_MAX 0x3ffffu /* 18 bits: see version_of in gossip/members.c */
+#define GOSSIP_EPOCH_MAX 0x3ffffu /* 18 bits: see item_version in gossip/members.c */
 
 /* Immutable once made, counted references; strings and arrays are owned. */
 struct gossip_item {

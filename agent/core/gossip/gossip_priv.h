@@ -165,7 +165,6 @@ struct clone { /* a host whose incarnation was raised by hand: it met an older l
 struct gossip {
     struct gossip_conf conf;
     gossip_id id;
-    uint64_t domain_hash;
     struct gossip_item *own; /* MEMBER */
     struct gossip_item *own_news;
     msec began, now, deadline, ticked;

@@ -18,33 +18,27 @@ static struct want *want_find(const struct gossip *g, gossip_id id)
 
 bool avoid_is(const struct gossip *g, gossip_id id)
 {
-    for (size_t i = 0; i < g->n_avoids; i++)
-        if (g->avoids[i].id == id)
-            return g->now < g->avoids[i].until;
-    return false;
+    const struct avoid *a = FIND_BY_VALUE(g->avoids, g->n_avoids, id, id);
+    return a != NULL && g->now < a->until;
 }
 
 void avoid_add(struct gossip *g, gossip_id id)
 {
-    size_t i = 0;
-    while (i < g->n_avoids && g->avoids[i].id != id)
-        i++;
-    if (i == g->n_avoids) {
-        ARRAY_APPEND(g->avoids, g->n_avoids, g->cap_avoids, (struct avoid){.id = id});
-    }
-    g->avoids[i].until = g->now + AVOID_FOR;
+    struct avoid *a = FIND_BY_VALUE(g->avoids, g->n_avoids, id, id);
+    if (a == NULL)
+        a = ARRAY_APPEND(g->avoids, g->n_avoids, g->cap_avoids, (struct avoid){.id = id});
+    a->until = g->now + AVOID_FOR;
     g->rings_changed = true;
-    gossip_wake(g, g->avoids[i].until);
+    gossip_wake(g, a->until);
 }
 
 void avoid_drop(struct gossip *g, gossip_id id)
 {
-    for (size_t i = 0; i < g->n_avoids; i++)
-        if (g->avoids[i].id == id) {
-            g->avoids[i] = g->avoids[--g->n_avoids];
-            g->rings_changed = true;
-            return;
-        }
+    struct avoid *a = FIND_BY_VALUE(g->avoids, g->n_avoids, id, id);
+    if (a == NULL)
+        return;
+    *a = g->avoids[--g->n_avoids];
+    g->rings_changed = true;
 }
 
 static void avoids_tick(struct gossip *g)

@@ -5,17 +5,13 @@
 #define BIRTH_UNIT 10
 
 /* 44 bits of incarnation (ms since 1970, for five hundred years), 18 of epoch, 2 of state. */
-static uint64_t version_of(uint64_t incarnation, uint32_t epoch, enum gossip_state state)
-{
-    return incarnation << 20 | (uint64_t)(epoch & GOSSIP_EPOCH_MAX) << 2 | (uint64_t)state;
-}
-
 uint64_t item_version(const struct gossip_item *item)
 {
     enum gossip_state state = item->kind == GOSSIP_DEAD   ? GOSSIP_GONE_DEAD
                               : item->kind == GOSSIP_LEFT ? GOSSIP_GONE_LEFT
                                                           : GOSSIP_ALIVE;
-    return version_of(item->incarnation, item->epoch, state);
+    return item->incarnation << 20 | (uint64_t)(item->epoch & GOSSIP_EPOCH_MAX) << 2 |
+           (uint64_t)state;
 }
 
 uint64_t member_version(const struct member *m)
@@ -170,7 +166,7 @@ static gossip_id ring_target(const struct gossip *g, unsigned ring)
         const struct gossip_item *item = near_member(g, ring, i)->item;
         if (avoid_is(g, item->host))
             continue;
-        if (ring != 0 || item->domain_hash != g->domain_hash)
+        if (ring != 0 || item->domain_hash != g->own->domain_hash)
             return item->host;
         if (first == 0)
             first = item->host;

@@ -141,9 +141,8 @@ void tree_heard(struct gossip *g, struct gossip_link *l, const struct gossip_mes
     l->orphan = m->orphan;
     if (l->root == g->root)
         hear_of_round(g, l->root_sequence);
-    if (g->parent == l->id && l->root == g->root)
-        parent_spoke(g, l);
-    else if (is_better(g, l))
+    bool same_branch = g->parent == l->id && l->root == g->root;
+    if (!same_branch && is_better(g, l))
         adopt(g, l);
     else if (g->parent == l->id)
         parent_spoke(g, l);
