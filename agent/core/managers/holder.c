@@ -105,18 +105,15 @@ static const char *close_or_open(struct holder *h, struct step *s, const char *h
 
 static bool closed(struct holder *h, struct step *s, const struct hv_result *result)
 {
-    for (size_t i = 0; i < h->n_closings; i++) {
-        struct closing *c = &h->closings[i];
-        if (c->job != result->job)
-            continue;
-        c->job = 0;
-        c->err = result->err;
-        c->again_mono = s->now.mono + CLOSE_AGAIN;
-        if (result->err.code == ERR_OK && result->carried.phase != SKEIN__CARRY_PHASE__CARRY_WAITS)
-            holder_look_soon(h, s);
-        return true;
-    }
-    return false;
+    struct closing *c = FIND_BY_VALUE(h->closings, h->n_closings, job, result->job);
+    if (c == NULL)
+        return false;
+    c->job = 0;
+    c->err = result->err;
+    c->again_mono = s->now.mono + CLOSE_AGAIN;
+    if (result->err.code == ERR_OK && result->carried.phase != SKEIN__CARRY_PHASE__CARRY_WAITS)
+        holder_look_soon(h, s);
+    return true;
 }
 
 /* ---- events ---- */

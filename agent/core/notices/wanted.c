@@ -27,10 +27,8 @@ static const struct health_check rolled = {"SKEIN_ROLL_FINISHED", "info",
 static const struct health_check *check_named(const char *code)
 {
     static const struct health_check *const own[] = {&waits, &expires, &acted, &rolled};
-    for (size_t i = 0; i < ARRAY_SIZE(own); i++)
-        if (strcmp(code, own[i]->code) == 0)
-            return own[i];
-    return health_named(code);
+    const struct health_check *check = FIND_POINTER_BY_TEXT(own, ARRAY_SIZE(own), code, code);
+    return check != NULL ? check : health_named(code);
 }
 
 static const struct health_check *check_of_key(const char *key)

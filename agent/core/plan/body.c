@@ -316,7 +316,7 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
 {
     struct place at = {.object = json, .path = "plan"};
     uint8_t digest[HASH_SIZE];
-    const json_t *steps, *step;
+    const json_t *steps;
     if (get_name(&at, "class", CODEC_NAME_MAX, &b->class, err) < 0 ||
         get_text(&at, "reason", &b->reason, err) < 0 ||
         get_name(&at, "snapshot_digest", HASH_HEX_SIZE - 1, &b->snapshot_digest, err) < 0 ||
@@ -325,13 +325,11 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
         return -(int)err->code;
     if (!hash_from_hex(b->snapshot_digest, digest))
         return err_set(err, ERR_INVALID, "plan.snapshot_digest: not a valid digest");
-    size_t i, cap = 0;
-    json_array_foreach(steps, i, step)
-    {
+    size_t cap = 0;
+    JSON_EACH_AT (i, step, steps)
         if (read_step(b, &cap, step, (unsigned)i, err) < 0)
             return -(int)err->code;
-    }
-    b->n_steps = (unsigned)i;
+    b->n_steps = (unsigned)json_array_size(steps);
     if (check_restarts(b, err) < 0)
         return -(int)err->code;
     /* Not strict: voters of all versions must accept the same bodies. */

@@ -224,20 +224,16 @@ static json_t *virsh_json(const struct plan_move *m)
 }
 
 /* Cause and remedy beside what failed. */
-static void set_failure(const struct plan_item *i, json_t *o)
+static json_t *failure_json(const struct plan_item *i)
 {
     Skein__ActionState state = plan_item_state(i);
     bool failed = state == SKEIN__ACTION_STATE__ACTION_FAILED ||
                   state == SKEIN__ACTION_STATE__ACTION_NEEDS_OPERATOR;
     bool invalid = i->report != NULL && text_is(i->report->cause, CAUSE_NO_LONGER_VALID);
-    if ((!failed && !invalid) || i->report == NULL) {
-        json_object_set_new(o, "failure", json_null());
-        return;
-    }
+    if ((!failed && !invalid) || i->report == NULL)
+        return json_null();
     const struct failure *f = failure_of_report(i->report, i->move);
-    json_object_set_new(
-        o, "failure",
-        json_pack("{s:s, s:s, s:s}", "kind", f->kind, "cause", f->cause, "remedy", f->remedy));
+    return json_pack("{s:s, s:s, s:s}", "kind", f->kind, "cause", f->cause, "remedy", f->remedy);
 }
 
 /* Predictions are in the time of the hypervisors' world; what was measured is not. */
@@ -270,7 +266,7 @@ static json_t *move_json(const struct plan *p, const struct plan_item *i,
         json_object_set_new(o, "virsh", json_null()); /* there is none, or it is the manager's */
     else
         json_object_set_new(o, "virsh", virsh_json(m));
-    set_failure(i, o);
+    json_object_set_new(o, "failure", failure_json(i));
     if (m->down_since > 0 && plan_item_state(i) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
         json_put_integer(o, "outage_ms",
                          MAX((msec)i->report->ended_at_ms - m->down_since, (msec)0));

@@ -154,12 +154,10 @@ static const struct voters_host *find_spare(const struct choice *c)
     return spare;
 }
 
-static bool change(struct voters_change *ret, const struct voters_host *add,
-                   const struct voters_host *remove, const char *fmt, ...)
-    __attribute__((format(printf, 4, 5)));
-
-static bool change(struct voters_change *ret, const struct voters_host *add,
-                   const struct voters_host *remove, const char *fmt, ...)
+__attribute__((format(printf, 4, 5))) static bool change(struct voters_change *ret,
+                                                         const struct voters_host *add,
+                                                         const struct voters_host *remove,
+                                                         const char *fmt, ...)
 {
     *ret = (struct voters_change){.add = add != NULL ? add->name : NULL,
                                   .remove = remove != NULL ? remove->name : NULL};
