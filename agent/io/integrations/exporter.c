@@ -124,7 +124,7 @@ static void taken(struct target *t)
 static void ended(struct target *t, const struct err *err)
 {
     ptrdiff_t index = t - t->exporter->targets; /* a URL can be a secret */
-    if (err == NULL) {
+    if (err->code == ERR_OK) {
         log_info("sent the report of plan %s to report.export[%td]", t->sent.plan, index);
         taken(t);
     } else if (++t->tries >= TRIES) {
@@ -180,9 +180,8 @@ static void on_async(uv_async_t *async)
         const struct run *r = t->errand != NULL ? background_result(t->errand) : NULL;
         if (r == NULL)
             continue;
-        struct err err = r->err;
+        ended(t, &r->err);
         background_end(TAKE_PTR(t->errand));
-        ended(t, err.code != ERR_OK ? &err : NULL);
     }
 }
 

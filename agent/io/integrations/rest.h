@@ -19,7 +19,6 @@ struct rest_request {
                                  * a body, are application/json unless they stand here */
     const char *body;           /* NULL: none */
     const char *ca;             /* a file of authorities; NULL or "": the system's */
-    const char *cert, *key;     /* files of a client's certificate; NULL or "": none */
     long timeout_ms;            /* of it all; 0: REST_TIMEOUT_MS */
     size_t answer_max;          /* 0: REST_ANSWER_MAX */
 };

@@ -58,18 +58,6 @@ static struct curl_slist *headers_of(const struct rest_request *request)
     return add_default(list, "Accept: application/json");
 }
 
-static void set_files(CURL *easy, const struct rest_request *request)
-{
-    if (request->ca != NULL && request->ca[0] != '\0') {
-        curl_easy_setopt(easy, CURLOPT_CAINFO, request->ca);
-        curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
-    }
-    if (request->cert != NULL && request->cert[0] != '\0')
-        curl_easy_setopt(easy, CURLOPT_SSLCERT, request->cert);
-    if (request->key != NULL && request->key[0] != '\0')
-        curl_easy_setopt(easy, CURLOPT_SSLKEY, request->key);
-}
-
 #if HAVE_CURL_PREREQ
 /* Called when the connection stands, right before the request goes out. */
 static int on_connected(void *arg, char *to _unused_, char *from _unused_, int to_port _unused_,
@@ -118,7 +106,10 @@ int rest_curl(const struct rest_request *request, struct rest_answer *ret, struc
                      request->timeout_ms != 0 ? request->timeout_ms : (long)REST_TIMEOUT_MS);
     if (request->body != NULL)
         curl_easy_setopt(easy, CURLOPT_POSTFIELDS, request->body);
-    set_files(easy, request);
+    if (request->ca != NULL && request->ca[0] != '\0') {
+        curl_easy_setopt(easy, CURLOPT_CAINFO, request->ca);
+        curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+    }
 #if HAVE_CURL_PREREQ
     curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, on_connected);
     curl_easy_setopt(easy, CURLOPT_PREREQDATA, &sent);
