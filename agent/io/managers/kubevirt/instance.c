@@ -51,9 +51,8 @@ static bool is_tag(const char *key, const json_t *value)
 /* Gate rules go by tags: one that is left out could save a move an approval. */
 static char *too_many_labels(const json_t *vmi)
 {
-    json_t *labels = json_at(vmi, "metadata.labels");
     size_t n = 0;
-    JSON_EACH_MEMBER (key, value, labels)
+    JSON_EACH_MEMBER (key, value, json_at(vmi, "metadata.labels"))
         n += is_tag(key, value);
     return n <= TAGS_MAX ? NULL
                          : facts_text("MANAGER_REFUSES: the VM has %zu labels in KubeVirt, but "
@@ -141,16 +140,14 @@ static void describe_size(const json_t *vmi, Skein__VmDetail *vm)
 
 static void describe_tags(const json_t *vmi, Skein__VmDetail *vm)
 {
-    json_t *labels = json_at(vmi, "metadata.labels");
-    JSON_EACH_MEMBER (key, value, labels)
+    JSON_EACH_MEMBER (key, value, json_at(vmi, "metadata.labels"))
         if (is_tag(key, value) && vm->n_tags < TAGS_MAX)
             facts_add_tag(&vm->tags, &vm->n_tags, key, json_string_value(value));
 }
 
 static void describe_pods(const json_t *vmi, Skein__ManagerVm *ret)
 {
-    json_t *pods = json_at(vmi, "status.activePods");
-    JSON_EACH_MEMBER (uid, node, pods)
+    JSON_EACH_MEMBER (uid, node, json_at(vmi, "status.activePods"))
         if (kube_is_name(uid) && json_string_length(node) > 0 && ret->n_places < PODS_MAX)
             facts_add_tag(&ret->places, &ret->n_places, json_string_value(node), uid);
 }

@@ -128,14 +128,6 @@ static void tell_sensors(struct sensors *sensors, Skein__HostDetail *detail)
     sensors_tell_curve(sensors, detail);
 }
 
-static Skein__HostDetail *detail_new(void)
-{
-    Skein__HostDetail *detail = codec_new(&skein__host_detail__descriptor);
-    detail->summary = codec_new(&skein__host_summary__descriptor);
-    detail->capability = codec_new(&skein__host_capability__descriptor);
-    return detail;
-}
-
 static int local_observe(struct hypervisor *hv, Skein__HostDetail **ret,
                          struct hv_clock *ret_clock _unused_, struct err *err)
 {
@@ -143,7 +135,9 @@ static int local_observe(struct hypervisor *hv, Skein__HostDetail **ret,
     pthread_mutex_lock(&l->lock);
     int rc = refresh(l, err);
     if (rc == 0) {
-        *ret = detail_new();
+        *ret = codec_new(&skein__host_detail__descriptor);
+        (*ret)->summary = codec_new(&skein__host_summary__descriptor);
+        (*ret)->capability = codec_new(&skein__host_capability__descriptor);
         tell_node(l, (*ret)->summary);
         residents_tell(&l->residents, *ret);
     }

@@ -1,5 +1,7 @@
 #include "agent/io/managers/kubevirt/placement.h"
 
+#include "proto/base/texts.h"
+
 /* Labels that KubeVirt gives to nodes; a model, a feature or a vendor follows. */
 #define CPU_MODEL "cpu-model.node.kubevirt.io/"
 #define CPU_FEATURE "cpu-feature.node.kubevirt.io/"
@@ -13,7 +15,6 @@
 const char *placement_closed(const json_t *node)
 {
     const char *schedulable = kube_label(node, "kubevirt.io/schedulable");
-    const json_t *taints = json_at(node, "spec.taints");
     if (json_is_true(json_at(node, "spec.unschedulable")))
         return "the node is cordoned";
     if (!has_text(kube_condition(node, "Ready"), "status", "True"))
@@ -22,9 +23,8 @@ const char *placement_closed(const json_t *node)
         return "KubeVirt does not run on the node";
     if (strcmp(schedulable, "true") != 0)
         return "the node is labelled kubevirt.io/schedulable=false";
-    JSON_EACH (taint, taints)
-        if (has_text(taint, "key", "kubevirt.io/drain"))
-            return "KubeVirt is draining the node";
+    if (json_find(json_at(node, "spec.taints"), "key", "kubevirt.io/drain") != NULL)
+        return "KubeVirt is draining the node";
     return NULL;
 }
 
@@ -68,8 +68,7 @@ static void want_as_at_home(json_t *labels, const json_t *home, const char *pref
                             const char *name)
 {
     _cleanup_(freep) char *key = xasprintf("%s%s", prefix, name);
-    const char *value = kube_label(home, key);
-    if (value != NULL && strcmp(value, "true") == 0)
+    if (text_is(kube_label(home, key), "true"))
         want_label(labels, prefix, name);
 }
 
@@ -186,10 +185,8 @@ char *placement_unmet(const json_t *demands, const json_t *node)
     json_t *labels = json_at(demands, "labels");
     const json_t *terms = json_at(demands, "terms"), *taints = json_at(node, "spec.taints");
     const char *lacking = label_lacking(labels, node), *size = text_of(demands, "pages");
-    if (lacking != NULL) {
-        const char *value = json_string_value(json_object_get(labels, lacking));
-        return xasprintf("node selector %s=%s", lacking, value != NULL ? value : "");
-    }
+    if (lacking != NULL)
+        return xasprintf("node selector %s=%s", lacking, text_by_key(labels, lacking));
     if (json_is_array(terms) && !a_term_holds(terms, node))
         return xstrdup("node affinity");
     JSON_EACH (taint, taints)

@@ -45,12 +45,6 @@ static const char *value_of(char *line, const char *key)
     return value + quoted;
 }
 
-static void add_form_field(struct buf *form, const char *name, const char *value)
-{
-    buf_addf(form, "&%s=", name);
-    buf_add_url_encoded(form, value, "");
-}
-
 int ovirt_login_form(const char *text, char **ret, struct err *err)
 {
     static const char *const keys[] = {"username", "password"};
@@ -75,8 +69,10 @@ int ovirt_login_form(const char *text, char **ret, struct err *err)
                        "skein@internalsso with Keycloak");
     struct buf form = {0};
     buf_adds(&form, "grant_type=password&scope=ovirt-app-api");
-    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        add_form_field(&form, keys[i], values[i]);
+    for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
+        buf_addf(&form, "&%s=", keys[i]);
+        buf_add_url_encoded(&form, values[i], "");
+    }
     *ret = buf_take(&form);
     return 0;
 }

@@ -68,18 +68,14 @@ static int request_token(struct ovirt_session *s, const char *form, struct err *
     const struct rest_request request = {
         .method = "POST", .url = url, .headers = headers, .body = form, .ca = s->ca};
     _cleanup_(rest_answer_done) struct rest_answer answer = {0};
-    if (call_engine(s, &request, "cannot log in to the oVirt engine", &answer, err) < 0) {
-        if (err->code == ERR_UNKNOWN) /* the caller's own request has not been sent */
-            err->code = ERR_UNAVAILABLE;
-        return -(int)err->code;
-    }
+    if (call_engine(s, &request, "cannot log in to the oVirt engine", &answer, err) < 0)
+        return rest_harmless(-(int)err->code, err); /* the caller's own request has not been sent */
     _cleanup_json_ json_t *body = rest_json(&answer);
     int rc = ovirt_token_read(answer.status, body, &s->token, err);
     if (rc != -ERR_UNAUTHENTICATED)
         return rc;
-    const struct err cause = *err;
-    return err_set(err, cause.code,
-                   "%s; correct the username, its login profile or the password in %s", cause.msg,
+    return err_set(err, err->code,
+                   "%s; correct the username, its login profile or the password in %s", err->msg,
                    s->file);
 }
 
