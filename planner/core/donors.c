@@ -162,7 +162,7 @@ static int64_t margin_for_reserve(const struct donors *d)
         return 0;
     int64_t largest = 0;
     for (int v = 0; v < in->n_vms; v++)
-        largest = MAX(largest, in->demand[cell(in, v, d->scarcest)]);
+        largest = MAX(largest, inst_demand(in, v)[d->scarcest]);
     return sat_mul(largest, d->x->n_plus + 1);
 }
 
