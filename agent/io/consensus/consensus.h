@@ -29,9 +29,9 @@
 struct consensus;
 
 #define CONSENSUS_VOTERS_MAX 7
-#define CONSENSUS_HOST_MAX 255              /* bytes of a host's name */
-#define CONSENSUS_ENTRY_MAX (2u << 20)      /* bytes of a proposal */
-#define CONSENSUS_SNAPSHOT_MAX (128u << 20) /* bytes of the state machine's snapshot */
+#define CONSENSUS_HOST_MAX 255                    /* bytes of a host's name */
+#define CONSENSUS_ENTRY_MAX (2u << 20)            /* bytes of a proposal */
+#define CONSENSUS_SNAPSHOT_MAX STORE_DOCUMENT_MAX /* bytes of the state machine's snapshot */
 #define CONSENSUS_MESSAGE_MAX                                                                      \
     (256u << 10)                     /* bytes handed to send; what is larger goes in parts         \
                                       */
