@@ -2,7 +2,6 @@
 
 #include <stdio.h>
 
-#include "proto/base/util.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
 

@@ -1,5 +1,4 @@
 /* api/show.c - hosts, VMs, plans and reports as JSON. */
-#include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"

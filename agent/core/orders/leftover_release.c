@@ -2,8 +2,6 @@
 
 #include <stdio.h>
 
-#include "proto/base/util.h"
-
 #define TYPE "leftover-release"
 
 int leftover_release_read(const struct trust_command *c, const char *host,

@@ -3,8 +3,6 @@
 #include <math.h>
 #include <string.h>
 
-#include "proto/base/util.h"
-
 #define EVERY 10000       /* ms between readings that teach: power is a mean over seconds */
 #define STEADY_LOAD 0.04  /* load that has moved by less of late is steady */
 #define SETTLES 20000.0   /* ms: time constant of "of late" */

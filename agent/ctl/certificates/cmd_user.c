@@ -1,5 +1,4 @@
 /* skein user: changes the roster in the identity directory and publishes it, in one step. */
-#include <unistd.h>
 
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/certificates/user_context.h"

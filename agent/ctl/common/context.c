@@ -3,7 +3,6 @@
 #include <dirent.h>
 #include <limits.h>
 #include <stdio.h>
-#include <unistd.h>
 
 #include "proto/base/tidy.h"
 #include "proto/canon.h"

@@ -1,7 +1,6 @@
 #include "agent/ctl/common/run.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <sys/mman.h>
 #include <unistd.h>

@@ -6,7 +6,6 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/duration.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"

@@ -6,7 +6,6 @@
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 #define LIMIT_DEFAULT 50

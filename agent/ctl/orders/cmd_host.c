@@ -1,5 +1,4 @@
 /* skein cordon, uncordon, maintenance, restore: signed orders about hosts. (cmd_drain.c drains.) */
-#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/subject.h"

@@ -1,5 +1,4 @@
 /* skein plan list, show: reading plans. */
-#include <getopt.h>
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"

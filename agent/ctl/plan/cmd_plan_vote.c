@@ -1,7 +1,6 @@
 /* skein plan approve, reject, cancel, pause, resume: a person's signature over a plan's digest.
  * What is signed is what was shown: the digest is recomputed here, from the body that is printed,
  * and characters that a terminal would hide or obey are printed as escapes. */
-#include <getopt.h>
 #include <unistd.h>
 
 #include "agent/ctl/common/declare.h"

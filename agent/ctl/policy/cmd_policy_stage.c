@@ -1,5 +1,4 @@
 /* skein policy list, shadow, promote, revert: the versions of policies that the cluster holds. */
-#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"

@@ -1,7 +1,6 @@
 #include "agent/ctl/setup/fleet.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/run.h"

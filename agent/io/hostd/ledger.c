@@ -1,6 +1,5 @@
 #include "agent/io/hostd/ledger.h"
 
-#include <fcntl.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>

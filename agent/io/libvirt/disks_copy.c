@@ -3,7 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/statvfs.h>
-#include <unistd.h>
 
 #include "agent/core/fleet/disk_check.h"
 #include "agent/io/host/files.h"
