@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "planner/core/model/model.h"
-#include "planner/trace/replay_external.h"
 #include "planner/trace/trace.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -98,6 +97,32 @@ static void take_hosts(struct trace *t, const struct model *m)
     }
 }
 
+static void take_values(json_t *of_kind, const char *id, const struct model_values *values)
+{
+    if (values->n == 0)
+        return;
+    json_t *object = json_object();
+    for (int i = 0; i < values->n; i++)
+        json_object_set_new(object, values->items[i].name, canon_milli(values->items[i].value));
+    json_object_set_new(of_kind, id, object);
+}
+
+/* Appends the external values of the trace's newest sample. */
+static void take_external(struct trace *t, const struct model *m)
+{
+    _cleanup_json_ json_t *sample = json_pack("{s:{}, s:{}, s:{}}", "cluster", "hosts", "vms");
+    take_values(json_object_get(sample, "cluster"), "", &m->external);
+    for (int h = 0; h < m->n_hosts; h++)
+        take_values(json_object_get(sample, "hosts"), m->hosts[h].name, &m->hosts[h].external);
+    for (int v = 0; v < m->n_vms; v++)
+        take_values(json_object_get(sample, "vms"), m->vms[v].id, &m->vms[v].external);
+    if (t->external == NULL)
+        t->external = json_array();
+    /* Equal samples share their memory. */
+    json_t *previous = json_array_get(t->external, json_array_size(t->external) - 1);
+    json_array_append(t->external, json_equal(previous, sample) ? previous : sample);
+}
+
 int trace_recorded_add(struct trace **t, const char *text, size_t len, const char *what,
                        int *ret_left_out, struct err *err)
 {
@@ -118,7 +143,7 @@ int trace_recorded_add(struct trace **t, const char *text, size_t len, const cha
     trace->at[n - 1] = m->taken_at;
     trace->last = n > 1 ? trace->at[n - 1] - trace->at[n - 2] : 60000;
     take_hosts(trace, m);
-    trace_take_external(trace, m);
+    take_external(trace, m);
     *ret_left_out = take_sample(trace, m);
     return 0;
 }

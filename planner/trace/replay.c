@@ -187,18 +187,13 @@ int replay_vm_host(const struct replay *r, int vm)
     return r->vms[vm].host;
 }
 
-double replay_vm_asked(const struct replay *r, int vm)
-{
-    return fleet_asked(r, vm);
-}
-
 const struct replay_move *replay_moves(const struct replay *r, int *ret_n)
 {
     *ret_n = (int)r->n_log;
     return r->log;
 }
 
-double fleet_asked(const struct replay *r, int vm)
+double replay_vm_asked(const struct replay *r, int vm)
 {
     if (r->t->cloudsim)
         return r->vms[vm].gone ? 0 : cloudsim_asked(r->t, vm, r->now) / CLOUDSIM_CORE;
@@ -228,7 +223,7 @@ void fleet_count(struct replay *r)
     }
     for (int v = 0; v < r->t->n_vms; v++)
         if (r->vms[v].host >= 0) {
-            r->hosts[r->vms[v].host].asked += fleet_asked(r, v);
+            r->hosts[r->vms[v].host].asked += replay_vm_asked(r, v);
             r->hosts[r->vms[v].host].n_vms++;
         }
     for (int h = 0; h < r->t->n_hosts; h++)
@@ -272,7 +267,7 @@ static void pass(struct replay *r, double seconds)
     }
     for (int v = 0; v < r->t->n_vms; v++)
         if (r->vms[v].moving)
-            sum->unmet_moving += MOVING_COSTS * fleet_asked(r, v) * seconds;
+            sum->unmet_moving += MOVING_COSTS * replay_vm_asked(r, v) * seconds;
 }
 
 static double imbalance(const struct replay *r)

@@ -67,8 +67,8 @@ struct replay_host {
 };
 
 void replay_host(const struct replay *r, int host, struct replay_host *ret);
-int replay_vm_host(const struct replay *r, int vm); /* or -1 */
-double replay_vm_asked(const struct replay *r, int vm);
+int replay_vm_host(const struct replay *r, int vm);     /* or -1 */
+double replay_vm_asked(const struct replay *r, int vm); /* cores, now */
 
 /* Every move that has ended, in order. */
 struct replay_move {

@@ -90,8 +90,7 @@ struct replay {
     size_t n_log, cap_log;
 };
 
-double fleet_asked(const struct replay *r, int vm); /* cores, now */
-void fleet_count(struct replay *r);                 /* what each host is asked for */
+void fleet_count(struct replay *r); /* what each host is asked for */
 
 int fleet_host_named(const struct replay *r, const char *name); /* or -1 */
 int fleet_vm_named(const struct replay *r, const char *uuid, const char *name);

@@ -139,14 +139,6 @@ static void vm_arrived(struct replay *r, const struct fleet_act *a)
     r->moves++;
 }
 
-static void act_end(struct replay *r, const struct fleet_act *a)
-{
-    if (a->type == PLAN_WAKE)
-        r->hosts[a->to].power = FLEET_ON;
-    else if (a->type == PLAN_MIGRATE)
-        vm_arrived(r, a);
-}
-
 /* ---- plans ---- */
 
 /* Actions that have begun run to their end. */
@@ -187,10 +179,12 @@ void fleet_end_due(struct replay *r)
     size_t kept = 0;
     for (size_t i = 0; i < r->n_acts; i++) {
         struct fleet_act a = r->acts[i];
-        if (a.ends >= 0 && a.ends <= r->now)
-            act_end(r, &a);
-        else
+        if (a.ends < 0 || a.ends > r->now)
             r->acts[kept++] = a;
+        else if (a.type == PLAN_WAKE)
+            r->hosts[a.to].power = FLEET_ON;
+        else if (a.type == PLAN_MIGRATE)
+            vm_arrived(r, &a);
     }
     r->n_acts = kept;
     for (size_t mover = 0; mover < json_array_size(r->movers); mover++)

@@ -3,9 +3,9 @@
 #include <math.h>
 
 #include "planner/core/model/model.h"
-#include "planner/trace/replay_external.h"
 #include "planner/trace/replay_parts.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define DAY 86400000
 
@@ -29,16 +29,11 @@ static json_t *time_of(msec wall)
     return json_string(TIME_TEXT(wall));
 }
 
-/* As in a cluster, a host that is waking stays in standby until it is up. */
-static const char *state_of(const struct fleet_host *h)
-{
-    return h->power == FLEET_ON ? "up" : "standby";
-}
-
-/* What operators had set (cordoned, draining) applies to a host that is awake. */
+/* What operators had set (cordoned, draining) applies to a host that is awake.
+ * As in a cluster, a host that is waking stays in standby until it is up. */
 static void set_state(const struct replay *r, struct fleet_host *h)
 {
-    const char *was = json_string_value(json_object_get(h->doc, "state")), *state = state_of(h);
+    const char *was = text_at(h->doc, "state"), *state = h->power == FLEET_ON ? "up" : "standby";
     bool of_power = was == NULL || strcmp(was, "up") == 0 || strcmp(was, "standby") == 0 ||
                     strcmp(was, "offline") == 0;
     size_t row = (size_t)MIN(r->sample, r->t->n_samples - 1) * (size_t)r->t->n_hosts;
@@ -49,13 +44,26 @@ static void set_state(const struct replay *r, struct fleet_host *h)
     json_object_set_new(h->doc, "state", json_string(state));
 }
 
+/* Replaces the "external" member of a snapshot ("cluster"), a host ("hosts") or a VM ("vms") by
+ * that of the sample. id is the host's name or the VM's identifier, and "" for the cluster. */
+static void set_external(const struct replay *r, const char *kind, const char *id, json_t *object)
+{
+    if (r->t->external == NULL)
+        return;
+    const json_t *all = json_array_get(r->t->external, (size_t)MIN(r->sample, r->t->n_samples - 1));
+    const json_t *values = json_object_get(json_object_get(all, kind), id);
+    if (values != NULL)
+        json_object_set_new(object, "external", json_deep_copy(values));
+    else
+        json_object_del(object, "external");
+}
+
 static void set_host(const struct replay *r, struct fleet_host *h)
 {
     double missing = MAX(h->asked - h->cores, 0.0);
-    double total_mib =
-        json_number_value(json_object_get(json_object_get(h->doc, "memory"), "total_mib"));
+    double total_mib = json_number_value(json_at(h->doc, "memory.total_mib"));
     set_state(r, h);
-    trace_put_external(r->t, r->sample, "hosts", h->name, h->doc);
+    set_external(r, "hosts", h->name, h->doc);
     if (!isnan(h->used_mib) && total_mib > 0)
         json_object_set_new(part(h->doc, "memory"), "used_mib",
                             json_integer(llround(MIN(MAX(h->used_mib, 0.0), total_mib))));
@@ -80,13 +88,13 @@ static void set_host(const struct replay *r, struct fleet_host *h)
 
 static void set_vm(const struct replay *r, const struct fleet_vm *vm, int v)
 {
-    double asked = fleet_asked(r, v), got = asked;
+    double asked = replay_vm_asked(r, v), got = asked;
     const struct fleet_host *h = vm->host >= 0 ? &r->hosts[vm->host] : NULL;
     if (h != NULL && h->asked > h->cores)
         got = asked * h->cores / h->asked;
     json_object_set_new(vm->doc, "host", h != NULL ? json_string(h->name) : json_null());
     json_object_set_new(vm->doc, "cpu_used_cores", real(got));
-    trace_put_external(r->t, r->sample, "vms", fleet_vm_id(r, v), vm->doc);
+    set_external(r, "vms", fleet_vm_id(r, v), vm->doc);
     if (vm->last_move != QUANTITY_UNKNOWN) {
         bool today = r->now - vm->last_move < DAY;
         json_object_set_new(vm->doc, "last_move", time_of(vm->last_move));
@@ -94,13 +102,6 @@ static void set_vm(const struct replay *r, const struct fleet_vm *vm, int v)
                             vm->left >= 0 ? json_string(r->hosts[vm->left].name) : json_null());
         json_object_set_new(vm->doc, "moves_24h", json_integer(today ? vm->moves_24h : 0));
     }
-}
-
-static void set_week(struct replay *r)
-{
-    json_t *week = profile_json(&r->profile);
-    if (week != NULL)
-        json_object_set_new(part(r->doc, "history"), "week", week);
 }
 
 static void set_moves(struct replay *r)
@@ -155,8 +156,10 @@ int replay_snapshot(struct replay *r, char **ret, size_t *ret_len, struct err *e
             json_array_append(vms, r->vms[v].doc);
         }
     past_put(r, part(r->doc, "history"));
-    trace_put_external(r->t, r->sample, "cluster", "", r->doc);
-    set_week(r);
+    set_external(r, "cluster", "", r->doc);
+    json_t *week = profile_json(&r->profile);
+    if (week != NULL)
+        json_object_set_new(part(r->doc, "history"), "week", week);
     set_moves(r);
     set_in_flight(r);
     _cleanup_json_ json_t *doc = json_copy(r->doc);
