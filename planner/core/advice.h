@@ -27,8 +27,4 @@ struct advice_hooks {
  *    "differences": [{"what", "on": [HOST...], "not_on": [HOST...]}]} */
 int advice_make(struct model *m, const struct advice_hooks *hooks, json_t **ret, struct err *err);
 
-/* The part of it that adds "loss", "works" and "stuck" to advice["hosts"]. */
-int advice_assess_hosts(struct model *m, const struct advice_hooks *hooks, json_t *advice,
-                        struct err *err);
-
 #endif

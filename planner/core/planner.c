@@ -6,7 +6,6 @@
 #include "planner/core/alternatives.h"
 #include "planner/core/constraints/lower.h"
 #include "planner/core/constraints/survive.h"
-#include "planner/core/gain.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/plan/sequence.h"
@@ -496,7 +495,6 @@ static void take_result(struct run *run, struct planner_result *r)
         result_add_actions(run->l, &run->q, r);
     add_left_out(&run->x, &run->q);
     result_measure_after(&run->x, r);
-    gain_measure(&run->x, r);
     lower_groups_harden(run->l);
     if (run->p->alternatives)
         alternatives_find(&run->x, run->refined.settled, r);

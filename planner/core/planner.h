@@ -6,15 +6,12 @@
 #define SKEIN_PLANNER_CORE_PLANNER_H
 
 #include "planner/core/constraints/problem.h"
+#include "proto/base/util.h"
 
 const char *planner_mode_name(enum planner_mode mode);
 
 int planner_run(const struct planner_problem *p, struct planner_result **ret, struct err *err);
 void planner_result_free(struct planner_result *r);
-
-static inline void planner_result_freep(struct planner_result **r)
-{
-    planner_result_free(*r);
-}
+DEFINE_CLEANUP(struct planner_result, planner_result_free)
 
 #endif
