@@ -225,10 +225,10 @@ static void print_ratios(const json_t *with, const json_t *other)
         {"kwh", "energy"}, {"migrations", "moves"}, {"esv", "ESV"}, {"unmet_pct", "unmet demand"}};
     printf("\nRatio of the policy to LR-MMT:");
     for (size_t i = 0; i < ARRAY_SIZE(what); i++) {
-        double whole = json_number_value(json_object_get(other, what[i][0]));
+        double whole = value_at(other, what[i][0]);
         printf("%s %s ", i > 0 ? "," : "", what[i][1]);
         if (whole > 0)
-            printf("%.3f", json_number_value(json_object_get(with, what[i][0])) / whole);
+            printf("%.3f", value_at(with, what[i][0]) / whole);
         else
             printf("-");
     }

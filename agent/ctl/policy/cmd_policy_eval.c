@@ -36,9 +36,8 @@ static void print_hooks(const json_t *health)
 static void print_notes(const json_t *notes)
 {
     JSON_EACH_MEMBER (key, value, notes) {
-        char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(6));
+        _cleanup_(freep) char *text = json_dumps(value, JSON_ENCODE_ANY | JSON_REAL_PRECISION(6));
         printf("note     %s = %s\n", key, text);
-        free(text);
     }
 }
 

@@ -19,8 +19,7 @@ void explain_vm_done(struct explain_vm *x)
 
 void explain_vm_add(struct explain_vm *x, char *name, char *source, size_t len)
 {
-    ARRAY_RESERVE(x->policies, x->cap, x->n + 1);
-    x->policies[x->n++] = (struct explained_policy){.name = name, .source = source, .len = len};
+    ARRAY_APPEND(x->policies, x->n, x->cap, (struct explained_policy){name, source, len});
 }
 
 /* ---- who is meant ---- */

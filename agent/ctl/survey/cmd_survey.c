@@ -337,9 +337,7 @@ CLI_COMMAND(
 {
     o.timeout = 10;
     int rc = cli_quantity(cli, "--timeout", o.timeout_text, UNIT_SECONDS, TIMEOUT_MAX, &o.timeout);
-    if (rc != 0)
-        return rc;
-    if ((rc = check_usage(cli, &o)) != 0)
+    if (rc != 0 || (rc = check_usage(cli, &o)) != 0)
         return rc;
     int64_t every = 0;
     rc = o.every != NULL ? duration_parse("--every", o.every, EVERY_MAX, &every, err) : 0;

@@ -93,8 +93,7 @@ static void put_night(FILE *to, const struct survey *s)
 {
     const json_t *night = json_object_get(s->advice, "night"), *hosts = json_at(night, "hosts");
     if (json_array_size(hosts) == 0) {
-        _cleanup_(freep) char *why = survey_no_standby(s->advice);
-        fprintf(to, "<p>%s</p>\n", why);
+        fprintf(to, "<p>%s</p>\n", survey_no_standby(s->advice));
         return;
     }
     _cleanup_(freep) char *names = survey_names(hosts, 6);

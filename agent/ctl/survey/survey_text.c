@@ -234,13 +234,13 @@ static void say_balance(const json_t *advice, json_t *to)
             text_or(advice, "balance.reason", "?"));
 }
 
-char *survey_no_standby(const json_t *advice)
+const char *survey_no_standby(const json_t *advice)
 {
     int64_t voters = number_at(advice, "night.voters");
     if (voters >= (int64_t)json_array_size(json_object_get(advice, "hosts")))
-        return xstrdup("No host could enter standby: every host would be a voter, which keeps the "
-                       "cluster state and stays awake.");
-    return xstrdup("At this load, no host could enter standby.");
+        return "No host could enter standby: every host would be a voter, which keeps the "
+               "cluster state and stays awake.";
+    return "At this load, no host could enter standby.";
 }
 
 char *survey_format_night_saving(const json_t *night)
@@ -258,7 +258,7 @@ static void say_night(const json_t *advice, json_t *to)
     const json_t *night = json_object_get(advice, "night"), *asleep = json_at(night, "hosts");
     size_t n = json_array_size(json_object_get(night, "moves"));
     if (json_array_size(asleep) == 0) {
-        say_text(to, survey_no_standby(advice));
+        say(to, "%s", survey_no_standby(advice));
         return;
     }
     _cleanup_(freep) char *names = survey_names(asleep, 3);
