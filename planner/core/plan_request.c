@@ -172,8 +172,3 @@ bool plan_request_is_slow(const struct plan_request *request)
     return request->kind == PLAN_KIND_ROLL || request->kind == PLAN_KIND_WAVE ||
            request->every_host;
 }
-
-bool plan_request_has_name(const json_t *names, const char *name)
-{
-    return json_has_text(names, name);
-}

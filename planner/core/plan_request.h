@@ -97,7 +97,4 @@ bool plan_request_uses_drain_policy(const struct plan_request *request);
 /* Returns true if a preview of this request needs many searches, and can take minutes. */
 bool plan_request_is_slow(const struct plan_request *request);
 
-/* Does this list of strings contain the name? Both may be NULL. */
-bool plan_request_has_name(const json_t *names, const char *name);
-
 #endif

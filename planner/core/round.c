@@ -59,8 +59,7 @@ void round_add_preference(struct model *m, const struct plan_request *request)
                               .maximum = QUANTITY_UNKNOWN};
     m->limits.n_plus = MAX(m->limits.n_plus, request->n_plus);
     for (int h = 0; h < m->n_hosts; h++)
-        if (m->hosts[h].state != HOST_DRAINING &&
-            plan_request_has_name(request->waiting, m->hosts[h].name))
+        if (m->hosts[h].state != HOST_DRAINING && json_has_text(request->waiting, m->hosts[h].name))
             rule.hosts[rule.n_hosts++] = h;
     for (int v = 0; v < m->n_vms; v++)
         if (m->vms[v].host != MODEL_NONE && m->hosts[m->vms[v].host].state == HOST_DRAINING)

@@ -101,8 +101,8 @@ static bool is_subject(const struct state *state, const struct purpose *purpose,
         return false;
     if (json_find(request->moves, "vm", move->uuid) != NULL)
         return true;
-    return plan_request_has_name(request->hosts, move->from) ||
-           plan_request_has_name(json_object_get(request->order, "hosts"), move->from);
+    return json_has_text(request->hosts, move->from) ||
+           json_has_text(json_object_get(request->order, "hosts"), move->from);
 }
 
 void leader_add_reservations(const struct view *view, const struct state *state,

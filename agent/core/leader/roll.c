@@ -340,7 +340,7 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
     /* The worker is not trusted, so accept only hosts that are still waiting for the update. */
     for (size_t i = 0; i < v->roll->n_hosts && step.n_hosts < v->terms->parallel; i++)
         if (v->roll->hosts[i]->stage == ROLL_STAGE(WAITS) &&
-            plan_request_has_name(hosts, v->roll->hosts[i]->host))
+            json_has_text(hosts, v->roll->hosts[i]->host))
             names[step.n_hosts++] = v->roll->hosts[i]->host;
     if (step.n_hosts == 0) {
         const json_t *blocked = json_object_get(wave, "blocked"), *backup = find_backup(blocked);

@@ -116,7 +116,7 @@ json_t *drain_list_blocked_vms(const struct plan_request *request, const struct 
     for (int v = 0; v < m->n_vms; v++) {
         const struct model_vm *vm = &m->vms[v];
         if (vm->host == MODEL_NONE || vm->in_flight || !vm_takes_resources(vm) ||
-            !plan_request_has_name(request->hosts, m->hosts[vm->host].name))
+            !json_has_text(request->hosts, m->hosts[vm->host].name))
             continue;
         const struct planner_action *action = action_of(d->e.result, v);
         if (action == NULL || action->type != PLAN_MIGRATE)
@@ -138,8 +138,8 @@ static json_t *moving_json(const struct model *m, const json_t *hosts)
         if (!vm->in_flight)
             continue;
         const char *from = host_name(m, vm->host), *to = host_name(m, vm->in_flight_to);
-        bool arrives = plan_request_has_name(hosts, to);
-        if (arrives || plan_request_has_name(hosts, from))
+        bool arrives = json_has_text(hosts, to);
+        if (arrives || json_has_text(hosts, from))
             json_array_append_new(list, json_pack("{s:s, s:s?, s:s?, s:b}", "vm", vm_label(vm),
                                                   "from", from, "to", to, "arrives", arrives));
     }

@@ -206,7 +206,7 @@ int planning_check_restarts(const struct plan_request *request, struct model *m,
     check_init(&c, request, m);
     for (int h = 0; h < m->n_hosts; h++) {
         const struct model_host *host = &c.m->hosts[h];
-        if (hosts != NULL && !plan_request_has_name(hosts, host->name))
+        if (hosts != NULL && !json_has_text(hosts, host->name))
             continue;
         loads[n] = (struct load){.host = h};
         for (int k = 0; k < host->n_vms; k++)

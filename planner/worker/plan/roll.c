@@ -45,7 +45,7 @@ static bool voters_remain(const struct model *m, const json_t *hosts)
         if (h->voter != TRI_YES)
             continue;
         all++;
-        if (plan_request_has_name(hosts, h->name))
+        if (json_has_text(hosts, h->name))
             gone++;
         else if (h->state != HOST_OFFLINE && h->state != HOST_STANDBY)
             there++;
@@ -203,7 +203,7 @@ static struct model *after_wave(const struct model *original, const struct model
     struct model *m = applied_new(original, at);
     for (int h = 0; h < m->n_hosts; h++) {
         m->hosts[h].state = before->hosts[h].state;
-        if (plan_request_has_name(wave->woken, m->hosts[h].name))
+        if (json_has_text(wave->woken, m->hosts[h].name))
             m->hosts[h].state = HOST_UP;
     }
     for (int v = 0; v < m->n_vms; v++) {
@@ -230,7 +230,7 @@ static struct model *after_wave(const struct model *original, const struct model
 static void remove_names(json_t *list, const json_t *names)
 {
     for (size_t i = json_array_size(list); i-- > 0;)
-        if (plan_request_has_name(names, json_string_value(json_array_get(list, i))))
+        if (json_has_text(names, json_string_value(json_array_get(list, i))))
             json_array_remove(list, i);
 }
 
@@ -238,7 +238,7 @@ static int count_vms(const struct model *m, const json_t *hosts)
 {
     int n = 0;
     for (int h = 0; h < m->n_hosts; h++)
-        if (plan_request_has_name(hosts, m->hosts[h].name))
+        if (json_has_text(hosts, m->hosts[h].name))
             n += round_count_running_vms(m, h);
     return n;
 }
@@ -254,7 +254,7 @@ static int forecast(const struct planning *p, json_t **ret, struct err *err)
     json_int_t moves = 0, ms = 0;
     _cleanup_(model_freep) struct model *awake = planning_copy_model(p->model);
     for (struct model_host *h = awake->hosts; h < awake->hosts + awake->n_hosts; h++)
-        if (h->state == HOST_STANDBY && plan_request_has_name(waiting, h->name))
+        if (h->state == HOST_STANDBY && json_has_text(waiting, h->name))
             h->state = HOST_UP; /* a rolling update first wakes its hosts */
     rest.model = awake;
     request.waiting = waiting;

@@ -7,7 +7,7 @@ json_t *planning_list_shut_off(const struct model *m, const json_t *hosts)
     json_t *list = json_array();
     for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++) {
         if (vm_takes_resources(vm) || vm->host == MODEL_NONE ||
-            !plan_request_has_name(hosts, m->hosts[vm->host].name))
+            !json_has_text(hosts, m->hosts[vm->host].name))
             continue;
         json_array_append_new(list, json_pack("{s:s, s:o, s:s, s:b}", "vm", vm_label(vm), "uuid",
                                               planning_sanitize_text(vm->id), "host",
@@ -70,7 +70,7 @@ void planning_place_shut_off(const struct model *m, const json_t *destinations,
         int best = MODEL_NONE;
         for (int h = 0; vm >= 0 && h < m->n_hosts; h++) {
             if (m->hosts[h].state != HOST_UP || (best != MODEL_NONE && mib[h] <= mib[best]) ||
-                (destinations != NULL && !plan_request_has_name(destinations, m->hosts[h].name)))
+                (destinations != NULL && !json_has_text(destinations, m->hosts[h].name)))
                 continue;
             if (fit_offline(m, vm, h, &why) == FIT_OK && rules_allow(m, vm, h, &why) &&
                 policy_allows(e, vm, h, &why))
