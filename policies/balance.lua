@@ -1,7 +1,7 @@
--- balance: relieves contention first, the worst host first: a host that is nearly out of CPU or memory, or whose VMs
--- wait for either. Without contention, it evens out CPU use only if the difference is large and lasts.
--- Contention overrides the cooldown of the host's VMs.
--- I/O pressure moves nothing, because a VM takes its I/O to the same shared storage.
+-- balance: first relieves contention, starting with the worst host. A host has contention if it is nearly out of CPU or
+-- memory, or if its VMs wait for either. Contention overrides the cooldown of the host's VMs. Without contention, the
+-- policy evens out CPU use only if the difference is large and persistent. I/O pressure causes no migration, because a
+-- VM would use the same shared storage on any host.
 
 local P = policy {
     name = "balance", api = 1, goal = "balance", class = "optimise", cooldown = "6h",
@@ -59,8 +59,8 @@ local function excluded(p, host)
     end
 end
 
--- A VM keeps its cooldown if its last move does not show in the measurements yet, or if it takes the contention with it
--- wherever it goes.
+-- A VM keeps its cooldown if its last migration is too recent to show in the measurements, or if it has migrated so
+-- often that it probably causes the contention itself.
 local function keeps_cooldown(c, vm)
     return not vm.movable and vm.last_move ~= nil and (c.now - vm.last_move < duration("5m") or (vm.moves_24h or 0) >= 5)
 end

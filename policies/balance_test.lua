@@ -215,7 +215,7 @@ test("a host that cannot be relieved does not delay the others", function()
     expect.moves(1)
 end)
 
--- h1 has two VMs that use this much CPU each. They arrived at that time.
+-- Builds a cluster in which two VMs, each using `cores` CPU cores, arrived on h1 at last_move.
 local function just_arrived(cores, last_move, moves_24h)
     local vm = { vcpus = 8, cpu_used_cores = cores, last_move = last_move, moves_24h = moves_24h, previous_host = "h2" }
     return given(fleet(3, 2)):with{ taken_at = "2026-11-24T12:00:00Z", hosts = { h1 = { cpu = { used_cores = 2 * cores } } },

@@ -1,7 +1,7 @@
--- consolidation: keeps the fleet on as few hosts as its load needs, at any hour. It packs by what VMs can be expected to use,
--- onto the hosts that draw least for their work, and leaves them room for bursts. A host that is overloaded all the same
--- gives away the fewest VMs that help. Hosts that stand empty go on standby, and wake when the others are too full
--- or the N+k reserve is lost.
+-- consolidation: keeps the VMs on as few hosts as the load needs, at any time of day. The policy packs VMs by their
+-- expected usage onto the most efficient hosts, and leaves headroom for bursts. An overloaded host is relieved with as
+-- few migrations as possible. Empty hosts enter standby, and wake when the other hosts are too full or the N+k reserve
+-- is lost.
 
 local P = policy {
     name = "consolidation", api = 1, goal = "consolidate", class = "optimise",

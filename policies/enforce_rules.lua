@@ -14,7 +14,7 @@ function P.trigger() return true, "placement rules" end
 
 function P.objective(c) return { max_moves = c.params.max_moves, no_return = duration("6h") } end
 
--- The measure by which the host would be strained with the VM, or nil.
+-- Returns a message format and a value if the VM would overload or overheat the host, or nil.
 local function strain(vm, host)
     local after, pressure = host:after(vm), math.max(host.cpu.psi or 0, host.mem.psi or 0)
     if (after.cpu.util or 0) > 90 then return "its CPU use would be %.0f %% (limit 90 %%)", after.cpu.util end

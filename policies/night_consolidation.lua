@@ -1,7 +1,7 @@
--- night_consolidation: during its windows, packs the VMs onto fewer hosts and puts the empty hosts into standby.
--- At any hour, it relieves the hosts that are overloaded, or that the learned week (c:usual) will overload soon, and
--- restores the N+1 reserve. The planner wakes only the hosts that this requires. With `wake_all`, all hosts wake and the
--- VMs are spread before the window ends or the day's load comes.
+-- night_consolidation: during its windows, packs the VMs onto fewer hosts and puts the empty hosts into standby. At any
+-- hour, it relieves hosts that are overloaded or that the load history (c:usual) predicts to be, and restores the N+1
+-- reserve. The planner wakes only the hosts that this requires. With `wake_all`, all hosts wake and the VMs are spread
+-- out before the window ends or the daytime load begins.
 
 local COOLDOWN <const> = 7200 -- seconds
 
@@ -59,10 +59,10 @@ local SLOT <const> = 1800       -- c:usual() knows half-hours
 local CATCH_UP <const> = 3600   -- seconds after a window in which wake_all still applies
 local NO_RETURN <const> = 21600 -- seconds in which a VM does not return to the host that it left
 local HORIZON <const> = 43200   -- seconds of standby that count towards a plan's saving
-local GROWS <const> = 1.1       -- the usual load varies by less than this factor at any hour
-local RISES <const> = 1.25      -- a night's load rises and falls by less than this factor
-local NIGHT <const> = 0.6       -- a week whose lowest load is above this share of its highest has no nights
-local IDLE_SHARE <const> = 0.05 -- of its vCPUs, which an idle VM counts as using when a rise is shared out
+local GROWS <const> = 1.1       -- a load increase below this factor counts as normal variation
+local RISES <const> = 1.25      -- the load within one night varies by less than this factor
+local NIGHT <const> = 0.6       -- a week has quiet nights only if its lowest load is below this share of its peak
+local IDLE_SHARE <const> = 0.05 -- share of its vCPUs that an idle VM is assumed to use in a load forecast
 
 -- The hosts in standby that this policy may wake.
 local function asleep(c)
@@ -82,13 +82,13 @@ local function ends_within(c, time)
     return c.window.open and c.window.ends_in ~= nil and c.window.ends_in <= time
 end
 
--- The CPU use to which a relief brings its sources and destinations. Packing stays below it and a relief starts above
--- it, so that neither undoes the other.
+-- Returns the target CPU use of a relief. The value lies between the packing limit and the overload threshold, so that
+-- packing and relief do not undo each other.
 local function relieved(p) return math.min((p.cpu_target + p.wake_above) / 2, p.wake_above) end
 
 -- ---- the forecast
 
--- The factor by which the load usually grows within the time. It is at least 1, and 1 if the week is not known.
+-- Returns the factor by which the load usually grows within `time`: at least 1, and 1 without history.
 local function growth(c, time)
     local now, most = c:usual(), 0
     if not now or now <= 0 then return 1 end
@@ -96,8 +96,8 @@ local function growth(c, time)
     return math.max(most / now, 1)
 end
 
--- The cores by which a load of `used` cores will rise within the time. A load below the usual rises in proportion.
--- A load above the usual may be a rise that has come early, so only a small lasting excess scales the forecast.
+-- Returns by how many cores a load of `used` cores will rise within `time`. The usual rise is scaled by the ratio of
+-- actual to usual load. That ratio is capped, because a high load may only mean that the rise has come early.
 local function rise(c, used, time)
     local factor = growth(c, time)
     if factor <= GROWS then return 0 end
@@ -106,14 +106,14 @@ local function rise(c, used, time)
     return math.max(now * factor * scale - used, 0)
 end
 
--- A VM's part of a rise is proportional to its load, but limited by its idle vCPUs.
+-- Returns the VM's weight when a forecast rise is divided among the VMs: its load, capped by its idle vCPUs.
 local function weight(vm)
     local used = vm.state == "running" and vm.cpu.used
     if not used or not vm.vcpus then return used or 0 end
     return math.max(math.min(used + IDLE_SHARE * vm.vcpus, vm.vcpus - used), 0)
 end
 
-local weights = {} -- the sum for each host, by name
+local weights = {} -- cache of each host's total weight, by host name
 local function host_weight(host)
     weights[host.name] = weights[host.name] or host.vms:sum(weight)
     return weights[host.name]
@@ -121,7 +121,7 @@ end
 
 local function is_saturated(host) return (host.cpu.util or 0) >= 98 end
 
--- The demand of a saturated host's VMs, as a multiple of the CPU time that they get.
+-- Returns the CPU demand of the host's VMs as a multiple of the CPU time that they get; 1 unless saturated.
 local function wanting(host)
     if not is_saturated(host) then return 1 end
     return 100 / (100 - math.min(host.cpu.psi or 0, 50))
@@ -151,7 +151,7 @@ end
 
 local strained, ahead -- the hosts to relieve, and the forecast for look_ahead
 
--- Is it too late to pack? The load rises soon, or is in the upper half of a week that has days and nights.
+-- Returns true if it is too late to pack: the load will rise soon, or is already in the upper half of its weekly range.
 local function soon_day(c)
     if growth(c, c.params.last_start) > RISES then return true end
     local least, most = c:usual_range()
@@ -159,7 +159,7 @@ local function soon_day(c)
     return now and least < NIGHT * most and now > (least + most) / 2
 end
 
--- With wake_all: does the load start to rise beyond the capacity of the hosts that are awake?
+-- For wake_all: returns true if the load is about to rise beyond the capacity of the running hosts.
 local function day_comes(c)
     if growth(c, c.params.wake_before) <= GROWS then return false end
     local used, cores = up(c):sum("cpu.used"), up(c):sum("cpu.cores")
@@ -180,7 +180,7 @@ local function morning(c, sleeping)
     return uneven and uneven > p.spread and string.format("CPU use differs by %.0f %% before the day", uneven)
 end
 
--- A short burst is not worth a migration, unless it nearly saturates the host.
+-- Returns true if the host is overloaded. A short burst counts only if it nearly saturates the host.
 local function is_overloaded(p, host)
     local util = host.cpu.util or 0
     if util <= p.wake_above then return false end
@@ -189,7 +189,7 @@ end
 
 local function moved_within(c, vm, time) return vm.last_move ~= nil and c.now - vm.last_move < time end
 
--- Outside the window, an overload in a cluster that was not packed is left to other policies.
+-- Finds the overloaded hosts. Outside the window, it leaves a cluster that was not packed to other policies.
 local function strain(c, sleeping)
     local p, soon = c.params, forecast(c, c.params.wake_before)
     strained = up(c):where(function(h)
@@ -204,7 +204,7 @@ local function strain(c, sleeping)
                          (soon.rises or c.window.open and soon_day(c)) and " as the day's load comes" or "", #sleeping > 0 and " while others sleep" or "")
 end
 
--- Could a migration help a strained host? If none can, the strain must not keep the other hosts from being packed.
+-- Returns true if a migration could help an overloaded host. If none can, packing the other hosts continues.
 local function can_relieve(c, sleeping)
     local function room(host) return ahead.room(host, relieved(c.params)) or 0 end
     local most = math.max(up(c):max(room) or 0, sleeping:max(room) or 0)
@@ -265,14 +265,14 @@ end
 
 function P.sources(c) return phase == "strain" and strained or up(c) end
 
--- The rule with a weight below 1 gives way if keeping it would cost a host.
+-- Keeps replicas apart. The rule for failure domains (weight below 1) is dropped if it would need another host.
 function P.rules(c)
     return { { type = "anti-affinity", tag = c.params.replica_tag },
              { type = "anti-affinity", tag = c.params.replica_tag, scope = "domain", weight = 0.5 } }
 end
 
--- Packed hosts have little to spare. A VM therefore counts with its recent peak, and a host keeps enough room to repeat
--- its peak of the last hour without a relief.
+-- Returns the CPU limit for packing. Packed hosts have little headroom, so each VM counts with its recent peak, and
+-- each host keeps enough capacity for its peak of the last hour.
 local function packing_limit(p)
     return {
         unit = "cores",
@@ -287,7 +287,7 @@ local function packing_limit(p)
     }
 end
 
--- A saturated host cannot wait minutes for another to wake, so its relief may fill the running hosts further.
+-- Returns the CPU limit for a relief. It is higher if a host is saturated, because waking a host takes minutes.
 local function relief(p)
     local level = strained:any(is_saturated) and p.wake_above - 1 or relieved(p)
     return {
@@ -322,11 +322,11 @@ function P.objective(c)
     if phase == "strain" then
         o.goal, o.resource = "relieve", relief(p)
         o.urgent = strained:where(function(h) return is_overloaded(p, h) end)
-        table.remove(o.limits, 1) -- memory_target is for packing: a full host is better than one more that is awake
+        table.remove(o.limits, 1) -- drop memory_target, which applies only to packing
         o.make_room = #asleep(c) > 0
         o.host_tier = function(host) return host.cpu.util end
-        -- A cooldown keeps a destination from being emptied. Before packing, the largest hosts therefore take the VMs,
-        -- because they stay awake anyway. A VM adds the fewest percent to such a host.
+        -- Shortly before packing, send VMs to the largest hosts, which stay up anyway. On a small host, the VM's
+        -- cooldown would keep that host from being emptied. A VM raises a large host's CPU percentage the least.
         if #asleep(c) == 0 and night(c) then o.host_cost = { cpu = function(percent) return 1000 * percent end } end
         return o
     end
@@ -346,7 +346,7 @@ end
 
 -- ---- is it worth the energy?
 
--- Seconds until the hosts that the plan puts into standby are woken again.
+-- Returns the seconds until the hosts that the plan puts into standby will be woken again.
 local function sleeps_for(c, plan)
     local p, hosts = c.params, up(c)
     local used = hosts:sum(function(h) return h.cpu.used or 0 end)

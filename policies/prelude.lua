@@ -256,8 +256,8 @@ local function openings(windows, now)
     return out
 end
 
--- { open, ends_in, starts_in, ended_ago } in seconds; nil where that has no meaning. No schedule: always open. Where one window
--- follows the other, it ends with the last.
+-- Returns { open, ends_in, starts_in, ended_ago }, with times in seconds, or nil if they do not apply. Without a
+-- schedule, the window is always open. Adjacent windows count as one.
 local function window_at(windows, now)
     if not windows then return { open = true } end
     local ends, starts, ended = now, nil, nil

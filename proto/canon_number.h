@@ -19,7 +19,7 @@ static inline void canon_add_integer(int64_t value, struct buf *out)
     buf_add(out, at, (size_t)(digits + sizeof digits - at));
 }
 
-/* Thousandths, without trailing zeros. */
+/* Appends a value given in thousandths as a decimal number, without trailing zeros. */
 static inline void canon_add_milli(int64_t m, struct buf *out)
 {
     uint64_t u = m < 0 ? 0 - (uint64_t)m : (uint64_t)m;

@@ -47,9 +47,9 @@ ProtobufCMessage *codec_merge(const ProtobufCMessage *under, const ProtobufCMess
 /* A deep copy; free with protobuf_c_message_free_unpacked(m, NULL). */
 ProtobufCMessage *codec_copy(const ProtobufCMessage *message);
 #define CODEC_COPY(message) ((__typeof__(((void)0, *(message))) *)codec_copy(&(message)->base))
-/* An empty message, such as codec_new(&skein__tag__descriptor). It is freed like a copy. */
+/* Allocates an empty message of the given type. Free it with its free_unpacked() function. */
 void *codec_new(const ProtobufCMessageDescriptor *descriptor);
-/* A tag with copies of both texts. */
+/* Allocates a tag that holds copies of the key and the value. */
 Skein__Tag *codec_new_tag(const char *key, const char *value);
 /* Frees a list of n pointers to messages, and the messages. */
 void codec_free_list(void *list, size_t n);

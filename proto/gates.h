@@ -80,7 +80,7 @@ struct gate_rules {
     struct gate_rule *rules;
     size_t n;
     bool one_person;    /* who asked for a plan may approve it */
-    unsigned threshold; /* from the roster: admins who must agree to grant access to hosts */
+    unsigned threshold; /* number of admins needed to approve access to hosts */
 };
 
 /* A list of rules; NULL reads as none. ERR_INVALID names the rule and the member. */

@@ -19,7 +19,7 @@ static json_t *follow(const json_t *doc, const char *path, const char **ret_rest
 
 /* ---- strict ---- */
 
-/* Returns 1 and sets *ret if there is a value other than null. */
+/* Looks up the path. Returns 1 and sets *ret, 0 if the value is missing or null, or an error. */
 static int read_value(const json_t *doc, const char *path, json_t **ret, struct err *err)
 {
     const char *rest;
@@ -84,7 +84,7 @@ int json_read_objects(const json_t *doc, const char *path, json_t **ret, struct 
     return 1;
 }
 
-/* ---- lenient ---- */
+/* ---- lenient accessors ---- */
 
 json_t *json_at(const json_t *doc, const char *path)
 {
@@ -171,7 +171,7 @@ json_t *json_find_match(const json_t *list, const json_t *like, const char *a, c
     return NULL;
 }
 
-bool json_has_text(const json_t *list, const char *text)
+bool json_list_contains(const json_t *list, const char *text)
 {
     return json_find(list, "", text) != NULL;
 }

@@ -24,27 +24,27 @@
 int json_read_text(const json_t *doc, const char *path, const char **ret, struct err *err);
 int json_read_integer(const json_t *doc, const char *path, int64_t *ret, struct err *err);
 int json_read_flag(const json_t *doc, const char *path, bool *ret, struct err *err);
-/* A list that contains only objects. */
+/* Reads a list, and checks that it contains only objects. */
 int json_read_objects(const json_t *doc, const char *path, json_t **ret, struct err *err);
 
-/* ---- lenient ---- */
+/* ---- lenient accessors: a missing or mistyped member gives the default shown ---- */
 
 json_t *json_at(const json_t *doc, const char *path);     /* of any type, or NULL */
 const char *text_at(const json_t *doc, const char *path); /* or NULL */
 const char *text_of(const json_t *doc, const char *path); /* or "" */
 const char *text_or(const json_t *doc, const char *path, const char *fallback);
-/* The member with exactly this key, such as a host name or a file name, or "". */
+/* Returns the string under exactly this key, which may contain dots, or "" if there is none. */
 const char *text_by_key(const json_t *object, const char *key);
 bool flag_at(const json_t *doc, const char *path); /* or false */
 
 int64_t integer_of(const json_t *doc, const char *path); /* or 0 */
-/* Does text_of() equal this text? */
+/* Returns true if the string at the path equals `text`. A missing string counts as "". */
 bool has_text(const json_t *doc, const char *path, const char *text);
 
 /* These functions return QUANTITY_UNKNOWN if there is no value. */
-int64_t number_at(const json_t *doc, const char *path); /* without its fraction */
+int64_t number_at(const json_t *doc, const char *path); /* truncated to an integer */
 milli milli_at(const json_t *doc, const char *path);    /* in thousandths */
-msec time_at(const json_t *doc, const char *path);      /* from RFC 3339; wall */
+msec time_at(const json_t *doc, const char *path);      /* parses an RFC 3339 time */
 
 /* ---- loops ---- */
 
@@ -67,12 +67,12 @@ static inline json_t *json_unconst(const json_t *value)
 
 /* ---- lists ---- */
 
-/* The first object that has this text at the path, or NULL. text may be NULL. */
+/* Returns the list's first object that has this string at the path, or NULL. text may be NULL. */
 json_t *json_find(const json_t *list, const char *path, const char *text);
 /* Returns the first object whose members a and b equal those of `like`, or NULL. */
 json_t *json_find_match(const json_t *list, const json_t *like, const char *a, const char *b);
-/* Is the text an item of the list? text may be NULL. */
-bool json_has_text(const json_t *list, const char *text);
+/* Returns true if the list contains the string. text may be NULL. */
+bool json_list_contains(const json_t *list, const char *text);
 /* Joins a list of strings; the caller frees the result. A non-string item appears as "?". */
 char *json_join(const json_t *list, const char *separator);
 

@@ -1,4 +1,4 @@
-/* json_write.h - values and members for the JSON documents that Skein writes. Pure. */
+/* json_write.h - helpers for building JSON documents. Pure. */
 #ifndef SKEIN_PROTO_JSON_WRITE_H
 #define SKEIN_PROTO_JSON_WRITE_H
 
@@ -8,13 +8,13 @@
 #include "proto/base/units.h"
 #include "proto/canon.h"
 
-/* A new reference to the integer, or to null for QUANTITY_UNKNOWN. */
+/* Returns a new JSON integer, or JSON null for QUANTITY_UNKNOWN. */
 static inline json_t *json_quantity(int64_t value)
 {
     return value != QUANTITY_UNKNOWN ? json_integer(value) : json_null();
 }
 
-/* The same for thousandths, which become a number with a fraction. */
+/* Returns a new JSON number for a value in thousandths, or JSON null for QUANTITY_UNKNOWN. */
 static inline json_t *json_milli(milli value)
 {
     return value != QUANTITY_UNKNOWN ? canon_milli(value) : json_null();
@@ -28,7 +28,7 @@ static inline json_t *json_put_object(json_t *parent, const char *key)
     return json_object_get(parent, key);
 }
 
-/* The same for a list. */
+/* Returns the array under this key, and creates that array first if it is missing. */
 static inline json_t *json_put_array(json_t *parent, const char *key)
 {
     if (json_object_get(parent, key) == NULL)
@@ -36,13 +36,13 @@ static inline json_t *json_put_array(json_t *parent, const char *key)
     return json_object_get(parent, key);
 }
 
-/* Sets the member. A string that is NULL or not UTF-8 is left out. */
+/* Sets a string member, unless the string is NULL or not valid UTF-8. */
 #define json_put_string(object, key, text) json_object_set_new(object, key, json_string(text))
 #define json_put_integer(object, key, n)                                                           \
     json_object_set_new(object, key, json_integer((json_int_t)(n)))
 #define json_put_flag(object, key, flag) json_object_set_new(object, key, json_boolean(flag))
 
-/* Leaves the member out if the text is NULL or empty. */
+/* Sets a string member, unless the string is NULL or empty. */
 static inline void json_put_text(json_t *object, const char *key, const char *text)
 {
     if (is_nonempty(text))

@@ -17,13 +17,13 @@
 #define LOCAL_HOLD_URI "https://skein.dev/hold/1"
 #define LOCAL_OVERLAYS_URI "https://skein.dev/overlays/1"
 
-/* A drain reports a VM whose backup has not ended after this time. The drain itself continues. */
+/* A drain that has waited this long for a backup is reported as overdue, but continues. */
 #define BACKUP_WAIT_MS (30 * 60000)
 
-/* A host reports a local hold as a blocker with this text, which the hold's end follows. */
+/* The text of the blocker that reports a local hold. The hold's expiry time follows this text. */
 #define LOCAL_HOLD_EVIDENCE "the VM has a local hold until "
 
-/* The end of the local hold that a blocker reports, or 0 if the blocker has none. */
+/* Returns the expiry time of the local hold that a blocker reports, or 0 for any other blocker. */
 static inline msec local_hold_end(const char *blocker)
 {
     const char *at = strstr(blocker, LOCAL_HOLD_EVIDENCE);

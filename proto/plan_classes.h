@@ -4,7 +4,7 @@
 
 /* The class of plans that restart protected VMs. The consent to high availability approves them. */
 #define PLAN_CLASS_RECOVERY "recovery"
-/* Enabling high availability also approves the migrations that make room for such restarts. */
+/* The class of migrations that make room for HA restarts. Enabling HA approves these plans. */
 #define PLAN_CLASS_MAKE_ROOM "make-room"
 
 #define PLAN_CLASSES                                                                               \

@@ -74,19 +74,19 @@ const struct state *node_state(const struct node *node)
     return node->state;
 }
 
-const Skein__Vote *node_consent(const struct node *node)
+const Skein__Vote *node_get_ha_enable_command(const struct node *node)
 {
-    const Skein__Vote *reported = reporter_consent_vote(node->reporter);
+    const Skein__Vote *reported = reporter_get_ha_enable_command(node->reporter);
     return reported != NULL ? reported : ha_consent_vote(state_ha(node->state));
 }
 
-bool node_get_reported_consent(const struct node *node, const Skein__Vote **ret)
+bool node_get_reported_ha_command(const struct node *node, const Skein__Vote **ret)
 {
-    *ret = reporter_consent_vote(node->reporter);
+    *ret = reporter_get_ha_enable_command(node->reporter);
     return reporter_is_synced(node->reporter) && reporter_consent_problem(node->reporter) == NULL;
 }
 
-bool node_is_synced(const struct node *node)
+bool node_has_vm_records(const struct node *node)
 {
     return reporter_is_synced(node->reporter);
 }
@@ -102,7 +102,7 @@ void node_find_way(const struct node *node, struct hv_move *move)
     site_mapping_find_networks(node->conf, node->view, move);
 }
 
-const struct settings *node_settings(const struct node *node)
+const struct settings *node_get_settings(const struct node *node)
 {
     return node->conf->settings;
 }

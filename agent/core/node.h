@@ -28,14 +28,14 @@ msec node_deadline(const struct node *node, msec now);
 
 /* Borrowed, until the next step. */
 const struct state *node_state(const struct node *node);
-bool node_is_synced(const struct node *node); /* the leader has sent this host its VM records */
+bool node_has_vm_records(const struct node *node); /* true once the VM records have arrived */
 const struct view *node_view(const struct node *node);
 /* As it was last observed, borrowed until the next step; NULL: not yet. */
 const struct view_host *node_own_host(const struct node *node);
 bool node_knows_host(const struct node *node, const char *host); /* living or not */
 /* See view_find_way(). */
 void node_find_way(const struct node *node, struct hv_move *move);
-const struct settings *node_settings(const struct node *node); /* this host's copy, or NULL */
+const struct settings *node_get_settings(const struct node *node); /* may return NULL */
 /* See member_problem(). Returns NULL on a host without a manager. */
 char *node_manager_problem(const struct node *node, msec mono);
 const char *node_planner(const struct node *node); /* "" when none is known */
@@ -46,11 +46,11 @@ void node_week_take(struct node *node, const json_t *week);
 
 /* The hosts that it knows, and those that the life before knew: see view_hosts(). */
 json_t *node_hosts(const struct node *node, struct moment now);
-/* The admin's signature that enables high availability; NULL if it is disabled. */
-const Skein__Vote *node_consent(const struct node *node);
-/* The same, but only as the leader has reported it. Returns false before the first report, and if
- * this host rejects the signature. */
-bool node_get_reported_consent(const struct node *node, const Skein__Vote **ret);
+/* Returns the admin's signed command that enabled high availability, or NULL if HA is disabled. */
+const Skein__Vote *node_get_ha_enable_command(const struct node *node);
+/* Gets the command that enabled HA, as the leader last reported it. Returns false before the first
+ * report, and if this host rejects the signature. */
+bool node_get_reported_ha_command(const struct node *node, const Skein__Vote **ret);
 /* Returns true if every voter is known to support this agent's protocol version. */
 bool node_voters_are_upgraded(const struct node *node);
 void node_hosts_take(struct node *node, const json_t *hosts);

@@ -108,7 +108,7 @@ void node_news_arrived(void *arg, struct step *s, const Skein__HostSummary *summ
 {
     struct node *node = arg;
     view_summary(node->view, summary, s->now, age);
-    /* If all voters have lost their state, only a host that does not vote knows the last group. */
+    /* Learn the voter set from any host, because the voters may all have lost their state. */
     voter_discovery_heard(node->electorate, s->conf->begins ? summary->host : NULL,
                           summary->voters);
     hear_clock(node, s, summary, age);
@@ -129,7 +129,7 @@ static void bulletin_received(struct node *node, struct step *s, const char *fro
     uint8_t hash[HASH_SIZE];
     if (step_votes(node->conf, s->conf->host) || strcmp(from, node->leader) != 0)
         return;
-    reporter_on_bulletin(node->reporter, bulletin);
+    reporter_on_leader_update(node->reporter, bulletin);
     Skein__Bulletin copy = *bulletin; /* the index alone is no news */
     copy.has_index = copy.has_inventory_revision = 0;
     _cleanup_(freep) uint8_t *bytes = codec_pack(&copy.base, &len);

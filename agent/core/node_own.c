@@ -3,7 +3,7 @@
 #include "proto/codec.h"
 
 #define LOOK_EVERY_MS 1000   /* while this host does something: has it become important? */
-#define OBSERVE_PAUSE_MS 100 /* between observations, however often the VMs change */
+#define OBSERVE_PAUSE_MS 100 /* minimum interval between two polls of the hypervisor */
 #define CLOCK_SLACK_MS 500   /* real time */
 
 static uint64_t capability_digest(const Skein__HostCapability *capability)
@@ -285,7 +285,7 @@ void node_observe_and_tell(struct node *node, struct step *s)
             job.sought = CODEC_COPY(node->sought);
         node->seeking = node->to_seek;
         node->to_seek = false;
-        node->observe_at = INT64_MAX; /* until an event requests the next one */
+        node->observe_at = INT64_MAX; /* no further poll until an event asks for one */
         reporter_observation_begins(node->reporter);
         node->observing = effect_job(s, OWNER_NODE, &job);
     }

@@ -119,7 +119,7 @@ static bool asks_for_help(const char *word)
     return strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0;
 }
 
-/* Without a host, skein setup would set up this machine. */
+/* Runs skein host add. A host is required, because skein setup alone would set up this machine. */
 static int host_add(int argc, char **argv)
 {
     if (argc > 1 && !asks_for_help(argv[argc - 1]))
@@ -157,7 +157,7 @@ static int cmd_host(int argc, char **argv)
     return commands_run("skein host", host_commands, ARRAY_SIZE(host_commands), NULL, argc, argv);
 }
 
-/* skein help all lists this table. */
+/* All top-level commands, in the order in which skein help all lists them. */
 static const struct command commands[] = {
     {NULL, "Look", NULL},
     {"status", "Show health, plans and running migrations", cmd_status},
@@ -223,7 +223,7 @@ static const struct command commands[] = {
     {"explain", "Same as skein why", explain},
 };
 
-/* At most 20 entries, which must be enough for a new user's first week (tests/lint/help.sh). */
+/* The output of skein help: at most 20 commands that a new user needs (tests/lint/help.sh). */
 static const char first_screen[] =
     "usage: skein COMMAND [ARGUMENT]...\n"
     "\n"
@@ -283,7 +283,7 @@ static int dispatch(int argc, char **argv)
     return commands_run("skein", commands, ARRAY_SIZE(commands), footer, argc, argv);
 }
 
-/* words: what follows "help". "skein help vm start" is "skein vm start --help". */
+/* Runs skein help. "skein help vm start" is equivalent to "skein vm start --help". */
 static int help(int n, char **words)
 {
     char *argv[] = {(char *)"skein", NULL, NULL, NULL, NULL};

@@ -152,8 +152,8 @@ static void hypervisor_done(void *arg, struct hv_result *result)
 {
     struct agent *a = arg;
     if (result->kind == HV_OBSERVE) /* a hung mount often makes the observation time out */
-        (hostd_is_used() ? hostd_hung_mount : mounts_hung)(0, result->hung_mount,
-                                                           sizeof result->hung_mount);
+        (hostd_is_used() ? hostd_get_hung_mount : mounts_hung)(0, result->hung_mount,
+                                                               sizeof result->hung_mount);
     if (!agent_roll_examined(a, result) && !agent_leftovers_result(a, result) &&
         (a->doctor == NULL || !doctor_result(a->doctor, result)))
         agent_step(a, &(struct event){.kind = EVENT_HV, .result = result});
@@ -180,7 +180,7 @@ void agent_store_failed(void *arg, const struct err *err)
 
 /* ---- the audit beyond this disk ---- */
 
-void agent_propose(void *arg, const uint8_t *entry, size_t len)
+void agent_propose_entry(void *arg, const uint8_t *entry, size_t len)
 {
     struct agent *a = arg;
     struct err err = {0};
@@ -223,7 +223,7 @@ int agent_open_senders(struct agent *a, struct err *err)
                                                             .settings = &c->notices,
                                                             .host = a->node_conf,
                                                             .node = a->node,
-                                                            .propose = agent_propose,
+                                                            .propose = agent_propose_entry,
                                                             .arg = a});
     return a->renewer == NULL ? agent_open_renewer(a, err) : 0;
 }
@@ -398,7 +398,7 @@ static int open_all(struct agent *a, struct err *err)
     if ((rc = check_cluster(a->config, a->trust, err)) < 0)
         return rc;
     if (hostd_is_used())
-        trust_set_keeper(a->trust, hostd_keep_roots);
+        trust_set_save_callback(a->trust, hostd_save_roots);
     a->node_conf = node_conf_new(a->config, a->trust, a->incarnation);
     agent_read_member_marker(a);
     agent_open_settings(a);
@@ -524,7 +524,7 @@ int agent_run(const struct config *config, struct err *err)
     mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK); /* fixed: large blocks leave no holes in the heap */
     mallopt(M_MXFAST, 0); /* merging freed JSON values later, in bulk, causes cache misses */
     signal(SIGPIPE, SIG_IGN);
-    umask(0077); /* what it writes is for its own user alone */
+    umask(0077); /* new files are private to the agent's user */
     uv_loop_init(&a.loop);
     int rc = open_all(&a, err);
     if (rc >= 0) {
@@ -559,7 +559,7 @@ int agent_check(const struct config *config, struct err *err)
     trust_close(trust);
     struct sensors_conf sensors_conf = sensors_conf_of(config);
     struct sensors *sensors = NULL;
-    sensors_conf.bmc.bmc = NULL; /* only the names are checked */
+    sensors_conf.bmc.bmc = NULL; /* check the sensor names without contacting the BMC */
     if (rc == 0)
         rc = sensors_open(&sensors_conf, &sensors, err);
     sensors_close(sensors);

@@ -14,12 +14,12 @@
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
-#define BACKUP_EVERY_MS 3600000 /* interval without commands, as VM definitions also change */
+#define BACKUP_EVERY_MS 3600000 /* interval between backups if no command triggers one */
 #define KEEP_NEWEST 12
 #define KEEP_DAYS 14 /* keep the last backup of each day for this many days */
 #define TIME_OF_DAY_LEN sizeof "HHMMSSZ.json" /* includes the "T" before the time */
 
-/* ---- the mark ---- */
+/* ---- the membership marker ---- */
 
 void agent_read_member_marker(struct agent *a)
 {
@@ -35,17 +35,17 @@ void agent_read_member_marker(struct agent *a)
 void agent_write_member_marker(struct agent *a)
 {
     if (a->backups.is_marked ||
-        (state_roots(node_state(a->node)) == NULL && !node_is_synced(a->node)))
+        (state_roots(node_state(a->node)) == NULL && !node_has_vm_records(a->node)))
         return;
     _cleanup_(freep) char *path = xasprintf("%s/" MEMBER_FILE, a->config->tls_directory);
     const char *uuid = a->node_conf->cluster_uuid;
     struct err err;
     a->backups.is_marked = true;
     int rc = hostd_is_used()
-                 ? hostd_mark_member(&err)
+                 ? hostd_write_member_marker(&err)
                  : file_write(path, uuid, strlen(uuid), FILE_PUBLIC_MODE, FILE_ANY_GROUP, &err);
     if (rc < 0)
-        log_err(&err, "this host will not notice a loss of the cluster state");
+        log_err(&err, "this host cannot detect a future loss of the cluster state");
 }
 
 /* ---- automatic backups ---- */
@@ -55,7 +55,7 @@ static bool same_day(const char *a, const char *b)
     return strncmp(a, b, strlen(a) - TIME_OF_DAY_LEN) == 0;
 }
 
-bool backup_is_kept(const char *const *names, size_t n, size_t index)
+bool backup_should_be_kept(const char *const *names, size_t n, size_t index)
 {
     size_t later_days = 0;
     if (n - index <= KEEP_NEWEST)
@@ -65,14 +65,14 @@ bool backup_is_kept(const char *const *names, size_t n, size_t index)
     return later_days < KEEP_DAYS && !same_day(names[index], names[index + 1]);
 }
 
-/* Never deletes the backup that was just written, even if a slow clock makes it look old. */
+/* Deletes expired backups, but never the one just written, even if a slow clock dated it. */
 static void delete_old(const char *prefix, const char *written)
 {
     glob_t found = {0};
     _cleanup_(freep) char *pattern = xasprintf("%s????????T??????Z.json", prefix);
     bool any = glob(pattern, 0, NULL, &found) == 0;
     for (size_t i = 0; any && i < found.gl_pathc; i++)
-        if (!backup_is_kept((const char *const *)found.gl_pathv, found.gl_pathc, i) &&
+        if (!backup_should_be_kept((const char *const *)found.gl_pathv, found.gl_pathc, i) &&
             strcmp(found.gl_pathv[i], written) != 0)
             unlink(found.gl_pathv[i]);
     globfree(&found);
@@ -84,10 +84,10 @@ static int write_backup(const struct agent *a, struct err *err)
     struct tm utc;
     msec wall = clock_wall();
     strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){wall / 1000}, &utc));
-    _cleanup_(freep) char *directory = state_file_backups_directory(a->config->host_dir);
+    _cleanup_(freep) char *directory = state_file_get_backup_dir(a->config->host_dir);
     _cleanup_(freep) char *prefix = xasprintf("%s/%s-", directory, a->config->cluster);
     _cleanup_(freep) char *path = xasprintf("%s%s.json", prefix, stamp);
-    _cleanup_json_ json_t *hosts = view_host_names(node_view(a->node)), *file = NULL;
+    _cleanup_json_ json_t *hosts = view_list_host_names(node_view(a->node)), *file = NULL;
     if (file_make_directory(directory, 0700, err) < 0 ||
         backup_create(node_state(a->node), hosts, wall, &file, err) < 0)
         return -(int)err->code;
@@ -98,14 +98,14 @@ static int write_backup(const struct agent *a, struct err *err)
     return 0;
 }
 
-/* After a loss of the state, backups of the new empty state must not replace the old backups. */
+/* Makes no backup after a state loss, so that an empty state cannot replace the old backups. */
 void agent_rotate_backups(struct agent *a)
 {
     const struct state *state = node_state(a->node);
     struct err err = {0};
     agent_write_member_marker(a);
     if (!step_votes(a->node_conf, a->config->host) || state_roots(state) == NULL ||
-        state_lost_at(state) != 0 || clock_since_power() < a->backups.due)
+        state_get_loss_time(state) != 0 || clock_since_power() < a->backups.due)
         return;
     bool failed = write_backup(a, &err) < 0;
     if (failed && strcmp(err.msg, a->backups.failure.msg) != 0)

@@ -10,12 +10,12 @@ struct agent;
 
 /* Reads the membership marker into the node's configuration. */
 void agent_read_member_marker(struct agent *a);
-/* Writes the membership marker once the cluster has a state. */
+/* Writes the membership marker file once this host has received the cluster's state. */
 void agent_write_member_marker(struct agent *a);
 /* Writes a backup if one is due, and deletes old backups. Call it about once a minute. */
 void agent_rotate_backups(struct agent *a);
 
 /* Returns true if names[index] is to be retained. names is the sorted list of backup file names. */
-bool backup_is_kept(const char *const *names, size_t n, size_t index);
+bool backup_should_be_kept(const char *const *names, size_t n, size_t index);
 
 #endif

@@ -33,7 +33,7 @@ struct agent_checks {
     msec voucher_checked_at; /* likewise */
     msec changed_at;         /* mono; of agent_checks_again */
     msec crl_expires_at;     /* 0: not soon */
-    msec noted_consent;      /* the time of the last one that skein-hostd has accepted; 0: none */
+    msec noted_consent;      /* time of the last HA command that skein-hostd accepted; 0: none */
     json_t *users;           /* the name to [not before, not after] of the newest certificate */
     json_t *behind;          /* what lags on which host, and since when (mono) */
     struct prometheus *prometheus;
@@ -167,27 +167,27 @@ static void poll_prometheus(const struct agent *a, Skein__HostChecks *checks)
                       strcmp(node_planner(a->node), conf->host) == 0, checks);
 }
 
-/* skein-hostd refuses a consent that it has seen end, but a restored backup can contain one. */
+/* Sends the current HA authorization to skein-hostd, and reports a finding if it is refused. */
 static void report_consent(struct agent *a, Skein__HostChecks *checks)
 {
     const Skein__Vote *vote;
     struct err err;
-    if (a->node == NULL || !node_get_reported_consent(a->node, &vote))
+    if (a->node == NULL || !node_get_reported_ha_command(a->node, &vote))
         return;
     msec current = vote != NULL ? (msec)vote->at_ms : CONSENT_DISABLED;
     if (current == a->checks->noted_consent)
         return;
-    if (hostd_note_consent(vote, &err) == 0)
+    if (hostd_record_ha_state(vote, &err) == 0)
         a->checks->noted_consent = current;
     else if (vote != NULL)
         health_report(checks, CHECK_HA_INEFFECTIVE, "hostd", "%s", err.msg);
 }
 
-/* Includes the findings that depend on whether the agent is separated from root. */
+/* Creates the host's checks, with the findings that depend on whether skein-hostd is used. */
 static Skein__HostChecks *new_checks(struct agent *a)
 {
     if (hostd_is_used()) {
-        Skein__HostChecks *checks = hostd_checks();
+        Skein__HostChecks *checks = hostd_list_unapplied_edits();
         report_consent(a, checks);
         return checks;
     }

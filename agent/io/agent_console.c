@@ -93,7 +93,7 @@ static json_t *domains(const struct roster *roster)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < roster->n_passkeys; i++)
-        if (!json_has_text(list, roster->passkeys[i].rp))
+        if (!json_list_contains(list, roster->passkeys[i].rp))
             json_array_append_new(list, json_string(roster->passkeys[i].rp));
     return list;
 }

@@ -18,7 +18,7 @@
 static void do_send(struct agent *a, struct effect *e)
 {
     struct err err = {0};
-    int rc = e->gossip ? transport_send(mesh_transport(a->mesh), e->key, e->data, e->len, &err)
+    int rc = e->gossip ? transport_send(mesh_get_transport(a->mesh), e->key, e->data, e->len, &err)
                        : mesh_send_soon(a->mesh, e->key, e->data, e->len, &err);
     if (rc < 0)
         log_debug("nothing sent to %s: %s", e->key, err.msg);
@@ -84,7 +84,7 @@ static void do_answer(struct agent *a, struct effect *e)
 
 static void do_job(struct agent *a, struct effect *e)
 {
-    const Skein__Vote *consent = hostd_is_used() ? node_consent(a->node) : NULL;
+    const Skein__Vote *consent = hostd_is_used() ? node_get_ha_enable_command(a->node) : NULL;
     bool may_need_consent =
         e->job->action != NULL || e->job->kind == HV_FENCE || e->job->kind == HV_FORGET;
     if (consent != NULL && may_need_consent && e->job->command == NULL)
@@ -141,14 +141,14 @@ static void perform(void *arg, struct effect *e)
         do_send(a, e);
         break;
     case EFFECT_DIAL:
-        if (transport_dial(mesh_transport(a->mesh), e->key, &err) < 0)
+        if (transport_dial(mesh_get_transport(a->mesh), e->key, &err) < 0)
             log_err(&err, "mesh");
         break;
     case EFFECT_UNDIAL:
-        transport_undial(mesh_transport(a->mesh), e->key);
+        transport_undial(mesh_get_transport(a->mesh), e->key);
         break;
     case EFFECT_CLOSE:
-        transport_close(mesh_transport(a->mesh), e->key, "the connection is no longer needed");
+        transport_close(mesh_get_transport(a->mesh), e->key, "the connection is no longer needed");
         break;
     case EFFECT_PROPOSE:
         do_propose(a, e);

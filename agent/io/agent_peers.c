@@ -33,7 +33,7 @@ static void peer_up(void *arg, const struct transport_peer *peer)
         agent_roots_tell(a, peer->host);
     agent_step(arg, &(struct event){.kind = EVENT_PEER_UP, .host = peer->host});
     if (a->mesh != NULL)
-        mesh_send_waiting(a->mesh, peer->host);
+        mesh_send_queued(a->mesh, peer->host);
 }
 
 static void peer_down(void *arg, const char *host, const char *reason)

@@ -76,7 +76,7 @@ bool places_call(struct agent_places *p, uint64_t token, const Skein__ApiCall *c
     }
     a->token = token;
     snprintf(a->uuid, sizeof a->uuid, "%s", uuid);
-    Skein__ApiCall own = SKEIN__API_CALL__INIT; /* as if it had come in by a door */
+    Skein__ApiCall own = SKEIN__API_CALL__INIT; /* handled like an external API call */
     own.method = (char *)"GET";
     own.path = (char *)"/v1/snapshot";
     agent_step(p->agent, &(struct event){.kind = EVENT_API, .token = token, .call = &own});

@@ -94,7 +94,7 @@ struct agent {
     bool leaving, stopping;
     int64_t week_seen;              /* of node_week() */
     char hosts_kept[HASH_HEX_SIZE]; /* digest of what was written last */
-    bool voters_were_current;       /* at the last tick: node_voters_are_upgraded() */
+    bool voters_were_current;       /* node_voters_are_upgraded() at the previous tick */
     bool abandons;    /* a migration's call goes on in libvirt while this process ends */
     struct err fatal; /* why it cannot go on; ERR_OK: it was told to stop */
 };
@@ -111,10 +111,10 @@ int agent_open_mesh(struct agent *a, struct err *err);
 int agent_open_http(struct agent *a, struct err *err);
 int agent_open_council(struct agent *a, struct err *err);
 
-/* Into this host's audit; json_pack's format and arguments make the record's object. */
+/* Writes a record to this host's audit log. fmt and its arguments are as for json_pack(). */
 void agent_record(struct agent *a, const char *event, const char *fmt, ...);
 /* Proposes a Raft log entry without waiting for the outcome. arg is the agent. */
-void agent_propose(void *arg, const uint8_t *entry, size_t len);
+void agent_propose_entry(void *arg, const uint8_t *entry, size_t len);
 
 /* Before the doors are opened, where the configuration wants it. */
 int agent_open_issuer(struct agent *a, struct err *err);
@@ -128,8 +128,8 @@ void agent_host_asks(void *arg, uint64_t token, void *session, const char *netwo
 bool agent_forwarded_frame(struct agent *a, const char *host, const Skein__Frame *frame);
 void agent_forwarded_answer(void *arg, uint64_t token, unsigned status, const void *body,
                             size_t len);
-/* GET /v1/snapshots/DIGEST. True if the call is that one; the answer follows. */
-bool agent_snapshot_call(struct agent *a, uint64_t token, const Skein__ApiCall *call);
+/* Handles GET /v1/snapshots/DIGEST and replies later. Returns false for any other call. */
+bool agent_serve_snapshot(struct agent *a, uint64_t token, const Skein__ApiCall *call);
 struct doctor_conf agent_doctor_conf(const struct agent *a);
 
 /* The performer's hand; and true: the result was for it. */
@@ -178,9 +178,9 @@ int agent_renew_http(struct agent *a, struct err *err);
 
 void agent_open_roots(struct agent *a);
 /* Others' files were followed: who reads them has to read them again. */
-void agent_roots_followed(struct agent *a);
+void agent_on_roots_adopted(struct agent *a);
 /* What this host believes now, its hypervisor does too. */
-void agent_roots_held(struct agent *a);
+void agent_update_trust(struct agent *a);
 int agent_open_renewer(struct agent *a, struct err *err);
 /* The host says so when one of its certificates ends soon. */
 void agent_watch_certificates(struct agent *a);

@@ -21,14 +21,14 @@ struct roll_look {
     Skein__RollAnswer answer;
     struct err words;
     size_t ask_len;
-    uint8_t ask[]; /* the leader's packed question, with the admin's signature */
+    uint8_t ask[]; /* the leader's packed RollAsk, which includes the admin's signature */
 };
 
 static void look(void *work)
 {
     struct roll_look *l = work;
     if (hostd_is_used())
-        l->answer = hostd_roll(l->ask, l->ask_len, &l->task, &l->findings, &l->words);
+        l->answer = hostd_run_roll_task(l->ask, l->ask_len, &l->task, &l->findings, &l->words);
     else
         l->answer = roll_program_look(&l->conf, &l->task, &l->findings, &l->words);
 }
@@ -101,7 +101,7 @@ void agent_roll_asked(struct agent *a, const char *asker, const struct roll_task
     l->ask_len = len;
     memcpy(l->ask, ask, len);
     l->task = *task;
-    l->conf = roll_program_conf_of(a->config);
+    l->conf = roll_program_make_conf(a->config);
     snprintf(l->asker, sizeof l->asker, "%s", asker);
     jobs_submit(a->jobs, &(struct hv_job){.id = JOB, .kind = HV_EXAMINE});
 }

@@ -34,7 +34,7 @@ static void revoker_done(void *arg, const struct revoked *revoked, unsigned ende
 {
     struct agent *a = arg;
     if (err->code == ERR_OK)
-        agent_roots_held(a);
+        agent_update_trust(a);
     if (err->code != ERR_OK && strcmp(err->msg, a->roots.complaint) != 0)
         log_warn("the hypervisor does not enforce the new revocation list yet: %s", err->msg);
     snprintf(a->roots.complaint, sizeof a->roots.complaint, "%s",
@@ -58,7 +58,7 @@ static void open_revoker(struct agent *a)
     a->roots.revoker = revoker_open(&(struct revoker_conf){
         .loop = &a->loop,
         .state_dir = config->host_dir,
-        .apply = hostd_is_used() ? hostd_revoke : NULL,
+        .apply = hostd_is_used() ? hostd_apply_crls : NULL,
         .libvirt_crl = config->tls_libvirt_crl,
         .qemu_crl = config->tls_qemu_crl,
         .arg = a,
@@ -71,7 +71,7 @@ static void tell_hypervisor(struct agent *a)
     if (a->roots.revoker != NULL)
         revoker_take(a->roots.revoker, agent_roots_own(a)->machines, agent_roots_own(a)->crl);
     else
-        agent_roots_held(a);
+        agent_update_trust(a);
 }
 
 /* ---- life ---- */
@@ -103,7 +103,7 @@ void agent_roots_tell(struct agent *a, const char *host)
 static int reload_users(struct agent *a, struct err *err)
 {
     tell_hypervisor(a);
-    int rc = transport_reload(mesh_transport(a->mesh), err); /* ends links of revoked hosts */
+    int rc = transport_reload(mesh_get_transport(a->mesh), err); /* disconnects revoked hosts */
     return rc < 0 ? rc : notary_reload(agent_audit_notary(a->audit), clock_wall(), err);
 }
 
@@ -120,8 +120,8 @@ static void refuse(struct agent *a, const char *from, const struct err *err)
                  "reason", err->msg);
 }
 
-int agent_roots_follow(struct agent *a, const char *from, const struct trust_roots *told,
-                       struct err *err)
+int agent_adopt_roots(struct agent *a, const char *from, const struct trust_roots *told,
+                      struct err *err)
 {
     bool changed = false;
     int rc = trust_adopt(a->trust, told, clock_wall(), &changed, err);
@@ -136,7 +136,7 @@ int agent_roots_follow(struct agent *a, const char *from, const struct trust_roo
              (unsigned long long)agent_roots_own(a)->revocations);
     if (reload_users(a, &why) < 0)
         log_err(&why, "roots");
-    agent_roots_followed(a);
+    agent_on_roots_adopted(a);
     agent_roots_tell(a, NULL);
     return 0;
 }
@@ -152,8 +152,7 @@ void agent_roots_told(struct agent *a, const char *host, const Skein__Roots *roo
                           *people = copy_as_text(&roots->people);
     _cleanup_(freep) char *crl = copy_as_text(&roots->crl), *roster = copy_as_text(&roots->roster);
     struct err err;
-    agent_roots_follow(a, host, &(struct trust_roots){machines, people, crl, roster, 0, 0, 0},
-                       &err);
+    agent_adopt_roots(a, host, &(struct trust_roots){machines, people, crl, roster, 0, 0, 0}, &err);
 }
 
 int agent_roots_reload(struct agent *a, struct err *err)

@@ -12,9 +12,9 @@ const struct trust_roots *agent_roots_own(const struct agent *a);
 void agent_roots_tell(struct agent *a, const char *host); /* NULL: all peers */
 /* What another host holds. */
 void agent_roots_told(struct agent *a, const char *host, const Skein__Roots *roots);
-/* Followed where it is newer and proves itself, or err says why not. from is for messages. */
-int agent_roots_follow(struct agent *a, const char *from, const struct trust_roots *told,
-                       struct err *err);
+/* Adopts the root CAs and roster if they are newer and valid. `from` names the sender in errors. */
+int agent_adopt_roots(struct agent *a, const char *from, const struct trust_roots *told,
+                      struct err *err);
 /* This host's files are new. On error what was in use stays. */
 int agent_roots_reload(struct agent *a, struct err *err);
 

@@ -113,7 +113,7 @@ static void changed(struct agent *a)
     if (file_write(path, bytes, len, FILE_KEY_MODE, FILE_ANY_GROUP, &s->unsaved) < 0)
         log_err(&s->unsaved, "cannot store the cluster settings");
     if (hostd_is_used())
-        hostd_settings(settings_message(s->held));
+        hostd_send_settings(settings_message(s->held));
     if (compute(a)) {
         s->unopened.code = ERR_OK;
         agent_open_senders(a, &s->unopened);
@@ -150,7 +150,7 @@ void agent_open_settings(struct agent *a)
     if (load(a, &err) < 0 && err.code != ERR_NOT_FOUND)
         log_err(&err, "cannot read the stored cluster settings; the voters will send them again");
     if (hostd_is_used())
-        hostd_settings(settings_message(a->settings->held));
+        hostd_send_settings(settings_message(a->settings->held));
     compute(a);
 }
 
@@ -330,7 +330,7 @@ bool agent_settings_call(struct agent *a, uint64_t token, const Skein__ApiCall *
     int rc = command_open(a->node_conf->trust, a->node_conf->cluster_uuid, call->body.data,
                           call->body.len, clock_wall(), &c, &err);
     if (!tests && (rc < 0 || settings_check(&c, &err) < 0 ||
-                   (storage_check_command(&c, &err) == 0 &&
+                   (storage_check_tag_permission(&c, &err) == 0 &&
                     check_changes(a, settings_command_values(&c), &err) == 0)))
         return false;
     if (!tests || rc < 0 || start_test(a, token, &c, &err) < 0)

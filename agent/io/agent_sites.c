@@ -49,7 +49,7 @@ void agent_sites_report(const struct agent *a, const Skein__HostChecks *previous
         return;
     const struct view *view = node_view(a->node);
     struct measurement m = {view, sites, sites_of_host(sites, view, a->config->host), shortest};
-    transport_links(mesh_transport(a->mesh), note_link, &m);
+    transport_links(mesh_get_transport(a->mesh), note_link, &m);
     checks->round_trips = xcalloc(json_object_size(sites), sizeof(Skein__SiteRoundTrip *));
     JSON_EACH_MEMBER (name, site, sites) {
         const json_t *ms = json_object_get(shortest, name);

@@ -43,11 +43,11 @@ static void hang_up(struct gate_caller *c)
     uv_close((uv_handle_t *)&c->pipe, handle_closed);
 }
 
-/* Audits the overrides, and reports the starts that the hook has refused during the boot. */
+/* Reads the files that libvirt's hook has left, to audit overrides and handle deferred starts. */
 static void take_hook_files(struct agent *a)
 {
     _cleanup_json_ json_t *files =
-        hostd_is_used() ? hostd_gate_files() : start_gate_take_files(a->config->host_dir);
+        hostd_is_used() ? hostd_take_gate_files() : start_gate_take_files(a->config->host_dir);
     JSON_EACH (fields, json_object_get(files, "overrides"))
         agent_record(a, "ha.gate_overridden", "O", fields);
     JSON_EACH (uuid, json_object_get(files, "deferred")) {

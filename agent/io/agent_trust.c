@@ -21,7 +21,7 @@ void agent_watch_certificates(struct agent *a)
     struct hostd_certificates found = {0};
     const char *whose;
     if (hostd_is_used()) {
-        found = hostd_certificates();
+        found = hostd_get_certificate_status();
         whose = null_if_empty(found.ending);
         end = found.ends_at;
     } else {
@@ -55,7 +55,7 @@ void agent_use_changed_files(struct agent *a)
 }
 
 /* Also a reason to sign the audit's head anew, by a certificate that is believed from now on. */
-void agent_roots_followed(struct agent *a)
+void agent_on_roots_adopted(struct agent *a)
 {
     struct effects effects = {0};
     struct step step = {.now = agent_now(), .conf = a->node_conf, .out = &effects};
@@ -84,11 +84,11 @@ static bool is_superseded(void *arg)
 {
     const struct agent *a = arg;
     if (hostd_is_used())
-        return hostd_certificates().superseded;
-    return ending_is_superseded(a->config, agent_roots_own(a)->machines, clock_wall());
+        return hostd_get_certificate_status().superseded;
+    return cert_has_outdated_root_ca(a->config, agent_roots_own(a)->machines, clock_wall());
 }
 
-void agent_roots_held(struct agent *a)
+void agent_update_trust(struct agent *a)
 {
     const struct trust_roots *own = agent_roots_own(a);
     a->node_conf->trust_number = own->roster_version + own->revocations;
@@ -144,7 +144,7 @@ int agent_open_renewer(struct agent *a, struct err *err)
                                 .superseded = is_superseded,
                                 .migrating = is_migrating};
     if (hostd_is_used()) {
-        conf.renew = hostd_renew;
+        conf.renew = hostd_renew_certs;
         conf.reload = reloaded_by_hostd;
     }
     return renewer_open(&conf, &a->renewer, err);
@@ -167,7 +167,7 @@ static int take_roots(struct agent *a, const Skein__ApiCall *call, struct err *e
             "the request must contain only the string fields machines, people, crl and roster");
     /* New root CAs restart the HTTPS server, which must not happen inside one of its requests. */
     a->in_roots_request = true;
-    rc = agent_roots_follow(a, "an API client", &roots, err);
+    rc = agent_adopt_roots(a, "an API client", &roots, err);
     a->in_roots_request = false;
     return rc;
 }

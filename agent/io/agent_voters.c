@@ -18,7 +18,7 @@ static void follow_agreed(struct agent *a)
     const struct trust_roots *agreed = state_roots(node_state(a->node));
     struct err err;
     if (!a->stopping && a->roots.is_open && agreed != NULL)
-        agent_roots_follow(a, "the voters", agreed, &err);
+        agent_adopt_roots(a, "the voters", agreed, &err);
     agent_write_member_marker(a);
 }
 

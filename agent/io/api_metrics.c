@@ -49,7 +49,7 @@ static void process(struct buf *b)
 static void certificates(struct buf *b, const struct mesh *mesh, msec wall)
 {
     msec certificate, crl;
-    transport_validity(mesh_transport(mesh), &certificate, &crl);
+    transport_validity(mesh_get_transport(mesh), &certificate, &crl);
     metrics_single(b, "skein_certificate_remaining_seconds", "gauge",
                    "Time until this agent's certificate expires.",
                    (double)(certificate - wall) / 1e3);
@@ -126,7 +126,7 @@ static void round_trips(struct buf *b, const struct mesh *mesh, const struct set
     _cleanup_json_ json_t *sites = sites_read(settings), *times = json_object();
     if (json_object_size(sites) == 0)
         return;
-    transport_links(mesh_transport(mesh), note_round_trip, times);
+    transport_links(mesh_get_transport(mesh), note_round_trip, times);
     metrics_family(b, name, "gauge",
                    "Latest round-trip time to each connected agent, if the cluster has sites.");
     JSON_EACH_MEMBER (peer, ms, times) {

@@ -99,7 +99,7 @@ static void waiting_expire(struct mesh *mesh)
         waiting_drop(mesh, 0);
 }
 
-void mesh_send_waiting(struct mesh *mesh, const char *host)
+void mesh_send_queued(struct mesh *mesh, const char *host)
 {
     struct err err = {0};
     for (size_t i = 0; i < mesh->n_waiting;) {
@@ -175,7 +175,7 @@ int mesh_open(uv_loop_t *loop, const struct transport_conf *conf, struct mesh **
     return 0;
 }
 
-struct transport *mesh_transport(const struct mesh *mesh)
+struct transport *mesh_get_transport(const struct mesh *mesh)
 {
     return mesh->transport;
 }

@@ -22,8 +22,8 @@ int mesh_send(struct mesh *mesh, const char *host, const Skein__Frame *frame, st
 int mesh_send_soon(struct mesh *mesh, const char *host, const uint8_t *bytes, size_t len,
                    struct err *err);
 /* Sends the frames that wait for this host. Call it when the link to the host is up. */
-void mesh_send_waiting(struct mesh *mesh, const char *host);
-struct transport *mesh_transport(const struct mesh *mesh); /* borrowed */
+void mesh_send_queued(struct mesh *mesh, const char *host);
+struct transport *mesh_get_transport(const struct mesh *mesh); /* borrowed */
 void mesh_close(struct mesh *mesh);
 
 #endif

@@ -168,7 +168,7 @@ static bool is_configured(const struct config *config, const char *key)
            json_object_get(config->keys_in_cluster, key) != NULL;
 }
 
-/* A configured limit is never raised, even if its value equals the default. */
+/* Returns this host's maximum concurrency for drains, or 0 if per-host limits are configured. */
 static uint32_t drain_concurrency(const struct config *config)
 {
     unsigned first, last, most = MIGRATION_CONCURRENT_MAX;

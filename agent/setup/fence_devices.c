@@ -32,7 +32,7 @@ bool fence_name_is_valid(const char *name)
     return consists_of(name, WORD_CHARACTERS ".", FENCE_NAME_MAX) && strchr(".-", name[0]) == NULL;
 }
 
-bool fence_section_is_valid(const char *name)
+bool fence_section_name_is_valid(const char *name)
 {
     _cleanup_(freep) char *device = xstrdup(name);
     char *slash = strchr(device, '/');
@@ -68,8 +68,8 @@ static bool is_same_device(const char *section, const char *other)
     return len == strcspn(other, "/") && strncmp(section, other, len) == 0;
 }
 
-size_t fence_devices_group(const struct fence_devices *devices,
-                           struct fence_group ret[FENCE_DEVICES_MAX])
+size_t fence_group_parts_by_device(const struct fence_devices *devices,
+                                   struct fence_group ret[FENCE_DEVICES_MAX])
 {
     size_t n = 0;
     for (size_t i = 0; i < devices->n; i++) {
@@ -90,7 +90,7 @@ size_t fence_devices_group(const struct fence_devices *devices,
 static int check_new_section(const struct fence_devices *devices, const char *name, struct err *err)
 {
     struct fence_group groups[FENCE_DEVICES_MAX];
-    size_t n = fence_devices_group(devices, groups), k = 0;
+    size_t n = fence_group_parts_by_device(devices, groups), k = 0;
     while (k < n && !is_same_device(groups[k].name, name))
         k++;
     if (k == FENCE_DEVICES_MAX)
@@ -110,7 +110,7 @@ int fence_devices_put(struct fence_devices *devices, const char *name, struct fe
                       struct err *err)
 {
     size_t i = INDEX_BY_TEXT(devices->items, devices->n, .name, name);
-    if (!fence_section_is_valid(name))
+    if (!fence_section_name_is_valid(name))
         return err_set(err, ERR_INVALID, FENCE_NAME_RULE);
     if (i == devices->n && check_new_section(devices, name, err) < 0)
         return -(int)err->code;
@@ -194,8 +194,8 @@ static bool is_comment(const char *text)
     return text[0] == '#' || text[0] == ';';
 }
 
-/* Earlier versions wrote "plug = Outlet #3" and "password = a # b" without quotes. A comment marker
- * therefore usually needs a space after it, but after a secret it needs two spaces before it. */
+/* Returns true if a trailing comment starts at value[at]. Unquoted values such as "Outlet #3" must
+ * keep working, so the marker needs a space after it or, after a secret, two spaces before it. */
 static bool starts_comment(const char *key, const char *value, size_t at)
 {
     static const char *const single_words[] = {"agent", "ip", "ipaddr", "ipport", NULL};
@@ -206,7 +206,7 @@ static bool starts_comment(const char *key, const char *value, size_t at)
     return texts_contain(single_words, key) || is_blank(value[at + 1]) || value[at + 1] == '\0';
 }
 
-/* Removes a comment and one pair of quotes, in place. */
+/* Removes a trailing comment and enclosing quotes from the value, in place. */
 static char *read_value(const char *key, char *value)
 {
     size_t len = strlen(value);
@@ -315,7 +315,7 @@ static int compare_ids(const void *a, const void *b)
     return strcmp(a, b);
 }
 
-void fence_group_id(const struct fence_group *group, char *ret, size_t size)
+void fence_group_compute_id(const struct fence_group *group, char *ret, size_t size)
 {
     char ids[FENCE_SECTIONS_MAX][HASH_HEX_SIZE] = {0}, hex[HASH_HEX_SIZE];
     if (group->n_parts == 1) {
@@ -376,7 +376,7 @@ bool fence_device_same_target(const struct fence_device *a, const struct fence_d
 /* Fence agents whose behaviour differs from the fencing.py defaults, as of fence-agents 4.12. */
 static const struct agent_traits {
     const char *agent;
-    /* The SNMP values for on and off, if the agent reports every other value as off. */
+    /* The SNMP values for on and off, for a fence agent that reports any other value as off. */
     const char *known_states;
     const char *power_timeout; /* the agent's default, if it exceeds 30 s */
 } traits[] = {
@@ -402,7 +402,7 @@ static msec number_or(const struct fence_device *device, const char *key, const 
     return MIN(MAX(number, 0), FENCE_AGENT_TIMEOUT_MAX_MS / 1000);
 }
 
-/* The base timeout suffices for the default options. Each configured wait is added to it. */
+/* Returns the timeout for a fence agent call: a base value plus the waits that the options add. */
 static msec timeout_of(const struct fence_device *device, const char *action)
 {
     const char *usual = traits_of(device).power_timeout;

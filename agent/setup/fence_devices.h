@@ -25,7 +25,7 @@
 #define FENCE_FILE_SUFFIX ".conf"
 #define FENCE_FILE_MAX (64u << 10)
 #define FENCE_DEVICES_MAX 4   /* of one host */
-#define FENCE_SECTIONS_MAX 16 /* of one host, counting each part of a device */
+#define FENCE_SECTIONS_MAX 16 /* maximum per host, counting each part of a device */
 #define FENCE_NAME_MAX 200    /* the name plus a suffix must fit in a file name */
 #define FENCE_NAME_RULE                                                                            \
     "a device name may contain only letters, digits, '.', '_' and '-', and one '/' before the "    \
@@ -56,7 +56,7 @@ void fence_devices_done(struct fence_devices *devices);
 /* The device with this name, emptied, or a new one at the end. */
 int fence_devices_put(struct fence_devices *devices, const char *name, struct fence_device **ret,
                       struct err *err);
-/* Removes one part, or a device with all of its parts. False if there is none with this name. */
+/* Removes one part, or a device with all of its parts. Returns false if the name is unknown. */
 bool fence_devices_remove(struct fence_devices *devices, const char *name);
 
 /* Sets "agent" or an option. */
@@ -64,8 +64,8 @@ int fence_device_set(struct fence_device *device, const char *key, const char *v
                      struct err *err);
 const char *fence_device_get(const struct fence_device *device, const char *key); /* or NULL */
 bool fence_option_is_secret(const char *key);
-bool fence_name_is_valid(const char *name);    /* of a host or a device */
-bool fence_section_is_valid(const char *name); /* DEVICE or DEVICE/PART */
+bool fence_name_is_valid(const char *name);         /* of a host or a device */
+bool fence_section_name_is_valid(const char *name); /* DEVICE or DEVICE/PART */
 
 /* A device as the fencer uses it: one section, or all parts of a device. */
 struct fence_group {
@@ -75,10 +75,10 @@ struct fence_group {
 };
 
 /* Groups the sections into devices, in order of first appearance. Returns the number of devices. */
-size_t fence_devices_group(const struct fence_devices *devices,
-                           struct fence_group ret[FENCE_DEVICES_MAX]);
+size_t fence_group_parts_by_device(const struct fence_devices *devices,
+                                   struct fence_group ret[FENCE_DEVICES_MAX]);
 /* Like fence_device_id(). The ID depends on the set of parts, but not on their order. */
-void fence_group_id(const struct fence_group *group, char *ret, size_t size);
+void fence_group_compute_id(const struct fence_group *group, char *ret, size_t size);
 
 /* Identifies the outlet that a device switches, in hexadecimal digits. A new password or timeout
  * keeps the ID, and with it the result of the drill. A new address or plug changes the ID. */
@@ -95,7 +95,7 @@ struct fence_command {
     msec timeout; /* derived from the device's options, such as power_timeout and delay */
 };
 
-/* action: "status", "off" or "on". wrappers: the directory of deploy/fence-*, or NULL. */
+/* Builds the call for "status", "off" or "on". wrappers: directory of deploy/fence-*, or NULL. */
 struct fence_command fence_command_make(const struct fence_device *device, const char *action,
                                         const char *wrappers);
 void fence_command_done(struct fence_command *command);

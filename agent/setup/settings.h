@@ -26,7 +26,7 @@ int settings_serve(const char *conf, const struct settings_members *members, cha
                    struct err *err);
 /* qemu.conf: a lock manager, and migrations that verify the other end. */
 int settings_qemu(const char *conf, char **ret, struct err *err);
-/* True if settings_qemu() enables virtlockd in this qemu.conf. */
+/* Returns true if this qemu.conf sets no lock manager, so settings_qemu() will enable virtlockd. */
 bool settings_lacks_lock_manager(const char *conf);
 /* /etc/default/libvirtd or /etc/sysconfig/libvirtd, of a libvirtd that opens its own sockets. */
 char *settings_listen(const char *file);

@@ -51,7 +51,7 @@ int ctl_read_number(const char *word, double *ret, struct err *err)
     return 0;
 }
 
-/* Returns the index of the word, or an error. */
+/* Returns the word's index in the NULL-terminated `choices`, or an error. */
 static int read_choice(const char *word, const char *const *choices, struct err *err)
 {
     _cleanup_(buf_done) struct buf known = {0};

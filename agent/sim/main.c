@@ -46,7 +46,7 @@ struct options {
     bool daily;
 };
 
-/* An option sets one of number, text and flag. */
+/* A command-line option. Exactly one of `number`, `text` and `flag` is set. */
 struct setting {
     const char *name;
     double *number, least, most;

@@ -160,7 +160,7 @@ static void note_watch(struct conn *c, const Skein__SimRequest *r)
         c->watched = NO_HOST;
 }
 
-/* Takes request. */
+/* Handles one request, and takes ownership of it. */
 static void serve(struct conn *c, Skein__SimRequest *request)
 {
     struct server *s = c->server;

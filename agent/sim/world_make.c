@@ -148,7 +148,7 @@ static bool known(int64_t v)
     return v != QUANTITY_UNKNOWN;
 }
 
-/* An unknown quantity or flag leaves the field of the message absent. */
+/* Sets an optional protobuf field, or leaves the field absent if the value is unknown. */
 #define SET_IF_KNOWN(to, field, v)                                                                 \
     (known(v) ? CODEC_SET(to, field, (__typeof__((to)->field))(v)) : 0)
 #define SET_TRI(to, field, v) ((v) != TRI_UNKNOWN ? CODEC_SET(to, field, (v) == TRI_YES) : 0)

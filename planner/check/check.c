@@ -23,12 +23,12 @@ struct checker {
     bool override;    /* the class goes over holds */
     bool asks_n_plus; /* asked for, and kept at the start */
     bool n_plus_with_rules;
-    bool promises_n_plus; /* unlike a wake test or a user's standby, the plan has asked for it */
+    bool promises_n_plus; /* the plan claims to keep N+k, unlike a wake test or a user's standby */
     int step;
     int *to;               /* [vm] where this step takes it, -1: nowhere */
     int *movers, n_movers; /* VMs of this step */
-    int n_concurrent; /* number of movers that are scheduled by the drain's concurrency limit */
-    bool *copies;     /* [vm] with its disk */
+    int n_concurrent;      /* number of this step's migrations that queue for a concurrency slot */
+    bool *copies;          /* [vm] with its disk */
     bool *standby, *woken; /* [host] */
 };
 
@@ -395,7 +395,7 @@ static void check_plain(struct checker *c, int h)
              vcpus, w->hosts[h].vcpus);
 }
 
-/* A VM that leaves in the same step still occupies its memory. */
+/* Checks host h's physical memory. A VM that leaves in the same step still occupies its memory. */
 static void check_physical(struct checker *c, int h)
 {
     const struct world *w = &c->w;
@@ -432,7 +432,7 @@ static void check_pages(struct checker *c, int h, const json_t *pool)
              -left, size);
 }
 
-/* i is an index into the host's storage, or -1. */
+/* Adds mib to the usage of the host's storage i (-1: none). Returns false if that does not fit. */
 static bool take_space(struct w_host *host, int i, double mib)
 {
     const json_t *storages = json_object_get(host->json, "storage");
@@ -445,7 +445,7 @@ static bool take_space(struct w_host *host, int i, double mib)
     return host->copied_in[i] <= json_number_value(room);
 }
 
-/* If none of the VM's files has a pool, its storage names or site mapping select the target. */
+/* Reserves space for the VM's disk copies on host h. Returns false if they do not fit. */
 static bool take_vm_space(struct checker *c, int v, int h, double mib)
 {
     struct w_host *host = &c->w.hosts[h];
@@ -540,7 +540,7 @@ static void check_limits(struct checker *c)
     _cleanup_(freep) int64_t *out = xcalloc((size_t)w->n_hosts + 1, sizeof *out);
     _cleanup_(freep) int *group = xcalloc((size_t)w->n_vms + 1, sizeof *group);
     int64_t total = 0;
-    if (c->n_concurrent == c->n_movers) /* a rolling step's limits are enforced at run time */
+    if (c->n_concurrent == c->n_movers) /* queued migrations are limited at run time */
         return;
     find_groups(c, group);
     for (int i = 0; i < c->n_movers; i++) {
@@ -669,14 +669,14 @@ static bool goes_over_holds(const char *class)
            strcmp(class, "user") == 0 || strcmp(class, "rollback") == 0;
 }
 
-/* Finds the N+k reserve that exists before the plan, which every step must keep. A plan can ask to
- * leave out tied VMs, but the checker decides which VMs are tied. */
+/* Finds the N+k reserve that exists before the plan, which every step must keep. A plan may exclude
+ * VMs that no other host can run ("tied"), but the checker decides which those are. */
 static void find_reserve(struct checker *c)
 {
     const json_t *reserve = json_object_get(json_object_get(c->body, "predicted"), "n_plus");
     const json_t *for_others = json_object_get(reserve, "kept_without_tied");
     int64_t k = c->w.n_plus;
-    if (k <= 0 || has_text(c->body, "class", "recovery")) /* the reserve exists for restarts */
+    if (k <= 0 || has_text(c->body, "class", "recovery")) /* restarts may use the reserve */
         return;
     c->promises_n_plus = integer_of(reserve, "asked") >= k;
     c->n_plus_with_rules = world_survives(&c->w, k, true);

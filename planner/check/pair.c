@@ -18,7 +18,7 @@ static const char *text(const json_t *o, const char *key)
 static bool has_all(const json_t *have, const json_t *want)
 {
     JSON_EACH (v, want)
-        if (!json_has_text(have, json_string_value(v)))
+        if (!json_list_contains(have, json_string_value(v)))
             return false;
     return true;
 }
@@ -84,7 +84,7 @@ static bool sees_all(const json_t *have, const json_t *home, const json_t *witho
         return false;
     JSON_EACH (v, home) {
         const char *word = json_string_value(v);
-        if (word != NULL && !json_has_text(without, word) && !json_has_text(have, word))
+        if (word != NULL && !json_list_contains(without, word) && !json_list_contains(have, word))
             return false;
     }
     return true;
@@ -95,7 +95,7 @@ static bool named_runs(const json_t *vm, const json_t *cpu, const char *want)
     const json_t *usable = json_object_get(cpu, "usable_models");
     const char *have = text(cpu, "model");
     bool usual = json_is_array(usable)
-                     ? json_has_text(usable, want)
+                     ? json_list_contains(usable, want)
                      : have != NULL && (strcmp(have, want) == 0 || later(have, want));
     return usual && has_all(json_object_get(cpu, "features"), json_object_get(vm, "cpu_features"));
 }
@@ -231,7 +231,7 @@ int world_find_target_pool(const json_t *file, const json_t *host)
         _cleanup_(freep) char *directory =
             xasprintf("directory:%s %.*s", storage_name(s), (int)(name - path), path);
         if (pool != NULL ? strcmp(pool, storage_name(s)) == 0
-                         : json_has_text(json_object_get(host, "offers"), directory))
+                         : json_list_contains(json_object_get(host, "offers"), directory))
             return (int)i;
     }
     return -1;
@@ -322,13 +322,13 @@ static bool need_met(const struct w_vm *vm, const json_t *host, const char *need
     if (starts_with(need, "stale/"))
         return colon == NULL || name == NULL || strcmp(colon + 1, name) != 0;
     bool next_start = starts_with(need + strcspn(need, "@:"), "@+");
-    if (next_start && json_has_text(vm->accepted, "next-start"))
+    if (next_start && json_list_contains(vm->accepted, "next-start"))
         return true;
     if (starts_with(need, "rules"))
-        return (!next_start && json_has_text(vm->accepted, "network-filters")) ||
+        return (!next_start && json_list_contains(vm->accepted, "network-filters")) ||
                digest_agrees(offers, need);
     if (starts_with(need, "segment"))
-        return (!next_start && json_has_text(vm->accepted, "networks")) ||
+        return (!next_start && json_list_contains(vm->accepted, "networks")) ||
                digest_agrees(offers, need);
     if (starts_with(need, "value"))
         return digest_agrees(offers, need);
@@ -340,7 +340,7 @@ static bool is_sent(const struct w_vm *vm, const json_t *host, const char *need)
 {
     const char *path = strchrnul(need, ':'), *size = strrchr(path, ' ');
     if (!starts_with(need, "file") || size == NULL ||
-        !json_has_text(json_object_get(host, "offers"), "accepts:files"))
+        !json_list_contains(json_object_get(host, "offers"), "accepts:files"))
         return false;
     JSON_EACH (file, json_object_get(vm->json, "files")) {
         const char *own = text(file, "path");
@@ -368,7 +368,7 @@ static bool is_accepted(const struct w_vm *vm, const char *blocker)
     snprintf(item, sizeof item, "%.*s", (int)strcspn(blocker, ":"), blocker);
     for (char *c = item; *c != '\0'; c++)
         *c = (char)(*c == '_' ? '-' : tolower((unsigned char)*c));
-    return json_has_text(vm->accepted, item);
+    return json_list_contains(vm->accepted, item);
 }
 
 bool world_is_blocked(const struct w_vm *vm)
@@ -389,7 +389,7 @@ static const char *libvirt_problem(const json_t *vm, const json_t *host, const j
         return "both hosts have the same host UUID";
     if (locks != NULL && locks_from != NULL && strcmp(locks, locks_from) != 0)
         return "the hosts use different lock managers";
-    if (json_has_text(json_object_get(host, "saved_images"), text(vm, "name")))
+    if (json_list_contains(json_object_get(host, "saved_images"), text(vm, "name")))
         return "the destination has an old managed save image of the VM";
     return NULL;
 }
@@ -451,7 +451,7 @@ static bool is_stopped(const struct w_vm *vm)
     return text_is(text(vm->json, "state"), "stopped");
 }
 
-/* The problems that depend neither on the host's state nor on its load. */
+/* Returns why the VM can never run on host h, whatever the host's state and load, or NULL. */
 static const char *lasting_problem(const struct world *w, const struct w_vm *vm, int source, int h,
                                    bool copy)
 {
@@ -473,7 +473,7 @@ static const char *lasting_problem(const struct world *w, const struct w_vm *vm,
     if (!stopped && !has_all(json_object_get(there, "networks"), json_object_get(o, "networks")))
         return "the destination lacks a network that the VM needs";
     const char *machine = text(o, "machine");
-    if (machine != NULL && !json_has_text(json_object_get(there, "machines"), machine))
+    if (machine != NULL && !json_list_contains(json_object_get(there, "machines"), machine))
         return "the destination does not support the VM's machine type";
     if (!stopped && is_too_wide(w, vm, there))
         return "the VM has more vCPUs than the host has cores";

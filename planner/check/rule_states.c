@@ -4,7 +4,7 @@
 #include "proto/base/util.h"
 #include "proto/json_read.h"
 
-#define NAMED_VMS 4 /* in one message */
+#define NAMED_VMS 4 /* maximum number of VMs named in one message */
 
 /* Returns the host of the rule's i-th VM, or -1 if the VM is not running. */
 static int host_of(const struct world *w, const struct w_rule *r, int i)
@@ -34,7 +34,7 @@ static bool has_neighbour(const struct world *w, const struct w_rule *r, int i)
     return false;
 }
 
-/* For a rule on the group as a whole, such as affinity, every running VM counts as a violator. */
+/* Returns true if the rule's i-th VM violates the rule. For a group rule, every running VM does. */
 static bool is_at_fault(const struct world *w, const struct w_rule *r, int i)
 {
     int host = host_of(w, r, i);
@@ -63,7 +63,7 @@ static bool is_violated(const struct world *w, const struct w_rule *r)
     return world_violations(w, &attainable, NULL) > 0;
 }
 
-/* "db1 runs on hv1, db2 runs on hv1" */
+/* Describes where the violating VMs run, such as "db1 runs on hv1, db2 runs on hv1". */
 static json_t *describe_violation(const struct world *w, const struct w_rule *r)
 {
     _cleanup_(buf_done) struct buf text = {0};
@@ -82,14 +82,14 @@ static json_t *describe_violation(const struct world *w, const struct w_rule *r)
     return json_string(text.data != NULL ? text.data : "");
 }
 
-/* Call only for a satisfied rule, in which case each of its VMs is on a different host. */
+/* Returns true if a satisfied must anti-affinity rule has a VM on every host, blocking drains. */
 static bool has_no_spare_host(const struct world *w, const struct w_rule *r)
 {
     return r->must && rule_is(r, "anti-affinity") && w->n_hosts > 1 &&
            count_running(w, r) == w->n_hosts;
 }
 
-json_t *rule_states(json_t *snapshot)
+json_t *rule_states_compute(json_t *snapshot)
 {
     _cleanup_(world_done) struct world w = {0};
     json_t *states = json_object();
@@ -101,7 +101,7 @@ json_t *rule_states(json_t *snapshot)
         json_object_set_new(states, text_of(rule, "name"), json_pack("{s:b}", "violated", false));
 
     for (const struct w_rule *r = w.rules; r < w.rules + w.n_rules; r++) {
-        /* The name of a group is "RULE (KEY=VALUE)". */
+        /* A rule with "each" has one instance per group, which is named "RULE (KEY=VALUE)". */
         size_t len = r->own_name != NULL ? strcspn(r->name, " ") : strlen(r->name);
         json_t *state = json_object_getn(states, r->name, len);
         if (state == NULL || flag_at(state, "violated"))

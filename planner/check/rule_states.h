@@ -1,4 +1,4 @@
-/* rule_states.h - whether each placement rule of a snapshot holds. Pure. */
+/* rule_states.h - checks whether each placement rule of a snapshot is satisfied. Pure. */
 #ifndef SKEIN_PLANNER_CHECK_RULE_STATES_H
 #define SKEIN_PLANNER_CHECK_RULE_STATES_H
 
@@ -12,6 +12,6 @@
  *
  * A rule with "each" is violated if it is violated for any group. Only the names, states, tags,
  * owners and failure domains of the snapshot are used. */
-json_t *rule_states(json_t *snapshot);
+json_t *rule_states_compute(json_t *snapshot);
 
 #endif

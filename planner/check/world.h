@@ -93,7 +93,7 @@ int world_processor(const struct world *w, int h);
 /* Where a copied disk goes: the number of the VM's storage that is local there, else of the freest;
  * -1: there is none. */
 int world_copy_target(const json_t *vm, const json_t *storages);
-/* The index of the host's local pool in which one of a VM's "files" would be created, or -1. */
+/* Returns the index of the host's local pool that would receive this VM file, or -1. */
 int world_find_target_pool(const json_t *file, const json_t *host);
 
 /* Violations of one rule, with every VM at w->vms[].at; to, where given, is [n_vms] the hosts that
@@ -118,9 +118,9 @@ bool world_same_domain(const struct world *w, const struct w_rule *r, int a, int
  * with_rules also applies the must rules (restart_limits.h). */
 bool world_survives(struct world *w, int64_t k, bool with_rules);
 
-/* From now on, world_survives() leaves out the VMs that no other host that is up now could run,
- * even if that host were empty. Call this only for a plan that keeps a reserve for the other VMs.
- * All other VMs then have a host, so the planner has left out exactly the same VMs. */
+/* Makes world_survives() exclude the VMs that no other running host could run, even if that host
+ * were empty. Call this only for a plan that keeps a reserve for the remaining VMs, because the
+ * planner has then excluded exactly the same VMs. */
 void world_skip_tied_vms(struct world *w, int64_t k);
 
 /* Does the VM have a blocker that its accepted losses do not lift? */

@@ -10,20 +10,20 @@
 #include "planner/core/plan_request.h"
 
 struct advice_hooks {
-    /* Returns the outcome of a planning request of the kind "drain" or "restart". */
+    /* Runs a "drain" or "restart" planning request, and returns its result in *ret. */
     int (*plan)(const struct model *m, const struct plan_request *request, json_t **ret,
                 struct err *err);
     void (*progress)(size_t done, size_t of); /* NULL: none */
 };
 
-/* A new reference; unknown values are null:
+/* Computes the advice for a fleet. *ret is a new reference, in which unknown values are null:
  *   {"hosts": [{"name", "state", "vms", "cores", "used_cores", "memory_mib", "used_mib",
  *               "total_mib", "cpu_celsius", "cpu_max_celsius", "inlet_celsius", "watts",
- *               "local_vms",                                     VMs with a local disk
- *               "loss": {"vms": [NAME...], "missing_mib"},       VMs that could not restart
- *               "works": {"moves", "ms", "stays": [NAME...]},    its drain
- *               "estimated": true}],                             both are greedy estimates
- *    "stuck": [{"vm", "host", "code", "message", "relax"}],      VMs that no other host accepts
+ *               "local_vms",                                    VMs with a local disk
+ *               "loss": {"vms": [NAME...], "missing_mib"},      VMs that could not restart
+ *               "works": {"moves", "ms", "stays": [NAME...]},   what draining the host takes
+ *               "estimated": true}],                            "loss" and "works" are estimates
+ *    "stuck": [{"vm", "host", "code", "message", "relax"}],     VMs that no other host accepts
  *    "differences": [{"what", "on": [HOST...], "not_on": [HOST...]}]} */
 int advice_make(struct model *m, const struct advice_hooks *hooks, json_t **ret, struct err *err);
 

@@ -6,7 +6,7 @@
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
-#define VMS_NAMED 10 /* in the sentence */
+#define VMS_NAMED 10 /* maximum number of VMs named in the advice */
 
 /* Selects one host per CPU class, because hosts with the same model and features are equivalent. */
 static int distinct_hosts(const struct model *m, const struct model_host **ret)
@@ -22,7 +22,7 @@ static int distinct_hosts(const struct model *m, const struct model_host **ret)
     return n;
 }
 
-/* Different QEMU versions offer different models for the same CPU, so this asks every host. */
+/* Returns true if every host that reports CPU models supports this model. */
 static bool is_usable_everywhere(const struct model *m, const char *model)
 {
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
@@ -37,7 +37,7 @@ static const char *best_model(const struct model *m, const struct model_strings 
     const char *best = NULL;
     int best_rank = 0;
     for (int i = 0; i < candidates->n; i++) {
-        int rank = processor_model_rank(candidates->items[i]);
+        int rank = processor_rank_model_by_age(candidates->items[i]);
         if (rank > best_rank && is_usable_everywhere(m, candidates->items[i])) {
             best = candidates->items[i];
             best_rank = rank;
@@ -57,7 +57,7 @@ static bool is_refused(const struct model *m, const struct model_vm *vm,
     return false;
 }
 
-json_t *common_cpu_advice(const struct model *m)
+json_t *common_cpu_make_advice(const struct model *m)
 {
     _cleanup_(freep) const struct model_host **hosts =
         xcalloc((size_t)m->n_hosts + 1, sizeof *hosts);

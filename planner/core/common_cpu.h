@@ -1,4 +1,4 @@
-/* common_cpu.h - the CPU model with which VMs could migrate between all hosts of a fleet. Pure. */
+/* common_cpu.h - finds a CPU model with which VMs could migrate between all hosts. Pure. */
 #ifndef SKEIN_PLANNER_CORE_COMMON_CPU_H
 #define SKEIN_PLANNER_CORE_COMMON_CPU_H
 
@@ -6,13 +6,12 @@
 
 #include "planner/core/model/model.h"
 
-/* Returns {"model", "xml", "vms": [NAME]} as a new reference: the newest model that libvirt reports
- * as usable on every host, its <cpu> element, and the running VMs that some host refuses because of
- * their CPU. Hosts that report no models are left out. Returns NULL if no VM is refused, or if the
- * hosts have no model in common. */
-json_t *common_cpu_advice(const struct model *m);
+/* Returns a new {"model", "xml", "vms": [NAME]}: the newest CPU model that is usable on every host
+ * that reports models, its <cpu> element, and the running VMs that some host refuses because of
+ * their CPU. Returns NULL if no VM is refused, or if the hosts have no model in common. */
+json_t *common_cpu_make_advice(const struct model *m);
 
-/* The advice as one sentence that ends with the XML. The caller frees it. */
+/* Formats the advice as text that ends with the <cpu> XML. The caller frees the text. */
 char *common_cpu_format_advice(const json_t *advice);
 
 #endif

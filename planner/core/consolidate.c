@@ -1,9 +1,9 @@
-/* consolidate.c - fewest hosts in use, by few moves.
+/* consolidate.c - minimises the number of hosts in use, with as few migrations as possible.
  *
- * donors.h proposes sets of hosts to empty. Their VMs are packed largest first, each on the host
- * where it leaves the least room. If a VM fits nowhere, other VMs make room for it (room.h). If
- * that fails too, its host stays in use. The set that frees the most hosts wins, and among equals
- * the set that needs the fewest moves for the power that it saves. */
+ * donors.h proposes sets of hosts to empty. Their VMs are placed by best fit, largest first. If a
+ * VM fits nowhere, other VMs are moved to make room (room.h). If that fails too, the VM's host
+ * stays in use. The set that frees the most hosts wins. Ties go to the set that needs the fewest
+ * migrations for the power that it saves. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -231,7 +231,7 @@ static void prepare(struct packing *p, const bool *chosen, bool reserve)
     }
     for (int h = 0; h < p->in->n_hosts; h++) {
         p->widest = MAX(p->widest, inst_capacity(p->in, h)[p->scarcest]);
-        if (donors_is_valid_target(p->x, h) && !p->emptied[h] && !(reserve && chosen[h]))
+        if (donors_host_may_receive_vms(p->x, h) && !p->emptied[h] && !(reserve && chosen[h]))
             add_receiver(p, h);
     }
     for (int i = 0; i < p->n_vms; i++)

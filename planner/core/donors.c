@@ -19,7 +19,7 @@ static int64_t loss(const struct donors *d, int host, int r)
     return state_use(d->x->s, host)[r] + free_on(d->x->s, host, r);
 }
 
-bool donors_is_valid_target(const struct solve *x, int host)
+bool donors_host_may_receive_vms(const struct solve *x, int host)
 {
     return x->s->n_on[host] > 0 || (x->p->power && x->p->awake != NULL && x->p->awake[host]);
 }
@@ -30,7 +30,7 @@ static void take_stock(struct donors *d)
     for (int r = 0; r < s->in->n_resources; r++) {
         int64_t used = 0;
         for (int h = 0; h < s->in->n_hosts; h++)
-            if (donors_is_valid_target(d->x, h)) {
+            if (donors_host_may_receive_vms(d->x, h)) {
                 used = sat_add(used, state_use(s, h)[r]);
                 d->spare[r] = sat_add(d->spare[r], free_on(s, h, r));
             }
@@ -59,7 +59,7 @@ static int by_size(const void *a, const void *b)
     return by_moves(a, b);
 }
 
-/* Idle power is considered only if it is known for every candidate host. */
+/* Favours emptying hosts with a high idle power, if that power is known for every candidate. */
 static void weigh_by_power(struct donors *d)
 {
     const struct model_host *hosts = d->x->l->m->hosts;
@@ -153,8 +153,8 @@ static bool exchange_one(const struct donors *d, int64_t *spare, bool *chosen)
 /* Pairs of donors that exchanges may examine in all. */
 #define EXCHANGE_EFFORT 10000000
 
-/* Without empty hosts, the N+k reserve needs gaps that hold the largest VMs. Returns the amount of
- * the scarcest resource that exchanges must leave for these gaps. */
+/* Returns how much of the scarcest resource must stay free for the N+k reserve. Without empty
+ * hosts, the free space on the other hosts must be able to hold the largest VMs. */
 static int64_t margin_for_reserve(const struct donors *d)
 {
     const struct instance *in = d->x->s->in;

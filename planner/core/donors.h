@@ -28,8 +28,8 @@ enum donors_order {
     DONORS_SMALLEST      /* which leaves the most slack for packing */
 };
 
-/* Packing may fill hosts that are in use, and empty hosts that must stay awake anyway. */
-bool donors_is_valid_target(const struct solve *x, int host);
+/* Returns true if the host may receive VMs: it is in use, or it must stay up anyway. */
+bool donors_host_may_receive_vms(const struct solve *x, int host);
 
 void donors_init(struct donors *d, struct solve *x);
 void donors_done(struct donors *d);

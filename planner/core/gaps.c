@@ -15,7 +15,7 @@ static int64_t memory_of(const struct state *s, int vm)
     return s->in->demand[(size_t)vm * (size_t)s->in->n_resources + LOWER_MEMORY];
 }
 
-/* Among VMs of one size and host, those that the plan moves anyway come first. */
+/* Orders VMs by size, then by host. VMs that the plan moves anyway come first among equals. */
 static int by_size(const void *a, const void *b, void *state)
 {
     const struct state *s = state;
@@ -31,10 +31,10 @@ static int by_size(const void *a, const void *b, void *state)
 static int64_t measure(struct gaps *g)
 {
     *g->budget -= g->x->s->in->n_vms;
-    return survive_lack_in_one_pass(g->survive);
+    return survive_estimate_shortfall(g->survive);
 }
 
-/* Lists the VMs of the hosts whose gap is almost large enough, or whose loss is not covered. */
+/* Lists the movable VMs of the hosts that nearly have enough room, or whose failure breaks N+k. */
 static void list_candidates(struct gaps *g)
 {
     struct state *s = g->x->s;
@@ -46,7 +46,7 @@ static void list_candidates(struct gaps *g)
     qsort_r(g->vms, (size_t)g->n_vms, sizeof *g->vms, by_size, s);
 }
 
-/* Makes the first move that reduces the lack. Of VMs that are alike, one is tried for each host. */
+/* Makes the first move that reduces the shortfall. Tries only one of several equal VMs. */
 static bool improve(struct gaps *g)
 {
     struct state *s = g->x->s;
@@ -72,7 +72,7 @@ static bool improve(struct gaps *g)
     return false;
 }
 
-bool gaps_gather(struct solve *x, struct survive *survive, int64_t *budget)
+bool gaps_defragment(struct solve *x, struct survive *survive, int64_t *budget)
 {
     size_t n = (size_t)x->s->in->n_vms;
     _cleanup_(freep) int *before = xmemdup(x->s->at, MAX(n, (size_t)1) * sizeof *before);

@@ -33,7 +33,7 @@ static int64_t distance_of(const struct fit_refusal *r, int vm_specific)
     return r->amount == QUANTITY_UNKNOWN ? INT64_MAX - 1 : r->amount;
 }
 
-int solve_by_value(const void *a, const void *b)
+int solve_compare_value(const void *a, const void *b)
 {
     const struct host_value *x = a, *y = b;
     if (x->value != y->value)
@@ -130,7 +130,7 @@ static bool explain_conflict(struct solve *x, int vm, int least)
     memcpy(r->rules, rules, (size_t)r->n_rules * sizeof *rules);
     r->passes = members_may_move(x, vm, rules, n);
     _cleanup_(freep) char *any = xasprintf("%s%s", n == 1 ? "" : "one of ", names);
-    fit_suggest_relax_rule(&r->why, FIT_RULES_CONFLICT, &x->l->m->rules[rules[0]], any);
+    fit_suggest_relaxing_rule(&r->why, FIT_RULES_CONFLICT, &x->l->m->rules[rules[0]], any);
     return true;
 }
 
@@ -190,7 +190,7 @@ void solve_explain_vm(struct solve *x, int vm)
         if (c != FIT_OK)
             list[n++] = (struct host_value){h, distance_of(&why, state_only)};
     }
-    qsort(list, (size_t)n, sizeof *list, solve_by_value);
+    qsort(list, (size_t)n, sizeof *list, solve_compare_value);
     for (int i = 0; i < MIN(n, HOSTS_EXPLAINED) && x->n_refusals < REFUSALS_DETAILED; i++) {
         char code[64];
         lower_explain(x->l, x->s, vm, list[i].host, code, &why);
@@ -262,7 +262,7 @@ static bool is_stuck(struct solve *x, int vm, struct fit_refusal *ret)
             return false;
         struct host_value near = {
             h, distance_of(&why, c == FIT_HOST_STATE || c == FIT_NOT_DESTINATION)};
-        if (nearest.host == MODEL_NONE || solve_by_value(&near, &nearest) < 0) {
+        if (nearest.host == MODEL_NONE || solve_compare_value(&near, &nearest) < 0) {
             nearest = near;
             *ret = why;
         }

@@ -65,16 +65,15 @@ bool place_vm_migrates(const json_t *vm);
 /* Do the two VMs of reservations have the same UUID, or the same name from their requests? */
 bool place_same_vm(const json_t *a, const json_t *b);
 
-/* The policies' part in a placement.
+/* The input from policies to a placement. `terms` has this form:
+ *   {"n_plus", "warnings": [text], "rules": [{"tag", "value", "type", "scope", "weight"}],
+ *    "objections": [{"host": index, "policy", "message"}],
+ *    "limits": [{"policy", "of": "cpu"|"memory", "room": [thousandths]}],
+ *    "waking_policies": [name]}
  *
- * terms: {"n_plus", "warnings": [text], "rules": [{"tag", "value", "type", "scope", "weight"}],
- *         "objections": [{"host": index, "policy", "message"}],
- *         "limits": [{"policy", "of": "cpu"|"memory", "room": [thousandths]}],
- *         "waking_policies": [name]}
- * An objection or an exceeded limit makes a host the last resort.
- *
- * Terms about only some of the hosts also have "hosts": [name], to which their indices refer, and
- * "vetoes": [{"host": index, "code", "message"}], the hosts that a guard rejects. */
+ * A host with an objection or an exceeded limit is used only as a last resort. If the terms cover
+ * only some hosts, they also have "hosts": [name], to which the indexes refer, and "vetoes":
+ * [{"host": index, "code", "message"}] for the hosts that a guard rejects. */
 struct place_policies {
     const json_t *terms; /* or NULL */
     /* The filters of guards, which reject hosts; both may be NULL. `moved` reports that
@@ -89,9 +88,9 @@ struct place_policies {
  * place_run(). */
 json_t *place_candidates(struct place_job *job, int *ret_vms);
 
-/* Returns the response of POST /v1/placements, a new reference. Its "host" is null if the VMs do
- * not fit. If they fit after hosts have woken, "wake" is {"hosts": [the hosts to wake], "host": the
- * first VM's host then}. Call this function once for each job. */
+/* Returns the response of POST /v1/placements as a new reference. "host" is null if the VMs do not
+ * fit. If waking hosts would help, "wake" is {"hosts": [hosts to wake], "host": the first VM's host
+ * after the wake-up}. Call this function once for each job. */
 json_t *place_run(struct place_job *job, const struct place_policies *policies);
 
 #endif

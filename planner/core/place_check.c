@@ -40,8 +40,8 @@ static bool is_hot(const struct model_host *h, struct fit_refusal *why)
     return true;
 }
 
-/* A VM that is being migrated counts on its source, but must not be met on its destination. kind
- * selects the rules: INST_APART, or INST_SEPARATE, for which only the opposite group counts. */
+/* Checks anti-affinity against VMs that are migrating to the host. `kind` selects the rules:
+ * INST_APART, or INST_SEPARATE, for which only the opposite group counts. */
 static enum fit_code check_arrivals(const struct placing *x, enum inst_kind kind, int vm, int host,
                                     struct fit_refusal *why)
 {

@@ -36,7 +36,7 @@ struct placing {
 /* ---- place_job.c ---- */
 
 struct lower *place_job_lower(struct place_job *job); /* the job owns the result */
-void place_job_drop_cache(struct place_job *job);     /* after a change to the model */
+void place_job_drop_cache(struct place_job *job);     /* call this after changing the model */
 /* The destination of the VM's running or reserved migration, or MODEL_NONE. */
 int place_job_destination(const struct place_job *job, int vm);
 

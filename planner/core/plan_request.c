@@ -56,7 +56,7 @@ static const struct member {
     MEMBER(reason, TEXT, NULL),
 };
 
-/* NULL if a request of this kind has no such member. */
+/* Returns the definition of the named member, or NULL if this kind of request does not allow it. */
 static const struct member *find_member(const struct kind *kind, const char *name)
 {
     if (strcmp(name, "preview") != 0 && !list_has_word(kind->members, ' ', name))

@@ -1,8 +1,8 @@
 /* plan_request.h - a request for a plan. Pure.
  *
- * A request travels as a JSON object, from a client to the leader and from the leader to the
- * worker. planner/worker/plan/planning.h handles it. A preview uses the same request as the real
- * plan, plus the changes that the user has not signed yet. Its result is not stored. */
+ * A request is sent as JSON from a client to the leader, and on to the worker, where
+ * planner/worker/plan/planning.h handles it. A preview uses the same request as the real plan, plus
+ * the changes that the user has not signed yet. A preview's result is not stored. */
 #ifndef SKEIN_PLANNER_CORE_PLAN_REQUEST_H
 #define SKEIN_PLANNER_CORE_PLAN_REQUEST_H
 
@@ -18,11 +18,11 @@
 
 #define PLAN_REQUEST_LONG_MS 600000 /* the time limit if plan_request_is_slow() */
 
-/* X(name, text, the members that the kind may have, the member that it must have) */
+/* The kinds of request: X(enum suffix, JSON name, allowed members, required member). */
 #define PLAN_KINDS(X)                                                                              \
-    /* The plan of a policy. */                                                                    \
+    /* The plan that a policy proposes. */                                                         \
     X(POLICY, "policy", "", NULL)                                                                  \
-    /* The plan of the drain policy if the hosts were draining. */                                 \
+    /* The plan that the drain policy would make if these hosts were draining. */                  \
     X(DRAIN, "drain",                                                                              \
       "hosts concurrency fallback fallbacks shut_off waiting n_plus vms host_cpu obstacles",       \
       "hosts")                                                                                     \
@@ -30,9 +30,9 @@
     X(MOVES, "moves", "moves parameters copy_storage class reason", "moves")                       \
     /* A wake test of one host. */                                                                 \
     X(DRILL, "drill", "hosts class reason", "hosts")                                               \
-    /* The next wave of a site drain. A preview has all remaining waves. */                        \
+    /* The next wave of a site drain. A preview covers all remaining waves. */                     \
     X(WAVE, "wave", "order shut_off class reason", "order")                                        \
-    /* The next hosts of a rolling update. A preview has all remaining waves. */                   \
+    /* The next hosts of a rolling update. A preview covers all remaining hosts. */                \
     X(ROLL, "roll", "waiting parallel n_plus fallback fallbacks", "waiting")                       \
     /* The VMs that could not restart if their host failed. */                                     \
     X(RESTART, "restart", "hosts vms host_cpu obstacles every_host rule placed", NULL)
@@ -42,8 +42,7 @@ enum plan_kind {
 #define X(name, text, members, required) PLAN_KIND_##name,
     PLAN_KINDS(X)
 #undef X
-    /* A plan for a built-in planner goal, without a policy. Only offline commands make this
-     * request, so it has no JSON form. */
+    /* A plan for a built-in goal, without a policy. Offline only, so it has no JSON form. */
     PLAN_KIND_GOAL,
 };
 
@@ -53,42 +52,42 @@ struct plan_request {
     enum plan_kind kind;
     bool preview; /* display only: the result is an outcome document instead of a plan */
 
-    /* The subjects. */
+    /* The hosts and VMs that the request concerns. */
     const json_t *hosts; /* [NAME] */
     const json_t *moves; /* [{"vm": UUID, "to": NAME}] */
-    const json_t *order; /* of a site drain, as site_waves.h describes it */
+    const json_t *order; /* the signed command of a site drain (site_waves.h) */
 
     /* Input for the HA restart check. A drain request with `vms` also runs this check. */
     const json_t *vms;      /* [UUID]: only these VMs restart */
     const json_t *host_cpu; /* [UUID]: VMs whose CPU model derives from the host starting them */
-    /* {UUID: {"code", "reason", "remedy"}}: obstacles to a restart that a snapshot does not show */
+    /* Restart obstacles that a snapshot does not show: {UUID: {"code", "reason", "remedy"}}. */
     const json_t *obstacles;
     bool every_host; /* false: simulate only the hosts with the most VM memory to restart */
     /* Changes that the leader makes to the snapshot before the check. */
     const json_t *rule;   /* a placement rule; replaces any rule with the same name */
     const json_t *placed; /* [VM as in a snapshot]: each one runs on its "host" */
 
-    /* The options of a drain. A rolling update has the fallbacks too. */
+    /* The options of a drain. The fallbacks also apply to a rolling update. */
     int64_t concurrency;
     const char *fallback;
     const json_t *fallbacks; /* [{"uuid", "fallback"}] */
     bool shut_off;           /* also choose hosts for the VMs that are shut off */
 
-    /* The terms of a rolling update. */
+    /* The options of a rolling update. */
     const json_t *waiting; /* [NAME] of the hosts that have not been updated yet */
     int64_t parallel;      /* the largest number of hosts in a wave */
     int64_t n_plus;        /* additional host failures to tolerate during the update */
 
     /* The options of migrations. */
-    const json_t *parameters; /* model/migration.h; includes the deadline */
+    const json_t *parameters; /* see model/migration.h; includes the deadline */
     bool copy_storage;        /* local disks may be copied, whatever the parameters say */
 
-    const struct plan_goal *goal; /* for the kind GOAL, which empties `hosts`; see planning.h */
+    const struct plan_goal *goal; /* PLAN_KIND_GOAL: how to empty `hosts` (planning.h) */
 
-    const char *class, *reason; /* for the plan's body */
+    const char *class, *reason; /* copied into the plan */
 };
 
-/* Checks the members and their types. The names are checked later, against the snapshot. */
+/* Parses the request and checks the members' types. Names are checked later, against a snapshot. */
 int plan_request_read(const json_t *doc, struct plan_request *ret, struct err *err);
 
 /* Returns true if handling the request involves the drain policy. */

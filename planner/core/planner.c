@@ -20,7 +20,7 @@
 /* The default budget, in evaluations. */
 #define DEFAULT_EFFORT 5000000
 #define DEFAULT_EFFORT_PER_HOST 2000
-/* Limits the search for a lost N+k reserve if a host can be woken, as a failing search is slow. */
+/* Caps the search for a way to restore N+k by migrations if waking a host is an alternative. */
 #define EFFORT_BEFORE_WAKING 100000
 
 const char *planner_mode_name(enum planner_mode mode)
@@ -598,13 +598,13 @@ static int run_with_power(const struct planner_problem *p, struct planner_result
     return rc;
 }
 
-/* Packs again, treating low-weight anti-affinity between failure domains as firm. The new plan
- * replaces *r if it frees as many hosts. The effort budget is shared with the first search. */
+/* Repeats the consolidation with weak anti-affinity rules between failure domains enforced. The new
+ * plan replaces *r if it frees as many hosts. Both searches share one effort budget. */
 static int keep_domains_apart(const struct planner_problem *p, struct planner_result **r,
                               struct err *err)
 {
     struct model firm_model = *p->model;
-    _cleanup_(freep) struct model_rule *rules = tiers_harden_domain_rules(p->model);
+    _cleanup_(freep) struct model_rule *rules = tiers_enforce_domain_rules(p->model);
     _cleanup_(planner_result_freep) struct planner_result *other = NULL;
     if (rules == NULL)
         return 0;
@@ -618,7 +618,7 @@ static int keep_domains_apart(const struct planner_problem *p, struct planner_re
         return rc;
     other->effort = (*r)->effort += other->effort;
     (*r)->stopped_by = other->stopped_by;
-    if (is_done(other) && other->n_actions > 0 && power_saves_as_much(other, *r)) {
+    if (is_done(other) && other->n_actions > 0 && power_saving_is_at_least(other, *r)) {
         other->proven = other->cheapest = false; /* it had fewer choices */
         planner_result_free(*r);
         *r = TAKE_PTR(other);
@@ -626,8 +626,8 @@ static int keep_domains_apart(const struct planner_problem *p, struct planner_re
     return 0;
 }
 
-/* Returns a penalty for each VM, which the caller frees. A VM that barely converges is the last
- * choice. A VM whose cooldown is overridden moves only if no other VM is as suitable. */
+/* Returns a migration penalty for each VM, as an array that the caller frees. The penalty is high
+ * for a VM that barely converges, and low for a VM whose cooldown is being overridden. */
 static uint8_t *count_extra_moves(const struct planner_problem *p)
 {
     enum { HARDLY_CONVERGES = 9, IN_COOLDOWN = 1 };

@@ -8,10 +8,10 @@
 #include "planner/core/wake.h"
 #include "proto/base/util.h"
 
-/* The budget of gaps_gather() for one search, about 0.3 s. It is not part of the plan's effort, so
- * that a replay with that effort finds the same plan. */
+/* The effort budget for defragmenting free memory (gaps.h), about 0.3 s. It is separate from the
+ * plan's effort, so that a replay with that effort finds the same plan. */
 #define GAPS_BUDGET 500000
-/* In a larger fleet, one spare host is not worth that search. */
+/* Above this many hosts, freeing one more host is not worth the search. */
 #define GAPS_HOSTS_MAX 100
 
 static struct planner_action *add_action(struct planner_result *r, enum plan_action_type type,
@@ -40,7 +40,7 @@ static bool may_sleep(const struct solve *x, int host)
     return h->state == HOST_UP && (x->p->awake == NULL || !x->p->awake[host]) &&
            h->implausible == NULL && x->s->n_on[host] == 0 && h->standby_allowed == TRI_YES &&
            h->can_wake == TRI_YES && h->voter != TRI_YES && !is_awaited(x, host) &&
-           !wake_must_stay_awake(x->l->m, host, x->p->now);
+           !wake_host_must_stay_up(x->l->m, host, x->p->now);
 }
 
 /* Of a fleet without VMs so many stay awake nevertheless: for what is started next, and to wake the
@@ -87,7 +87,7 @@ static struct sleeper *find_sleepers(const struct solve *x, const struct planner
 
 void power_add_standby(const struct solve *x, struct planner_result *r)
 {
-    if (wake_drain_is_pending(x->l->m, x->p->now))
+    if (wake_has_unfinished_drain(x->l->m, x->p->now))
         return;
     struct survive *survive = r->n_plus > 0 ? survive_new(x->l, x->s, (int)r->n_plus) : NULL;
     int n, step = r->n_steps, spare = spare_hosts(x->l->m, r->n_plus);
@@ -112,7 +112,7 @@ void power_add_standby(const struct solve *x, struct planner_result *r)
 bool power_free_spare_hosts(struct solve *x, const struct planner_result *r)
 {
     const struct model *m = x->l->m;
-    if (r->n_plus <= 0 || m->n_hosts > GAPS_HOSTS_MAX || wake_drain_is_pending(m, x->p->now))
+    if (r->n_plus <= 0 || m->n_hosts > GAPS_HOSTS_MAX || wake_has_unfinished_drain(m, x->p->now))
         return false;
     int n, n_needed = 0, spare = spare_hosts(m, r->n_plus);
     _cleanup_(freep) struct sleeper *sleepers = find_sleepers(x, r, &n);
@@ -124,9 +124,9 @@ bool power_free_spare_hosts(struct solve *x, const struct planner_result *r)
             sleepers[n_needed++] = sleepers[i];
     int64_t budget = GAPS_BUDGET;
     int freed = 0;
-    for (int i = n_needed - 1; i >= 0 && freed < spare; i--) { /* the thriftiest is the easiest */
-        survive_set_up(survive, sleepers[i].host, false);
-        if (!gaps_gather(x, survive, &budget))
+    for (int i = n_needed - 1; i >= 0 && freed < spare; i--) { /* most efficient host first */
+        survive_mark_host_up(survive, sleepers[i].host, false);
+        if (!gaps_defragment(x, survive, &budget))
             break;
         freed++;
     }
@@ -170,7 +170,7 @@ bool power_saves_moves(const struct planner_result *r, const struct planner_resu
            count_actions(r, PLAN_MIGRATE) < count_actions(than, PLAN_MIGRATE);
 }
 
-bool power_saves_as_much(const struct planner_result *r, const struct planner_result *than)
+bool power_saving_is_at_least(const struct planner_result *r, const struct planner_result *than)
 {
     return count_actions(r, PLAN_STANDBY) >= count_actions(than, PLAN_STANDBY) &&
            (power_has_standby(than) || r->hosts_used_after <= than->hosts_used_after);

@@ -1,4 +1,4 @@
-/* power.h - the hosts that a plan puts into standby. Pure; internal to the core. */
+/* power.h - chooses the hosts that a plan puts into standby. Pure; internal to the core. */
 #ifndef SKEIN_PLANNER_CORE_POWER_H
 #define SKEIN_PLANNER_CORE_POWER_H
 
@@ -8,8 +8,8 @@
  * spare room the loss of hosts would need stay up. */
 void power_add_standby(const struct solve *x, struct planner_result *r);
 
-/* Moves VMs in x->s if an empty host then need not stay up for the N+k reserve (gaps.h). Returns
- * whether any VM has moved. r has the measurements from before the plan. */
+/* Moves VMs in x->s so that an empty host need not stay up for the N+k reserve (gaps.h). Returns
+ * true if any VM has moved. r has the measurements from before the plan. */
 bool power_free_spare_hosts(struct solve *x, const struct planner_result *r);
 
 /* Does r, with its standbys, empty a host that may sleep and has to stay up all the same? Then the
@@ -21,8 +21,8 @@ bool *power_in_vain(const struct solve *x, const struct planner_result *r);
 /* As many hosts go on standby, by fewer moves. */
 bool power_saves_moves(const struct planner_result *r, const struct planner_result *than);
 
-/* True if r puts no fewer hosts in standby and, if `than` puts none there, uses no more hosts. */
-bool power_saves_as_much(const struct planner_result *r, const struct planner_result *than);
+/* Returns true if r saves at least as much power as `than`, by hosts in standby or else in use. */
+bool power_saving_is_at_least(const struct planner_result *r, const struct planner_result *than);
 
 bool power_has_standby(const struct planner_result *r);
 

@@ -6,7 +6,7 @@
 #include "planner/core/plan/applied.h"
 #include "proto/base/util.h"
 
-/* Evaluation budget of one make-room search, which the leader runs in its main loop. */
+/* The effort limit of one make-room search, which blocks the leader's main loop. */
 #define ROOM_EFFORT 200000
 
 struct search {
@@ -32,7 +32,7 @@ void recovery_done(struct recovery *r)
     *r = (struct recovery){0};
 }
 
-/* A restart is a fresh start, so migration blockers and holds do not apply. */
+/* Marks a VM as needing a restart, to which its migration blockers and holds do not apply. */
 static void mark_failed(struct search *x, int v)
 {
     struct model_vm *vm = &x->m->vms[v];
@@ -66,7 +66,7 @@ static int by_priority(const void *a, const void *b)
     return (x < y) - (x > y);
 }
 
-/* Takes ownership of result, in which an action for a failed VM means a start of that VM. */
+/* Converts the planner's result, and takes ownership of it. A move of a failed VM is a start. */
 static void read_result(const struct search *x, struct planner_result *result, struct recovery *ret)
 {
     size_t vms = (size_t)x->m->n_vms + 1;
@@ -92,7 +92,7 @@ static void read_result(const struct search *x, struct planner_result *result, s
     qsort(ret->missing, (size_t)ret->n_missing, sizeof *ret->missing, by_priority);
 }
 
-int recovery_compare(const struct recovery *a, const struct recovery *b)
+int recovery_compare_results(const struct recovery *a, const struct recovery *b)
 {
     for (int i = 0; i < MIN(a->n_missing, b->n_missing); i++)
         if (a->missing[i] != b->missing[i])
@@ -107,7 +107,7 @@ static void exchange(struct recovery *a, struct recovery *b)
     *b = first;
 }
 
-void recovery_explain(const struct recovery *r, int vm, struct fit_refusal *ret)
+void recovery_explain_refusal(const struct recovery *r, int vm, struct fit_refusal *ret)
 {
     const struct planner_refusal *nearest = NULL, *whole = NULL;
     for (int i = 0; i < r->explained->n_refusals; i++) {
@@ -121,14 +121,14 @@ void recovery_explain(const struct recovery *r, int vm, struct fit_refusal *ret)
         fit_refuse(ret, FIT_MEMORY, "VMs with a higher priority need the capacity");
         return;
     }
-    if (whole->n_rules == 1) /* that refusal's message would describe a migration */
+    if (whole->n_rules == 1) /* the original message is worded for a migration */
         whole = nearest;
     *ret = whole->why;
     if (whole->why.code == FIT_NO_HOST)
         ret->code = nearest->why.code;
 }
 
-/* ---- starts, on running hosts and on woken hosts ---- */
+/* ---- restarts without migrations, on running hosts and on woken hosts ---- */
 
 static struct planner_problem restart_problem(const struct search *x)
 {
@@ -167,8 +167,8 @@ static int find_starts(const struct search *x, struct recovery *ret, struct err 
     return run(x, &problem, ret, err);
 }
 
-/* A forecast counts only on a host that is known to wake. A real restart also tries a host of which
- * that is unknown. */
+/* Returns true if the standby host may be woken. A forecast requires that the host is known to
+ * wake, whereas a real restart also tries an untested host. */
 static bool can_be_woken(const struct search *x, int host)
 {
     const struct model_host *h = &x->m->hosts[host];
@@ -186,7 +186,7 @@ static int try_waking(struct search *x, struct recovery *best, struct err *err)
         x->m->hosts[h].state = HOST_UP;
         if (find_starts(x, &other, err) < 0)
             return -(int)err->code;
-        if (recovery_compare(&other, best) > 0)
+        if (recovery_compare_results(&other, best) > 0)
             exchange(&other, best);
         else
             x->m->hosts[h].state = HOST_STANDBY;
@@ -207,7 +207,7 @@ static int prefer_running_hosts(struct search *x, const struct recovery *running
         failed[v] = x->failed[v] && running->to[v] == MODEL_NONE;
     if (find_starts(&later, &rest, err) < 0)
         return -(int)err->code;
-    if (recovery_compare(&rest, best) < 0)
+    if (recovery_compare_results(&rest, best) < 0)
         return 0;
     for (int v = 0; v < m->n_vms; v++)
         if (running->to[v] != MODEL_NONE)
@@ -231,8 +231,8 @@ static void judge_without_copies(void *ctx, int vm, int host, struct planner_ver
     }
 }
 
-/* Removes the starts from the drain result, leaving the migrations. A start must wait for them if
- * VMs have to leave its host, or if the start is impossible without migrations. */
+/* Reduces the drain result to the migrations of running VMs. Marks a restart as delayed if those
+ * migrations free its host, or if the restart is impossible without them. */
 static void keep_migrations(const struct search *x, struct planner_result *drain,
                             const struct recovery *without, struct recovery *r)
 {
@@ -299,7 +299,7 @@ static int confirm_starts(const struct search *x, struct recovery *r, int64_t *r
     return 0;
 }
 
-/* A drain of the failed hosts places the VMs by priority, and displaces other VMs if necessary. */
+/* Tries to make room by planning a drain of the failed hosts, which may migrate running VMs. */
 static int try_migrating(struct search *x, struct recovery *best, struct err *err)
 {
     _cleanup_(recovery_done) struct recovery other = {0};
@@ -315,11 +315,12 @@ static int try_migrating(struct search *x, struct recovery *best, struct err *er
     problem.judge_ctx = x;
     if (run(x, &problem, &other, err) < 0)
         return -(int)err->code;
-    if (recovery_compare(&other, best) <= 0)
+    if (recovery_compare_results(&other, best) <= 0)
         return 0;
     if (confirm_starts(x, &other, &violations, err) < 0)
         return -(int)err->code;
-    if (recovery_compare(&other, best) <= 0 || violations > best->explained->violations_before)
+    if (recovery_compare_results(&other, best) <= 0 ||
+        violations > best->explained->violations_before)
         return 0;
     keep_migrations(x, other.explained, best, &other);
     other.explained = TAKE_PTR(best->explained);
@@ -327,7 +328,7 @@ static int try_migrating(struct search *x, struct recovery *best, struct err *er
     return 0;
 }
 
-/* Returns true if a host was still in standby. */
+/* Marks all wakeable standby hosts as up. Returns true if there were any. */
 static bool wake_all(struct search *x)
 {
     bool any = false;
@@ -357,7 +358,7 @@ static int find_starts_with_wakes(struct search *x, struct recovery *ret, struct
     return prefer_running_hosts(x, &running, ret, err);
 }
 
-int recovery_run(const struct recovery_problem *p, struct recovery *ret, struct err *err)
+int recovery_plan_restarts(const struct recovery_problem *p, struct recovery *ret, struct err *err)
 {
     _cleanup_(search_done) struct search x = {0};
     search_init(&x, p);

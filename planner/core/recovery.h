@@ -12,20 +12,20 @@ struct recovery_problem {
     const struct model *model;
     const int *sources; /* the failed hosts; each VM that runs on one of them restarts */
     int n_sources;
-    const bool *may_wake;    /* [n_hosts] NULL: no host */
-    const bool *may_migrate; /* [n_vms] to make room; NULL: no VM */
+    const bool *may_wake;    /* [n_hosts] the host may be woken; NULL: none may */
+    const bool *may_migrate; /* [n_vms] the VM may be migrated to make room; NULL: none may */
     bool is_forecast; /* faster mode: accept any host that fits, and wake all hosts at once */
-    /* As in struct planner_problem. Scores count only if `ranks` is set. */
+    /* The policy's filter, as in planner_problem. Its scores count only if `ranks` is set. */
     void (*judge)(void *ctx, int vm, int host, struct planner_verdict *ret);
     void *judge_ctx;
     bool ranks;
 };
 
-/* What a restart waits for. */
+/* The event that must happen before a VM can restart. */
 enum recovery_delay { RECOVERY_AT_ONCE, RECOVERY_AFTER_WAKE, RECOVERY_AFTER_MIGRATIONS };
 
 struct recovery {
-    int *to;                    /* [n_vms] MODEL_NONE: the VM stays down, or has not failed */
+    int *to; /* [n_vms] each VM's new host; MODEL_NONE if it stays down or has not failed */
     enum recovery_delay *delay; /* [n_vms] */
     bool *wake;                 /* [n_hosts] */
     /* The migrations that make room. NULL if there are none, or if they need a host in standby. */
@@ -35,14 +35,14 @@ struct recovery {
     struct planner_result *explained; /* the search result that holds the refusals */
 };
 
-/* *ret must be zeroed. Call recovery_done() on it even after a failure. */
-int recovery_run(const struct recovery_problem *p, struct recovery *ret, struct err *err);
+/* Runs the search. *ret must be zeroed, and needs recovery_done() even after a failure. */
+int recovery_plan_restarts(const struct recovery_problem *p, struct recovery *ret, struct err *err);
 void recovery_done(struct recovery *r);
 
-/* Positive if a is better than b (it leaves lower-priority or fewer VMs down); 0 if equal. */
-int recovery_compare(const struct recovery *a, const struct recovery *b);
+/* Returns > 0 if a leaves fewer or less important VMs down than b, 0 if equal, and else < 0. */
+int recovery_compare_results(const struct recovery *a, const struct recovery *b);
 
-/* Why a VM stays down. The code is that of the host which comes closest to taking the VM. */
-void recovery_explain(const struct recovery *r, int vm, struct fit_refusal *ret);
+/* Explains why a VM stays down, with the refusal of the host that comes closest to accepting it. */
+void recovery_explain_refusal(const struct recovery *r, int vm, struct fit_refusal *ret);
 
 #endif

@@ -12,12 +12,12 @@
 #include "proto/base/util.h"
 
 #define RELIEF_STEPS 400
-/* How many hosts the search for room may examine: per VM, and in total per source host. */
+/* How many hosts the search for capacity may examine, per VM and in total per source host. */
 #define ROOM_EACH 2000
 #define ROOM_ALL 10000
 
 struct offer {
-    int vm, n_vms; /* the block's first, and its size */
+    int vm, n_vms; /* the first VM of a group that moves together, and the group's size */
     int64_t load, cost;
     bool out; /* found no host */
     bool chosen;
@@ -32,7 +32,7 @@ struct relief {
     bool limited; /* by how many may move */
 };
 
-/* Adds up the block of o->vm. Returns false if one of its VMs cannot leave. */
+/* Sums the load and cost of o->vm's group. Returns false if one of its VMs cannot leave. */
 static bool measure_block(const struct solve *x, struct offer *o)
 {
     const int *vms = solve_block(x->l, o->vm, &o->n_vms);

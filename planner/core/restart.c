@@ -136,8 +136,7 @@ static bool put(struct restart *r, const struct unit *u, int host, bool last)
     return false;
 }
 
-/* Returns the state's cost plus the policy's score costs, which the state does not track, for the n
- * VMs in r->vms that start at index first. */
+/* Returns the state's cost plus the policy's score costs for the n VMs from r->vms[first] on. */
 static int64_t cost_with_scores(const struct restart *r, int first, int n)
 {
     const struct state *s = r->x->s;

@@ -240,9 +240,9 @@ DEFINE_NUMBER_ORDER(by_vm, struct planner_action, .vm)
 static void add_action(const struct lower *l, const struct sequence_move *move, int64_t out,
                        int64_t in, struct planner_action *a)
 {
-    bool copies =
-        copy_rule_allows(l->p, move->vm) &&
-        fit_files_need_copy(&l->m->vms[move->vm], &l->m->hosts[move->from], &l->m->hosts[move->to]);
+    bool copies = copy_rule_allows_disk_copy(l->p, move->vm) &&
+                  fit_vm_needs_file_copy(&l->m->vms[move->vm], &l->m->hosts[move->from],
+                                         &l->m->hosts[move->to]);
     *a = (struct planner_action){.type = PLAN_MIGRATE,
                                  .vm = move->vm,
                                  .from = move->from,
@@ -266,7 +266,7 @@ void result_add_actions(const struct lower *l, const struct sequence *q, struct 
         end = count_ends(q, first, out, in, 1);
         for (int i = first; i < end; i++) {
             const struct sequence_move *move = &q->moves[i];
-            if (move->is_rolling) /* its share of the links is predicted later, by tuning */
+            if (move->is_rolling) /* tuning.c predicts link sharing for queued migrations */
                 add_action(l, move, 1, 1, &r->actions[i]);
             else
                 add_action(l, move, out[move->from], in[move->to], &r->actions[i]);
@@ -275,7 +275,7 @@ void result_add_actions(const struct lower *l, const struct sequence *q, struct 
         struct planner_action *step = &r->actions[first];
         tuning_choose_params(l->p, step, end - first, q->moves[first].is_rolling);
         r->makespan_ms = sat_add(r->makespan_ms, predict_step_ms(l->m, step, end - first));
-        if (!q->moves[first].is_rolling) /* a rolling step starts with its most urgent VMs */
+        if (!q->moves[first].is_rolling) /* queued migrations keep their order of urgency */
             qsort(step, (size_t)(end - first), sizeof *step, by_vm);
     }
 }

@@ -33,11 +33,11 @@ int round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus, struc
     JSON_EACH (one, all_hosts) {
         if (strcmp(text_of(one, "state"), "draining") == 0)
             json_array_append(draining, json_object_get(one, "name"));
-        else if (json_has_text(waiting, text_of(one, "name")))
+        else if (json_list_contains(waiting, text_of(one, "name")))
             json_array_append(avoided, json_object_get(one, "name"));
     }
     JSON_EACH (one, all_vms)
-        if (json_has_text(draining, text_of(one, "host")))
+        if (json_list_contains(draining, text_of(one, "host")))
             json_array_append_new(vms, json_string(id_of(one)));
     if (json_array_size(avoided) > 0 && json_array_size(vms) > 0)
         json_array_append_new(member(snapshot, "rules", json_array),
@@ -47,7 +47,7 @@ int round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus, struc
     return 0;
 }
 
-void round_add_preference(struct model *m, const struct plan_request *request)
+void round_prefer_updated_hosts(struct model *m, const struct plan_request *request)
 {
     struct model_rule rule = {.name = RULE_NAME,
                               .type = RULE_NOT_ON,
@@ -59,7 +59,8 @@ void round_add_preference(struct model *m, const struct plan_request *request)
                               .maximum = QUANTITY_UNKNOWN};
     m->limits.n_plus = MAX(m->limits.n_plus, request->n_plus);
     for (int h = 0; h < m->n_hosts; h++)
-        if (m->hosts[h].state != HOST_DRAINING && json_has_text(request->waiting, m->hosts[h].name))
+        if (m->hosts[h].state != HOST_DRAINING &&
+            json_list_contains(request->waiting, m->hosts[h].name))
             rule.hosts[rule.n_hosts++] = h;
     for (int v = 0; v < m->n_vms; v++)
         if (m->vms[v].host != MODEL_NONE && m->hosts[m->vms[v].host].state == HOST_DRAINING)

@@ -34,13 +34,13 @@ void solve_consolidate(struct solve *x);
 
 /* Shared by the modes. */
 
-/* A host with a cost or a distance. The order is by lowest value, then by host. */
+/* A host with a cost or a distance. Sorted by ascending value, then by host. */
 struct host_value {
     int host;
     int64_t value;
 };
 
-int solve_by_value(const void *a, const void *b);
+int solve_compare_value(const void *a, const void *b);
 
 /* All VMs that move with vm, as a list within l. */
 const int *solve_block(const struct lower *l, int vm, int *ret_n);

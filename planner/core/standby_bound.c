@@ -34,7 +34,7 @@ static int64_t capacity(const struct model *m, const struct model_host *h, enum 
 {
     int64_t memory = known_or_zero(host_memory_for_vms_mib(h));
     switch (r) {
-    case PACKED_MEMORY: /* a host that is above the limit keeps its VMs */
+    case PACKED_MEMORY: /* never less than what the host's VMs already use */
         return MAX(sat_mul(memory, MEMORY_PCT) / 100, allocated_mib(m, h));
     case PACKED_CPU:
         return sat_mul(known_or_zero(h->cores), CPU_PCT) / 100;
@@ -86,7 +86,7 @@ static int most_asleep(const struct model *m, enum resource r, int64_t demand, i
            LOWER_BOUND(awake, sleepers, capacity_left(shares, n, awake, losses) < demand);
 }
 
-int standby_bound(const struct model *m, milli used_cores)
+int standby_compute_max_hosts(const struct model *m, milli used_cores)
 {
     int64_t memory = 0, vcpus = 0, cores = 0, losses = MAX(m->limits.n_plus, (int64_t)1);
     for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++) {

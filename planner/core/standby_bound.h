@@ -1,10 +1,10 @@
 /* standby_bound.h - an upper bound on the hosts in standby, as a baseline for savings. Pure.
  *
- * The hosts that cannot enter standby, and then the largest other hosts, stay awake until
- * - the VMs have at most 90 % of their memory and use at most 85 % of their cores, and
- * - their memory and vCPUs suffice after the loss of n_plus hosts (at least one).
- * These are the default limits of night_consolidation. The bound divides VMs freely, ignores rules,
- * and lets migrations and wake-ups take no time, so no policy with these limits exceeds it. */
+ * The hosts that cannot enter standby stay up. The largest other hosts are added until:
+ * - the VMs take at most 90 % of these hosts' memory and 85 % of their cores, and
+ * - the memory and vCPUs still suffice after n_plus hosts (at least one) have failed.
+ * These are night_consolidation's default limits. The bound splits VMs across hosts, ignores rules
+ * and assumes instant migrations and wake-ups, so no policy with these limits can exceed it. */
 #ifndef SKEIN_PLANNER_CORE_STANDBY_BOUND_H
 #define SKEIN_PLANNER_CORE_STANDBY_BOUND_H
 
@@ -22,7 +22,7 @@ enum standby_obstacle {
 
 enum standby_obstacle standby_find_obstacle(const struct model_host *h);
 
-/* used_cores is the CPU demand of all VMs. If it is QUANTITY_UNKNOWN, the model's values apply. */
-int standby_bound(const struct model *m, milli used_cores);
+/* Returns the bound for a total CPU demand of used_cores (QUANTITY_UNKNOWN: as in the model). */
+int standby_compute_max_hosts(const struct model *m, milli used_cores);
 
 #endif

@@ -20,7 +20,7 @@ enum planner_should tiers_first_pass(const struct planner_problem *p);
 int64_t tiers_unmet(const struct planner_problem *p, const struct planner_result *r);
 
 /* Returns a copy of the model's rules in which low-weight anti-affinity between failure domains is
- * firm, or NULL if there is no such rule. The caller frees the copy. */
-struct model_rule *tiers_harden_domain_rules(const struct model *m);
+ * enforced, or NULL if there is no such rule. The caller frees the copy. */
+struct model_rule *tiers_enforce_domain_rules(const struct model *m);
 
 #endif

@@ -11,18 +11,18 @@
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
-/* The number of trials for dropping unneeded hosts from a sufficient set. A trial can be a full
- * search, so a cluster with more than SMALL_PAIRS (VM, host) pairs gets fewer trials. */
+/* Limits on the attempts to drop unneeded hosts from the set to wake. An attempt can be a full
+ * search, so a cluster with more than SMALL_PAIRS (VM, host) pairs gets fewer attempts. */
 #define SMALL_PAIRS 100000
 #define TRIALS_SMALL 48
 #define TRIALS_LARGE 6
-/* A host with this many wake-ups within 24 hours stays up. Any five changes of the power state
- * include a standby after two wake-ups, so a host changes its state at most four times a day. */
+/* A host with this many wake-ups within 24 hours stays up. That limits each host to four changes of
+ * its power state per day. */
 #define WAKES_PER_DAY 2
 
-/* ---- which hosts wake ---- */
+/* ---- choosing the hosts to wake ---- */
 
-/* A standby host that still shows running VMs is not woken, as those VMs would become movable. */
+/* Returns true if the host is in standby, can be woken, and shows no running VMs. */
 static bool can_be_woken(const struct model *m, const struct model_host *h)
 {
     if (h->state != HOST_STANDBY || h->implausible != NULL || h->can_wake != TRI_YES)
@@ -33,7 +33,7 @@ static bool can_be_woken(const struct model *m, const struct model_host *h)
     return true;
 }
 
-bool wake_is_allowed(const struct model *m, int host)
+bool wake_host_is_allowed(const struct model *m, int host)
 {
     return can_be_woken(m, &m->hosts[host]) &&
            !text_is(model_tag(&m->hosts[host].tags, "standby"), "keep");
@@ -42,7 +42,7 @@ bool wake_is_allowed(const struct model *m, int host)
 bool wake_has_candidate(const struct model *m)
 {
     for (int h = 0; h < m->n_hosts; h++)
-        if (wake_is_allowed(m, h))
+        if (wake_host_is_allowed(m, h))
             return true;
     return false;
 }
@@ -70,7 +70,7 @@ static int wake_order(const struct model *m, int *ret)
 {
     int n = 0;
     for (int h = 0; h < m->n_hosts; h++)
-        if (wake_is_allowed(m, h))
+        if (wake_host_is_allowed(m, h))
             ret[n++] = h;
     qsort_r(ret, (size_t)n, sizeof *ret, by_thrift, m->hosts);
     return n;
@@ -82,7 +82,7 @@ struct choice {
     void *ctx;
     const int *order;
     bool *chosen, *tried; /* [n_hosts] */
-    int64_t shortfall;    /* with the chosen hosts */
+    int64_t shortfall;    /* the shortfall that remains if the chosen hosts wake */
 };
 
 static bool take_if_within(struct choice *c, int64_t accepted)
@@ -103,7 +103,7 @@ static bool take_first(struct choice *c, int n, int64_t accepted)
     return take_if_within(c, accepted);
 }
 
-/* Selects the shortest prefix of the wake order that helps the most, and returns its length. */
+/* Chooses the fewest hosts, in wake order, that minimise the shortfall. Returns their number. */
 static int take_shortest(struct choice *c, int asleep)
 {
     int enough = 0, too_few = 0;
@@ -122,8 +122,8 @@ static int take_shortest(struct choice *c, int asleep)
     return enough;
 }
 
-/* A low-power host may be too small or incompatible. Tries dropping groups of the first n hosts, in
- * decreasing group size, starting with the hosts that draw the most power. */
+/* Removes hosts that do not help, for example because they are too small, from the first n chosen.
+ * Tries large groups first, starting with the hosts that draw the most power. */
 static void drop_useless(struct choice *c, int n)
 {
     bool is_small = (int64_t)c->m->n_hosts * c->m->n_vms <= SMALL_PAIRS;
@@ -149,7 +149,7 @@ int64_t wake_choose_hosts(const struct model *m, int64_t shortfall, wake_trial *
     _cleanup_(freep) bool *tried = xcalloc((size_t)m->n_hosts + 1, sizeof *tried);
     struct choice c = {m, trial, ctx, order, ret, tried, shortfall};
     int n = take_shortest(&c, wake_order(m, order));
-    drop_useless(&c, n - 1); /* the last host is needed, or a shorter prefix would have won */
+    drop_useless(&c, n - 1); /* the last host is known to be needed */
     return c.shortfall;
 }
 
@@ -165,7 +165,7 @@ struct planner_action wake_make_action(const struct model *m, int host)
                                        sat_mul(known_or_zero(m->hosts[host].wake_seconds), 1000)};
 }
 
-/* The model after r's migrations, with these hosts up. r may be NULL. */
+/* Returns a copy of the model after r's migrations, with the hosts in `wake` up. r may be NULL. */
 static struct model *with_woken(const struct model *m, const struct planner_result *r,
                                 const bool *wake)
 {
@@ -194,7 +194,7 @@ static void say_why(const struct model_host *h, bool asked, const struct planner
                     int host, struct planner_action *a)
 {
     if (h->needed_for != NULL && asked)
-        snprintf(a->reason, sizeof a->reason, "a %.20s needs %s", wake_job_name(h), h->name);
+        snprintf(a->reason, sizeof a->reason, "a %.20s needs %s", wake_describe_reason(h), h->name);
     else if (asked)
         snprintf(a->reason, sizeof a->reason, "%s is wanted awake", h->name);
     else if (receives(r, host))
@@ -268,7 +268,7 @@ struct waking {
     int rc;
 };
 
-/* For a drain, the shortfall includes the VMs that stay in order to keep the N+k reserve. */
+/* Returns how much of its goal the plan misses. A drain also counts VMs that stay to keep N+k. */
 static int64_t plan_shortfall(const struct planner_problem *p, const struct planner_result *r)
 {
     int64_t n = p->mode == PLANNER_RELIEVE ? missing_relief(p, r) : missing(r);
@@ -310,9 +310,9 @@ static int64_t count_stranded_vms(struct lower *l, const struct state *s)
     return stranded;
 }
 
-/* Returns by how many host failures the plan misses N+k, summed with and without the rules. If not
- * even N+1 holds, the stranded VMs break ties. A VM that no wake-up helps, for example because its
- * only other host is drained, then does not disable the reserve for the other VMs. */
+/* Returns how many host failures short of N+k the plan is, with and without rules, added up. If
+ * even N+1 fails, the number of VMs that could not restart breaks ties. One VM that no wake-up can
+ * help therefore does not disable the reserve for the other VMs. */
 static int64_t reserve_shortfall(void *ctx, const bool *wake, int64_t accepted _unused_)
 {
     const struct waking *w = ctx;
@@ -375,7 +375,7 @@ int wake_hosts_then_plan(const struct planner_problem *p, struct planner_result 
     struct planner_problem with = *p;
     for (int h = 0; h < m->n_hosts; h++)
         if (m->hosts[h].state != p->model->hosts[h].state)
-            m->hosts[h].needed_for = "plan"; /* keeps this plan from putting it back in standby */
+            m->hosts[h].needed_for = "plan"; /* keeps the host from entering standby again */
     with.model = m;
     with.wake = NULL;
     int rc = planner_run(&with, r, err);
@@ -384,14 +384,14 @@ int wake_hosts_then_plan(const struct planner_problem *p, struct planner_result 
     return rc;
 }
 
-/* ---- which hosts stay up ---- */
+/* ---- hosts that must stay up ---- */
 
-const char *wake_job_name(const struct model_host *h)
+const char *wake_describe_reason(const struct model_host *h)
 {
     return strcmp(h->needed_for, "roll") == 0 ? "rolling update" : h->needed_for;
 }
 
-bool wake_must_stay_awake(const struct model *m, int host, msec now)
+bool wake_host_must_stay_up(const struct model *m, int host, msec now)
 {
     const struct model_host *h = &m->hosts[host];
     bool is_recent = h->woken_at != QUANTITY_UNKNOWN && h->woken_at <= now &&
@@ -400,7 +400,7 @@ bool wake_must_stay_awake(const struct model *m, int host, msec now)
            text_is(model_tag(&h->tags, "standby"), "never");
 }
 
-bool wake_drain_is_pending(const struct model *m, msec now)
+bool wake_has_unfinished_drain(const struct model *m, msec now)
 {
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
         for (int i = 0; i < h->n_vms && h->state == HOST_DRAINING; i++)

@@ -1,21 +1,21 @@
 /* wake.h - decides which hosts in standby to wake, for all kinds of plans. Pure.
  *
- * A host in standby wakes if the job cannot succeed without it, and only then. Hosts that draw less
- * power wake first. A host stays up for a minimum time after it has woken, while it has two
- * wake-ups within the last day, and while a job needs it. */
+ * A host is woken only if a plan cannot reach its goal without that host. Hosts that draw less
+ * power are woken first. A woken host stays up for a minimum time, while it has had two wake-ups
+ * within a day, and while a plan, a rolling update or a placement needs it. */
 #ifndef SKEIN_PLANNER_CORE_WAKE_H
 #define SKEIN_PLANNER_CORE_WAKE_H
 
 #include "planner/core/constraints/problem.h"
 
-/* ---- which hosts wake ---- */
+/* ---- choosing the hosts to wake ---- */
 
-/* Is the host in standby, and may a job that needs capacity wake it? */
-bool wake_is_allowed(const struct model *m, int host);
-bool wake_has_candidate(const struct model *m); /* for any host */
+/* Returns true if the host is in standby and may be woken to provide capacity. */
+bool wake_host_is_allowed(const struct model *m, int host);
+bool wake_has_candidate(const struct model *m); /* true if any host may be woken */
 
-/* Returns the job's shortfall if the hosts in `wake` ([n_hosts]) are up, or 0 if there is none. If
- * the result is at most `accepted`, these hosts become the current choice. */
+/* A callback that returns how much capacity is still missing if the hosts in `wake` ([n_hosts]) are
+ * up. If the result is at most `accepted`, these hosts become the current choice. */
 typedef int64_t wake_trial(void *ctx, const bool *wake, int64_t accepted);
 
 /* Chooses a small set of low-power hosts that reduces the shortfall as much as waking all hosts
@@ -25,26 +25,26 @@ int64_t wake_choose_hosts(const struct model *m, int64_t shortfall, wake_trial *
 
 /* ---- plans ---- */
 
-/* The action that wakes the host in the first step, without a reason. */
+/* Returns an action that wakes the host in the first step. The action has no reason text yet. */
 struct planner_action wake_make_action(const struct model *m, int host);
 
 /* Replaces *r by a plan that first wakes hosts, if that places more VMs or restores N+k. */
 int wake_replan_if_needed(const struct planner_problem *p, struct planner_result **r,
                           struct err *err);
 
-/* The hosts of p->wake wake in a first step, and the rest is planned as if they were up. */
+/* Makes a plan that wakes the hosts of p->wake in its first step, and then uses them. */
 int wake_hosts_then_plan(const struct planner_problem *p, struct planner_result **r,
                          struct err *err);
 
-/* ---- which hosts stay up ---- */
+/* ---- hosts that must stay up ---- */
 
 /* Describes h->needed_for, which must not be NULL, for use in a message. */
-const char *wake_job_name(const struct model_host *h);
+const char *wake_describe_reason(const struct model_host *h);
 
-/* Has the host woken recently or often, does a job need it, or does its tag forbid standby? */
-bool wake_must_stay_awake(const struct model *m, int host, msec now);
+/* Returns true if the host has woken recently or often, is needed, or has standby=never. */
+bool wake_host_must_stay_up(const struct model *m, int host, msec now);
 
-/* True if a drain still has VMs to move. Any host may then be needed for them or for N+k. */
-bool wake_drain_is_pending(const struct model *m, msec now);
+/* Returns true if a drain still has VMs to move. Any host may then be needed for those or N+k. */
+bool wake_has_unfinished_drain(const struct model *m, msec now);
 
 #endif

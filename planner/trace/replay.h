@@ -50,7 +50,7 @@ struct replay_totals {
     double overheated_s;                       /* of hosts above their maximum CPU temperature */
     double standby_s;                          /* of hosts */
     long wakes;
-    int most_power_changes; /* maximum for any one host in one UTC day */
+    int most_power_changes; /* most power state changes of any one host in one UTC day */
     long vms_gone;          /* that CloudSim takes for completed */
 };
 

@@ -21,10 +21,10 @@ struct fleet_host {
     double cores, curve[CURVE_POINTS];
     bool has_curve;
     msec wake_ms;
-    msec woken_at;     /* wall; 0: not during the replay */
-    msec woken_before; /* the wake-up before that one */
+    msec woken_at;     /* wall time of the last wake-up; 0: none during the replay */
+    msec woken_before; /* time of the wake-up before woken_at */
     int64_t power_day; /* day of the last power state change, in days since 1970 */
-    int power_changes; /* on that day */
+    int power_changes; /* number of power state changes on that day */
     double celsius, inlet, limit, celsius_per_watt; /* NAN: not known */
     double celsius_before, trend; /* at the sample before; degrees a minute since, NAN: not known */
     /* As last counted. */

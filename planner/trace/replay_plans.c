@@ -81,7 +81,7 @@ static bool is_admitted(const struct replay *r, const struct fleet_act *a)
 static void change_power(struct replay *r, struct fleet_host *h, enum fleet_power power)
 {
     if (h->power == power || (power == FLEET_WAKING && h->power == FLEET_ON))
-        return; /* another plan was first */
+        return; /* another plan has already made this change */
     if (h->power_day != r->now / DAY)
         h->power_changes = 0;
     h->power_day = r->now / DAY;

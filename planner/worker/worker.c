@@ -51,8 +51,8 @@ void worker_limits_scale(struct worker_limits *l, size_t snapshot_len)
 {
     int64_t more = (int64_t)(snapshot_len >> 22);
     l->search_ms = (1 + more) * l->lua_ms;
-    /* CPU time varies with the load, so this limit must be far above what a correct policy needs. A
-     * snapshot without optional fields holds four times as many VMs per MiB. */
+    /* Keep the CPU limit far above what a correct policy needs, because CPU time varies with load,
+     * and a snapshot without optional fields holds four times as many VMs per MiB. */
     l->lua_ms += (msec)(snapshot_len >> 20) * l->lua_ms;
     l->run_ms += more * l->run_ms / 4;
     l->lua_mib += (size_t)more * l->lua_mib / 8;
@@ -97,7 +97,7 @@ static int write_texts(int fd, const struct text *texts)
     return 0;
 }
 
-/* The caller closes *ret_fd, also after a failure. */
+/* Writes the request to a memory file. The caller closes *ret_fd, even after a failure. */
 static int write_request(const struct worker_request *req, const struct worker_limits *limits,
                          int *ret_fd, struct err *err)
 {
@@ -130,7 +130,7 @@ static int write_request(const struct worker_request *req, const struct worker_l
     return 0;
 }
 
-/* The page in which the worker tells how long Lua ran. *ret_fd is as in write_request(). */
+/* Creates the shared page in which the worker reports Lua's CPU time. Caller closes *ret_fd. */
 static int make_clock(struct sandbox_clock **ret, int *ret_fd, struct err *err)
 {
     int fd = *ret_fd = memory_file("skein-policy-clock");

@@ -2,7 +2,7 @@
 -- within the last hour. steal_relief_test.lua tests this guard.
 local P = policy { name = "avoid_failing", api = 1, guards = true }
 
-function P.trigger(c) return false, "this policy only guards" end
+function P.trigger(c) return false, "this policy is only a guard" end
 
 function P.filter(c, vm, host)
     local failures = #c.recent_failures:where{ to = host.name }

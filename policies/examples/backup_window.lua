@@ -3,7 +3,7 @@
 -- steal_relief_test.lua tests this guard.
 local P = policy { name = "backup_window", api = 1, guards = true }
 
-function P.trigger(c) return false, "this policy only guards" end
+function P.trigger(c) return false, "this policy is only a guard" end
 
 function P.filter(c, vm, host)
     local from, to = (vm.tags.backup or ""):match("^(%d+)%-(%d+)$")

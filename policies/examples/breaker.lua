@@ -7,7 +7,7 @@ local P = policy {
     },
 }
 
--- A VM's power: its share of the host's power above idle.
+-- Estimates a VM's power draw as its share of the host's power above idle.
 local function draws(vm)
     local host = vm.host
     local watts, idle, used = host and host.power.watts, host and host.power.idle, host and host.cpu.used
@@ -22,8 +22,8 @@ end
 function P.trigger(c)
     if not c.window.open then return false, "inactive by day" end
     local hosts = above(c)
-    if #hosts == 0 then return false, "no host draws too much" end
-    return true, "too many watts on " .. hosts:names()
+    if #hosts == 0 then return false, "no host draws too much power" end
+    return true, "power draw is too high on " .. hosts:names()
 end
 
 function P.sources(c)

@@ -1,7 +1,7 @@
--- Each host sheds the vCPUs that exceed the cluster's average ratio by more than 25 %.
+-- Migrates VMs off each host whose vCPU ratio exceeds the cluster's average by more than 25 %.
 local P = policy { name = "even_vcpus", api = 1, goal = "relieve" }
 
-local function excess(c) -- returns a function of the host
+local function excess(c) -- returns a function that gives a host's excess vCPUs
     local up = c.hosts:where{ state = "up" }
     local vcpus, cores = up:sum("cpu.vcpus"), up:sum("cpu.cores")
     return function(host)

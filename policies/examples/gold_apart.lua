@@ -15,14 +15,14 @@ end
 
 function P.trigger(c)
     if #mixed(c) == 0 then return false, "gold and batch are apart" end
-    return true, "gold beside batch on " .. mixed(c):names()
+    return true, "gold and batch VMs share " .. mixed(c):names()
 end
 
 function P.sources(c)
     return mixed(c)
 end
 
--- The group with less memory leaves.
+-- Selects the group, gold or batch, that has less memory on this host.
 function P.select(c, host)
     local gold, batch = tier(host, "gold"), tier(host, "batch")
     local less = (gold:sum("mem.max") or 0) < (batch:sum("mem.max") or 0)

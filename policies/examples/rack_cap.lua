@@ -3,7 +3,7 @@
 local P = policy { name = "rack_cap", api = 1, goal = "drain", class = "safety",
                    params = { watts = { type = "number", default = 5000, doc = "the cap for each rack" } } }
 
-local function rack(host, vm) -- the rack's power, after vm has arrived if it is given
+local function rack(host, vm) -- the rack's power draw, including vm if given
     local own, others = (vm and host:after(vm) or host).power.watts, host.neighbours:sum("power.watts")
     return own and others and own + others
 end

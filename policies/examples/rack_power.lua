@@ -6,7 +6,7 @@ local P = policy {
     params = { high = { type = "number", default = 1500 }, low = { type = "number", default = 1400 } },
 }
 
--- The power of the host's rack, after `vm` has arrived if it is given. nil if a host's power is unknown.
+-- Returns the power draw of the host's rack, including `vm` if given, or nil if a host's power is unknown.
 local function rack(host, vm)
     local own, others = (vm and host:after(vm) or host).power.watts, host.neighbours:sum("power.watts")
     return own and others and own + others
@@ -23,7 +23,7 @@ end
 
 function P.trigger(c)
     local hosts = P.sources(c)
-    return #hosts > 0, #hosts > 0 and "too many watts: " .. hosts:names() or "no rack draws too much"
+    return #hosts > 0, #hosts > 0 and "too many watts: " .. hosts:names() or "no rack draws too much power"
 end
 
 function P.filter(c, vm, host)
@@ -32,7 +32,7 @@ function P.filter(c, vm, host)
     if watts > c.params.low then return reject("RACK_FULL", "the rack of %s would draw %.0f W", host.name, watts) end
 end
 
--- Makes the same choice for every host of the rack, and returns this host's VMs from that choice.
+-- Chooses the VMs to move for the whole rack, and returns those that run on this host.
 function P.select(c, host)
     local over, own = rack(host) - c.params.high, {}
     local vms = c.vms:where(function(vm) return vm.host == host or host.neighbours:contains(vm.host) end)

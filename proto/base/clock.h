@@ -14,14 +14,13 @@ static inline msec clock_read(clockid_t id)
     return (msec)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-/* For timeouts in this process and its children. Like timers, this clock stops while the machine is
- * suspended. */
+/* Monotonic time, for local timeouts. Like timers, it stops while the machine is suspended. */
 static inline msec clock_mono(void)
 {
     return clock_read(CLOCK_MONOTONIC);
 }
 
-/* For times that other hosts observe too. This clock runs while the machine is suspended. */
+/* Time since boot, including suspension. Use it for deadlines that other hosts measure too. */
 static inline msec clock_since_power(void)
 {
     return clock_read(CLOCK_BOOTTIME);

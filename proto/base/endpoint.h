@@ -1,4 +1,4 @@
-/* endpoint.h - reads addresses and ports. No name is looked up. Pure. */
+/* endpoint.h - parses network addresses and ports, without DNS lookups. Pure. */
 #ifndef SKEIN_PROTO_BASE_ENDPOINT_H
 #define SKEIN_PROTO_BASE_ENDPOINT_H
 
@@ -15,13 +15,13 @@ union endpoint {
 socklen_t endpoint_read(const char *text, union endpoint *ret);
 bool endpoint_is_valid(const char *text);
 
-/* An IPv4 or IPv6 address without brackets or a port. */
+/* Returns true for an IPv4 or IPv6 address without brackets or a port. */
 bool address_is_ip(const char *text);
-/* An IP address or a DNS name. */
+/* Returns true for an IP address or a DNS name. */
 bool address_is_host(const char *text);
 /* Like endpoint_is_valid(), but also accepts "NAME:PORT". */
 bool address_is_host_port(const char *text);
-/* "49152-49215". */
+/* Returns true for a port range such as "49152-49215". */
 bool port_range_is_valid(const char *text);
 
 #endif

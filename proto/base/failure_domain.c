@@ -17,7 +17,7 @@ char *failure_domain_normalize(const char *text)
     return buf_take(&path);
 }
 
-bool failure_domain_within(const char *domain, const char *parent)
+bool failure_domain_is_within(const char *domain, const char *parent)
 {
     if (domain == NULL)
         return false;

@@ -4,10 +4,10 @@
 
 #include <stdbool.h>
 
-/* Trims each level and drops empty levels, so that "dc1 / rack1/" is "dc1/rack1". To be freed. */
+/* Returns a normalised copy, such as "dc1/rack1" for "dc1 / rack1/". The caller frees it. */
 char *failure_domain_normalize(const char *text);
 
 /* Returns true if domain equals parent or is below it, after trimming. domain can be NULL. */
-bool failure_domain_within(const char *domain, const char *parent);
+bool failure_domain_is_within(const char *domain, const char *parent);
 
 #endif

@@ -9,10 +9,10 @@
 /* The limit for a snapshot file. A snapshot of 10,000 hosts has about a tenth of this size. */
 #define SNAPSHOT_MAX ((size_t)1 << 30)
 
-/* Like open(2). If the process lacks the permission, the opener that was set provides the
- * descriptor, or returns -1 with errno set. All readers below use this function. */
+/* Like open(2), but if permission is denied, falls back to the callback from file_set_fallback().
+ * All the functions below open their files in this way. */
 int file_open(const char *path, int flags);
-void file_set_opener(int (*opener)(const char *path, int flags)); /* before any thread starts */
+void file_set_fallback(int (*opener)(const char *path, int flags)); /* not thread-safe */
 
 /* Returns the content as a NUL-terminated string, to be freed. ret_len may be NULL.
  * Fails with ERR_NOT_FOUND, ERR_IO, or ERR_LIMIT if the file has more than max bytes. */

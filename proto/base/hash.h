@@ -26,7 +26,7 @@ void hash_sha256_hex(const void *data, size_t len, char ret[HASH_HEX_SIZE]);
 void hash_domain_hex(const char *domain, const void *data, size_t len, char ret[HASH_HEX_SIZE]);
 bool hash_from_hex(const char *hex, uint8_t ret[HASH_SIZE]); /* false: not 64 hex digits */
 
-/* FNV-1a with 64 bits, which is not cryptographic. hash is HASH_FNV_START or an earlier result. */
+/* The 64-bit FNV-1a hash (not cryptographic). `hash` is HASH_FNV_START or an earlier result. */
 #define HASH_FNV_START UINT64_C(14695981039346656037)
 uint64_t hash_fnv(uint64_t hash, const void *data, size_t len);
 

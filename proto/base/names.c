@@ -7,7 +7,7 @@
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 
-#define RANGES_MAX 4 /* in one pattern; further ranges are literal text */
+#define RANGES_MAX 4 /* maximum ranges in one pattern; further ones are literal text */
 #define STEP_MAX 200000
 
 json_t *names_split(const char *text, const char *separators)
@@ -131,7 +131,7 @@ static bool range_contains(const struct range *r, const char *text, size_t len)
     return value >= r->first && value <= r->last && (value - r->first) % r->step == 0;
 }
 
-/* Ranges are not expanded, because the leader matches every host for each snapshot. */
+/* Matches a name against the pattern without expanding its ranges, which would be too slow. */
 static bool matches(const char *pattern, int ranges, const char *name)
 {
     struct range r;
@@ -155,7 +155,7 @@ bool host_pattern_matches(const char *pattern, const char *name)
     return matches(pattern, 0, name);
 }
 
-char *host_of_address(const char *text)
+char *address_extract_host(const char *text)
 {
     _cleanup_(freep) char *copy = text_trim(xstrdup(text));
     char *host = strstr(copy, "://");

@@ -25,10 +25,10 @@ int names_expand(const char *pattern, int (*each)(void *arg, const char *name, s
  * HOST_LIST_MAX names stays one item, which matches no host. */
 json_t *host_list_parse(const char *text);
 
-/* The pattern can contain ranges, and the wildcards of fnmatch(3). */
+/* Returns true if the name matches the pattern, which may have ranges and fnmatch(3) wildcards. */
 bool host_pattern_matches(const char *pattern, const char *name);
 
 /* Returns the host part of "hv1:9100", "[::1]:9100" or "https://hv1/metrics", to be freed. */
-char *host_of_address(const char *text);
+char *address_extract_host(const char *text);
 
 #endif

@@ -4,8 +4,8 @@
 
 #include <string.h>
 
-/* Defines a function that orders items of the type by one text. access is .member for an array of
- * structs, and ->member for an array of pointers. */
+/* Defines a qsort() comparator that orders items by a string member. `access` is .member for an
+ * array of structs, and ->member for an array of pointers. */
 #define DEFINE_TEXT_ORDER(name, type, access)                                                      \
     static int name(const void *a, const void *b)                                                  \
     {                                                                                              \

@@ -30,7 +30,7 @@ static const struct suffix sizes[] = {
     {" t ti tib ", MIB *MIB}, {NULL, 0},
 };
 
-/* MB/s is absent, because it differs from Mb/s only in case. */
+/* Units of network speed. MB/s is not accepted, because it differs from Mb/s only in case. */
 static const struct suffix speeds[] = {
     {" m mbit mbit/s mbps ", 1},
     {" g gbit gbit/s gbps ", 1e3},

@@ -8,7 +8,7 @@
 #include "proto/base/tidy.h"
 
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS "+,-./:=@_"
-/* A remedy is limited to 256 bytes, and some remedies contain a VM's quoted name twice. */
+/* Longer VM names are replaced by the UUID, so that a remedy with two names fits in 256 bytes. */
 #define QUOTED_NAME_MAX 64
 
 static void add_word(struct buf *line, const char *word, size_t len)
@@ -93,7 +93,7 @@ void shell_addf(struct buf *line, const char *format, ...)
     va_end(args);
 }
 
-struct shell_line shell_line(const char *format, ...)
+struct shell_line shell_format_command(const char *format, ...)
 {
     _cleanup_(buf_done) struct buf line = {0};
     struct shell_line result = {"(the command is too long to show)"};

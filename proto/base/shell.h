@@ -1,5 +1,4 @@
-/* shell.h - builds every command line that Skein prints for an operator or passes to a shell.
- * Pure. */
+/* shell.h - builds and quotes every command line that Skein prints or passes to a shell. Pure. */
 #ifndef SKEIN_PROTO_BASE_SHELL_H
 #define SKEIN_PROTO_BASE_SHELL_H
 
@@ -13,16 +12,16 @@ struct shell_line {
     char text[2048];
 };
 
-/* Like shell_addf(). A command that does not fit is replaced by a note, and is never cut. */
-struct shell_line shell_line(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Like shell_addf(), but returns the text. A command that is too long is replaced by a note. */
+struct shell_line shell_format_command(const char *format, ...)
+    __attribute__((format(printf, 1, 2)));
 
-/* A command as an argument of a message. The text is valid only until the end of the statement:
+/* Formats a shell command for use in a message. The text is valid until the end of the statement:
  *     return err_set(err, ERR_CONFLICT, "try: %s", SHELL("skein drain %s", host)); */
-#define SHELL(...) (shell_line(__VA_ARGS__).text)
+#define SHELL(...) (shell_format_command(__VA_ARGS__).text)
 
 /* Returns the argument that identifies a VM to virsh and skein: its name, or its UUID if the name
- * looks like an option or a domain ID, cannot be displayed, or is too long for a message.
- * Either argument can be NULL. */
+ * is unprintable, too long, or looks like an option or a domain ID. Either may be NULL. */
 const char *shell_vm_arg(const char *name, const char *uuid);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "proto/base/util.h"
 
-/* Ascending orders for qsort() and bsearch(). */
+/* Comparators for qsort() and bsearch() that sort in ascending order. */
 
 static inline int compare_texts(const void *a, const void *b)
 {

@@ -1,4 +1,4 @@
-/* suggest.h - the end of an error message about a misspelt word. Pure. */
+/* suggest.h - builds the "did you mean" hint for an error about a misspelt word. Pure. */
 #ifndef SKEIN_PROTO_BASE_SUGGEST_H
 #define SKEIN_PROTO_BASE_SUGGEST_H
 
@@ -18,8 +18,8 @@ static inline const char *suggest(const char *word, const char *const *names, co
     return ret;
 }
 
-/* `; did you mean "NAME"?` if one of the names (which end with NULL) resembles the word, and the
- * text `otherwise` if none does. The result is valid until the end of the enclosing block. */
+/* Returns `; did you mean "NAME"?` if an entry of the NULL-terminated `names` resembles the word,
+ * or else `otherwise`. The result is valid until the end of the enclosing block. */
 #define SUGGEST(word, names, otherwise) suggest(word, names, otherwise, (char[SUGGESTION_SIZE]){""})
 
 #endif

@@ -31,7 +31,7 @@ static inline bool is_hex(const char *text, size_t n)
     return text != NULL && strlen(text) == n && strspn(text, DIGITS "abcdef") == n;
 }
 
-/* Is the word an item of a list such as "vda,vdb"? An empty word is in no list. */
+/* Returns true if the word is an item of a list such as "vda,vdb". An empty word never matches. */
 static inline bool list_has_word(const char *list, char separator, const char *word)
 {
     size_t len = strlen(word);
@@ -43,13 +43,13 @@ static inline bool list_has_word(const char *list, char separator, const char *w
 
 /* ---- strings that can be NULL, such as the optional fields of a message ---- */
 
-/* NULL matches nothing. */
+/* Returns true if both strings are non-NULL and equal. */
 static inline bool text_is(const char *text, const char *wanted)
 {
     return text != NULL && wanted != NULL && strcmp(text, wanted) == 0;
 }
 
-/* NULL equals NULL. */
+/* Returns true if the strings are equal or both NULL. */
 static inline bool texts_equal(const char *a, const char *b)
 {
     return a == b || text_is(a, b);
@@ -85,21 +85,21 @@ static inline void replace_copy(char **field, const char *text)
 
 /* ---- lists ---- */
 
-/* The first of the n structs whose member equals the text, or NULL. */
+/* Returns a pointer to the first of the n structs whose string `member` equals text, or NULL. */
 #define FIND_BY_TEXT(array, n, member, text)                                                       \
     ({                                                                                             \
         size_t index_ = INDEX_BY_TEXT(array, n, .member, text);                                    \
         index_ < (size_t)(n) ? &(array)[index_] : NULL;                                            \
     })
 
-/* The same for an array of pointers to structs. */
+/* Like FIND_BY_TEXT(), but for an array of pointers to structs. */
 #define FIND_POINTER_BY_TEXT(array, n, member, text)                                               \
     ({                                                                                             \
         size_t index_ = INDEX_BY_TEXT(array, n, ->member, text);                                   \
         index_ < (size_t)(n) ? (array)[index_] : NULL;                                             \
     })
 
-/* The index of the first item that has the text, or n. access is .member, ->member or empty. */
+/* Returns the index of the first item equal to text, or n. access is .member, ->member or empty. */
 #define INDEX_BY_TEXT(array, n, access, text)                                                      \
     ({                                                                                             \
         size_t next_ = 0;                                                                          \
@@ -108,7 +108,7 @@ static inline void replace_copy(char **field, const char *text)
         next_;                                                                                     \
     })
 
-/* The items can be pointers with or without const, or arrays. */
+/* Returns true if one of the n strings equals text. The items may be pointers or char arrays. */
 #define texts_contain_n(list, n, text) (INDEX_BY_TEXT(list, n, , text) < (size_t)(n))
 
 /* Frees the n texts and the list. */
@@ -119,7 +119,7 @@ static inline void texts_free(char **list, size_t n)
     free(list);
 }
 
-/* The list ends with NULL. */
+/* Returns true if the NULL-terminated list contains the text. */
 static inline bool texts_contain(const char *const *list, const char *text)
 {
     while (*list != NULL && strcmp(*list, text) != 0)

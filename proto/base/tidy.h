@@ -19,8 +19,8 @@ char *text_label(const char *text, size_t max);
 char *text_trim(char *text);
 /* In place, to at most max bytes, between two characters. True: it was longer. */
 bool text_cut(char *text, size_t max);
-/* The length of the valid UTF-8 sequence (RFC 3629) at s, or 0. s has len bytes or ends with NUL.
- */
+/* Returns the length of the valid UTF-8 sequence (RFC 3629) at s, or 0 if it is invalid. Reads at
+ * most len bytes, and stops at a NUL. */
 size_t utf8_length(const unsigned char *s, size_t len);
 
 #endif

@@ -41,7 +41,7 @@ static inline int64_t sat_mul(int64_t a, int64_t b)
 #define TIME_MAX ((msec)253402300799999) /* the end of the year 9999: RFC 3339 has four digits */
 #define TIME_TEXT_SIZE 32
 int time_parse(const char *text, msec *ret_wall, struct err *err);
-/* Shows milliseconds only if they are not 0. Returns ret. */
+/* Formats the time as RFC 3339, with milliseconds only if they are not 0. Returns ret. */
 const char *time_format(msec wall, char ret[TIME_TEXT_SIZE]);
 /* Formats a time for use as a call argument. The text is valid until the enclosing block ends. */
 #define TIME_TEXT(wall) time_format(wall, (char[TIME_TEXT_SIZE]){""})

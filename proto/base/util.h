@@ -61,7 +61,7 @@ void array_reserve(void **array, size_t *cap, size_t need, size_t item_size);
         &(array)[(n)++];                                                                           \
     })
 
-/* The same, but inserts the value at index `at` and shifts the later items up. */
+/* Like ARRAY_APPEND(), but inserts the value at index `at` and shifts the later items up. */
 #define ARRAY_INSERT(array, n, cap, at, ...)                                                       \
     ({                                                                                             \
         __typeof__(*(array)) new_item_ = __VA_ARGS__;                                              \
@@ -71,7 +71,7 @@ void array_reserve(void **array, size_t *cap, size_t need, size_t item_size);
         &(array)[at];                                                                              \
     })
 
-/* Does one of the n numbers or pointers equal the value? */
+/* Evaluates to true if one of the n numbers or pointers equals the value. */
 #define ARRAY_CONTAINS(array, n, value)                                                            \
     ({                                                                                             \
         __typeof__((n) + 0) index_ = 0;                                                            \
@@ -109,7 +109,7 @@ void array_reserve(void **array, size_t *cap, size_t need, size_t item_size);
          *item _unused_,                                                                           \
              *const *item##_end_ = LIST_END(item##_first_, list(__VA_ARGS__, &item##_first_));     \
          item##_end_ != item##_first_ && (item = *--item##_end_, true);)
-/* Evaluating count sets first. An empty list can be NULL, so pointer arithmetic is skipped. */
+/* Returns first + count. `count` is evaluated first because it sets `first`, which may be NULL. */
 #define LIST_END(first, count)                                                                     \
     ({                                                                                             \
         first = NULL;                                                                              \

@@ -2,7 +2,7 @@
 #ifndef SKEIN_PROTO_BASE_VERSION_H
 #define SKEIN_PROTO_BASE_VERSION_H
 
-/* The output of deploy/version: "0.4.0" for a release, and a name with the commit otherwise. */
+/* The version from deploy/version: "0.4.0" for a release. Other builds include the commit ID. */
 extern const char skein_version[];
 
 #endif

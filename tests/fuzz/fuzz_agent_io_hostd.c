@@ -29,7 +29,7 @@ static void take_job(struct hostd_message *m)
     resize(m, 0, sizeof job);
     if (hostd_get_job(m, &job, &err) < 0)
         return;
-    guard_run(&host.guard, &job, NOW, &result);
+    guard_run_job(&host.guard, &job, NOW, &result);
     hostd_put_result(&reply, &result);
 }
 
@@ -37,8 +37,8 @@ static void take_consent(const struct hostd_message *m)
 {
     _cleanup_(decoded_freep) ProtobufCMessage *vote = NULL;
     struct err err;
-    if (hostd_get_message(m, 0, &skein__vote__descriptor, &vote, &err) == 0)
-        guard_note_consent(&host.guard, (const Skein__Vote *)vote, NOW, &err);
+    if (hostd_get_protobuf(m, 0, &skein__vote__descriptor, &vote, &err) == 0)
+        guard_record_ha_state(&host.guard, (const Skein__Vote *)vote, NOW, &err);
 }
 
 /* The other calls that take a message. Those with certificates have fuzzers of their own. */
@@ -49,10 +49,10 @@ static void take_other(struct hostd_message *m)
     struct roll_task task;
     struct err err;
     bool is_roll = m->call == HOSTD_ROLL;
-    hostd_get_message(m, 0, is_roll ? &skein__roll_ask__descriptor : &skein__settings__descriptor,
-                      &message, &err);
+    hostd_get_protobuf(m, 0, is_roll ? &skein__roll_ask__descriptor : &skein__settings__descriptor,
+                       &message, &err);
     if (message != NULL && is_roll)
-        roll_turn_verify(&host_trust, "dc1", "hv1", NOW, (const void *)message, &task, &err);
+        roll_verify_task(&host_trust, "dc1", "hv1", NOW, (const void *)message, &task, &err);
     else if (message != NULL)
         settings_learn(host.settings, (const void *)message, &host_trust, "dc1", NOW, &err);
     resize(m, 1, sizeof findings);

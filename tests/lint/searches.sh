@@ -15,7 +15,7 @@ restarts='agent/core/fleet/restart_plan.c'
 placement='agent/core/api/placements.c agent/core/api/placement_shortlist.c agent/core/leader/start_plan.c
     planner/worker/evaluate/placement.c agent/ctl/plan/placement.c'
 
-callers=$(grep -rlE '\b(planner_run|place_run|recovery_run|site_waves_next)\(' --include='*.c' agent planner | sort)
+callers=$(grep -rlE '\b(planner_run|place_run|recovery_plan_restarts|site_waves_next)\(' --include='*.c' agent planner | sort)
 allowed="$function $searches $restarts $placement"
 bad=0
 for file in $callers; do

@@ -118,7 +118,7 @@ void ha_check_committed(struct sim *s, const struct state_change *change)
         struct ha_sim_vm *v = &s->ha->vms[vm];
         /* The limit does not apply during a migration, or before a user's start is reported. */
         if (record->state == HA_RECORD(INTERRUPTED))
-            v->down_by_crash = ha_is_down_by_crash(record) && v->is_settled;
+            v->down_by_crash = ha_vm_is_down_after_crash(record) && v->is_settled;
         else
             v->is_settled = record->state != HA_RECORD(STOPPED) && record->n_holders <= 1;
         if (record->n_crashes_ms == 0) /* an operator has released the VM */

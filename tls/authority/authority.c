@@ -170,7 +170,7 @@ static int load_lists(struct authority *a, msec now, struct err *err)
     _cleanup_(freep) char *machines_pem = pki_crt_pem(a->machines.crt),
                           *people_pem = pki_crt_pem(a->people.crt);
     int rc;
-    if ((rc = file_read_in(a->directory, "crl.pem", CRL_MAX, &a->crl, err)) < 0 ||
+    if ((rc = file_read_in_dir(a->directory, "crl.pem", CRL_MAX, &a->crl, err)) < 0 ||
         (rc = anchor_new(machines_pem, a->crl, &machines, err)) < 0 ||
         (rc = anchor_new(people_pem, a->crl, &people, err)) < 0)
         return rc;
@@ -180,7 +180,7 @@ static int load_lists(struct authority *a, msec now, struct err *err)
     if ((rc = authority_renew_crl(a, now, err)) < 0)
         return rc;
     free(TAKE_PTR(a->crl));
-    return file_read_in(a->directory, "crl.pem", CRL_MAX, &a->crl, err);
+    return file_read_in_dir(a->directory, "crl.pem", CRL_MAX, &a->crl, err);
 }
 
 static int load_roots(struct authority *a, const struct pki_keys *keys, struct err *err)
@@ -190,9 +190,10 @@ static int load_roots(struct authority *a, const struct pki_keys *keys, struct e
     if ((rc = authority_settle_roots(a->directory, err)) < 0 ||
         (rc = authority_load_root(a->directory, ROOT_MACHINES, keys, &a->machines, err)) < 0 ||
         (rc = authority_load_root(a->directory, ROOT_PEOPLE, keys, &a->people, err)) < 0 ||
-        (rc = file_read_in(a->directory, "machines.pem", ROOTS_MAX, &a->machines_document, err)) <
+        (rc = file_read_in_dir(a->directory, "machines.pem", ROOTS_MAX, &a->machines_document,
+                               err)) < 0 ||
+        (rc = file_read_in_dir(a->directory, "people.pem", ROOTS_MAX, &a->people_document, err)) <
             0 ||
-        (rc = file_read_in(a->directory, "people.pem", ROOTS_MAX, &a->people_document, err)) < 0 ||
         (rc = roots_read(a->machines_document, &roots, err)) < 0)
         return rc;
     a->overlap = roots.n > 1;
@@ -215,7 +216,7 @@ int authority_open(const char *directory, const struct pki_keys *keys, msec now,
             directory);
     if ((rc = cluster_load(cluster, &a.cluster, err)) < 0 || (rc = load_roots(&a, keys, err)) < 0 ||
         (rc = load_lists(&a, now, err)) < 0 ||
-        (rc = file_read_in(directory, "roster.json", ROSTER_MAX, &a.roster_text, err)) < 0 ||
+        (rc = file_read_in_dir(directory, "roster.json", ROSTER_MAX, &a.roster_text, err)) < 0 ||
         (rc = anchor_new(a.people_document, a.crl, &a.anchor, err)) < 0)
         return rc;
     rc = roster_verify(a.roster_text, strlen(a.roster_text), a.anchor, &a.cluster, NULL, now,

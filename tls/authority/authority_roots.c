@@ -255,7 +255,7 @@ struct person {
 struct people {
     const struct authority *a;
     struct anchor *anchor; /* of the new root alone */
-    const char *behind;    /* the old root's word for the new */
+    const char *behind;    /* the old root CA's signature on the new one */
     msec now;
     struct person *of; /* as the roster has them */
 };

@@ -145,7 +145,7 @@ int authority_revoke_named(struct authority *a, const char *name, bool user, mse
             has_text(entry, "use", "root") || has_text(entry, "use", "person") != user)
             continue;
         rc = authority_revoke(a, json_string_value(json_object_get(entry, "serial")), now, err);
-        if (rc < 0 || (rc = file_read_in(a->directory, "crl.pem", CRL_MAX, &crl, err)) < 0)
+        if (rc < 0 || (rc = file_read_in_dir(a->directory, "crl.pem", CRL_MAX, &crl, err)) < 0)
             break;
         free(a->crl); /* the next list follows this one */
         a->crl = crl;

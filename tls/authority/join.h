@@ -43,9 +43,9 @@ int join_request_write(const char *host, const char *secret,
                        const gnutls_x509_privkey_t keys[JOIN_USES], char *const present[JOIN_USES],
                        char **ret, struct err *err);
 
-/* A certificate is public, so a renewal must prove that the host has the present key. It does so
- * either by keeping that key, or by signing the new key with it. The signature is appended to
- * *present, the certificate chain, where older issuers ignore it. */
+/* A certificate is public, so a renewal must prove that the host has the current private key. A
+ * host that changes its key therefore signs the new key with the current one. The signature is
+ * appended to the certificate chain in *present, where older issuers ignore it. */
 int join_sign_new_key(char **present, gnutls_x509_privkey_t present_key,
                       gnutls_x509_privkey_t new_key, struct err *err);
 int join_check_new_key(const struct join_request *request, enum identity_use use,

@@ -81,8 +81,9 @@ static int read_use(const struct renewal *r, struct held *h, enum identity_use u
     int rc;
     if (use != USE_AGENT && !file_exists(path))
         return 0;
-    if ((rc = file_read_in(r->out, files.certificate, PEM_MAX, &h->certificates[use], err)) < 0 ||
-        (rc = file_read_in(r->out, files.key, PEM_MAX, &h->keys_pem[use], err)) < 0)
+    if ((rc = file_read_in_dir(r->out, files.certificate, PEM_MAX, &h->certificates[use], err)) <
+            0 ||
+        (rc = file_read_in_dir(r->out, files.key, PEM_MAX, &h->keys_pem[use], err)) < 0)
         return rc;
     return make_key(r, h, use, err);
 }
@@ -92,10 +93,10 @@ static int read_held(const struct renewal *r, struct held *h, struct err *err)
     _cleanup_(freep) char *cluster = xasprintf("%s/skein/cluster.json", r->out);
     int rc;
     if ((rc = cluster_load(cluster, &h->cluster, err)) < 0 ||
-        (rc = file_read_in(r->out, "skein/machines.pem", PEM_MAX, &h->machines, err)) < 0 ||
-        (rc = file_read_in(r->out, "skein/people.pem", PEM_MAX, &h->people, err)) < 0 ||
-        (rc = file_read_in(r->out, "skein/crl.pem", CRL_MAX, &h->crl, err)) < 0 ||
-        (rc = file_read_in(r->out, "skein/roster.json", ROSTER_FILE_MAX, &h->roster, err)) < 0)
+        (rc = file_read_in_dir(r->out, "skein/machines.pem", PEM_MAX, &h->machines, err)) < 0 ||
+        (rc = file_read_in_dir(r->out, "skein/people.pem", PEM_MAX, &h->people, err)) < 0 ||
+        (rc = file_read_in_dir(r->out, "skein/crl.pem", CRL_MAX, &h->crl, err)) < 0 ||
+        (rc = file_read_in_dir(r->out, "skein/roster.json", ROSTER_FILE_MAX, &h->roster, err)) < 0)
         return rc;
     for (enum identity_use use = 0; use < JOIN_USES; use++)
         if ((rc = read_use(r, h, use, err)) < 0)

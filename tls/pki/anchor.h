@@ -54,8 +54,7 @@ int anchor_verify(const struct anchor *anchor, const gnutls_x509_crt_t *chain, u
                   struct err *err);
 
 /* Is each of these an authority below the roots by what stands behind it, valid at now, not
- * revoked?
- */
+ * revoked? */
 int anchor_verify_issuer(const struct anchor *anchor, const gnutls_x509_crt_t *chain, unsigned n,
                          msec now, struct err *err);
 

@@ -65,7 +65,8 @@ int file_write_public(const char *path, const char *text, struct err *err)
     return file_write(path, text, strlen(text), FILE_PUBLIC_MODE, FILE_ANY_GROUP, err);
 }
 
-int file_read_in(const char *directory, const char *name, size_t max, char **ret, struct err *err)
+int file_read_in_dir(const char *directory, const char *name, size_t max, char **ret,
+                     struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
     return file_read(path, max, ret, NULL, err);

@@ -19,11 +19,12 @@
 int file_write(const char *path, const void *data, size_t len, mode_t mode, gid_t group,
                struct err *err);
 
-/* Writes a text that all users may read. */
+/* Writes the text to a file that all users may read. */
 int file_write_public(const char *path, const char *text, struct err *err);
 
 /* These functions work on DIRECTORY/NAME. */
-int file_read_in(const char *directory, const char *name, size_t max, char **ret, struct err *err);
+int file_read_in_dir(const char *directory, const char *name, size_t max, char **ret,
+                     struct err *err);
 int file_write_public_in(const char *directory, const char *name, const char *text,
                          struct err *err);
 

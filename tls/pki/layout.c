@@ -65,7 +65,7 @@ static int put_authorities(const struct layout *l, const char *name, const char 
                            struct err *err)
 {
     _cleanup_(freep) char *before = NULL, *all = NULL;
-    int rc = file_read_in(l->out, name, AUTHORITIES_MAX, &before, err);
+    int rc = file_read_in_dir(l->out, name, AUTHORITIES_MAX, &before, err);
     if (rc < 0 && rc != -ERR_NOT_FOUND)
         return rc;
     rc = beside_authorities(before, authorities, &all, err);
@@ -106,8 +106,8 @@ static int put_qemu_end(const struct layout *l, const char *folder, const char *
     return rc < 0 ? rc : file_write_public_in(l->out, certificate, chain, err);
 }
 
-/* Without this file, QEMU 7.2 and 10.0 generate Diffie-Hellman parameters for every incoming
- * migration, which takes about a quarter of a second of CPU time. An existing file is kept. */
+/* Writes dh-params.pem unless it exists. Without that file, QEMU 7.2 and 10.0 spend about 0.25 s of
+ * CPU time generating Diffie-Hellman parameters for every incoming migration. */
 static int put_dh_parameters(const struct layout *l, const char *directory, struct err *err)
 {
     static const char ffdhe2048[] = /* RFC 7919, appendix A.1 */

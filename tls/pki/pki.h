@@ -96,7 +96,7 @@ int pki_issue(const struct pki_root *root, const struct cluster *cluster,
 /* PEM, to be freed. A key is PKCS#8, encrypted (PBES2, AES-256) when a passphrase is given. */
 char *pki_crt_pem(gnutls_x509_crt_t crt);
 int pki_key_pem(gnutls_x509_privkey_t key, const char *passphrase, char **ret, struct err *err);
-/* Writes that PEM to DIRECTORY/NAME with file_write_key(). */
+/* Saves the key as PEM to DIRECTORY/NAME, with file_write_key(). */
 int pki_key_save(const char *directory, const char *name, gnutls_x509_privkey_t key,
                  const char *passphrase, mode_t mode, gid_t group, struct err *err);
 

@@ -18,8 +18,8 @@ static json_t *body_new(const Skein__VmDefinition *d, const char *at)
     return json_pack("{s:s, s:s}", "definition", digest, "at", at);
 }
 
-int seal_make(Skein__VmDefinition *definition, const struct identity *identity, msec now,
-              struct err *err)
+int seal_sign_definition(Skein__VmDefinition *definition, const struct identity *identity, msec now,
+                         struct err *err)
 {
     char *text;
     _cleanup_json_ json_t *doc = NULL, *body = body_new(definition, TIME_TEXT(now));
@@ -31,8 +31,8 @@ int seal_make(Skein__VmDefinition *definition, const struct identity *identity, 
     return 0;
 }
 
-int seal_verify(const Skein__VmDefinition *definition, const struct anchor *machines,
-                const struct cluster *cluster, msec now, struct err *err)
+int seal_verify_definition(const Skein__VmDefinition *definition, const struct anchor *machines,
+                           const struct cluster *cluster, msec now, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
     struct subject subject;

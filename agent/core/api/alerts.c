@@ -125,7 +125,7 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
     Skein__Entry entry = SKEIN__ENTRY__INIT;
     Skein__AlertsPut *put = codec_new(&skein__alerts_put__descriptor);
     json_t *ignored = json_array();
-    _cleanup_json_ json_t *hosts = label_index_of_hosts(c->view);
+    _cleanup_json_ json_t *hosts = label_index_hosts(c->view);
     put->alerts = xcalloc(json_array_size(alerts), sizeof *put->alerts);
     JSON_EACH_AT (i, alert, alerts) {
         const char *why = take(c, hosts, person, alert, put);

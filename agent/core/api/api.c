@@ -226,7 +226,7 @@ static const struct route {
     const char *method, *pattern; /* "*": a plan's id */
     enum place place;
     api_show *show; /* GET */
-    /* POST without a signature */
+    /* Handles a POST request that needs no signature. */
     void (*post)(struct api *api, struct api_context *c, const struct caller *caller,
                  const struct api_request *r);
 } routes[] = {

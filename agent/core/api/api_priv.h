@@ -101,7 +101,7 @@ api_show api_show_status, api_show_hosts, api_show_vms, api_show_snapshot, api_s
     api_show_freezes, api_show_holds, api_show_exceptions, api_show_policies, api_show_policy,
     api_show_rules, api_show_tokens, api_show_roll;
 api_show api_show_leftovers, api_show_timeline, api_show_tags;
-json_t *api_list_all_holds(const struct api_context *c); /* with cooldowns; a new reference */
+json_t *api_list_all_holds(const struct api_context *c); /* includes cooldowns; a new reference */
 api_show api_show_fence;
 void api_check_fencing(const struct api_context *c, json_t *health);
 
@@ -195,7 +195,7 @@ int api_check_roll(const struct api_context *c, const struct roll_command *roll,
 /* A string; text that was cut within a character, or is no UTF-8, is said to be so. */
 json_t *api_text(const char *text);
 bool api_leads(const struct api_context *c);
-/* Appends a health_finding() to the list. Takes message. */
+/* Appends a health_finding() to the list. Takes ownership of `message`. */
 void api_add_finding(json_t *health, enum check check, const char *about, json_t *message);
 /* Why there is no planner, in one line; for c->leader "". */
 void api_no_planner(const struct api_context *c, struct err *err);

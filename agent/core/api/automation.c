@@ -63,8 +63,8 @@ static void check_night_policy(const struct library *library, json_t *health)
 {
     const Skein__PolicyRecord *r = library_find(library, "night_consolidation");
     if (r == NULL || r->active == NULL || r->switched_to != NULL ||
-        !shipped_has_timed_wake(r->name, (const char *)r->active->source.data,
-                                r->active->source.len))
+        !shipped_is_old_night_policy(r->name, (const char *)r->active->source.data,
+                                     r->active->source.len))
         return;
     api_add_finding(
         health, CHECK_POLICY_OUTDATED, r->name,
@@ -80,7 +80,7 @@ void api_check_automation(const struct api_context *c, json_t *health)
     _cleanup_(freep) struct automation *list = NULL;
     _cleanup_json_ json_t *seen = json_object(); /* a code is reported once for each policy */
     const struct library *library = state_library(c->state);
-    const Skein__Vote *pause = library_get_pause(library);
+    const Skein__Vote *pause = library_get_pause_command(library);
     if (pause != NULL)
         api_add_finding(health, CHECK_POLICIES_PAUSED, "",
                         json_sprintf("all policies were paused by %s%s%s", pause->person,
@@ -131,7 +131,7 @@ static json_t *level_json(const struct automation *a)
                      problem_json(a));
 }
 
-/* The policy's one visible state: off, shadow, manual or auto. */
+/* Returns the policy's automation level: off, shadow, manual or auto. */
 static const char *mode_of(const Skein__PolicyRecord *r, const struct automation *a)
 {
     if (r->switched_to != NULL)

@@ -1,4 +1,4 @@
-/* api/cluster.c - backups, the loss of the state, and the progress of a shutdown or start. */
+/* api/cluster.c - API for state backups, state loss, and cluster shutdown and start. */
 #include "agent/core/state/cluster.h"
 #include "agent/core/api/api_priv.h"
 #include "agent/core/ha/whole.h"
@@ -11,7 +11,7 @@ static const char *stage_name(const struct state *state)
     static const char *const names[] = {[POWER_STAGE(STOPPING)] = "stopping",
                                         [POWER_STAGE(DOWN)] = "down",
                                         [POWER_STAGE(STARTING)] = "starting"};
-    const Skein__ClusterPower *power = state_get_cluster_power(state);
+    const Skein__ClusterPower *power = state_get_power_command(state);
     if (power == NULL || (size_t)power->stage >= ARRAY_SIZE(names))
         return "running";
     return names[power->stage];
@@ -21,7 +21,7 @@ static json_t *parked_vms(const struct api_context *c)
 {
     Skein__VmRecord *const *vms;
     json_t *list = json_array();
-    size_t n = state_get_cluster_power(c->state) != NULL ? ha_vms(state_ha(c->state), &vms) : 0;
+    size_t n = state_get_power_command(c->state) != NULL ? ha_vms(state_ha(c->state), &vms) : 0;
     for (size_t i = 0; i < n; i++)
         if (vms[i]->parking != HA_PARKING(NONE))
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "name", vms[i]->name,
@@ -34,7 +34,7 @@ int api_show_cluster_state(const struct api_context *c, const struct api_request
                            json_t **ret, struct err *err _unused_)
 {
     *ret = json_pack("{s:s, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
-                     canon_time((uint64_t)state_lost_at(c->state)), "vms", parked_vms(c));
+                     canon_time((uint64_t)state_get_loss_time(c->state)), "vms", parked_vms(c));
     return 0;
 }
 
@@ -45,8 +45,8 @@ int api_admit_cluster_command(const struct api_context *c, const struct trust_co
     if (cluster_command_read(t, &command, err) < 0)
         return -(int)err->code;
     if (command.verb == CLUSTER_BACKUP && api_leads(c)) {
-        _cleanup_json_ json_t *hosts = view_host_names(c->view);
-        if (state_lost_at(c->state) != 0)
+        _cleanup_json_ json_t *hosts = view_list_host_names(c->view);
+        if (state_get_loss_time(c->state) != 0)
             return err_set(err, ERR_CONFLICT,
                            "the cluster has lost its state, so a backup would be empty; see: skein "
                            "cluster restore --help");
@@ -58,7 +58,7 @@ int api_admit_cluster_command(const struct api_context *c, const struct trust_co
 
 static void check_shut_down(const struct api_context *c, json_t *health)
 {
-    const Skein__ClusterPower *power = state_get_cluster_power(c->state);
+    const Skein__ClusterPower *power = state_get_power_command(c->state);
     const Skein__Vote *vote = power->vote;
     _cleanup_(buf_done) struct buf still_on = {0};
     for (size_t i = 0; power->stage == POWER_STAGE(DOWN) && i < view_count(c->view); i++)
@@ -76,12 +76,12 @@ void api_check_cluster_state(const struct api_context *c, json_t *health)
 {
     if (state_cluster_is_shut_down(c->state))
         check_shut_down(c, health);
-    if (state_lost_at(c->state) != 0) {
+    if (state_get_loss_time(c->state) != 0) {
         api_add_finding(health, CHECK_STATE_LOST, "",
                         json_sprintf("the voters lost the cluster state and began an empty "
                                      "one at %s, without high availability, rules, tags, "
                                      "policies and standing orders",
-                                     TIME_TEXT(state_lost_at(c->state) / 1000 * 1000)));
+                                     TIME_TEXT(state_get_loss_time(c->state) / 1000 * 1000)));
     }
     FOR_EACH_OF (Skein__HostRecord, h, ha_hosts, state_ha(c->state))
         if (ha_awaits_host_report(h) && ha_is_lost(h))

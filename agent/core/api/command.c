@@ -157,7 +157,7 @@ static int check_start(const struct api_context *c, const char *name, struct err
     return 0;
 }
 
-/* Run this before the disk checks, whose suggested fixes could damage a running backup. */
+/* Refuses to move a VM during a backup. Call this first, as disk remedies could harm a backup. */
 static int check_no_backup(const Skein__VmDetail *vm, struct err *err)
 {
     struct blocker b;
@@ -222,7 +222,7 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
         return err_set(err, ERR_CONFLICT, "VM %s runs on %s already",
                        vote->vm[0] != '\0' ? vote->vm : vote->uuid, vote->to);
     if (how.mode == MIGRATE_OFFLINE &&
-        duplicate_vm_check_offline(c->view, state_ha(c->state), vote->uuid, to->name, err) < 0)
+        duplicate_vm_check_offline_move(c->view, state_ha(c->state), vote->uuid, to->name, err) < 0)
         return -(int)err->code;
     return check_mode(vm, &how, err) < 0 ? -(int)err->code
                                          : check_disks(c, vm, &how, from, to, err);
@@ -297,13 +297,13 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
         old != NULL ? json_loadb((const char *)old->rule.data, old->rule.len, 0, NULL) : NULL;
     JSON_EACH (item, json_object_get(doc, "hosts")) {
         if (view_find(c->view, json_string_value(item)) == NULL &&
-            !json_has_text(json_at(before, "hosts"), json_string_value(item)))
+            !json_list_contains(json_at(before, "hosts"), json_string_value(item)))
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts",
                            json_string_value(item));
     }
     JSON_EACH (item, json_object_get(doc, "vms")) {
         if (view_vm(c->view, json_string_value(item), &at) == NULL &&
-            !json_has_text(json_at(before, "vms"), json_string_value(item)))
+            !json_list_contains(json_at(before, "vms"), json_string_value(item)))
             return err_set(err, ERR_NOT_FOUND, "VM %s is not on any known host; try: skein vms",
                            json_string_value(item));
     }
@@ -322,14 +322,14 @@ static int check_token(const struct api_context *c, const struct tokens_command 
     return 0;
 }
 
-/* ---- the families of command_types.h ---- */
+/* ---- one admission check for each command family of command_types.h ---- */
 
 /* Parses a verified command and, on the leader, checks the command against the cluster. Sets
  * call->answer to the response that is sent if the voters apply the command. */
 typedef int admit_function(const struct api_context *c, const struct trust_command *t,
                            struct call *call, struct err *err);
 
-/* Builds the JSON members that most responses share. key may be NULL. */
+/* Builds the JSON members that most command responses share. key may be NULL. */
 static json_t *receipt(const struct trust_command *t, const char *key, const char *value)
 {
     json_t *o = json_pack("{s:s, s:s}", "order", command_type(t), "person", t->person);
@@ -338,7 +338,7 @@ static json_t *receipt(const struct trust_command *t, const char *key, const cha
     return o;
 }
 
-/* Leaves call->answer unset, because the response reports the plan's state after the command. */
+/* Admits a user's vote on a plan. The response is built later, from the plan's new state. */
 static int admit_vote(const struct api_context *c, const struct trust_command *t, struct call *call,
                       struct err *err)
 {
@@ -378,7 +378,7 @@ static int admit_policy(const struct api_context *c _unused_, const struct trust
         return -(int)err->code;
     if (policy.verb == LIBRARY_SWITCH && strcmp(policy.policy, ADMIN_DRAIN_POLICY) == 0)
         return err_set(err, ERR_CONFLICT,
-                       "%s runs only while a user drains a host, so it is always manual or auto",
+                       "%s runs only during drains, so its level must be manual or auto",
                        policy.policy);
     call->answer = receipt(t, "policy", policy.policy);
     json_object_set_new(call->answer, "digest", json_string(policy.digest));
@@ -435,7 +435,7 @@ static int admit_settings(const struct api_context *c _unused_, const struct tru
 #define ADMIT(family, rows, admit, apply) [family] = (admit),
 static admit_function *const admit_functions[] = {COMMAND_FAMILIES(ADMIT)};
 
-/* ---- from the request to the proposal ---- */
+/* ---- verifying a command and proposing it to the voters ---- */
 
 #define VERSION(verb, type, route, roles, since, members) {type, since},
 #define VERSIONS(family, ROWS, admit, apply) ROWS(VERSION)
@@ -475,7 +475,7 @@ static int admit(const struct api_context *c, const struct api_request *r, const
 
     const struct command_row *row = command_find(command_type(t), &family);
     if (row == NULL)
-        return command_err_unsupported(command_type(t), err);
+        return command_set_unsupported_error(command_type(t), err);
     if (strcmp(row->route, route) != 0 || family == FAMILY_SHELL)
         return err_set(err, ERR_INVALID, "a signed \"%s\" command cannot be sent to %s", row->type,
                        r->path);

@@ -129,7 +129,7 @@ static json_t *vm_json(const struct api_context *c, const Skein__VmRecord *vm)
     json_t *holders = json_array();
     for (size_t i = 0; i < vm->n_holders; i++)
         json_array_append_new(holders, json_string(vm->holders[i]->host));
-    bool waits = api_ha_waits(c, vm, &err);
+    bool waits = api_ha_restart_is_blocked(c, vm, &err);
     return json_pack(
         "{s:s, s:s, s:s, s:s, s:b, s:o, s:o, s:b, s:I, s:o, s:o, s:o}", "name", vm->name, "uuid",
         vm->uuid, "host", vm->host, "availability", availability_of(c, vm), "protected",
@@ -281,7 +281,7 @@ int api_show_definition(const struct api_context *c, const struct api_request *r
 
 /* ---- signed commands ---- */
 
-/* The voters compare a signed selector exactly, so "tier = gold" would protect no VM. */
+/* Refuses a selector such as "tier = gold", which would match no VM because of its spaces. */
 static int check_selector(const char *selector, struct err *err)
 {
     _cleanup_json_ json_t *list = json_array();

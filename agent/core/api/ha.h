@@ -15,11 +15,12 @@ int api_check_ha(const struct api_context *c, const struct ha_command *command, 
 /* ---- api/ha_waits.c ---- */
 
 /* Returns true if the protected VM is down and its restart is blocked. *ret_why is the reason. */
-bool api_ha_waits(const struct api_context *c, const Skein__VmRecord *vm, struct err *ret_why);
+bool api_ha_restart_is_blocked(const struct api_context *c, const Skein__VmRecord *vm,
+                               struct err *ret_why);
 
 /* ---- api/ha_protection.c ---- */
 
-void api_add_ha_protection(const struct api_context *c, json_t *ha); /* into GET /v1/ha */
+void api_add_ha_protection(const struct api_context *c, json_t *ha); /* for GET /v1/ha */
 /* Adds "at_risk" to the HA summary of the status, and adds the related findings to health. */
 void api_check_ha_protection(const struct api_context *c, json_t *summary, json_t *health);
 void api_write_ha_risk_metrics(const struct api_context *c, struct buf *b);

@@ -66,7 +66,7 @@ static size_t check_loss(const struct api_context *c, const Skein__HostRecord *h
 {
     _cleanup_(names_done) struct names names = {0};
     const struct view_host *seen = view_find(c->view, h->host);
-    if (!remembered_host(seen, c->step->conf)) /* the host's next report ends the loss */
+    if (!remembered_host(seen, c->step->conf)) /* the host is reachable again */
         return 0;
     FOR_EACH_OF (Skein__VmRecord, vm, ha_vms_of, state_ha(c->state), h->host)
         if (vm->protect && ha_holder(vm, h->host) != NULL)
@@ -102,7 +102,7 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
     struct err waits = {0}, err;
     size_t crashed = 0, restarting = 0;
     for (size_t i = 0; i < n; i++) {
-        bool is_waiting = api_ha_waits(c, vms[i], &err);
+        bool is_waiting = api_ha_restart_is_blocked(c, vms[i], &err);
         names_add(&names, vms[i]);
         crashed += vms[i]->state == HA_RECORD(CRASHED);
         restarting += vms[i]->protect && !is_waiting;
@@ -177,7 +177,7 @@ static void check_by_host(const struct api_context *c, list_vms *list, check_vms
 
 /* ---- protection ---- */
 
-/* Returns the number of protected VMs. unprotected: running VMs that the consent selects. */
+/* Returns the number of protected VMs, and lists the selected VMs that HA cannot protect. */
 static size_t count_coverage(const struct ha *ha, struct names *unprotected)
 {
     size_t n = 0;
@@ -223,7 +223,7 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
         if (ha_is_lost(host) && !ha_is_proven_lost(host))
             unproven += check_loss(c, host, health);
     check_by_host(c, ha_down_vms, check_down_on_host, health);
-    check_by_host(c, ha_faulty_vms, check_faults_on_host, health);
+    check_by_host(c, ha_list_faulty_vms, check_faults_on_host, health);
     size_t protected_vms = count_coverage(ha, &unprotected);
     if (ha_consent(ha) != NULL)
         check_protection(c, &unprotected, health);

@@ -14,7 +14,7 @@ static json_t *verdict_of(const struct protection *p, const Skein__VmRecord *vm)
     return p != NULL && protection_covers(vm) ? json_object_get(p->vms, vm->uuid) : NULL;
 }
 
-/* Returns a new list of the predicted restart failures of VMs that are still protected and run. */
+/* Returns a new list of the predicted restart failures, limited to running, protected VMs. */
 static json_t *list_shortfalls(const struct api_context *c, const struct protection *p)
 {
     const json_t *all = json_object_get(p->outcome, "shortfalls");
@@ -63,7 +63,7 @@ static json_t *capacity_json(const struct api_context *c, const struct protectio
 
 void api_add_ha_protection(const struct api_context *c, json_t *ha)
 {
-    const struct protection *p = leader_protection(c->duty, c->state);
+    const struct protection *p = leader_get_restart_check(c->duty, c->state);
     JSON_EACH (vm, json_object_get(ha, "vms"))
         put_vm(c, p, vm);
     json_object_set_new(ha, "capacity", p != NULL ? capacity_json(c, p) : json_null());
@@ -71,7 +71,7 @@ void api_add_ha_protection(const struct api_context *c, json_t *ha)
 
 /* ---- findings and metrics ---- */
 
-/* Builds one finding from one host's entries, starting at *at. The first entry gives the remedy. */
+/* Builds the finding for the host of shortfalls[*at], and advances *at past that host's entries. */
 static json_t *host_finding(const json_t *shortfalls, size_t *at)
 {
     const json_t *first = json_array_get(shortfalls, *at);
@@ -124,7 +124,7 @@ static void check_orders(const struct api_context *c, const struct protection *p
 
 void api_check_ha_protection(const struct api_context *c, json_t *summary, json_t *health)
 {
-    const struct protection *p = leader_protection(c->duty, c->state);
+    const struct protection *p = leader_get_restart_check(c->duty, c->state);
     _cleanup_json_ json_t *shortfalls = p != NULL ? list_shortfalls(c, p) : NULL;
     json_object_set_new(summary, "at_risk", json_integer((json_int_t)json_array_size(shortfalls)));
     if (p == NULL)
@@ -140,7 +140,7 @@ void api_check_ha_protection(const struct api_context *c, json_t *summary, json_
 
 void api_write_ha_risk_metrics(const struct api_context *c, struct buf *b)
 {
-    const struct protection *p = leader_protection(c->duty, c->state);
+    const struct protection *p = leader_get_restart_check(c->duty, c->state);
     _cleanup_json_ json_t *shortfalls = p != NULL ? list_shortfalls(c, p) : NULL;
     if (api_leads(c))
         metrics_single(b, "skein_ha_at_risk_vms", "gauge",

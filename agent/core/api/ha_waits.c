@@ -1,4 +1,4 @@
-/* api/ha_waits.c - why a protected VM is still down. */
+/* api/ha_waits.c - explains why a protected VM has not been restarted yet. */
 #include "agent/core/api/ha.h"
 #include "agent/core/ha/failures.h"
 #include "proto/base/shell.h"
@@ -14,8 +14,8 @@ static bool is_starting(const struct api_context *c, const Skein__VmRecord *vm,
 static int explain_crash(const Skein__VmRecord *vm, struct err *err)
 {
     const struct shell_line command =
-        shell_line("skein ha restart %s", shell_vm_arg(vm->name, vm->uuid));
-    if (ha_is_down_by_crash(vm))
+        shell_format_command("skein ha restart %s", shell_vm_arg(vm->name, vm->uuid));
+    if (ha_vm_is_down_after_crash(vm))
         return err_set(err, ERR_DENIED,
                        "VM %s has crashed %zu times within an hour, so Skein no longer restarts "
                        "it; to start it, run: %s",
@@ -58,7 +58,8 @@ static int explain_attempts(const struct api_context *c, const Skein__VmRecord *
     return 0;
 }
 
-bool api_ha_waits(const struct api_context *c, const Skein__VmRecord *vm, struct err *ret_why)
+bool api_ha_restart_is_blocked(const struct api_context *c, const Skein__VmRecord *vm,
+                               struct err *ret_why)
 {
     if (!vm->protect || (vm->state != HA_RECORD(INTERRUPTED) && vm->state != HA_RECORD(CRASHED)))
         return false;

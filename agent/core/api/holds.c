@@ -8,7 +8,7 @@
 #include "proto/json_read.h"
 #include "proto/local_hold.h"
 
-/* Takes ownership of reason. until is 0 if unknown. Returns the new row, which the list owns. */
+/* Appends a row to the list and returns the row. Takes ownership of reason. until: 0 if unknown. */
 static json_t *add_row(json_t *list, const json_t *vm, const char *source, msec until,
                        json_t *reason)
 {
@@ -21,7 +21,7 @@ static json_t *add_row(json_t *list, const json_t *vm, const char *source, msec 
     return row;
 }
 
-/* Adds a row for each hold on the VM. The snapshot contains only the latest expiry time. */
+/* Adds a row for each hold on the VM, with the source and the expiry time of the hold. */
 static void add_holds(const struct api_context *c, const json_t *vm, json_t *list)
 {
     const struct moment *now = &c->step->now;
@@ -34,7 +34,7 @@ static void add_holds(const struct api_context *c, const json_t *vm, json_t *lis
     uint64_t metadata = 0;
     if (detail != NULL)
         metadata =
-            MIN(admin_reported_holds(admin, detail, now->wall).metadata_ms, (uint64_t)TIME_MAX);
+            MIN(admin_get_reported_holds(admin, detail, now->wall).metadata_ms, (uint64_t)TIME_MAX);
     if ((msec)metadata > explained) {
         add_row(list, vm, "metadata", (msec)metadata,
                 json_string("hold_until in the VM's libvirt metadata"));
@@ -50,14 +50,14 @@ static void add_holds(const struct api_context *c, const json_t *vm, json_t *lis
         add_row(list, vm, "migration", until, json_string("a user has migrated the VM"));
 }
 
-/* Each policy has its own cooldown. The row shows the longest one. */
+/* Adds a row if the VM is in the cooldown of `policy`, the policy with the longest cooldown. */
 static void add_cooldown(const struct api_context *c, const json_t *vm, const json_t *policy,
                          json_t *list)
 {
     if (policy == NULL || text_at(vm, "last_move") == NULL)
         return;
-    msec until = fit_cooldown_end(time_at(vm, "last_move"), number_at(vm, "moves_24h"),
-                                  number_at(policy, "cooldown_ms"));
+    msec until = fit_get_cooldown_end(time_at(vm, "last_move"), number_at(vm, "moves_24h"),
+                                      number_at(policy, "cooldown_ms"));
     if (until > moment_world(&c->step->now))
         add_row(list, vm, "cooldown", until,
                 json_sprintf("policy %s waits after a migration", text_of(policy, "name")));

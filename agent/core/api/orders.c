@@ -95,7 +95,7 @@ static json_t *plans_json(const struct api_context *c, const char *host, json_t 
     json_t *list = json_array();
     bool read = false;
     FOR_EACH_PLAN_NEWEST_FIRST (p, c->state) {
-        if (strcmp(p->body->policy, leader_drain_policy(c->duty)) != 0 ||
+        if (strcmp(p->body->policy, leader_get_drain_policy(c->duty)) != 0 ||
             plan_state_ended(p->state))
             continue;
         if (FIND_BY_TEXT(p->body->moves, p->body->n_moves, from, host) != NULL)
@@ -115,7 +115,7 @@ static void add_outcome(const struct api_context *c, json_t *o, json_t *blocked,
 {
     _cleanup_json_ json_t *duty = leader_status(c->duty);
     JSON_EACH (policy, json_object_get(duty, "policies")) {
-        if (!text_is(text_at(policy, "name"), leader_drain_policy(c->duty)))
+        if (!text_is(text_at(policy, "name"), leader_get_drain_policy(c->duty)))
             continue;
         add_blocked(blocked, json_object_get(policy, "refused"), vms);
         json_object_set(o, "outcome", json_object_get(policy, "outcome"));
@@ -172,7 +172,7 @@ int api_show_maintenance(const struct api_context *c, const struct api_request *
     json_t *list = json_array();
     FOR_EACH_OF (Skein__HostAdmin, host, admin_hosts, state_admin(c->state))
         json_array_append_new(list, host_json(c, host));
-    *ret = json_pack("{s:o, s:s}", "hosts", list, "policy", leader_drain_policy(c->duty));
+    *ret = json_pack("{s:o, s:s}", "hosts", list, "policy", leader_get_drain_policy(c->duty));
     return 0;
 }
 
@@ -290,9 +290,9 @@ static json_t *names_of(const struct api_context *c, const json_t *uuids)
 
 static void put_rule_state(const struct api_context *c, const Skein__Rule *r, json_t *o)
 {
-    const char *suspension = rulebook_suspension(r, c->step->now.wall), *word = "unknown";
+    const char *suspension = rulebook_get_suspension(r, c->step->now.wall), *word = "unknown";
     const char *mode = suspension != NULL ? suspension : text_or(o, "rule.enforcement", "must");
-    const json_t *state = leader_rule_state(c->duty, r->name);
+    const json_t *state = leader_get_rule_state(c->duty, r->name);
     if (strcmp(mode, "off") == 0)
         word = "off";
     else if (state != NULL)

@@ -8,13 +8,13 @@
 #define GROWTH 5    /* of the list, each time the policies object to all of its hosts */
 #define SHARE_MAX 4 /* a list has at most one in this many of the cluster's hosts */
 #define WARM_NEIGHBOUR_CELSIUS 70
-/* A host may be short of memory at these percentages, which are below balance's defaults. */
+/* Thresholds in percent for a host that is short of memory, below the balance policy's defaults. */
 #define SHORT_MEMORY_USE 75
 #define SHORT_MEMORY_PRESSURE 5
 
 static void add_once(json_t *names, json_t *name)
 {
-    if (!json_has_text(names, json_string_value(name)))
+    if (!json_list_contains(names, json_string_value(name)))
         json_array_append(names, name);
 }
 
@@ -25,7 +25,7 @@ static void add_samples(struct shortlist *s, size_t n)
     for (size_t i = 1, at = 0; i <= n; i++) {
         at = MAX(at, all * i * i * i / cube);
         while (at < all &&
-               json_has_text(s->hosts, json_string_value(json_array_get(s->candidates, at))))
+               json_list_contains(s->hosts, json_string_value(json_array_get(s->candidates, at))))
             at++;
         if (at < all)
             json_array_append(s->hosts, json_array_get(s->candidates, at));
@@ -144,7 +144,7 @@ json_t *shortlist_context(const struct shortlist *s, const struct place_job *job
 static void keep_judged(json_t *ranking, const json_t *judged)
 {
     for (size_t i = json_array_size(ranking); i-- > 0;)
-        if (!json_has_text(judged, text_at(json_array_get(ranking, i), "host")))
+        if (!json_list_contains(judged, text_at(json_array_get(ranking, i), "host")))
             json_array_remove(ranking, i);
 }
 
@@ -178,7 +178,7 @@ enum shortlist_outcome shortlist_decide(struct shortlist *s, struct place_job *j
         return SHORTLIST_TOO_SHORT;
     _cleanup_json_ json_t *answer = place_run(job, &(struct place_policies){.terms = terms});
     JSON_EACH (item, json_object_get(answer, "hosts"))
-        if (!json_has_text(judged, json_string_value(item)))
+        if (!json_list_contains(judged, json_string_value(item)))
             return extend(s, job, answer);
     if (guarded)
         keep_judged(json_object_get(answer, "ranking"), judged);

@@ -21,9 +21,9 @@ void shortlist_done(struct shortlist *s);
  * if no host passes the checks that need no policy. */
 bool shortlist_begin(struct shortlist *s, struct place_job *job);
 
-/* Returns a new reference to the hosts that the policies must see: the shortlist, the hosts of the
- * VMs that the request names, the hosts with the least free memory, and either the warm hosts in
- * the same racks or all hosts of `racks`. */
+/* Returns a new reference to the hosts that the policies need to evaluate the request: the
+ * shortlist, the hosts of the VMs that the request names, the hosts with the least free memory, and
+ * either the warm hosts in the shortlist's racks or all hosts of `racks`. */
 json_t *shortlist_context(const struct shortlist *s, const struct place_job *job);
 
 enum shortlist_outcome {

@@ -22,8 +22,8 @@
 #define CACHE_MS 200
 #define CACHE_MS_PER_HOST 10
 #define CACHE_MS_MAX 20000
-/* Up to this many hosts, the policies judge every host for every request. In a larger cluster, VMs
- * with the same size, tags and owner share the policies' terms for a whole snapshot. */
+/* Up to this cluster size, the policies evaluate every host for every placement request. In a
+ * larger cluster, their results are cached per snapshot for VMs with equal size, tags and owner. */
 #define EXACT_HOSTS 32
 #define TERMS_MAX 64
 /* Up to this many hosts, a model is built quickly, so it is kept only for a while after a request.
@@ -236,8 +236,8 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
         seconds = 0;
         json_object_set_new(answer, "plan", json_string(plan));
     }
-    for (size_t i = 0; i < n && seconds > 0; i++) /* the reservation keeps the host awake */
-        reservations_keep_awake(r, json_string_value(json_array_get(hosts, i)), 0);
+    for (size_t i = 0; i < n && seconds > 0; i++) /* a reserved host stays up anyway */
+        reservations_keep_host_up(r, json_string_value(json_array_get(hosts, i)), 0);
     json_t *wake = json_object_get(answer, "wake");
     if (json_is_object(wake) && w->may_reserve && job->reserve_s > 0)
         leader_wake_for_placement(c->duty, c->step, c->view, c->state, wake);
@@ -399,7 +399,7 @@ static bool serve_from_model(struct api_placements *p, struct api_context *c)
     _cleanup_json_ json_t *policies = leader_placement_policies(c->duty, c->state);
     bool consults =
         !job->skip_policies && job->kind != PLACE_EXISTS && json_array_size(policies) > 0;
-    /* The policies must also judge the hosts in standby, which are never on a shortlist. */
+    /* Use the whole cluster if no shortlist is possible, or if only standby hosts could help. */
     if (consults && (!shortlist_begin(&w->shortlist, job) ||
                      (json_array_size(w->shortlist.hosts) == 0 && wake_has_candidate(job->base)))) {
         place_job_done(job);

@@ -75,7 +75,7 @@ int api_show_policies(const struct api_context *c, const struct api_request *r _
         if (library_find(state_library(c->state), shipped_name(i)) == NULL)
             json_array_append_new(available, json_string(shipped_name(i)));
     *ret = json_pack("{s:o, s:o, s:o}", "policies", list, "available", available, "paused",
-                     signer_json(library_get_pause(state_library(c->state))));
+                     signer_json(library_get_pause_command(state_library(c->state))));
     return 0;
 }
 

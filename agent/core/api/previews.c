@@ -1,11 +1,11 @@
-/* api/previews.c - POST /v1/previews: the leader's worker answers a planning request
- * (planner/core/plan_request.h), and nothing is stored.
+/* api/previews.c - POST /v1/previews: the leader's worker computes a plan for a request
+ * (planner/core/plan_request.h) without storing the plan.
  *
- * A forecast can take longer than an API call may. The caller then gets {"pending": true} and
- * repeats the request, which picks up the same preview.
+ * A forecast can take longer than the API timeout. The caller then gets {"pending": true} and
+ * repeats the request, which attaches to the running preview.
  *
- * The kind "version" makes no plan. The worker loads a policy with other parameters, so that a
- * client without Lua, such as the console, can check a version before a user signs it. */
+ * A request of the kind "version" only loads a policy with new parameters, so that a client without
+ * Lua, such as the console, can validate a policy version before a user signs it. */
 #include "agent/core/api/api_priv.h"
 #include "agent/core/fleet/site_refusals.h"
 #include "agent/core/leader/placement.h"
@@ -17,20 +17,20 @@
 #include "proto/json_read.h"
 
 #define QUEUE_MAX 64
-#define REQUEST_MAX (512u << 10) /* bytes; enough for the UUIDs of 13,000 VMs */
+#define REQUEST_MAX (512u << 10) /* bytes; a request can list the UUIDs of 13,000 VMs */
 #define PENDING_MARGIN_MS 3000   /* reply "pending" this long before the caller's deadline */
 #define RETURN_MS 10000          /* a preview is kept this long for its caller's next request */
-/* A new leader gets this long to receive the VMs of all hosts. */
+/* How long a preview waits for a new leader to receive the VM lists of all hosts. */
 #define REPORTS_WAIT_MS 6000
 
 struct preview {
-    json_t *request; /* as the caller sent it */
+    json_t *request; /* the request as the caller sent it */
     bool is_forecast;
     json_t *source; /* for the kind "version": the policy source with the new parameters */
     struct caller caller;
     bool has_caller;
-    msec since;      /* mono: when the first request arrived */
-    msec kept_until; /* mono: when the preview expires if no caller is waiting */
+    msec since;      /* monotonic time at which the first request arrived */
+    msec kept_until; /* monotonic time at which the preview expires if no caller waits */
     uint64_t token;  /* identifies the worker's job; 0 if no job is running */
     bool has_ended;
     json_t *outcome; /* the result; NULL if the preview failed (see `failure`) */
@@ -55,7 +55,7 @@ static bool asks_for_version(const json_t *request)
     return strcmp(text_of(request, "kind"), "version") == 0;
 }
 
-/* The version that ran last, which skein policy auto would activate. NULL if there is none. */
+/* Returns the policy version that ran last, which skein policy auto would activate, or NULL. */
 static const Skein__PolicyVersion *current_version(const Skein__PolicyRecord *record)
 {
     if (record == NULL)
@@ -66,7 +66,7 @@ static const Skein__PolicyVersion *current_version(const Skein__PolicyRecord *re
     return record->active != NULL ? record->active : record->retired;
 }
 
-/* Starts from the shipped policy if the cluster stores no version. */
+/* Prepares a trial run of the stored policy, or else the shipped one, with the new parameters. */
 static int version_evaluation(const struct api_context *c, struct preview *p,
                               struct evaluation **ret, struct err *err)
 {
@@ -101,19 +101,19 @@ static json_t *complete(const struct api_context *c, const json_t *asked)
     if (site != NULL && to_site != NULL)
         json_object_set_new(order, "refusals",
                             site_refusals(api_settings(c), c->view, site, to_site));
-    _cleanup_json_ json_t *roll = leader_roll_drain_options(c->state);
+    _cleanup_json_ json_t *roll = leader_get_roll_drain_options(c->state);
     if (roll != NULL && strcmp(json_string_value(json_object_get(request, "kind")), "drain") == 0)
         json_object_update(request, roll);
     leader_add_protected_vms(c->state, request);
     return request;
 }
 
-/* One forecast and one other preview run at a time, so a drain never waits for a forecast. */
+/* Checks whether the preview may start. Forecasts have their own queue and delay no other kind. */
 static bool may_begin(const struct api_previews *all, const struct preview *p,
                       const struct api_context *c)
 {
     struct err ignored;
-    if (p->token != 0 || p->has_ended || !leader_knows_drain_policy(c->duty))
+    if (p->token != 0 || p->has_ended || !leader_has_chosen_drain_policy(c->duty))
         return false;
     for (const struct preview *other = all->items; other < all->items + all->n; other++)
         if (other->is_forecast == p->is_forecast &&
@@ -192,7 +192,7 @@ bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t toke
             json_object_set(p->outcome, "source", p->source);
         if (failure->code == ERR_OK && p->outcome == NULL)
             err_set(&p->failure, ERR_INTERNAL, "the worker returned no preview");
-        leader_keep_new_shortfalls(c->duty, p->request, p->outcome);
+        leader_drop_known_ha_risks(c->duty, p->request, p->outcome);
         api_previews_tick(api, c);
         return true;
     }

@@ -267,7 +267,7 @@ static const char *ticket_wanted(const struct gate_rules *rules, const struct pl
 #define MINUTE_MS 60000
 #define WINDOWS_REPEAT_MS ((msec)8 * 86400 * 1000) /* a week, with a margin for summer time */
 
-/* The first time after `from` at which the windows of all rules are open, or `from` if none. */
+/* Returns the first time after `from` at which all rules' windows are open, or else `from`. */
 static msec next_window(const struct gate_rule *const *rules, size_t n, msec from)
 {
     for (msec at = from; at < from + WINDOWS_REPEAT_MS; at += MINUTE_MS - at % MINUTE_MS) {
@@ -280,7 +280,7 @@ static msec next_window(const struct gate_rule *const *rules, size_t n, msec fro
     return from;
 }
 
-/* {"until", "reason"} if a freeze or an approval rule delays the plan's start; otherwise null. */
+/* Returns {"until", "reason"} if a freeze or an approval rule delays the plan, or else null. */
 static json_t *delay_json(const struct api_context *c, const struct plan *plan, bool is_approved,
                           const struct gate_rule *const *rules, size_t n)
 {

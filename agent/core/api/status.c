@@ -73,7 +73,7 @@ static bool is_alone(const struct api_context *c)
 void api_no_planner(const struct api_context *c, struct err *err)
 {
     size_t n = c->step->conf->n_voters, lost = votes_lost(c);
-    size_t up = quorum_count_reached(c->view, c->step->conf, c->step->now);
+    size_t up = quorum_count_reachable(c->view, c->step->conf, c->step->now);
     bool enough = up > n / 2;
     if (enough && up - MIN(lost, up) <= n / 2) {
         err_set(err, ERR_UNAVAILABLE,
@@ -316,7 +316,7 @@ static void check_copies(const struct api_context *c, json_t *health)
     free(items);
 }
 
-/* During a migration, the VM is briefly defined on both the source and the destination. */
+/* Returns true if a plan is migrating the VM, which is then briefly defined on two hosts. */
 static bool is_in_running_plan(const struct api_context *c, const char *uuid)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, c->state)
@@ -464,7 +464,7 @@ static const Skein__VmDetail *find_backup(const struct view_host *host, struct b
     return NULL;
 }
 
-/* A drain without a deadline becomes overdue only while it waits for a backup. */
+/* Reports a drain that has missed its deadline or, without a deadline, waits long for a backup. */
 static void check_drain(const struct api_context *c, const Skein__HostAdmin *r, json_t *health)
 {
     struct blocker backup;

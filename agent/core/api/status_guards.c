@@ -35,8 +35,8 @@ static void check_metadata(const struct api_context *c, json_t *health)
 static void check_rule(const struct api_context *c, const Skein__Rule *r, bool complete,
                        json_t *health)
 {
-    _cleanup_json_ json_t *rule = rulebook_effective_rule(r, c->step->now.wall);
-    const json_t *state = leader_rule_state(c->duty, r->name);
+    _cleanup_json_ json_t *rule = rulebook_get_effective_rule(r, c->step->now.wall);
+    const json_t *state = leader_get_rule_state(c->duty, r->name);
     struct err err;
     if (rule == NULL)
         return;

@@ -51,7 +51,7 @@ static bool is_selected_by_name(const struct view_host *h, const char *item)
 
 static bool is_selected_by_domain(const struct view_host *h, const char *item)
 {
-    return failure_domain_within(
+    return failure_domain_is_within(
         h->capability != NULL ? h->capability->failure_domain : h->failure_domain, item);
 }
 

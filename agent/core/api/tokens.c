@@ -16,12 +16,12 @@ static int open_token(const struct api_context *c, const Skein__Token *token,
                         token->vote->envelope.len, c->step->now.wall, ret, err);
 }
 
-/* The certificate issuer checks this too. Checking first keeps the token from being wasted. */
+/* Checks that enough admins have approved the token, before a failed join uses the token up. */
 static int check_threshold(const struct api_context *c, const Skein__Token *token, struct err *err)
 {
     const struct node_conf *conf = c->step->conf;
     _cleanup_(trust_command_done) struct trust_command create = {0};
-    _cleanup_json_ json_t *approvals = tokens_approvals_json(token);
+    _cleanup_json_ json_t *approvals = tokens_approvals_to_json(token);
     if (trust_threshold(conf->trust) <= 1)
         return 0;
     if (open_token(c, token, &create, err) < 0)
@@ -121,7 +121,7 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
                                (size_t)(TOKENS_ID_SIZE - 1), "hash", token->hash, "envelope",
                                (const char *)token->vote->envelope.data, token->vote->envelope.len);
     REQUIRE(answer != NULL); /* envelopes are JSON, verified */
-    json_object_set_new(answer, "approvals", tokens_approvals_json(token));
+    json_object_set_new(answer, "approvals", tokens_approvals_to_json(token));
     struct call call = {.stage = CALL_PROPOSED, .caller = *caller, .answer = answer};
     call.key = effect_propose(c->step, OWNER_API, &entry);
     api_add_call(api, &call);

@@ -1,12 +1,12 @@
 /* handover.h - safely completes the migration of a VM that has no disk locks. Pure.
  *
- * If the destination's last reply is lost, libvirt resumes the source although the destination may
- * be running, and relies on a lock to stop one of them. Without a lock, Skein therefore migrates
- * the VM so that it arrives paused, and resumes it only when the source has given the VM up.
- * The source's agent does that at once. The destination's agent does it if the source's has died.
+ * If the destination's last reply is lost, libvirt resumes the source VM although the copy may be
+ * running, and relies on a disk lock to stop one of the two. Without locks, Skein therefore keeps
+ * the copy paused, and resumes the copy only after the source VM has stopped. The source's agent
+ * normally does this, and the destination's agent takes over if the source's agent has died.
  *
- * Fencing the source cannot replace that proof: a source that has resumed has changed the disks,
- * so the memory of the paused copy no longer matches them. */
+ * Fencing the source host does not make the copy safe to resume: the source VM may have run again
+ * and changed the disks, so that the memory of the paused copy no longer matches the disks. */
 #ifndef SKEIN_AGENT_CORE_BASE_HANDOVER_H
 #define SKEIN_AGENT_CORE_BASE_HANDOVER_H
 
@@ -19,11 +19,11 @@ enum handover_step {
     HANDOVER_UNCLEAR, /* the source VM has stopped, but may have run after it was copied */
 };
 
-/* Returns true if a migration has stopped the VM on the source. This is valid only right after the
- * migration, as the VM may later move to a third host. persistent: the source had a definition. */
-bool handover_source_has_ended(const struct hv_seen *source, bool persistent);
+/* Returns true if a migration has stopped the source VM. Call this only right after the migration,
+ * as the VM may move again later. `persistent` is true if the source domain was persistent. */
+bool handover_source_has_stopped(const struct hv_seen *source, bool persistent);
 
-enum handover_step handover_decide(const struct hv_seen *source, const struct hv_seen *destination,
-                                   bool persistent);
+enum handover_step handover_decide_step(const struct hv_seen *source,
+                                        const struct hv_seen *destination, bool persistent);
 
 #endif

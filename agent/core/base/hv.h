@@ -1,6 +1,6 @@
-/* hv.h - what the cores ask of a hypervisor and what it answers: plain copied structs.
- * The vtable that carries it out is agent/io/hypervisor/hypervisor.h; the calls block, and run in
- * workers. A new text, flag or enum in a job needs a line in agent/io/hostd/wire.c. */
+/* hv.h - the jobs that the pure cores submit to a hypervisor, and their results, as plain structs.
+ * Worker threads run the jobs through the blocking calls of agent/io/hypervisor/hypervisor.h. Each
+ * new string, flag or enum in a job must be added to agent/io/hostd/wire.c. */
 #ifndef SKEIN_AGENT_CORE_BASE_HV_H
 #define SKEIN_AGENT_CORE_BASE_HV_H
 
@@ -123,8 +123,8 @@ enum hv_kind {
     HV_MANAGER, /* holder of another manager's credentials: call -> facts, carried */
     HV_TELL,    /* this host's part of what its manager knows is now facts */
     HV_DEFINITION, /* the definition of move.uuid, for the VM inventory -> definition */
-    HV_REACH, /* leader: succeeds if every ADDRESS:PORT in the job's definition (a space-separated
-               * list) accepts a TCP connection */
+    HV_REACH,      /* on the leader: tests that each ADDRESS:PORT in the job's `definition` (a
+                      space-separated list) accepts a TCP connection */
     HV_KINDS
 };
 
@@ -164,20 +164,20 @@ struct hv_move {
     bool persistent;                     /* define at the destination, undefine here */
     struct migration_choice how;
     struct site_map map;
-    bool unlocked;            /* the VM may migrate without disk locks */
-    bool handover;            /* the VM arrives paused and is resumed later (base/handover.h) */
-    bool discards;            /* HANDOVER: remove the paused copy instead of resuming it */
-    bool recover;             /* goes on with a post-copy that broke */
-    bool starts;              /* ADMIT: the VM is started, not migrated */
-    bool restarts;            /* DESCRIBE, START: the VM ran on a host that was lost, so its disks,
-                               * NVRAM and TPM state must be on shared storage */
-    bool privileged;          /* DESCRIBE, START: the definition may give access to the host */
-    bool autostart;           /* START, with a definition: set the autostart flag */
-    bool console_password;    /* START, with a definition: give the console a random password */
-    enum hv_forget forget;    /* FORGET */
-    bool arrived;             /* TRANSFER: the VM is at the destination */
-    bool confirms;            /* LOOK_REMOTE: for skein-hostd; `to` must not be this host */
-    uint32_t bandwidth_mib_s; /* its share now, within how's; 0: no limit */
+    bool unlocked;         /* the VM may migrate without disk locks */
+    bool handover;         /* the VM arrives paused and is resumed later (base/handover.h) */
+    bool discards;         /* HANDOVER: remove the paused copy instead of resuming it */
+    bool recover;          /* goes on with a post-copy that broke */
+    bool starts;           /* ADMIT: the VM is started, not migrated */
+    bool restarts;         /* DESCRIBE, START: the VM ran on a host that was lost, so its disks,
+                            * NVRAM and TPM state must be on shared storage */
+    bool privileged;       /* DESCRIBE, START: the domain XML may give the VM access to the host */
+    bool autostart;        /* START, with a definition: set the autostart flag */
+    bool console_password; /* START, with a definition: give the console a random password */
+    enum hv_forget forget; /* FORGET */
+    bool arrived;          /* TRANSFER: the VM is at the destination */
+    bool confirms;         /* LOOK_REMOTE: a check by skein-hostd; `to` must be another host */
+    uint32_t bandwidth_mib_s;   /* its share now, within how's; 0: no limit */
     uint32_t first_downtime_ms; /* to begin with, where HV_TUNE can allow more; 0: how's */
     uint32_t timeout_ms;        /* abort after this; 0: never */
     char sources[HV_NAME_MAX];  /* OPEN, CLOSE: addresses, separated by blanks */
@@ -270,10 +270,10 @@ struct hv_job {
     struct fence_call *fence;   /* FENCE; likewise */
     Skein__ManagerFacts *facts; /* TELL; likewise */
     Skein__Sought *sought;      /* OBSERVE: files to look for, or NULL; likewise */
-    /* What allows the job, for the root process that verifies it again (agent/io/hostd/guard.h).
-     * Both are owned by the job, and may be NULL. */
+    /* The signed authorization of the job, which skein-hostd verifies again
+     * (agent/io/hostd/guard.h). The job owns both members, and either may be NULL. */
     Skein__StartAction *action; /* the plan, its approvals and the permit */
-    Skein__Vote *command;       /* a signed command, or else the consent to high availability */
+    Skein__Vote *command;       /* a signed command, or the command that enabled HA */
 };
 
 struct hv_result {

@@ -22,7 +22,7 @@ msec renew_at(const struct renew *r)
     return MAX(at, r->tried_at + MIN(pause, RENEW_RETRY_MAX_MS));
 }
 
-bool renew_can_wait(const struct renew *r, msec now)
+bool renew_can_be_postponed(const struct renew *r, msec now)
 {
     return r->superseded_at == 0 && r->not_after - now > (r->not_after - r->not_before) / 6;
 }

@@ -28,8 +28,8 @@ struct renew {
 /* Wall clock: not before that, then as soon as can be. */
 msec renew_at(const struct renew *r);
 
-/* True if a renewal that is due can be postponed: more than a sixth of the certificate's life is
- * left, and no root CA rotation waits for the renewal. */
-bool renew_can_wait(const struct renew *r, msec now);
+/* Returns true if a due renewal can be postponed: more than 1/6 of the certificate's lifetime is
+ * left, and no root CA rotation is waiting for the renewal. */
+bool renew_can_be_postponed(const struct renew *r, msec now);
 
 #endif

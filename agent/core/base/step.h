@@ -94,7 +94,7 @@ struct node_conf {
     unsigned limit_total, limit_inflow, limit_outflow; /* migrations at once: fleet, host in, out */
     unsigned limit_per_hour; /* moves that nobody waits for; 0: by how many VMs run */
     milli limit_gain;        /* what they must save for what they cost */
-    unsigned limit_min_up_s; /* a woken host stays up this long */
+    unsigned limit_min_up_s; /* minimum uptime of a host after a wake-up */
     uint32_t limit_mib_s;    /* of all migrations that leave this host together; 0: none */
     msec observe_every, summary_every, detail_every, evaluate_every;
     /* What a policy wants becomes a plan only when it was wanted in so many evaluations in a row,
@@ -181,14 +181,14 @@ struct evaluation {
     size_t snapshot_len;
     unsigned *snapshot_holders; /* see snapshot_share() */
     char snapshot_digest[HASH_HEX_SIZE];
-    char *policy; /* name of the policy; NULL for a request that involves none */
+    char *policy; /* name of the policy; NULL if the request needs no policy */
     char *source; /* its text; owned */
     size_t source_len;
     bool shadow;       /* nothing is done with the answer: it can wait */
-    bool is_trial;     /* only test the policy, without a snapshot; the result is its manifest */
-    json_t *request;   /* planner/core/plan_request.h; owned. NULL asks for the policy's plan */
+    bool is_trial;     /* only load the policy and return its manifest; needs no snapshot */
+    json_t *request;   /* owned; see planner/core/plan_request.h. NULL: run the policy */
     char *validate;    /* no plan: does the policy still allow these moves (JSON)? Owned, or NULL */
-    const char *class; /* "placement" if `validate` describes a placement instead */
+    const char *class; /* "placement" if `validate` holds a placement, not a plan */
     msec at;           /* wall */
     uint64_t seed;
 };
@@ -239,7 +239,7 @@ void effect_dial(struct step *s, enum effect_kind kind, const char *key); /* DIA
 /* NULL: the first group that this host vouched for cannot be any more. */
 void effect_voters(struct step *s, const Skein__VoterGroups *lineage);
 void effect_yield(struct step *s, const char *host);
-/* The effect's data is the task, followed by the packed question. */
+/* Emits a rolling update task. The effect's data is `task`, followed by the packed `ask`. */
 void effect_roll(struct step *s, const char *asker, const struct roll_task *task,
                  const Skein__RollAsk *ask);
 void effect_notice(struct step *s, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
@@ -278,7 +278,7 @@ struct evaluated {
     size_t body_len;
     char *nothing;  /* why there is no plan */
     char *refusals; /* of evaluation.validate: JSON [{"action", "code", "message"}] */
-    char *outcome;  /* of evaluation.request: JSON (planner/worker/plan/planning_priv.h) */
+    char *outcome;  /* JSON result of evaluation.request (worker/plan/planning_priv.h) */
     char *health;   /* JSON of the policy's health, or NULL */
     /* What the policy asks to be wanted before it becomes a plan; see node_conf. */
     unsigned agreement;

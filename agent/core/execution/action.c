@@ -160,7 +160,7 @@ void action_audit_what(const struct action *a, struct step *s, const char *what)
     action_audit(a, s, event);
 }
 
-Skein__StartAction *action_evidence(const struct action *a)
+Skein__StartAction *action_get_authorization(const struct action *a)
 {
     Skein__StartAction start = SKEIN__START_ACTION__INIT;
     if (!a->record->has_body)
@@ -173,7 +173,7 @@ Skein__StartAction *action_evidence(const struct action *a)
     return CODEC_COPY(&start);
 }
 
-/* These jobs are repeated often, and change nothing. */
+/* Returns true for read-only jobs, which are repeated often. */
 static bool is_query(enum hv_kind kind)
 {
     return kind == HV_OBSERVE || kind == HV_LOOK || kind == HV_LOOK_REMOTE || kind == HV_PROGRESS ||
@@ -189,20 +189,20 @@ uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind)
     if ((kind == HV_DESCRIBE || kind == HV_START) && a->definition != NULL)
         job.definition = xstrdup(a->definition);
     if (!is_query(kind))
-        job.action = action_evidence(a);
+        job.action = action_get_authorization(a);
     return effect_job(s, OWNER_EXEC, &job);
 }
 
-void action_look(struct action *a, struct step *s)
+void action_query_vm(struct action *a, struct step *s)
 {
     a->look_job = action_job(a, s, a->type == PLAN_COPY_STORAGE ? HV_DISK_LOOK : HV_LOOK);
     a->round_mono = s->now.mono;
 }
 
-void action_watch(struct action *a, struct step *s)
+void action_poll_vm(struct action *a, struct step *s)
 {
     if (s->now.mono - a->round_mono >= EXEC_WATCH_EVERY)
-        action_look(a, s);
+        action_query_vm(a, s);
 }
 
 void action_free(struct action *a)
@@ -312,7 +312,7 @@ bool action_may_begin(struct exec *e, struct action *a, struct step *s)
 {
     struct err err;
     const Skein__Freeze *freeze = admin_freeze(state_admin(e->state), s->now.wall);
-    if (a->type == PLAN_START || a->type == PLAN_WAKE) /* voters checked the plan's class */
+    if (a->type == PLAN_START || a->type == PLAN_WAKE) /* the voters check the freeze for these */
         freeze = admin_find_ha_freeze(state_admin(e->state), s->now.wall);
     if (freeze == NULL)
         /* else the next tick forgets it, or looks again when the voters have answered */

@@ -19,8 +19,8 @@
 #define EXEC_TIDY_PATIENCE 60000   /* to get a definition removed that is only in the way */
 #define EXEC_STOOD_STILL 1000      /* without a tick */
 #define EXEC_WATCH_EVERY 10000     /* between looks at what an operator must see to */
-#define EXEC_HANDOVER_AGAIN 3000   /* between attempts to resume or remove a paused copy */
-#define EXEC_HANDOVER_RECENT 60000 /* after STARTED; too short for a failure and a second move */
+#define EXEC_HANDOVER_AGAIN 3000   /* interval between attempts to resume or remove a paused copy */
+#define EXEC_HANDOVER_RECENT 60000 /* a VM cannot fail and migrate again within this time */
 #define EXEC_KEEP (24 * 3600000LL) /* a reported end is remembered: permits live minutes */
 
 /* So long both sides must show the same before "it stayed". */
@@ -39,7 +39,7 @@ struct action_way;
 /* For a handover: the VM's state on the source when first observed after the migration job. */
 enum source_end {
     SOURCE_END_UNSEEN,
-    SOURCE_END_WATCHED,  /* not observed yet, but this process has adopted the migration job */
+    SOURCE_END_WATCHED,  /* not observed yet; this process monitors the migration job */
     SOURCE_END_PROVEN,   /* the migration stopped the source VM, so the copy may run */
     SOURCE_END_UNPROVEN, /* the source VM kept running, or was observed too late */
 };
@@ -99,7 +99,7 @@ struct restart {
     msec down_since;      /* wall */
     uint64_t fingerprint; /* of the record */
     uint64_t claim;       /* the reporter's handle; 0: none */
-    Skein__HostSigned *definition; /* owned; as the VM's last host signed it */
+    Skein__HostSigned *definition; /* owned; the domain XML, signed by the VM's last host */
     bool claiming;                 /* the start waits for the claim's result */
 };
 
@@ -227,12 +227,12 @@ bool action_is_late(const struct action *a, const struct step *s); /* for its ow
 void action_late(const struct action *a, struct err *err);         /* ... in words */
 /* What is told of it now; borrows from the action. */
 Skein__ActionReport action_report(const struct action *a, const struct step *s);
-/* The plan, approvals and permit for hv_job.action; NULL once the action has ended. */
-Skein__StartAction *action_evidence(const struct action *a);
+/* Returns the action's plan, approvals and permit for hv_job.action, or NULL after it has ended. */
+Skein__StartAction *action_get_authorization(const struct action *a);
 uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind);
-void action_look(struct action *a, struct step *s);  /* at the VM or its disk, on this host */
-void action_watch(struct action *a, struct step *s); /* the same, every EXEC_WATCH_EVERY */
-/* Enters RUNNING. The journal is durable before the shell starts any job of this step. */
+void action_query_vm(struct action *a, struct step *s); /* queries the VM or disk on this host */
+void action_poll_vm(struct action *a, struct step *s);  /* calls the above periodically */
+/* Moves the action to RUNNING. The journal entry is on disk before any job of this step starts. */
 void action_begin(struct exec *e, struct action *a, struct step *s, const char *why);
 /* Nothing was started: forget it, tell who asked; a is freed. */
 void action_forget(struct exec *e, struct step *s, struct action *a, const struct err *err);
@@ -264,7 +264,7 @@ void move_confirm(struct exec *e, struct action *a, struct step *s);
 bool move_may_begin(const struct exec *e, struct action *a, struct step *s);
 bool move_tick(struct exec *e, struct action *a, struct step *s);
 bool move_hv(struct exec *e, struct action *a, struct step *s, const struct hv_result *result);
-/* Requests capacity from the destination. sources: the addresses for its firewall, or NULL. */
+/* Asks the destination for a reservation. `sources` are addresses for its firewall, or NULL. */
 void move_send_reserve(struct action *a, struct step *s, Skein__VmDetail *vm, const char *sources);
 void move_reserved(struct exec *e, struct action *a, struct step *s, const Skein__Reply *reply);
 /* Journals the reservation of the reply. False: there is none; a refusal may have ended a. */
@@ -273,8 +273,8 @@ void move_abort(struct action *a, struct step *s);
 void move_expire(struct action *a, struct step *s); /* it has had its time */
 void move_tidy(struct action *a, struct step *s);
 void move_adopt(struct action *a, struct step *s);
-/* Asks the gate rules' hooks, by this host itself: the planner may lie. a->job is the question;
- * false: there is none to ask, or the hooks were asked before. */
+/* Runs the approval rules' hooks on this host, because the leader is not trusted. Sets a->job.
+ * Returns false if there are no hooks, or if they have already run. */
 bool move_ask_hooks(const struct exec *e, struct action *a, struct step *s);
 
 /* What people ordered since the voters confirmed, and the time: may it begin now? False: not yet,
@@ -317,7 +317,7 @@ int restart_verify(const struct exec *e, const struct step *s, const struct plan
 void restart_take(struct action *a, const Skein__VmDefinition *d, const Skein__StartAction *start);
 /* True once the voters have made this host the VM's holder. A refusal ends the action. */
 bool restart_claim(const struct exec *e, struct action *a, struct step *s);
-/* Keeps the definition of a restarted VM that may have run. Call before the result is handled. */
+/* Prevents undefining a restarted VM that may have run. Call this before handling the result. */
 void restart_keep_definition(const struct exec *e, struct action *a, const struct step *s,
                              const struct hv_result *result);
 void restart_end_claim(const struct exec *e, struct action *a);

@@ -298,7 +298,7 @@ static int check_start(const struct exec *e, const struct step *s, const Skein__
         outflow += busy && a->type == PLAN_MIGRATE;
     }
     unsigned by_hand = exec_moved_by_hand(e, s);
-    unsigned limit = concurrency_limit(s->conf, s->conf->limit_outflow, &move->how);
+    unsigned limit = concurrency_effective_limit(s->conf, s->conf->limit_outflow, &move->how);
     if (move->type == PLAN_MIGRATE && outflow + by_hand >= limit)
         return err_set(err, ERR_LIMIT, "%u VMs are leaving this host%s, and the limit is %u",
                        outflow + by_hand, by_hand > 0 ? " (including manual migrations)" : "",
@@ -442,7 +442,7 @@ void exec_hv(struct exec *e, struct step *s, const struct hv_result *result)
         bool known = a->way != NULL ? a->way->hv(e, a, s, result)
                                     : settle_hv(a, s, result) || transfer_hv(a, s, result) ||
                                           move_hv(e, a, s, result);
-        if (known && i < e->n && e->actions[i] == a) /* the result may have freed the action */
+        if (known && i < e->n && e->actions[i] == a) /* handling the result may free the action */
             hurry(e, a, s);
         if (known)
             return;

@@ -102,8 +102,8 @@ static void wait_for_job(const struct exec *e, struct action *a, struct step *s,
     action_progress(e, a, s, phase);
 }
 
-/* storage.unlocked allows only a migration with a handover, which libvirt cannot combine with
- * post-copy. An admin's exception also allows a migration without one. */
+/* Decides how a VM without disk locks migrates. storage.unlocked requires a handover, which rules
+ * out post-copy. An admin's exception also allows a migration without a handover. */
 static int choose_lock_handling(const struct exec *e, struct action *a, const struct step *s,
                                 const struct hv_seen *seen, struct err *err)
 {

@@ -8,7 +8,7 @@
 
 /* A guest that is still booting misses the request to shut down, so the request is repeated. */
 #define REPEAT_MS 10000
-/* These delays let clients fetch the result, and let the voters inform the other hosts first. */
+/* Power-off is delayed so that clients can fetch the result and all hosts learn of the shutdown. */
 #define POWER_OFF_DELAY_MS 3000
 #define POWER_OFF_DELAY_VOTER_MS 8000
 
@@ -23,7 +23,7 @@ static void verify(struct parking *p, struct step *s, const Skein__ClusterPower 
     struct cluster_command c = {0};
     struct err err;
     bool starts = power->stage == POWER_STAGE(STARTING);
-    /* An expired shutdown command must not stop VMs. A start must work even with a wrong clock. */
+    /* Check a shutdown command for expiry, but not a start, which must work with a wrong clock. */
     msec wall = starts ? (msec)power->vote->at_ms : MAX(s->now.wall, (msec)power->vote->at_ms);
     const ProtobufCBinaryData *envelope = &power->vote->envelope;
     int rc = command_open(s->conf->trust, s->conf->cluster_uuid, envelope->data, envelope->len,
@@ -31,7 +31,7 @@ static void verify(struct parking *p, struct step *s, const Skein__ClusterPower 
     if (rc == 0)
         rc = cluster_command_read(&t, &c, &err);
     if (rc < 0)
-        effect_notice(s, "this host refuses the cluster's shutdown or start: %s", err.msg);
+        effect_notice(s, "this host refuses the cluster shutdown or start command: %s", err.msg);
     p->index = power->index;
     p->is_signed = rc == 0 && c.verb == (starts ? CLUSTER_START : CLUSTER_SHUTDOWN);
     p->powers_off = c.power_off;
@@ -40,7 +40,7 @@ static void verify(struct parking *p, struct step *s, const Skein__ClusterPower 
     p->next_attempt = json_object();
 }
 
-/* A shutdown applies only to the agent instances that it lists, so a rebooted host stays up. */
+/* Returns true if the command applies to this agent. A shutdown excludes agents started later. */
 static bool takes_part(const struct step *s, const Skein__ClusterPower *power)
 {
     for (size_t i = 0; i < power->n_agents; i++)
@@ -92,7 +92,7 @@ static void power_off(struct parking *p, struct step *s, const Skein__Vote *vote
 
 void cluster_power_tick(struct parking *p, struct step *s, const struct reporter *reporter)
 {
-    const Skein__ClusterPower *power = reporter_get_cluster_power(reporter);
+    const Skein__ClusterPower *power = reporter_get_power_command(reporter);
     if (power == NULL || power->vote == NULL || !takes_part(s, power)) {
         p->index = 0;
         return;

@@ -5,20 +5,20 @@
 
 #include "agent/core/fleet/reporter.h"
 
-/* Begins as zeros. */
+/* This host's progress in a cluster shutdown or start. Initialise it with zeros. */
 struct parking {
     uint64_t index;       /* log index of the command being executed; 0: none */
     bool is_signed;       /* this host has verified the command's signature */
     bool powers_off;      /* the command requests a power-off that has not been issued yet */
     msec power_off_mono;  /* when to power off; 0: the cluster is not down yet */
     uint64_t job;         /* 0: none is running */
-    struct hv_move vm;    /* of that job */
-    json_t *next_attempt; /* owned: UUID to mono */
+    struct hv_move vm;    /* the VM that the running job starts or stops */
+    json_t *next_attempt; /* owned; maps a VM's UUID to the monotonic time of its retry */
 };
 
 void cluster_power_done(struct parking *p);
 void cluster_power_tick(struct parking *p, struct step *s, const struct reporter *reporter);
 bool cluster_power_on_result(struct parking *p, struct step *s,
-                             const struct hv_result *result); /* its job? */
+                             const struct hv_result *result); /* true if handled */
 
 #endif

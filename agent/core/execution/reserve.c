@@ -15,7 +15,7 @@
 #define CHECK_PATIENCE 15000
 /* How long the destination waits for the source to resume a paused copy, and between retries. */
 #define HANDOVER_PATIENCE 2000
-/* Within this time after its arrival, a VM cannot have migrated from the source to a third host. */
+/* A VM cannot migrate from the source to a third host within this time after its arrival here. */
 #define HANDOVER_WINDOW 20000
 
 struct reserve *reserve_new(const struct view *view, const struct state *state)
@@ -298,7 +298,7 @@ static int check_others(const struct reserve *r, const struct step *s, const str
         inflow += !arrived && !is_start(record);
     }
     unsigned overlap = move->how.link_mbps > 0; /* see leader/sites.c */
-    unsigned limit = concurrency_limit(s->conf, s->conf->limit_inflow, &move->how);
+    unsigned limit = concurrency_effective_limit(s->conf, s->conf->limit_inflow, &move->how);
     if (move->type != PLAN_START && inflow >= limit + overlap)
         return err_set(err, ERR_LIMIT, "%u VMs are arriving on this host%s, and the limit is %u",
                        inflow, by_hand > 0 ? " (including manual migrations)" : "", limit);
@@ -598,7 +598,7 @@ static bool has_arrived(const struct reserve *r, struct step *s, struct hold *h)
     const Skein__VmDetail *vm = reserve_find_vm(own->vms, own->n_vms, h->record->uuid);
     if (vm == NULL || !vm->has_state ||
         (vm->state != SKEIN__VM_STATE__VM_RUNNING && !vm->paused_by_user)) {
-        /* After a gap in the observations, the migration may have failed long ago. */
+        /* Extend the handover window only if it is still open; else the copy may be stale. */
         if (h->awaited_mono != 0 && own->detail_mono - h->awaited_mono < HANDOVER_WINDOW)
             h->awaited_mono = own->detail_mono;
         return false;

@@ -29,7 +29,7 @@ struct hold {
     char id[RESERVE_ID_DIGITS + 1];
     Skein__JournalRecord *record; /* plan, action, uuid, vm, from, to, permit, vcpus ...; owned */
     Skein__VmDetail *vm;          /* as its host described it; owned; NULL when from the journal */
-    Skein__StartAction *action;   /* for HV_ADMIT; owned; NULL when from the journal */
+    Skein__StartAction *action;   /* owned; authorizes HV_ADMIT; NULL after an agent restart */
     struct migration_choice how;
     struct site_map map;
     bool returns;              /* a restart on the host that ran the VM before it rebooted */
@@ -39,7 +39,7 @@ struct hold {
     msec job_mono;             /* since when */
     msec deadline_mono;        /* of the checking; held: when the reservation ends */
     msec since_mono;           /* held since; 0: from the journal, before the first tick */
-    msec awaited_mono;         /* when the VM was last observed as not yet arrived; 0: never */
+    msec awaited_mono;         /* last time at which the VM had not arrived yet; 0: never */
     msec handover_mono;        /* when the next HV_HANDOVER is due; 0: no paused copy seen yet */
     struct budget_order order; /* the standing order that approves it, if it is one */
     char *asker;               /* owned; whom to answer, */

@@ -43,7 +43,7 @@ int restart_verify(const struct exec *e, const struct step *s, const struct plan
 void restart_take(struct action *a, const Skein__VmDefinition *d, const Skein__StartAction *start)
 {
     a->definition = xasprintf("%.*s", (int)d->xml.len, d->xml.data);
-    a->move.privileged = true; /* a host has signed the definition */
+    a->move.privileged = true; /* allowed, because a host has signed the definition */
     a->move.autostart = d->vm->autostart;
     a->move.console_password = d->console_password;
     a->move.how.accepted = ha_accepts_fresh_nvram(d->vm) ? inventory_bit(ITEM_NVRAM) : 0;
@@ -64,9 +64,8 @@ bool restart_claim(const struct exec *e, struct action *a, struct step *s)
     return granted > 0;
 }
 
-/* A failed start normally undefines the VM that it defined. However, a restarted VM may have run
- * and stopped again. The inventory then records the VM on this host, and undefining the VM would
- * delete it from the inventory. */
+/* A failed start normally undefines the VM. However, a restarted VM may have run and been recorded
+ * on this host, and undefining that VM would delete it from the inventory. */
 void restart_keep_definition(const struct exec *e, struct action *a, const struct step *s,
                              const struct hv_result *result)
 {

@@ -45,7 +45,7 @@ static void round_begin(struct action *a, struct step *s)
     a->here = a->there = (struct glance){0};
     a->round = true;
     a->remote_job = 0;
-    action_look(a, s);
+    action_query_vm(a, s);
     a->look_request = settle_ask_there(a, s);
 }
 
@@ -73,7 +73,7 @@ static void round_tick(struct action *a, struct step *s)
 void settle_look_here(struct action *a, struct step *s)
 {
     if (a->look_job == 0 && !a->here.done && s->now.mono >= a->next_round_mono)
-        action_look(a, s);
+        action_query_vm(a, s);
     if (a->look_job != 0 && s->now.mono - a->round_mono >= EXEC_JOB_PATIENCE) {
         a->look_job = 0;
         glance_fail(&a->here, "the hypervisor is not responding");
@@ -163,7 +163,7 @@ static bool stands_still(const struct hv_seen *v)
     return v->present && (paused || v->state == SKEIN__VM_STATE__VM_CRASHED);
 }
 
-/* If the migration call succeeded, the VM was resumed, so a paused VM was paused by a user. */
+/* Returns the next handover step. After a successful migration call, no handover is needed. */
 static enum handover_step handover_step_of(const struct action *a)
 {
     bool has_resumed = a->migrate != 0 && a->outcome.code == ERR_OK;
@@ -171,7 +171,8 @@ static enum handover_step handover_step_of(const struct action *a)
     if (!a->move.handover || !has_started || a->finished || has_resumed || !a->here.known ||
         !a->there.known)
         return HANDOVER_NOTHING;
-    enum handover_step step = handover_decide(&a->here.seen, &a->there.seen, a->record->persistent);
+    enum handover_step step =
+        handover_decide_step(&a->here.seen, &a->there.seen, a->record->persistent);
     return step == HANDOVER_RESUME && a->source_end != SOURCE_END_PROVEN ? HANDOVER_UNCLEAR : step;
 }
 
@@ -183,7 +184,7 @@ static void note_source_end(struct action *a, const struct step *s)
     bool is_recent = !a->record->job_over && age >= 0 && age <= EXEC_HANDOVER_RECENT;
     bool is_watched = a->migrate != 0 || a->source_end == SOURCE_END_WATCHED;
     if ((is_watched || is_recent) &&
-        handover_source_has_ended(&a->here.seen, a->record->persistent))
+        handover_source_has_stopped(&a->here.seen, a->record->persistent))
         a->source_end = SOURCE_END_PROVEN;
     else
         a->source_end = SOURCE_END_UNPROVEN;
@@ -250,7 +251,7 @@ enum settled settle_decide(const struct action *a)
     if (step != HANDOVER_NOTHING)
         return step == HANDOVER_UNCLEAR ? SETTLED_ODD : SETTLED_HANDOVER;
     if (a->move.handover && a->migrating && hv_paused_by_user(there))
-        return SETTLED_NOT; /* the call is about to resume it */
+        return SETTLED_NOT; /* the migration job is about to resume the VM */
     if (is_live(a, there) && defined && at_rest(here))
         return SETTLED_MOVED;
     if (is_live(a, here) && at_rest(there))
@@ -424,7 +425,7 @@ static void stayed_alone(struct action *a, struct step *s)
     action_undone(a, s, &err);
 }
 
-/* The action remains under observation, so that the paused copy is removed later. */
+/* Alerts the operator, and keeps monitoring the action so that the paused copy is removed later. */
 static void stayed_with_paused_copy(struct action *a, struct step *s)
 {
     struct err err;
@@ -465,7 +466,7 @@ static void hand_over(struct action *a, struct step *s)
         return;
     action_audit(a, s, step == HANDOVER_RESUME ? "move.resume" : "move.discard");
     a->move.discards = step == HANDOVER_DISCARD;
-    action_job(a, s, HV_HANDOVER); /* the next poll shows the result */
+    action_job(a, s, HV_HANDOVER); /* the job's effect is checked at the next poll */
     a->handover_mono = MAX(s->now.mono, (msec)1);
 }
 
@@ -611,7 +612,7 @@ static void conclude(struct action *a, struct step *s)
     case SETTLED_HANDOVER:
         hand_over(a, s);
         break;
-    case SETTLED_ALONE: /* without a lock or a handover, the destination may be using the disks */
+    case SETTLED_ALONE: /* the destination may be using the disks if they have no lock */
         if (a->move.handover) {
             if (has_its_disks(a, s) && sure && is_restored(a, s))
                 stayed_with_paused_copy(a, s);

@@ -113,7 +113,7 @@ static void settle(struct action *a, struct step *s, const char *why)
 {
     action_goto(a, s, EXEC_SETTLE, why);
     a->deadline_mono = s->now.mono + START_TIMEOUT;
-    action_look(a, s);
+    action_query_vm(a, s);
 }
 
 static void start_returned(const struct exec *e, struct action *a, struct step *s,
@@ -183,7 +183,7 @@ static void start_tick(struct exec *e, struct action *a, struct step *s)
         action_needs_operator(a, s, "the VM is neither running nor shut off after the start");
     } else if (a->state == EXEC_SETTLE &&
                since >= (a->look_job != 0 ? EXEC_JOB_PATIENCE : LOOK_EVERY)) {
-        action_look(a, s);
+        action_query_vm(a, s);
     }
 }
 
@@ -221,5 +221,5 @@ static bool start_hv(struct exec *e, struct action *a, struct step *s,
 const struct action_way start_way = {.look = HV_DESCRIBE,
                                      .adopt = start_adopt,
                                      .tick = start_tick,
-                                     .watch = action_watch,
+                                     .watch = action_poll_vm,
                                      .hv = start_hv};

@@ -1,9 +1,9 @@
 /* start_gate.h - decides whether libvirt may start a VM on this host. Pure.
  *
- * A protected VM, and any incoming migration, passes only after the voters have recorded this host
- * as a holder. An unprotected VM starts even if no voter can be reached. The gate also keeps the
- * list of protected VMs on disk, which libvirt's hook uses while the agent is not running, and
- * removes the copies of VMs that were restarted on other hosts (execution/obsolete.h). */
+ * A protected VM may start, and any VM may migrate in, only after the voters have recorded this
+ * host as a holder. An unprotected VM starts even if no voter is reachable. The gate also writes
+ * the list of protected VMs to disk, for libvirt's hook to use while the agent is down. It removes
+ * local copies of VMs that were restarted on other hosts (execution/obsolete.h). */
 #ifndef SKEIN_AGENT_CORE_EXECUTION_START_GATE_H
 #define SKEIN_AGENT_CORE_EXECUTION_START_GATE_H
 

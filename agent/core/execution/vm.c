@@ -64,7 +64,7 @@ static void settle(struct action *a, struct step *s, const char *why)
 {
     action_goto(a, s, EXEC_SETTLE, why);
     a->deadline_mono = s->now.mono + EXEC_JOB_PATIENCE;
-    action_look(a, s);
+    action_query_vm(a, s);
 }
 
 /* It runs on: because it was not asked, or because it does not listen. */
@@ -124,7 +124,7 @@ static void vm_tick(struct exec *e _unused_, struct action *a, struct step *s)
         a->migrating = false;
         settle(a, s, "the hypervisor did not respond to the request to stop the VM");
     } else if (a->look_job == 0 && since >= LOOK_EVERY) {
-        action_look(a, s);
+        action_query_vm(a, s);
     }
 }
 
@@ -165,4 +165,4 @@ static bool vm_hv(struct exec *e, struct action *a, struct step *s, const struct
 }
 
 const struct action_way vm_way = {
-    .look = HV_LOOK, .adopt = vm_adopt, .tick = vm_tick, .watch = action_watch, .hv = vm_hv};
+    .look = HV_LOOK, .adopt = vm_adopt, .tick = vm_tick, .watch = action_poll_vm, .hv = vm_hv};

@@ -7,7 +7,7 @@ static unsigned own_bound(const struct node_conf *conf)
     return conf->own->capability->drain_concurrency;
 }
 
-unsigned concurrency_cluster_max(const struct view *view, const struct node_conf *conf)
+unsigned concurrency_get_cluster_max(const struct view *view, const struct node_conf *conf)
 {
     unsigned lowest = own_bound(conf);
     for (size_t i = 0; lowest > 0 && i < view_count(view); i++) {
@@ -18,8 +18,8 @@ unsigned concurrency_cluster_max(const struct view *view, const struct node_conf
     return lowest;
 }
 
-unsigned concurrency_limit(const struct node_conf *conf, unsigned limit,
-                           const struct migration_choice *how)
+unsigned concurrency_effective_limit(const struct node_conf *conf, unsigned limit,
+                                     const struct migration_choice *how)
 {
     return MAX(limit, MIN(how->concurrent, own_bound(conf)));
 }

@@ -1,18 +1,18 @@
-/* concurrency.h - the number of concurrent migrations in a drain if no limit is configured. Pure.
+/* concurrency.h - how many migrations of a drain run concurrently if no limit is configured. Pure.
  *
- * Each host announces its own bound (HostCapability.drain_concurrency). The planner stays within
- * the lowest bound, and the leader, the source and the destination each apply their own bound
- * again. */
+ * Each host announces its maximum (HostCapability.drain_concurrency). The planner uses the lowest
+ * maximum of all hosts. The leader, the source and the destination each enforce their own maximum
+ * as well. */
 #ifndef SKEIN_AGENT_CORE_FLEET_CONCURRENCY_H
 #define SKEIN_AGENT_CORE_FLEET_CONCURRENCY_H
 
 #include "agent/core/fleet/view.h"
 
-/* The lowest bound of this host and all reachable hosts; 0 if one of them announces none. */
-unsigned concurrency_cluster_max(const struct view *view, const struct node_conf *conf);
+/* Returns the lowest maximum among the reachable hosts, or 0 if any of them announces none. */
+unsigned concurrency_get_cluster_max(const struct view *view, const struct node_conf *conf);
 
-/* Returns `limit`, a limit from conf, raised to the concurrency planned for this migration. */
-unsigned concurrency_limit(const struct node_conf *conf, unsigned limit,
-                           const struct migration_choice *how);
+/* Returns the configured `limit` or, if higher, the concurrency planned for this migration. */
+unsigned concurrency_effective_limit(const struct node_conf *conf, unsigned limit,
+                                     const struct migration_choice *how);
 
 #endif

@@ -14,23 +14,22 @@ static const char *label_of(const Skein__VmDetail *vm)
     return vm->name != NULL ? vm->name : vm->uuid;
 }
 
-/* After an HA restart, the previous host removes its stale definition automatically. */
+/* Returns true if HA restarted the VM elsewhere, so the host will remove its stale definition. */
 static bool is_superseded(const struct ha *ha, const char *uuid, const char *host)
 {
     const Skein__VmRecord *record = ha_vm(ha, uuid);
     return record != NULL && ha_is_superseded(record, host);
 }
 
-/* A host's last-run time depends on its clock, and older agents report none. The inventory records
- * a host even for a VM that was never seen running. Neither is reliable alone, so both must
- * agree. */
+/* Returns true if the VM last ran on the host. The host's report and the inventory must agree,
+ * because the host's clock may be wrong, and the inventory also lists VMs that never ran. */
 static bool last_ran_on(const struct ha *ha, const Skein__VmDetail *vm, const char *host)
 {
     const Skein__VmRecord *record = ha_vm(ha, vm->uuid);
     return vm->last_run_ms > 0 && (record == NULL || strcmp(record->host, host) == 0);
 }
 
-/* Returns false if only one host has the VM. */
+/* Fills *ret and returns true if more than one host defines the VM. */
 static bool examine(const struct view *view, const struct ha *ha, const char *uuid,
                     struct defined_twice *ret)
 {
@@ -83,7 +82,7 @@ static struct definition *list_shut_off(const struct view *view, const struct ha
     return list;
 }
 
-/* Marks the VMs that another host also defines. bsearch() always picks the same entry per UUID. */
+/* Sets has_twin for each listed VM that another host also defines. */
 static void mark_twins(const struct view *view, const struct ha *ha, struct definition *list,
                        size_t n)
 {
@@ -119,9 +118,9 @@ size_t duplicate_vms_find(const struct view *view, const struct ha *ha, size_t m
     return found;
 }
 
-/* ---- a start ---- */
+/* ---- checks before a VM is started ---- */
 
-/* A new leader knows the VMs of an unreachable host only from the inventory. */
+/* Refuses the start if the inventory records the VM on another host, which is unreachable. */
 static int check_unreachable_home(const struct view *view, const struct ha *ha, const char *uuid,
                                   struct err *err)
 {
@@ -150,8 +149,8 @@ int duplicate_vm_check_start(const struct view *view, const struct ha *ha, const
         *ret = NULL;
         return 0;
     }
-    const struct shell_line undefine =
-        shell_line("virsh undefine --keep-nvram --keep-tpm %s", shell_vm_arg(d.vm->name, uuid));
+    const struct shell_line undefine = shell_format_command(
+        "virsh undefine --keep-nvram --keep-tpm %s", shell_vm_arg(d.vm->name, uuid));
     if (!d.is_certain)
         return err_set(err, ERR_CONFLICT,
                        "VM %s is defined on both %s and %s, and it is not known where the VM last "
@@ -166,8 +165,8 @@ int duplicate_vm_check_start(const struct view *view, const struct ha *ha, const
     return 0;
 }
 
-int duplicate_vm_check_offline(const struct view *view, const struct ha *ha, const char *uuid,
-                               const char *to, struct err *err)
+int duplicate_vm_check_offline_move(const struct view *view, const struct ha *ha, const char *uuid,
+                                    const char *to, struct err *err)
 {
     struct defined_twice d;
     if (view_vm_on(view, to, uuid) != NULL || !examine(view, ha, uuid, &d) || !is_shut_off(d.vm))

@@ -8,12 +8,12 @@
 #include "agent/core/fleet/view.h"
 #include "agent/core/ha/ha.h"
 
-/* Everything is borrowed from the view. */
+/* A VM with two definitions. All pointers are borrowed from the view. */
 struct defined_twice {
     const Skein__VmDetail *vm; /* the authoritative copy, as view_vm() selects it */
-    const char *host;          /* of that copy */
-    const char *other;         /* a host with another definition, which is shut off */
-    bool is_certain;           /* the VM is active on host, or is known to have last run there */
+    const char *host;          /* the host of the authoritative copy */
+    const char *other;         /* another host that defines the VM, where the VM is shut off */
+    bool is_certain; /* the VM is active on `host`, or is known to have last run on `host` */
 };
 
 /* Returns up to max VMs with several definitions, sorted by UUID; *ret_total is the full count. The
@@ -22,13 +22,13 @@ size_t duplicate_vms_find(const struct view *view, const struct ha *ha, size_t m
                           struct defined_twice **ret, size_t *ret_total);
 
 /* Sets *ret to the only host that may start the shut-off VM, or to NULL if any host may. Returns
- * ERR_CONFLICT if no host may, or if `to` is another host. `to` may be NULL. */
+ * ERR_CONFLICT if no host may start the VM, or if `to` (optional) is not the allowed host. */
 int duplicate_vm_check_start(const struct view *view, const struct ha *ha, const char *uuid,
                              const char *to, const char **ret, struct err *err);
 
-/* Returns ERR_CONFLICT if an offline migration would leave the VM's other definition in place. The
- * outdated host would then be the only host that both defines the VM and has run it. */
-int duplicate_vm_check_offline(const struct view *view, const struct ha *ha, const char *uuid,
-                               const char *to, struct err *err);
+/* Returns ERR_CONFLICT if an offline migration would leave a stale definition on a third host.
+ * After the migration, that stale definition would be mistaken for the current one. */
+int duplicate_vm_check_offline_move(const struct view *view, const struct ha *ha, const char *uuid,
+                                    const char *to, struct err *err);
 
 #endif

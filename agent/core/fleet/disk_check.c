@@ -29,7 +29,7 @@ bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice 
            (how->disks[0] == '\0' || list_has_word(how->disks, ',', or_empty(disk->target)));
 }
 
-/* Only shared or read-only disks need this: a copied disk's backing files are merged or reused. */
+/* Only files of shared or read-only disks are sent. Other backing files are merged or reused. */
 bool disk_copy_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
                           const struct migration_choice *how)
 {
@@ -58,7 +58,7 @@ static const char *pool_directory(const Skein__HostCapability *host, const char 
     return site_map_directory_of(&offers, pool);
 }
 
-/* libvirt finds a volume through its pool, which can have another directory on the destination. */
+/* Returns the directory of the volume's storage pool on the destination, after site mapping. */
 static const char *volume_directory(const struct disk_move *move, const char *pool,
                                     const Skein__HostCapability *to)
 {
@@ -414,8 +414,8 @@ static int check_file(const struct disk_move *move, const Skein__DiskImage *disk
                   disk->capacity_bytes, full ? "" : " with the same backing file");
 }
 
-/* Skein creates logical volumes, but no other devices. A host reports only the devices in its
- * pools. */
+/* Checks the target of a block device and chooses how to prepare it. Skein can create only logical
+ * volumes, and a host reports only the devices in its storage pools. */
 static int check_device(const struct disk_move *move, const Skein__DiskImage *disk,
                         const struct disk_target *target, enum disk_preparation *ret,
                         struct err *err)
@@ -485,8 +485,8 @@ static bool is_absent(const Skein__HostCapability *host, const char *path)
     return texts_contain_n(host->offers, host->n_offers, absent);
 }
 
-/* If the destination can neither create the file nor compare its checksum, the check of the VM's
- * requirements decides whether the VM can run without the file. */
+/* If the destination can neither create the file nor verify its checksum, this check passes. The
+ * general compatibility check then decides whether the VM can run without the file. */
 int disk_check_sent_file(const struct disk_move *move, const Skein__DiskImage *disk,
                          const Skein__DiskLayer *layer, const struct disk_target *target,
                          const Skein__HostCapability *to, enum disk_preparation *ret,
@@ -568,7 +568,7 @@ bool disk_is_in_directory(const char *path, const char *directory)
     return strncmp(path, directory, n) == 0 && path[n] == '/' && strchr(path + n + 1, '/') == NULL;
 }
 
-/* The result points into *ret_user, which the caller frees. */
+/* Describes `path` as the destination reports it. The caller frees *ret_user after the result. */
 static struct disk_target reported_target(const struct disk_move *move, const char *path,
                                           const Skein__HostCapability *to,
                                           Skein__VmDetail *const *vms, size_t n_vms,

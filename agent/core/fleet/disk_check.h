@@ -39,7 +39,7 @@ bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice 
 bool disk_copy_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
                           const struct migration_choice *how);
 bool disk_copy_sends_any_file(const Skein__VmDetail *vm, const struct migration_choice *how);
-/* Is the disk an unencrypted raw image in a file? */
+/* Returns true if the disk is an unencrypted raw image in a file. */
 bool disk_is_raw_file(const Skein__DiskImage *disk);
 /* Describes the copy as the destination will have it. The result borrows from disk, except for its
  * path, which the caller frees. */
@@ -55,7 +55,7 @@ bool disk_is_in_directory(const char *path, const char *directory);
 /* The backing file that the copy must have, or NULL for a self-contained copy. */
 const Skein__DiskLayer *disk_copy_backing(const Skein__DiskImage *disk,
                                           const struct migration_choice *how);
-/* Returns true if the copy is too large for a destination whose QEMU does not keep it sparse. */
+/* Returns true if the copy would grow too much unless the destination's QEMU keeps it sparse. */
 bool disk_needs_sparse_copy(const Skein__DiskImage *disk, const struct migration_choice *how);
 /* The space that the copy occupies, at least 1. */
 uint64_t disk_copy_mib(const Skein__DiskImage *disk, const struct migration_choice *how);
@@ -70,8 +70,8 @@ int disk_check_secrets(const struct disk_move *move, const Skein__HostCapability
 int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk,
                       const struct disk_target *target, enum disk_preparation *ret,
                       struct err *err);
-/* Checks the destination of a read-only file. If the host `to` has the file, `to` reports its
- * checksum. *ret is DISK_REUSE if the destination has nothing to prepare. */
+/* Checks whether a read-only file can be sent to the host `to`, or is already on that host with the
+ * same checksum. *ret is DISK_REUSE if the destination has nothing to prepare. */
 int disk_check_sent_file(const struct disk_move *move, const Skein__DiskImage *disk,
                          const Skein__DiskLayer *layer, const struct disk_target *target,
                          const Skein__HostCapability *to, enum disk_preparation *ret,

@@ -11,7 +11,7 @@
 #define NAME_MAX_LEN 63
 #define VALUE_MAX 1e12
 #define PLACEHOLDER                                                                                \
-    "none" /* the documented label of a dummy series that prevents an empty result */
+    "none" /* label of a dummy series that users add so that a query result is never empty */
 
 static const struct {
     const char *prefix;
@@ -65,7 +65,7 @@ static char *subject_of(enum external_scope scope, const json_t *labels)
         const char *text = json_string_value(json_object_get(labels, *label));
         if (text == NULL)
             continue;
-        return scope == EXTERNAL_HOST ? host_of_address(text) : xstrdup(text);
+        return scope == EXTERNAL_HOST ? address_extract_host(text) : xstrdup(text);
     }
     return NULL;
 }
@@ -134,7 +134,7 @@ json_t *external_match_series(enum external_scope scope, json_t *series, const s
     if (scope == EXTERNAL_CLUSTER)
         return values;
     _cleanup_json_ json_t *index =
-        scope == EXTERNAL_HOST ? label_index_of_hosts(view) : label_index_of_vms(view);
+        scope == EXTERNAL_HOST ? label_index_hosts(view) : label_index_vms(view);
     JSON_EACH_MEMBER (label, value, series) {
         const char *subject =
             scope == EXTERNAL_HOST ? label_find_host(index, label) : label_find_vm(index, label);

@@ -24,10 +24,10 @@ int external_read(enum external_scope scope, const json_t *data, json_t **ret, s
 
 struct view;
 
-/* Returns a new "values" object: the result of external_read(), with each series also keyed by host
- * name or VM UUID (label_index.h). *problem is a sentence fragment that follows the query's name.
- * An unmatched series is a problem only if a host or VM has no value, because Prometheus can also
- * monitor other machines. */
+/* Returns a copy of `series` (from external_read()) in which each series is also keyed by host name
+ * or VM UUID. Sets *problem if a series matches nothing while a host or VM has no value. Other
+ * unmatched series are ignored, because Prometheus may monitor other machines too. The text of
+ * *problem is meant to follow the query's name. */
 json_t *external_match_series(enum external_scope scope, json_t *series, const struct view *view,
                               struct err *problem);
 

@@ -132,7 +132,7 @@ static bool is_member(const json_t *rule, const struct settings *settings,
 {
     const json_t *vms = json_object_get(rule, "vms"),
                  *without = json_object_get(rule, "without_tags");
-    if (json_has_text(vms, vm->uuid))
+    if (json_list_contains(vms, vm->uuid))
         return true;
     JSON_EACH (item, without)
         if (has_tag(settings, vm, json_string_value(item)))

@@ -7,7 +7,7 @@
 #include "proto/base/tidy.h"
 #include "proto/base/util.h"
 
-/* The first character of a key in the index. An ambiguous key has the value null. */
+/* The first character of an index key, which is the match type. An ambiguous key maps to null. */
 enum alias {
     EXACT = '=',
     ANY_CASE = '~',
@@ -46,7 +46,7 @@ static char *without_domain(const char *name)
     return xasprintf("%.*s", (int)strcspn(name, "."), name);
 }
 
-json_t *label_index_of_hosts(const struct view *view)
+json_t *label_index_hosts(const struct view *view)
 {
     json_t *index = json_object();
     FOR_EACH_VIEW_HOST (h, view) {
@@ -57,13 +57,13 @@ json_t *label_index_of_hosts(const struct view *view)
             add(index, WITHOUT_DOMAIN, short_name, h->name);
         if (h->capability == NULL || h->capability->mesh_address == NULL)
             continue;
-        address = host_of_address(h->capability->mesh_address);
+        address = address_extract_host(h->capability->mesh_address);
         add(index, ANY_CASE, address, h->name);
     }
     return index;
 }
 
-json_t *label_index_of_vms(const struct view *view)
+json_t *label_index_vms(const struct view *view)
 {
     json_t *index = json_object();
     FOR_EACH_VIEW_HOST (h, view) {
@@ -81,7 +81,7 @@ json_t *label_index_of_vms(const struct view *view)
 
 const char *label_find_host(const json_t *index, const char *label)
 {
-    _cleanup_(freep) char *name = host_of_address(label), *short_name = without_domain(name);
+    _cleanup_(freep) char *name = address_extract_host(label), *short_name = without_domain(name);
     const json_t *found = get(index, EXACT, name);
     if (found == NULL)
         found = get(index, ANY_CASE, name);

@@ -6,16 +6,16 @@
 
 #include "agent/core/fleet/view.h"
 
-/* Both return a new reference. */
-json_t *label_index_of_hosts(const struct view *view);
-json_t *label_index_of_vms(const struct view *view);
+/* Each function builds an index for the lookups below, and returns a new reference. */
+json_t *label_index_hosts(const struct view *view);
+json_t *label_index_vms(const struct view *view);
 
-/* Returns a host's name, borrowed from the index, or NULL if no host or several hosts match. The
- * label can differ in case, add or omit the DNS domain, be the mesh address, have a port or be a
- * URL. */
+/* Returns the name of the host that the label denotes, or NULL if no host or several hosts match.
+ * The name is borrowed from the index. The label may be a host name (in any case, with or without
+ * its DNS domain), a mesh address or a URL, and may include a port. */
 const char *label_find_host(const json_t *index, const char *label);
 
-/* Returns a VM's UUID in the same way. The label is a name or a UUID, and can differ in case. */
+/* Returns the UUID of the VM that the label denotes by name or UUID, ignoring case, or NULL. */
 const char *label_find_vm(const json_t *index, const char *label);
 
 #endif

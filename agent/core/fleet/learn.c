@@ -17,7 +17,7 @@
 #define NEIGHBOURS 64       /* newer moves that are looked at for what ran beside one */
 #define LEAST_MS 3000       /* shorter moves are mostly that */
 #define AS_ALLOWED 80       /* per cent of the bandwidth it was given: the link is not to blame */
-/* From this rate on one connection, the CPU that compresses for it may have been the limit. */
+/* From this rate per connection on, zstd may be limited by the CPU rather than by the link. */
 #define ZSTD_CPU_BOUND_MBPS 250
 
 /* One move that succeeded and was measured. */
@@ -110,13 +110,13 @@ static uint64_t carried_mib(const struct lessons *l, size_t at, bool out)
     return sum;
 }
 
-/* The busier end was the bottleneck. The other end carried less only because it was sent less, so
- * both ends get the rate of the busier one. */
+/* Returns the rate of the migration's busier host, which was the bottleneck. The rate applies to
+ * both hosts, because the other host could have carried at least as much. */
 static uint64_t rate_mbps(const struct lessons *l, size_t at, uint64_t setup)
 {
     if (l->items[at].move->how.between_sites)
         setup = SITE_SETUP_MS;
-    else if (l->items[at].move->how.concurrent > 0) /* setup overlaps other migrations */
+    else if (l->items[at].move->how.concurrent > 0) /* setup overlapped other migrations */
         setup = 0;
     uint64_t took = l->items[at].ms, ms = MAX(took - MIN(took, setup), took / 2);
     uint64_t mib = MAX(carried_mib(l, at, true), carried_mib(l, at, false));
@@ -149,7 +149,7 @@ static uint64_t fastest(const struct lessons *l, const char *host, bool out, uin
         uint64_t mbps = rate_mbps(l, i, setup);
         if (as_allowed(x, mbps))
             return 0;
-        if (may_be_cpu_bound(x)) /* otherwise compression would confirm its own benefit forever */
+        if (may_be_cpu_bound(x)) /* a CPU-bound zstd rate would understate the link speed */
             mbps *= 2;
         best = MAX(best, mbps);
         n++;

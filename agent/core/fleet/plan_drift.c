@@ -7,7 +7,7 @@
 /* Several moves may stand on one fact. */
 static void add(json_t *list, const char *fact)
 {
-    if (!json_has_text(list, fact) && json_array_size(list) < PLAN_DRIFT_MAX)
+    if (!json_list_contains(list, fact) && json_array_size(list) < PLAN_DRIFT_MAX)
         json_array_append_new(list, json_string(fact));
 }
 

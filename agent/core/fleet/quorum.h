@@ -8,9 +8,9 @@
  * link also counts as unreachable once its reports have stopped. */
 bool quorum_reaches(const struct view *view, const struct node_conf *conf, const char *host,
                     struct moment now);
-/* The number of voters that this host reaches. */
-size_t quorum_count_reached(const struct view *view, const struct node_conf *conf,
-                            struct moment now);
+/* Returns the number of voters that this host can reach. */
+size_t quorum_count_reachable(const struct view *view, const struct node_conf *conf,
+                              struct moment now);
 
 /* leader: the last one that this host knows, or "". True if the leader and at least half of the
  * voters are unreachable. */

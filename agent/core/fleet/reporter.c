@@ -46,7 +46,7 @@ const struct ha_consent *reporter_consent(const struct reporter *r)
     return r->consent;
 }
 
-const Skein__Vote *reporter_consent_vote(const struct reporter *r)
+const Skein__Vote *reporter_get_ha_enable_command(const struct reporter *r)
 {
     return r->consent != NULL ? r->synced->consent : NULL;
 }
@@ -57,7 +57,7 @@ const char *reporter_consent_problem(const struct reporter *r)
     return refused ? r->consent_problem.msg : NULL;
 }
 
-const Skein__ClusterPower *reporter_get_cluster_power(const struct reporter *r)
+const Skein__ClusterPower *reporter_get_power_command(const struct reporter *r)
 {
     return r->synced != NULL ? r->synced->power : NULL;
 }
@@ -337,9 +337,9 @@ void reporter_revision(struct reporter *r, uint64_t revision)
     r->outdated = r->outdated || revision > 0;
 }
 
-/* Revisions are log indexes. If the voters lose their state, the log restarts, possibly with the
- * same leader and term. Reset the cached revisions then, or all new ones would look outdated. */
-void reporter_on_bulletin(struct reporter *r, const Skein__Bulletin *bulletin)
+/* If the voters have lost their state, the log index (the revision) restarts from zero. Reset the
+ * cached revisions in that case, or every new revision would look outdated. */
+void reporter_on_leader_update(struct reporter *r, const Skein__Bulletin *bulletin)
 {
     if (r->synced != NULL && bulletin->index < r->synced->revision) {
         r->synced->revision = r->all_revision = r->announced = r->applied_digest = 0;

@@ -21,11 +21,11 @@ void reporter_free(struct reporter *r);
 bool reporter_is_synced(const struct reporter *r);
 /* The consent, verified against this host's roster. NULL: disabled, or not synced yet. */
 const struct ha_consent *reporter_consent(const struct reporter *r);
-const Skein__Vote *reporter_consent_vote(const struct reporter *r); /* its signature */
+const Skein__Vote *reporter_get_ha_enable_command(const struct reporter *r); /* as signed */
 /* Why this host does not accept the consent that the voters have; NULL if it does. */
 const char *reporter_consent_problem(const struct reporter *r);
 /* Returns the cluster shutdown or start in progress, or NULL. Its signature is not verified. */
-const Skein__ClusterPower *reporter_get_cluster_power(const struct reporter *r);
+const Skein__ClusterPower *reporter_get_power_command(const struct reporter *r);
 /* The records, as of the leader's last reply, of the VMs that are defined on this host or that name
  * this host. They have no definitions. Borrowed until the next event. */
 const Skein__VmRecord *reporter_record(const struct reporter *r, const char *uuid); /* or NULL */
@@ -52,8 +52,8 @@ void reporter_claim_end(struct reporter *r, uint64_t handle);
 
 void reporter_leader(struct reporter *r, const char *leader); /* "": none */
 void reporter_revision(struct reporter *r, uint64_t revision);
-void reporter_on_bulletin(struct reporter *r,
-                          const Skein__Bulletin *bulletin); /* from the leader */
+void reporter_on_leader_update(struct reporter *r,
+                               const Skein__Bulletin *bulletin); /* handles the leader's update */
 void reporter_observation_begins(struct reporter *r);
 void reporter_observed(struct reporter *r, struct step *s); /* the view has the result */
 void reporter_reply(struct reporter *r, struct step *s, const char *from,

@@ -124,7 +124,7 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed, uint64_
 {
     struct local_vm *vm = find_or_add(r, observed->uuid);
     Skein__VmDetail stable = without_measurements(observed);
-    /* The version makes a host replace the definitions that it has stored without a seal. */
+    /* Hashing the protocol version makes a host resend definitions that have no seal yet. */
     const uint64_t xml[] = {signer, observed->definition_digest, VIEW_SPEAKS_SEALS};
     uint64_t fingerprint = (digest_of(xml, sizeof xml) & FINGERPRINT_XML) |
                            (reporter_digest(&stable.base) & ~FINGERPRINT_XML) | 1;
@@ -167,7 +167,7 @@ void reporter_vms_observe(struct reporter *r, const struct step *s)
         struct local_vm *vm = &r->vms[i];
         if (vm->observed != r->observed)
             take_disappearance(vm);
-        /* The voters may doubt the VM before a new agent has seen its record (is_in_doubt). */
+        /* Until the records are fetched, assume that the voters list the VM as running. */
         if (!r->compared)
             vm->recorded_as_running = true;
         if (vm->detail != NULL || reporter_record(r, vm->uuid) != NULL)
@@ -262,7 +262,7 @@ void reporter_hv(struct reporter *r, struct step *s, const struct hv_result *res
 static const char *find_obstacle(const struct reporter *r, const struct local_vm *vm)
 {
     const char *obstacle = ha_obstacle_of(vm->detail);
-    /* A cluster shutdown must recognise another manager's VM, whether or not HA selects it. */
+    /* Report another manager's VM as such even if HA does not select it; a shutdown needs that. */
     if (vm->detail->manager == NULL && r->consent != NULL &&
         !ha_consent_selects(r->consent, vm->detail))
         return HA_OBSTACLE_NOT_SELECTED;

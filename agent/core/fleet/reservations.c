@@ -37,9 +37,9 @@ struct reservations {
     uint64_t term;
     msec reconcile_at; /* mono */
     uint32_t serial;
-    json_t *planned; /* see reservations_set_planned(); may be NULL */
+    json_t *planned; /* see reservations_set_planned_moves(); may be NULL */
     uint64_t planned_version;
-    json_t *wanted_hosts; /* {host: until}; may be NULL */
+    json_t *wanted_hosts; /* {host: time until which the host stays up}; may be NULL */
 };
 
 struct reservations *reservations_new(void)
@@ -76,7 +76,7 @@ void reservations_free(struct reservations *r)
     free(r);
 }
 
-void reservations_keep_awake(struct reservations *r, const char *host, msec until)
+void reservations_keep_host_up(struct reservations *r, const char *host, msec until)
 {
     if (r->wanted_hosts == NULL)
         r->wanted_hosts = json_object();
@@ -86,7 +86,7 @@ void reservations_keep_awake(struct reservations *r, const char *host, msec unti
         json_object_del(r->wanted_hosts, host);
 }
 
-bool reservations_need_host(const struct reservations *r, const char *host, msec now)
+bool reservations_need_host_up(const struct reservations *r, const char *host, msec now)
 {
     return now < json_integer_value(json_object_get(r->wanted_hosts, host));
 }
@@ -214,7 +214,7 @@ void reservations_id_text(uint32_t id, char ret[RESERVATION_ID_SIZE])
     snprintf(ret, RESERVATION_ID_SIZE, "%08" PRIx32, id);
 }
 
-void reservations_end_plan(struct reservations *r, const char *plan)
+void reservations_release_for_plan(struct reservations *r, const char *plan)
 {
     for (size_t i = r->n; i-- > 0;)
         if (strcmp(r->items[i].plan, plan) == 0)
@@ -239,14 +239,14 @@ void reservations_hold(struct reservations *r, const char *uuid, const char *hos
     }
 }
 
-void reservations_set_planned(struct reservations *r, json_t *by_uuid, uint64_t version)
+void reservations_set_planned_moves(struct reservations *r, json_t *by_uuid, uint64_t version)
 {
     json_decref(r->planned);
     r->planned = by_uuid;
     r->planned_version = version;
 }
 
-uint64_t reservations_planned_version(const struct reservations *r)
+uint64_t reservations_get_moves_version(const struct reservations *r)
 {
     return r->planned_version;
 }

@@ -46,15 +46,15 @@ void reservations_id_text(uint32_t id, char ret[RESERVATION_ID_SIZE]);
 void reservations_unhold(struct reservations *r);
 void reservations_hold(struct reservations *r, const char *uuid, const char *host, const char *plan,
                        msec until);
-/* Ends the reservations that this plan still holds. Call it before reservations_unhold(). */
-void reservations_end_plan(struct reservations *r, const char *plan);
+/* Ends the remaining reservations of the plan. Call this before reservations_unhold(). */
+void reservations_release_for_plan(struct reservations *r, const char *plan);
 /* The ID of the plan that holds the VM's reservation, or NULL. */
 const char *reservations_holder(const struct reservations *r, const json_t *vm);
-/* Sets the migrations of open plans: {UUID: {"host", "plan", "vm"}}. Takes ownership of by_uuid.
- * The lists below include them unless the VM has another reservation. version is an opaque tag, at
- * first 0. */
-void reservations_set_planned(struct reservations *r, json_t *by_uuid, uint64_t version);
-uint64_t reservations_planned_version(const struct reservations *r);
+/* Stores the migrations of open plans as {UUID: {"host", "plan", "vm"}}, and takes ownership of
+ * by_uuid. Each migration is listed as a reservation unless its VM already has one. The caller uses
+ * `version` (initially 0) to detect changes. */
+void reservations_set_planned_moves(struct reservations *r, json_t *by_uuid, uint64_t version);
+uint64_t reservations_get_moves_version(const struct reservations *r);
 size_t reservations_count(const struct reservations *r);
 
 /* Drops the reservations that have ended. Call this only when a new snapshot is taken for
@@ -79,10 +79,10 @@ json_t *reservations_describe(struct reservations *r, const struct view *view, s
 int reservations_release(struct reservations *r, const struct view *view, struct moment now,
                          const char *name, json_t **ret, struct err *err);
 
-/* Keeps the host awake until the given time for a refused placement; 0 cancels the request. This is
- * not replicated, because the client repeats its request. */
-void reservations_keep_awake(struct reservations *r, const char *host, msec until);
-bool reservations_need_host(const struct reservations *r, const char *host, msec now);
+/* Keeps the host out of standby until the given time, because a refused placement needs the host. A
+ * time of 0 cancels this. The entry is not replicated, because the client retries its request. */
+void reservations_keep_host_up(struct reservations *r, const char *host, msec until);
+bool reservations_need_host_up(const struct reservations *r, const char *host, msec now);
 
 /* ---- replication ---- */
 

@@ -14,7 +14,7 @@
 /* The planner restarts the VMs of whole hosts, and allows none to return to its host. A VM
  * therefore waits on a stand-in for its last host, which has this suffix. */
 #define FAILED_SUFFIX " (failed)"
-#define HOME_SCORE 100000 /* the highest score that a host can be given */
+#define HOME_SCORE 100000 /* score for a VM's own host; outranks all other hosts */
 #define TAG_WEIGHT_MAX ((milli)1000000000)
 
 /* ---- the snapshot ---- */
@@ -33,7 +33,7 @@ static json_t *stand_in_for(const json_t *hosts, const char *name)
     return host;
 }
 
-/* Returns the name of the placeholder for last_host, borrowed from stand_ins ({host: name}). */
+/* Returns the name of a placeholder host for the VMs of last_host, adding that host if needed. */
 static const char *waiting_place(json_t *hosts, json_t *stand_ins, const char *last_host)
 {
     if (json_object_get(stand_ins, last_host) == NULL) {
@@ -108,10 +108,10 @@ void restart_plan_prepare(json_t *snapshot, const struct restart_vm *vms, size_t
 /* ---- the search ---- */
 
 struct search {
-    struct model *m; /* a VM on a placeholder host is marked running if the search must place it */
+    struct model *m;        /* VMs to be placed are marked as running on a placeholder host */
     struct restart_vm **of; /* [n_vms] NULL: the VM is not interrupted */
     bool *overruled;        /* [n_vms] the policies left it without a host */
-    bool *may_migrate;      /* [n_vms] or NULL */
+    bool *may_migrate;      /* [n_vms] the VM may be migrated to make room; may be NULL */
     bool *may_wake;         /* [n_hosts] */
     int *sources;           /* the stand-ins */
     int n_sources;
@@ -228,7 +228,7 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
 /* ---- one attempt ---- */
 
 enum reach_of_attempt {
-    ONLY_STARTS,  /* use only running hosts; a VM restarts on its own host if that is up */
+    ONLY_STARTS,  /* use only hosts that are up, and keep a VM on its own host if that is up */
     KEEP_HOMES,   /* also wake hosts and migrate running VMs */
     RELEASE_HOMES /* also restart a VM elsewhere although its own host is available */
 };
@@ -244,7 +244,7 @@ static void attempt_done(struct attempt *a)
     model_free(TAKE_PTR(a->m));
 }
 
-/* Moves *other into *a, and zeroes *other. */
+/* Replaces *a with *other, and zeroes *other. */
 static void attempt_replace(struct attempt *a, struct attempt *other)
 {
     attempt_done(a);
@@ -261,8 +261,8 @@ static int home_of(const struct search *x, int v)
     return model_find_host(x->m, vm->host);
 }
 
-/* Returns false if the search could not choose the VM's own host again, for example because the
- * host is cordoned or the VM uses one of its devices. Such a VM stays assigned to that host. */
+/* Returns true if the search may reconsider the VM's own host. It may not if it could never choose
+ * that host again, for example because the host is cordoned or the VM uses a host device. */
 static bool can_release(const struct search *x, int v, int home)
 {
     return fit_may_leave(x->m, v, NULL) == FIT_OK &&
@@ -294,7 +294,7 @@ static int attempt_run(struct search *x, enum reach_of_attempt reach, struct att
         problem.may_wake = x->may_wake;
         problem.may_migrate = x->may_migrate;
     }
-    if (recovery_run(&problem, &ret->r, err) < 0)
+    if (recovery_plan_restarts(&problem, &ret->r, err) < 0)
         return -(int)err->code;
     for (int v = 0; v < x->m->n_vms; v++)
         if (at[v] != MODEL_NONE)
@@ -309,7 +309,7 @@ static bool starts_at_once(const struct attempt *a, int v)
 
 /* ---- the best attempt ---- */
 
-/* Prefers restarting a VM on a different host to migrating a running VM to make room. */
+/* Finds the best placement. Prefers restarting a VM elsewhere to migrating running VMs for room. */
 static int find_best(struct search *x, struct attempt *ret, struct err *err)
 {
     _cleanup_(attempt_done) struct attempt other = {0};
@@ -322,14 +322,14 @@ static int find_best(struct search *x, struct attempt *ret, struct err *err)
         return 0;
     if (attempt_run(x, RELEASE_HOMES, &other, err) < 0)
         return -(int)err->code;
-    int order = recovery_compare(&other.r, &ret->r);
+    int order = recovery_compare_results(&other.r, &ret->r);
     if (order > 0 || (order == 0 && ret->r.room != NULL && other.r.room == NULL))
         attempt_replace(ret, &other);
     return 0;
 }
 
-/* Enters or leaves the near future, in which the expected VMs are down and the VMs that are being
- * started can migrate. Returns true if that future can give a host to a VM that best lacks. */
+/* If `enters`, changes the model as if the VMs expected to fail were down and the starting VMs
+ * could migrate; otherwise undoes that. Returns true if the change may affect the placement. */
 static bool look_ahead(struct search *x, const struct attempt *best, bool enters)
 {
     bool differs = false;
@@ -345,7 +345,7 @@ static bool look_ahead(struct search *x, const struct attempt *best, bool enters
     return differs;
 }
 
-/* The least important of the VMs that outrank v and get a host only later, or NULL. */
+/* Returns the lowest-priority VM that outranks v and is placed in `later` but not in `best`. */
 static const struct restart_vm *find_rival(const struct search *x, const struct attempt *best,
                                            const struct attempt *later, int v)
 {
@@ -359,7 +359,7 @@ static const struct restart_vm *find_rival(const struct search *x, const struct 
     return rival != MODEL_NONE ? x->of[rival] : NULL;
 }
 
-/* True if the later attempt has a place for an additional VM only by giving up a VM or its home. */
+/* Returns true if `later` places an additional VM only by dropping or displacing another VM. */
 static bool is_tight(const struct search *x, const struct attempt *best,
                      const struct attempt *later)
 {
@@ -372,15 +372,15 @@ static bool is_tight(const struct search *x, const struct attempt *best,
     return gains && loses;
 }
 
-/* The VM takes the host as its own. */
+/* Assigns the VM to the host. */
 static void adopt_host(struct restart_vm *vm, const char *host)
 {
     vm->chosen = vm->chosen || !text_is(vm->host, host);
     replace_copy(&vm->host, host);
 }
 
-/* No VM is stopped to make room, and full hosts cannot exchange running VMs. A VM therefore waits,
- * or starts on another host, if a more important VM will soon need its capacity. */
+/* Delays or redirects the restart of a VM if a higher-priority VM will soon need its capacity. This
+ * cannot be corrected afterwards, because Skein never stops a VM to make room. */
 static int yield_to_rivals(struct search *x, struct attempt *best, struct err *err)
 {
     _cleanup_(attempt_done) struct attempt later = {0};
@@ -452,7 +452,7 @@ static void take_host(const struct search *x, const struct attempt *best, int v)
     if (x->m->vms[v].state != VM_RUNNING)
         return;
     if (best->r.to[v] == MODEL_NONE) {
-        recovery_explain(&best->r, v, &why);
+        recovery_explain_refusal(&best->r, v, &why);
         err_set(&vm->why, ERR_CAPACITY, "%s", why.message);
         return;
     }

@@ -20,10 +20,10 @@ struct restart_vm {
      * host only if a higher-priority VM, or more VMs, can then run. Output: the host on which the
      * VM can start now, or NULL. Owned. */
     char *host;
-    bool must_fit;    /* the VM's own host may have filled up, so that host is only preferred */
+    bool must_fit;    /* `host` is only a preference, because that host may be full by now */
     bool planned;     /* an earlier plan already starts the VM on `host` */
     bool postponed;   /* the VM is excluded from this search */
-    bool expected;    /* it may soon be due, so less important VMs leave capacity for it */
+    bool expected;    /* the VM may soon need a restart; lower-priority VMs leave room for it */
     bool awaits_room; /* the VM can start once other VMs have been migrated */
     bool chosen;      /* the search has chosen host */
     const json_t *unwanted; /* {host: reason}, by the policies; or NULL */
@@ -34,15 +34,14 @@ struct restart_vm {
 /* Adds the VMs to the snapshot, in place of any copies that it has. */
 void restart_plan_prepare(json_t *snapshot, const struct restart_vm *vms, size_t n);
 
-/* Each member may be NULL. */
+/* Additional inputs of the search. Each member may be NULL. */
 struct restart_terms {
-    const json_t
-        *tag_rules; /* further should rules (planner/worker/evaluate/restart_tag_rules.h) */
-    const json_t *unwakeable; /* {host: true} */
+    const json_t *tag_rules;  /* should rules from tags (worker/evaluate/restart_tag_rules.h) */
+    const json_t *unwakeable; /* {host: true}: standby hosts that cannot be woken */
     const json_t *immobile;   /* {UUID: true}: VMs not to migrate; NULL: migrate no VM at all */
 };
 
-/* What has to happen before the remaining VMs can start. Both members are owned. */
+/* The preparations that the remaining VMs need before they can start. Both members are owned. */
 struct restart_needs {
     json_t *wake; /* [host] */
     json_t *room; /* the body of a plan that migrates other VMs, or NULL */

@@ -166,7 +166,7 @@ static size_t match_rank(const json_t *site, const char *host, const char *domai
     }
     JSON_EACH (element, domains) {
         _cleanup_(freep) char *item = failure_domain_normalize(json_string_value(element));
-        if (failure_domain_within(domain, item))
+        if (failure_domain_is_within(domain, item))
             rank = MAX(rank, strlen(item));
     }
     return rank;
@@ -334,7 +334,7 @@ json_t *sites_drains(const struct state *state, msec wall)
 const json_t *sites_drain_of(const json_t *drains, const char *host)
 {
     JSON_EACH_MEMBER (site, drain, drains)
-        if (json_has_text(json_at(drain, "hosts"), host))
+        if (json_list_contains(json_at(drain, "hosts"), host))
             return drain;
     return NULL;
 }
@@ -414,7 +414,7 @@ int sites_verify_waves(const json_t *drain, const struct state *state, const str
     const struct plan *last = NULL;
     FOR_EACH_PLAN (p, state) {
         if (!site_drain_is_wave(p->body) ||
-            !json_has_text(json_at(drain, "hosts"), p->body->moves[0].from))
+            !json_list_contains(json_at(drain, "hosts"), p->body->moves[0].from))
             continue;
         if (p->changed_at >= since && verify_reports(p, err) < 0)
             return -(int)err->code;

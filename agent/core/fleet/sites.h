@@ -22,7 +22,7 @@ bool sites_is_setting(const char *key);
 /* Checks the key, and the value unless it is NULL. */
 int sites_check_setting(const char *key, const char *value, struct err *err);
 
-/* Refuses link settings that an older leader would ignore, allowing migrations at any time. */
+/* Refuses link windows with a time zone if a voter is too old to enforce them. */
 int sites_check_voter_versions(json_t *changes, const struct view *view,
                                const struct node_conf *conf, struct err *err);
 

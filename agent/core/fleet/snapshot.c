@@ -362,7 +362,7 @@ bool snapshot_counts_move(const struct plan *p, const struct plan_item *item,
                                     p->state != SKEIN__PLAN_STATE__PLAN_CANCELLING);
 }
 
-/* ended: the world's time, or 0 for an action that has not ended. */
+/* Describes a migration. `ended` is its end time, or 0 if the action has not ended. */
 static json_t *move_object(const struct plan *p, const struct plan_move *move, uint64_t ended)
 {
     json_t *o = json_object();
@@ -434,7 +434,7 @@ static json_t *limits_part(const struct view *view, const struct node_conf *conf
     json_t *o = json_pack("{s:i, s:i, s:i, s:i}", "total", (int)conf->limit_total,
                           "inflow_per_host", (int)conf->limit_inflow, "outflow_per_host",
                           (int)conf->limit_outflow, "n_plus", 0);
-    unsigned concurrency = concurrency_cluster_max(view, conf);
+    unsigned concurrency = concurrency_get_cluster_max(view, conf);
     put_number(o, "drain_concurrency", concurrency > 0, concurrency);
     put_number(o, "moves_per_hour", conf->limit_per_hour > 0, conf->limit_per_hour);
     put_milli(o, "min_gain", conf->limit_gain > 0, conf->limit_gain);
@@ -450,7 +450,7 @@ static void add_rules(json_t *list, const struct state *state, msec wall)
     Skein__Rule *const *rules;
     size_t n = state != NULL ? rulebook_rules(state_rulebook(state), &rules) : 0;
     for (size_t i = 0; i < n; i++) {
-        json_t *rule = rulebook_effective_rule(rules[i], wall);
+        json_t *rule = rulebook_get_effective_rule(rules[i], wall);
         if (rule != NULL)
             json_array_append_new(list, rule);
     }
@@ -510,7 +510,7 @@ static json_t *begin(const struct view *view, const struct state *state, const s
     json_object_set_new(o, "limits", limits_part(view, conf));
     if (state != NULL)
         put_text(o, "storage_local",
-                 storage_local_name(storage_get_local_rule(state_settings(state), NULL)));
+                 storage_local_to_string(storage_get_local_rule(state_settings(state), NULL)));
     return o;
 }
 
@@ -526,7 +526,8 @@ json_t *snapshot_begin_for_text(const struct view *view, const struct state *sta
     return begin(view, state, s, seed, true);
 }
 
-json_t *snapshot_for_rules(const struct view *view, const struct state *state, const struct step *s)
+json_t *snapshot_build_for_rules(const struct view *view, const struct state *state,
+                                 const struct step *s)
 {
     json_t *rules = json_array();
     add_rules(rules, state, s->now.wall);

@@ -26,8 +26,8 @@ json_t *snapshot_make(const struct view *view, const struct state *state, const 
                       uint64_t seed);
 
 /* Returns a new snapshot with only the hosts, the VMs and the active user-defined rules. */
-json_t *snapshot_for_rules(const struct view *view, const struct state *state,
-                           const struct step *s);
+json_t *snapshot_build_for_rules(const struct view *view, const struct state *state,
+                                 const struct step *s);
 
 /* Does this action count among the hour's moves: has it moved a VM in the last one, or is it to? */
 bool snapshot_counts_move(const struct plan *p, const struct plan_item *item,
@@ -36,7 +36,7 @@ bool snapshot_counts_move(const struct plan *p, const struct plan_item *item,
 /* Does it sleep, by its own last word, or (where nobody here has heard it) by what was agreed on?
  */
 bool snapshot_sleeps(const struct view_host *host, const struct state *state, const struct step *s);
-/* Such as "up"; NULL for a state that only a newer agent knows. */
+/* Returns a name such as "up", or NULL for a state that only a newer agent knows. */
 const char *snapshot_host_state_name(Skein__HostState state);
 /* One host as the snapshot shows it; a new reference. */
 json_t *snapshot_host(const struct view_host *host, const struct state *state,

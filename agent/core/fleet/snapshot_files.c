@@ -81,9 +81,9 @@ static void add_disks(const Skein__VmDetail *vm, const Skein__HostCapability *ho
 
 /* ---- the files of all hosts ---- */
 
-/* Everything is borrowed from the view. */
+/* An entry in the index of files. All pointers are borrowed from the view. */
 struct snapshot_file {
-    const char *key; /* "/NAME" (a file's base name) or "digest:PATH CHECKSUM" (a host's offer) */
+    const char *key; /* "/NAME" for a file's base name, or "digest:PATH CHECKSUM" */
     const struct view_host *host;
 };
 
@@ -144,8 +144,8 @@ void snapshot_files_done(struct snapshot_files *files)
 struct subject {
     const Skein__VmDetail *vm;
     const struct view_host *from;
-    json_t *o;       /* the VM in the snapshot */
-    json_t *checked; /* {host: true} */
+    json_t *o;       /* the VM's JSON object in the snapshot */
+    json_t *checked; /* {host: true} for each destination that has been checked */
 };
 
 static void add_refusal(json_t *o, const char *host, const struct err *why)
@@ -224,7 +224,7 @@ static bool may_have_files(const json_t *o)
     return integer_of(o, "local_disk_mib") > 0 || json_object_get(o, "needs") != NULL;
 }
 
-void snapshot_files_add(struct snapshot_files *files, json_t *vms)
+void snapshot_add_vm_files(struct snapshot_files *files, json_t *vms)
 {
     JSON_EACH (o, vms) {
         const char *host = text_at(o, "host");

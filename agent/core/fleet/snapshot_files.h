@@ -1,5 +1,5 @@
-/* snapshot_files.h - tells the planner which files a disk copy transfers, and which disk copies the
- * hosts would refuse (disk_check.h). Pure. */
+/* snapshot_files.h - adds to a snapshot the files that a disk copy transfers, and the disk copies
+ * that the hosts would refuse (disk_check.h). Pure. */
 #ifndef SKEIN_AGENT_CORE_FLEET_SNAPSHOT_FILES_H
 #define SKEIN_AGENT_CORE_FLEET_SNAPSHOT_FILES_H
 
@@ -19,7 +19,7 @@ struct snapshot_files {
 void snapshot_files_done(struct snapshot_files *files);
 
 /* Adds "files" and "copy_refusals" to the snapshot's VMs that have local files. */
-void snapshot_files_add(struct snapshot_files *files, json_t *vms);
+void snapshot_add_vm_files(struct snapshot_files *files, json_t *vms);
 
 /* Adds "files" to one VM, with only the read-only files that a disk copy sends. */
 void snapshot_add_read_only_files(const Skein__VmDetail *vm, json_t *o);

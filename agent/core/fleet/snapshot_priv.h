@@ -83,7 +83,7 @@ static inline void share_texts(json_t *o, const json_t *like, const char *key, c
         put_texts(o, key, values, n);
 }
 
-/* A part of which nothing is known is left out. */
+/* Sets o[key] to `part`, unless `part` is an empty object. */
 static inline void put_part(json_t *o, const char *key, json_t *part)
 {
     if (json_object_size(part) > 0)

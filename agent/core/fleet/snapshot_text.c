@@ -38,7 +38,7 @@ static void take_batch(void *arg, json_t *batch)
     _cleanup_(buf_done) struct buf text = {0};
     learn_put(w->state, &w->step->now, batch, NULL);
     external_put(part, w->step->conf->external, w->step->now.mono);
-    snapshot_files_add(w->files, batch);
+    snapshot_add_vm_files(w->files, batch);
     if (w->with_disk_sizes)
         sites_add_disk_sizes(w->view, batch);
     JSON_EACH (vm, batch) {

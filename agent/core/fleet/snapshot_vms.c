@@ -72,11 +72,11 @@ static void put_blockers(json_t *o, const Skein__VmDetail *vm, const struct stat
     put_texts(o, "blockers", vm->blockers, vm->n_blockers);
     if (vm->unlocked && vm->postcopy_allowed &&
         (orders == NULL || !admin_excepts(orders, vm->uuid, ADMIN_WITHOUT_DISK_LOCK, now->wall)))
-        json_object_set_new(o, "postcopy_allowed", json_false()); /* see execution/move.c */
+        json_object_set_new(o, "postcopy_allowed", json_false()); /* a handover needs pre-copy */
     if (!vm->unlocked || storage_allows_unlocked(settings, orders, vm, now->wall))
         return;
     json_array_append_new(json_put_array(o, "blockers"),
-                          json_string(storage_unlocked_blocker(settings, vm)));
+                          json_string(storage_get_no_lock_blocker(settings, vm)));
 }
 
 static void put_load(json_t *o, const Skein__VmDetail *vm)
@@ -97,7 +97,7 @@ struct moved {
     msec ended;                   /* ... and its end: wall, of hosts */
     uint64_t last_ms;
     uint64_t human_ms;    /* ... that a person asked for by name; 0: none */
-    const char *human_to; /* the destination of that migration */
+    const char *human_to; /* the destination of that manual migration */
     unsigned within_day;
 };
 
@@ -163,16 +163,16 @@ static const struct moved *history_find(const struct history *h, const char *uui
     return h->n > 0 ? bsearch(&key, h->items, h->n, sizeof *h->items, by_uuid) : NULL;
 }
 
-/* Sets the end of the VM's hold, which comes from its metadata, a user's command or a recent manual
- * migration. A manual migration no longer counts once a drain has moved the VM off the chosen host.
- * released is the world time at which the VM's holds were last released, or 0. */
+/* Sets "hold_until" from the VM's metadata, a user's hold or a recent manual migration, whichever
+ * ends last. A manual migration counts only while the VM is on the host that the user chose.
+ * `released` is the time at which a user last released the VM's holds, or 0. */
 static void put_hold(json_t *o, const char *host, uint64_t released, const Skein__VmDetail *vm,
                      const struct moved *moved, const struct state *state, const struct moment *now)
 {
     const struct admin *admin = state != NULL ? state_admin(state) : NULL;
     const Skein__Hold *hold =
         admin != NULL && vm->uuid != NULL ? admin_hold(admin, vm->uuid, now->wall) : NULL;
-    struct reported_holds reported = admin_reported_holds(admin, vm, now->wall);
+    struct reported_holds reported = admin_get_reported_holds(admin, vm, now->wall);
     uint64_t own = reported.metadata_ms, until = MAX(own, reported.moved_ms);
     if (hold != NULL)
         until = MAX(until, in_world(now, hold->until_ms));
@@ -231,11 +231,11 @@ static json_t *vm_object(const struct view_host *host, const Skein__VmDetail *vm
         put_text(o, "previous_host", moved->move->from);
     put_manual_move(o, host->name, vm, moved, state, now);
     put_number(o, "moves_24h", true, moved != NULL ? moved->within_day : 0);
-    const Skein__Hold *release =
-        admin_last_hold_release(state != NULL ? state_admin(state) : NULL, vm->uuid, now->wall);
+    const Skein__Hold *release = admin_find_last_hold_release(
+        state != NULL ? state_admin(state) : NULL, vm->uuid, now->wall);
     uint64_t released = release != NULL ? in_world(now, release->since_ms) : 0;
     if (release != NULL &&
-        time_at(o, "last_move") <= (msec)released) { /* this ends the cooldowns */
+        time_at(o, "last_move") <= (msec)released) { /* a release also ends the cooldown */
         json_object_del(o, "last_move");
         json_object_del(o, "previous_host");
     }

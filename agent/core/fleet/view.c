@@ -472,7 +472,7 @@ static json_t *host_kept(const struct view *view, const struct view_host *host, 
     return o;
 }
 
-json_t *view_host_names(const struct view *view)
+json_t *view_list_host_names(const struct view *view)
 {
     json_t *names = json_array();
     for (size_t i = 0; i < view->n; i++)

@@ -43,7 +43,7 @@ void view_member(struct view *view, const char *host, const struct view_member *
  * "heard_ms", "name", "speaks"}]}; a new reference. heard_ms: wall, of those that live to some
  * minutes; absent: never. */
 json_t *view_hosts(const struct view *view, const char *own, struct moment now);
-json_t *view_host_names(const struct view *view); /* a new list of all hosts' names */
+json_t *view_list_host_names(const struct view *view); /* a new list of all hosts' names */
 /* What an earlier life knew. Those who do not speak up soon are then known as silent since. */
 void view_recall(struct view *view, const json_t *hosts);
 /* It is no host of ours any more. Nothing where it lives, as far as is known. */
@@ -70,7 +70,7 @@ struct view_host {
 
 size_t view_count(const struct view *view);
 const struct view_host *view_at(const struct view *view, size_t i); /* sorted by name */
-/* Declares `const struct view_host *host`. The body must not add or remove hosts. */
+/* Loops over the hosts of the view, declaring `host`. The body must not add or remove hosts. */
 #define FOR_EACH_VIEW_HOST(host, view)                                                             \
     for (size_t host##_index_ = 0, host##_once_ = 1; host##_once_; host##_once_ = 0)               \
         for (const struct view_host *host;                                                         \
@@ -109,17 +109,17 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_VM_POWER 13       /* permits for shutdowns and starts by a policy */
 #define VIEW_SPEAKS_TIMELINE 13       /* Entry.manual_move */
 #define VIEW_SPEAKS_SITES 13          /* the standing order "site-drain" */
-#define VIEW_SPEAKS_MAKE_ROOM 14      /* plans of the class make-room */
+#define VIEW_SPEAKS_MAKE_ROOM 14      /* adds plans of the class make-room */
 #define VIEW_SPEAKS_GROUP_REQUESTS 14 /* "migrate" commands for a group of VMs ("with") */
 #define VIEW_SPEAKS_SWITCHES 14       /* policy switches and pauses, "rule-set", "release-all" */
 #define VIEW_SPEAKS_HA_RULES 14       /* Entry.with_ha_rules */
-#define VIEW_SPEAKS_THRESHOLDS 14     /* "token-approve", and starts with "privileged" */
+#define VIEW_SPEAKS_THRESHOLDS 14     /* "token-approve", and "privileged" VM starts */
 #define VIEW_SPEAKS_CLUSTER 14        /* the "cluster-" commands, and freezes with "keep_ha" */
 #define VIEW_SPEAKS_SEALS 14          /* VmDefinition.seal */
-#define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolls with "fallback" or "fallbacks" */
+#define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolling updates with "fallback" or "fallbacks" */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
-/* Checks that all voters and all reachable hosts support the protocol version, for a feature that
- * sources and destinations also verify. The error names the feature and ends with `alternative`. */
+/* Returns an error unless all voters and all reachable hosts support the protocol version. The
+ * error message names `feature` and suggests `alternative`. */
 int view_require_protocol(const struct view *view, const struct node_conf *conf, unsigned version,
                           const char *feature, const char *alternative, struct err *err);
 

@@ -108,7 +108,7 @@ void detect_heard(struct gossip *g, struct gossip_link *l)
 
 /* ---- votes ---- */
 
-/* kind: GOSSIP_SUSPECT or GOSSIP_DEAD. */
+/* Creates a gossip item that reports a host as GOSSIP_SUSPECT or GOSSIP_DEAD. */
 static struct gossip_item *suspicion_item(const struct gossip *g, const struct suspicion *s,
                                           enum gossip_kind kind)
 {

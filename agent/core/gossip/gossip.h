@@ -64,7 +64,7 @@ struct gossip_item {
 };
 
 struct gossip_item *gossip_item_new(enum gossip_kind kind, gossip_id by, gossip_id host);
-/* A MEMBER item. The strings are copied; domain may be NULL. */
+/* Creates a MEMBER gossip item. The strings are copied, and domain may be NULL. */
 struct gossip_item *gossip_item_new_member(const char *name, const char *address,
                                            const char *domain, uint64_t incarnation,
                                            uint32_t epoch);

@@ -125,7 +125,7 @@ static void member_changed(struct membership *m, struct step *s, const struct go
                  e->suspected ? ", suspected" : "", e->cloned ? ", cloned" : "");
 }
 
-/* Reentrant: news may name a planner that is to be reached, which feeds again. */
+/* Passes an event to the gossip core, and performs its effects. May be called recursively. */
 static void feed(struct membership *m, struct step *s, const struct gossip_event *event)
 {
     struct gossip_out out = {0};

@@ -264,9 +264,8 @@ void spread_take(struct gossip *g, struct gossip_link *from, struct gossip_item 
     }
 }
 
-/* ---- agreement on the membership ----
- * The one asks with 64 hashes; the other lists its members in the buckets that differ; the one
- * sends what is newer here and asks for what is newer there. */
+/* ---- agreement on the membership ---- The one asks with 64 hashes; the other lists its members in
+ * the buckets that differ; the one sends what is newer here and asks for what is newer there. */
 
 static void give(struct gossip *g, struct gossip_link *l, const struct member *m)
 {
@@ -311,7 +310,7 @@ static void compare(struct gossip *g, struct gossip_link *l, const struct gossip
 {
     size_t place = members_find(g, listed->id);
     const struct member *m = place != NO_PLACE ? &g->members[place] : NULL;
-    /* A member that is silent here was perhaps heard there. */
+    /* The peer may have newer news of a member that this host considers unreachable. */
     if (m == NULL || member_version(m) < listed->version || !member_is_told(m))
         ARRAY_APPEND(back->want, back->n_want, back->cap_want, listed->id);
     else if (member_version(m) > listed->version)

@@ -87,7 +87,7 @@ struct gossip_item *gossip_wire_summary(const Skein__HostSummary *summary, bool 
 
 /* ---- messages to bytes ---- */
 
-/* Returns the array that w->items points into. */
+/* Packs the message's items into w. Returns the array that w->items points into. */
 static Skein__GossipSigned *pack_items(const struct gossip_message *m, Skein__GossipMessage *w)
 {
     Skein__GossipSigned *items = xcalloc(m->n_items, sizeof *items);

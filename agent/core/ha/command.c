@@ -10,7 +10,7 @@
 
 const char *ha_verb_name(enum ha_verb verb)
 {
-    return command_family_table(FAMILY_HA)[verb].type;
+    return command_get_family_table(FAMILY_HA)[verb].type;
 }
 
 /* Copies a list of strings into an array of max items of item_size bytes. */

@@ -48,7 +48,7 @@ struct ha_rules ha_read_failure_rules(const struct settings *settings)
     return rules;
 }
 
-/* The times can come from leaders whose clocks differ, so either one can be the later one. */
+/* Returns true if a and b are at most `period` apart, in either order, as clocks may differ. */
 static bool are_within(uint64_t a, uint64_t b, msec period)
 {
     return MAX(a, b) - MIN(a, b) <= (uint64_t)period;
@@ -56,7 +56,7 @@ static bool are_within(uint64_t a, uint64_t b, msec period)
 
 /* ---- failures of hosts ---- */
 
-/* A boot ID or failure is recorded only under struct ha_rules, so either one shows their use. */
+/* Boot IDs and host failures are recorded only by log entries that use the failure rules. */
 bool ha_uses_failure_rules(const struct ha *ha)
 {
     for (size_t i = 0; i < ha->n_hosts; i++)
@@ -84,12 +84,12 @@ static bool was_interrupted_on(const Skein__VmRecord *vm, const char *host)
     return FIND_POINTER_BY_TEXT(vm->interruptions, vm->n_interruptions, host, host) != NULL;
 }
 
-/* An interruption does not count against the VM if the quorum was lost at that time or later, or if
- * a host that did not run the VM failed at the same time. */
+/* Returns true if the VM may have caused this interruption. The VM is not blamed if the quorum was
+ * lost then or later, or if an unrelated host failed at the same time. */
 static bool counts_against(const struct ha *ha, const Skein__VmRecord *vm,
                            const Skein__VmInterruption *event)
 {
-    if (event->failure == 0) /* recorded without these rules, or requested by an operator */
+    if (event->failure == 0) /* an older log entry, or a restart that an operator requested */
         return true;
     if (event->failure <= ha->outage ||
         !are_within(event->at_ms, vm->interruptions[vm->n_interruptions - 1]->at_ms, HA_HOUR_MS))
@@ -148,14 +148,14 @@ bool ha_count_crash(Skein__VmRecord *vm, struct ha_time now)
     vm->crashes_ms = xrealloc(vm->crashes_ms, kept + 1, sizeof *vm->crashes_ms);
     vm->crashes_ms[kept] = (uint64_t)now.at;
     vm->n_crashes_ms = kept + 1;
-    /* Only a running VM with one holder can be recorded as crashed. Any other VM would count as
-     * shut down and raise no alert, so it is restarted once more. */
+    /* A VM can be marked as crashed only if it is running and has one holder. Restart any other VM
+     * despite the limit, because it would otherwise appear shut down and raise no alert. */
     if (vm->n_holders > 1 || vm->state == HA_RECORD(STOPPED))
         return true;
     return vm->n_crashes_ms <= now.rules->crash_restarts + 1;
 }
 
-bool ha_is_down_by_crash(const Skein__VmRecord *vm)
+bool ha_vm_is_down_after_crash(const Skein__VmRecord *vm)
 {
     return vm->n_crashes_ms > 0 && vm->crashes_ms[vm->n_crashes_ms - 1] == vm->down_since_ms;
 }

@@ -1,14 +1,14 @@
 /* ha.h - the replicated VM inventory, and the rules that keep a protected VM from running twice.
  * Part of the replicated state: deterministic, and time comes from the log entries.
  *
- * Every VM has a record, which its host keeps current with signed statements. A record lists the
- * VM's holders, which are the hosts on which the VM may be running.
- * - A protected VM starts on a host only after a claim has made that host a holder.
- * - Only the holder's own statement or a proof of loss removes a holder. Time removes none.
- * - A proof names one loss. A statement of the lost host closes the loss, and a statement that was
- *   signed before the loss or its proof is refused.
- * - Only an interrupted VM is restarted. A crash counts as an interruption up to a limit. A stopped
- * VM needs an operator's command.
+ * Every VM has a record, which its host updates with signed status reports ("statements"). The
+ * record lists the VM's holders, which are the hosts on which the VM may be running.
+ * - A protected VM starts on a host only after the voters have made that host a holder.
+ * - A holder is removed only by its own statement or by a proof of loss, never by a timeout.
+ * - A proof applies to one loss of a host. A new statement from that host ends the loss, and
+ *   statements that were signed before the loss or the proof are refused.
+ * - Only an interrupted VM is restarted automatically. A limited number of crashes count as
+ *   interruptions. A stopped VM starts only on an operator's command.
  *
  * Returned records are borrowed until the next change, ha_tidy() or ha_pack_again(). */
 #ifndef SKEIN_AGENT_CORE_HA_HA_H
@@ -53,8 +53,8 @@ const Skein__Vote *ha_consent_vote(const struct ha *ha); /* with the signed enve
 const Skein__VmRecord *ha_vm(const struct ha *ha, const char *uuid);   /* or NULL */
 size_t ha_vms(const struct ha *ha, Skein__VmRecord *const **ret);      /* sorted by UUID */
 size_t ha_down_vms(const struct ha *ha, Skein__VmRecord *const **ret); /* interrupted or crashed */
-/* The VMs that have panicked or are paused by an I/O error. */
-size_t ha_faulty_vms(const struct ha *ha, Skein__VmRecord *const **ret);
+/* Lists the VMs that have panicked or are paused by an I/O error, and returns their number. */
+size_t ha_list_faulty_vms(const struct ha *ha, Skein__VmRecord *const **ret);
 /* The records that name this host as their host, a holder or a former host. */
 size_t ha_vms_of(const struct ha *ha, const char *host, Skein__VmRecord *const **ret);
 void ha_list_protected(const struct ha *ha, struct buf *list); /* appends one UUID per line */
@@ -73,7 +73,7 @@ bool ha_is_lost(const Skein__HostRecord *host);
 bool ha_is_proven_lost(const Skein__HostRecord *host);
 
 const Skein__VmHolder *ha_holder(const Skein__VmRecord *vm, const char *host); /* or NULL */
-Skein__VmFault ha_get_vm_fault(const Skein__VmRecord *vm); /* as a holder has reported it */
+Skein__VmFault ha_get_vm_fault(const Skein__VmRecord *vm); /* as reported by the VM's host */
 /* True if the VM was interrupted on this host and belongs to another host now. */
 bool ha_is_superseded(const Skein__VmRecord *vm, const char *host);
 bool ha_record_is_complete(const Skein__VmRecord *vm); /* of a record from another agent */
@@ -96,7 +96,7 @@ Skein__InventorySynced *ha_synced(const struct ha *ha, const char *host,
 struct ha_time {
     uint64_t index; /* of the log entry */
     msec at;
-    const struct ha_rules *rules; /* failures.h; NULL: the entry follows the rules of 0.3.0 */
+    const struct ha_rules *rules; /* see failures.h; NULL: behave as version 0.3.0 did */
 };
 
 /* The caller has verified that host signed the statement. */

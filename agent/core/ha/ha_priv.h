@@ -46,7 +46,7 @@ struct ha {
     Skein__Vote *consent_vote;                                /* owned; NULL: disabled */
     struct ha_consent consent;
     uint64_t consent_revision, protected_revision;
-    uint64_t outage; /* as in InventoryImage */
+    uint64_t outage; /* log index of the last recovery from a quorum loss */
     size_t n_protected;
     bool was_protected; /* the record that is being edited */
 };

@@ -49,8 +49,8 @@ static void add_former_host(Skein__VmRecord *vm, const char *host)
     vm->former_hosts[vm->n_former_hosts++] = xstrdup(host);
 }
 
-/* If the VM was being migrated, it may have survived on the other holder. That holder then reports
- * again that the VM runs, which ends the interruption. */
+/* Marks the VM as interrupted. If the VM was migrating and has survived on the other host, that
+ * host's next report ends the interruption. */
 static void set_interrupted(Skein__VmRecord *vm, msec at)
 {
     ha_set_state(vm, HA_RECORD(INTERRUPTED), at);
@@ -58,8 +58,8 @@ static void set_interrupted(Skein__VmRecord *vm, msec at)
         HA_SET(vm->holders[i], runs, 0);
 }
 
-/* A VM that is recorded as stopped has a holder only if a user started the VM. The host may have
- * failed before reporting that start. */
+/* Handles the loss of one of the VM's holders. A protected VM that is recorded as stopped is also
+ * interrupted, because the host may have failed before it reported that a user started the VM. */
 void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__ProofKind proof,
                   msec at)
 {
@@ -75,7 +75,7 @@ void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__Pro
     set_interrupted(vm, at);
 }
 
-/* A VM recorded as stopped can crash too, if its host had not yet reported a user's start. */
+/* Also handles a VM recorded as stopped, whose start the host may not have reported yet. */
 bool ha_handle_vm_crash(Skein__VmRecord *vm, const char *host, struct ha_time now)
 {
     if (vm->state == HA_RECORD(INTERRUPTED) || ha_is_superseded(vm, host) ||
@@ -97,10 +97,10 @@ static void void_statements(Skein__HostRecord *h, struct ha_time now)
     HA_SET(h, revision, now.index);
 }
 
-/* A proof or a confirmation names a loss by this number, so the number must never be used again.
- * The index alone would repeat after a restore or skein recover, which continue from an earlier
- * point of the log. The time in the number repeats after 11 days, long after a confirmation has
- * expired. A signed command holds numbers of up to 12 digits. */
+/* Returns a number that identifies a host loss in proofs and confirmations, and must not be reused.
+ * The log index alone can repeat after a restore or skein recover, so the number also includes the
+ * time in seconds. That part wraps after 11 days, long after any confirmation has expired. The
+ * result fits the 12 digits that a signed command allows. */
 static uint64_t loss_number(struct ha_time now)
 {
     const uint64_t million = 1000000;
@@ -129,8 +129,8 @@ void ha_remove_holder(struct ha *ha, const char *uuid, const char *host, Skein__
     const Skein__HostRecord *h = ha_host(ha, host);
     if (known == NULL || ha_holder(known, host) == NULL)
         return;
-    /* The source of a migration may have signed that the VM runs, before the VM left. That report
-     * would end the interruption, and the VM would then count as undefined by a user. */
+    /* Invalidate the pending statements of the other holders. A migration's source may have
+     * reported the VM as running before the VM left, which would wrongly end the interruption. */
     for (size_t i = 0; i < known->n_holders; i++) {
         const Skein__HostRecord *other = ha_host(ha, known->holders[i]->host);
         if (other != NULL && other != h && ha_uses_failure_rules(ha))
@@ -256,7 +256,7 @@ static int check_vms(const struct ha *ha, const struct ha_command *c, struct err
                            "another host yourself, run: %s",
                            vm->name,
                            SHELL("skein ha definition %s", shell_vm_arg(vm->name, vm->uuid)));
-        /* A panicked VM may restart: its holder destroys it once it is marked interrupted. */
+        /* A panicked VM may be restarted, because its host then destroys the old domain. */
         if (c->verb == HA_RESTART && vm->n_holders == 1 && ha_get_vm_fault(vm) == HA_FAULT(PANIC))
             continue;
         if (vm->protect && check_not_held(ha, vm, err) < 0)

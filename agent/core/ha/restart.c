@@ -7,7 +7,7 @@ void ha_definition_digest(const Skein__HostSigned *definition, char ret[HASH_HEX
     hash_hex(hash, ret);
 }
 
-bool ha_depends_on_clocks(const struct plan_body *body, const struct plan_move *move)
+bool ha_permit_uses_wall_clock(const struct plan_body *body, const struct plan_move *move)
 {
     return !plan_class_is_recovery(body->class) ||
            (move->type != PLAN_START && move->type != PLAN_WAKE);

@@ -17,6 +17,6 @@ int ha_check_start(const struct ha *ha, const char *uuid, const char *host, cons
 /* Returns false for the start and wake actions of a recovery plan, which must work even if clocks
  * are wrong. Their permits have a duration instead of an expiry time. A late start is safe, because
  * the destination must first become the VM's only holder. A late wake-up is harmless. */
-bool ha_depends_on_clocks(const struct plan_body *body, const struct plan_move *move);
+bool ha_permit_uses_wall_clock(const struct plan_body *body, const struct plan_move *move);
 
 #endif

@@ -180,7 +180,7 @@ static void report_active(Skein__VmRecord *vm, const char *host, uint64_t boot, 
     ha_set_state(vm, HA_RECORD(RUNNING), at);
 }
 
-/* The holder of a panicked guest stays a holder until it has destroyed the guest (obsolete.h). */
+/* Records a guest's fault. After a panic, the host remains a holder until it destroys the guest. */
 static void report_fault(Skein__VmRecord *vm, const char *host, Skein__VmFault fault,
                          struct ha_time now)
 {

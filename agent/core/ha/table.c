@@ -259,7 +259,7 @@ size_t ha_down_vms(const struct ha *ha, Skein__VmRecord *const **ret)
     return ha->down.n;
 }
 
-size_t ha_faulty_vms(const struct ha *ha, Skein__VmRecord *const **ret)
+size_t ha_list_faulty_vms(const struct ha *ha, Skein__VmRecord *const **ret)
 {
     *ret = ha->faulty.items; /* likewise */
     return ha->faulty.n;
@@ -280,7 +280,7 @@ void ha_list_protected(const struct ha *ha, struct buf *list)
     for (size_t i = 0; i < ha->vms.n; i++) {
         if (!ha->vms.items[i]->protect)
             continue;
-        buf_adds(list, ha->vms.items[i]->uuid); /* voters do this often, so printf is too slow */
+        buf_adds(list, ha->vms.items[i]->uuid); /* a hot path, so avoid printf */
         buf_adds(list, "\n");
     }
 }

@@ -6,7 +6,7 @@
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
 
-/* Exceeds the number of statements that a host can have signed since the backup. */
+/* Added to sequence numbers on a restore; more than a host can have signed since the backup. */
 #define SEQUENCE_GAP ((uint64_t)1 << 32)
 
 /* ---- restore ---- */
@@ -21,14 +21,14 @@ static void expect_report(struct ha *ha, const char *host, uint64_t sequence)
 static void adopt_vm(struct ha *ha, const Skein__VmRecord *old)
 {
     Skein__VmRecord record = *old;
-    /* Former hosts destroy their copies, but the VM may have moved back to one since the backup. */
+    /* Forget the former hosts, which would destroy a VM that has moved back since the backup. */
     record.n_former_hosts = 0;
     record.n_interruptions = 0;
     HA_SET(&record, parking, HA_PARKING(NONE));
     HA_SET(&record, unverified, 1);
     Skein__VmRecord *vm = (Skein__VmRecord *)codec_copy(&record.base);
     for (size_t i = 0; i < vm->n_holders; i++)
-        HA_SET(vm->holders[i], runs, 0); /* so the holder reports the VM again */
+        HA_SET(vm->holders[i], runs, 0); /* the holder must report the VM again */
     ha_insert_vm(ha, vm);
 }
 
@@ -46,7 +46,8 @@ void ha_import_backup(struct ha *ha, const struct ha *backup, const json_t *host
         if (ha_vm(ha, vms[i]->uuid) == NULL)
             adopt_vm(ha, vms[i]);
     for (size_t i = 0; i < backup->n_hosts; i++)
-        if (!ha_is_proven_lost(backup->hosts[i]) || json_has_text(hosts, backup->hosts[i]->host))
+        if (!ha_is_proven_lost(backup->hosts[i]) ||
+            json_list_contains(hosts, backup->hosts[i]->host))
             expect_report(ha, backup->hosts[i]->host, backup->hosts[i]->sequence);
     for (size_t i = 0; i < json_array_size(hosts) && ha->n_hosts < HA_HOSTS_MAX; i++)
         expect_report(ha, json_string_value(json_array_get(hosts, i)), 0);
@@ -77,7 +78,7 @@ int ha_check_cluster_ready(const struct ha *ha, const Skein__VmRecord *vm, struc
     return 0;
 }
 
-/* ---- shutdown and start ---- */
+/* ---- cluster shutdown and start ---- */
 
 static void mark_vm(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now)
 {
@@ -89,9 +90,9 @@ static void mark_vm(struct ha *ha, const char *uuid, Skein__Parking mark, struct
 void ha_mark_vms_for_shutdown(struct ha *ha, struct ha_time now)
 {
     FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, ha) {
-        if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* left to the VM's manager */
+        if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* the VM's manager shuts it down */
             continue;
-        /* The guest may be following an earlier shutdown, which a later start must wait for. */
+        /* Keep the mark of a VM that may still be shutting down, so that a later start waits. */
         if (vm->parking == HA_PARKING(STOP))
             continue;
         if (vm->state == HA_RECORD(RUNNING) || vm->parking == HA_PARKING(START))

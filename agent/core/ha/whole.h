@@ -1,9 +1,9 @@
-/* whole.h - the changes to the inventory that concern the whole cluster: a restore from a backup,
- * and a planned shutdown and start. Part of the replicated state, like ha.h.
+/* whole.h - inventory changes that affect the whole cluster: a restore from a backup, and a planned
+ * shutdown and start. Part of the replicated state, like ha.h.
  *
- * A backup does not say where a VM runs now. A restored record is therefore unverified until a host
- * reports that the VM runs, and each host is marked `unheard` until it has reported all its VMs. An
- * unverified VM does not start while any such host may still be powered on. */
+ * A backup does not show where a VM runs now. A restored record is therefore unverified until a
+ * host reports the VM as running. Each host is marked `unheard` until it has reported all its VMs.
+ * An unverified VM is not started while an `unheard` host may still be powered on. */
 #ifndef SKEIN_AGENT_CORE_HA_WHOLE_H
 #define SKEIN_AGENT_CORE_HA_WHOLE_H
 
@@ -21,12 +21,12 @@ bool ha_awaits_host_report(const Skein__HostRecord *host);
 /* Refuses to start a protected VM that must wait for a host's report or for the cluster start. */
 int ha_check_cluster_ready(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
 
-/* Marks the running VMs for a shutdown. A stopped VM keeps the mark of an earlier shutdown. */
+/* Marks the running VMs to be shut down and later restarted. Stopped VMs keep an earlier mark. */
 void ha_mark_vms_for_shutdown(struct ha *ha, struct ha_time now);
-/* Changes the shutdown mark of a VM that has one. With HA_PARKING(START), a protected VM's mark is
- * cleared instead, and its restart is scheduled. */
+/* Changes the shutdown mark of a marked VM. For a protected VM, HA_PARKING(START) instead clears
+ * the mark and schedules an HA restart. */
 void ha_set_shutdown_mark(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now);
-/* Makes every host fetch its records again. */
+/* Makes every host fetch its VM records from the leader again. */
 void ha_force_host_resync(struct ha *ha, struct ha_time now);
 
 #endif

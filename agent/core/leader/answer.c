@@ -69,7 +69,7 @@ static bool moved_lately(const struct leader *d, const struct step *s, const str
             if (item->permit == NULL || item->report == NULL ||
                 !leader_lately(s, (msec)item->report->ended_at_ms, cooldown_time(d, body->policy)))
                 continue;
-            /* A wake-up skips this cooldown. The minimum uptime already prevents power cycling. */
+            /* Allow a wake-up right after a successful action; the minimum uptime limits cycles. */
             for (size_t j = 0; j < body->n_moves; j++)
                 if (plan_move_same_subject(&body->moves[j], item->move) &&
                     !(body->moves[j].type == PLAN_WAKE &&
@@ -449,7 +449,7 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
     struct evaluator *e = find_evaluator(d, token);
     struct question *q = e != NULL ? &e->q : &d->requests.q;
     if (leader_validation_heard(d, s, state, token, err, answer) ||
-        leader_on_drain_trial(d, s, state, token, answer) ||
+        leader_on_drain_policy_test(d, s, state, token, answer) ||
         leader_on_roll_result(d, s, view, state, token, err, answer) || token == 0 ||
         q->token != token || !d->leads)
         return;

@@ -1,5 +1,4 @@
-/* leader/cluster_power.c - decides which VMs stop or start next during a shutdown or start of the
- * whole cluster (state/cluster.h). */
+/* leader/cluster_power.c - picks the next VMs of a cluster shutdown or start (state/cluster.h). */
 #include "agent/core/ha/whole.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/start_order.h"
@@ -28,7 +27,7 @@ static void add_uuid(char **list, size_t *n, const Skein__VmRecord *vm)
         list[(*n)++] = vm->uuid;
 }
 
-/* The inventory record is not enough, because the VM's host may have lost power since. */
+/* Returns true if the VM's host is reachable and reports the VM as active. */
 static bool is_seen_running(const struct round *r, const Skein__VmRecord *vm)
 {
     const struct view_host *h = view_find(r->view, vm->host);
@@ -39,7 +38,7 @@ static bool is_seen_running(const struct round *r, const Skein__VmRecord *vm)
 
 /* ---- shutdown ---- */
 
-/* Returns {name or UUID: true} for the VMs that a running VM depends on in its start order. */
+/* Returns {name or UUID: true} for each VM that a running VM depends on (tag ha.after). */
 static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, size_t n)
 {
     json_t *needed = json_object();
@@ -54,7 +53,7 @@ static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, s
     return needed;
 }
 
-/* Includes VMs that the shutdown did not mark, such as those that a user started afterwards. */
+/* Returns true if any VM is active on a reachable host, even one that was started later. */
 static bool any_vm_runs(const struct round *r)
 {
     FOR_EACH_VIEW_HOST (h, r->view)
@@ -80,7 +79,7 @@ static void plan_shutdown(struct round *r)
     msec elapsed = r->s->now.wall - (msec)r->power->vote->at_ms;
     msec timeout = (msec)r->power->timeout_ms;
     _cleanup_json_ json_t *needed = elapsed < timeout / 2 ? list_needed(r, vms, n) : NULL;
-    bool is_recorded = true; /* no reachable host holds a VM; HA would see it as interrupted */
+    bool is_recorded = true; /* the inventory shows no VM as running on a reachable host */
     if (r->power->n_agents == 0)
         list_agents(r);
     for (size_t i = 0; i < n; i++) {
@@ -96,15 +95,15 @@ static void plan_shutdown(struct round *r)
 
 /* ---- start ---- */
 
-/* Protected VMs always pass, because HA recovery receives them together, places them by priority
- * and applies their start order. */
+/* Returns true if the VM's start order allows it to start now. Always true for a protected VM,
+ * because HA recovery applies the start order itself. */
 static bool may_start(const struct round *r, const Skein__VmRecord *vm)
 {
     const struct start_order_context c = {r->d->start_order, r->s, r->view, r->state,
                                           state_vm_starts_with_cluster};
     const Skein__VmDetail *detail = view_vm_on(r->view, vm->host, vm->uuid);
     struct err why;
-    return vm->protect || detail == NULL || start_order_check(&c, vm, detail, &why) == 0;
+    return vm->protect || detail == NULL || start_order_check_vm(&c, vm, detail, &why) == 0;
 }
 
 static void plan_start(struct round *r)
@@ -129,7 +128,7 @@ static void plan_start(struct round *r)
 void leader_tick_cluster_power(struct leader *d, struct step *s, const struct view *view,
                                const struct state *state)
 {
-    const Skein__ClusterPower *power = state_get_cluster_power(state);
+    const Skein__ClusterPower *power = state_get_power_command(state);
     if (power == NULL || power->stage == POWER_STAGE(DOWN) ||
         s->now.mono < d->cluster_power.look_at || leader_busy(d, KEY) ||
         !leader_knows_fleet(d, s, view))

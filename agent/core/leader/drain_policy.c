@@ -17,7 +17,7 @@ static bool is_default(const struct evaluator *e)
     return strcmp(e->policy, ADMIN_DRAIN_POLICY) == 0;
 }
 
-/* A cheap filter: the source of a policy of the class "drain" must contain that string literal. */
+/* Returns true if the source contains the string literal "drain", as every drain policy must. */
 static bool may_have_drain_class(const char *source, size_t len)
 {
     static const char *const spellings[] = {"\"drain\"", "'drain'", "[[drain]]"};
@@ -90,10 +90,10 @@ void leader_choose_drain_policy(struct leader *d, struct step *s, const struct s
 {
     for (size_t i = 0; i < d->n_evaluators; i++)
         try_version(d, s, state, &d->evaluators[i]);
-    if (!leader_knows_drain_policy(d))
+    if (!leader_has_chosen_drain_policy(d))
         return;
     const char *chosen = choose(d, state);
-    if (strcmp(chosen, leader_drain_policy(d)) != 0) {
+    if (strcmp(chosen, leader_get_drain_policy(d)) != 0) {
         snprintf(d->drain_policy, sizeof d->drain_policy, "%s", chosen);
         effect_trace(s, "duty: policy %s answers drains", chosen);
         leader_evaluate_now(d);
@@ -101,8 +101,8 @@ void leader_choose_drain_policy(struct leader *d, struct step *s, const struct s
     supersede_others(d, s, state);
 }
 
-bool leader_on_drain_trial(struct leader *d, struct step *s, const struct state *state,
-                           uint64_t token, const struct evaluated *answer)
+bool leader_on_drain_policy_test(struct leader *d, struct step *s, const struct state *state,
+                                 uint64_t token, const struct evaluated *answer)
 {
     for (struct evaluator *e = d->evaluators; e < d->evaluators + d->n_evaluators; e++) {
         if (token == 0 || e->trial.token != token)
@@ -119,7 +119,7 @@ bool leader_on_drain_trial(struct leader *d, struct step *s, const struct state 
     return false;
 }
 
-bool leader_knows_drain_policy(const struct leader *d)
+bool leader_has_chosen_drain_policy(const struct leader *d)
 {
     for (size_t i = 0; i < d->n_evaluators; i++)
         if (d->evaluators[i].trial.token != 0)
@@ -127,7 +127,7 @@ bool leader_knows_drain_policy(const struct leader *d)
     return true;
 }
 
-const struct evaluator *leader_drain_evaluator(const struct leader *d)
+const struct evaluator *leader_get_drain_evaluator(const struct leader *d)
 {
     const struct evaluator *found = NULL;
     for (const struct evaluator *e = d->evaluators; e < d->evaluators + d->n_evaluators; e++)
@@ -137,17 +137,17 @@ const struct evaluator *leader_drain_evaluator(const struct leader *d)
     return found;
 }
 
-const char *leader_drain_policy(const struct leader *d)
+const char *leader_get_drain_policy(const struct leader *d)
 {
-    return leader_drain_evaluator(d)->policy;
+    return leader_get_drain_evaluator(d)->policy;
 }
 
 bool leader_is_drain_policy(const struct leader *d, const char *policy)
 {
-    return strcmp(policy, leader_drain_policy(d)) == 0;
+    return strcmp(policy, leader_get_drain_policy(d)) == 0;
 }
 
-bool leader_drain_policy_is_idle(const struct leader *d, const struct evaluator *e)
+bool leader_is_unused_drain_policy(const struct leader *d, const struct evaluator *e)
 {
     return (is_default(e) || e->trial.empties_draining_hosts) &&
            !leader_is_drain_policy(d, e->policy);
@@ -164,7 +164,7 @@ char *leader_find_drain_conflict(const struct leader *d, const struct state *sta
             admin_drains(state_admin(state), body->moves[i].from))
             return xasprintf("%s is being drained, and policy %s answers drains; to change that, "
                              "run: %s",
-                             body->moves[i].from, leader_drain_policy(d),
+                             body->moves[i].from, leader_get_drain_policy(d),
                              SHELL("skein config set " LEADER_DRAIN_SETTING " %s", body->policy));
     return NULL;
 }

@@ -116,7 +116,7 @@ void leader_found_cause(const struct drive *v, Skein__ActionState state, enum er
 
 /* ---- actions under a permit ---- */
 
-/* Restarts are timed with the leader's monotonic clock, because the wall clock may be wrong. */
+/* Returns true if the action is an HA restart, which is timed with the monotonic clock. */
 static bool is_restart(const struct drive *v)
 {
     return v->i->move->definition_digest != NULL;
@@ -338,8 +338,8 @@ static void note_permit(const struct drive *v)
     r->answered = v->s->now.mono;
 }
 
-/* A restart is not retried with a second permit, and does not wait for its destination to return.
- * The next recovery plan restarts the VM as soon as the inventory shows that it has no holder. */
+/* Returns true if an HA restart was refused or its destination is unreachable. The action is not
+ * retried, because the next recovery plan restarts the VM once the VM has no holder. */
 static bool restart_has_failed(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;

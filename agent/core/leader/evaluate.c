@@ -113,9 +113,9 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
     leader_guards(d, state, doc);
     reservations_put(d->reservations, view, s->now.mono, doc);
     leader_add_reservations(view, state, purpose, doc);
-    leader_add_power_state(d, s, state, doc);
+    leader_add_host_power_info(d, s, state, doc);
     if (purpose->request != NULL)
-        leader_apply_what_if(doc, purpose->request);
+        leader_apply_what_if_changes(doc, purpose->request);
     if (purpose->asked)
         leader_drop_back_off(doc);
     if (policy != NULL)
@@ -131,7 +131,7 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
     return 0;
 }
 
-/* Returns NULL if the snapshot cannot be built. */
+/* Creates an evaluation with a new snapshot. Returns NULL if the snapshot cannot be built. */
 static struct evaluation *new_evaluation(const struct leader *d, struct step *s,
                                          const struct view *view, const struct state *state,
                                          const struct purpose *purpose, struct err *err)
@@ -189,7 +189,7 @@ int leader_build_evaluation(const struct leader *d, struct step *s, const struct
     struct plan_request request;
     if (plan_request_read(doc, &request, err) < 0)
         return -(int)err->code;
-    const struct evaluator *drainer = leader_drain_evaluator(d);
+    const struct evaluator *drainer = leader_get_drain_evaluator(d);
     bool drains = plan_request_uses_drain_policy(&request);
     const struct purpose purpose = {.policy = drains ? drainer->policy : NULL,
                                     .request = &request,
@@ -239,8 +239,8 @@ static struct evaluation *copy_question(struct question *q, const struct step *s
     return question;
 }
 
-/* Policies evaluated in the same tick share the snapshot in *shared, because building a large one
- * delays all requests. A policy needs its own only for alerts, drains or its own open plan. */
+/* Sends the policy to the worker for evaluation. Snapshots are slow to build, so the policies of
+ * one tick share *shared, except those that use alerts, plan drains or have an open plan. */
 static void ask(const struct leader *d, struct evaluator *e, struct step *s,
                 const struct view *view, const struct state *state, struct question **shared)
 {
@@ -377,7 +377,7 @@ static void ask_shadow(struct leader *d, struct step *s, struct evaluator *activ
 static char *waits_for(const struct leader *d, const struct step *s, const struct evaluator *e,
                        const struct view *view, const struct state *state)
 {
-    const Skein__Vote *pause = library_get_pause(state_library(state));
+    const Skein__Vote *pause = library_get_pause_command(state_library(state));
     if (pause != NULL && !leader_is_drain_policy(d, e->policy))
         return xasprintf("paused by %s", pause->person);
     const struct plan *plan = settling(d, s, state, e->policy);
@@ -399,7 +399,7 @@ static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
 {
     take_version(d, s, e, state);
     bool drains = anything_drains(state) || leader_roll_needs_wake(s, view, state);
-    e->resting = (e->implicit && !drains) || leader_drain_policy_is_idle(d, e);
+    e->resting = (e->implicit && !drains) || leader_is_unused_drain_policy(d, e);
     e->q.next = s->now.mono + (e->resting ? LEADER_RESEND_MS : d->conf->evaluate_every);
     if (drains && leader_is_drain_policy(d, e->policy)) /* people wait for it */
         e->q.next = s->now.mono + MIN(d->conf->evaluate_every, (msec)LEADER_RESEND_MS);
@@ -438,8 +438,8 @@ void leader_evaluate(struct leader *d, struct step *s, const struct view *view,
         if (e->in_shadow &&
             leader_find_evaluator(d, e->policy, false) != NULL) /* asked with the active version */
             continue;
-        bool awaits_trial = e->trial.token != 0 ||
-                            (leader_is_drain_policy(d, e->policy) && !leader_knows_drain_policy(d));
+        bool awaits_trial = e->trial.token != 0 || (leader_is_drain_policy(d, e->policy) &&
+                                                    !leader_has_chosen_drain_policy(d));
         if (fresh && !awaits_trial && e->q.token == 0 && s->now.mono >= e->q.next) {
             tick_policy(d, s, e, view, state, &shared);
             d->explain_at = 0;

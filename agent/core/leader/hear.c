@@ -46,19 +46,19 @@ bool leader_may_return(const struct plan *p, const struct plan_item *item)
            plan_report_allowed(plan_item_state(item), PENDING);
 }
 
-/* Corrects a report from a host whose clock is wrong, which shows as an end time before the permit
- * or in the future. The restart back-off and the history compare these times with the leader's. */
+/* Converts the times in a report to the leader's clock if the host's clock is evidently wrong, that
+ * is, if the action ended before its permit or in the future. */
 static void use_own_clock(const struct step *s, const struct plan *p, const struct plan_item *item,
                           Skein__ActionReport *report)
 {
     uint64_t now = (uint64_t)s->now.wall, ended = report->ended_at_ms;
-    if (ha_depends_on_clocks(p->body, item->move) || item->permit == NULL || ended == 0 ||
+    if (ha_permit_uses_wall_clock(p->body, item->move) || item->permit == NULL || ended == 0 ||
         (ended >= item->permit->issued_at_ms && ended <= now))
         return;
     report->started_at_ms = now - MIN(ended - MIN(report->started_at_ms, ended), now);
     report->ended_at_ms = now;
     if (report->state == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
-        report->message = (char *)""; /* its outage duration came from the wrong clock */
+        report->message = (char *)""; /* the message quotes a wrong outage duration */
 }
 
 bool leader_vm_is_live(const Skein__VmDetail *vm)
@@ -100,7 +100,7 @@ static void know_better(const struct step *s, const struct view *view, const str
     report->cause = (char *)"";
 }
 
-/* Proposes a host's report after the leader's corrections. */
+/* Corrects a host's action report with what the leader knows, and proposes it to the voters. */
 static struct proposal *propose_corrected(struct leader *d, struct step *s, const struct view *view,
                                           const struct plan *p, const struct plan_item *item,
                                           const char *host, Skein__ActionReport report)

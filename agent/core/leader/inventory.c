@@ -11,12 +11,12 @@
 #define UNHEARD_HOST_MS 10000
 /* Leaves room in the Raft queue for plans when a large cluster reports all at once. */
 #define PROPOSALS_MAX 256
-/* A time without a leader counts as an outage from this length on. Elections are shorter. */
+/* A period without a leader counts as an outage if it lasts this long. Elections take less time. */
 #define OUTAGE_MS 10000
-/* Time after an outage for hosts to report reboots and for the leader to record lost hosts. */
+/* After an outage, hosts get this long to report reboots, and the leader to record lost hosts. */
 #define AFTER_OUTAGE_MS (2 * (msec)UNHEARD_HOST_MS)
 
-void leader_track_outage(struct leader *d, const struct step *s, const char *leader)
+void leader_track_quorum_loss(struct leader *d, const struct step *s, const char *leader)
 {
     if (d->leader[0] != '\0')
         d->leader_lost = s->now.mono;
@@ -43,7 +43,7 @@ static void reply_synced(struct step *s, const struct state *state, const char *
     Skein__Reply reply = SKEIN__REPLY__INIT;
     reply.kind_case = SKEIN__REPLY__KIND_INVENTORY;
     reply.inventory = ha_synced(state_ha(state), host, sync);
-    reply.inventory->power = (Skein__ClusterPower *)state_get_cluster_power(state);
+    reply.inventory->power = (Skein__ClusterPower *)state_get_power_command(state);
     effect_reply(s, host, id, &reply, NULL);
     reply.inventory->power = NULL;
     skein__inventory_synced__free_unpacked(reply.inventory, NULL);
@@ -61,7 +61,7 @@ static int check_can_sync(const struct leader *d, const struct view *view,
     if (d->conf->trust->follow != NULL && state_roots(state) == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the voters have not agreed on a roster yet");
     /* With an empty inventory, the start gates would let any host start any VM. */
-    if (state_lost_at(state) != 0 && ha_consent(state_ha(state)) == NULL)
+    if (state_get_loss_time(state) != 0 && ha_consent(state_ha(state)) == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the cluster has lost its state");
     return 0;
 }
@@ -159,7 +159,7 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
     leader_propose(d, s, "losses", &entry);
 }
 
-/* The hosts of one entry share the number of their loss. */
+/* Returns the ID of the host loss that the latest log entry recorded, or 0. */
 static uint64_t newest_loss(const struct state *state)
 {
     FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(state))

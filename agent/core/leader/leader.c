@@ -19,7 +19,7 @@ struct leader *leader_new(const struct node_conf *conf)
     return d;
 }
 
-/* Drops the knowledge that is valid only while the term and the leader stay the same. */
+/* Clears the leader's state that is valid only within one Raft term. */
 static void forget_term(struct leader *d)
 {
     leader_runs_clear(d);
@@ -27,7 +27,7 @@ static void forget_term(struct leader *d)
     leader_validations_forget(d, NULL);
     leader_told_clear(d); /* a new planner does not know what another one told */
     leader_roll_clear(d);
-    leader_protection_clear(d);
+    leader_clear_restart_check(d);
     json_decref(TAKE_PTR(d->vm_hosts));
     json_decref(TAKE_PTR(d->rule_states));
 }
@@ -73,7 +73,7 @@ void leader_role(struct leader *d, struct step *s, uint64_t term, const char *le
         d->trusted_since = s->now.mono;
     if (!d->leads && leads)
         d->began = s->now.mono;
-    leader_track_outage(d, s, leader);
+    leader_track_quorum_loss(d, s, leader);
     d->leads = leads;
     d->term = term;
     snprintf(d->leader, sizeof d->leader, "%s", leader);
@@ -199,7 +199,7 @@ const struct plan *leader_vms_busy(const struct state *state, const struct plan_
         for (size_t k = 0; k < body->n_moves; k++)
             for (size_t j = 0; j < other->body->n_moves; j++)
                 if (plan_move_same_subject(&body->moves[k], &other->body->moves[j]) &&
-                    !start_request_shares_wake(body, &other->body->moves[j])) {
+                    !start_request_may_wait_for_wake(body, &other->body->moves[j])) {
                     *ret_vm = body->moves[k].vm;
                     return other;
                 }
@@ -298,7 +298,8 @@ static void tend(struct leader *d, struct step *s, const struct view *view,
 {
     struct err stopped;
     if (!plan_state_running(p->state) &&
-        library_check_plan(state_library(state), p->body->policy, p->body->class, &stopped) < 0)
+        library_check_plan_allowed(state_library(state), p->body->policy, p->body->class,
+                                   &stopped) < 0)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, stopped.msg);
     else if (plan_state_waits(p->state))
         tend_waiting(d, s, state, p);
@@ -412,7 +413,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_manual_moves(d, s, view, state);
     leader_update_rule_states(d, s, view, state);
     leader_evaluate(d, s, view, state);
-    leader_check_protection(d, s, view, state);
+    leader_check_ha_restarts(d, s, view, state);
     leader_tell_others(d, s, view, state);
     leader_yield(d, s, view, state);
     leader_voters(d, s, view, state);

@@ -83,8 +83,8 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
 
 void leader_roll_said(struct leader *d, struct step *s, const struct state *state, const char *host,
                       const Skein__RollSaid *said);
-/* Returns the members that a rolling update adds to a drain request (a new reference), or NULL. */
-json_t *leader_roll_drain_options(const struct state *state);
+/* Returns the JSON options that the running rolling update adds to a drain request, or NULL. */
+json_t *leader_get_roll_drain_options(const struct state *state);
 /* What a host of the roll waits for, or (NULL) the roll as a whole; "": nothing is to be said. */
 const char *leader_roll_news(const struct leader *d, const struct step *s,
                              const struct state *state, const char *host);
@@ -95,10 +95,10 @@ const char *leader_site_drain_obstacle(const struct leader *d, const char *diges
 #define LEADER_DRAIN_SETTING "policies.drain"
 
 /* Returns the name of the policy that plans drains. */
-const char *leader_drain_policy(const struct leader *d);
-/* False while the worker tries a new policy that may become the drain policy. */
-bool leader_knows_drain_policy(const struct leader *d);
-/* Refuses a user's approval of their own drain. The voters check only maintenance_drain. */
+const char *leader_get_drain_policy(const struct leader *d);
+/* Returns false while the worker is testing a new policy that may become the drain policy. */
+bool leader_has_chosen_drain_policy(const struct leader *d);
+/* Refuses self-approval of a drain by a custom policy. The voters check only maintenance_drain. */
 int leader_check_drain_approval(const struct leader *d, const struct state *state,
                                 const struct gate_vote *vote, struct err *err);
 
@@ -108,8 +108,8 @@ int leader_build_evaluation(const struct leader *d, struct step *s, const struct
                             const struct state *state, json_t *request, struct evaluation **ret,
                             struct err *err);
 
-/* Returns the rule's state (planner/check/rule_states.h), borrowed; NULL if off or unchecked. */
-const json_t *leader_rule_state(const struct leader *d, const char *rule);
+/* Returns the rule's state (planner/check/rule_states.h), or NULL if it is off or not checked. */
+const json_t *leader_get_rule_state(const struct leader *d, const char *rule);
 
 /* Why nothing is happening, in one line; "" while something is. */
 const char *leader_idle_reason(const struct leader *d);
@@ -131,8 +131,8 @@ json_t *leader_objections(const struct leader *d, const struct step *s, const st
 int leader_held_back(const struct leader *d, const struct step *s, const struct view *view,
                      const struct state *state, const struct plan *p, struct err *err);
 
-/* Advances a plan of migrations without waiting for the next tick, if none of its migrations runs.
- * Call it after an entry was committed or a worker has answered. */
+/* Starts a plan's next migration without waiting for the next tick, if the plan has none running.
+ * Call this after a log entry is committed or a worker has replied. */
 void leader_advance_plan_now(struct leader *d, struct step *s, const struct view *view,
                              const struct state *state);
 

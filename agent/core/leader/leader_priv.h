@@ -51,7 +51,7 @@ enum place { PLACE_SOURCE, PLACE_DESTINATION, PLACE_ELSEWHERE, PLACE_GONE, PLACE
 struct run {
     char plan[PLAN_ID_SIZE], action[PLAN_ACTION_ID_MAX];
     char permit[40];          /* id of the one that the rest is about */
-    msec permit_since;        /* mono: when this leader first saw that permit */
+    msec permit_since;        /* monotonic time at which this leader first saw the permit */
     msec next_ask, next_look; /* mono */
     struct asked asked[LEADER_ASKED];
     unsigned n_asked;
@@ -106,9 +106,9 @@ struct question {
     json_t *refused;   /* owned; of the last outcome, or NULL */
 };
 
-/* The worker's test run of a policy version, for leader/drain_policy.c. */
+/* A test run of a policy version in the worker, which shows whether the policy can plan drains. */
 struct drain_trial {
-    char digest[HASH_HEX_SIZE]; /* of the version */
+    char digest[HASH_HEX_SIZE]; /* digest of the policy version */
     uint64_t token;             /* awaited; 0: none */
     msec asked;                 /* mono */
     bool has_drain_class, empties_draining_hosts;
@@ -126,7 +126,7 @@ struct evaluator {
     char heard[HASH_HEX_SIZE]; /* the snapshot that was answered last ... */
     json_t *moves;             /* ... and the answer: [{"vm", "uuid", "from", "to", "reason"}], or
                                 * NULL; owned */
-    msec cooldown;             /* as last declared by this policy version */
+    msec cooldown;             /* the cooldown that this policy version declares */
     struct shadow shadow;
     struct drain_trial trial;
     bool implicit;        /* the drains' policy, where the configuration does not name it: it ... */
@@ -196,7 +196,7 @@ struct leader_roll {
     char id[ROLL_ID_SIZE];
     struct roll_watch *hosts; /* as the roll has them; owned */
     msec look_at, wave_at;    /* mono: not before */
-    uint64_t token;           /* identifies the pending request for the next hosts; 0: none */
+    uint64_t token;           /* identifies the pending request to choose the next hosts; 0: none */
     msec asked;               /* mono */
     msec stuck_since;         /* mono: no host can be next; 0: not so */
     char waits[400];          /* why none is */
@@ -214,9 +214,9 @@ struct leader_recovery {
     msec hurried_at;  /* mono: since then, the leader has made ... */
     unsigned hurried; /* ... this many extra ticks */
     json_t *waiting;  /* {UUID: why no host can take the VM}; owned, or NULL */
-    json_t *waking;   /* {host: when its wake-up began, mono}; owned, or NULL */
+    json_t *waking;   /* {host: monotonic start time of its wake-up}; owned, or NULL */
     json_t *short_of_room; /* {UUID: true}: VMs awaiting the make-room plan; owned, or NULL */
-    msec no_room_until;    /* mono: no make-room plan is proposed before this time */
+    msec no_room_until;    /* no make-room plan is proposed before this monotonic time */
 };
 
 struct leader {
@@ -236,7 +236,7 @@ struct leader {
     uint64_t ticks; /* counts the calls of leader_tick() */
     struct evaluator *evaluators;
     size_t n_evaluators, cap_evaluators;
-    char drain_policy[LIBRARY_NAME_SIZE]; /* as last chosen; read it with leader_drain_policy() */
+    char drain_policy[LIBRARY_NAME_SIZE]; /* see leader_get_drain_policy() */
     struct requests requests;
     struct reservations *reservations; /* for placements */
     unsigned library;                  /* its generation when they were made; 0: none yet */
@@ -249,8 +249,8 @@ struct leader {
     msec led_until;     /* mono: it last planned then; 0: never */
     msec trusted_since; /* mono: older details are of an earlier time as planner: VMs have moved */
     msec began;         /* mono: leads since then */
-    msec leader_lost;   /* mono: when this agent last knew of a leader; 0: never */
-    msec outage_ended;  /* mono: when a leader appeared after a long time without one */
+    msec leader_lost;   /* monotonic time at which a leader was last known; 0: never */
+    msec outage_ended;  /* monotonic time at which the last long period without a leader ended */
     msec voters_at;     /* mono: when it is looked again who should vote */
     struct leader_absence absences[GROUP_VOTERS_MAX];
     size_t n_absences;
@@ -269,17 +269,17 @@ struct leader {
     msec manual_moves_at; /* mono: the next search for migrations outside Skein */
     struct leader_recovery recovery;
     struct start_order *start_order;
-    struct leader_protection *protection; /* NULL: nothing has been checked */
+    struct leader_protection *protection; /* the HA restart check; NULL before its first run */
     json_t *rule_states;                  /* owned, or NULL; see planner/check/rule_states.h */
-    msec rules_at;                        /* mono: when the rules are checked again */
+    msec rules_at; /* monotonic time of the next check of the placement rules */
 };
 
-/* What a snapshot is taken for. */
+/* The purpose of a cluster snapshot, which determines what the snapshot includes. */
 struct purpose {
     const char *policy;                 /* or NULL */
     const struct plan_request *request; /* NULL when making or validating a policy's plan */
-    bool drains;                        /* the policy is the drain policy */
-    bool asked;                         /* a user has named the VM */
+    bool drains;                        /* the snapshot is for the drain policy */
+    bool asked;                         /* a user requested the migration of a specific VM */
 };
 
 /* ---- leader/rule_watch.c ---- */
@@ -292,12 +292,12 @@ void leader_on_rule_change(struct leader *d, const char *rule);
 
 void leader_choose_drain_policy(struct leader *d, struct step *s, const struct state *state);
 /* Handles a worker's result. Returns true if the token belongs to a policy version's test run. */
-bool leader_on_drain_trial(struct leader *d, struct step *s, const struct state *state,
-                           uint64_t token, const struct evaluated *answer);
-const struct evaluator *leader_drain_evaluator(const struct leader *d); /* never NULL */
+bool leader_on_drain_policy_test(struct leader *d, struct step *s, const struct state *state,
+                                 uint64_t token, const struct evaluated *answer);
+const struct evaluator *leader_get_drain_evaluator(const struct leader *d); /* never NULL */
 bool leader_is_drain_policy(const struct leader *d, const char *policy);
-/* Returns true for a drain-class policy other than the selected one. It is not evaluated. */
-bool leader_drain_policy_is_idle(const struct leader *d, const struct evaluator *e);
+/* Returns true if the policy could plan drains but is not selected, and so is not evaluated. */
+bool leader_is_unused_drain_policy(const struct leader *d, const struct evaluator *e);
 /* Returns why the plan conflicts with the drain policy, or NULL. The caller frees the text. */
 char *leader_find_drain_conflict(const struct leader *d, const struct state *state,
                                  const struct plan_body *body);
@@ -310,14 +310,14 @@ void leader_reserve_for_plans(const struct leader *d, const struct view *view,
 /* Adds the capacity that other plans reserve to the snapshot for a new plan. */
 void leader_add_reservations(const struct view *view, const struct state *state,
                              const struct purpose *purpose, json_t *snapshot);
-/* Does a plan of this policy reserve capacity in the snapshots of other policies? */
+/* Returns true if an open plan of this policy reserves capacity against other plans. */
 bool leader_policy_has_reservation(const struct state *state, const char *policy);
 
 /* ---- leader/leader.c ---- */
 
 /* Is there a proposal about this, not yet answered or just refused? */
 bool leader_busy(const struct leader *d, const char *key);
-/* A log entry of this kind, which is valid until the end of the enclosing block. */
+/* Builds a temporary log entry of this kind, valid until the end of the enclosing block. */
 #define LEADER_ENTRY(kind, member, content)                                                        \
     (&(Skein__Entry){PROTOBUF_C_MESSAGE_INIT(&skein__entry__descriptor),                           \
                      .kind_case = SKEIN__ENTRY__KIND_##kind, .member = (content)})
@@ -377,7 +377,7 @@ void leader_guards(const struct leader *d, const struct state *state, json_t *sn
 /* A version that fails before it ever answered makes way for the one before it. */
 void leader_policy_failed(struct step *s, struct evaluator *e, const struct state *state,
                           const char *why);
-/* Returns NULL if that version of the policy does not run. */
+/* Returns the evaluator of the policy's active or shadow version, or NULL if that does not run. */
 struct evaluator *leader_find_evaluator(const struct leader *d, const char *policy, bool in_shadow);
 struct evaluator *leader_shadow_of(struct leader *d, const char *policy); /* or NULL */
 /* A shadow's answer, or its active version's, came: counts, compares, records. */
@@ -389,8 +389,8 @@ void leader_evaluators_reset(struct leader *d, struct step *s);
 void leader_evaluate_now(struct leader *d); /* policies are asked at the next tick */
 void leader_evaluate(struct leader *d, struct step *s, const struct view *view,
                      const struct state *state);
-/* Builds an evaluation of the policy with a seed and a fresh snapshot. asked is true if a user
- * named the VM. Returns NULL on failure, with the reason in q. */
+/* Builds an evaluation of the policy with a new seed and snapshot. `asked` is true if a user
+ * requested a specific VM's migration. Returns NULL on failure, and stores the reason in q. */
 struct evaluation *leader_question_make(const struct leader *d, struct question *q, struct step *s,
                                         const struct view *view, const struct state *state,
                                         const char *policy, bool asked);
@@ -527,7 +527,7 @@ void leader_validations_forget(struct leader *d, const struct state *state);
 void leader_inventory_committed(struct step *s, const struct state *state, const struct proposal *p,
                                 const struct err *err);
 /* Tracks periods without a leader. Call this before d->leader changes. */
-void leader_track_outage(struct leader *d, const struct step *s, const char *leader);
+void leader_track_quorum_loss(struct leader *d, const struct step *s, const char *leader);
 void leader_open_losses(struct leader *d, struct step *s, const struct view *view,
                         const struct state *state);
 void leader_inventory_audit(struct step *s, const struct state *state,
@@ -553,14 +553,14 @@ bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evalua
 
 /* ---- leader/protection.c ---- */
 
-void leader_check_protection(struct leader *d, struct step *s, const struct view *view,
-                             const struct state *state);
+void leader_check_ha_restarts(struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state);
 /* Handles a worker's result. Returns true if the token belongs to the HA restart check. */
-bool leader_on_protection_result(struct leader *d, const struct step *s, uint64_t token,
-                                 const struct err *err, const struct evaluated *answer);
+bool leader_on_restart_check_result(struct leader *d, const struct step *s, uint64_t token,
+                                    const struct err *err, const struct evaluated *answer);
 /* Applies the request's hypothetical changes, "rule" and "placed", to the snapshot. */
-void leader_apply_what_if(json_t *snapshot, const struct plan_request *request);
-void leader_protection_clear(struct leader *d);
+void leader_apply_what_if_changes(json_t *snapshot, const struct plan_request *request);
+void leader_clear_restart_check(struct leader *d);
 
 /* ---- leader/tell.c ---- */
 
@@ -572,7 +572,7 @@ void leader_told_clear(struct leader *d);
 
 void leader_roll(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state);
-/* Handles a worker's result. Returns true if the token is that of the next-hosts request. */
+/* Handles a worker's result. Returns true if it selects the next hosts of the rolling update. */
 bool leader_on_roll_result(struct leader *d, struct step *s, const struct view *view,
                            const struct state *state, uint64_t token, const struct err *err,
                            const struct evaluated *answer);

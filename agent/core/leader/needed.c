@@ -7,10 +7,10 @@
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
 
-/* A refused placement is expected to be repeated within this time. */
+/* How long a host stays up for a refused placement, which the client is expected to retry. */
 #define PLACEMENT_MS (5 * 60000)
 #define FIRST_REPORT_MS 5000
-/* After a failed wake-up, other hosts are woken instead for this long. */
+/* After a failed wake-up, the host is skipped for this long, and other hosts are woken instead. */
 #define FAILED_WAKE_MS (15 * 60000)
 /* The plan that returns a restored host's VMs is made within this time. */
 #define RETURN_MS 60000
@@ -27,13 +27,13 @@ static bool is_due(const struct plan_item *item)
     return item->move->type != PLAN_STANDBY && !plan_action_ended(plan_item_state(item));
 }
 
-/* Only an offline migration counts: a host with running VMs cannot enter standby anyway. */
+/* Returns true if the action needs its source to stay up although the VM is not running there. */
 static bool needs_source(const struct plan_move *m)
 {
     return m->type == PLAN_MIGRATE && m->how.mode == MIGRATE_OFFLINE;
 }
 
-/* NULL unless a rolling update is making progress. */
+/* Returns the rolling update if it is running and not paused, or NULL. */
 static const Skein__Roll *active_roll(const struct step *s, const struct state *state)
 {
     struct err held;
@@ -55,7 +55,7 @@ static bool awaits_return_plan(const struct step *s, const Skein__HostAdmin *h)
 
 /* ---- snapshots ---- */
 
-/* Records what the host is needed for; the last call wins. powers is {host: "power" object}. */
+/* Sets "needed_for" of the host, replacing any earlier value. powers is {host: "power" object}. */
 static void mark(json_t *powers, const char *host, const char *job)
 {
     json_t *power = json_object_get(powers, host);
@@ -68,7 +68,7 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
 {
     const Skein__Roll *roll = active_roll(s, state);
     JSON_EACH_MEMBER (host, power, powers) {
-        if (reservations_need_host(d->reservations, host, s->now.mono))
+        if (reservations_need_host_up(d->reservations, host, s->now.mono))
             mark(powers, host, "placement");
         if (awaits_return_plan(s, admin_host(state_admin(state), host)))
             mark(powers, host, "plan");
@@ -76,7 +76,7 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         for (size_t k = 0; is_open(p) && k < p->body->n_moves; k++) {
             const struct plan_move *m = p->items[k].move;
-            /* Do not mark the host, or the policy would stop proposing this pending wake-up. */
+            /* A policy's pending wake-up leaves the mark as it is, so the policy keeps its plan. */
             bool keeps_mark = m->type == PLAN_WAKE && p->body->policy[0] != '\0';
             if (is_due(&p->items[k]) && !keeps_mark)
                 mark(powers, m->to, "plan");
@@ -88,7 +88,7 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
             mark(powers, roll->hosts[i]->host, "roll");
 }
 
-/* Processes the plans from oldest to newest, so each host's most recent wake-up wins. */
+/* Records each host's most recent wake-up in `powers`, and recent failures in `failed`. */
 static void mark_wakes(const struct step *s, const struct state *state, json_t *powers,
                        json_t *failed)
 {
@@ -116,8 +116,8 @@ static void mark_wakes(const struct step *s, const struct state *state, json_t *
         }
 }
 
-void leader_add_power_state(const struct leader *d, const struct step *s, const struct state *state,
-                            json_t *snapshot)
+void leader_add_host_power_info(const struct leader *d, const struct step *s,
+                                const struct state *state, json_t *snapshot)
 {
     const json_t *hosts = json_object_get(snapshot, "hosts");
     _cleanup_json_ json_t *powers = json_object(), *failed = json_object();
@@ -143,10 +143,10 @@ void leader_add_power_state(const struct leader *d, const struct step *s, const 
     }
 }
 
-/* ---- single hosts ---- */
+/* ---- checks for a single host ---- */
 
-int leader_check_standby(const struct step *s, const struct state *state, const struct plan *p,
-                         const char *host, struct err *err)
+int leader_check_standby_conflict(const struct step *s, const struct state *state,
+                                  const struct plan *p, const char *host, struct err *err)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (o, state) {
         for (size_t k = 0; o != p && is_open(o) && k < o->body->n_moves; k++) {
@@ -165,8 +165,8 @@ int leader_check_standby(const struct step *s, const struct state *state, const 
 }
 
 /* If two plans are about to change the host's power state, the older plan goes first. */
-int leader_check_wake(const struct state *state, const struct plan *p, const char *host,
-                      struct err *err)
+int leader_check_wake_conflict(const struct state *state, const struct plan *p, const char *host,
+                               struct err *err)
 {
     bool is_older = false;
     FOR_EACH_PLAN_NEWEST_FIRST (o, state) {
@@ -185,7 +185,7 @@ int leader_check_wake(const struct state *state, const struct plan *p, const cha
     return 0;
 }
 
-/* The open plan that has yet to wake the host, preferably a running one; or NULL. */
+/* Returns an open plan that has yet to wake the host, preferably a running plan, or NULL. */
 static const struct plan *plan_waking(const struct state *state, const char *host)
 {
     const struct plan *found = NULL;
@@ -206,19 +206,19 @@ bool leader_roll_needs_wake(const struct step *s, const struct view *view,
     const Skein__Roll *roll = active_roll(s, state);
     for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++)
         if (awaits_update(roll->hosts[i]) &&
-            leader_host_in_standby(s, view, state, roll->hosts[i]->host))
+            leader_host_is_in_standby(s, view, state, roll->hosts[i]->host))
             return true;
     return false;
 }
 
-bool leader_host_in_standby(const struct step *s, const struct view *view,
-                            const struct state *state, const char *host)
+bool leader_host_is_in_standby(const struct step *s, const struct view *view,
+                               const struct state *state, const char *host)
 {
     const struct view_host *h = view_find(view, host), unseen = {.name = host};
     return snapshot_sleeps(h != NULL ? h : &unseen, state, s);
 }
 
-/* A host that has just woken for a placement takes VMs only after its first reports. */
+/* Returns true if a host has woken for a placement but has not sent its first reports yet. */
 static bool awaits_woken_host(const struct leader *d, const struct step *s, const struct view *view,
                               const struct state *state)
 {
@@ -226,11 +226,11 @@ static bool awaits_woken_host(const struct leader *d, const struct step *s, cons
     bool awaits = false;
     for (size_t i = 0; i < view_count(view); i++) {
         const char *host = view_at(view, i)->name;
-        if (!reservations_need_host(d->reservations, host, now) ||
-            leader_host_in_standby(s, view, state, host))
+        if (!reservations_need_host_up(d->reservations, host, now) ||
+            leader_host_is_in_standby(s, view, state, host))
             continue;
-        if (reservations_need_host(d->reservations, host, now + FIRST_REPORT_MS))
-            reservations_keep_awake(d->reservations, host, now + FIRST_REPORT_MS);
+        if (reservations_need_host_up(d->reservations, host, now + FIRST_REPORT_MS))
+            reservations_keep_host_up(d->reservations, host, now + FIRST_REPORT_MS);
         awaits = true;
     }
     return awaits;
@@ -243,7 +243,7 @@ static bool approves_wake(const struct step *s, const struct state *state,
     struct order o;
     struct err ignored;
     if (a->state < AUTOMATION_EXPIRING || a->moves_per_hour == 0 ||
-        library_check_plan(state_library(state), a->policy, "optimise", &ignored) < 0 ||
+        library_check_plan_allowed(state_library(state), a->policy, "optimise", &ignored) < 0 ||
         state_read_order(a->vote, &o, &ignored) < 0)
         return false;
     for (size_t i = 0; i < json_array_size(hosts); i++)
@@ -259,7 +259,7 @@ static bool wakes_automatically(const struct step *s, const struct state *state,
     if (admin_freeze(state_admin(state), s->now.wall) != NULL)
         return false;
     for (size_t i = automation_list(state, s->now.wall, &orders); i-- > 0;)
-        if (json_has_text(json_at(wake, "policies"), orders[i].policy) &&
+        if (json_list_contains(json_at(wake, "policies"), orders[i].policy) &&
             approves_wake(s, state, &orders[i], json_at(wake, "hosts")))
             return true;
     return false;
@@ -275,7 +275,7 @@ void leader_wake_for_placement(const struct leader *d, const struct step *s,
         if (host == NULL || state_power(state, host) == NULL) /* the worker is not trusted */
             continue;
         if (!awaits)
-            reservations_keep_awake(d->reservations, host, s->now.mono + PLACEMENT_MS);
+            reservations_keep_host_up(d->reservations, host, s->now.mono + PLACEMENT_MS);
         const struct plan *p = plan_waking(state, host);
         if (p != NULL)
             json_object_update_new(wake, json_pack("{s:s, s:s}", "plan", p->body->id, "plan_state",

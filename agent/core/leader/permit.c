@@ -132,7 +132,7 @@ static bool hosts_reachable(const struct drive *v)
  */
 struct places {
     unsigned total, out, in;
-    unsigned ending;    /* outgoing migrations that will end before a new one is prepared */
+    unsigned ending;    /* outgoing migrations that will end before a new one can send data */
     unsigned preparing; /* outgoing migrations that do not send data yet */
 };
 
@@ -257,8 +257,8 @@ static bool start_has_room(const struct drive *v)
     return starting < STARTS_PER_HOST;
 }
 
-/* Preparing a migration keeps one core busy. More preparations than cores would all finish late
- * while the link is idle. If the link is in use, one more covers the delay of progress reports. */
+/* Returns true if the step may start another migration. Preparing one takes a whole core, so at
+ * most one per core is prepared at a time, plus one while the link is busy. */
 static bool rolling_step_has_room(const struct drive *v, struct places n)
 {
     unsigned slots = v->i->move->how.concurrent;
@@ -282,9 +282,9 @@ static bool has_room(const struct drive *v)
     const struct migration_choice *how = &v->i->move->how;
     if (how->concurrent > 0 && !rolling_step_has_room(v, n))
         return false;
-    unsigned outflow = concurrency_limit(c, c->limit_outflow, how);
-    return n.total < concurrency_limit(c, c->limit_total, how) && n.out < outflow &&
-           n.in + arrivals_by_hand(v) < concurrency_limit(c, c->limit_inflow, how) &&
+    unsigned outflow = concurrency_effective_limit(c, c->limit_outflow, how);
+    return n.total < concurrency_effective_limit(c, c->limit_total, how) && n.out < outflow &&
+           n.in + arrivals_by_hand(v) < concurrency_effective_limit(c, c->limit_inflow, how) &&
            n.out + departures_by_hand(v) < outflow;
 }
 
@@ -375,8 +375,8 @@ static bool is_forbidden(const struct drive *v, struct err *err)
 {
     return admin_check_move(state_admin(v->state), v->p->body, v->i->move, v->p->made_at,
                             v->s->now.wall, err) < 0 ||
-           library_check_plan(state_library(v->state), v->p->body->policy, v->p->body->class, err) <
-               0;
+           library_check_plan_allowed(state_library(v->state), v->p->body->policy,
+                                      v->p->body->class, err) < 0;
 }
 
 static bool is_frozen(const struct drive *v)

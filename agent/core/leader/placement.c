@@ -10,15 +10,15 @@ struct reservations *leader_reservations(const struct leader *d)
     return d->reservations;
 }
 
-/* Renews the reservations of requests that await their plans, and of the start plans and users'
- * plans that have not ended. A plan that has ended without any success needs no capacity. */
+/* Renews the reservations of pending migration requests, and of unfinished start plans and user
+ * plans. Releases the reservations of a plan that has ended without any successful action. */
 static void hold_reservations(struct reservations *r, const struct state *state, msec now)
 {
     if (reservations_count(r) == 0)
         return;
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         if (plan_state_ended(p->state) && plan_count(p, SKEIN__ACTION_STATE__ACTION_SUCCEEDED) == 0)
-            reservations_end_plan(r, p->body->id);
+            reservations_release_for_plan(r, p->body->id);
     reservations_unhold(r);
     FOR_EACH_OF_REVERSED (Skein__RequestRecord, q, state_requests, state) {
         if (state_request_open(q) && q->uuid != NULL && q->to != NULL)
@@ -99,7 +99,7 @@ static json_t *adapt(json_t *snapshot, const struct leader *d, const struct step
     leader_drop_back_off(snapshot);
     snapshot_put_alerts(snapshot, state, NULL, &s->now);
     hide_unreported(d, view, snapshot);
-    leader_add_power_state(d, s, state, snapshot);
+    leader_add_host_power_info(d, s, state, snapshot);
     return snapshot;
 }
 

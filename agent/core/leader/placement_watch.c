@@ -15,7 +15,7 @@ void placement_hash(uint64_t *hash, const void *data, size_t len)
 
 void placement_hash_rule(uint64_t *hash, const Skein__Rule *rule, msec wall)
 {
-    const char *suspension = rulebook_suspension(rule, wall);
+    const char *suspension = rulebook_get_suspension(rule, wall);
     placement_hash(hash, rule->rule.data, rule->rule.len);
     if (suspension != NULL)
         placement_hash(hash, suspension, strlen(suspension));

@@ -14,7 +14,7 @@ static bool reserves(const struct plan *p, const struct plan_item *item)
            !plan_item_live(item) && !plan_action_ended(plan_item_state(item));
 }
 
-/* NULL if the source has not reported the VM and its size. */
+/* Returns the VM of the migration, or NULL if the source has not reported the VM's size. */
 static const Skein__VmDetail *find_vm(const struct view *view, const struct plan_move *move)
 {
     const Skein__VmDetail *vm = view_vm_on(view, move->from, move->uuid);
@@ -53,7 +53,7 @@ void leader_reserve_for_plans(const struct leader *d, const struct view *view,
                               const struct state *state)
 {
     uint64_t current = fingerprint(state);
-    if (current == reservations_planned_version(d->reservations))
+    if (current == reservations_get_moves_version(d->reservations))
         return;
     json_t *by_uuid = json_object();
     FOR_EACH_PLAN (p, state)
@@ -64,18 +64,18 @@ void leader_reserve_for_plans(const struct leader *d, const struct view *view,
             const Skein__VmDetail *vm = find_vm(view, move);
             const struct view_host *source = view_find(view, move->from);
             if (source != NULL && view_reachable(source) && !leader_has_report(d, source))
-                current = 0; /* forces another update, until the source has reported its VMs */
+                current = 0; /* update again until the source has reported its VMs */
             if (vm != NULL)
                 json_object_set_new(by_uuid, move->uuid,
                                     json_pack("{s:s, s:s, s:o}", "host", move->to, "plan",
                                               p->body->id, "vm", vm_json(vm, move)));
         }
-    reservations_set_planned(d->reservations, by_uuid, current);
+    reservations_set_planned_moves(d->reservations, by_uuid, current);
 }
 
-/* ---- for other plans ---- */
+/* ---- reservations that apply to other plans ---- */
 
-/* A plan of the class "optimise" reserves no capacity until it is approved (leader/compose.c). */
+/* Returns true if p reserves capacity against other plans. An "optimise" plan must be approved. */
 static bool binds_other_plans(const struct plan *p)
 {
     return !plan_state_ended(p->state) &&
@@ -101,8 +101,8 @@ static bool is_subject(const struct state *state, const struct purpose *purpose,
         return false;
     if (json_find(request->moves, "vm", move->uuid) != NULL)
         return true;
-    return json_has_text(request->hosts, move->from) ||
-           json_has_text(json_object_get(request->order, "hosts"), move->from);
+    return json_list_contains(request->hosts, move->from) ||
+           json_list_contains(json_object_get(request->order, "hosts"), move->from);
 }
 
 void leader_add_reservations(const struct view *view, const struct state *state,

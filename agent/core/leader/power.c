@@ -66,7 +66,7 @@ bool leader_power_is_due(const struct drive *v, const char **ret_why)
 {
     bool standby = v->i->move->type == PLAN_STANDBY;
     *ret_why = standby ? "the host is already in standby" : "the host is already awake";
-    return standby ? !leader_host_in_standby(v->s, v->view, v->state, v->i->move->to)
+    return standby ? !leader_host_is_in_standby(v->s, v->view, v->state, v->i->move->to)
                    : !is_awake(v);
 }
 

@@ -12,7 +12,7 @@
 /* The check also runs periodically, because network and file changes create no log entry. */
 #define REPEAT_MS 20000
 #define PAUSE_MS 2000        /* minimum pause between two checks */
-#define PAUSE_MS_PER_HOST 50 /* building a snapshot blocks the main loop */
+#define PAUSE_MS_PER_HOST 50 /* extra pause per host, as a snapshot blocks the main loop */
 #define PAUSE_FACTOR 5       /* pause as a multiple of the last check's duration; limits CPU use */
 #define SLOW_MS 2000
 #define FAILURES_REPORTED 3
@@ -27,7 +27,7 @@ struct leader_protection {
     unsigned failures;    /* in a row */
 };
 
-void leader_protection_clear(struct leader *d)
+void leader_clear_restart_check(struct leader *d)
 {
     struct leader_protection *p = TAKE_PTR(d->protection);
     if (p == NULL)
@@ -39,7 +39,7 @@ void leader_protection_clear(struct leader *d)
     free(p);
 }
 
-const struct protection *leader_protection(const struct leader *d, const struct state *state)
+const struct protection *leader_get_restart_check(const struct leader *d, const struct state *state)
 {
     static const struct protection unchecked;
     if (d == NULL || !d->leads || ha_consent(state_ha(state)) == NULL)
@@ -54,7 +54,7 @@ static bool is_placed(const json_t *request, const Skein__VmRecord *vm)
     return vm->protect && json_find(json_object_get(request, "placed"), "uuid", vm->uuid) != NULL;
 }
 
-/* Hosts report only the files that running VMs use, so this medium's availability is unknown. */
+/* Describes a restart obstacle: a local medium in the definition, which other hosts may lack. */
 static json_t *medium_obstacle(const Skein__VmRecord *vm, const Skein__VmDefinition *d)
 {
     return json_pack(
@@ -68,7 +68,7 @@ static json_t *medium_obstacle(const Skein__VmRecord *vm, const Skein__VmDefinit
                            shell_vm_arg(vm->name, vm->uuid), d->local_medium_drive)));
 }
 
-/* If order is not NULL, the start order of each VM is added to orders. */
+/* Adds the protected VMs to the request and, if `order` is set, their start orders to `orders`. */
 static void add_vms(const struct state *state, json_t *request, struct start_order *order,
                     json_t *orders)
 {
@@ -111,12 +111,12 @@ void leader_add_protected_vms(const struct state *state, json_t *request)
     for (size_t i = 0; consent != NULL && consent->n_tags == 0 && i < json_array_size(placed);
          i++) {
         const json_t *vm = json_array_get(placed, i);
-        if (ha_vm(state_ha(state), text_of(vm, "uuid")) == NULL) /* a new VM will be protected */
+        if (ha_vm(state_ha(state), text_of(vm, "uuid")) == NULL) /* a new VM counts as protected */
             json_array_append(json_object_get(request, "vms"), json_object_get(vm, "name"));
     }
 }
 
-void leader_keep_new_shortfalls(const struct leader *d, const json_t *request, json_t *outcome)
+void leader_drop_known_ha_risks(const struct leader *d, const json_t *request, json_t *outcome)
 {
     json_t *shortfalls = json_object_get(outcome, "shortfalls");
     bool assumes_change = json_object_get(request, "placed") != NULL ||
@@ -150,7 +150,7 @@ static void assume_placed(json_t *snapshot, const json_t *placed)
     json_put_string(vm, "state", "running");
 }
 
-void leader_apply_what_if(json_t *snapshot, const struct plan_request *request)
+void leader_apply_what_if_changes(json_t *snapshot, const struct plan_request *request)
 {
     if (request->rule != NULL)
         assume_rule(snapshot, request->rule);
@@ -158,9 +158,9 @@ void leader_apply_what_if(json_t *snapshot, const struct plan_request *request)
         assume_placed(snapshot, item);
 }
 
-/* ---- the continuous check ---- */
+/* ---- the periodic check ---- */
 
-/* Changes with every log entry, and when a host's reachability or number of VMs changes. */
+/* Returns a hash of the log index and of each host's reachability and number of VMs. */
 static uint64_t fingerprint_of(const struct view *view, const struct state *state)
 {
     uint64_t sum = state_index(state);
@@ -195,18 +195,18 @@ static void begin_check(struct leader *d, struct step *s, const struct view *vie
         p->token = effect_evaluate(s, OWNER_LEADER, e);
 }
 
-void leader_check_protection(struct leader *d, struct step *s, const struct view *view,
-                             const struct state *state)
+void leader_check_ha_restarts(struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state)
 {
     msec now = s->now.mono;
     if (ha_consent(state_ha(state)) == NULL) {
-        leader_protection_clear(d);
+        leader_clear_restart_check(d);
         return;
     }
     if (d->protection == NULL)
         d->protection = xcalloc(1, sizeof *d->protection);
     struct leader_protection *p = d->protection;
-    /* A check can be queued behind a user's forecast, and can then take as long as a forecast. */
+    /* Give up on a check only after a long timeout, as it can be queued behind a forecast. */
     if (p->token != 0 && now - p->began >= 3 * (msec)PLAN_REQUEST_LONG_MS)
         p->token = 0;
     if (p->token != 0 || now < p->pause_until || !leader_knows_fleet(d, s, view))
@@ -237,8 +237,8 @@ static void take_outcome(struct leader_protection *p, const struct step *s, json
     p->failures = 0;
 }
 
-bool leader_on_protection_result(struct leader *d, const struct step *s, uint64_t token,
-                                 const struct err *err, const struct evaluated *answer)
+bool leader_on_restart_check_result(struct leader *d, const struct step *s, uint64_t token,
+                                    const struct err *err, const struct evaluated *answer)
 {
     struct leader_protection *p = d->protection;
     if (p == NULL || token == 0 || p->token != token)
@@ -254,6 +254,7 @@ bool leader_on_protection_result(struct leader *d, const struct step *s, uint64_
     else if (err->code != ERR_OK)
         note_failure(p, err);
     else
-        note_failure(p, &(struct err){.code = ERR_INTERNAL, .msg = "the worker gave no outcome"});
+        note_failure(p,
+                     &(struct err){.code = ERR_INTERNAL, .msg = "the worker returned no result"});
     return true;
 }

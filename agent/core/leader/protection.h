@@ -1,15 +1,15 @@
 /* leader/protection.h - checks whether the protected VMs could restart if their host failed.
  *
- * The leader has its worker repeat this check after every change, and keeps the last outcome. The
- * outcome is only reported. A real restart never depends on it. */
+ * The leader's worker repeats this check after every change, and the leader keeps the last result.
+ * The result is only used for reporting, and a real restart never depends on it. */
 #ifndef SKEIN_AGENT_CORE_LEADER_PROTECTION_H
 #define SKEIN_AGENT_CORE_LEADER_PROTECTION_H
 
 #include "agent/core/leader/leader.h"
 
-/* The last outcome. All members are owned by the leader, and are NULL before the first check. */
+/* The result of the last check. The leader owns all members, which are NULL before any check. */
 struct protection {
-    json_t *outcome;    /* of planning_run_restart() */
+    json_t *outcome;    /* the result of planning_run_restart() */
     json_t *vms;        /* {UUID: why the VM could not restart, or null} for each checked VM */
     json_t *orders;     /* {UUID: start_order_describe()} of the VMs that have a start order */
     msec at;            /* wall */
@@ -17,10 +17,11 @@ struct protection {
     struct err failure; /* set if several checks in a row have failed */
 };
 
-/* NULL if this agent does not lead, or if high availability is disabled. d may be NULL. */
-const struct protection *leader_protection(const struct leader *d, const struct state *state);
+/* Returns the last result, or NULL if this agent is not the leader or HA is off. d may be NULL. */
+const struct protection *leader_get_restart_check(const struct leader *d,
+                                                  const struct state *state);
 
-/* Does the check cover this VM? */
+/* Returns true if the restart check includes this VM. */
 static inline bool protection_covers(const Skein__VmRecord *vm)
 {
     return vm->protect && vm->state == HA_RECORD(RUNNING);
@@ -29,6 +30,6 @@ static inline bool protection_covers(const Skein__VmRecord *vm)
 /* Adds the protected VMs to a preview request, so the preview can predict failed HA restarts. */
 void leader_add_protected_vms(const struct state *state, json_t *request);
 /* Removes the predicted restart failures that would also occur without the previewed change. */
-void leader_keep_new_shortfalls(const struct leader *d, const json_t *request, json_t *outcome);
+void leader_drop_known_ha_risks(const struct leader *d, const json_t *request, json_t *outcome);
 
 #endif

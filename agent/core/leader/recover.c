@@ -46,7 +46,8 @@ static void note_waiting(const struct recovery_round *r, const struct err *failu
 static bool has_news(const struct recovery_round *r)
 {
     FOR_EACH_OF_REVERSED (Skein__VmRecord, vm, ha_down_vms, state_ha(r->state))
-        if (json_object_get(r->d->recovery.waiting, vm->uuid) == NULL && recovery_is_due(r, vm))
+        if (json_object_get(r->d->recovery.waiting, vm->uuid) == NULL &&
+            recovery_vm_needs_restart(r, vm))
             return true;
     return false;
 }
@@ -75,7 +76,7 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
         return;
     d->recovery.next = s->now.mono + REPLAN_MS + (msec)view_count(view) * REPLAN_MS_PER_HOST;
     r.vetoes = TAKE_PTR(d->recovery.vetoes);
-    recovery_add_due_vms(&r);
+    recovery_add_vms_to_restart(&r);
     if (r.n_vms > 0 && state_cluster_is_shut_down(state)) {
         err_set(&err, ERR_DENIED,
                 "the cluster is shut down; to start it, run: skein cluster start");

@@ -1,5 +1,4 @@
-/* leader/recover_attempts.c - derives the constraints on a VM's next restart from earlier recovery
- * plans and from the VM's record. */
+/* leader/recover_attempts.c - derives constraints on a VM's restart from earlier attempts. */
 #include "agent/core/ha/failures.h"
 #include "agent/core/leader/recover_priv.h"
 #include "proto/base/sorted.h"
@@ -14,8 +13,8 @@ static int by_uuid_and_time(const void *a, const void *b)
     return order != 0 ? order : (x->ended > y->ended) - (x->ended < y->ended);
 }
 
-/* A report has the time of the destination's clock. If that clock is wrong, the time at which the
- * plan last changed its state is the better estimate. */
+/* Returns when the action ended. If the time that the destination reported is implausible, returns
+ * the time of the plan's last state change instead. */
 static msec end_of(const struct recovery_round *r, const struct plan *p,
                    const struct plan_item *item)
 {
@@ -49,7 +48,7 @@ size_t recovery_find_attempts(const struct recovery_round *r, const char *uuid, 
     return high;
 }
 
-bool recovery_is_due(const struct recovery_round *r, const Skein__VmRecord *vm)
+bool recovery_vm_needs_restart(const struct recovery_round *r, const Skein__VmRecord *vm)
 {
     struct err err;
     if (vm->definition == NULL || ha_check_restart(state_ha(r->state), vm, &err) < 0)
@@ -76,12 +75,12 @@ bool recovery_is_recent(const struct recovery_round *r, msec at, msec period)
     return at <= r->s->now.wall && r->s->now.wall - at < period;
 }
 
-json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmRecord *vm)
+json_t *recovery_list_hosts_to_avoid(const struct recovery_round *r, const Skein__VmRecord *vm)
 {
     json_t *hosts = json_object();
     _cleanup_json_ json_t *failures = json_object();
-    /* If no other host takes a VM that keeps crashing, its own host gets another chance. */
-    if (ha_is_down_by_crash(vm) &&
+    /* Avoid the host on which the VM keeps crashing, but only for a limited time. */
+    if (ha_vm_is_down_after_crash(vm) &&
         vm->n_crashes_ms > ha_read_failure_rules(state_settings(r->state)).crash_restarts &&
         recovery_is_recent(r, (msec)vm->down_since_ms, (msec)AVOID_FIRST_MS << AVOID_DOUBLINGS))
         json_object_set_new(hosts, vm->host,
@@ -109,7 +108,7 @@ json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmR
     return hosts;
 }
 
-json_t *recovery_restart_reason(const struct recovery_round *r, const Skein__VmRecord *vm)
+json_t *recovery_format_restart_reason(const struct recovery_round *r, const Skein__VmRecord *vm)
 {
     const Skein__VmInterruption *last =
         vm->n_interruptions > 0 ? vm->interruptions[vm->n_interruptions - 1] : NULL;
@@ -117,7 +116,7 @@ json_t *recovery_restart_reason(const struct recovery_round *r, const Skein__VmR
     const Skein__HostRecord *h = ha_host(state_ha(r->state), host);
     const char *by = h != NULL && h->proof != NULL && h->proof->by != NULL ? h->proof->by : "?";
     Skein__ProofKind proof = last != NULL ? last->proof : HA_PROOF(REQUEST);
-    if (ha_is_down_by_crash(vm))
+    if (ha_vm_is_down_after_crash(vm))
         return json_sprintf("%s reported that the VM has crashed", vm->host);
     if (last == NULL)
         return json_sprintf("the VM was interrupted on %s, and no host holds it", host);

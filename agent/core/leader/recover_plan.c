@@ -9,8 +9,8 @@
 static int by_priority(const void *a, const void *b)
 {
     const struct restart_vm *x = a, *y = b;
-    if (recovery_priority(x) != recovery_priority(y))
-        return recovery_priority(x) > recovery_priority(y) ? -1 : 1;
+    if (recovery_get_vm_priority(x) != recovery_get_vm_priority(y))
+        return recovery_get_vm_priority(x) > recovery_get_vm_priority(y) ? -1 : 1;
     return strcmp(x->record->uuid, y->record->uuid);
 }
 
@@ -24,7 +24,7 @@ static json_t *start_action(const struct recovery_round *r, const struct restart
                      json_sprintf("s1-%zu", number), "type", "start", "vm", record->name, "uuid",
                      record->uuid, "from", record->host, "to", vm->host, "definition_digest",
                      digest, "down_since_ms", (json_int_t)record->down_since_ms, "reason",
-                     recovery_restart_reason(r, record));
+                     recovery_format_restart_reason(r, record));
 }
 
 static json_t *list_actions(const struct recovery_round *r, const json_t *wake)
@@ -83,7 +83,7 @@ static void close_old_hosts(const struct recovery_round *r, json_t *snapshot)
     }
 }
 
-/* An expected VM is not due yet, so it must not be reported as waiting. */
+/* Removes the VMs that are only expected to fail, so that they are not reported as waiting. */
 static void drop_expected(struct recovery_round *r)
 {
     size_t kept = 0;
@@ -98,7 +98,7 @@ static void drop_expected(struct recovery_round *r)
     r->n_vms = kept;
 }
 
-/* Holds back VMs that depend on other VMs. The search included them, so their capacity is kept. */
+/* Delays the VMs whose dependencies are not ready. The capacity chosen for them stays free. */
 static void apply_start_order(struct recovery_round *r)
 {
     const struct start_order_context c = {.order = r->d->start_order,
@@ -108,7 +108,7 @@ static void apply_start_order(struct recovery_round *r)
                                           .is_coming = state_vm_starts_with_cluster};
     for (struct restart_vm *vm = r->vms; vm < r->vms + r->n_vms; vm++) {
         struct err why;
-        if (vm->planned || start_order_check(&c, vm->record, vm->definition->vm, &why) == 0 ||
+        if (vm->planned || start_order_check_vm(&c, vm->record, vm->definition->vm, &why) == 0 ||
             vm->host == NULL)
             continue;
         free(TAKE_PTR(vm->host));
@@ -122,8 +122,8 @@ static int choose_hosts(struct recovery_round *r, struct question *q, struct res
 {
     static const char *const sets[] = {"hosts", "vms", "rules", NULL};
     _cleanup_json_ json_t *snapshot = snapshot_make(r->view, r->state, r->s, q->seed);
-    _cleanup_json_ json_t *unwakeable = recovery_unwakeable_hosts(r);
-    _cleanup_json_ json_t *immobile = recovery_immobile_vms(r);
+    _cleanup_json_ json_t *unwakeable = recovery_list_unwakeable_hosts(r);
+    _cleanup_json_ json_t *immobile = recovery_list_unmovable_vms(r);
     const struct restart_terms terms = {.tag_rules = json_object_get(r->vetoes, RESTART_TAG_RULES),
                                         .unwakeable = unwakeable,
                                         .immobile = immobile};
@@ -148,8 +148,8 @@ int recovery_make_plan(struct recovery_round *r, struct err *err)
         drop_expected(r);
         return 0;
     }
-    recovery_await_capacity(r);
-    recovery_add_expected_vms(r);
+    recovery_postpone_waiting_vms(r);
+    recovery_add_likely_down_vms(r);
     qsort(r->vms, r->n_vms, sizeof *r->vms, by_priority);
     int rc = choose_hosts(r, &q, &needs, err);
     drop_expected(r);
@@ -164,6 +164,6 @@ int recovery_make_plan(struct recovery_round *r, struct err *err)
     if (json_array_size(actions) > 0 && propose(r, &q, actions, err) < 0)
         return -(int)err->code;
     if (needs.room != NULL)
-        recovery_propose_make_room(r, &q, needs.room);
+        recovery_propose_migrations(r, &q, needs.room);
     return 0;
 }

@@ -13,8 +13,8 @@ static bool is_candidate(const struct view_host *h)
     return !h->gone && h->summary != NULL && h->summary->state == SKEIN__HOST_STATE__HOST_UP;
 }
 
-/* As planner/worker/evaluate/handlers.h describes them. An action's ID is "UUID HOST". Returns NULL
- * if there is no choice to make. */
+/* Returns the (VM, host) pairs for the policies to judge (planner/worker/evaluate/handlers.h), or
+ * NULL if there is no choice to make. Each action's ID is "UUID HOST". */
 static char *pairs_text(const struct view *view, const struct restart_vm *vms, size_t n,
                         size_t *ret_hosts)
 {

@@ -1,4 +1,4 @@
-/* leader/recover_priv.h - one round of planning restarts, which recover.c runs. */
+/* leader/recover_priv.h - the steps of one round of HA restart planning, called by recover.c. */
 #ifndef SKEIN_AGENT_CORE_LEADER_RECOVER_PRIV_H
 #define SKEIN_AGENT_CORE_LEADER_RECOVER_PRIV_H
 
@@ -32,36 +32,36 @@ struct recovery_round {
 void recovery_collect_attempts(struct recovery_round *r);
 /* The attempts with this UUID are those from *ret to the returned index. */
 size_t recovery_find_attempts(const struct recovery_round *r, const char *uuid, size_t *ret);
-/* A time in the future comes from a clock that was ahead. It is not recent, because it would delay
- * a restart by the clock's error. */
+/* Returns true if `at` is within the last `period`. A time in the future is not recent, because a
+ * clock that was ahead would otherwise delay a restart. */
 bool recovery_is_recent(const struct recovery_round *r, msec at, msec period);
-bool recovery_is_due(const struct recovery_round *r, const Skein__VmRecord *vm);
+bool recovery_vm_needs_restart(const struct recovery_round *r, const Skein__VmRecord *vm);
 /* {host: reason} of the hosts on which the VM has recently failed to start. */
-json_t *recovery_hosts_to_avoid(const struct recovery_round *r, const Skein__VmRecord *vm);
-/* The reason why the VM may be restarted, for its start action. */
-json_t *recovery_restart_reason(const struct recovery_round *r, const Skein__VmRecord *vm);
+json_t *recovery_list_hosts_to_avoid(const struct recovery_round *r, const Skein__VmRecord *vm);
+/* Returns the text that explains, in the start action, why the VM may be restarted. */
+json_t *recovery_format_restart_reason(const struct recovery_round *r, const Skein__VmRecord *vm);
 
 /* ---- recover_vms.c ---- */
 
-void recovery_add_due_vms(struct recovery_round *r);
+void recovery_add_vms_to_restart(struct recovery_round *r);
 /* The VMs that earlier plans are starting take capacity, and count for the rules. */
 void recovery_add_starting_vms(struct recovery_round *r);
 
-/* The more important VMs of the hosts that have just failed or rebooted. Call it last. */
-void recovery_add_expected_vms(struct recovery_round *r);
-uint32_t recovery_priority(const struct restart_vm *vm);
+/* Adds the higher-priority VMs of hosts that have just failed or rebooted. Call this last. */
+void recovery_add_likely_down_vms(struct recovery_round *r);
+uint32_t recovery_get_vm_priority(const struct restart_vm *vm);
 
 /* ---- recover_room.c ---- */
 
-/* The members of struct restart_terms, as new references. The first function also updates the
- * leader's list of the hosts that are being woken. */
-json_t *recovery_unwakeable_hosts(const struct recovery_round *r);
-json_t *recovery_immobile_vms(const struct recovery_round *r);
-/* Postpones the VMs that lacked capacity while a make-room plan is in progress. */
-void recovery_await_capacity(struct recovery_round *r);
+/* Each function returns a new reference for a member of struct restart_terms. The first one also
+ * updates the leader's list of the hosts that are being woken. */
+json_t *recovery_list_unwakeable_hosts(const struct recovery_round *r);
+json_t *recovery_list_unmovable_vms(const struct recovery_round *r);
+/* While a make-room plan is running, postpones the VMs that are waiting for that capacity. */
+void recovery_postpone_waiting_vms(struct recovery_round *r);
 /* Proposes the make-room plan in doc, unless such a plan already exists. */
-void recovery_propose_make_room(struct recovery_round *r, const struct question *q,
-                                const json_t *doc);
+void recovery_propose_migrations(struct recovery_round *r, const struct question *q,
+                                 const json_t *doc);
 
 /* ---- recover_plan.c ---- */
 

@@ -1,7 +1,7 @@
 /* leader/recover_room.c - frees capacity for restarts by waking hosts and migrating VMs.
  *
- * The migrations form a separate plan, so holds, approval rules and the circuit breaker apply to
- * them as to any migration, and delay no other restart. */
+ * The migrations form a separate "make-room" plan. Holds, approval rules and the circuit breaker
+ * therefore apply to these migrations as usual, without delaying any other restart. */
 #include "agent/core/leader/recover_priv.h"
 #include "agent/core/state/backoff.h"
 #include "proto/plan_classes.h"
@@ -24,8 +24,8 @@ static msec wake_timeout(const struct recovery_round *r, const char *host)
     return MAX(WAKE_FACTOR * (msec)power->wake_ms, (msec)WAKE_LEAST_MS);
 }
 
-/* A wake action continues after this timeout, so a slow host can still come up and take VMs. */
-json_t *recovery_unwakeable_hosts(const struct recovery_round *r)
+/* Lists the hosts whose wake-up failed or timed out. A slow host may still come up later. */
+json_t *recovery_list_unwakeable_hosts(const struct recovery_round *r)
 {
     json_t *hosts = json_object(), *waking = json_object();
     for (size_t i, end = recovery_find_attempts(r, "", &i); i < end; i++) {
@@ -63,7 +63,7 @@ static bool may_migrate(const struct recovery_round *r)
            view_voters_speak(r->view, r->d->conf, VIEW_SPEAKS_MAKE_ROOM);
 }
 
-json_t *recovery_immobile_vms(const struct recovery_round *r)
+json_t *recovery_list_unmovable_vms(const struct recovery_round *r)
 {
     if (!may_migrate(r))
         return NULL;
@@ -94,8 +94,8 @@ static bool is_under_way(const struct recovery_round *r, const struct plan *p)
     return is && may_migrate(r);
 }
 
-/* Without this wait, a lower-priority VM could take the capacity that the migrations free. */
-void recovery_await_capacity(struct recovery_round *r)
+/* The wait keeps a lower-priority VM from taking the capacity that the migrations free. */
+void recovery_postpone_waiting_vms(struct recovery_round *r)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, r->state) {
         if (!makes_room(p) || !is_under_way(r, p))
@@ -112,7 +112,7 @@ void recovery_await_capacity(struct recovery_round *r)
     }
 }
 
-/* Includes a plan that has just ended, because its hosts may not have reported the result yet. */
+/* Returns a make-room plan that is open, or that ended too recently to show in host reports. */
 static const struct plan *find_open_plan(const struct recovery_round *r)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, r->state)
@@ -138,8 +138,8 @@ static int propose(const struct recovery_round *r, const struct question *q, con
     return 0;
 }
 
-void recovery_propose_make_room(struct recovery_round *r, const struct question *q,
-                                const json_t *doc)
+void recovery_propose_migrations(struct recovery_round *r, const struct question *q,
+                                 const json_t *doc)
 {
     const struct plan *open = find_open_plan(r);
     struct err obstacle = {0};

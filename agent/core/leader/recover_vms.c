@@ -4,9 +4,9 @@
 
 #define RETURNING_MS 8000    /* a VM waits this long for its own host */
 #define UNREPORTED_MS 10000  /* a host may not have reported a VM that it has just started */
-#define UNRECORDED_MS 30000  /* a rebooted host can get VMs before its own are recorded as down */
+#define UNRECORDED_MS 30000  /* margin for the delay until a rebooted host's VMs are marked down */
 #define EXPECTED_MS 300000   /* how long capacity is kept for the VMs of an unreachable host */
-#define HOME_KEPT_MS 3600000 /* after this downtime, assume that the VM's host may be full */
+#define HOME_KEPT_MS 3600000 /* after a VM is down this long, its host may be full */
 #define PRIORITY_DEFAULT 50  /* as in the planner's model */
 
 static struct restart_vm *add_vm(struct recovery_round *r, const Skein__VmRecord *record)
@@ -49,7 +49,7 @@ static bool home_is_returning(const struct recovery_round *r, const struct resta
            json_object_get(vm->excluded, name) == NULL;
 }
 
-/* Returns {host: wall time of the last change to an HA plan that sent another host's VM there}. */
+/* Returns {host: wall time at which an HA plan last sent that host a VM from another host}. */
 static json_t *list_filled_hosts(const struct recovery_round *r)
 {
     json_t *hosts = json_object();
@@ -74,17 +74,17 @@ static bool must_fit(const struct recovery_round *r, const json_t *filled,
            !recovery_is_recent(r, (msec)vm->down_since_ms, HOME_KEPT_MS);
 }
 
-void recovery_add_due_vms(struct recovery_round *r)
+void recovery_add_vms_to_restart(struct recovery_round *r)
 {
     msec since =
         r->d->recovery.returning_since != 0 ? r->d->recovery.returning_since : r->s->now.mono;
     _cleanup_json_ json_t *filled = list_filled_hosts(r);
     r->d->recovery.returning_since = 0;
     FOR_EACH_OF (Skein__VmRecord, down, ha_down_vms, state_ha(r->state)) {
-        struct restart_vm *vm = recovery_is_due(r, down) ? add_vm(r, down) : NULL;
+        struct restart_vm *vm = recovery_vm_needs_restart(r, down) ? add_vm(r, down) : NULL;
         if (vm == NULL)
             continue;
-        vm->excluded = recovery_hosts_to_avoid(r, down);
+        vm->excluded = recovery_list_hosts_to_avoid(r, down);
         vm->unwanted = json_object_get(r->vetoes, down->uuid);
         if (can_stay(r, vm))
             vm->host = xstrdup(down->host);
@@ -118,14 +118,14 @@ void recovery_add_starting_vms(struct recovery_round *r)
     }
 }
 
-uint32_t recovery_priority(const struct restart_vm *vm)
+uint32_t recovery_get_vm_priority(const struct restart_vm *vm)
 {
     const Skein__VmDetail *detail = vm->definition->vm;
     return detail->has_priority ? detail->priority : PRIORITY_DEFAULT;
 }
 
-/* A host that has rebooted shows its VMs as stopped before the voters have recorded that. After a
- * power cut, the time counts from the return of the quorum. */
+/* Returns true if the VM is probably down although the inventory does not show that yet, because
+ * its host has just rebooted or become unreachable. */
 static bool may_be_down(const struct recovery_round *r, const Skein__VmRecord *vm)
 {
     const struct view_host *h = view_find(r->view, vm->host);
@@ -154,19 +154,19 @@ static void add_expected_of_host(struct recovery_round *r, const char *host, uin
         if (vm == NULL)
             continue;
         vm->expected = true;
-        if (recovery_priority(vm) <= above) {
+        if (recovery_get_vm_priority(vm) <= above) {
             skein__vm_definition__free_unpacked(vm->definition, NULL);
             r->n_vms--;
         }
     }
 }
 
-void recovery_add_expected_vms(struct recovery_round *r)
+void recovery_add_likely_down_vms(struct recovery_round *r)
 {
     uint32_t lowest = UINT32_MAX;
     for (size_t i = 0; i < r->n_vms; i++)
         if (!r->vms[i].planned && !r->vms[i].expected)
-            lowest = MIN(lowest, recovery_priority(&r->vms[i]));
+            lowest = MIN(lowest, recovery_get_vm_priority(&r->vms[i]));
     FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(r->state))
         add_expected_of_host(r, host->host, lowest);
 }

@@ -99,7 +99,7 @@ static const Skein__HostAdmin *next_return(const struct leader *d, const struct 
 
 /* The functions that build a planning request return a new reference. */
 
-/* Takes moves and reason. */
+/* Builds a request for the given migrations. Takes ownership of moves and reason. */
 static json_t *moves_request(const char *class, json_t *moves, json_t *reason)
 {
     return json_pack("{s:s, s:s, s:o, s:o*}", "kind", "moves", "class", class, "moves", moves,
@@ -122,7 +122,7 @@ static json_t *return_request(const Skein__HostAdmin *home)
                                       home->host, home->vote->person));
 }
 
-/* "requested by PERSON: REASON" */
+/* Returns the text "requested by PERSON: REASON", after the prefix. */
 static json_t *reason_of(const char *prefix, const Skein__Vote *vote)
 {
     const char *why = vote->reason != NULL ? vote->reason : "";
@@ -130,7 +130,7 @@ static json_t *reason_of(const char *prefix, const Skein__Vote *vote)
                         why);
 }
 
-/* Each VM returns to the source of its first migration in the plan. */
+/* Builds the request that returns each VM to the source of its first migration in the plan. */
 static json_t *rollback_request(const struct state *state, const Skein__RequestRecord *request)
 {
     const struct plan *p = state_plan(state, request->rolls_back);
@@ -164,7 +164,7 @@ static json_t *users_request(const struct state *state, const Skein__RequestReco
     return doc;
 }
 
-/* Takes ownership of request. Returns NULL, and records the reason, if the snapshot fails. */
+/* Builds the worker's job and consumes `request`. On failure, records why and returns NULL. */
 static struct evaluation *evaluation_for(struct leader *d, struct step *s, const struct view *view,
                                          const struct state *state, json_t *request)
 {
@@ -272,7 +272,7 @@ static void hear_failure(struct leader *d, struct step *s, const struct err *err
     end(d, s, err->msg);
 }
 
-/* The planner migrates VMs with a must affinity together, and the signature must cover them all. */
+/* Refuses a plan that, due to an affinity rule, moves VMs that the signed request does not name. */
 static int check_group(const struct state *state, const Skein__RequestRecord *request,
                        const struct plan_body *body, msec wall, struct err *err)
 {
@@ -280,7 +280,7 @@ static int check_group(const struct state *state, const Skein__RequestRecord *re
         return 0;
     for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
         if (m->type == PLAN_MIGRATE && strcmp(m->uuid, request->uuid) != 0 &&
-            !state_request_covers_group(state, request, body, wall))
+            !state_request_covers_vm_group(state, request, body, wall))
             return err_set(err, ERR_CONFLICT,
                            "RULE_AFFINITY: a must rule keeps %s together with %s, but the request "
                            "does not include that VM; a request can migrate up to %d VMs, without "

@@ -254,7 +254,7 @@ static json_t *waiting_names(const Skein__Roll *roll)
     return names;
 }
 
-json_t *leader_roll_drain_options(const struct state *state)
+json_t *leader_get_roll_drain_options(const struct state *state)
 {
     const Skein__Roll *roll = state_roll(state);
     if (roll_count(roll, ROLL_STAGE(DRAINS)) + roll_count(roll, ROLL_STAGE(WORKS)) == 0)
@@ -265,7 +265,7 @@ json_t *leader_roll_drain_options(const struct state *state)
 
 int leader_roll_prefer(const struct state *state, json_t *snapshot, struct err *err)
 {
-    _cleanup_json_ json_t *terms = leader_roll_drain_options(state);
+    _cleanup_json_ json_t *terms = leader_get_roll_drain_options(state);
     if (terms == NULL)
         return 0;
     return round_prefer(snapshot, json_object_get(terms, "waiting"),
@@ -299,7 +299,7 @@ static void add_fallbacks(json_t *request, const struct fallbacks *f)
     json_object_update_new(request, json_pack("{s:s, s:o}", "fallback", f->all, "fallbacks", list));
 }
 
-/* Asks the worker which hosts are next. */
+/* Asks the worker to choose the next hosts to update. */
 static void ask_for_wave(const struct rolling *v)
 {
     struct leader_roll *r = &v->d->roll;
@@ -340,7 +340,7 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
     /* The worker is not trusted, so accept only hosts that are still waiting for the update. */
     for (size_t i = 0; i < v->roll->n_hosts && step.n_hosts < v->terms->parallel; i++)
         if (v->roll->hosts[i]->stage == ROLL_STAGE(WAITS) &&
-            json_has_text(hosts, v->roll->hosts[i]->host))
+            json_list_contains(hosts, v->roll->hosts[i]->host))
             names[step.n_hosts++] = v->roll->hosts[i]->host;
     if (step.n_hosts == 0) {
         const json_t *blocked = json_object_get(wave, "blocked"), *backup = find_backup(blocked);
@@ -369,7 +369,7 @@ bool leader_on_roll_result(struct leader *d, struct step *s, const struct view *
     _cleanup_json_ json_t *wave =
         answer != NULL && answer->outcome != NULL ? json_loads(answer->outcome, 0, NULL) : NULL;
     begin_wave(&v, wave, err->msg);
-    d->roll.look_at = s->now.mono + LOOK_MS; /* gives the voters time to apply the step */
+    d->roll.look_at = s->now.mono + LOOK_MS; /* wait for the voters to apply the step */
     return true;
 }
 
@@ -398,7 +398,8 @@ static bool tend_host(const struct rolling *v, size_t i)
         return h->stage != ROLL_STAGE(DONE) || tend_done(v, h, w);
     if (h->failed || !is_ours(v, h))
         return false;
-    if (h->stage <= ROLL_STAGE(WAITS) && leader_host_in_standby(v->s, v->view, v->state, h->host))
+    if (h->stage <= ROLL_STAGE(WAITS) &&
+        leader_host_is_in_standby(v->s, v->view, v->state, h->host))
         return tend_sleeping(v, h, w);
     if (h->stage == ROLL_STAGE(WAITS))
         return tend_waiting(v, h, w);
@@ -425,7 +426,7 @@ void leader_roll(struct leader *d, struct step *s, const struct view *view,
     d->roll.look_at = s->now.mono + LOOK_MS;
     if (!ready || v.held.code != ERR_OK) {
         d->roll.stuck_since = 0;
-        d->roll.token = 0; /* the answer would be outdated */
+        d->roll.token = 0; /* ignore the pending result, which is outdated */
         snprintf(d->roll.waits, sizeof d->roll.waits, "%.300s",
                  v.held.code == ERR_UNAVAILABLE ? v.held.msg : "");
     } else if (s->now.mono >= d->roll.wave_at && leader_time_known(d, s)) {

@@ -137,7 +137,7 @@ int leader_check_link(const struct drive *v, struct err *err)
 /* ---- drains ---- */
 
 #define WAVE_CHECK_MS 1000
-#define WAVE_WATCH_MS 200 /* poll interval during a wave; short, as the link is idle afterwards */
+#define WAVE_WATCH_MS 200 /* poll interval during a wave; short, to keep the link busy */
 
 json_t *leader_next_site_drain(struct leader *d, const struct step *s, const struct view *view,
                                const struct state *state)

@@ -13,26 +13,26 @@
 
 #define TIMEOUT_DEFAULT_S 300
 #define TIMEOUT_MAX_S 86400
-#define ANSWER_VALID_MS 5000 /* a probe result stays valid longer than a restart takes to plan */
+#define ANSWER_VALID_MS 5000 /* a result stays valid this long, enough to plan a restart */
 #define PROBE_LOST_MS 30000  /* a probe without a result is repeated after this time */
-#define FORGET_MS 120000     /* far longer than the time between two checks of a waiting VM */
+#define FORGET_MS 120000     /* an entry that is unused for this long is dropped */
 
-/* A VM that waits, or that another VM waits for. All times are mono, and 0 stands for never. */
+/* The state of a waiting VM or of a dependency. All times are monotonic, and 0 means never. */
 struct entry {
     char uuid[UUID_SIZE];
-    uint64_t outage; /* the record's down_since_ms; a new outage resets the entry */
+    uint64_t outage; /* the VM's down_since_ms; the entry is reset if that changes */
     msec used;
     msec waits_since;
-    msec held_at;   /* time of the last check, if that check made the VM wait */
-    bool timed_out; /* this was audited */
-    uint64_t probe; /* the token of the job; 0: none is running */
+    msec held_at;   /* time of the last check that delayed the VM's start */
+    bool timed_out; /* the timeout has expired, and an audit record was written */
+    uint64_t probe; /* identifies the running probe job; 0: none */
     msec probed, answered;
 };
 
 struct start_order {
     struct entry **entries;
     size_t n, cap;
-    json_t *names; /* {name: [UUID]} of the inventory at names_index; or NULL */
+    json_t *names; /* {name: [UUID]}, built at log index names_index; or NULL */
     uint64_t names_index;
 };
 
@@ -54,7 +54,7 @@ void start_order_free(struct start_order *o)
 
 /* ---- the tags ---- */
 
-/* Prefers a signed tag, because a tag set during the outage is not in the stored definition. */
+/* Returns a tag's value. A tag in the cluster settings overrides one in the stored definition. */
 static const char *tag_of(const struct state *state, const Skein__VmDetail *vm, const char *key)
 {
     const char *value = tags_get(state_settings(state), TAG_VM, vm->uuid, key);
@@ -64,7 +64,7 @@ static const char *tag_of(const struct state *state, const Skein__VmDetail *vm, 
     return value;
 }
 
-/* A timeout that cannot be read counts as the default. problem may be NULL. */
+/* Returns the VM's start order timeout, or the default for an invalid tag. problem may be NULL. */
 static int64_t timeout_s(const struct state *state, const Skein__VmDetail *vm, struct err *problem)
 {
     const char *text = tag_of(state, vm, START_ORDER_TIMEOUT_TAG);
@@ -89,8 +89,8 @@ static void index_names(struct start_order *o, const struct state *state)
         json_array_append_new(json_put_array(o->names, vm->name), json_string(vm->uuid));
 }
 
-/* Returns a new list of the UUIDs of the VMs in the tag. A name matches every VM with that name.
- * problem may be NULL. */
+/* Returns a new list of the UUIDs of the VMs that this VM's ha.after tag names. A name matches
+ * every VM with that name. problem may be NULL. */
 static json_t *list_named(struct start_order *o, const struct state *state,
                           const Skein__VmDetail *vm, struct err *problem)
 {
@@ -239,8 +239,8 @@ static int check_ready(const struct start_order_context *c, const Skein__VmRecor
     return check_answers(c, record, e, err);
 }
 
-int start_order_check(const struct start_order_context *c, const Skein__VmRecord *record,
-                      const Skein__VmDetail *vm, struct err *err)
+int start_order_check_vm(const struct start_order_context *c, const Skein__VmRecord *record,
+                         const Skein__VmDetail *vm, struct err *err)
 {
     _cleanup_json_ json_t *awaited = list_awaited(c->order, c->state, vm, NULL);
     msec now = MAX(c->step->now.mono, (msec)1);
@@ -254,7 +254,7 @@ int start_order_check(const struct start_order_context *c, const Skein__VmRecord
     JSON_EACH (item, awaited) {
         const Skein__VmRecord *other = ha_vm(state_ha(c->state), json_string_value(item));
         struct entry *e = entry_of(c, other);
-        /* In a dependency chain, the timeout starts only when the dependency stops waiting. */
+        /* While the dependency is itself waiting for a VM, keep resetting this VM's timeout. */
         if (check_ready(c, other, e, &why) < 0 && e->held_at != 0 && now - e->held_at < FORGET_MS)
             own->waits_since = now;
     }
@@ -272,8 +272,8 @@ int start_order_check(const struct start_order_context *c, const Skein__VmRecord
     return 0;
 }
 
-bool start_order_on_probe(struct start_order *o, const struct step *s,
-                          const struct hv_result *result)
+bool start_order_on_probe_result(struct start_order *o, const struct step *s,
+                                 const struct hv_result *result)
 {
     for (size_t i = 0; i < o->n; i++) {
         struct entry *e = o->entries[i];

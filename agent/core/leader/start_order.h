@@ -18,28 +18,28 @@ struct start_order; /* opaque */
 struct start_order *start_order_new(void);
 void start_order_free(struct start_order *o); /* NULL is fine */
 
-/* {"vms": [NAME], "timeout_s", "problem"} as a new reference, or NULL if the VM waits for no other
- * VM. vm is the detail in the VM's stored definition. */
+/* Returns a new object {"vms": [NAME], "timeout_s", "problem"} that describes the VM's start order,
+ * or NULL if the VM has none. vm comes from the VM's stored definition. */
 json_t *start_order_describe(struct start_order *o, const struct state *state,
                              const Skein__VmDetail *vm);
 
-/* What start_order_check() works with. */
+/* The inputs of start_order_check_vm(). */
 struct start_order_context {
     struct start_order *order;
     struct step *step;
     const struct view *view;
     const struct state *state;
-    /* Returns true if Skein will start this VM, which was stopped on purpose. May be NULL. */
+    /* Returns true if Skein is going to start this stopped VM. The pointer may be NULL. */
     bool (*is_coming)(const struct state *state, const Skein__VmRecord *vm);
 };
 
-/* Returns 0 if the VM may start, or ERR_UNAVAILABLE with the VM that it waits for. The first call
- * begins the VM's timeout. Repeat the call every few seconds, because it also starts the probes. */
-int start_order_check(const struct start_order_context *c, const Skein__VmRecord *record,
-                      const Skein__VmDetail *vm, struct err *err);
+/* Returns 0 if the VM may start, or ERR_UNAVAILABLE naming the dependency that is not ready. The
+ * first call starts the VM's timeout. Call this every few seconds, as it also starts the probes. */
+int start_order_check_vm(const struct start_order_context *c, const Skein__VmRecord *record,
+                         const Skein__VmDetail *vm, struct err *err);
 
-/* Accepts the result of any job. Returns true if the job was a successful probe. */
-bool start_order_on_probe(struct start_order *o, const struct step *s,
-                          const struct hv_result *result);
+/* Handles a job's result, and ignores other jobs than probes. Returns true if a probe succeeded. */
+bool start_order_on_probe_result(struct start_order *o, const struct step *s,
+                                 const struct hv_result *result);
 
 #endif

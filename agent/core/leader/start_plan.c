@@ -12,8 +12,8 @@
 #include "proto/json_read.h"
 #include "proto/json_write.h"
 
-/* placement describes a new VM, and is NULL for a defined VM. Returns the VM in the snapshot's
- * format, and the names of the hosts that must wake first or NULL, as new references. */
+/* Checks that the host can start the VM. `placement` describes a new VM (NULL: a defined VM).
+ * Returns new references to the VM's snapshot entry and to the hosts to wake first (or NULL). */
 static int check_host(const struct leader *d, const struct step *s, const struct view *view,
                       const char *snapshot, size_t len, const json_t *placement, const char *uuid,
                       const char *host, json_t **ret, json_t **ret_wake, struct err *err)
@@ -172,8 +172,8 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
         (rc = model_parse(q->snapshot, q->snapshot_len, &m, err)) < 0 ||
         (rc = make_body(m, request, e, signed_request.command, wake, ret, err)) < 0)
         return rc;
-    JSON_EACH (item, wake) /* this plan wakes them, not a policy */
-        reservations_keep_awake(d->reservations, json_string_value(item), 0);
+    JSON_EACH (item, wake) /* the start plan wakes these hosts itself */
+        reservations_keep_host_up(d->reservations, json_string_value(item), 0);
     q->seed = e->seed;
     memcpy(q->snapshot_digest, m->digest, sizeof q->snapshot_digest);
     struct reservation_terms terms = {.id = (uint32_t)step_random(s)};

@@ -175,7 +175,7 @@ static bool has_policy(const struct leader *d, const struct state *state, const 
     return policy_text(d, state, p->body, &len) != NULL;
 }
 
-/* As planner/worker/evaluate/handlers.h describes them. To be freed. */
+/* Returns the plan's moves as JSON text (planner/worker/evaluate/handlers.h). Caller frees it. */
 static char *moves_text(const struct leader *d, const struct state *state, const struct plan *p)
 {
     size_t n, asked = 0;
@@ -244,7 +244,7 @@ bool leader_validation_heard(struct leader *d, const struct step *s, const struc
                              uint64_t token, const struct err *err, const struct evaluated *answer)
 {
     if (leader_recovery_heard(d, token, answer) ||
-        leader_on_protection_result(d, s, token, err, answer))
+        leader_on_restart_check_result(d, s, token, err, answer))
         return true;
     for (struct validation *x = d->validations; x < d->validations + d->n_validations; x++) {
         if (token == 0 || x->q.token != token)
@@ -446,7 +446,7 @@ static bool disturbs_backup(const struct drive *v)
     return false;
 }
 
-/* A start action that includes a definition does not use the definitions stored on the hosts. */
+/* Refuses to start a stale copy of a VM, unless the action brings its own definition. */
 static int check_definitions(const struct drive *v, struct err *err)
 {
     const struct plan_move *m = v->i->move;
@@ -456,17 +456,18 @@ static int check_definitions(const struct drive *v, struct err *err)
     return duplicate_vm_check_start(v->view, state_ha(v->state), m->uuid, m->to, &only, err);
 }
 
-/* A host that another plan needs stays awake, and only one plan at a time wakes a host. */
+/* Delays or refuses a standby or wake action that conflicts with another plan; true if so. */
 static bool waits_for_other_plan(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
     struct err why;
-    if (m->type == PLAN_STANDBY && leader_check_standby(v->s, v->state, v->p, m->to, &why) < 0) {
+    if (m->type == PLAN_STANDBY &&
+        leader_check_standby_conflict(v->s, v->state, v->p, m->to, &why) < 0) {
         hold_back(v, RECHECK_REFUSED, why.msg);
         return true;
     }
     if (m->type != PLAN_WAKE || plan_item_live(v->i) ||
-        leader_check_wake(v->state, v->p, m->to, &why) == 0)
+        leader_check_wake_conflict(v->state, v->p, m->to, &why) == 0)
         return false;
     hold_back(v, RECHECK_WAIT, why.msg);
     return true;

@@ -50,7 +50,7 @@ bool wanted_knows(const char *code)
     return check_named(code) != NULL;
 }
 
-/* The console page on which a user acts on the finding. */
+/* Returns the URL fragment of the console page on which a user can act on the finding. */
 static json_t *page_of(const json_t *finding, const struct health_check *check)
 {
     if (check == &waits || check == &expires || check == &acted ||

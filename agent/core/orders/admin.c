@@ -146,21 +146,21 @@ const Skein__Hold *admin_hold(const struct admin *a, const char *uuid, msec wall
     return h != NULL && (msec)h->until_ms > wall ? h : NULL;
 }
 
-const Skein__Hold *admin_last_hold_release(const struct admin *a, const char *uuid, msec wall)
+const Skein__Hold *admin_find_last_hold_release(const struct admin *a, const char *uuid, msec wall)
 {
     const Skein__Hold *h = a != NULL && uuid != NULL ? admin_find_hold(&a->releases, uuid) : NULL;
     return h != NULL && (msec)h->until_ms > wall ? h : NULL;
 }
 
-struct reported_holds admin_reported_holds(const struct admin *a, const Skein__VmDetail *vm,
-                                           msec wall)
+struct reported_holds admin_get_reported_holds(const struct admin *a, const Skein__VmDetail *vm,
+                                               msec wall)
 {
     struct reported_holds holds = {.metadata_ms = vm->has_hold_until_ms ? vm->hold_until_ms : 0};
     if (vm->has_own_hold_until_ms) {
         holds.moved_ms = holds.metadata_ms > vm->own_hold_until_ms ? holds.metadata_ms : 0;
         holds.metadata_ms = vm->own_hold_until_ms;
     }
-    const Skein__Hold *release = admin_last_hold_release(a, vm->uuid, wall);
+    const Skein__Hold *release = admin_find_last_hold_release(a, vm->uuid, wall);
     if (release != NULL && release->metadata_until_ms == holds.metadata_ms)
         holds.metadata_ms = 0;
     if (release != NULL && release->since_ms >= vm->manual_move_ms)

@@ -27,7 +27,7 @@
 #define ADMIN_FREEZE_MAX_S (30 * 86400)
 #define ADMIN_HOLD_MAX_S (365 * 86400)
 #define ADMIN_RELEASE_MIN_S                                                                        \
-    86400 /* minimum lifetime of a release: as long as failed migrations are counted */
+    86400                /* how long a hold release is kept; as long as failed migrations count */
 #define ADMIN_ID_SIZE 13 /* of a freeze */
 #define ADMIN_DRAIN_POLICY                                                                         \
     "maintenance_drain" /* what empties hosts; moves only while they drain                         \
@@ -106,9 +106,8 @@ void admin_stayed(struct admin *a, const struct plan_move *m);
 
 #define ADMIN_SHUTDOWN "shutdown" /* a why; the others are ids of rolls */
 
-/* Drains a host that is up or cordoned until the host is given back. Giving it back restores its
- * previous state, unless a user has changed the state since, and does not migrate the VMs back.
- * fallbacks may be NULL. */
+/* Drains an up or cordoned host temporarily. Giving the host back restores its previous state,
+ * unless a user has changed that state, and does not return the VMs. fallbacks may be NULL. */
 void admin_take(struct admin *a, const char *host, const Skein__Vote *vote, const char *why,
                 const struct fallbacks *fallbacks, msec at);
 void admin_give_back(struct admin *a, const char *host, const char *why);
@@ -136,16 +135,16 @@ const Skein__Freeze *admin_freeze(const struct admin *a, msec wall);
 const Skein__Hold *admin_hold(const struct admin *a, const char *uuid, msec wall);
 /* Returns the VM's last "release-all", or NULL. A release ends every hold and cooldown that began
  * before its since_ms, and also the metadata hold that the release names. a may be NULL. */
-const Skein__Hold *admin_last_hold_release(const struct admin *a, const char *uuid, msec wall);
+const Skein__Hold *admin_find_last_hold_release(const struct admin *a, const char *uuid, msec wall);
 
-/* The end times (world time; 0: none) of the unreleased holds that the VM's host reports. */
+/* The expiry times of the holds that a VM's host reports; 0 if absent or released. */
 struct reported_holds {
     uint64_t metadata_ms; /* from the VM's metadata */
     uint64_t moved_ms;    /* the hold that follows a migration made outside Skein */
 };
 
-struct reported_holds admin_reported_holds(const struct admin *a, const Skein__VmDetail *vm,
-                                           msec wall);
+struct reported_holds admin_get_reported_holds(const struct admin *a, const Skein__VmDetail *vm,
+                                               msec wall);
 size_t admin_exceptions(const struct admin *a, Skein__Hold *const **ret); /* sorted by UUID */
 /* Has an admin excepted the VM from that, and does it last? */
 bool admin_excepts(const struct admin *a, const char *uuid, enum admin_without what, msec wall);

@@ -7,7 +7,7 @@
 
 const char *admin_verb_name(enum admin_verb v)
 {
-    return command_family_table(FAMILY_ADMIN)[v].type;
+    return command_get_family_table(FAMILY_ADMIN)[v].type;
 }
 
 bool admin_is_host_name(const char *name)

@@ -40,7 +40,7 @@ static int restore_host(struct admin *a, const Skein__HostAdmin *r, struct err *
 static int restore_freeze(struct admin *a, const Skein__Freeze *f, struct err *err)
 {
     if (f->id == NULL || !f->has_since_ms || !f->has_until_ms || !vote_is_whole(f->vote) ||
-        a->n_freezes > ADMIN_FREEZES_MAX) /* a cluster shutdown adds one more */
+        a->n_freezes > ADMIN_FREEZES_MAX) /* the shutdown freeze is exempt from the limit */
         return err_set(err, ERR_INVALID, "freezes[%zu]", a->n_freezes);
     ARRAY_APPEND(a->freezes, a->n_freezes, a->cap_freezes, CODEC_COPY(f));
     return 0;
@@ -134,7 +134,7 @@ static void learn_taken(struct admin *a, const Skein__HostAdmin *r, const struct
     else if (roll_verify(r->vote, trust, cluster_uuid, wall, c, &err) == 0 &&
              c->verb == ROLL_START && roll_names(c->terms.hosts, r->host) &&
              strcmp(c->person, r->vote->person) == 0)
-        admin_take(a, r->host, r->vote, c->id, roll_fallbacks(&c->terms), (msec)r->since_ms);
+        admin_take(a, r->host, r->vote, c->id, roll_get_fallbacks(&c->terms), (msec)r->since_ms);
 }
 
 void admin_learn(struct admin *a, const Skein__Bulletin *b, const struct trust *trust,

@@ -53,7 +53,7 @@ int cluster_command_read(const struct trust_command *t, struct cluster_command *
     return 0;
 }
 
-bool cluster_command_is_final(const struct cluster_command *c)
+bool cluster_command_is_last_part(const struct cluster_command *c)
 {
     return c->verb != CLUSTER_RESTORE || c->offset + strlen(c->part) == c->size;
 }

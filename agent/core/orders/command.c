@@ -40,7 +40,7 @@ const char *command_type(const struct trust_command *c)
 /* The table of each command family. A row with a NULL type ends each table. */
 static const struct command_row *const families[] = {COMMAND_FAMILIES(FAMILY)};
 
-const struct command_row *command_family_table(enum command_family family)
+const struct command_row *command_get_family_table(enum command_family family)
 {
     REQUIRE((size_t)family < ARRAY_SIZE(families));
     return families[family];
@@ -60,7 +60,7 @@ const struct command_row *command_find(const char *type, enum command_family *re
     return NULL;
 }
 
-int command_err_unsupported(const char *type, struct err *err)
+int command_set_unsupported_error(const char *type, struct err *err)
 {
     return err_set(err, ERR_UNSUPPORTED, "command: \"%s\" is unknown to this version", type);
 }
@@ -71,7 +71,7 @@ int command_validate(const struct trust_command *c, enum command_family family,
     enum command_family actual;
     const struct command_row *row = command_find(command_type(c), &actual);
     if (row == NULL || actual != family)
-        return command_err_unsupported(command_type(c), err);
+        return command_set_unsupported_error(command_type(c), err);
     if ((c->roles & row->roles) == 0)
         return err_set(err, ERR_DENIED, "%s has no role that may %s", c->person, row->type);
     if (command_members(c->command, row->type, err) < 0 ||

@@ -23,7 +23,7 @@ int command_open(const struct trust *trust, const char *cluster_uuid, const uint
 /* "type" of the command, or NULL. */
 const char *command_type(const struct trust_command *c);
 
-/* A row of command_types.h. */
+/* Describes one type of signed command (a row of command_types.h). */
 struct command_row {
     int verb; /* a constant of the family's enum */
     const char *type, *route;
@@ -32,8 +32,8 @@ struct command_row {
 };
 
 /* Returns the family's table, which is indexed by verb and ends with a row whose type is NULL. */
-const struct command_row *command_family_table(enum command_family family);
-/* Returns NULL if the type is NULL or unknown. ret_family may be NULL. */
+const struct command_row *command_get_family_table(enum command_family family);
+/* Returns the row for the command type, or NULL if there is none. ret_family may be NULL. */
 const struct command_row *command_find(const char *type, enum command_family *ret_family);
 
 /* Every command parser calls this first. Checks the command against its row in the family's table,
@@ -41,13 +41,12 @@ const struct command_row *command_find(const char *type, enum command_family *re
 int command_validate(const struct trust_command *c, enum command_family family,
                      char ret_reason[COMMAND_REASON_MAX], struct err *err);
 /* Sets ERR_UNSUPPORTED for a type that the caller cannot handle. */
-int command_err_unsupported(const char *type, struct err *err);
+int command_set_unsupported_error(const char *type, struct err *err);
 
-/* Refuses any member that the table does not list for this command type. Signed members must never
- * be ignored: an ignored limit would authorize more than the user intended, and a misspelt member
- * would silently have no effect. */
+/* Refuses any member that the table does not list for this command type. Ignoring a signed member,
+ * such as a misspelt limit, could authorize more than the user intended. */
 int command_members(const json_t *command, const char *type, struct err *err);
-/* The same check for the nested object under key. members is a space-separated list. */
+/* Like command_members(), for the object under `key`. `members` is a space-separated list. */
 int command_part(const json_t *command, const char *key, const char *members, struct err *err);
 /* The same of an object in a list of it, which is called name. */
 int command_item(const json_t *item, const char *name, const char *members, struct err *err);

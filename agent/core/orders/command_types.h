@@ -22,7 +22,7 @@
 #define BY_OPERATOR (TRUST_OPERATOR | TRUST_ADMIN)
 #define BY_ANY_SIGNER (TRUST_OPERATOR | TRUST_APPROVER | TRUST_ADMIN)
 
-/* Each macro gives a protocol version (fleet/view.h) and the error shown if a voter is older. */
+/* Values for the column `since`: a protocol version, and the error if a voter is older. */
 #define SINCE_ALWAYS 0, NULL
 #define SINCE_ROLLS                                                                                \
     VIEW_SPEAKS_ROLLS, "not all voters support rolling updates yet: upgrade their agents"
@@ -70,7 +70,7 @@
     X(GATE_WAKE, "wake", "/v1/power", BY_OPERATOR, SINCE_POWER, "host") \
     X(GATE_STANDBY, "standby", "/v1/power", BY_OPERATOR, SINCE_POWER, "host")
 
-/* A site drain is a standing order, so it has no verb of its own. */
+/* A site drain is missing from this table, because it is signed as a standing order. */
 #define GATE_COMMANDS(X) \
     GATE_VERBS(X) \
     X(GATE_ORDER, "site-drain", "/v1/orders", BY_ADMIN, SINCE_SITES, \
@@ -92,7 +92,7 @@
     X(ADMIN_EXCEPT, "except", "/v1/exceptions", BY_ADMIN, SINCE_ALWAYS, "vm uuid seconds without") \
     X(ADMIN_INCLUDE, "include", "/v1/exceptions", BY_ADMIN, SINCE_ALWAYS, "vm uuid")
 
-/* Any signer may revert, because that restores a version that an admin promoted, or no version. */
+/* Any role may revert a policy, as that can only restore a version that an admin had promoted. */
 #define LIBRARY_COMMANDS(X) \
     X(LIBRARY_SHADOW, "policy-shadow", "/v1/policies", BY_OPERATOR, SINCE_ALWAYS, \
       "policy digest source") \
@@ -125,8 +125,8 @@
     X(ROLL_RESUME, "roll-resume", "/v1/roll", BY_OPERATOR, SINCE_ROLLS, "roll skip") \
     X(ROLL_CANCEL, "roll-cancel", "/v1/roll", BY_ANY_SIGNER, SINCE_ROLLS, "roll")
 
-/* api_check_ha() checks the voters' versions, because these commands must work during an outage,
- * when the version of a voter can be unknown. */
+/* These rows require no version, because a voter's version can be unknown during an outage, when
+ * these commands must work. api_check_ha() checks the versions instead. */
 #define HA_COMMANDS(X) \
     X(HA_ENABLE, "ha-enable", "/v1/ha", BY_ADMIN, SINCE_ALWAYS, \
       "until_revoked tags fencers fence_timeout_s fences_per_hour power_on") \
@@ -136,7 +136,7 @@
     X(HA_RESTART, "ha-restart", "/v1/ha", BY_OPERATOR, SINCE_ALWAYS, "uuids") \
     X(HA_ACKNOWLEDGE, "ha-acknowledge", "/v1/ha", BY_OPERATOR, SINCE_ALWAYS, "uuids host")
 
-/* Operators may change only tags (settings.h). */
+/* The role operator may change only tags. All other settings need an admin (settings.h). */
 #define SETTINGS_COMMANDS(X) \
     X(SETTINGS_SET, "config-set", "/v1/config", BY_OPERATOR, SINCE_SETTINGS, "values")
 
@@ -157,9 +157,9 @@
     X(SHELL_RELEASE_LEFTOVER, "leftover-release", "/v1/leftovers/release", BY_OPERATOR, \
       SINCE_ALWAYS, "host path uuid since_ms runs_on")
 
-/* The commands of a family share their functions. The columns are the family, its rows, its admit
- * function in api/command.c, and its apply function in state/. The admit function reads a command,
- * checks it against the fleet and prepares the answer. */
+/* Lists the command families. The columns are the family, its table of commands, its admit function
+ * in api/command.c, and its apply function in state/. The admit function parses a command, checks
+ * the command against the cluster, and prepares the response. */
 #define COMMAND_FAMILIES(X) \
     X(FAMILY_GATE, GATE_COMMANDS, admit_vote, apply_plan_command) \
     X(FAMILY_ADMIN, ADMIN_COMMANDS, admit_admin, apply_admin) \

@@ -46,12 +46,12 @@ int fallbacks_read(const json_t *command, struct fallbacks *ret, struct err *err
     return 0;
 }
 
-bool fallbacks_include(const struct fallbacks *f, const char *what)
+bool fallbacks_contain(const struct fallbacks *f, const char *what)
 {
     return FIND_BY_TEXT(f->vms, f->n, what, what) != NULL || strcmp(f->all, what) == 0;
 }
 
-void fallbacks_store(const struct fallbacks *f, Skein__HostAdmin *r)
+void fallbacks_store_in_host(const struct fallbacks *f, Skein__HostAdmin *r)
 {
     codec_free_list(TAKE_PTR(r->fallbacks), r->n_fallbacks);
     free(TAKE_PTR(r->fallback));

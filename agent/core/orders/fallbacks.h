@@ -20,10 +20,10 @@ struct fallbacks {
 /* Reads the members "fallback" and "fallbacks" of a command. *ret must be zeroed. */
 int fallbacks_read(const json_t *command, struct fallbacks *ret, struct err *err);
 
-/* Does any VM have this fallback? */
-bool fallbacks_include(const struct fallbacks *f, const char *what);
+/* Returns true if `what` is the default fallback or the fallback of any VM. */
+bool fallbacks_contain(const struct fallbacks *f, const char *what);
 
 /* Replaces the fallbacks of a host's record. f may be NULL, which removes them. */
-void fallbacks_store(const struct fallbacks *f, Skein__HostAdmin *record);
+void fallbacks_store_in_host(const struct fallbacks *f, Skein__HostAdmin *record);
 
 #endif

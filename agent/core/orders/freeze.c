@@ -3,7 +3,7 @@
 #include "agent/core/orders/admin_priv.h"
 #include "proto/codec.h"
 
-#define SHUTDOWN_FREEZE_MS ((msec)100 * 365 * 86400 * 1000) /* outlasts any wrong clock */
+#define SHUTDOWN_FREEZE_MS ((msec)100 * 365 * 86400 * 1000) /* 100 years: never expires */
 
 const Skein__Freeze *admin_find_ha_freeze(const struct admin *a, msec wall)
 {

@@ -1,12 +1,12 @@
-/* freeze.h - the kinds of freezes. admin_freeze() returns a freeze of any kind. Pure. */
+/* freeze.h - finds the freezes that affect HA or a plan, and sets the shutdown freeze. Pure. */
 #ifndef SKEIN_AGENT_CORE_ORDERS_FREEZE_H
 #define SKEIN_AGENT_CORE_ORDERS_FREEZE_H
 
 #include "agent/core/orders/admin.h"
 
-/* The active freeze that stops fencing and restarts, or NULL. */
+/* Returns the active freeze that stops fencing and restarts, or NULL. */
 const Skein__Freeze *admin_find_ha_freeze(const struct admin *a, msec wall);
-/* The active freeze that stops this plan, or NULL. */
+/* Returns the active freeze that stops this plan, or NULL. */
 const Skein__Freeze *admin_find_plan_freeze(const struct admin *a, const struct plan_body *body,
                                             msec wall);
 /* Starts the freeze for a cluster shutdown, or ends that freeze if vote is NULL. The freeze does

@@ -9,12 +9,12 @@
 
 const char *gate_verb_name(enum gate_verb v)
 {
-    return command_family_table(FAMILY_GATE)[v].type;
+    return command_get_family_table(FAMILY_GATE)[v].type;
 }
 
 static bool has_role(const struct gate_vote *v)
 {
-    return (v->roles & command_family_table(FAMILY_GATE)[v->verb].roles) != 0;
+    return (v->roles & command_get_family_table(FAMILY_GATE)[v->verb].roles) != 0;
 }
 
 static int read_verb(const struct trust_command *c, struct gate_vote *v, struct err *err)
@@ -55,7 +55,7 @@ static int read_how(const json_t *command, struct gate_vote *v, struct err *err)
     return 0;
 }
 
-/* All VMs of a group use the same parameters, so VM-specific parameters are not allowed. */
+/* Returns true if the migration parameters can apply to a group, that is, none is VM-specific. */
 static bool suits_group(const char *parameters)
 {
     struct migration_choice how;
@@ -173,7 +173,7 @@ bool gate_same_how(const char *parameters, const struct migration_choice *how)
     return migration_keeps_to(how, &asked);
 }
 
-const char *gate_power_class(const char *verb)
+const char *gate_get_power_plan_class(const char *verb)
 {
     return strcmp(verb, gate_verb_name(GATE_DRILL)) == 0 ? "drill" : "user";
 }
@@ -182,7 +182,8 @@ bool gate_is_power_plan(const char *verb, const struct plan_body *body, const ch
 {
     bool is_test = strcmp(verb, gate_verb_name(GATE_DRILL)) == 0;
     bool ends_asleep = strcmp(verb, gate_verb_name(GATE_STANDBY)) == 0;
-    bool only = strcmp(body->class, gate_power_class(verb)) == 0 && (is_test || body->n_moves == 1);
+    bool only = strcmp(body->class, gate_get_power_plan_class(verb)) == 0 &&
+                (is_test || body->n_moves == 1);
     for (size_t i = 0; i < body->n_moves; i++)
         only = only && plan_move_is_power(&body->moves[i]) && strcmp(body->moves[i].to, host) == 0;
     return only && body->moves[body->n_moves - 1].type == (ends_asleep ? PLAN_STANDBY : PLAN_WAKE);
@@ -440,7 +441,7 @@ static int judge_rules(const struct gate_rules *rules, const struct gate_facts *
     return rc;
 }
 
-/* Counts the admins who signed. The requester counts too, having signed the VM definition. */
+/* Checks whether enough admins have signed the plan. A requester who is an admin counts too. */
 static int judge_threshold(const struct gate_rules *rules, const struct gate_vote *author,
                            const struct plan_body *body, const struct ballots *b,
                            struct gate_verdict *ret, struct err *err)

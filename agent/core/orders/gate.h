@@ -36,7 +36,7 @@
 #define GATE_PARAMETERS_MAX 512
 
 const char *gate_verb_name(enum gate_verb v); /* "approve" */
-bool gate_is_power_verb(enum gate_verb v);    /* a wake test, a wake-up or a standby */
+bool gate_is_power_verb(enum gate_verb v);    /* true for drill, wake and standby */
 bool gate_asks_for_plan(enum gate_verb v);    /* a request, not a word about a plan that there is */
 
 #define GATE_GROUP_MAX 31 /* maximum number of additional VMs in one migration request */
@@ -54,8 +54,8 @@ struct gate_vote {
     char parameters[GATE_PARAMETERS_MAX];           /* migrate: how, as JSON; "": as is best */
     char with[GATE_GROUP_MAX][UUID_SIZE]; /* migrate: other VMs that move to the same host */
     size_t n_with;
-    bool privileged; /* migrate: the start needs the roster's threshold of admin signatures */
-    char reason[GATE_REASON_MAX];      /* may be empty */
+    bool privileged;              /* the VM gets host access, so several admins may have to sign */
+    char reason[GATE_REASON_MAX]; /* may be empty */
     char ticket[GATES_TICKET_MAX + 1]; /* approve; may be empty */
     struct order order;                /* order; order-remove: its id is in digest */
 };
@@ -125,9 +125,9 @@ int gate_judge(const struct gate_rules *rules, const struct gate_facts *facts,
                const struct plan_body *body, const struct gate_vote *votes, size_t n, msec wall,
                struct gate_verdict *ret, struct err *err);
 
-/* Does the plan do only what the command "drill", "wake" or "standby" asks of this host? */
+/* Returns true if the plan does only what a "drill", "wake" or "standby" command requests. */
 bool gate_is_power_plan(const char *verb, const struct plan_body *body, const char *host);
-const char *gate_power_class(const char *verb); /* the plan class for such a request */
+const char *gate_get_power_plan_class(const char *verb); /* the plan class for a power command */
 
 /* May moves of this plan begin at wall, by the rules' windows? begun: the plan has (whoever acts
  * cannot tell, and says yes). 0, or ERR_UNAVAILABLE, which passes with time. */

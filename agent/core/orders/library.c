@@ -16,7 +16,7 @@ struct library {
 
 static const char *library_verb_name(enum library_verb v)
 {
-    return command_family_table(FAMILY_LIBRARY)[v].type;
+    return command_get_family_table(FAMILY_LIBRARY)[v].type;
 }
 
 /* A letter, then letters, digits, "_" and "-". */
@@ -64,7 +64,7 @@ static int read_source(const json_t *command, struct library_command *c, struct 
     return 0;
 }
 
-/* Any signer may stop a policy. Switching it on needs more, as that can revive a standing order. */
+/* Parses "policy-switch". Only an approver may switch a policy on, as its plans may then run. */
 static int read_switch(const json_t *command, struct library_command *c, struct err *err)
 {
     if (command_text(command, "policy", true, c->policy, sizeof c->policy, err) < 0 ||
@@ -138,7 +138,7 @@ static void set_version(Skein__PolicyVersion **place_of, Skein__PolicyVersion *v
     *place_of = v;
 }
 
-/* Stores a copy of v, which may be NULL. */
+/* Replaces *place_of with a copy of v, which may be NULL. */
 static void set_vote(Skein__Vote **place_of, const Skein__Vote *v)
 {
     skein__vote__free_unpacked(*place_of, NULL);
@@ -187,7 +187,7 @@ const Skein__PolicyRecord *library_find(const struct library *l, const char *nam
     return find(l, name);
 }
 
-const Skein__Vote *library_get_pause(const struct library *l)
+const Skein__Vote *library_get_pause_command(const struct library *l)
 {
     return l->pause;
 }
@@ -197,8 +197,8 @@ bool library_policy_has_state(const Skein__PolicyRecord *r, const char *to)
     return r != NULL && r->switched_to != NULL && strcmp(r->switched_to, to) == 0;
 }
 
-int library_check_plan(const struct library *l, const char *policy, const char *class,
-                       struct err *err)
+int library_check_plan_allowed(const struct library *l, const char *policy, const char *class,
+                               struct err *err)
 {
     const Skein__PolicyRecord *r = find(l, policy);
     if (r != NULL && r->switched_to != NULL)
@@ -397,7 +397,7 @@ static int apply_pause(struct library *l, const struct library_command *c _unuse
     return 0;
 }
 
-/* As with a freeze, only the user who paused the policies, or an admin, ends the pause. */
+/* Resumes the policies. Only the user who paused them, or an admin, may do so. */
 static int apply_resume(struct library *l, const struct library_command *c,
                         const Skein__Vote *vote _unused_, struct err *err)
 {

@@ -1,16 +1,15 @@
-/* library.h - the policies that the voters hold: each a text under its digest, in its stage.
- * Part of the replicated state: deterministic, time comes from the entries.
+/* library.h - the policy versions that the voters store, identified by their source's digest. Part
+ * of the replicated state: deterministic, and time comes from the log entries.
  *
- *   a file of the planner ──put──► active              only where none of that name is known: from
- *                                                      then on the files are no longer the truth
- *   a person ──shadow──► shadow ──promote──► active    what was active is kept as the one before
- *   active ──revert──► the one before, or none (retired)
+ *   file on the leader ──put──► active   only once for each name; the file is then ignored
+ *   user ──shadow──► shadow ──promote──► active   the old active version is kept
+ *   active ──revert──► the previous version, or none (retired)
  *
- * Apart from its versions, a policy can be switched off or to shadow mode, and all policies can be
- * paused. That changes no version, parameter or standing order.
+ * A policy can also be switched off or to shadow mode, and all policies can be paused. Neither
+ * changes any version, parameter or standing order.
  *
- * That a policy is active means that it proposes. What it proposes moves nothing without approvals
- * that name its digest or the plan's. */
+ * An active policy only proposes plans. A plan runs only after an approval that names the digest of
+ * the plan or of the policy version. */
 #ifndef SKEIN_AGENT_CORE_ORDERS_LIBRARY_H
 #define SKEIN_AGENT_CORE_ORDERS_LIBRARY_H
 
@@ -26,10 +25,10 @@
 #define LIBRARY_BYTES_MAX (2u << 20)    /* of all of them */
 #define LIBRARY_NAME_SIZE 65
 
-/* A verified command: {"type", "policy", "digest", "source"?, "shadow"?, "reason"}.
- * policy-shadow: source is wanted. policy-promote: a source, or the digest of a version that is
- * held. policy-revert: digest is that of the version to leave; shadow: the shadow is dropped.
- * policy-switch has "policy" and "to"; policy-pause and policy-resume have no members. */
+/* A verified policy command: {"type", "policy", "digest", "source"?, "shadow"?, "reason"}.
+ * policy-shadow needs "source". policy-promote needs "source" or the "digest" of a stored version.
+ * policy-revert names the version to retire in "digest"; with "shadow", it drops the shadow
+ * version. policy-switch has "policy" and "to". policy-pause and policy-resume have no members. */
 struct library_command {
     enum library_verb verb;
     char person[128], key[HASH_HEX_SIZE], nonce[HASH_HEX_SIZE];
@@ -57,13 +56,13 @@ void library_free(struct library *l);
 /* All policies, sorted by name; borrowed until the next change. */
 size_t library_records(const struct library *l, Skein__PolicyRecord *const **ret);
 const Skein__PolicyRecord *library_find(const struct library *l, const char *name);
-/* The command that has paused the policies, or NULL. */
-const Skein__Vote *library_get_pause(const struct library *l);
-/* Has the policy been switched to this state, which is "off" or "shadow"? r may be NULL. */
+/* Returns the signed command that paused the policies, or NULL. */
+const Skein__Vote *library_get_pause_command(const struct library *l);
+/* Returns true if the policy was switched to `to`, which is "off" or "shadow". r may be NULL. */
 bool library_policy_has_state(const Skein__PolicyRecord *r, const char *to);
 /* Returns 0 if a plan of this policy and class may run. Pausing policies does not stop drains. */
-int library_check_plan(const struct library *l, const char *policy, const char *class,
-                       struct err *err);
+int library_check_plan_allowed(const struct library *l, const char *policy, const char *class,
+                               struct err *err);
 /* Changes with every change; for those who keep something about it. */
 unsigned library_generation(const struct library *l);
 

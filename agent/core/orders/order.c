@@ -53,8 +53,8 @@ static int read_roll(const json_t *command, struct order *ret, struct err *err)
         return -(int)err->code;
     *ret = (struct order){
         .name = ROLL_TYPE, .policy = ADMIN_DRAIN_POLICY, .moves_per_hour = ORDER_MOVES_MAX};
-    ret->shuts_down = fallbacks_include(&terms.fallbacks, "shutdown");
-    ret->suspends = fallbacks_include(&terms.fallbacks, "suspend");
+    ret->shuts_down = fallbacks_contain(&terms.fallbacks, "shutdown");
+    ret->suspends = fallbacks_contain(&terms.fallbacks, "suspend");
     memcpy(ret->rolled, terms.hosts, sizeof ret->rolled);
     return 0;
 }
@@ -101,7 +101,7 @@ static bool names_class(const struct order *o, const char *class)
     return texts_contain_n(o->classes, o->n_classes, class) || o->n_classes == 0;
 }
 
-/* A rolling update approves wake-ups and the evacuation of its hosts, for any policy version. */
+/* Checks that the plan only wakes hosts or evacuates the hosts of the rolling update. */
 static int roll_covers(const struct order *o, const struct plan_body *body, struct err *err)
 {
     for (size_t i = 0; i < body->n_moves; i++) {

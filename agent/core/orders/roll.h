@@ -1,13 +1,13 @@
-/* roll.h - what people sign of a roll: hosts are emptied in turn, and each runs a program that its
- * own root has put there. Pure.
+/* roll.h - the signed commands of a rolling update, which drains hosts in turn and runs a program
+ * on each. The program must have been installed on the host by root. Pure.
  *
  *   {"type": "roll", "hosts", "program", "parallel", "n_plus", "windows", "timeout_seconds",
  *    "away_seconds", "settle_seconds", "fallback", "fallbacks"}
- *                                                          an admin; it ends with its envelope
+ *                                        needs an admin; the update ends when the signature expires
  *   {"type": "roll-pause" | "roll-cancel", "roll": ID}
  *   {"type": "roll-resume", "roll": ID, "skip": BOOL}
  *
- * The first is a standing order as well (order.h), for the moves that empty its hosts. */
+ * "roll" also acts as a standing order (order.h) for the migrations that drain its hosts. */
 #ifndef SKEIN_AGENT_CORE_ORDERS_ROLL_H
 #define SKEIN_AGENT_CORE_ORDERS_ROLL_H
 
@@ -59,8 +59,8 @@ int roll_read_terms(const json_t *command, struct roll_terms *ret, struct err *e
 /* Verifies a recorded command as of when it was applied, which is not after wall. */
 int roll_verify(const Skein__Vote *v, const struct trust *trust, const char *cluster_uuid,
                 msec wall, struct roll_command *ret, struct err *err);
-const struct fallbacks *roll_fallbacks(const struct roll_terms *t); /* NULL if it has none */
-bool roll_names(const char *hosts, const char *host);               /* hosts: as in roll_terms */
+const struct fallbacks *roll_get_fallbacks(const struct roll_terms *t); /* NULL if none are set */
+bool roll_names(const char *hosts, const char *host); /* hosts: as in roll_terms */
 
 const char *roll_state_name(Skein__RollState s);                       /* "running" */
 const char *roll_stage_name(Skein__RollStage s);                       /* "draining" */

@@ -1,6 +1,6 @@
 #include "agent/core/orders/roll_turn.h"
 
-/* The voters let a host's turn begin within a window, and the host learns of it a moment later. */
+/* Grace period after a time window closes, as a host learns of its turn with a short delay. */
 #define OVERRUN_MS 60000
 
 static void check_time(const struct roll_command *roll, msec wall, struct err *err)
@@ -14,7 +14,7 @@ static void check_time(const struct roll_command *roll, msec wall, struct err *e
                 "the current time is outside the rolling update's time windows");
 }
 
-int roll_turn_verify(const struct trust *trust, const char *cluster_uuid, const char *host,
+int roll_verify_task(const struct trust *trust, const char *cluster_uuid, const char *host,
                      msec wall, const Skein__RollAsk *ask, struct roll_task *ret, struct err *err)
 {
     _cleanup_(freep) struct roll_command *c = xmalloc(sizeof *c);
@@ -29,7 +29,7 @@ int roll_turn_verify(const struct trust *trust, const char *cluster_uuid, const 
     memcpy(task.program, c->terms.program, sizeof task.program);
     check_time(c, wall, &task.not_now);
 
-    /* Each signature lets the program run once: the update's own, and those that resume it. */
+    /* The program runs once for the "roll" command, and once more for each "roll-resume". */
     if (ask->again != NULL) {
         if (roll_verify(ask->again, trust, cluster_uuid, wall, c, err) < 0)
             return -(int)err->code;

@@ -16,7 +16,7 @@ struct rulebook {
 
 static const char *rulebook_verb_name(enum rulebook_verb v)
 {
-    return command_family_table(FAMILY_RULEBOOK)[v].type;
+    return command_get_family_table(FAMILY_RULEBOOK)[v].type;
 }
 
 /* Never like those of the planner's own rules ("back-off: ..."). */
@@ -149,16 +149,16 @@ const Skein__Rule *rulebook_find(const struct rulebook *b, const char *name)
     return found ? b->items[i] : NULL;
 }
 
-const char *rulebook_suspension(const Skein__Rule *r, msec wall)
+const char *rulebook_get_suspension(const Skein__Rule *r, msec wall)
 {
     if (r->has_suspended_until_ms && (msec)r->suspended_until_ms <= wall)
         return NULL;
     return r->suspended_to;
 }
 
-json_t *rulebook_effective_rule(const Skein__Rule *r, msec wall)
+json_t *rulebook_get_effective_rule(const Skein__Rule *r, msec wall)
 {
-    const char *suspension = rulebook_suspension(r, wall);
+    const char *suspension = rulebook_get_suspension(r, wall);
     if (suspension != NULL && strcmp(suspension, "off") == 0)
         return NULL;
     json_t *rule = json_loadb((const char *)r->rule.data, r->rule.len, 0, NULL);

@@ -17,9 +17,8 @@
 #define RULEBOOK_NAME_SIZE 65
 #define RULEBOOK_SUSPEND_MAX_S (365 * 86400)
 
-/* A verified command: {"type": "rule-add", "rule": {...}, "reason"} with a rule as snapshots have
- * it, or {"type": "rule-remove", "rule": NAME, "reason"}. "rule-set" replaces a rule, and can
- * suspend the rule. */
+/* A verified rule command: {"type": "rule-add", "rule": {...}, "reason"} (a rule as in snapshots)
+ * or {"type": "rule-remove", "rule": NAME, "reason"}. "rule-set" replaces or suspends a rule. */
 struct rulebook_command {
     enum rulebook_verb verb;
     char person[128], key[HASH_HEX_SIZE];
@@ -29,7 +28,7 @@ struct rulebook_command {
     char *rule; /* canonical JSON, owned; NULL: removed */
     size_t rule_len;
     char suspend[16]; /* "off" or "should"; "": the rule applies as written */
-    msec until;       /* wall: the end of the suspension; 0: until further notice */
+    msec until;       /* wall time at which the suspension ends; 0: no end */
 };
 
 /* Reads what was verified: well formed, VMs by UUID, a role that may give it. All versions read
@@ -48,10 +47,10 @@ void rulebook_free(struct rulebook *b);
 size_t rulebook_rules(const struct rulebook *b, Skein__Rule *const **ret);
 
 const Skein__Rule *rulebook_find(const struct rulebook *b, const char *name); /* or NULL */
-/* "off" or "should" while the rule is suspended; otherwise NULL. */
-const char *rulebook_suspension(const Skein__Rule *r, msec wall);
+/* Returns "off" or "should" while the rule is suspended, and otherwise NULL. */
+const char *rulebook_get_suspension(const Skein__Rule *r, msec wall);
 /* Returns the rule with any suspension applied (a new reference), or NULL if the rule is off. */
-json_t *rulebook_effective_rule(const Skein__Rule *r, msec wall);
+json_t *rulebook_get_effective_rule(const Skein__Rule *r, msec wall);
 
 /* 0, or refused and nothing changed. */
 int rulebook_apply(struct rulebook *b, const struct rulebook_command *c,

@@ -13,7 +13,7 @@
 
 #define VIEW_SPEAKS_START_REQUESTS 13 /* see agent/core/fleet/view.h */
 #define VIEW_SPEAKS_POWER_REQUESTS                                                                 \
-    14 /* the commands "wake" and "standby", starts that wake hosts */
+    14 /* first protocol version with "wake", "standby" and starts that wake hosts */
 #define START_PARAMETERS_SIZE (HASH_HEX_SIZE + 16)
 
 /* Does the command have any member of a start request? */
@@ -23,12 +23,12 @@ int start_request_read(const json_t *command, char ret[START_PARAMETERS_SIZE], s
 /* parameters may be NULL. */
 bool start_request_is(const char *parameters);
 
-/* Derives the request parameters from the plan. Returns false unless the plan is a single start, or
- * an offline migration followed by a start of that VM. Wake actions may precede either. */
+/* Derives a start request's parameters from the plan. Returns false unless the plan only starts one
+ * VM, optionally after wake-ups and an offline migration of that VM. */
 bool start_request_of(const struct plan_body *body, char ret[START_PARAMETERS_SIZE]);
 
 /* Returns true if a user's plan that wakes a host may wait for `other`, a wake-up or standby. */
-bool start_request_shares_wake(const struct plan_body *body, const struct plan_move *other);
+bool start_request_may_wait_for_wake(const struct plan_body *body, const struct plan_move *other);
 
 /* If the request or the plan starts a VM: does the plan do exactly what was requested? */
 bool start_request_concerns(const char *parameters, const struct plan_body *body);

@@ -3,14 +3,14 @@
 #include "agent/core/orders/tags.h"
 #include "proto/json_read.h"
 
-/* Operators may set tags, but only an admin may lift the lock requirement. */
+/* Returns true if a user who is not an admin sets the tag that allows migration without locks. */
 static bool exceeds_role(const char *key, const char *value, unsigned roles)
 {
     return strcmp(key, STORAGE_UNLOCKED_KEY) == 0 && storage_unlocked_parse(value) &&
            (roles & TRUST_ADMIN) == 0;
 }
 
-int storage_check_command(const struct trust_command *c, struct err *err)
+int storage_check_tag_permission(const struct trust_command *c, struct err *err)
 {
     JSON_EACH_MEMBER (setting, value, settings_command_values(c)) {
         struct tag_key tag;
@@ -60,7 +60,7 @@ bool storage_allows_unlocked(const struct settings *settings, const struct admin
            admin_excepts(orders, vm->uuid, ADMIN_WITHOUT_DISK_LOCK, wall);
 }
 
-const char *storage_unlocked_blocker(const struct settings *settings, const Skein__VmDetail *vm)
+const char *storage_get_no_lock_blocker(const struct settings *settings, const Skein__VmDetail *vm)
 {
     if (tag_of(settings, vm, STORAGE_UNLOCKED_KEY) != NULL)
         return "NO_DISK_LOCK: no lock guards its disks; change the VM's tag (skein tag "

@@ -1,6 +1,6 @@
-/* storage.h - the storage rules of a VM (planner/core/model/storage_rule.h), read from the signed
- * cluster settings. Pure. A signed tag overrides a tag in the VM's metadata, which overrides the
- * setting. Every `settings` and `vm` may be NULL. */
+/* storage.h - reads the storage rules of a VM (planner/core/model/storage_rule.h). Pure. A signed
+ * tag overrides a tag in the VM's metadata, which in turn overrides the cluster setting. The
+ * parameters `settings` and `vm` may always be NULL. */
 #ifndef SKEIN_AGENT_CORE_ORDERS_STORAGE_H
 #define SKEIN_AGENT_CORE_ORDERS_STORAGE_H
 
@@ -8,9 +8,9 @@
 #include "agent/core/orders/settings.h"
 #include "planner/core/model/storage_rule.h"
 
-/* Refuses a settings command with a tag that the readers below would ignore. The voters do not call
- * this, because all versions must apply a command identically. */
-int storage_check_command(const struct trust_command *c, struct err *err);
+/* Refuses a command in which a user other than an admin allows migration without locks by a tag.
+ * The voters skip this check, because all versions must apply a command identically. */
+int storage_check_tag_permission(const struct trust_command *c, struct err *err);
 
 /* Returns the VM's tag if set, or else the value of the cluster setting, or else NULL. */
 const char *storage_get_vm_setting(const struct settings *settings, const Skein__VmDetail *vm,
@@ -23,7 +23,7 @@ enum storage_local storage_get_local_rule(const struct settings *settings,
 bool storage_allows_unlocked(const struct settings *settings, const struct admin *orders,
                              const Skein__VmDetail *vm, msec wall);
 
-/* Returns the blocker (planner/core/model/blocker.h) for a VM that may not migrate unlocked. */
-const char *storage_unlocked_blocker(const struct settings *settings, const Skein__VmDetail *vm);
+/* Returns the blocker text (planner/core/model/blocker.h) for a VM whose disks lack locks. */
+const char *storage_get_no_lock_blocker(const struct settings *settings, const Skein__VmDetail *vm);
 
 #endif

@@ -21,7 +21,7 @@ struct tokens {
 /* Not for TOKENS_USE. */
 static const char *tokens_verb_name(enum tokens_verb v)
 {
-    return command_family_table(FAMILY_TOKENS)[v].type;
+    return command_get_family_table(FAMILY_TOKENS)[v].type;
 }
 
 const char *tokens_event(enum tokens_verb v)
@@ -126,7 +126,7 @@ int tokens_read(const struct trust_command *t, struct tokens_command *ret, struc
     return 0;
 }
 
-/* ---- the roster's threshold ---- */
+/* ---- approval of a token by several admins ---- */
 
 static bool has_same_terms(const json_t *a, const json_t *b)
 {
@@ -154,8 +154,8 @@ int tokens_check_approvals(const struct trust *trust, const char *cluster_uuid,
             command_open(trust, cluster_uuid, (const uint8_t *)json_string_value(envelope),
                          json_string_length(envelope), wall, &t, &ignored) < 0 ||
             tokens_read(&t, &c, &ignored) < 0 || c.verb != TOKENS_APPROVE ||
-            !has_same_terms(create->command, t.command) || json_has_text(people, t.person) ||
-            json_has_text(keys, t.key))
+            !has_same_terms(create->command, t.command) || json_list_contains(people, t.person) ||
+            json_list_contains(keys, t.key))
             continue;
         json_array_append_new(people, json_string(t.person));
         json_array_append_new(keys, json_string(t.key));
@@ -168,7 +168,7 @@ int tokens_check_approvals(const struct trust *trust, const char *cluster_uuid,
                    SHELL("skein token approve %.12s", text_of(create->command, "hash")));
 }
 
-json_t *tokens_approvals_json(const Skein__Token *token)
+json_t *tokens_approvals_to_json(const Skein__Token *token)
 {
     json_t *list = json_array();
     for (size_t i = 0; i < token->n_approvals; i++) {
@@ -307,7 +307,7 @@ static int create(struct tokens *t, const struct tokens_command *c, const Skein_
     return 0;
 }
 
-/* A later approval by the same admin replaces the earlier one, which may have expired. */
+/* Records an admin's approval of the token, replacing any earlier approval by that admin. */
 static int approve(Skein__Token *token, const struct tokens_command *c, const Skein__Vote *vote,
                    struct err *err)
 {
@@ -316,7 +316,8 @@ static int approve(Skein__Token *token, const struct tokens_command *c, const Sk
         return err_set(err, ERR_DENIED, "%s created the token, so another admin must approve it",
                        c->person);
     if (i == TOKENS_APPROVALS_MAX)
-        return err_set(err, ERR_LIMIT, "the token has %d approvals", TOKENS_APPROVALS_MAX);
+        return err_set(err, ERR_LIMIT, "the token already has the maximum of %d approvals",
+                       TOKENS_APPROVALS_MAX);
     if (i < token->n_approvals)
         skein__vote__free_unpacked(token->approvals[i], NULL);
     else

@@ -16,16 +16,15 @@
 #define TOKENS_KEEP_MS (7 * 86400 * (msec)1000) /* after their end, while there is room */
 #define TOKENS_NAMES_MAX 16                     /* DNS names, and as many addresses */
 #define TOKENS_NAME_SIZE 65                     /* of a host, as certificates have it */
-#define TOKENS_APPROVALS_MAX 63                 /* a roster's threshold is at most 64 */
+#define TOKENS_APPROVALS_MAX 63                 /* the roster can require at most 64 admins */
 #define TOKENS_ID_SIZE 13                       /* the first digits of its hash */
 
-const char *tokens_event(enum tokens_verb v); /* in the audit log */
+const char *tokens_event(enum tokens_verb v); /* the audit event's name */
 
-/* A verified command: {"type": "token-create", "host": NAME, "role": "host" (agent, libvirt and
- * QEMU) or "agent" (a host without libvirt), "hash": HEX, "dns": [NAME], "addresses": [IP],
- * "replace": true (though there is such a host already), "reason"} or {"type": "token-revoke",
- * "token": ID, "reason"}. A "token-approve" has the members of the "token-create" that it approves.
- */
+/* A verified token command: {"type": "token-create", "host": NAME, "role", "hash": HEX, "dns":
+ * [NAME], "addresses": [IP], "replace": BOOL, "reason"} or {"type": "token-revoke", "token": ID,
+ * "reason"}. The role is "host" (agent, libvirt and QEMU) or "agent" (no libvirt). "replace" allows
+ * an existing host's name. "token-approve" repeats the members of its "token-create". */
 struct tokens_command {
     enum tokens_verb verb;
     char person[128], key[HASH_HEX_SIZE];
@@ -46,12 +45,12 @@ int tokens_read(const struct trust_command *c, struct tokens_command *ret, struc
 int tokens_names(const json_t *command, const char *key, const char *ret[TOKENS_NAMES_MAX],
                  size_t *ret_n, struct err *err);
 
-/* Checks that the roster's threshold of admins has signed this "token-create". Only approvals that
- * are still valid count. The message of ERR_DENIED shows the command that adds an approval. */
+/* Checks that as many admins as the roster requires have signed this "token-create". Expired
+ * approvals do not count. The ERR_DENIED message shows the command that adds an approval. */
 int tokens_check_approvals(const struct trust *trust, const char *cluster_uuid,
                            const struct trust_command *create, const json_t *approvals, msec wall,
                            struct err *err);
-json_t *tokens_approvals_json(const Skein__Token *token); /* a new list of envelopes */
+json_t *tokens_approvals_to_json(const Skein__Token *token); /* a new list of signed approvals */
 
 struct tokens; /* opaque */
 

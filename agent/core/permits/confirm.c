@@ -41,7 +41,7 @@ static bool needs_time(const struct state *state, const Skein__Permit *permit)
         return true;
     const struct plan *p = state_plan(state, permit->plan);
     const struct plan_item *item = p != NULL ? plan_item(p, permit->action) : NULL;
-    return item == NULL || ha_depends_on_clocks(p->body, item->move);
+    return item == NULL || ha_permit_uses_wall_clock(p->body, item->move);
 }
 
 void confirm_answer(const struct state *state, uint64_t term, const struct step *s,

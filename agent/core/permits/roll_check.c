@@ -27,7 +27,7 @@ int roll_check(const struct step *s, const struct view *view, const struct state
 {
     const struct node_conf *conf = s->conf;
     int rc =
-        roll_turn_verify(conf->trust, conf->cluster_uuid, conf->host, s->now.wall, ask, ret, err);
+        roll_verify_task(conf->trust, conf->cluster_uuid, conf->host, s->now.wall, ask, ret, err);
     if (rc < 0 || ret->not_now.code != ERR_OK)
         return rc;
     if (admin_freeze(state_admin(state), s->now.wall) != NULL)

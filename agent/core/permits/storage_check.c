@@ -2,8 +2,7 @@
 
 #include "agent/core/orders/storage.h"
 
-/* Returns true if a signed command requested the plan and its disk copies: a migration, a rollback
- * or a site drain. */
+/* Returns true if a user signed a request for the plan: a migration, rollback or site drain. */
 static bool is_requested(const struct plan_body *body, const struct plan_move *move)
 {
     if (body->policy[0] != '\0')
@@ -22,11 +21,11 @@ int storage_check_move(const struct step *s, const struct admin *orders,
         .class = body->class, .is_urgent = body->urgent, .asks_to_copy = true};
     enum storage_local rule = storage_get_local_rule(s->conf->settings, vm);
     if (move->how.storage != MIGRATE_STORAGE_NONE && !is_requested(body, move) &&
-        !storage_local_allows(rule, &job))
+        !storage_local_allows_copy(rule, &job))
         return err_set_cause(err, ERR_DENIED, "LOCAL_DISK",
                              "LOCAL_DISK: a plan of the class %s may not copy the disks of VM %s, "
                              "because " STORAGE_LOCAL_KEY " is %s",
-                             body->class, move->vm, storage_local_name(rule));
+                             body->class, move->vm, storage_local_to_string(rule));
     if (vm != NULL && vm->unlocked && strcmp(move->to, s->conf->host) == 0 &&
         !storage_allows_unlocked(s->conf->settings, orders, vm, s->now.wall))
         return err_set_cause(err, ERR_DENIED, "NO_DISK_LOCK",

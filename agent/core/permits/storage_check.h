@@ -1,5 +1,4 @@
-/* storage_check.h - each host of a migration checks the storage rules against its own copy of the
- * signed settings. Pure. */
+/* storage_check.h - a host's own check of a migration against the signed storage rules. Pure. */
 #ifndef SKEIN_AGENT_CORE_PERMITS_STORAGE_CHECK_H
 #define SKEIN_AGENT_CORE_PERMITS_STORAGE_CHECK_H
 

@@ -102,7 +102,7 @@ static int check_hold(const struct step *s, const struct admin *orders,
     if (vm == NULL || !vm->has_hold_until_ms || plan_class_goes_over_holds(body->class))
         return 0;
     /* A manual migration does not keep a VM on a hot host. */
-    struct reported_holds holds = admin_reported_holds(orders, vm, s->now.wall);
+    struct reported_holds holds = admin_get_reported_holds(orders, vm, s->now.wall);
     uint64_t ends = holds.metadata_ms;
     if (strcmp(body->class, "thermal") != 0)
         ends = MAX(ends, holds.moved_ms);
@@ -162,7 +162,7 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
     rc = check_move(parsed, digest, permit, &move, err);
     if (rc < 0)
         return rc;
-    if (!known->signatures_only && ha_depends_on_clocks(parsed, move) &&
+    if (!known->signatures_only && ha_permit_uses_wall_clock(parsed, move) &&
         (rc = check_permit_time(s, permit, err)) < 0)
         return rc;
     /* That it began within a window is what the voters' majority says with the permit. */
@@ -206,7 +206,7 @@ msec verify_start_by(const struct step *s, const Skein__Permit *permit)
 msec verify_get_start_deadline(const struct step *s, const struct plan_body *body,
                                const struct plan_move *move, const Skein__Permit *permit)
 {
-    if (ha_depends_on_clocks(body, move))
+    if (ha_permit_uses_wall_clock(body, move))
         return verify_start_by(s, permit);
     return s->now.mono + (msec)(permit->expires_at_ms - permit->issued_at_ms);
 }

@@ -16,17 +16,16 @@ struct verify_facts {
     const struct view *view; /* ... here; others' word about it does not count */
     const struct admin *orders;
     const Skein__HostCapability *host; /* whose tags gate rules go by; NULL: this host's */
-    /* For the root process, which has no cluster state: the permit's age, holds and the storage
-     * rules are not checked. */
+    /* Skips the checks that need the cluster state: the permit's age, holds and storage rules.
+     * skein-hostd sets this, because it has no cluster state. */
     bool signatures_only;
 };
 
 /* Verified: the gate is open for exactly this body and this VM, the permit names one of its actions
  * with its hosts and is of now, the gate rules' windows are open, and the VM is not held where it
- * is. *ret_body is new; *ret_move is
- * within it. Errors: INVALID, DENIED, EXPIRED, UNSUPPORTED and what trust says. ret_verdict is
- * filled in where the gate was asked (NULL allowed). Whether voters committed the permit is not
- * asked here: confirm.h. */
+ * is. *ret_body is new; *ret_move is within it. Errors: INVALID, DENIED, EXPIRED, UNSUPPORTED and
+ * what trust says. ret_verdict is filled in where the gate was asked (NULL allowed). Whether voters
+ * committed the permit is not asked here: confirm.h. */
 int verify_action(const struct step *s, const ProtobufCBinaryData *body,
                   const ProtobufCBinaryData *approvals, size_t n_approvals,
                   const Skein__Permit *permit, const struct verify_facts *known,
@@ -41,7 +40,7 @@ int verify_orders(const struct step *s, const struct state *state, const struct 
 /* The latest monotonic moment to start under a permit that is valid now: a wall clock that is set
  * back meanwhile cannot prolong it. */
 msec verify_start_by(const struct step *s, const Skein__Permit *permit);
-/* The same, but also handles actions that do not depend on wall clocks (ha/restart.h). */
+/* Like verify_start_by(), but also for actions that ignore wall clocks (ha/restart.h). */
 msec verify_get_start_deadline(const struct step *s, const struct plan_body *body,
                                const struct plan_move *move, const Skein__Permit *permit);
 

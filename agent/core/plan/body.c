@@ -289,8 +289,8 @@ static bool is_plain_migration(const struct plan_move *m)
            !m->how.between_sites && m->map == NULL;
 }
 
-/* Nobody approves a recovery plan, so it may only restart recorded VMs and wake hosts. Likewise, a
- * plan that makes room may only have plain migrations. */
+/* Returns true if the plan's class allows the action. HA plans run without approval, so a recovery
+ * plan may only restart VMs and wake hosts, and a make-room plan may only migrate VMs. */
 static bool is_allowed(const struct plan_body *b, const struct plan_move *m)
 {
     bool restarts = m->definition_digest != NULL;
@@ -468,7 +468,7 @@ static const struct plan_class classes[] = {
     {"optimise", 4, false, false},  /* Balance load or save energy */
 };
 
-/* An unknown class, which a newer leader may use, is treated like the last one. */
+/* Returns the class by name. An unknown class, from a newer leader, is treated as "optimise". */
 static const struct plan_class *find_class(const char *name)
 {
     size_t i = 0;

@@ -70,7 +70,7 @@ struct plan_body {
     msec makespan_ms;     /* the predicted duration; 0: none */
     int64_t n_plus;       /* host failures that the fleet survives after each step, as planned */
     int64_t n_plus_asked; /* and those that the policy asked for */
-    bool skips_tied;      /* both leave out the VMs that no other host could run */
+    bool skips_tied;      /* the N+k check excludes VMs that no other host could run */
     bool urgent;          /* it relieves a host that its policy calls urgent */
     bool vm_power;        /* its policy shuts VMs down or starts them */
     msec patience;        /* how long the policy waits for them; 0: as long as for any plan */

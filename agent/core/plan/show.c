@@ -178,7 +178,7 @@ static void add_how(struct buf *b, const struct migration_choice *how)
         shell_addf(b, " --migrate-disks %s", how->disks);
 }
 
-/* virsh's --bandwidth is MiB/s. */
+/* Appends the virsh migrate arguments. virsh's --bandwidth is in MiB/s. */
 static void add_migration(struct buf *b, const struct plan_move *m)
 {
     _cleanup_(freep) char *to = xasprintf("qemu+tls://%s/system", m->to);
@@ -196,7 +196,7 @@ static void add_migration(struct buf *b, const struct plan_move *m)
     shell_addf(b, " %s", to);
 }
 
-/* A copy's file is named by its host, when it begins. */
+/* Adds the equivalent virsh command to an action that does not move the VM to another host. */
 static void add_action_in_place(struct buf *b, const struct plan_move *m)
 {
     if (m->type == PLAN_COPY_STORAGE)
@@ -210,7 +210,7 @@ static void add_action_in_place(struct buf *b, const struct plan_move *m)
         shell_addf(b, " %s --dest \"$FILE_IN_POOL\" --transient-job --wait --pivot", m->how.disks);
 }
 
-/* What a person would have typed to do the same by hand. */
+/* Returns the virsh command that would perform the same action. */
 static json_t *virsh_json(const struct plan_move *m)
 {
     _cleanup_(buf_done) struct buf b = {0};

@@ -108,7 +108,7 @@ int state_confirm(const struct state *st, const Skein__Permit *permit, msec wall
         return err_set(err, ERR_STALE,
                        "the permit was issued in leader term %llu, but the current term is %llu",
                        (unsigned long long)known->term, (unsigned long long)st->term);
-    if ((msec)known->expires_at_ms <= wall && ha_depends_on_clocks(p->body, i->move))
+    if ((msec)known->expires_at_ms <= wall && ha_permit_uses_wall_clock(p->body, i->move))
         return err_set(err, ERR_EXPIRED, "permit %s has expired", known->id);
     if (p->state != SKEIN__PLAN_STATE__PLAN_ONGOING)
         return err_set(err, ERR_CANCELLED, "plan %s is %s", p->body->id, plan_state_name(p->state));

@@ -70,7 +70,7 @@ size_t setbacks(const struct state *st, msec wall, struct backoff **ret)
         struct backoff s = {.uuid = endings[i].move->uuid};
         for (end = i; end < n && strcmp(endings[end].move->uuid, s.uuid) == 0; end++)
             note(&s, &endings[end]);
-        const Skein__Hold *release = admin_last_hold_release(state_admin(st), s.uuid, wall);
+        const Skein__Hold *release = admin_find_last_hold_release(state_admin(st), s.uuid, wall);
         if (release != NULL && (msec)release->since_ms >= s.failed_at)
             continue;
         if (s.failures > 0 && s.until > wall)

@@ -9,11 +9,11 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
-#define IMAGE_BYTES_MAX (128u << 20) /* as for a Raft snapshot */
+#define IMAGE_BYTES_MAX (128u << 20) /* the same limit as for a Raft snapshot */
 #define COMPRESSION_LEVEL 1          /* fastest level, because compression blocks the main loop */
 
-/* Most of these files contain keys that must not leave their machine, so the backup only lists
- * them. */
+/* The files that must be backed up separately. Most of them contain private keys, so the backup
+ * lists them without including them. */
 static const char *const companions[][3] = {
     {"/etc/skein", "each host", "agent.conf, hooks and fence devices"},
     {"/etc/pki/skein", "each host", "the agent's key and certificate, and the roster"},
@@ -23,7 +23,7 @@ static const char *const companions[][3] = {
 
 /* ---- making a backup ---- */
 
-/* A restore never resumes a plan, so the backup has only the history of the plans. */
+/* Serialises the state for a backup. Plans become history, as a restore never resumes a plan. */
 static char *encode_state(const struct state *st)
 {
     Skein__StateImage *image = state_image(st);

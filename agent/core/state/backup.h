@@ -10,7 +10,7 @@
 
 #define BACKUP_SCHEMA "skein.backup/1"
 
-/* hosts is a list of the names of all hosts. */
+/* Creates a signed backup of the state. `hosts` is a JSON list of the names of all hosts. */
 int backup_create(const struct state *st, const json_t *hosts, msec wall, json_t **ret,
                   struct err *err);
 

@@ -5,34 +5,34 @@
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/state_priv.h"
 
-/* The record is created on first use, so the state image is unchanged until a cluster needs it. */
-Skein__ClusterRecord *state_cluster_record(struct state *st)
+/* Creates the record on first use, so that a cluster that never needs it stores nothing. */
+Skein__ClusterRecord *state_ensure_cluster_record(struct state *st)
 {
     if (st->cluster == NULL)
         st->cluster = codec_new(&skein__cluster_record__descriptor);
     return st->cluster;
 }
 
-msec state_lost_at(const struct state *st)
+msec state_get_loss_time(const struct state *st)
 {
     return st->cluster != NULL ? (msec)st->cluster->lost_at_ms : 0;
 }
 
-void state_set_lost_at(struct state *st, msec at)
+void state_set_loss_time(struct state *st, msec at)
 {
-    Skein__ClusterRecord *record = state_cluster_record(st);
+    Skein__ClusterRecord *record = state_ensure_cluster_record(st);
     record->lost_at_ms = (uint64_t)at;
     record->has_lost_at_ms = at != 0;
 }
 
-const Skein__ClusterPower *state_get_cluster_power(const struct state *st)
+const Skein__ClusterPower *state_get_power_command(const struct state *st)
 {
     return st->cluster != NULL ? st->cluster->power : NULL;
 }
 
 bool state_cluster_is_shut_down(const struct state *st)
 {
-    const Skein__ClusterPower *power = state_get_cluster_power(st);
+    const Skein__ClusterPower *power = state_get_power_command(st);
     return power != NULL && power->stage != POWER_STAGE(STARTING);
 }
 
@@ -45,14 +45,14 @@ bool state_vm_starts_with_cluster(const struct state *st _unused_, const Skein__
 
 static void set_power(struct state *st, const Skein__ClusterPower *power)
 {
-    Skein__ClusterRecord *record = state_cluster_record(st);
+    Skein__ClusterRecord *record = state_ensure_cluster_record(st);
     skein__cluster_power__free_unpacked(TAKE_PTR(record->power), NULL);
     if (power != NULL)
         record->power = (Skein__ClusterPower *)codec_copy(&power->base);
     ha_force_host_resync(st->ha, state_ha_time(st));
 }
 
-/* A second shutdown replaces the first one, so the UPS of every host may send the command. */
+/* Applies a shutdown or start. A shutdown may be repeated, as each host's UPS may request one. */
 static int apply_power(struct state *st, const struct trust_command *t,
                        const struct cluster_command *c, const ProtobufCBinaryData *envelope,
                        struct err *err)
@@ -60,7 +60,7 @@ static int apply_power(struct state *st, const struct trust_command *t,
     bool starts = c->verb == CLUSTER_START;
     if (starts && !state_cluster_is_shut_down(st))
         return err_set(err, ERR_CONFLICT, "the cluster is not shut down");
-    if (!starts && state_lost_at(st) != 0 && ha_consent(st->ha) == NULL)
+    if (!starts && state_get_loss_time(st) != 0 && ha_consent(st->ha) == NULL)
         return err_set(err, ERR_CONFLICT,
                        "the cluster has lost its state and does not know its VMs; see: skein "
                        "cluster restore --help");
@@ -72,9 +72,9 @@ static int apply_power(struct state *st, const struct trust_command *t,
     power.stage = starts ? POWER_STAGE(STARTING) : POWER_STAGE(STOPPING);
     power.index = st->index;
     power.timeout_ms = (uint64_t)c->timeout;
-    if (starts && state_get_cluster_power(st)->stage == POWER_STAGE(STOPPING))
+    if (starts && state_get_power_command(st)->stage == POWER_STAGE(STOPPING))
         power.timeout_ms =
-            state_get_cluster_power(st)->timeout_ms; /* guests may still be stopping */
+            state_get_power_command(st)->timeout_ms; /* guests may still be stopping */
     power.force = c->force;
     set_power(st, &power);
     admin_freeze_for_shutdown(st->admin, starts ? NULL : &vote);
@@ -93,9 +93,9 @@ static int apply_verb(struct state *st, const struct trust_command *t,
     case CLUSTER_RESTORE:
         return state_apply_restore(st, c, t->issued_at, err);
     case CLUSTER_ACCEPT_LOSS:
-        if (state_lost_at(st) == 0)
+        if (state_get_loss_time(st) == 0)
             return err_set(err, ERR_CONFLICT, "the cluster has not lost its state");
-        state_end_loss(st, t->issued_at);
+        state_mark_recovered(st, t->issued_at);
         break;
     case CLUSTER_SHUTDOWN:
     case CLUSTER_START:
@@ -116,16 +116,16 @@ int state_apply_cluster_command(struct state *st, const struct trust_command *t,
     if (cluster_command_read(t, &c, err) < 0 || apply_verb(st, t, &c, &put->envelope, err) < 0)
         return -(int)err->code;
     st->last.kind = STATE_CLUSTER;
-    st->last.stage = cluster_command_is_final(&c) ? events[c.verb] : NULL;
+    st->last.stage = cluster_command_is_last_part(&c) ? events[c.verb] : NULL;
     set_text(st->last.reason, sizeof st->last.reason, c.reason);
     return 0;
 }
 
-/* ---- the leader's steps ---- */
+/* ---- progress entries that the leader proposes ---- */
 
 int state_apply_cluster_step(struct state *st, const Skein__ClusterStep *step, struct err *err)
 {
-    const Skein__ClusterPower *current = state_get_cluster_power(st);
+    const Skein__ClusterPower *current = state_get_power_command(st);
     if (current == NULL || current->index != step->index || current->stage == POWER_STAGE(DOWN))
         return err_set(err, ERR_STALE, "the step belongs to an earlier shutdown or start");
     bool starts = current->stage == POWER_STAGE(STARTING);

@@ -11,15 +11,15 @@
 
 #define POWER_STAGE(stage) SKEIN__POWER_STAGE__POWER_##stage
 
-/* Returns when the voters started over after losing their state. Returns 0 if nothing was lost, or
- * if an admin has restored a backup or accepted the loss. */
-msec state_lost_at(const struct state *st);
+/* Returns the time at which the voters lost their state and began with an empty one. Returns 0 if
+ * nothing was lost, or if an admin has since restored a backup or accepted the loss. */
+msec state_get_loss_time(const struct state *st);
 
-/* The shutdown or start that is in progress, or NULL. */
-const Skein__ClusterPower *state_get_cluster_power(const struct state *st);
-/* True from a shutdown command until the start command. */
+/* Returns the cluster shutdown or start that is in progress, or NULL. */
+const Skein__ClusterPower *state_get_power_command(const struct state *st);
+/* Returns true between a cluster shutdown command and the next start command. */
 bool state_cluster_is_shut_down(const struct state *st);
-/* True if the start of the cluster will start this VM. */
+/* Returns true if skein cluster start will start this VM. */
 bool state_vm_starts_with_cluster(const struct state *st, const Skein__VmRecord *vm);
 
 #endif

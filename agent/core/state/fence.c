@@ -340,7 +340,7 @@ int state_apply_fence(struct state *st, const Skein__HostSigned *m, struct err *
     return 0;
 }
 
-void state_clear_fence_cases(struct state *st)
+void state_clear_fence_operations(struct state *st)
 {
     if (st->fence == NULL)
         return;

@@ -128,7 +128,7 @@ static int restore_rest(struct state *st, const Skein__StateImage *m, struct err
             return err_set(err, ERR_INVALID, "orders[%zu]", i);
         ARRAY_APPEND(st->orders, st->n_orders, st->cap_orders, CODEC_COPY(m->orders[i]));
     }
-    if (m->roots != NULL && state_follow_roots(st, m->roots, INT64_MAX / 2, err) < 0)
+    if (m->roots != NULL && state_adopt_roots(st, m->roots, INT64_MAX / 2, err) < 0)
         return -(int)err->code;
     for (size_t i = 0; i < m->n_heads; i++)
         if (state_apply_head(st, m->heads[i], err) < 0)

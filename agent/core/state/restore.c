@@ -1,9 +1,8 @@
-/* state/restore.c - combines a backup with the state of the running cluster.
+/* state/restore.c - merges a backup into the state of the running cluster.
  *
- * The backup supplies the configuration. Everything that grants a single action, or that says who
- * may sign, stays as the running cluster has it: the roster, the revocations, the plans with their
- * approvals, the tokens and the exceptions. What the cluster knows about its hosts and VMs is newer
- * than the backup, and stays too. */
+ * The configuration comes from the backup. Authorizations keep their current values: the roster,
+ * the revocations, the plans with their approvals, the tokens and the exceptions. The current
+ * records of hosts and VMs are kept too, because they are newer than the backup. */
 #include "agent/core/ha/whole.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/state/backup.h"
@@ -14,9 +13,9 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
-/* An upload begins with the time of its last part, as a decimal number of this many digits. */
+/* A stored upload starts with the time of its latest part, written with this many digits. */
 #define UPLOAD_TIME_DIGITS 19
-/* A client sends the next part within seconds. */
+/* An incomplete upload expires after this time. A client sends each part within seconds. */
 #define UPLOAD_KEPT_MS 300000
 
 static void image_free(Skein__StateImage *image)
@@ -46,27 +45,27 @@ bool state_order_survives_restore(const Skein__Vote *vote, struct order *ret)
 int state_check_signed_after_restore(const struct state *st, const struct trust_command *c,
                                      struct err *err)
 {
-    /* A confirmation is backdated for wrong clocks. It names a loss that no earlier log had. */
+    /* Exempt a host loss confirmation: it is backdated, and its loss ID prevents a replay. */
     if (strcmp(command_type(c), ha_verb_name(HA_CONFIRM)) == 0)
         return 0;
     if (st->cluster == NULL || c->issued_at >= (msec)st->cluster->not_before_ms ||
-        st->last.at < (msec)st->cluster->not_before_ms) /* the clocks were ahead at the restore */
+        st->last.at < (msec)st->cluster->not_before_ms) /* clocks have since been set back */
         return 0;
     return err_set(err, ERR_EXPIRED,
                    "%s signed this command before the cluster was restored; sign it again",
                    c->person);
 }
 
-/* The record of the commands that were used before the loss is gone. */
-void state_end_loss(struct state *st, msec issued_at)
+/* Also rejects commands signed earlier, since the list that prevented their replay was lost. */
+void state_mark_recovered(struct state *st, msec issued_at)
 {
-    state_set_lost_at(st, 0);
+    state_set_loss_time(st, 0);
     CODEC_SET(st->cluster, not_before_ms, (uint64_t)MIN(issued_at, st->last.at));
 }
 
 /* ---- state that a restore must not bring back ---- */
 
-/* A drain may have ended since the backup. Restoring that drain would evacuate the host again. */
+/* Converts the backup's drains to cordons, as a drain may have ended since the backup was made. */
 static void turn_drains_into_cordons(Skein__StateImage *m)
 {
     size_t kept = 0;
@@ -100,7 +99,7 @@ static void drop_ended_orders(const struct state *st, Skein__StateImage *m)
     m->n_orders = kept;
 }
 
-/* ---- what stays as the running cluster has it ---- */
+/* ---- state that keeps its current value ---- */
 
 static void digest_record(const Skein__TimelineRecord *r, char ret[HASH_HEX_SIZE])
 {
@@ -111,8 +110,8 @@ static void digest_record(const Skein__TimelineRecord *r, char ret[HASH_HEX_SIZE
     hash_hex(hash, ret);
 }
 
-/* True if the running state has developed from the state in the backup, and so knows what has ended
- * since. Its history then has the backup's last command or event, unless that history is full. */
+/* Returns true if the current state descends from the backup, that is, if the current history
+ * contains the backup's last command or event. A full history is assumed to have contained it. */
 static bool continues_backup(const Skein__StateImage *m, const Skein__StateImage *now)
 {
     size_t end = m->n_timeline;
@@ -124,7 +123,7 @@ static bool continues_backup(const Skein__StateImage *m, const Skein__StateImage
     return now->n_timeline == TIMELINE_MAX;
 }
 
-/* Both histories can have records in common, for example after an earlier restore. */
+/* Merges the backup's history with the current history, without duplicates. */
 static void merge_history(const struct state *st, Skein__StateImage *m, Skein__StateImage *now)
 {
     _cleanup_json_ json_t *known = json_object();
@@ -149,7 +148,7 @@ static void merge_history(const struct state *st, Skein__StateImage *m, Skein__S
     now->n_timeline = 0;
 }
 
-/* Moves the entries of now's list into m's list, in which they replace those with the same key. */
+/* Moves the entries of now->member into m->member, replacing entries that have the same key. */
 #define OVERLAY(m, now, member, key)                                                               \
     while ((now)->n_##member > 0) {                                                                \
         __typeof__(*(now)->member) entry = (now)->member[--(now)->n_##member];                     \
@@ -163,7 +162,7 @@ static void merge_history(const struct state *st, Skein__StateImage *m, Skein__S
         (m)->member[at] = entry;                                                                   \
     }
 
-/* After a loss, the backup supplies what the new state has not recorded yet. */
+/* Keeps the current host states, holds and history. After a state loss, the backup fills gaps. */
 static void keep_current_records(const struct state *st, Skein__StateImage *m,
                                  Skein__StateImage *now, bool continues)
 {
@@ -180,7 +179,7 @@ static void keep_current_records(const struct state *st, Skein__StateImage *m,
     merge_history(st, m, now);
 }
 
-/* Moves the current parts into the backup's image m. */
+/* Moves the parts of the current state that a restore must keep into the backup's image m. */
 static void keep_current(const struct state *st, Skein__StateImage *m)
 {
     _cleanup_(image_freep) Skein__StateImage *now = state_image(st);
@@ -215,8 +214,8 @@ static void keep_current(const struct state *st, Skein__StateImage *m)
     }
 }
 
-/* Hosts take only settings that are newer than their copy. The settings also list the revoked
- * standing orders, and a revocation never ends. */
+/* Gives the restored settings a new timestamp, because hosts accept only newer settings. Also keeps
+ * the current list of revoked standing orders, because a revocation is permanent. */
 static void renew_settings(const struct state *st, Skein__StateImage *m)
 {
     const Skein__Settings *current = settings_message(st->settings);
@@ -282,7 +281,7 @@ static int restore_file(struct state *st, const json_t *file, const struct clust
     if (state_restore(st, image, err) < 0)
         return -(int)err->code;
     st->last = last;
-    state_clear_fence_cases(st);
+    state_clear_fence_operations(st);
     ha_import_backup(st->ha, backup->ha, hosts, state_ha_time(st));
     set_text(st->last.about, sizeof st->last.about, text_of(file, "backup.taken_at"));
     return 0;
@@ -299,7 +298,7 @@ static void drop_upload(struct state *st)
     st->cluster->has_upload = 0;
 }
 
-void state_expire_upload(struct state *st)
+void state_expire_backup_upload(struct state *st)
 {
     char digits[UPLOAD_TIME_DIGITS + 1] = "";
     if (st->cluster == NULL || st->cluster->upload.len < UPLOAD_TIME_DIGITS)
@@ -309,7 +308,7 @@ void state_expire_upload(struct state *st)
         drop_upload(st);
 }
 
-/* Every part replaces the stored upload, so a part that is refused leaves none behind. */
+/* Stores one part of the uploaded backup, and restores the backup after the last part. */
 int state_apply_restore(struct state *st, const struct cluster_command *c, msec issued_at,
                         struct err *err)
 {
@@ -327,8 +326,8 @@ int state_apply_restore(struct state *st, const struct cluster_command *c, msec 
     drop_upload(st);
     if (check_can_restore(st, c->replace, err) < 0)
         return -(int)err->code;
-    if (!cluster_command_is_final(c)) {
-        Skein__ClusterRecord *record = state_cluster_record(st);
+    if (!cluster_command_is_last_part(c)) {
+        Skein__ClusterRecord *record = state_ensure_cluster_record(st);
         record->has_upload = 1;
         record->upload.len = text.len;
         record->upload.data = (uint8_t *)buf_take(&text);
@@ -338,6 +337,6 @@ int state_apply_restore(struct state *st, const struct cluster_command *c, msec 
                     &file, err) < 0 ||
         restore_file(st, file, c, err) < 0)
         return -(int)err->code;
-    state_end_loss(st, issued_at);
+    state_mark_recovered(st, issued_at);
     return 0;
 }

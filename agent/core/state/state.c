@@ -295,7 +295,7 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
     else {
         st->term = term;
         st->last.at = (msec)entry->at_ms;
-        state_expire_upload(st);
+        state_expire_backup_upload(st);
         rc = apply(st, entry, err);
     }
     if (rc < 0) {

@@ -114,8 +114,8 @@ void state_note_change(struct state *st); /* records st->last, if the timeline s
 /* ---- state/roots.c ---- */
 
 int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *err);
-/* Replaces the agreed roots. The new roots must follow the agreed roots, if there are any. */
-int state_follow_roots(struct state *st, const Skein__Roots *roots, msec at, struct err *err);
+/* Replaces the replicated root CAs, after verifying the new ones against any current ones. */
+int state_adopt_roots(struct state *st, const Skein__Roots *roots, msec at, struct err *err);
 void state_drop_roots(struct state *st);
 /* By what commands are judged when they are applied. */
 int state_trust(const struct state *st, const struct trust **ret, struct err *err);
@@ -130,7 +130,7 @@ int state_apply_report(struct state *st, const Skein__ActionReport *r, struct er
 int state_apply_fence(struct state *st, const Skein__HostSigned *m, struct err *err);
 int state_begin_fence_drill(struct state *st, const struct ha_command *c,
                             const ProtobufCBinaryData *envelope, struct err *err);
-void state_clear_fence_cases(struct state *st); /* keeps only the verified devices */
+void state_clear_fence_operations(struct state *st); /* keeps the device verifications */
 void state_fence_image(const struct state *st, Skein__StateImage *m);
 int state_fence_restore(struct state *st, const Skein__StateImage *m, struct err *err);
 
@@ -166,8 +166,8 @@ int state_apply_ha(struct state *st, const struct trust_command *t, const Skein_
 
 /* ---- state/cluster.c ---- */
 
-Skein__ClusterRecord *state_cluster_record(struct state *st);
-void state_set_lost_at(struct state *st, msec at);
+Skein__ClusterRecord *state_ensure_cluster_record(struct state *st);
+void state_set_loss_time(struct state *st, msec at);
 int state_apply_cluster_command(struct state *st, const struct trust_command *t,
                                 const Skein__EnvelopePut *put, struct err *err);
 int state_apply_cluster_step(struct state *st, const Skein__ClusterStep *step, struct err *err);
@@ -179,12 +179,12 @@ int state_load_cluster_record(struct state *st, const Skein__ClusterRecord *reco
 struct cluster_command;
 int state_apply_restore(struct state *st, const struct cluster_command *c, msec issued_at,
                         struct err *err);
-void state_expire_upload(struct state *st); /* of a restore whose client has given up */
-/* After a restore or its waiver, which an admin signed at this time. */
-void state_end_loss(struct state *st, msec issued_at);
+void state_expire_backup_upload(struct state *st); /* drops an abandoned backup upload */
+/* Clears the "state lost" condition after an admin has restored a backup or accepted the loss. */
+void state_mark_recovered(struct state *st, msec issued_at);
 int state_check_signed_after_restore(const struct state *st, const struct trust_command *c,
                                      struct err *err);
-/* Returns false for the order of a rolling update or site drain, which covers only that job. */
+/* Returns false for the standing order of a rolling update or site drain, which is not restored. */
 bool state_order_survives_restore(const Skein__Vote *vote, struct order *ret);
 
 /* ---- state/voters.c ---- */

@@ -120,7 +120,7 @@ static void set_cause(Skein__TimelineRecord *r, const struct plan *p, const stru
     r->reason = label(why);
 }
 
-/* Superseded and expired plans are routine for policies, so the history does not record them. */
+/* Returns true if the plan has ended, unless it was a draft, was superseded or has expired. */
 static bool was_given_up(const struct plan *p)
 {
     return plan_state_ended(p->state) && p->state != SKEIN__PLAN_STATE__PLAN_SUPERSEDED &&
@@ -206,7 +206,7 @@ static bool describe_tags(const json_t *command, const char *subject, struct buf
     return text->len > 0;
 }
 
-/* A removal gives only the order's ID, so look up the policy in the record that added the order. */
+/* Describes a standing order that was added or removed, with its policy if that is known. */
 static void describe_order(const struct state *st, const json_t *command, struct buf *text)
 {
     const struct timeline *t = st->timeline;
@@ -280,11 +280,11 @@ static size_t note_tags(struct state *st, const struct trust_command *c)
 
 void timeline_add_command(struct state *st, const struct trust_command *c)
 {
-    /* The record of a migration names the user who requested it and the approvers. */
+    /* Skip commands that are recorded elsewhere, such as in the record of their migration. */
     if (st->last.kind == STATE_ADMIN || st->last.kind == STATE_ROLL ||
         text_is(command_type(c), "migrate") || text_is(command_type(c), "approve"))
         return;
-    if (st->last.kind == STATE_CLUSTER && st->last.stage == NULL) /* only a part of a backup */
+    if (st->last.kind == STATE_CLUSTER && st->last.stage == NULL) /* an incomplete backup upload */
         return;
     const json_t *uuids = json_object_get(c->command, "uuids");
     const char *host = text_at(c->command, "host");

@@ -21,7 +21,7 @@ const struct timeline *state_timeline(const struct state *st); /* never NULL */
 Skein__TimelineRecord *timeline_record_of(const struct plan *p, const struct plan_item *item);
 void timeline_keep_plan(struct timeline *t, const struct plan *p);
 void timeline_note_command(struct timeline *t, const struct admin_command *c, msec at);
-/* Records any other signed command. Call this after the command was applied. */
+/* Adds a signed command to the history, if nothing else records it. Call this after applying it. */
 void timeline_add_command(struct state *st, const struct trust_command *c);
 void timeline_add_trust_change(
     struct state *st); /* the roster or the revocation list has changed */

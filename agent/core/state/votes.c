@@ -404,12 +404,12 @@ static int apply_vote(struct state *st, const struct gate_vote *v,
                       v->person, v->reason[0] != '\0' ? ": " : "", v->reason);
         state_set(st, p, to, reason);
     }
-    /* A voter of version 0.3.0 would keep the VMs on record. No such voter remains once the rules
-     * are in use. */
+    /* Forget a rejected return migration only once the HA failure rules are in use. That shows that
+     * no voter runs version 0.3.0, which would apply this entry differently. */
     if (to == SKEIN__PLAN_STATE__PLAN_REJECTED && strcmp(p->body->class, "restore") == 0 &&
         ha_uses_failure_rules(st->ha))
         for (size_t i = 0; i < p->body->n_moves; i++)
-            admin_moved(st->admin, p, &p->body->moves[i]); /* the VM is no longer due to return */
+            admin_moved(st->admin, p, &p->body->moves[i]); /* cancel the VM's pending return */
     return 0;
 }
 
@@ -552,7 +552,7 @@ static int apply_command(struct state *st, const struct trust_command *c,
 {
     enum command_family family;
     if (command_find(command_type(c), &family) == NULL || apply_functions[family] == NULL)
-        return command_err_unsupported(command_type(c), err);
+        return command_set_unsupported_error(command_type(c), err);
     /* Expire old entries even if the command is refused, as voters of all versions do. */
     if (family == FAMILY_ADMIN)
         admin_expire(st->admin, st->last.at);

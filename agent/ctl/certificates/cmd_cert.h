@@ -8,7 +8,7 @@
 #include "proto/base/texts.h"
 #include "tls/authority/authority.h"
 
-/* The row of the calling file's table `verbs` for a word that the caller knows to be in it. */
+/* Looks up a word in the calling file's table `verbs`. The word must be in the table. */
 #define FIND_VERB(word) FIND_BY_TEXT(verbs, ARRAY_SIZE(verbs), name, word)
 
 /* How the roots' keys are opened: the passphrase from the file that SKEIN_ROOT_PASSPHRASE_FILE
@@ -25,10 +25,10 @@ int cert_publish(const struct cli *cli, const char *directory, const char *witho
                  struct err *err);
 /* directory may be NULL. */
 int user_list(const struct cli *cli, const char *directory, struct err *err);
-/* Does the work of skein user add, set or remove for the console. request is {"verb", "name",
+/* Runs skein user add, set or remove on behalf of the console. `request` is {"verb", "name",
  * "roles"}, and *ret is the document that the command prints with -o json. */
-int user_change(const struct cli *cli, const struct sign_args *sign, const char *directory,
-                const json_t *request, json_t **ret, struct err *err);
+int user_apply_change(const struct cli *cli, const struct sign_args *sign, const char *directory,
+                      const json_t *request, json_t **ret, struct err *err);
 
 int cmd_init(int argc, char **argv);
 int cmd_cert(int argc, char **argv);

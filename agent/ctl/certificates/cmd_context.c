@@ -80,7 +80,7 @@ static int run_list(struct cli *cli, const struct options *o _unused_, struct er
         cli_print_json(doc);
     } else if (cli->format != CLI_NAME) {
         text_tidy_json(&list);
-        table_show(stdout, columns, ARRAY_SIZE(columns), list, false);
+        table_print_all(stdout, columns, ARRAY_SIZE(columns), list, false);
         if (json_array_size(list) == 0)
             puts("no contexts; create one with skein setup, skein context import or skein context "
                  "add");

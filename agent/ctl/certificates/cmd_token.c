@@ -45,10 +45,10 @@ static CLI_PLAIN_COMMAND(
     EXAMPLES("  skein token list\n"
              "  skein token list -o json | jq '.tokens[] | select(.status == \"open\")'\n"))
 {
-    return listing_show(cli, &token_listing);
+    return listing_print_all(cli, &token_listing);
 }
 
-/* *ret is a new reference to the token's entry in the list. */
+/* Fetches the token with this ID from the agent. *ret is a new reference. */
 static int fetch_token(const struct cli *cli, const char *id, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;

@@ -1,5 +1,4 @@
-/* skein user list, show: the roster that the cluster uses, with the certificates' expiry if the
- * identity directory is available. */
+/* skein user list and show: print the roster, with certificate expiry times if they are known. */
 #include "agent/ctl/certificates/cmd_cert.h"
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/show/table.h"
@@ -55,9 +54,9 @@ int user_list(const struct cli *cli, const char *directory, struct err *err)
     if (cli->format == CLI_JSON)
         cli_print_json(one != NULL ? one : doc);
     else if (one != NULL)
-        table_show_one(stdout, columns, ARRAY_SIZE(columns), one);
+        table_print_details(stdout, columns, ARRAY_SIZE(columns), one);
     else if (cli->format != CLI_NAME)
-        table_show(stdout, columns, ARRAY_SIZE(columns), json_at(doc, "users"), false);
+        table_print_all(stdout, columns, ARRAY_SIZE(columns), json_at(doc, "users"), false);
     if (a.roster != NULL && (int64_t)a.roster->version > number_at(doc, "roster_version"))
         fprintf(stderr, "warning: %s contains a newer roster; run: skein cert publish\n",
                 directory);

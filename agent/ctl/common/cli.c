@@ -13,7 +13,7 @@
 #include "proto/base/texts.h"
 
 #define OPTIONS_MAX 24
-#define OPERANDS_NAMED_MAX 4 /* a command that accepts more operands treats them as a list */
+#define OPERANDS_NAMED_MAX 4 /* above this limit, the operands are treated as one list */
 #define AMOUNT_MAX 1000000000000
 
 /* ---- options ---- */

@@ -46,7 +46,7 @@ struct cli {
     const char *passphrase_file; /* --passphrase-file, if it also opens tls_key */
     char **operands;
     int n_operands;
-    int n_options; /* how many of the command's own options were given; set by cli_parse_command */
+    int n_options; /* number of command-specific options that were given */
 };
 
 /* An option of one command; without a letter '\0'. Ends with a NULL name. */
@@ -60,7 +60,7 @@ struct cli_option {
     const char **text; /* ... or with one; both: the value may be left out (--name=VALUE) */
 };
 
-/* Parses the common options, `options`, and min to max operands. Commands use declare.h instead. */
+/* Parses the common options, `options`, and min to max operands. Called through declare.h. */
 int cli_parse(struct cli *cli, int argc, char **argv, const struct cli_option *options, int min,
               int max);
 /* How many of argv, from argv[1] on, are options that every command takes, with their values. */
@@ -96,7 +96,7 @@ int cli_call(const struct cli *cli, const char *path, const char *body, json_t *
 /* The same for reading; for people (any format but JSON) made fit for a terminal: see text_tidy. */
 int cli_get(const struct cli *cli, const char *path, json_t **ret, struct err *err);
 
-/* Like cli_call() without a body, for a formatted path. */
+/* Sends a GET request to the agent. The path is formatted as by printf(). */
 int cli_fetch(const struct cli *cli, json_t **ret, struct err *err, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 

@@ -106,14 +106,14 @@ int context_read(const char *directory, struct context **ret, struct err *err)
     return 0;
 }
 
-/* *ret stays NULL if there is no current context. */
+/* Reads the name of the current context. *ret stays NULL if there is none. */
 static int read_current(char **ret, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/current", home), *name = NULL;
     struct err why;
     if (home[0] == '\0')
         return 0;
-    /* Fail on an invalid file: the fallback, the local agent, may belong to another cluster. */
+    /* Report an invalid file instead of using the local agent, which may be in another cluster. */
     if (file_read_text(path, DOCUMENT_MAX, &name, NULL, &why) < 0)
         return why.code == ERR_INVALID ? err_set(err, why.code, "%s", why.msg) : 0;
     text_trim(name);

@@ -17,7 +17,7 @@ static int help_column(const struct cli_row *rows)
     return column;
 }
 
-/* If the label extends into the help column, the help text starts on the next line. */
+/* Appends one option to the help. After a long label, the text starts on the next line. */
 static void add_entry(struct buf *help, const struct cli_row *row, int column)
 {
     if ((int)strlen(row->label) + 2 < column)
@@ -49,7 +49,7 @@ static char *make_help(const struct cli_settings *settings, const struct cli_row
 struct parser {
     struct cli_option options[OPTIONS_MAX + 1];
     size_t n;
-    /* For each option: */
+    /* The following arrays have one element for each option. */
     const struct cli_row *rows[OPTIONS_MAX];
     char flags[OPTIONS_MAX][NAME_SIZE]; /* "--limit" */
     const char *numbers[OPTIONS_MAX];   /* the value of a CLI_ROW_NUMBER, as it was typed */
@@ -107,7 +107,7 @@ int cli_parse_command(struct cli *cli, const struct cli_settings *settings,
     }
 
     _cleanup_(freep) char *help = make_help(settings, rows);
-    *cli = (struct cli){.command = alias_command_name(settings->name),
+    *cli = (struct cli){.command = alias_rewrite_command_name(settings->name),
                         .help = help,
                         .formats = settings->formats,
                         .local = settings->local};

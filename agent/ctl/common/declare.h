@@ -25,8 +25,8 @@ struct cli_settings {
     const char *name; /* "plan show" */
     unsigned formats; /* the formats that -o accepts in addition to the table */
     int min, max;     /* operands */
-    bool local;       /* as in struct cli */
-    int column;       /* where the help of the options begins; 0: after the longest label */
+    bool local;       /* the command contacts no agent; see struct cli */
+    int column;       /* column of the options' help texts; 0: after the longest label */
 };
 
 enum cli_row_kind {
@@ -34,7 +34,7 @@ enum cli_row_kind {
     CLI_ROW_HELP,   /* appears only in the help */
     CLI_ROW_FLAG,   /* variable is a bool */
     CLI_ROW_TEXT,   /* variable is a const char *, which is NULL without the option */
-    CLI_ROW_TEXTS,  /* variable is an array of CLI_MANY_MAX + 1 texts, which ends with NULL */
+    CLI_ROW_TEXTS,  /* variable is a NULL-terminated array of CLI_MANY_MAX + 1 strings */
     CLI_ROW_NUMBER, /* variable is an int from 1 to max */
     CLI_ROW_SIGNER, /* variable is a struct sign_args, which must name a key */
 };
@@ -42,7 +42,7 @@ enum cli_row_kind {
 /* One row of a command's help; rows are printed in order. Use the macros below. */
 struct cli_row {
     enum cli_row_kind kind;
-    const char *label; /* "-n, --limit N", which also defines the option; NULL: plain help text */
+    const char *label; /* such as "-n, --limit N"; defines the option. NULL: help text only */
     const char *help;  /* the option's help, without indentation; NULL hides the option */
     void *variable;
     bool *given;          /* if not NULL, the value is optional, as in --wait[=SECONDS] */
@@ -91,11 +91,11 @@ struct cli_row {
     static int function##_body(struct cli *cli _unused_, type args _unused_, \
                                struct err *err _unused_)
 
-/* A command without options of its own. */
+/* Declares a command that takes only the common options. */
 #define CLI_PLAIN_COMMAND(function, ...) CLI_COMMAND(function, bool, no_args, __VA_ARGS__)
 // clang-format on
 
-/* Fills cli and the rows' variables. Returns CLI_GO, or the exit status. */
+/* Parses argv into cli and the rows' variables. Returns CLI_GO, or else the exit status. */
 int cli_parse_command(struct cli *cli, const struct cli_settings *settings,
                       const struct cli_row *rows, int argc, char **argv);
 

@@ -11,7 +11,7 @@
 #define COMMANDS_MAX 96
 #define LISTED_MAX 20 /* more are for --help */
 
-/* The words that other tools use. A synonym applies if a table has the command but not the word. */
+/* Synonyms from other tools. Each applies only if the command table lacks the word itself. */
 static const struct synonym {
     const char *word, *command;
     bool is_guess; /* the word could mean something else, so the command is only suggested */
@@ -44,7 +44,7 @@ static const struct synonym *find_synonym(const struct command *table, size_t n,
 static void print_help(FILE *to, const char *prefix, const struct command *table, size_t n,
                        const char *footer)
 {
-    if (table[0].summary == NULL) { /* all commands share the footer or the first command's help */
+    if (table[0].summary == NULL) { /* no summaries: print the footer or the first help text */
         if (footer != NULL)
             fputs(footer, to);
         else

@@ -35,7 +35,7 @@ static int read_time(const char *text, msec *ret, struct err *err)
     return quantity_parse_time(full, rules, ret, err);
 }
 
-/* clock: a time of day with an optional zone, or "" for midnight. */
+/* Parses a time of day, days_ago days before now. `clock` may have a zone; "" means midnight. */
 static int read_time_on(int days_ago, const char *clock, msec now, msec *ret, struct err *err)
 {
     struct tm day;
@@ -47,7 +47,7 @@ static int read_time_on(int days_ago, const char *clock, msec now, msec *ret, st
     return read_time(text, ret, err);
 }
 
-/* Returns 1 if the text is a time, and 0 if the text can only be a duration. */
+/* Parses a point in time. Returns 1 on success, 0 if the text is not a time, or -1 on an error. */
 static int read_start(const char *text, msec now, msec *ret, struct err *err)
 {
     static const char *const days[] = {"today", "yesterday"};

@@ -25,7 +25,7 @@ void finding_warn(const struct cli *cli, const char *code, const char *about)
 
 void finding_warn_of_freeze(const json_t *status)
 {
-    _cleanup_json_ json_t *freezes = text_tidy_copy(json_at(status, "freezes"));
+    _cleanup_json_ json_t *freezes = text_sanitize_json_copy(json_at(status, "freezes"));
     JSON_EACH (freeze, freezes)
         if (flag_at(freeze, "shutdown"))
             fputs("warning: no plan starts, because the cluster is shut down; to start it, run: "
@@ -62,8 +62,8 @@ static void warn_signed(const struct cli *cli, const char *route, const char *li
             list, user, keys.data, command);
 }
 
-int finding_warn_if_ha_signer(const struct cli *cli, const char *user, bool is_unattended,
-                              struct err *err)
+int warn_if_user_enabled_ha(const struct cli *cli, const char *user, bool is_unattended,
+                            struct err *err)
 {
     _cleanup_json_ json_t *ha = NULL;
     struct err unavailable;
@@ -75,7 +75,7 @@ int finding_warn_if_ha_signer(const struct cli *cli, const char *user, bool is_u
             "admin runs skein ha enable again (skein ha status shows the options)",
             user);
     if (is_unattended)
-        return err_wrap(err, "enable high availability yourself first, or use skein user");
+        return err_wrap(err, "first enable high availability with your own key, or use skein user");
     fprintf(stderr, "warning: %s\n", err->msg);
     /* Prompt only on a terminal, so a script that revokes a stolen key is never blocked. */
     bool asks = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);

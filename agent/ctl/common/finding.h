@@ -16,10 +16,10 @@ void finding_warn_of_freeze(const json_t *status);
  * roles that the user's signing key still has. */
 void finding_warn_signer(const struct cli *cli, const char *user, roles kept);
 
-/* Call this before a change that takes the admin role from the user's key. Warns if that key has
- * enabled high availability. On a terminal it then asks, and fails if the answer is no. It fails
- * at once for an unattended change, whose user does not see this process's terminal. */
-int finding_warn_if_ha_signer(const struct cli *cli, const char *user, bool is_unattended,
-                              struct err *err);
+/* Warns if the user's key is the one that enabled high availability. Call this before that key
+ * loses the admin role. On a terminal, the function also asks for confirmation, and fails if the
+ * answer is no. If is_unattended is set, it fails without asking. */
+int warn_if_user_enabled_ha(const struct cli *cli, const char *user, bool is_unattended,
+                            struct err *err);
 
 #endif

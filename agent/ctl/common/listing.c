@@ -4,7 +4,7 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
-int listing_show(const struct cli *cli, const struct listing *listing)
+int listing_print_all(const struct cli *cli, const struct listing *listing)
 {
     _cleanup_json_ json_t *response = NULL;
     json_t *rows = NULL;
@@ -15,7 +15,7 @@ int listing_show(const struct cli *cli, const struct listing *listing)
         cli_print_json(response);
         return 0;
     }
-    /* A list in an unknown form must not look like an empty list. */
+    /* Report a response that cannot be parsed, instead of printing an empty list. */
     if (json_read_objects(response, listing->member, &rows, &err) < 0) {
         err_wrap(&err, "cannot read the agent's response");
         return cli_failed(&err);
@@ -25,13 +25,13 @@ int listing_show(const struct cli *cli, const struct listing *listing)
             puts(text_or(row, listing->columns[0].path, "?"));
         return 0;
     }
-    table_show(stdout, listing->columns, listing->n, rows, cli->format == CLI_WIDE);
+    table_print_all(stdout, listing->columns, listing->n, rows, cli->format == CLI_WIDE);
     if (listing->footer != NULL)
         listing->footer(response);
     return 0;
 }
 
-int listing_show_one(const struct cli *cli, const struct listing *listing, const char *noun)
+int listing_print_one(const struct cli *cli, const struct listing *listing, const char *noun)
 {
     _cleanup_json_ json_t *response = NULL;
     struct err err = {0};
@@ -46,6 +46,6 @@ int listing_show_one(const struct cli *cli, const struct listing *listing, const
     if (cli->format == CLI_JSON)
         cli_print_json(row);
     else
-        table_show_one(stdout, listing->columns, listing->n, row);
+        table_print_details(stdout, listing->columns, listing->n, row);
     return 0;
 }

@@ -14,8 +14,8 @@ struct listing {
 };
 
 /* Returns the exit status. */
-int listing_show(const struct cli *cli, const struct listing *listing);
+int listing_print_all(const struct cli *cli, const struct listing *listing);
 /* Shows the object whose "name" is the first operand. noun is the command group, like "rule". */
-int listing_show_one(const struct cli *cli, const struct listing *listing, const char *noun);
+int listing_print_one(const struct cli *cli, const struct listing *listing, const char *noun);
 
 #endif

@@ -107,8 +107,8 @@ void plan_args_take_policy(struct plan_args *a)
     a->cli.n_operands--;
 }
 
-int plan_args_run(const struct plan_args *a, const char *snapshot, size_t len,
-                  struct worker_result *ret, struct err *err)
+int plan_args_run_policy(const struct plan_args *a, const char *snapshot, size_t len,
+                         struct worker_result *ret, struct err *err)
 {
     _cleanup_(freep) char *policy = NULL, *params = NULL;
     struct worker_request request = {.task = WORKER_PLAN,
@@ -137,7 +137,7 @@ bool plan_args_what_if(const struct plan_args *a)
     return a->drain.n > 0 || a->domains.n > 0 || a->fail.n > 0 || a->add.n > 0 || a->rules.n > 0;
 }
 
-int print_canonical(const json_t *doc, struct err *err)
+int print_canonical_json(const json_t *doc, struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
     int rc = canon_dump(doc, &text, NULL, err);

@@ -17,7 +17,7 @@
 
 #define PLAN_NAMES_MAX 256
 
-/* The items of an option that can be repeated and can hold a list. */
+/* The values of a repeatable option, each of which may have been a comma-separated list. */
 struct plan_names {
     const char *items[PLAN_NAMES_MAX];
     int n;
@@ -52,11 +52,11 @@ void plan_args_done(struct plan_args *a);
 void plan_args_take_policy(struct plan_args *a);
 
 /* Runs the policy that the options name on the snapshot, in a worker. */
-int plan_args_run(const struct plan_args *a, const char *snapshot, size_t len,
-                  struct worker_result *ret, struct err *err);
+int plan_args_run_policy(const struct plan_args *a, const char *snapshot, size_t len,
+                         struct worker_result *ret, struct err *err);
 
 /* Prints the document as one line of canonical JSON. */
-int print_canonical(const json_t *doc, struct err *err);
+int print_canonical_json(const json_t *doc, struct err *err);
 
 /* Does anything alter the snapshot, or ask for a plan of the core's own? */
 bool plan_args_what_if(const struct plan_args *a);

@@ -11,7 +11,7 @@
 #define OLD_DRAIN_POLICY "maintenance_drain" /* the only drain policy of an old leader */
 #define REQUEST_BYTES_MAX (256u << 10)       /* safely below the limit of POST /v1/previews */
 
-/* An old leader returns the refusals of a site drain together with the snapshot. */
+/* Fetches the snapshot from an old leader, and moves a site drain's refusals into `order`. */
 static int fetch_snapshot(const struct cli *cli, json_t *order, char **ret, size_t *ret_len,
                           struct err *err)
 {
@@ -27,7 +27,7 @@ static int fetch_snapshot(const struct cli *cli, json_t *order, char **ret, size
     return canon_dump(snapshot, ret, ret_len, err);
 }
 
-/* Uses the active version, or the shipped one if none is stored. The policy text is borrowed. */
+/* Gives the task the cluster's active drain policy, or else the shipped one (borrowed text). */
 static void fetch_drain_policy(const struct cli *cli, json_t **ret_record,
                                struct worker_request *task)
 {
@@ -77,11 +77,11 @@ static int plan_locally(const struct cli *cli, const json_t *known, json_t *doc,
 
 int preview_fetch(const struct cli *cli, json_t *request, json_t **ret, struct err *err)
 {
-    return preview_with_snapshot(cli, NULL, request, ret, err);
+    return preview_fetch_with_snapshot(cli, NULL, request, ret, err);
 }
 
-int preview_with_snapshot(const struct cli *cli, const json_t *snapshot, json_t *request,
-                          json_t **ret, struct err *err)
+int preview_fetch_with_snapshot(const struct cli *cli, const json_t *snapshot, json_t *request,
+                                json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = request;
     if (doc == NULL)

@@ -11,8 +11,8 @@ static struct {
     const char *declared, *typed; /* NULL: the command runs under its declared name */
 } current;
 
-int alias_run(const char *declared, const char *typed, int (*run)(int argc, char **argv), int argc,
-              char **argv)
+int alias_run_command(const char *declared, const char *typed, int (*run)(int argc, char **argv),
+                      int argc, char **argv)
 {
     current.declared = declared;
     current.typed = typed;
@@ -21,7 +21,7 @@ int alias_run(const char *declared, const char *typed, int (*run)(int argc, char
     return rc;
 }
 
-/* The length of the declared name if the text begins with it; otherwise 0. */
+/* Returns the length of the declared command name if the text starts with it, or else 0. */
 static size_t match(const char *text)
 {
     size_t n = current.declared != NULL ? strlen(current.declared) : 0;
@@ -49,7 +49,7 @@ char *alias_rewrite_text(const char *text)
     return buf_take(&out);
 }
 
-const char *alias_command_name(const char *name)
+const char *alias_rewrite_command_name(const char *name)
 {
     static char renamed[64];
     size_t n = match(name);

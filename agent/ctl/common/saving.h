@@ -1,4 +1,4 @@
-/* saving.h - how many hosts of the cluster could be in standby. */
+/* saving.h - estimates how many hosts of the cluster could be in standby. */
 #ifndef SKEIN_AGENT_CTL_COMMON_SAVING_H
 #define SKEIN_AGENT_CTL_COMMON_SAVING_H
 
@@ -9,6 +9,6 @@
 struct model *standby_fetch_snapshot(const struct cli *cli);
 
 /* Returns why no host can enter standby and how to fix that, or else NULL. The caller frees it. */
-char *standby_explain_no_host(const struct model *m);
+char *standby_explain_why_impossible(const struct model *m);
 
 #endif

@@ -5,7 +5,7 @@
 
 #define SHOWN_MAX 5
 
-json_t *shortfall_warnings(const json_t *outcome, const char *change)
+json_t *ha_risk_list_warnings(const json_t *outcome, const char *change)
 {
     const json_t *shortfalls = json_object_get(outcome, "shortfalls");
     size_t n = json_array_size(shortfalls);
@@ -23,16 +23,16 @@ json_t *shortfall_warnings(const json_t *outcome, const char *change)
     return list;
 }
 
-void shortfall_print(FILE *to, const json_t *outcome, const char *change)
+void ha_risk_print_warnings(FILE *to, const json_t *outcome, const char *change)
 {
-    _cleanup_json_ json_t *warnings = shortfall_warnings(outcome, change);
+    _cleanup_json_ json_t *warnings = ha_risk_list_warnings(outcome, change);
     text_tidy_json(&warnings);
     JSON_EACH (warning, warnings)
         fprintf(to, "warning: %s\n", json_string_value(warning));
 }
 
-/* This is only for a warning, so do not retry, and do not plan locally if the leader is old. */
-json_t *shortfall_fetch_preview(const struct cli *cli, const char *member, const json_t *value)
+/* Makes one attempt, with no local fallback, because the result is only used for a warning. */
+json_t *ha_risk_fetch_preview(const struct cli *cli, const char *member, const json_t *value)
 {
     _cleanup_json_ json_t *request = json_pack("{s:s, s:O}", "kind", "restart", member, value);
     _cleanup_(freep) char *body = json_dumps(request, JSON_COMPACT);
@@ -43,8 +43,8 @@ json_t *shortfall_fetch_preview(const struct cli *cli, const char *member, const
     return outcome;
 }
 
-void shortfall_warn_for_rule(const struct cli *cli, const json_t *rule)
+void ha_risk_warn_for_rule(const struct cli *cli, const json_t *rule)
 {
-    _cleanup_json_ json_t *outcome = shortfall_fetch_preview(cli, "rule", rule);
-    shortfall_print(stderr, outcome, "with this rule");
+    _cleanup_json_ json_t *outcome = ha_risk_fetch_preview(cli, "rule", rule);
+    ha_risk_print_warnings(stderr, outcome, "with this rule");
 }

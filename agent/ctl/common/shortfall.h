@@ -6,16 +6,16 @@
 
 /* Returns a new list of warnings for the first few restart failures that a preview predicts. The
  * texts are not escaped for a terminal. change is a phrase such as "after this drain". */
-json_t *shortfall_warnings(const json_t *outcome, const char *change);
+json_t *ha_risk_list_warnings(const json_t *outcome, const char *change);
 
-/* Prints these sentences as warnings. */
-void shortfall_print(FILE *to, const json_t *outcome, const char *change);
+/* Prints the warnings of ha_risk_list_warnings(). */
+void ha_risk_print_warnings(FILE *to, const json_t *outcome, const char *change);
 
 /* Asks the leader to preview HA restarts after a change. member is "rule" or "placed", and value
  * describes the change. Returns a new reference, or NULL if the leader cannot answer. */
-json_t *shortfall_fetch_preview(const struct cli *cli, const char *member, const json_t *value);
+json_t *ha_risk_fetch_preview(const struct cli *cli, const char *member, const json_t *value);
 
 /* Warns on stderr if a proposed placement rule would prevent HA restarts. */
-void shortfall_warn_for_rule(const struct cli *cli, const json_t *rule);
+void ha_risk_warn_for_rule(const struct cli *cli, const json_t *rule);
 
 #endif

@@ -17,7 +17,7 @@
 #define LIFETIME_S 3600
 #define LIFETIME_MAX_S (7 * 86400) /* what the voters accept */
 #define EXPIRY_NOTICE_MS (30 * (msec)86400000)
-#define LEADER_CHANGE_MS 20000 /* for which a command is sent again while the leader changes */
+#define LEADER_CHANGE_MS 20000 /* how long a command is retried during a leader change */
 
 struct signer {
     struct identity *identity;
@@ -126,7 +126,7 @@ static void warn_of_expiry(const struct signer *s)
             TIME_TEXT(subject.not_after), SHELL("skein user renew %s", s->name));
 }
 
-/* If known is NULL, the cluster's identity is fetched from the agent. */
+/* Loads the user's key and certificate. If `known` is NULL, asks the agent for the cluster's ID. */
 static int open_signer(const struct cli *cli, const struct cluster *known,
                        const struct sign_args *args, struct signer **ret, struct err *err)
 {
@@ -178,7 +178,7 @@ const char *sign_name(const struct signer *signer)
     return signer->name;
 }
 
-msec sign_lifetime(const struct signer *signer)
+msec sign_get_lifetime(const struct signer *signer)
 {
     return signer->lifetime;
 }
@@ -202,8 +202,8 @@ int sign_seal(const struct signer *signer, json_t *command, char **ret, struct e
                          signer->backdate + signer->lifetime, nonce, ret, err);
 }
 
-int sign_send(const struct cli *cli, const char *path, const char *envelope, json_t **ret,
-              struct err *err)
+int sign_send_command(const struct cli *cli, const char *path, const char *envelope, json_t **ret,
+                      struct err *err)
 {
     msec give_up_at = clock_mono() + LEADER_CHANGE_MS;
     int rc;
@@ -218,7 +218,7 @@ int sign_post(const struct cli *cli, const struct signer *signer, json_t *comman
 {
     _cleanup_(freep) char *envelope = NULL;
     int rc = sign_seal(signer, command, &envelope, err);
-    return rc < 0 ? rc : sign_send(cli, path, envelope, ret, err);
+    return rc < 0 ? rc : sign_send_command(cli, path, envelope, ret, err);
 }
 
 int sign_command(const struct cli *cli, const struct sign_args *args, json_t *command,

@@ -14,8 +14,8 @@ struct sign_args {
     bool yes;     /* what would be asked is not */
 };
 
-/* The options (declare.h) of a command that signs. With SIGNED_BY, the body runs only if a key is
- * given. A command that does not always sign uses SIGNING_OPTIONS and calls sign_check(). */
+/* The options (declare.h) of a command that signs. SIGNED_BY makes a key mandatory. A command that
+ * signs only in some cases uses SIGNING_OPTIONS instead, and calls sign_check() itself. */
 #define SIGNING_OPTIONS(a)                                                                         \
     OPTION("--key FILE", (a).key,                                                                  \
            "your private key: a PEM file or a pkcs11: URL (SKEIN_KEY;\n"                           \
@@ -51,22 +51,22 @@ struct signer; /* opaque: an opened key, and the cluster it signs for */
 /* Loads the key and asks the agent which cluster it serves; refuses a certificate of another. */
 int sign_open(const struct cli *cli, const struct sign_args *args, struct signer **ret,
               struct err *err);
-/* The same for a known cluster, without contacting an agent. */
+/* Like sign_open(), but for the given cluster, without contacting an agent. */
 int sign_open_offline(const struct cluster *cluster, const struct sign_args *args,
                       struct signer **ret, struct err *err);
 void sign_close(struct signer *signer);
 DEFINE_CLEANUP(struct signer, sign_close)
 const char *sign_name(const struct signer *signer);    /* as the certificate says it */
-msec sign_lifetime(const struct signer *signer);       /* how long its signatures are valid */
+msec sign_get_lifetime(const struct signer *signer);   /* how long its signatures are valid */
 const char *sign_cluster(const struct signer *signer); /* the name of the cluster it signs for */
 
 /* Adds the reason to command (a type with its fields; taken) and signs it: the envelope, to be
  * freed. */
 int sign_seal(const struct signer *signer, json_t *command, char **ret, struct err *err);
-/* Posts a sealed command. Repeats it after NOT_LEADER, which means that it had no effect. */
-int sign_send(const struct cli *cli, const char *path, const char *envelope, json_t **ret,
-              struct err *err);
-/* sign_seal and sign_send at once. */
+/* Posts a signed command. Retries after NOT_LEADER, which means that the command had no effect. */
+int sign_send_command(const struct cli *cli, const char *path, const char *envelope, json_t **ret,
+                      struct err *err);
+/* Signs the command with sign_seal(), and posts it with sign_send_command(). */
 int sign_post(const struct cli *cli, const struct signer *signer, json_t *command, const char *path,
               json_t **ret, struct err *err);
 
@@ -74,8 +74,8 @@ int sign_post(const struct cli *cli, const struct signer *signer, json_t *comman
 int sign_command(const struct cli *cli, const struct sign_args *args, json_t *command,
                  const char *path, json_t **ret, struct err *err);
 
-/* Signs {"type": TYPE, KEY: the operand}. On success, it prints "DONE KEY OPERAND."
- * unless done is NULL, or with -o json the agent's answer. Returns the exit status. */
+/* Signs and posts the command {"type": type, key: first operand}. On success, prints the agent's
+ * response with -o json, or else "DONE KEY OPERAND." if `done` is set. Returns the exit status. */
 int sign_by_name(const struct cli *cli, const struct sign_args *args, const char *path,
                  const char *type, const char *key, const char *done);
 

@@ -3,13 +3,13 @@
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
 
-/* Does not match if a VM tag overrides the setting, as that blocker suggests another command. */
+/* A blocker that is caused by a VM tag does not match, because the setting would not lift it. */
 bool storage_is_lock_blocker(const char *blocker)
 {
     return blocker != NULL && strstr(blocker, STORAGE_COMMAND_UNLOCKED) != NULL;
 }
 
-struct storage_needs storage_needs_count(const json_t *vms)
+struct storage_needs storage_count_affected_vms(const json_t *vms)
 {
     struct storage_needs needs = {0};
     JSON_EACH (vm, vms) {
@@ -22,7 +22,7 @@ struct storage_needs storage_needs_count(const json_t *vms)
     return needs;
 }
 
-json_t *storage_needs_settings(const struct storage_needs *needs)
+json_t *storage_propose_settings(const struct storage_needs *needs)
 {
     json_t *values = json_object();
     if (needs->local > 0)
@@ -32,7 +32,7 @@ json_t *storage_needs_settings(const struct storage_needs *needs)
     return values;
 }
 
-char *storage_settings_command(json_t *values)
+char *storage_format_config_command(json_t *values)
 {
     struct buf line = {0};
     if (json_object_size(values) == 0)

@@ -1,5 +1,4 @@
-/* storage_needs.h - the storage settings that a fleet's VMs need, as skein setup and skein survey
- * propose them. */
+/* storage_needs.h - finds the storage settings that skein setup and skein survey propose. */
 #ifndef SKEIN_AGENT_CTL_COMMON_STORAGE_NEEDS_H
 #define SKEIN_AGENT_CTL_COMMON_STORAGE_NEEDS_H
 
@@ -7,22 +6,22 @@
 
 #include "planner/core/model/storage_rule.h"
 
-/* Numbers of VMs. */
+/* The numbers of VMs that need each storage setting in order to migrate. */
 struct storage_needs {
-    size_t local;    /* with a local disk */
-    size_t unlocked; /* with a shared disk that no lock guards */
+    size_t local;    /* VMs with a local disk */
+    size_t unlocked; /* VMs with a shared disk that has no lock */
 };
 
-/* Would storage.unlocked remove this blocker of a VM? blocker may be NULL. */
+/* Returns true if setting storage.unlocked would remove this blocker. blocker may be NULL. */
 bool storage_is_lock_blocker(const char *blocker);
 
-/* vms: a list as in a snapshot. VMs of other managers do not count. */
-struct storage_needs storage_needs_count(const json_t *vms);
+/* Counts the VMs of a snapshot that need each setting, ignoring VMs of other managers. */
+struct storage_needs storage_count_affected_vms(const json_t *vms);
 
 /* Returns the required settings as a new {key: value} object, which may be empty. */
-json_t *storage_needs_settings(const struct storage_needs *needs);
+json_t *storage_propose_settings(const struct storage_needs *needs);
 
-/* "skein config set ...", to be freed; NULL if values is empty. */
-char *storage_settings_command(json_t *values);
+/* Returns the "skein config set" command for the values, or NULL if none. The caller frees it. */
+char *storage_format_config_command(json_t *values);
 
 #endif

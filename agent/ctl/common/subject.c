@@ -60,7 +60,7 @@ static bool has_order(const struct cli *cli, const char *name)
     return json_find(json_at(doc, "hosts"), "host", name) != NULL;
 }
 
-int subject_require_host(const struct cli *cli, const char *name, struct err *err)
+int subject_check_host_exists(const struct cli *cli, const char *name, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
     if (cli_get(cli, "/v1/hosts", &doc, err) < 0)

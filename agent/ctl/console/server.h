@@ -15,7 +15,7 @@ struct console_user {
     const char *directory; /* the identity directory; NULL: the console cannot change users */
 };
 
-/* Port 0 selects any free port. All arguments are borrowed. The server ends with the process. */
+/* Opens the web server, which runs until exit. Port 0: any free port. Arguments are borrowed. */
 int console_server_open(const struct cli *cli, const struct console_user *user, unsigned port,
                         struct console_server **ret, struct err *err);
 

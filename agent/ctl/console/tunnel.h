@@ -7,8 +7,7 @@
 #include "proto/base/err.h"
 
 /* host: "hv1", "anna@hv1:2222". *socket: its path there, replaced by the one here (static). Both
- * are borrowed for good. Waits
- * for ssh, which may ask for a password. */
+ * are borrowed for good. Waits for ssh, which may ask for a password. */
 int tunnel_open(const char *host, const char **socket, struct err *err);
 
 #endif

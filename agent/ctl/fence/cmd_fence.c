@@ -78,11 +78,11 @@ static void print_devices(const json_t *devices)
     qsort(sorted, n, sizeof(void *), compare_devices);
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);
     for (size_t i = 0; i < n; i++)
-        table_add(t, *sorted[i]);
+        table_add_row(t, *sorted[i]);
     table_print(t, stdout);
 }
 
-/* A device file whose name is not exactly a host's name is never used. */
+/* Warns about fence device files whose names match no host, because such files are never used. */
 static void warn_of_unknown_hosts(const struct cli *cli, const json_t *devices)
 {
     _cleanup_json_ json_t *answer = NULL, *known = json_object();
@@ -204,8 +204,9 @@ static int drill(const struct cli *cli, const struct sign_args *sign, json_t **r
 {
     const char *host = cli->operands[0];
     _cleanup_json_ json_t *before = NULL, *answer = NULL;
-    if (subject_require_host(cli, host, err) < 0 || cli_get(cli, "/v1/fence", &before, err) < 0 ||
-        check_fencers(before, host, err) < 0 || (!sign->yes && confirm_drill(host, err) < 0) ||
+    if (subject_check_host_exists(cli, host, err) < 0 ||
+        cli_get(cli, "/v1/fence", &before, err) < 0 || check_fencers(before, host, err) < 0 ||
+        (!sign->yes && confirm_drill(host, err) < 0) ||
         sign_command(cli, sign, json_pack("{s:s, s:s}", "type", "ha-drill", "host", host), "/v1/ha",
                      &answer, err) < 0)
         return -(int)err->code;

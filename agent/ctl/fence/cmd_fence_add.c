@@ -297,7 +297,7 @@ static int check_names(const struct cli *cli, const struct change *c)
 {
     if (!fence_name_is_valid(c->host))
         return cli_usage(cli, "the first argument must be a host's name, as in skein hosts");
-    if (c->name != NULL && !fence_section_is_valid(c->name))
+    if (c->name != NULL && !fence_section_name_is_valid(c->name))
         return cli_usage(cli, FENCE_NAME_RULE);
     return 0;
 }

@@ -70,7 +70,7 @@ static void check_done(struct check *k)
 /* Each once. */
 static void note(struct check *k, char *text)
 {
-    if (!json_has_text(k->notes, text))
+    if (!json_list_contains(k->notes, text))
         json_array_append_new(k->notes, json_string(text));
     free(text);
 }

@@ -61,7 +61,8 @@ static CLI_COMMAND(
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else
-        table_show(stdout, columns, ARRAY_SIZE(columns), json_object_get(doc, "entries"), false);
+        table_print_all(stdout, columns, ARRAY_SIZE(columns), json_object_get(doc, "entries"),
+                        false);
     return 0;
 }
 
@@ -77,7 +78,7 @@ static const struct table_column log_columns[] = {
 
 static void print_logs(const json_t *doc)
 {
-    table_show(stdout, log_columns, ARRAY_SIZE(log_columns), json_at(doc, "logs"), false);
+    table_print_all(stdout, log_columns, ARRAY_SIZE(log_columns), json_at(doc, "logs"), false);
     JSON_EACH (log, json_object_get(doc, "proofs"))
         printf("%s: record %lld is in its log: %s\n", text_or(log, "host", "?"),
                (long long)number_at(log, "seq"),

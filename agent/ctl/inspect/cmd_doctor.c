@@ -39,7 +39,7 @@ static void add_planners(const struct cli *cli, const char *uuid, const char *to
         fprintf(stderr, "skein doctor: skipped the checks that need the leader: %s\n", err.msg);
 }
 
-/* Mixed CPU models concern the whole cluster, so this is advice, not a finding. Needs a leader. */
+/* Adds advice on a CPU model that all hosts support. Does nothing if there is no leader. */
 static void add_common_cpu(const struct cli *cli, json_t *answer)
 {
     _cleanup_json_ json_t *snapshot = NULL;
@@ -49,7 +49,8 @@ static void add_common_cpu(const struct cli *cli, json_t *answer)
         return;
     _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
     if (text != NULL && model_parse(text, strlen(text), &m, &ignored) == 0)
-        json_object_update_new(answer, json_pack("{s:o*}", "common_cpu", common_cpu_advice(m)));
+        json_object_update_new(answer,
+                               json_pack("{s:o*}", "common_cpu", common_cpu_make_advice(m)));
 }
 
 static bool has_cpu_finding(const json_t *answer)
@@ -76,7 +77,7 @@ static void print_findings(const json_t *answer, const char *none)
     const json_t *findings = json_at(answer, "findings");
     if (json_array_size(findings) == 0)
         puts(none);
-    table_show(stdout, columns, ARRAY_SIZE(columns), findings, false);
+    table_print_all(stdout, columns, ARRAY_SIZE(columns), findings, false);
     if (json_at(answer, "common_cpu") != NULL) {
         _cleanup_(freep) char *advice = common_cpu_format_advice(json_at(answer, "common_cpu"));
         text_tidy(advice);
@@ -117,7 +118,8 @@ static int print_codes(const struct cli *cli)
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else
-        table_show(stdout, code_columns, ARRAY_SIZE(code_columns), json_at(doc, "codes"), false);
+        table_print_all(stdout, code_columns, ARRAY_SIZE(code_columns), json_at(doc, "codes"),
+                        false);
     return 0;
 }
 
@@ -147,7 +149,7 @@ CLI_COMMAND(
     const char *to = cli->n_operands > 0 ? cli->operands[cli->n_operands - 1] : "";
     _cleanup_(freep) char *path = NULL;
     /* An unknown host would otherwise look like a host whose hypervisor does not respond. */
-    if (cli->n_operands > 0 && subject_require_host(cli, to, err) < 0) {
+    if (cli->n_operands > 0 && subject_check_host_exists(cli, to, err) < 0) {
         if (vm == NULL && err->code == ERR_NOT_FOUND)
             return cli_usage(cli, "%s; to check a VM, specify both VM and HOST", err->msg);
         return cli_failed(err);

@@ -13,7 +13,7 @@ static void print_event(const struct cli *cli, json_t *event)
         json_dumpf(event, stdout, JSON_COMPACT | JSON_SORT_KEYS);
         putchar('\n');
     } else {
-        _cleanup_json_ json_t *tidy = text_tidy_copy(event);
+        _cleanup_json_ json_t *tidy = text_sanitize_json_copy(event);
         _cleanup_(freep) char *rest = record_details(json_object_get(tidy, "record"), true);
         printf("%-24s %-12s %-20s %s\n", text_or(tidy, "record.at", "-"),
                text_or(tidy, "host", "?"), text_or(tidy, "record.event", "?"), rest);

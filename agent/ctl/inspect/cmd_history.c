@@ -48,7 +48,7 @@ static void print_history(const struct cli *cli, const json_t *doc)
 {
     const json_t *records = json_object_get(doc, "records");
     size_t n = json_array_size(records);
-    table_show(stdout, columns, ARRAY_SIZE(columns), records, cli->format == CLI_WIDE);
+    table_print_all(stdout, columns, ARRAY_SIZE(columns), records, cli->format == CLI_WIDE);
     fflush(stdout);
     if (n == 0)
         puts("no matching records");

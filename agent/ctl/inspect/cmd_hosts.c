@@ -34,7 +34,7 @@ static void keep_tagged(json_t *list, json_t *tags)
 }
 
 struct list_args {
-    const char *host, *select; /* NULL: all */
+    const char *host, *select; /* filters; NULL lists everything */
 };
 
 #define SELECT_OPTION(a)                                                                           \
@@ -149,7 +149,7 @@ CLI_PLAIN_COMMAND(cmd_vm_show, (.name = "vm show", .formats = CLI_JSON, .min = 1
         return cli_failed(err);
     if (cli_get(cli, "/v1/holds", &all, err) < 0)
         fprintf(stderr, "warning: the holds are not known: %s\n", err->msg);
-    holds = vm_holds_select(all, text_of(vm, "uuid"));
+    holds = vm_holds_filter_by_uuid(all, text_of(vm, "uuid"));
     json_object_set(vm, "holds", holds);
     if (cli->format == CLI_JSON) {
         cli_print_json(vm);

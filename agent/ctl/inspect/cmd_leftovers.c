@@ -67,8 +67,8 @@ static void print_files(FILE *to, const json_t *files, bool wide, const char *ti
         {"PATH", .path = "path"},
         {title, .path = last_key, .wrap = true},
     };
-    _cleanup_json_ json_t *list = text_tidy_copy(files);
-    table_show(to, columns, ARRAY_SIZE(columns), list, wide);
+    _cleanup_json_ json_t *list = text_sanitize_json_copy(files);
+    table_print_all(to, columns, ARRAY_SIZE(columns), list, wide);
 }
 
 /* ---- releasing ---- */

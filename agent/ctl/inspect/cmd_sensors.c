@@ -107,7 +107,7 @@ static void print_sensors(const json_t *sensors)
     for (int order = 0; order < 3; order++)
         JSON_EACH (sensor, sensors)
             if (order_of(sensor) == order)
-                table_add(t, sensor);
+                table_add_row(t, sensor);
     table_print(t, stdout);
 }
 

@@ -1,4 +1,4 @@
-/* skein why: the decisive reason for the state of a VM, host, plan, policy or rule. */
+/* skein why: explains the current state of a VM, host, plan, policy or rule. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/shipped.h"
@@ -6,7 +6,7 @@
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/plan/plan_view.h"
 
-#define REASONS_MAX 9   /* leaves the tenth line for the suggested command */
+#define REASONS_MAX 9   /* the output has ten lines, including the suggested command */
 #define DETAILS_MAX 3   /* maximum lines from one list, such as a plan's refusals */
 #define RECORDS_MAX 200 /* number of history records that are searched */
 
@@ -36,16 +36,16 @@ void why_format_load(const json_t *host, char ret[WHY_LOAD_SIZE])
         snprintf(ret + n, WHY_LOAD_SIZE - (size_t)n, ", CPU at %s C", MILLI_TEXT(temperature));
 }
 
-void why_suggest(struct why *w, const char *command)
+void why_suggest_command(struct why *w, const char *command)
 {
     if (w->command == NULL)
         w->command = xstrdup(command);
 }
 
-/* Remedies have their command at the end, after a colon or in parentheses. */
+/* Suggests the skein command that a remedy's text contains after a colon or in parentheses. */
 static void suggest_from(struct why *w, const char *remedy)
 {
-    /* Other commands in parentheses may lack their arguments. */
+    /* Match only these commands in parentheses, because others may lack their arguments. */
     static const char *const starts[] = {"(skein rule set ", "(skein config set ", "(skein tag ",
                                          "run skein policy auto ", ": skein "};
     const char *command = NULL;
@@ -55,13 +55,13 @@ static void suggest_from(struct why *w, const char *remedy)
         return;
     command = strstr(command, "skein ");
     _cleanup_(freep) char *line = xasprintf("%.*s", (int)strcspn(command, ");,"), command);
-    why_suggest(w, line);
+    why_suggest_command(w, line);
 }
 
 void why_add_findings(struct why *w, const char *about)
 {
     size_t n = 0;
-    /* A lost host is also unreachable, but only this remedy restarts its VMs. */
+    /* Prefer the remedy of SKEIN_HOST_LOST, which is the only one that restarts the VMs. */
     JSON_EACH (finding, json_at(w->status, "health"))
         if (has_text(finding, "about", about) && has_text(finding, "code", "SKEIN_HOST_LOST"))
             suggest_from(w, text_of(finding, "remedy"));
@@ -98,12 +98,12 @@ bool why_add_freeze_or_pause(struct why *w)
     if (freeze != NULL) {
         why_add_line(w, "No migration starts, because %s has frozen the cluster until %s.",
                      text_of(freeze, "person"), text_of(freeze, "until"));
-        why_suggest(w, "skein unfreeze");
+        why_suggest_command(w, "skein unfreeze");
     }
     if (paused != NULL) {
         why_add_line(w, "No policy acts, because %s paused the policies at %s.", paused,
                      text_of(w->policies, "paused.since"));
-        why_suggest(w, "skein policy resume");
+        why_suggest_command(w, "skein policy resume");
     }
     return freeze != NULL || paused != NULL;
 }
@@ -113,7 +113,7 @@ bool why_policy_is_on(const json_t *policy)
     return json_is_object(json_at(policy, "run"));
 }
 
-json_t *why_last_event(const struct why *w, const char *key, const char *id, const char *event)
+json_t *why_find_last_event(const struct why *w, const char *key, const char *id, const char *event)
 {
     _cleanup_json_ json_t *doc = NULL;
     struct err ignored; /* on failure, the output omits this line */
@@ -167,26 +167,26 @@ static int why_plan(struct why *w, const char *word, struct err *err)
     if (json_array_size(json_at(plan, "differs")) > 0) {
         why_add_line(w, "Changed since it was made: %s",
                      json_string_value(json_array_get(json_at(plan, "differs"), 0)));
-        why_suggest(w, SHELL("skein plan show %s", id));
+        why_suggest_command(w, SHELL("skein plan show %s", id));
     }
     if (has_text(plan, "state", "PENDING_APPROVAL"))
-        why_suggest(w, SHELL("skein plan approve %s", id));
+        why_suggest_command(w, SHELL("skein plan approve %s", id));
     if (has_text(plan, "state", "PAUSED"))
-        why_suggest(w, SHELL("skein plan resume %s", id));
+        why_suggest_command(w, SHELL("skein plan resume %s", id));
     say_results(w, plan);
     say_refusals(w, json_at(plan, "body.refused"));
-    why_suggest(w, SHELL("skein plan show %s", id));
+    why_suggest_command(w, SHELL("skein plan show %s", id));
     return 0;
 }
 
-/* Returns true if a plan of the policy waits for approval. */
+/* Prints the policy's plan that awaits approval, and returns false if there is none. */
 static bool say_waiting_plan(struct why *w, const char *policy)
 {
     const json_t *plan = json_find(json_at(w->status, "waiting"), "policy", policy);
     if (plan == NULL)
         return false;
     why_add_line(w, "Plan %s waits for approval: %s", text_of(plan, "id"), text_of(plan, "reason"));
-    why_suggest(w, SHELL("skein plan approve %s", text_of(plan, "id")));
+    why_suggest_command(w, SHELL("skein plan approve %s", text_of(plan, "id")));
     return true;
 }
 
@@ -202,7 +202,7 @@ static void why_policy(struct why *w, const json_t *policy)
     else
         why_add_line(w, "Policy %s is %s.", name, mode);
     if (strcmp(mode, "off") == 0 || strcmp(mode, "shadow") == 0)
-        why_suggest(w, SHELL("skein policy manual %s", name));
+        why_suggest_command(w, SHELL("skein policy manual %s", name));
     why_add_freeze_or_pause(w);
     why_add_findings(w, name);
     if (!say_waiting_plan(w, name) && (strcmp(mode, "off") != 0 || text_at(run, "outcome") != NULL))
@@ -210,7 +210,7 @@ static void why_policy(struct why *w, const json_t *policy)
     if (has_text(policy, "state", "resting"))
         why_add_line(w, "It is evaluated only while it is needed, for example by a drain.");
     say_refusals(w, json_at(run, "refused"));
-    why_suggest(w, SHELL("skein policy show %s", name));
+    why_suggest_command(w, SHELL("skein policy show %s", name));
 }
 
 static void why_rule(struct why *w, const json_t *rule)
@@ -220,7 +220,7 @@ static void why_rule(struct why *w, const json_t *rule)
     if (strcmp(state, "off") == 0) {
         why_add_line(w, "Rule %s was switched off by %s until %s.", name, text_of(rule, "person"),
                      text_or(rule, "until", "further notice"));
-        why_suggest(w, SHELL("skein rule set %s --on", name));
+        why_suggest_command(w, SHELL("skein rule set %s --on", name));
         return;
     }
     why_add_line(w, "Rule %s (%s, %s): %s%s%s", name, text_of(rule, "mode"),
@@ -234,15 +234,15 @@ static void why_rule(struct why *w, const json_t *rule)
             say_refusals(w, json_at(repair, "run.refused"));
         } else {
             why_add_line(w, "Nothing repairs the rule, because policy enforce_rules is not on.");
-            why_suggest(w, "skein policy manual enforce_rules");
+            why_suggest_command(w, "skein policy manual enforce_rules");
         }
     }
-    why_suggest(w, SHELL("skein rule show %s", name));
+    why_suggest_command(w, SHELL("skein rule show %s", name));
 }
 
-/* ---- the subject ---- */
+/* ---- resolving the argument ---- */
 
-/* Strips prefix from word. Returns word if it has no kind prefix, or NULL if it has another. */
+/* Returns word without `prefix`, or NULL if word has the prefix of another kind of object. */
 static const char *name_of_kind(const char *word, const char *prefix)
 {
     static const char *const prefixes[] = {"vm/", "host/", "plan/", "policy/", "rule/"};
@@ -252,7 +252,7 @@ static const char *name_of_kind(const char *word, const char *prefix)
     return word;
 }
 
-/* Explains a policy, rule or plan. On entry, err says that the word is neither a host nor a VM. */
+/* Explains a policy, rule or plan. `err` holds the failed host and VM lookup, as a fallback. */
 static int explain_other(struct why *w, const char *word, struct err *err)
 {
     _cleanup_json_ json_t *rules = NULL;
@@ -269,7 +269,7 @@ static int explain_other(struct why *w, const char *word, struct err *err)
     if (policy != NULL && shipped_policy(policy, &len) != NULL) {
         why_add_line(w, "Policy %s is off: it is shipped with Skein, but was never switched on.",
                      policy);
-        why_suggest(w, SHELL("skein policy shadow %s", policy));
+        why_suggest_command(w, SHELL("skein policy shadow %s", policy));
         return 0;
     }
     if (rule != NULL && cli_call(w->cli, "/v1/rules", NULL, &rules, err) < 0)
@@ -305,8 +305,8 @@ static int explain(struct why *w, struct err *err)
     if (rc < 0)
         return rc;
     if (subject.is_host)
-        return why_host(w, subject.id, err);
-    return why_vm(w, subject.id, cli->n_operands > 1 ? cli->operands[1] : NULL, err);
+        return why_explain_host(w, subject.id, err);
+    return why_explain_vm(w, subject.id, cli->n_operands > 1 ? cli->operands[1] : NULL, err);
 }
 
 static void why_done(struct why *w)

@@ -51,7 +51,7 @@ static json_t *without_back_off(const json_t *snapshot, const char *uuid, const 
         const char *name = text_or(rule, "name", "");
         if (strncmp(name, MODEL_BACK_OFF, strlen(MODEL_BACK_OFF)) != 0)
             json_array_append(kept, rule);
-        else if (json_has_text(json_at(rule, "vms"), uuid))
+        else if (json_list_contains(json_at(rule, "vms"), uuid))
             *ret_rest = name + strlen(MODEL_BACK_OFF);
     }
     json_object_set_new(doc, "rules", kept);
@@ -79,7 +79,7 @@ static int add_refusals(const struct cli *cli, const json_t *snapshot, const str
                                 vm->id, "to", to, "copy_storage", true);
     if (vm->state == VM_STOPPED)
         json_object_set_new(request, "parameters", json_pack("{s:s}", "mode", "offline"));
-    if (preview_with_snapshot(cli, snapshot, request, &preview, err) < 0)
+    if (preview_fetch_with_snapshot(cli, snapshot, request, &preview, err) < 0)
         return -(int)err->code;
     JSON_EACH (one, json_object_get(preview, "refused")) {
         struct fit_refusal why = {0};
@@ -94,7 +94,7 @@ static int add_refusals(const struct cli *cli, const json_t *snapshot, const str
     return 0;
 }
 
-/* During a backup, a remedy such as copying or flattening a disk could damage the backup. */
+/* Keeps only the findings about running jobs, as other remedies could damage a running backup. */
 static void keep_only_jobs(json_t *findings)
 {
     for (size_t i = json_array_size(findings); i-- > 0;) {

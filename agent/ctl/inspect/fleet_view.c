@@ -64,7 +64,7 @@ static const struct table_column host_columns[] = {
 
 /* ---- VMs ---- */
 
-/* A local hold and a backup are blockers of the VM, and are not part of hold_until. */
+/* Formats the end of the VM's hold for the table, including a local hold or a backup. */
 static char *held_cell(const json_t *vm)
 {
     JSON_EACH (item, json_at(vm, "blockers")) {
@@ -157,13 +157,13 @@ void fleet_print(FILE *to, const struct fleet_view *view, const json_t *list,
     _cleanup_(freep) struct ranked *items = ranked(view, list, order);
     struct table *t = table_new(view->columns, view->n, wide);
     for (size_t i = 0; i < json_array_size(list) && i < most; i++)
-        table_add(t, items[i].item);
+        table_add_row(t, items[i].item);
     table_print(t, to);
 }
 
 void fleet_print_item(FILE *to, const struct fleet_view *view, const json_t *item)
 {
-    table_show_one(to, view->columns, view->n, item);
+    table_print_details(to, view->columns, view->n, item);
 }
 
 void fleet_print_names(FILE *to, const json_t *list)

@@ -11,7 +11,7 @@
 #define MOVES_LINES 5
 #define WAITING_LINES 3
 #define MANAGED_NAMES 6
-#define IDLE_BYTES 120 /* of one policy's outcome */
+#define IDLE_BYTES 120 /* maximum length shown of one policy's outcome */
 
 /* "3 up, 1 offline" */
 static char *counts_text(const json_t *counts)
@@ -206,7 +206,7 @@ static void print_managed(FILE *to, const json_t *status)
         fputc('\n', to);
 }
 
-/* If the leader has joined the outcomes of several policies, each gets a line of its own. */
+/* Prints why no plan is running, with one line for each policy if there are several. */
 static void print_idle(FILE *to, const json_t *status)
 {
     const json_t *policies = json_at(status, "policies");

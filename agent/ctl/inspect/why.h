@@ -1,4 +1,4 @@
-/* why.h - the parts of skein why. Each part puts the decisive reason first. */
+/* why.h - helpers shared by the parts of skein why, which print the main reason first. */
 #ifndef SKEIN_AGENT_CTL_INSPECT_WHY_H
 #define SKEIN_AGENT_CTL_INSPECT_WHY_H
 
@@ -13,28 +13,29 @@ struct why {
     const struct cli *cli;
     json_t *status, *policies; /* owned: GET /v1/status and GET /v1/policies */
     json_t *lines;             /* owned */
-    char *command;             /* owned; the next step, or NULL */
+    char *command;             /* owned; the command that is suggested to the user, or NULL */
 };
 
 /* Adds a line to the output, unless the line limit has been reached. */
 void why_add_line(struct why *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* The measured load of an item of GET /v1/hosts, as a phrase. */
+/* Formats the measured load of a host, which is an item of GET /v1/hosts. */
 void why_format_load(const json_t *host, char ret[WHY_LOAD_SIZE]);
 /* Suggests a command. Only the first suggestion is kept, because it matches the main reason. */
-void why_suggest(struct why *w, const char *command);
+void why_suggest_command(struct why *w, const char *command);
 /* Adds the health findings about this name, and suggests the command of the first remedy. */
 void why_add_findings(struct why *w, const char *about);
-/* Adds "SUBJECT: MESSAGE (possible if: RELAX)", and suggests a command that lifts the refusal. */
+/* Adds a line with the refusal and its remedy, and suggests the command that lifts the refusal. */
 void why_add_refusal(struct why *w, const char *subject, const json_t *refusal);
 /* Adds a line if the cluster is frozen or the policies are paused, and returns true if so. */
 bool why_add_freeze_or_pause(struct why *w);
-/* Does the policy propose plans? policy is an item of w->policies. */
+/* Returns true if the policy, an item of w->policies, is being evaluated. */
 bool why_policy_is_on(const json_t *policy);
-/* The newest successful record of the history with this event; a new reference, or NULL. */
-json_t *why_last_event(const struct why *w, const char *key, const char *id, const char *event);
+/* Returns a new reference to the newest successful history record of this event, or NULL. */
+json_t *why_find_last_event(const struct why *w, const char *key, const char *id,
+                            const char *event);
 
-/* destination may be NULL. */
-int why_vm(struct why *w, const char *uuid, const char *destination, struct err *err);
-int why_host(struct why *w, const char *name, struct err *err);
+/* Explains the VM's placement, or why it does not move to `destination` if that is not NULL. */
+int why_explain_vm(struct why *w, const char *uuid, const char *destination, struct err *err);
+int why_explain_host(struct why *w, const char *name, struct err *err);
 
 #endif

@@ -3,7 +3,7 @@
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/policy/policy_values.h"
 
-#define BLOCKED_NAMED 3 /* VMs that keep a drain from finishing */
+#define BLOCKED_NAMED 3 /* maximum number of VMs named as blocking a drain */
 
 static void say_order(struct why *w, const char *name, const json_t *order)
 {
@@ -14,17 +14,17 @@ static void say_order(struct why *w, const char *name, const json_t *order)
     if (plan != NULL) {
         why_add_line(w, "Plan %s, which moves its VMs, is %s.", text_of(plan, "id"),
                      text_of(plan, "state"));
-        why_suggest(w, SHELL("skein why %s", text_of(plan, "id")));
+        why_suggest_command(w, SHELL("skein why %s", text_of(plan, "id")));
     }
     JSON_EACH_AT (i, blocked, json_at(order, "blocked"))
         if (i < BLOCKED_NAMED)
             why_add_refusal(w, text_of(blocked, "vm"), blocked);
     if (json_array_size(json_at(order, "blocked")) > 0)
-        why_suggest(w, SHELL("skein drain --dry-run %s", name));
-    why_suggest(w, SHELL("skein restore %s", name));
+        why_suggest_command(w, SHELL("skein drain --dry-run %s", name));
+    why_suggest_command(w, SHELL("skein restore %s", name));
 }
 
-/* The VMs that a drain has moved, and that have not returned since the restore. */
+/* Prints the VMs that were drained off the host and have not returned since its restore. */
 static void say_away(struct why *w, const json_t *order)
 {
     const json_t *away = json_at(order, "away"), *first = json_array_get(away, 0);
@@ -32,11 +32,11 @@ static void say_away(struct why *w, const json_t *order)
         return;
     why_add_line(w, "%s has restored it. Drained VMs that are due to return: %zu, such as %s.",
                  text_of(order, "person"), json_array_size(away), text_of(first, "vm"));
-    why_suggest(w,
-                SHELL("skein why %s", shell_vm_arg(text_at(first, "vm"), text_at(first, "uuid"))));
+    why_suggest_command(
+        w, SHELL("skein why %s", shell_vm_arg(text_at(first, "vm"), text_at(first, "uuid"))));
 }
 
-/* Returns the number of policies that are on and can put hosts into standby. */
+/* Prints the outcome of each active consolidation policy, and returns their number. */
 static int say_power_policies(struct why *w, const char *name)
 {
     json_t *policies = json_at(w->policies, "policies");
@@ -55,7 +55,7 @@ static int say_power_policies(struct why *w, const char *name)
     return n;
 }
 
-/* Returns true if the host stays awake whatever the load is. */
+/* Prints why the host can never enter standby, and returns false if there is no such reason. */
 static bool say_obstacle(struct why *w, const struct model_host *host)
 {
     switch (standby_find_obstacle(host)) {
@@ -70,8 +70,8 @@ static bool say_obstacle(struct why *w, const struct model_host *host)
     case STANDBY_UNTESTED:
         why_add_line(
             w, "It is awake because it has not passed a wake test, which needs an empty host.");
-        why_suggest(w, host->n_vms > 0 ? SHELL("skein drain %s", host->name)
-                                       : SHELL("skein host drill %s", host->name));
+        why_suggest_command(w, host->n_vms > 0 ? SHELL("skein drain %s", host->name)
+                                               : SHELL("skein host drill %s", host->name));
         return true;
     case STANDBY_POSSIBLE:
     case STANDBY_OUT_OF_SERVICE:
@@ -87,24 +87,24 @@ static void say_awake(struct why *w, const char *name)
     int host = m != NULL ? model_find_host(m, name) : MODEL_NONE, asleep = 0;
     if (host == MODEL_NONE || say_obstacle(w, &m->hosts[host]))
         return;
-    _cleanup_json_ json_t *woken = why_last_event(w, "host", name, "wake");
+    _cleanup_json_ json_t *woken = why_find_last_event(w, "host", name, "wake");
     if (woken != NULL)
         why_add_line(w, "It was woken at %.19sZ: %s", text_of(woken, "at"),
                      text_of(woken, "reason"));
     if (!why_add_freeze_or_pause(w) && say_power_policies(w, name) == 0) {
         why_add_line(w, "It is awake because no policy that saves power is on.");
-        why_suggest(w, "skein policy auto night_consolidation");
+        why_suggest_command(w, "skein policy auto night_consolidation");
     }
     for (int h = 0; h < m->n_hosts; h++)
         asleep += m->hosts[h].state == HOST_STANDBY;
     why_add_line(w, "The present load allows at most %d of the %d hosts in standby, and %d %s.",
-                 standby_bound(m, QUANTITY_UNKNOWN), m->n_hosts, asleep,
+                 standby_compute_max_hosts(m, QUANTITY_UNKNOWN), m->n_hosts, asleep,
                  asleep == 1 ? "is" : "are");
     if (m->hosts[host].n_vms == 0)
-        why_suggest(w, SHELL("skein host standby %s", name));
+        why_suggest_command(w, SHELL("skein host standby %s", name));
 }
 
-int why_host(struct why *w, const char *name, struct err *err)
+int why_explain_host(struct why *w, const char *name, struct err *err)
 {
     _cleanup_json_ json_t *hosts = NULL, *orders = NULL;
     char load[WHY_LOAD_SIZE];
@@ -115,12 +115,12 @@ int why_host(struct why *w, const char *name, struct err *err)
     const json_t *order = json_find(json_at(orders, "hosts"), "host", name);
     const char *state = text_or(host, "state", "unknown");
     if (strcmp(state, "standby") == 0) {
-        _cleanup_json_ json_t *slept = why_last_event(w, "host", name, "standby");
+        _cleanup_json_ json_t *slept = why_find_last_event(w, "host", name, "standby");
         why_add_line(w, "%s is in standby.", name);
         if (slept != NULL)
             why_add_line(w, "It entered standby at %.19sZ: %s", text_of(slept, "at"),
                          text_of(slept, "reason"));
-        why_suggest(w, SHELL("skein host wake %s", name));
+        why_suggest_command(w, SHELL("skein host wake %s", name));
         return 0;
     }
 
@@ -138,6 +138,6 @@ int why_host(struct why *w, const char *name, struct err *err)
         say_order(w, name, order);
     else if (strcmp(state, "up") == 0)
         say_awake(w, name);
-    why_suggest(w, SHELL("skein host show %s", name));
+    why_suggest_command(w, SHELL("skein host show %s", name));
     return 0;
 }

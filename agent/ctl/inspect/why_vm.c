@@ -1,19 +1,19 @@
-/* why_vm.c - why a VM moved, and why it does not move now. */
+/* why_vm.c - explains why a VM moved, and why it does not move now. */
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/core/model/storage_rule.h"
 
-#define HOSTS_NAMED 2 /* refusals of single hosts */
+#define HOSTS_NAMED 2 /* maximum number of hosts whose refusal is shown */
 
 struct subject {
     const json_t *vm;
     const char *name, *uuid;
-    const char *argument;    /* for commands */
+    const char *argument;    /* how suggested commands refer to the VM */
     const char *destination; /* or NULL */
-    const json_t *holds;     /* of all VMs */
+    const json_t *holds;     /* the holds of all VMs */
 };
 
-/* The leader is the author of the plans that restart VMs after a failure or a shutdown. */
+/* Returns true if the leader requested this start, after a failure or a cluster shutdown. */
 static bool is_restart(const json_t *start)
 {
     return has_text(start, "person", "planner");
@@ -21,8 +21,8 @@ static bool is_restart(const json_t *start)
 
 static void say_place(struct why *w, const struct subject *s)
 {
-    _cleanup_json_ json_t *moved = why_last_event(w, "vm", s->uuid, "migrate");
-    _cleanup_json_ json_t *started = why_last_event(w, "vm", s->uuid, "start");
+    _cleanup_json_ json_t *moved = why_find_last_event(w, "vm", s->uuid, "migrate");
+    _cleanup_json_ json_t *started = why_find_last_event(w, "vm", s->uuid, "start");
     const char *state = text_or(s->vm, "availability", text_or(s->vm, "state", "unknown"));
     _cleanup_json_ json_t *hosts = NULL;
     struct err ignored; /* the load is then shown as unknown */
@@ -45,7 +45,7 @@ static void say_place(struct why *w, const struct subject *s)
 static void say_outage(struct why *w, const struct subject *s)
 {
     _cleanup_json_ json_t *ha = NULL;
-    struct err ignored; /* the findings alone are then shown */
+    struct err ignored; /* on failure, only the findings are shown */
     cli_call(w->cli, "/v1/ha", NULL, &ha, &ignored);
     const json_t *vm = json_find(json_at(ha, "vms"), "uuid", s->uuid);
     if (text_at(vm, "waiting") != NULL)
@@ -54,7 +54,7 @@ static void say_outage(struct why *w, const struct subject *s)
         why_add_line(w, "High availability does not restart it, because %s.",
                      text_at(vm, "obstacle.reason"));
     why_add_findings(w, text_of(s->vm, "host"));
-    why_suggest(w, "skein ha status");
+    why_suggest_command(w, "skein ha status");
 }
 
 /* Returns a new reference to the record of the host that the VM returns to after a drain, or NULL.
@@ -70,7 +70,7 @@ static json_t *find_home(const struct why *w, const char *uuid)
     return NULL;
 }
 
-/* The VM's action in this plan; a new reference, or NULL. */
+/* Returns a new reference to the VM's action in the plan, or NULL. */
 static json_t *action_in(const struct why *w, const char *id, const char *uuid)
 {
     _cleanup_json_ json_t *plan = NULL;
@@ -83,7 +83,7 @@ static json_t *action_in(const struct why *w, const char *id, const char *uuid)
     return json_incref(action);
 }
 
-/* Returns true if the VM is part of a plan that has not ended. */
+/* Prints the open plan that moves the VM, and returns false if there is none. */
 static bool say_plan(struct why *w, const struct subject *s)
 {
     static const char *const lists[] = {"running", "waiting"};
@@ -94,22 +94,22 @@ static bool say_plan(struct why *w, const struct subject *s)
             if (action == NULL)
                 continue;
             const char *reason = text_or(action, "reason", text_of(plan, "reason"));
-            if (strstr(reason, "is the requested destination") != NULL) /* the plan says by whom */
+            if (strstr(reason, "is the requested destination") != NULL) /* use the plan's reason */
                 reason = text_or(plan, "reason", reason);
             why_add_line(w, "Plan %s (%s) moves it to %s: %s", id, text_of(plan, "state"),
                          text_to(action, "?"), reason);
             if (json_array_size(json_at(w->status, "freezes")) > 0)
                 why_add_freeze_or_pause(w);
             if (strcmp(lists[k], "waiting") == 0)
-                why_suggest(w, SHELL("skein plan approve %s", id));
-            why_suggest(w, SHELL("skein why %s", id));
+                why_suggest_command(w, SHELL("skein plan approve %s", id));
+            why_suggest_command(w, SHELL("skein why %s", id));
             return true;
         }
     }
     return false;
 }
 
-/* Skips cooldowns, because each policy reports its own cooldown when that is relevant. */
+/* Prints the VM's holds other than cooldowns, and returns true if there are any. */
 static bool say_holds(struct why *w, const struct subject *s)
 {
     bool held = false;
@@ -122,7 +122,7 @@ static bool say_holds(struct why *w, const struct subject *s)
                      text_or(hold, "until", "the backup ends"), reason[0] != '\0' ? ": " : "",
                      reason);
         if (strcmp(source, "backup") != 0)
-            why_suggest(w, SHELL("skein vm release %s", s->argument));
+            why_suggest_command(w, SHELL("skein vm release %s", s->argument));
     }
     return held;
 }
@@ -137,7 +137,7 @@ static bool is_about_waiting(const json_t *refusal)
 static bool say_local_disk(struct why *w, const struct subject *s, bool is_return)
 {
     _cleanup_json_ json_t *snapshot = NULL;
-    struct err ignored; /* the setting then counts as its default */
+    struct err ignored; /* on failure, the default setting is assumed */
     const char *tag = json_string_value(json_object_get(json_at(s->vm, "tags"), STORAGE_LOCAL_KEY));
     cli_call(w->cli, "/v1/snapshot?fields=storage_local", NULL, &snapshot, &ignored);
     enum storage_local rule =
@@ -145,13 +145,13 @@ static bool say_local_disk(struct why *w, const struct subject *s, bool is_retur
     if (rule == STORAGE_LOCAL_ALWAYS || (rule == STORAGE_LOCAL_DRAIN && is_return))
         return true;
     why_add_line(w, "It has a local disk, and %s " STORAGE_LOCAL_KEY " is %s, so %s.",
-                 tag != NULL ? "its tag" : "the setting", storage_local_name(rule),
+                 tag != NULL ? "its tag" : "the setting", storage_local_to_string(rule),
                  rule == STORAGE_LOCAL_DRAIN ? "only a drain or a critically hot host moves it"
                                              : "no drain or policy moves it");
     why_add_line(w, "To move it once, run: %s",
                  SHELL("skein migrate --copy-storage %s", s->argument));
-    why_suggest(w, SHELL("skein vm tag %s " STORAGE_LOCAL_KEY "=%s", s->argument,
-                         rule == STORAGE_LOCAL_DRAIN ? "always" : "drain"));
+    why_suggest_command(w, SHELL("skein vm tag %s " STORAGE_LOCAL_KEY "=%s", s->argument,
+                                 rule == STORAGE_LOCAL_DRAIN ? "always" : "drain"));
     return false;
 }
 
@@ -159,12 +159,13 @@ static void say_refusal(struct why *w, const struct subject *s, const json_t *pl
 {
     _cleanup_(freep) char *subject = xasprintf("Not to %s", text_of(place, "host"));
     if (has_text(place, "code", "NO_DISK_LOCK"))
-        why_suggest(w, SHELL("skein vm tag %s " STORAGE_UNLOCKED_KEY "=allow", s->argument));
+        why_suggest_command(w,
+                            SHELL("skein vm tag %s " STORAGE_UNLOCKED_KEY "=allow", s->argument));
     why_add_refusal(w, subject, place);
 }
 
-/* Returns the number of hosts that could take the VM if holds are ignored, or a negative error.
- * is_return: the destination is the host that a drain has moved the VM from. */
+/* Prints why hosts refuse the VM. Returns how many hosts accept it, ignoring holds, or an error.
+ * is_return is true if the destination is the host from which a drain moved the VM. */
 static int say_hosts(struct why *w, const struct subject *s, bool is_return, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL, *refusals = json_array();
@@ -183,7 +184,8 @@ static int say_hosts(struct why *w, const struct subject *s, bool is_return, str
             json_array_append(refusals, place);
     }
     if (asked == 0 && s->destination != NULL)
-        return err_set(err, ERR_NOT_FOUND, "\"%.64s\" is no other host; try: skein host list",
+        return err_set(err, ERR_NOT_FOUND,
+                       "\"%.64s\" is not a possible destination; try: skein host list",
                        s->destination);
     if (possible > 0)
         return possible;
@@ -194,8 +196,8 @@ static int say_hosts(struct why *w, const struct subject *s, bool is_return, str
     for (size_t i = 0; i < MIN(json_array_size(refusals), (size_t)HOSTS_NAMED); i++)
         say_refusal(w, s, json_array_get(refusals, i));
     if (json_array_size(refusals) > 0)
-        why_suggest(w, SHELL("skein doctor %s %s", s->argument,
-                             text_of(json_array_get(refusals, 0), "host")));
+        why_suggest_command(w, SHELL("skein doctor %s %s", s->argument,
+                                     text_of(json_array_get(refusals, 0), "host")));
     return 0;
 }
 
@@ -209,11 +211,11 @@ static int say_return(struct why *w, struct subject s, const json_t *home, struc
     int possible = say_hosts(w, &s, true, err);
     if (possible > 0 && !held)
         why_add_line(w, "Nothing prevents the return, and the leader will propose a plan for it.");
-    why_suggest(w, "skein plan list");
+    why_suggest_command(w, "skein plan list");
     return MIN(possible, 0);
 }
 
-/* A policy that enforces rules is always triggered, so also match its nothing-to-do outcomes. */
+/* Returns true if a policy's outcome means that the policy has nothing to do. */
 static bool is_idle(const char *outcome)
 {
     return strstr(outcome, "not triggered") == outcome ||
@@ -228,18 +230,18 @@ static void say_cooldown(struct why *w, const struct subject *s)
         if (!has_text(hold, "uuid", s->uuid) || !has_text(hold, "source", "cooldown"))
             continue;
         why_add_line(w, "Its own cooldown ends by %.19sZ.", text_of(hold, "until"));
-        why_suggest(w, SHELL("skein vm release %s", s->argument));
+        why_suggest_command(w, SHELL("skein vm release %s", s->argument));
     }
 }
 
-/* What each policy does with the VM. Idle policies come last. */
+/* Prints each policy's decision about the VM. Idle policies come last. */
 static int say_policies(struct why *w, const struct subject *s, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
     bool names_cooldown = false;
     if (json_array_size(json_at(w->status, "policies")) == 0) {
         why_add_line(w, "It does not move, because no policy is on.");
-        why_suggest(w, "skein policy list");
+        why_suggest_command(w, "skein policy list");
         return 0;
     }
     if (policy_explain_vm(w->cli, s->uuid, s->destination, &doc, err) < 0)
@@ -269,7 +271,7 @@ static int say_policies(struct why *w, const struct subject *s, struct err *err)
     return 0;
 }
 
-int why_vm(struct why *w, const char *uuid, const char *destination, struct err *err)
+int why_explain_vm(struct why *w, const char *uuid, const char *destination, struct err *err)
 {
     _cleanup_json_ json_t *vms = NULL, *holds = NULL;
     if (cli_call(w->cli, "/v1/vms", NULL, &vms, err) < 0 ||
@@ -295,7 +297,7 @@ int why_vm(struct why *w, const char *uuid, const char *destination, struct err 
         else
             why_add_line(w, "To move its definition, run: %s",
                          SHELL("skein migrate --mode offline %s", s.argument));
-        why_suggest(w, SHELL("skein vm start %s", s.argument));
+        why_suggest_command(w, SHELL("skein vm start %s", s.argument));
         return 0;
     }
 
@@ -314,12 +316,12 @@ int why_vm(struct why *w, const char *uuid, const char *destination, struct err 
         return possible;
     bool stopped = say_holds(w, &s);
     if (is_away)
-        why_suggest(w, SHELL("skein restore %s", home_name));
+        why_suggest_command(w, SHELL("skein restore %s", home_name));
     stopped = why_add_freeze_or_pause(w) || stopped;
     if (possible > 0 && !stopped && say_policies(w, &s, err) < 0)
         return -(int)err->code;
     if (destination != NULL)
-        why_suggest(w, SHELL("skein migrate %s %s", s.argument, destination));
-    why_suggest(w, SHELL("skein migrate %s", s.argument));
+        why_suggest_command(w, SHELL("skein migrate %s %s", s.argument, destination));
+    why_suggest_command(w, SHELL("skein migrate %s", s.argument));
     return 0;
 }

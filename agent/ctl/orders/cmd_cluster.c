@@ -12,8 +12,8 @@
 #include "proto/canon.h"
 
 #define POLL_US 300000
-#define TIMEOUT_MAX_S 2700 /* the maximum that the voters accept */
-#define GRACE_MS 15000     /* for the leader's last step after the timeout */
+#define TIMEOUT_MAX_S 2700 /* the longest timeout that the voters accept */
+#define GRACE_MS 15000     /* extra wait after the timeout, for the leader's last step */
 #define NAMES_SHOWN 10
 
 struct power_args {
@@ -24,11 +24,11 @@ struct power_args {
 
 /* ---- waiting ---- */
 
-/* Returns 1 if the wait is over. Otherwise it adds the names that are still awaited to pending. */
+/* Returns 1 if the wait is over. Otherwise adds the awaited hosts or VMs to `pending`. */
 typedef int poll_function(const struct cli *cli, const json_t *vms, json_t *pending,
                           struct err *err);
 
-/* An error may only mean that an election is in progress, so keep polling until the deadline. */
+/* Polls until the wait is over or the deadline passes. Retries errors, as during an election. */
 static int wait_for(const struct cli *cli, poll_function *poll, const json_t *vms, const char *what,
                     msec deadline, struct err *err)
 {
@@ -86,7 +86,7 @@ static int poll_stopped(const struct cli *cli, const json_t *unused _unused_, js
     return 0;
 }
 
-/* Only the hosts of the stopped VMs are awaited, because other hosts may be off on purpose. */
+/* Polls the hosts of the stopped VMs until they are up. Other hosts may be off on purpose. */
 static int poll_hosts(const struct cli *cli, const json_t *vms, json_t *pending, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
@@ -96,14 +96,14 @@ static int poll_hosts(const struct cli *cli, const json_t *vms, json_t *pending,
         const char *name = text_of(json_array_get(vms, i), "host");
         const json_t *host = json_find(json_at(doc, "hosts"), "name", name);
         bool is_up = flag_at(host, "hypervisor_ok") && flag_at(host, "alive");
-        if (!is_up && !json_has_text(pending, name))
+        if (!is_up && !json_list_contains(pending, name))
             json_array_append_new(pending, json_string(name));
     }
     return json_array_size(pending) == 0;
 }
 
-/* After a cancelled shutdown, a running guest may still obey the request to shut down. The leader
- * lists such a VM until it has stopped and started, or until the shutdown's timeout has passed. */
+/* Polls until all VMs run. After a cancelled shutdown, a running guest may still shut down, so it
+ * stays pending until it has restarted or the shutdown's timeout has passed. */
 static int poll_started(const struct cli *cli, const json_t *vms, json_t *pending, struct err *err)
 {
     _cleanup_json_ json_t *cluster = NULL, *doc = NULL, *running = json_object();

@@ -5,12 +5,12 @@
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
-#define FILE_BYTES_MAX (64u << 20) /* the maximum that the voters accept */
-#define PART_BYTES (96u << 10)     /* fits into a signed command, together with 1,000 host names */
+#define FILE_BYTES_MAX (64u << 20) /* the largest backup that the voters accept */
+#define PART_BYTES (96u << 10) /* one upload part; fits a signed command with 1,000 host names */
 
 static void describe(const json_t *file, FILE *to)
 {
-    _cleanup_json_ json_t *header = text_tidy_copy(json_at(file, "backup"));
+    _cleanup_json_ json_t *header = text_sanitize_json_copy(json_at(file, "backup"));
     const json_t *contents = json_at(header, "contents"), *orders = json_at(contents, "orders");
     fprintf(to, "Cluster:            %s\nTaken:              %s on %s\n",
             text_of(header, "cluster"), text_of(header, "taken_at"), text_of(header, "host"));
@@ -30,7 +30,7 @@ static void describe(const json_t *file, FILE *to)
 
 static void list_host_files(const json_t *file)
 {
-    _cleanup_json_ json_t *files = text_tidy_copy(json_at(file, "backup.host_files"));
+    _cleanup_json_ json_t *files = text_sanitize_json_copy(json_at(file, "backup.host_files"));
     puts("\nThe backup does not contain these directories, so back them up too:");
     JSON_EACH (f, files)
         printf("  %-17s %s: %s\n", text_of(f, "path"), text_of(f, "where"), text_of(f, "content"));

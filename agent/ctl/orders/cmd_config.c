@@ -34,7 +34,7 @@ static const struct table_column columns[] = {
 
 static void print_settings(const json_t *doc)
 {
-    table_show(stdout, columns, ARRAY_SIZE(columns), json_at(doc, "settings"), false);
+    table_print_all(stdout, columns, ARRAY_SIZE(columns), json_at(doc, "settings"), false);
     JSON_EACH_AT (i, one, json_object_get(doc, "differences"))
         printf("%swarning: %s is \"%s\" on %s, but \"%s\" on the leader %s\n", i == 0 ? "\n" : "",
                text_or(one, "key", "?"), text_or(one, "value", "?"), text_or(one, "host", "?"),
@@ -227,7 +227,7 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
         return err_set(err, ERR_UNAVAILABLE,
                        "nothing was changed, because the test notification failed; correct the "
                        "receiver, or store it anyway with --no-test");
-    if ((rc = sign_send(cli, "/v1/config", envelope, &answer, err)) < 0)
+    if ((rc = sign_send_command(cli, "/v1/config", envelope, &answer, err)) < 0)
         return rc;
     if (cli->format == CLI_JSON) {
         json_object_set(answer, "receivers", json_object_get(tested, "receivers"));
@@ -266,7 +266,7 @@ static int normalise_value(const char *key, char **value, struct err *err)
     return 0;
 }
 
-/* A dry run prints the values, so it does not read a secret from standard input. */
+/* Adds a setting to `values`. The value "-" is read from standard input, except in a dry run. */
 static int put_value(json_t *values, const char *key, const char *text, bool dry_run,
                      struct err *err)
 {

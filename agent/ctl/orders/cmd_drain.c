@@ -64,7 +64,8 @@ static int find_hosts(const struct cli *cli, const struct drain_args *a, json_t 
         return rc;
     JSON_EACH (host, json_object_get(*ret_doc, "hosts")) {
         const char *name = text_at(host, "name");
-        if (name == NULL || !failure_domain_within(text_or(host, "failure_domain", ""), a->domain))
+        if (name == NULL ||
+            !failure_domain_is_within(text_or(host, "failure_domain", ""), a->domain))
             continue;
         if (ret->n == HOST_ORDER_MAX)
             return err_set(
@@ -212,7 +213,7 @@ static int drain_list(const struct cli *cli, struct err *err)
         return 0;
     }
     text_tidy_json(&doc);
-    table_show(stdout, list_columns, ARRAY_SIZE(list_columns), json_at(doc, "hosts"), false);
+    table_print_all(stdout, list_columns, ARRAY_SIZE(list_columns), json_at(doc, "hosts"), false);
     _cleanup_json_ json_t *shut_off = shut_off_of_records(json_object_get(doc, "hosts"));
     shut_off_print(stdout, shut_off);
     return 0;

@@ -1,4 +1,4 @@
-/* skein host wake, skein host standby, and skein drill, which tests that a host can do both. */
+/* The commands skein host wake, skein host standby, and skein drill (the wake test). */
 #include <string.h>
 
 #include "agent/ctl/common/declare.h"

@@ -17,7 +17,7 @@
 
 /* ---- listing ---- */
 
-/* Prints the holds that the main table omits, which lists only holds that a user has signed. */
+/* Prints the holds from migrations and VM metadata. The main table lists only users' holds. */
 static void print_other_holds(const json_t *response)
 {
     _cleanup_json_ json_t *others = json_array();
@@ -39,7 +39,7 @@ static int list(const struct cli *cli, const char *path, const char *key, const 
         {"UNTIL", .path = "until", .absent = "?"},
         {"REASON", .path = "reason", .absent = "", .wrap = true},
     };
-    return listing_show(
+    return listing_print_all(
         cli, &(struct listing){path, key, columns, ARRAY_SIZE(columns), print_other_holds});
 }
 
@@ -51,7 +51,7 @@ static int say(const struct cli *cli, const json_t *answer, const char *what)
         cli_print_json(answer);
         return 0;
     }
-    _cleanup_json_ json_t *tidy = text_tidy_copy(answer);
+    _cleanup_json_ json_t *tidy = text_sanitize_json_copy(answer);
     printf("%s by %s", what, text_or(tidy, "person", "?"));
     if (text_at(tidy, "until") != NULL)
         printf(" until %s", text_at(tidy, "until"));
@@ -158,7 +158,7 @@ static json_t *timed(const char *type, const char *end, int64_t seconds)
                        : json_pack("{s:s}", "type", end);
 }
 
-/* seconds is 0 for a release. */
+/* Sets a hold in the VM's metadata on this host, or releases the hold if `seconds` is 0. */
 static int hold_locally(const struct cli *cli, int64_t seconds, const char *reason,
                         bool ignores_overlays)
 {

@@ -14,7 +14,7 @@
 
 #define SHORTFALL_LINES 10
 #define NAMED_HOSTS 10
-#define PENDING_POLLS 25 /* for the leader's check of newly protected VMs */
+#define PENDING_POLLS 25 /* how often to poll for the leader's check of newly protected VMs */
 #define PENDING_POLL_US 200000
 
 int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *err)
@@ -74,7 +74,7 @@ static void print_consent(const json_t *ha)
                text_at(ha, "consent.problem"));
 }
 
-/* Prints nothing for an empty list. */
+/* Prints the label and the hosts on one line, or nothing if the list is empty. */
 static void print_hosts_line(const char *label, const json_t *hosts)
 {
     if (json_array_size(hosts) == 0)
@@ -291,7 +291,7 @@ static int check_host(const struct cli *cli, const json_t *ha, const char *host,
 {
     if (host == NULL || json_array_size(json_object_get(ha, "hosts")) > 0)
         return 0;
-    return subject_require_host(cli, host, err);
+    return subject_check_host_exists(cli, host, err);
 }
 
 CLI_COMMAND(

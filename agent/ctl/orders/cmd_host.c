@@ -70,7 +70,7 @@ static void say_done(const struct cli *cli, const struct order *order, const jso
         cli_print_json(answer);
         return;
     }
-    _cleanup_json_ json_t *tidy = text_tidy_copy(answer);
+    _cleanup_json_ json_t *tidy = text_sanitize_json_copy(answer);
     for (int i = 0; i < cli->n_operands; i++)
         printf("%s is %s, by %s\n", cli->operands[i], order->done, text_or(tidy, "person", "?"));
 }
@@ -101,7 +101,7 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
         sign_post(cli, signer, json_incref(command), "/v1/maintenance", &answer, err) < 0)
         return -(int)err->code;
     bool follows = approval.enabled || wait->given;
-    _cleanup_json_ json_t *plans = follows ? NULL : restore_find_plans(cli, &hosts);
+    _cleanup_json_ json_t *plans = follows ? NULL : restore_find_return_plans(cli, &hosts);
     json_object_set(answer, "plans", plans);
     say_done(cli, &orders[3], answer);
     if (was_drained && !approval.enabled && cli->format != CLI_JSON) {

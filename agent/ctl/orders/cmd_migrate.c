@@ -111,7 +111,7 @@ static int losses_read(const char *list, struct migration_choice *c, struct err 
         return 0;
     _cleanup_json_ json_t *names = names_split(list, NAMES_WORDS);
     if (json_array_size(names) == 0)
-        json_array_append_new(names, json_string("")); /* the error then lists the choices */
+        json_array_append_new(names, json_string("")); /* an empty name triggers the error */
     JSON_EACH (name, names)
         if (inventory_accept(json_string_value(name), &c->accepted, err) < 0)
             return err_wrap(err, "--accept-loss");
@@ -158,12 +158,12 @@ static int post_request(const struct cli *cli, const struct signer *signer, json
     return again;
 }
 
-/* A hold stops only policies and drains, but the user may not know about it. */
+/* Warns that the user's migration overrides a hold on the VM. */
 static void warn_of_holds(const struct cli *cli, const json_t *vm)
 {
     _cleanup_json_ json_t *holds = NULL;
     cli_get(cli, "/v1/holds", &holds, &(struct err){0});
-    _cleanup_json_ json_t *rows = vm_holds_select(holds, text_of(vm, "uuid"));
+    _cleanup_json_ json_t *rows = vm_holds_filter_by_uuid(holds, text_of(vm, "uuid"));
     JSON_EACH (row, rows)
         if (has_text(row, "source", "user") || has_text(row, "source", "metadata"))
             fprintf(

@@ -49,7 +49,7 @@ static CLI_PLAIN_COMMAND(
     EXAMPLES("  skein order list\n"
              "  skein order list -o json | jq -r '.orders[].id'\n"))
 {
-    return listing_show(cli, &order_listing);
+    return listing_print_all(cli, &order_listing);
 }
 
 /* ---- add ---- */
@@ -58,7 +58,7 @@ struct order_args {
     struct sign_args sign;
     struct order_limits limits;
     const char *policy_file, *name, *classes;
-    struct policy_params typed; /* the texts of --param */
+    struct policy_params typed; /* the --param values as typed */
     const struct policy_params *params;
 };
 

@@ -70,7 +70,7 @@ static int choose_hosts(const struct cli *cli, const struct start_args *a, const
         const char *name = text_or(host, "name", ""), *state = text_or(host, "state", "unknown");
         if ((cli->n_operands > 0 && !texts_contain_n(cli->operands, cli->n_operands, name)) ||
             (a->domain != NULL &&
-             !failure_domain_within(text_or(host, "failure_domain", ""), a->domain)))
+             !failure_domain_is_within(text_or(host, "failure_domain", ""), a->domain)))
             continue;
         if (cli->n_operands > 0 || strcmp(state, "up") == 0 || strcmp(state, "cordoned") == 0 ||
             strcmp(state, "standby") == 0)
@@ -88,7 +88,7 @@ static int choose_hosts(const struct cli *cli, const struct start_args *a, const
                          "no hosts match this rolling update; try: skein hosts -o wide");
 }
 
-/* A VM may move between hosts during the update, so a named VM can be on any host. */
+/* Adds the fallbacks to the command. A named VM may be on any host, as VMs move in an update. */
 static int put_fallbacks(const struct cli *cli, const struct start_args *a, json_t *command,
                          struct err *err)
 {

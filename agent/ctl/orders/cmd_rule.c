@@ -19,7 +19,7 @@
 #include "proto/canon.h"
 
 #define SUSPEND_MAX_S (365 * 86400)
-#define STATE_TRIES 30 /* 100 ms apart; the leader checks a changed rule at its next tick */
+#define STATE_TRIES 30 /* polls, 100 ms apart, until the leader has checked a changed rule */
 
 /* ---- list ---- */
 
@@ -58,7 +58,7 @@ static char *about(const json_t *one)
     return b.data != NULL ? buf_take(&b) : xstrdup("-");
 }
 
-/* "must", or "off until TIME" */
+/* Formats the rule's mode for the table, such as "must" or "off until TIME". */
 static char *mode_cell(const json_t *one)
 {
     const char *mode = text_or(one, "mode", text_or(one, "rule.enforcement", "must"));
@@ -90,7 +90,7 @@ static CLI_PLAIN_COMMAND(
     EXAMPLES("  skein rule list\n"
              "  skein rule list -o json | jq '.rules[].rule'\n"))
 {
-    return listing_show(cli, &rule_listing);
+    return listing_print_all(cli, &rule_listing);
 }
 
 static CLI_PLAIN_COMMAND(cmd_rule_show,
@@ -99,10 +99,10 @@ static CLI_PLAIN_COMMAND(cmd_rule_show,
                          "Show a placement rule, whether it holds, and the VMs that violate it.\n",
                          EXAMPLES("  skein rule show db-apart\n"))
 {
-    return listing_show_one(cli, &rule_listing, "rule");
+    return listing_print_one(cli, &rule_listing, "rule");
 }
 
-/* After a change: warns if the rule is violated, selects nothing or blocks drains. */
+/* Warns if a rule that was just changed is violated, selects nothing or blocks drains. */
 static void warn_of_state(const struct cli *cli, const char *name)
 {
     for (int i = 0; i < STATE_TRIES; i++) {
@@ -151,7 +151,7 @@ static int set_vms(const struct cli *cli, json_t *rule, const char *text, struct
     return 0;
 }
 
-/* A selector accepts only one value per key, so "role=db,web" would match nothing. */
+/* Parses a tag selector. Refuses "role=db,web", because a selector takes one value per key. */
 static int set_tags(json_t *rule, const char *field, const char *option, const char *text,
                     struct err *err)
 {
@@ -285,7 +285,7 @@ static CLI_COMMAND(
         return cli_failed(err);
     json_object_set_new(rule, "enforcement", json_string(args.should ? "should" : "must"));
     json_t *command = json_pack("{s:s, s:o}", "type", "rule-add", "rule", rule);
-    shortfall_warn_for_rule(cli, rule);
+    ha_risk_warn_for_rule(cli, rule);
     if (args.dry_run) {
         rc = subject_check_hosts(cli, json_at(command, "rule.hosts"), err);
         if (rc == 0)
@@ -303,7 +303,7 @@ static CLI_COMMAND(
 
 /* ---- set ---- */
 
-/* A rule selects VMs and hosts either by name or by tag, so setting one form removes the other. */
+/* Applies the changes to the rule. A new selection by name replaces one by tag, and vice versa. */
 static void replace_members(json_t *rule, json_t *changes)
 {
     static const char *const excludes[][2] = {{"vms", "select"},
@@ -317,7 +317,7 @@ static void replace_members(json_t *rule, json_t *changes)
     json_object_update(rule, changes);
 }
 
-/* current is the rule's entry in GET /v1/rules. A suspension continues unless an option ends it. */
+/* Builds the "rule-set" command from the rule's current entry, keeping a suspension by default. */
 static json_t *set_command(const struct rule_args *a, const json_t *current, json_t *changes,
                            int64_t seconds)
 {
@@ -353,7 +353,7 @@ static int set_rule(const struct cli *cli, const struct rule_args *a, json_t *ch
                        name);
     json_t *command = set_command(a, current, changes, seconds);
     if (json_at(command, "suspend") == NULL)
-        shortfall_warn_for_rule(cli, json_at(command, "rule"));
+        ha_risk_warn_for_rule(cli, json_at(command, "rule"));
     if (sign_command(cli, &a->sign, command, "/v1/rules", &answer, err) < 0)
         return -(int)err->code;
     return cli_get(cli, "/v1/rules", ret, err);

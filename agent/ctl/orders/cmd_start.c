@@ -78,8 +78,8 @@ static int sign_tags(const struct cli *cli, const struct signer *signer, const c
                      "/v1/config", &answer, err);
 }
 
-/* Fills ret with the present value of each of these tags, or null. An earlier start of the same VM
- * may have signed them. */
+/* Stores the current value of each of the VM's `tags` in ret, or null if the tag is not set. The
+ * caller restores these values if the start fails. */
 static int read_present_tags(const struct cli *cli, const char *uuid, json_t *tags, json_t *ret,
                              struct err *err)
 {
@@ -95,12 +95,12 @@ static int read_present_tags(const struct cli *cli, const char *uuid, json_t *ta
     return 0;
 }
 
-/* Takes ownership of command. Sets the tags first, so placement rules apply from the VM's start. */
+/* Sets the VM's tags, so that rules apply to it, then requests the start. Consumes `command`. */
 static int request_start(const struct cli *cli, const struct signer *signer, json_t *command,
                          json_t *tags, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *owned = command, *before = json_object();
-    struct err ignored; /* if the undo fails, tags remain for a VM that does not exist */
+    struct err ignored; /* a failed undo only leaves unused tags behind */
     const char *uuid = text_of(command, "uuid");
     if (read_present_tags(cli, uuid, tags, before, err) < 0 ||
         sign_tags(cli, signer, uuid, tags, err) < 0)

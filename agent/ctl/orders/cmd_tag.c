@@ -88,7 +88,7 @@ static const struct table_column columns[] = {
     {"SOURCE", .cell = source_cell},
 };
 
-/* kind is "vm/", "host/" or "". */
+/* Prints the tags of the subjects, or all tags. `kind` is "vm/", "host/", or "" for both. */
 static int list_tags(const struct cli *cli, const char *kind, const json_t *subjects,
                      struct err *err)
 {
@@ -110,7 +110,7 @@ static int list_tags(const struct cli *cli, const char *kind, const json_t *subj
         cli_print_json(doc);
     } else {
         text_tidy_json(&list);
-        table_show(stdout, columns, ARRAY_SIZE(columns), list, false);
+        table_print_all(stdout, columns, ARRAY_SIZE(columns), list, false);
         if (n == 0)
             puts("no tags; to set one: skein tag HOST|VM KEY=VALUE");
     }
@@ -159,7 +159,7 @@ static bool find_gone(const json_t *rows, const char *kind, struct subject_ref *
     return false;
 }
 
-/* kind is "vm/", "host/" or "". */
+/* Resolves the operands to hosts and VMs. `kind` is "vm/", "host/", or "" for both. */
 static int find_subjects(const struct cli *cli, const char *kind, const json_t *rows,
                          json_t *subjects, struct err *err)
 {

@@ -79,7 +79,7 @@ static msec patience(const json_t *record)
     if (json_find(blocked, "code", fit_code_name(FIT_BACK_OFF)) != NULL)
         return INT64_MAX; /* its move has failed, and will be tried again */
     if (json_find(blocked, "code", fit_code_name(FIT_BACKUP)) != NULL)
-        return INT64_MAX; /* the backup may end before the timeout */
+        return INT64_MAX; /* wait for the backup until the timeout */
     size_t vms = json_array_size(json_object_get(record, "vms"));
     return json_array_size(blocked) >= vms ? BLOCKED_MS : IDLE_MS;
 }

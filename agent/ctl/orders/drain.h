@@ -27,16 +27,16 @@ struct drain_fallbacks {
 
 /* 0, or 2: wrong usage, said. */
 int drain_fallbacks_check(const struct cli *cli, struct drain_fallbacks *f);
-/* Finds the VMs that are named; they must be on these hosts, unless hosts is NULL. */
+/* Looks up the VMs that the fallback options name. If `hosts` is set, the VMs must be on them. */
 int drain_fallbacks_find(const struct cli *cli, const struct drain_hosts *hosts,
                          struct drain_fallbacks *f, struct err *err);
 void drain_fallbacks_done(struct drain_fallbacks *f);
 /* The VM's own in such a list; NULL: it has none. */
 const char *drain_fallback_of(const json_t *vms, const char *uuid);
 
-/* What the drain policy would plan: the outcome of planning_run_drain()
- * (planner/worker/plan/planning_priv.h). With include_shut_off, the shut-off VMs have destinations.
- * Names are not escaped. */
+/* Previews the drain policy's plan, and returns the result of planning_run_drain()
+ * (planner/worker/plan/planning_priv.h). If include_shut_off is set, shut-off VMs also get
+ * destinations. Names are not escaped for a terminal. */
 int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsigned concurrency,
                   const struct drain_fallbacks *fallbacks, bool include_shut_off, json_t **ret,
                   struct err *err);

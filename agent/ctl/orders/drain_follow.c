@@ -23,7 +23,7 @@ struct watch {
     struct plan_follower *follower; /* of it; owned */
     char *said;                     /* last line about the hosts; owned */
     msec idle_since;                /* mono; 0: something goes on */
-    msec backup_since;              /* mono; 0: the drain is not waiting for a backup */
+    msec backup_since;              /* monotonic start of the wait for a backup; 0: not waiting */
 };
 
 /* ---- what is seen in one look ---- */
@@ -35,7 +35,7 @@ struct seen {
     size_t bound;     /* of those VMs: may not be skipped */
     const char *plan; /* the oldest plan that has not ended: id ... */
     const char *state;
-    const char *backup; /* why one of the VMs waits for its backup; NULL: none does */
+    const char *backup; /* describes the backup that a VM waits for; NULL if none */
 };
 
 /* Is the drain done without this VM, if it cannot move? */
@@ -128,7 +128,7 @@ static bool needs_approval(const struct seen *s)
 static void say_seen(struct watch *w, const struct seen *s)
 {
     bool waits = needs_approval(s);
-    if (s->plan != NULL && !json_has_text(w->plans, s->plan))
+    if (s->plan != NULL && !json_list_contains(w->plans, s->plan))
         json_array_append_new(w->plans, json_string(s->plan));
     bool other = w->plan[0] != '\0' && (s->plan == NULL || strcmp(s->plan, w->plan) != 0);
     if (other) { /* the end of the one that ran */
@@ -171,7 +171,7 @@ static int name_backup(const struct seen *s, struct err *err)
     return err_wrap(err, "a backup has not finished (%s)", s->backup);
 }
 
-/* A backup ends by itself, so the command waits longer for it than for another obstacle. */
+/* Returns true while the drain should keep waiting for a backup, which gets a longer timeout. */
 static bool waits_for_backup(struct watch *w, const struct seen *s, msec limit, msec now)
 {
     if (s->backup == NULL || s->bound == 0) {
@@ -305,7 +305,7 @@ void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to)
         JSON_EACH (move, json_object_get(report, "moves")) {
             all++;
             moved += has_text(move, "state", "SUCCEEDED");
-            table_add(t, move);
+            table_add_row(t, move);
         }
     }
     table_print(t, to);

@@ -46,7 +46,7 @@ static void print_moving(FILE *to, const json_t *preview)
                 flag_at(vm, "arrives") ? ", and will then be migrated away again" : "");
 }
 
-/* The plan can also move the VMs of other hosts: to make room, or because those hosts drain too. */
+/* Counts the migrations off the drained hosts. The plan may also move VMs of other hosts. */
 static size_t count_own_moves(const json_t *preview)
 {
     size_t n = 0;
@@ -77,7 +77,7 @@ static void print_sum(FILE *to, const json_t *preview)
 
 void drain_print_preview(FILE *to, const json_t *raw, bool full)
 {
-    _cleanup_json_ json_t *preview = text_tidy_copy(raw);
+    _cleanup_json_ json_t *preview = text_sanitize_json_copy(raw);
     const json_t *moves = json_object_get(preview, "moves"),
                  *blocked = json_object_get(preview, "blocked");
     JSON_EACH (one, json_object_get(preview, "hosts"))
@@ -85,7 +85,7 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
                 number_at(one, "vms") == 1 ? "" : "s");
     print_moving(to, preview);
     if (full)
-        table_show(to, columns, ARRAY_SIZE(columns), moves, false);
+        table_print_all(to, columns, ARRAY_SIZE(columns), moves, false);
     plan_print_search_limit(to, preview, "");
     print_sum(to, preview);
     JSON_EACH (one, blocked)
@@ -94,6 +94,6 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
                 text_at(one, "relax") != NULL ? "; it could move if: " : "", text_of(one, "relax"),
                 text_or(one, "fallback", "wait"));
     shut_off_print(to, json_object_get(preview, "shut_off"));
-    shortfall_print(to, raw, "after this drain");
+    ha_risk_print_warnings(to, raw, "after this drain");
     fflush(to);
 }

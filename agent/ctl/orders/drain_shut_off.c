@@ -39,7 +39,7 @@ json_t *shut_off_of_records(const json_t *records)
 
 void shut_off_print(FILE *to, const json_t *list)
 {
-    _cleanup_json_ json_t *shown = text_tidy_copy(list);
+    _cleanup_json_ json_t *shown = text_sanitize_json_copy(list);
     size_t n = json_array_size(shown), unplanned = 0;
     if (n == 0)
         return;

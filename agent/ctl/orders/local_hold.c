@@ -10,9 +10,9 @@
 
 #define REASON_MAX 200
 #define ARGUMENTS_MAX 16
-#define NO_SUCH_PROGRAM 127 /* the exit status, see run_end() */
+#define NO_SUCH_PROGRAM 127 /* exit status if the program is missing */
 
-/* arguments ends with NULL. ret_out may be NULL. */
+/* Runs virsh with the NULL-terminated arguments. ret_out receives the output, and may be NULL. */
 static int virsh(const char *const arguments[], char **ret_out, struct err *err)
 {
     const char *uri = getenv("LIBVIRT_DEFAULT_URI");
@@ -42,14 +42,14 @@ static int read_definition(const char *vm, char **ret, struct err *err)
     return err_wrap(err, "cannot find VM %s on this host (skein vms shows its host)", vm);
 }
 
-/* Only a running domain has an id attribute, which is in the first line of its XML. */
+/* Returns true if the domain XML has an id attribute, which only a running domain has. */
 static bool is_running(const char *definition)
 {
     const char *id = strstr(definition, " id='");
     return id != NULL && id < strchrnul(definition, '\n');
 }
 
-/* scope is "--live" or "--config". element NULL removes the metadata. */
+/* Sets a metadata element, or removes it if element is NULL. scope is "--live" or "--config". */
 static int write_metadata(const char *vm, const char *uri, const char *scope, const char *element,
                           struct err *err)
 {
@@ -60,7 +60,7 @@ static int write_metadata(const char *vm, const char *uri, const char *scope, co
     return virsh(element != NULL ? set : remove, NULL, err);
 }
 
-/* The persistent definition gets the hold too, so that the hold survives a restart of the VM. */
+/* Writes the hold to the live and the persistent definition, so that it survives a VM restart. */
 static int write_hold(const char *vm, const char *element, struct err *err)
 {
     _cleanup_(freep) char *definition = NULL;
@@ -104,7 +104,7 @@ int local_hold_release(const char *vm, struct err *err)
     return write_hold(vm, NULL, err);
 }
 
-/* The highest number that libvirt has given to an image. Controllers have an index too. */
+/* Returns the highest "index" attribute among the disk <source> elements of the domain XML. */
 static unsigned long last_image_index(const char *definition)
 {
     static const char attribute[] = " index='";

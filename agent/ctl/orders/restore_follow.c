@@ -7,7 +7,7 @@
 #include "proto/canon.h"
 
 #define NO_PLAN_MS 30000 /* the leader plans every 5 s, so the remaining VMs cannot return now */
-#define PLANNED_MS 12000 /* the same, plus the leader's wait after a drain's plan has ended */
+#define PLANNED_MS 12000 /* wait for a plan, including the leader's delay after a drain */
 
 /* The end of each hold, by the VM's UUID; a new reference. A held VM does not migrate back. */
 static json_t *find_holds(const struct cli *cli)
@@ -111,7 +111,7 @@ static int find_plan(const struct cli *cli, const struct drain_hosts *hosts,
     return rc;
 }
 
-/* Returns true if the host has a plan, which is added to `plans`, or has no VM that can return. */
+/* Returns true if the host has a return plan (added to `plans`), or has no VM that can return. */
 static bool is_planned(const struct cli *cli, const char *host, const json_t *holds, json_t *plans)
 {
     const struct drain_hosts one = {&host, 1};
@@ -129,7 +129,7 @@ static bool is_planned(const struct cli *cli, const char *host, const json_t *ho
     return true;
 }
 
-json_t *restore_find_plans(const struct cli *cli, const struct drain_hosts *hosts)
+json_t *restore_find_return_plans(const struct cli *cli, const struct drain_hosts *hosts)
 {
     _cleanup_json_ json_t *holds = find_holds(cli);
     json_t *plans = json_array();

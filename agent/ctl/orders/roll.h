@@ -4,7 +4,7 @@
 
 #include "agent/ctl/common/cli.h"
 
-/* forecast: the preview of a request of the kind "roll". */
+/* Prints the forecast of a rolling update, which is the preview of a "roll" request. */
 void roll_print_forecast(FILE *to, const json_t *forecast);
 /* roll: as GET /v1/roll has it. */
 void roll_print(FILE *to, const json_t *roll);

@@ -108,7 +108,7 @@ void roll_print(FILE *to, const json_t *roll)
             text_or(roll, "program", "?"), text_or(roll, "person", "?"),
             text_or(roll, "expires_at", "?"), windows[0] != '\0' ? ", within " : "", windows,
             (long long)number_at(roll, "moves"));
-    table_show(to, host_columns, ARRAY_SIZE(host_columns), json_at(roll, "hosts"), false);
+    table_print_all(to, host_columns, ARRAY_SIZE(host_columns), json_at(roll, "hosts"), false);
     if (has_text(roll, "state", "stopped"))
         fputs("to retry: skein roll resume; to skip the host: skein roll resume --skip; to give "
               "up: skein roll cancel\n",

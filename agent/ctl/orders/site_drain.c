@@ -268,7 +268,7 @@ static void warn_of_settings(const struct cli *cli)
             fputs("warning: some hosts are in no site; see: skein hosts -o wide\n", stderr);
 }
 
-/* Requests the offline migrations of a forecast's "shut_off". With --wait, also waits for them. */
+/* Requests offline migrations for the forecast's shut-off VMs, and waits for them with --wait. */
 static int move_shut_off(const struct cli *cli, const struct signer *signer,
                          const struct sign_args *sign, const struct wait_args *wait, json_t *list,
                          FILE *to, struct err *err)

@@ -203,7 +203,7 @@ static void print_rows(FILE *to, const struct table_column *columns, size_t n, b
 
 void site_print(FILE *to, const json_t *doc)
 {
-    _cleanup_json_ json_t *safe = text_tidy_copy(doc);
+    _cleanup_json_ json_t *safe = text_sanitize_json_copy(doc);
     _cleanup_json_ json_t *moves = move_rows(safe), *blocked = blocked_rows(safe),
                           *sentences = summary(safe);
     print_rows(to, move_columns, ARRAY_SIZE(move_columns), is_report(safe), moves);
@@ -231,7 +231,7 @@ static void write_rows(FILE *to, const char *title, const struct table_column *c
         fputs("<tr>", to);
         for (size_t k = 0; k < n && (wide || !columns[k].wide); k++) {
             fputs(columns[k].right ? "<td class=\"n\">" : "<td>", to);
-            html_format(to, "<bdi>%s</bdi></td>", json_string_value(json_array_get(row, k)));
+            html_printf(to, "<bdi>%s</bdi></td>", json_string_value(json_array_get(row, k)));
         }
         fputs("</tr>\n", to);
     }
@@ -246,10 +246,10 @@ void site_write_page(FILE *to, const json_t *doc)
         xasprintf("%s for the move from %s to %s", is_report(doc) ? "Report" : "Forecast",
                   text_or(doc, "site", "?"), text_or(doc, "to_site", "?"));
     html_begin(to, title, ".n { text-align: right; white-space: nowrap }\n");
-    html_format(to, "<h1>%s</h1>\n<p><small>As of %s</small></p>\n<ul>\n", title,
+    html_printf(to, "<h1>%s</h1>\n<p><small>As of %s</small></p>\n<ul>\n", title,
                 text_or(doc, "at", "?"));
     JSON_EACH (sentence, sentences)
-        html_format(to, "<li>%s</li>\n", json_string_value(sentence));
+        html_printf(to, "<li>%s</li>\n", json_string_value(sentence));
     fputs("</ul>\n", to);
     write_rows(to, "VMs that cannot move", blocked_columns, ARRAY_SIZE(blocked_columns), false,
                blocked);

@@ -1,4 +1,4 @@
-/* skein vm holds, skein vm release. */
+/* skein vm holds and skein vm release: list and end the holds and cooldowns of VMs. */
 #include "agent/ctl/orders/vm_holds.h"
 
 #include "agent/ctl/common/cert_args.h"
@@ -18,7 +18,7 @@ static const struct table_column columns[] = {
     {"REASON", .path = "reason", .absent = "", .wrap = true},
 };
 
-json_t *vm_holds_select(const json_t *response, const char *uuid)
+json_t *vm_holds_filter_by_uuid(const json_t *response, const char *uuid)
 {
     json_t *rows = json_array();
     JSON_EACH (row, json_at(response, "all"))
@@ -29,7 +29,7 @@ json_t *vm_holds_select(const json_t *response, const char *uuid)
 
 void vm_holds_print(const json_t *rows)
 {
-    table_show(stdout, columns, ARRAY_SIZE(columns), rows, false);
+    table_print_all(stdout, columns, ARRAY_SIZE(columns), rows, false);
 }
 
 static void print_footer(const json_t *response)
@@ -50,11 +50,11 @@ CLI_PLAIN_COMMAND(
     "  backup     A backup or a local hold on the VM's host, which no plan overrides\n",
     EXAMPLES("  skein vm holds\n"))
 {
-    return listing_show(
+    return listing_print_all(
         cli, &(struct listing){"/v1/holds", "all", columns, ARRAY_SIZE(columns), print_footer});
 }
 
-/* The release must stay in effect until the longest cooldown would have ended. */
+/* Builds the "release-all" command, which lasts until the longest cooldown would have ended. */
 static json_t *release_command(const json_t *vm, const json_t *rows)
 {
     const json_t *cooldown = json_find(rows, "source", "cooldown");
@@ -74,7 +74,7 @@ int vm_holds_release(const struct cli *cli, const struct sign_args *sign, struct
         vm_find_in(vms, cli->operands[0], &vm, err) < 0 ||
         cli_get(cli, "/v1/holds", &holds, err) < 0)
         return cli_failed(err);
-    _cleanup_json_ json_t *rows = vm_holds_select(holds, text_of(vm, "uuid"));
+    _cleanup_json_ json_t *rows = vm_holds_filter_by_uuid(holds, text_of(vm, "uuid"));
     const json_t *backup = json_find(rows, "source", "backup");
     JSON_EACH (row, rows)
         if (strcmp(text_of(row, "source"), "backup") != 0)

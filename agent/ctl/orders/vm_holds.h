@@ -1,11 +1,11 @@
-/* vm_holds.h - all holds and cooldowns of VMs, whatever their source. */
+/* vm_holds.h - lists and releases the holds and cooldowns of VMs, whatever their origin. */
 #ifndef SKEIN_AGENT_CTL_ORDERS_VM_HOLDS_H
 #define SKEIN_AGENT_CTL_ORDERS_VM_HOLDS_H
 
 #include "agent/ctl/common/sign.h"
 
-/* The rows of "all" in a response of GET /v1/holds that belong to the VM; a new reference. */
-json_t *vm_holds_select(const json_t *response, const char *uuid);
+/* Returns a new list of the VM's holds from a response of GET /v1/holds. */
+json_t *vm_holds_filter_by_uuid(const json_t *response, const char *uuid);
 void vm_holds_print(const json_t *rows);
 
 /* Ends the holds and cooldowns of the VM that the first operand names. Returns the exit status. */

@@ -175,7 +175,7 @@ static char *uri_of(const char *template, const char *host)
 
 static void print_summary(const json_t *answer, const char *name)
 {
-    _cleanup_json_ json_t *tidy = text_tidy_copy(answer);
+    _cleanup_json_ json_t *tidy = text_sanitize_json_copy(answer);
     _cleanup_(freep) char *hosts = json_join(json_at(tidy, "hosts"), ", ");
     size_t n = json_array_size(json_at(tidy, "hosts"));
     int64_t seconds = number_at(tidy, "reserved_seconds");
@@ -240,8 +240,8 @@ static int manage_reservations(const struct cli *cli, const struct place_args *a
     return a->list ? reservations_command_list(cli) : reservations_command_release(cli, a->release);
 }
 
-/* Repeats the request while a policy with a standing order wakes the hosts that the VMs need. The
- * policy proposes its plan in its next evaluation. */
+/* Repeats the placement request while a policy automatically wakes the hosts that the VMs need. The
+ * wait includes the time until the policy's next evaluation. */
 static int ask_until_awake(const struct cli *cli, const json_t *request, json_t **ret,
                            struct err *err)
 {
@@ -255,7 +255,7 @@ static int ask_until_awake(const struct cli *cli, const json_t *request, json_t 
         const char *state = text_at(*ret, "wake.plan_state");
         if (text_is(state, "ONGOING"))
             patience = GRACE_S;
-        else if (state != NULL || !waits) /* a host that has just woken must report first */
+        else if (state != NULL || !waits) /* wait for a woken host's first report */
             patience = MIN(patience, (int)GRACE_S);
         if (patience <= 0)
             return 0;

@@ -39,7 +39,7 @@ CLI_COMMAND(
         limit > 0 ? xasprintf("/v1/plans?limit=%d", limit) : xstrdup("/v1/plans");
     const struct listing plans = {path, "plans", list_columns, ARRAY_SIZE(list_columns),
                                   warn_if_empty};
-    return listing_show(cli, &plans);
+    return listing_print_all(cli, &plans);
 }
 
 /* ---- show ---- */

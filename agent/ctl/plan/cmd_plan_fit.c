@@ -56,7 +56,7 @@ static int print_json(const struct headroom_ask *ask, const struct headroom_answ
                   "memory_mib", (json_int_t)ask->like->memory_mib, "fits", (json_int_t)r->fits,
                   "fits_anyhow", (json_int_t)r->fits_anyhow, "n_plus", (json_int_t)ask->n_plus,
                   "n_plus_holds", r->n_plus_holds, "hosts", hosts_json(ask->model, r));
-    return print_canonical(doc, err);
+    return print_canonical_json(doc, err);
 }
 
 static void print_text(const struct headroom_ask *ask, const struct headroom_answer *r)

@@ -73,7 +73,7 @@ static int show_result(const struct worker_result *r, bool json, struct err *err
     add_field(doc, "notes", r->notes);
     print_lines("policy", r->log);
     if (json)
-        return print_canonical(doc, err);
+        return print_canonical_json(doc, err);
     if ((rc = plan_doc_from_json(doc, &plan, err)) < 0)
         return rc;
     plan_print(stdout, plan);
@@ -87,7 +87,7 @@ static int make_by_policy(const struct plan_args *a, const char *snapshot, size_
                           struct err *err)
 {
     _cleanup_(worker_result_done) struct worker_result result = {0};
-    int rc = plan_args_run(a, snapshot, len, &result, err);
+    int rc = plan_args_run_policy(a, snapshot, len, &result, err);
     return rc < 0 ? rc : show_result(&result, a->json, err);
 }
 
@@ -138,7 +138,7 @@ static int find_sources(const struct model *m, const struct plan_names *names,
     for (int i = 0; i < domains->n; i++) {
         bool any = false;
         for (int h = 0; h < m->n_hosts; h++)
-            if (failure_domain_within(m->hosts[h].failure_domain, domains->items[i]))
+            if (failure_domain_is_within(m->hosts[h].failure_domain, domains->items[i]))
                 is_source[h] = any = true;
         if (!any)
             return err_set(err, ERR_NOT_FOUND, "no host is in failure domain \"%.64s\"",
@@ -150,7 +150,7 @@ static int find_sources(const struct model *m, const struct plan_names *names,
     return 0;
 }
 
-/* The plan's reason, such as "draining: hv1 hv2". */
+/* Formats the plan's reason, such as "draining: hv1 hv2". */
 static void write_reason(const struct plan_args *a, const char *lead, char ret[FIT_TEXT_MAX])
 {
     const struct plan_names *names = a->fail.n > 0 ? &a->fail : &a->drain;

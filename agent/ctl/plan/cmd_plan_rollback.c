@@ -56,8 +56,8 @@ static bool leaves_drained_site(const json_t *doc, const json_t *order)
     JSON_EACH (step, json_at(doc, "body.steps"))
         JSON_EACH (action, json_object_get(step, "actions"))
             if (text_is_move(action) && has_succeeded(doc, text_of(action, "id")) &&
-                json_has_text(json_at(order, "hosts"), text_at(action, "from")) &&
-                !json_has_text(json_at(order, "hosts"), text_at(action, "to")))
+                json_list_contains(json_at(order, "hosts"), text_at(action, "from")) &&
+                !json_list_contains(json_at(order, "hosts"), text_at(action, "to")))
                 return true;
     return false;
 }

@@ -23,7 +23,7 @@ static int report_json(const struct check_report *r, struct err *err)
                               json_pack("{s:i, s:s, s:s, s:s}", "step", f->step, "action",
                                         f->action, "code", f->code, "message", f->message));
     }
-    return print_canonical(doc, err);
+    return print_canonical_json(doc, err);
 }
 
 static void report_text(const struct check_report *r)

@@ -70,7 +70,7 @@ static void say_done(const struct cli *cli, const struct verb *verb, bool drain,
         cli_print_json(answer);
         return;
     }
-    _cleanup_json_ json_t *tidy = text_tidy_copy(answer);
+    _cleanup_json_ json_t *tidy = text_sanitize_json_copy(answer);
     const char *plan = text_or(tidy, "plan", "?"), *state = text_or(tidy, "state", "?");
     printf("%s by %s: plan %s is %s", verb->done, text_or(tidy, "person", "?"), plan, state);
     printf(plan_has_ended(state) ? "\n" : "; try: %s\n", SHELL("skein plan show -f %s", plan));
@@ -117,7 +117,7 @@ CLI_COMMAND(
     return vote(cli, &verbs[0], &a, err);
 }
 
-/* Other commands declare these options only so that their error can name the right command. */
+/* The approval options. Other plan commands accept them only to print a helpful error. */
 #define APPROVAL_OPTIONS(a)                                                                        \
     OPTION("--rollback", (a).rollback, NULL), OPTION("--ticket TEXT", (a).ticket, NULL)
 

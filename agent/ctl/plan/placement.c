@@ -51,9 +51,8 @@ int placement_ask(const struct cli *cli, const json_t *request, json_t **ret, st
     int rc = post_placement(cli, request, ret, err);
     if (rc < 0 || json_at(*ret, "placed") == NULL)
         return rc;
-    _cleanup_json_ json_t *outcome =
-        shortfall_fetch_preview(cli, "placed", json_at(*ret, "placed"));
-    _cleanup_json_ json_t *warnings = shortfall_warnings(outcome, "after this placement");
+    _cleanup_json_ json_t *outcome = ha_risk_fetch_preview(cli, "placed", json_at(*ret, "placed"));
+    _cleanup_json_ json_t *warnings = ha_risk_list_warnings(outcome, "after this placement");
     json_array_extend(json_at(*ret, "warnings"), warnings);
     json_object_del(*ret, "placed");
     return 0;
@@ -140,7 +139,7 @@ void placement_print_hosts(const json_t *answer, bool all, FILE *to)
                                                   {.name = "CPU", .right = true},
                                                   {.name = "MEMORY", .right = true},
                                                   {.name = "REASON", .wrap = true}};
-    _cleanup_json_ json_t *tidy = text_tidy_copy(answer);
+    _cleanup_json_ json_t *tidy = text_sanitize_json_copy(answer);
     const json_t *ranking = json_at(tidy, "ranking"), *rejected = json_at(tidy, "rejected");
     size_t most = all ? SIZE_MAX : HOSTS_SHOWN, shown = 0;
     struct table *t = table_new(columns, ARRAY_SIZE(columns), false);

@@ -160,7 +160,7 @@ int plan_follow(const struct cli *cli, const char *id, FILE *to, msec limit, jso
             say_trouble(&f, err);
         } else {
             answered = clock_mono();
-            _cleanup_json_ json_t *tidy = text_tidy_copy(doc);
+            _cleanup_json_ json_t *tidy = text_sanitize_json_copy(doc);
             plan_follower_show(&f, tidy);
             if (plan_has_ended(text_or(doc, "state", ""))) {
                 *ret = cli->format == CLI_JSON ? TAKE_PTR(doc) : TAKE_PTR(tidy);

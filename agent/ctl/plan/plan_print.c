@@ -54,8 +54,8 @@ static void print_action(FILE *to, const json_t *body, const struct plan_action 
     put_line(to, &line);
     print_detail(to, a->reason);
     const json_t *step = json_array_get(json_object_get(body, "steps"), (size_t)a->step);
-    _cleanup_(freep) char *files =
-        plan_files_text(json_array_get(json_object_get(step, "actions"), index_in_step));
+    _cleanup_(freep) char *files = plan_describe_file_transfers(
+        json_array_get(json_object_get(step, "actions"), index_in_step));
     print_detail(to, files);
     _cleanup_(freep) char *asks = plan_asks_of(body, a->id);
     print_detail(to, asks);

@@ -27,7 +27,7 @@ char *plan_asks_of(const json_t *body, const char *action)
     return buf_take(&b);
 }
 
-char *plan_files_text(const json_t *action)
+char *plan_describe_file_transfers(const json_t *action)
 {
     const json_t *files = json_object_get(action, "files");
     int64_t mib = 0;
@@ -193,7 +193,7 @@ static void add_action(struct table *t, const json_t *doc, const json_t *action,
     set_predictions(t, action);
     table_set(t, MOVE_STATE, plan_action_text(doc, action, state));
     table_set(t, MOVE_REASON, reason);
-    _cleanup_(freep) char *files = plan_files_text(action);
+    _cleanup_(freep) char *files = plan_describe_file_transfers(action);
     if (files[0] != '\0') {
         table_line(t);
         table_set(t, MOVE_REASON, files);
@@ -248,7 +248,7 @@ static void view_hosts(FILE *to, const json_t *doc)
     const json_t *hosts = json_at(doc, "body.predicted.hosts");
     if (json_array_size(hosts) > 0)
         fputc('\n', to);
-    table_show(to, host_columns, ARRAY_SIZE(host_columns), hosts, false);
+    table_print_all(to, host_columns, ARRAY_SIZE(host_columns), hosts, false);
 }
 
 /* ---- what is not moved ---- */

@@ -27,7 +27,7 @@ bool plan_has_ended(const char *state);
  */
 char *plan_asks_of(const json_t *body, const char *action);
 /* Describes the data that an action copies and deletes, or returns "". The caller frees it. */
-char *plan_files_text(const json_t *action);
+char *plan_describe_file_transfers(const json_t *action);
 /* What came of one action, or how far it is: "RUNNING  62 %  1.2 GiB, ~8 s left". */
 #define PLAN_ACTION_TEXT_SIZE 2400 /* a message of the longest, and what was seen */
 const char *plan_action_text(const json_t *doc, const json_t *action,

@@ -51,7 +51,7 @@ int reservations_command_list(const struct cli *cli)
     else if (json_array_size(list) == 0)
         puts("No capacity is reserved.");
     else
-        table_show(stdout, columns, ARRAY_SIZE(columns), list, false);
+        table_print_all(stdout, columns, ARRAY_SIZE(columns), list, false);
     return 0;
 }
 

@@ -81,7 +81,7 @@ void plan_warn_of_expiry(const json_t *doc, const struct signer *signer)
     if (text_at(doc, "gate.delay.until") == NULL)
         return;
     msec start = time_at(doc, "gate.delay.until");
-    long long hours = (start - args_now()) / HOUR_MS + 2; /* rounded up, and an hour to run */
+    long long hours = (start - args_now()) / HOUR_MS + 2; /* rounded up, plus 1 h for the plan */
     JSON_EACH (vote, json_object_get(doc, "approvals"))
         if (time_at(vote, "expires_at") <= start)
             fprintf(stderr,
@@ -89,11 +89,11 @@ void plan_warn_of_expiry(const json_t *doc, const struct signer *signer)
                     "must sign a new plan with --lifetime %lldh\n",
                     text_of(vote, "person"), text_of(vote, "expires_at"), text_of(vote, "person"),
                     hours);
-    if (args_now() + sign_lifetime(signer) <= start)
+    if (args_now() + sign_get_lifetime(signer) <= start)
         fprintf(stderr,
                 "warning: your approval expires at %.19sZ, before the plan can start, and the plan "
                 "then expires too; to avoid that, use --lifetime %lldh\n",
-                TIME_TEXT(args_now() + sign_lifetime(signer)), hours);
+                TIME_TEXT(args_now() + sign_get_lifetime(signer)), hours);
 }
 
 static FILE *output(const struct self_approval *a)

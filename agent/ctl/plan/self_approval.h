@@ -29,7 +29,7 @@ struct self_approval self_approval_open(const struct cli *cli, const struct sign
 /* Fetches a plan and verifies its digest. *ret is safe to print. */
 int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
                         char ret_digest[HASH_HEX_SIZE], struct err *err);
-/* Call this before an approval. Warns if a signature expires before the plan can start. */
+/* Warns if a signature expires before the plan can start. Call this before an approval. */
 void plan_warn_of_expiry(const json_t *doc, const struct signer *signer);
 
 /* Shows and approves a waiting plan of a drain or restore that the user has confirmed. The

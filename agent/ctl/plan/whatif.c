@@ -125,7 +125,7 @@ static const char *host_state(struct rewrite *x, const char *name, const char *d
     const struct plan_args *a = x->a;
     bool draining = x->drains && is_in(&a->drain, name);
     for (int i = 0; x->drains && i < a->domains.n; i++)
-        if (failure_domain_within(domain, a->domains.items[i]))
+        if (failure_domain_is_within(domain, a->domains.items[i]))
             x->domain_met[i] = draining = true;
     return draining ? "draining" : is_in(&a->fail, name) ? "offline" : NULL;
 }

@@ -100,7 +100,7 @@ static void warn_if_none_sleeps(const struct backtest *b, const struct model *fi
     bool consolidates = false;
     for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++)
         consolidates = consolidates || has_text(p->manifest, "goal", "consolidate");
-    _cleanup_(freep) char *why = standby_explain_no_host(first);
+    _cleanup_(freep) char *why = standby_explain_why_impossible(first);
     if (consolidates && !b->o->planetlab && why != NULL)
         fprintf(stderr,
                 "warning: the replay takes its hosts from the first snapshot, in which %s\n"
@@ -108,7 +108,7 @@ static void warn_if_none_sleeps(const struct backtest *b, const struct model *fi
                 why);
 }
 
-/* Adds the upper bound on standby host-hours for this load, using the first snapshot's cluster. */
+/* Adds the maximum standby host-hours that the trace's load allows, for comparison. */
 static int add_standby_bound(const struct backtest *b, const struct trace *t,
                              const struct replay *r, json_t *results, struct err *err)
 {
@@ -124,7 +124,8 @@ static int add_standby_bound(const struct backtest *b, const struct trace *t,
         return -(int)err->code;
     for (int i = 0; i < n; i++) {
         msec lasts = i + 1 < n ? rows[i + 1].at - rows[i].at : t->last;
-        hours += standby_bound(m, (milli)(1000 * rows[i].asked)) * (double)lasts / 3600000;
+        hours +=
+            standby_compute_max_hosts(m, (milli)(1000 * rows[i].asked)) * (double)lasts / 3600000;
     }
     json_object_set_new(results, "standby_bound_host_hours", json_real(hours));
     warn_if_none_sleeps(b, m);
@@ -161,7 +162,7 @@ static const struct measure {
     {"active_host_hours", "hosts in use (host-hours)", 1},
     {"standby_host_hours", "in standby (host-hours)", 1},
     {"wake_ups", "wake-ups", 0},
-    {"most_power_changes", "most power changes of a host/day", 0},
+    {"most_power_changes", "max power changes per host/day", 0},
     {"slatah_pct", "SLATAH (% of time overloaded)", 2},
     {"pdm_pct", "PDM (% lost to migrations)", 3},
     {"esv", "ESV (energy x SLATAH x PDM)", -2},

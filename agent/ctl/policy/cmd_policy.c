@@ -124,7 +124,7 @@ static int check_all(int n, char **paths, const char *roster, bool json)
         json_array_append_new(manifests, m != NULL ? m : json_null());
     }
     struct err err = {0};
-    if (json && print_canonical(manifests, &err) < 0)
+    if (json && print_canonical_json(manifests, &err) < 0)
         return cli_failed(&err);
     return status;
 }

@@ -32,13 +32,13 @@ int cmd_policy_show(int argc, char **argv);
 int cmd_policy_off(int argc, char **argv);
 int cmd_policy_pause(int argc, char **argv);
 int cmd_policy_resume(int argc, char **argv);
-/* Signs a policy-switch to "on", "off" or "shadow". */
-int policy_switch(const struct cli *cli, const struct signer *signer, const char *name,
-                  const char *to, struct err *err);
+/* Signs and sends the command that switches the policy to "on", "off" or "shadow". */
+int policy_send_switch_command(const struct cli *cli, const struct signer *signer, const char *name,
+                               const char *to, struct err *err);
 /* Switches the policy of the first operand to "off" or "shadow". Returns the exit status. */
-int policy_stop(const struct cli *cli, const struct sign_args *sign, const char *to,
-                struct err *err);
-/* The document of explain_vm.h, for the cluster's active policies. host may be NULL. */
+int policy_run_stop_command(const struct cli *cli, const struct sign_args *sign, const char *to,
+                            struct err *err);
+/* Asks the active policies about the VM (format: explain_vm.h). host may be NULL. */
 int policy_explain_vm(const struct cli *cli, const char *vm, const char *host, json_t **ret,
                       struct err *err);
 /* Prints what skein policy list says below its table about the level and updates of a policy. */
@@ -52,7 +52,7 @@ struct policy_params {
 };
 
 void policy_params_done(struct policy_params *p);
-/* Reads the texts of --param. Returns 0, or the exit status 2. */
+/* Parses the --param values. Returns 0, or the exit status 2. */
 int policy_params_take(const struct cli *cli, struct policy_params *p);
 /* Make the owned source one that carries them. */
 int policy_params_write(const struct policy_params *p, char **source, size_t *len, struct err *err);
@@ -78,7 +78,7 @@ int policy_version_check(const char *what, const struct policy_params *p, struct
 
 /* eval, explain and diff ask a policy the same question, and take the same options for it: see
  * plan_args.h. */
-/* The options of a policy's run, in a struct plan_args. */
+/* Declares the options for running a policy, which are stored in a struct plan_args. */
 #define POLICY_RUN_OPTIONS(a)                                                                      \
     OPTION("--snapshot FILE", (a).snapshot,                                                        \
            "Read the snapshot (skein.snapshot/1) from FILE; - is standard input"),                 \

@@ -49,12 +49,12 @@ static bool is_order_of(const json_t *order, const char *policy)
 struct auto_args {
     struct sign_args sign;
     struct order_limits limits;
-    struct policy_params typed; /* the texts of --param */
+    struct policy_params typed; /* the --param values as typed */
     struct policy_params *params;
     bool upgrade, reset;
 };
 
-/* Returns the stage of the version that ran last, which is used when the policy is switched on. */
+/* Returns which version ran last ("active", "shadow" or "retired"), to be used at switch-on. */
 static const char *last_stage(const json_t *record)
 {
     if (strcmp(text_of(record, "mode"), "shadow") == 0 && text_at(record, "shadow.digest") != NULL)
@@ -170,7 +170,7 @@ static void warn_if_none_sleeps(const struct cli *cli, const char *policy)
     if (strcmp(policy, "night_consolidation") != 0 && strcmp(policy, "consolidation") != 0)
         return;
     _cleanup_(model_freep) struct model *m = standby_fetch_snapshot(cli);
-    _cleanup_(freep) char *why = m != NULL ? standby_explain_no_host(m) : NULL;
+    _cleanup_(freep) char *why = m != NULL ? standby_explain_why_impossible(m) : NULL;
     if (why != NULL)
         fprintf(stderr, "warning: %s saves no power yet, because %s\n", policy, why);
 }
@@ -180,7 +180,7 @@ static bool names_file(const char *operand)
     return strchr(operand, '/') != NULL || ends_with(operand, ".lua");
 }
 
-/* Switches on a policy that was off or in shadow mode, as the last step of auto and manual. */
+/* Switches on a policy that was off or in shadow mode, for skein policy auto and manual. */
 static int switch_on(const struct cli *cli, const struct signer *signer, const json_t *record,
                      const struct policy_version *v, struct err *err)
 {
@@ -196,7 +196,7 @@ static int switch_on(const struct cli *cli, const struct signer *signer, const j
                   "/v1/policies", &answer, err) < 0)
         return -(int)err->code;
     if (text_at(record, "switched.person") != NULL &&
-        policy_switch(cli, signer, text_of(record, "name"), "on", err) < 0)
+        policy_send_switch_command(cli, signer, text_of(record, "name"), "on", err) < 0)
         return -(int)err->code;
     if (cli_get(cli, "/v1/policies", &all, &ignored) == 0 && text_at(all, "paused.person") != NULL)
         fputs("warning: all policies are paused; to end that, run: skein policy resume\n", stderr);
@@ -305,7 +305,7 @@ static int remove_order(const struct cli *cli, const struct signer *signer, cons
     return rc;
 }
 
-/* Sets *v if the command has to activate a version. */
+/* Switches the policy to manual mode. Sets *v if a version has to be activated for that. */
 static int make_manual(const struct cli *cli, const struct auto_args *args,
                        struct policy_version *v, json_t *removed, struct err *err)
 {
@@ -328,7 +328,7 @@ static int make_manual(const struct cli *cli, const struct auto_args *args,
     if (record == NULL && !has_order && v->name == NULL && shipped_policy(name, &len) == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no policy \"%.64s\"; try: skein policy list",
                        name);
-    if (strcmp(name, "maintenance_drain") == 0) /* it runs without an active version */
+    if (strcmp(name, "maintenance_drain") == 0) /* built in, so it needs no stored version */
         activates = false;
     if (v->name == NULL && (activates || args->params->all != NULL) &&
         (rc = choose_version(record, name, args, v, err)) < 0)

@@ -46,7 +46,7 @@ static int list_files(const char *dir, const char *ending, struct names *ret, st
     return 0;
 }
 
-/* The caller frees *ret, also after a failure. */
+/* Reads the recorded snapshots into a trace. The caller frees *ret, even after a failure. */
 static int read_recorded(const struct backtest_options *o, struct trace **ret, struct err *err)
 {
     _cleanup_(names_done) struct names names = {0};

@@ -29,7 +29,7 @@ static int run(struct plan_args *a, const char *path, const char *snapshot, size
 {
     _cleanup_(worker_result_done) struct worker_result r = {0};
     a->policy = path;
-    int rc = plan_args_run(a, snapshot, len, &r, err);
+    int rc = plan_args_run_policy(a, snapshot, len, &r, err);
     if (rc < 0)
         return rc;
     *ret = json_pack("{s:s, s:o}", "reason", text_of(r.body, "reason"), "moves",
@@ -79,7 +79,7 @@ static int diff(struct plan_args *a, struct err *err)
                     text_of(new, "reason"), "removed", pick(old, new, false), "added",
                     pick(new, old, false), "kept", pick(new, old, true));
     if (a->json)
-        return print_canonical(doc, err);
+        return print_canonical_json(doc, err);
     printf("old: %s\nnew: %s\n", text_of(doc, "old_reason"), text_of(doc, "new_reason"));
     print_moves("-", json_object_get(doc, "removed"));
     print_moves("+", json_object_get(doc, "added"));

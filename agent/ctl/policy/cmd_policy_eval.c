@@ -52,7 +52,7 @@ static void print_waits(const json_t *asked)
 {
     _cleanup_json_ json_t *names = json_array();
     JSON_EACH (one, asked)
-        if (!json_has_text(names, text_of(one, "approvers")))
+        if (!json_list_contains(names, text_of(one, "approvers")))
             json_array_append_new(names, json_string(text_of(one, "approvers")));
     _cleanup_(freep) char *list = json_join(names, ", ");
     if (json_array_size(asked) > 0)
@@ -83,7 +83,7 @@ static int print_json(const struct worker_result *r, struct err *err)
         (json_int_t)json_array_size(json_object_get(r->body, "refused")), "health", r->health,
         "notes", r->notes, "printed", r->log, "warnings", r->warnings, "approvals_required",
         json_object_get(r->body, "approvals_required"));
-    return print_canonical(doc, err);
+    return print_canonical_json(doc, err);
 }
 
 static int eval(const struct plan_args *a, struct err *err)
@@ -93,7 +93,7 @@ static int eval(const struct plan_args *a, struct err *err)
     size_t len;
     int rc = file_read_text(a->snapshot, SNAPSHOT_MAX, &snapshot, &len, err);
     if (rc == 0)
-        rc = plan_args_run(a, snapshot, len, &r, err);
+        rc = plan_args_run_policy(a, snapshot, len, &r, err);
     if (rc == 0 && a->json)
         rc = print_json(&r, err);
     else if (rc == 0)

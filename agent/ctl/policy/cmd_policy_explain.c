@@ -239,7 +239,8 @@ static int explain(const struct cli *cli, struct words *w, struct explain_vm *x,
     }
     text_tidy_json(&doc);
     print_where(doc);
-    table_show(stdout, policy_columns, ARRAY_SIZE(policy_columns), json_at(doc, "policies"), false);
+    table_print_all(stdout, policy_columns, ARRAY_SIZE(policy_columns), json_at(doc, "policies"),
+                    false);
     print_answers(doc);
     return 0;
 }

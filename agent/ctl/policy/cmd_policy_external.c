@@ -53,6 +53,6 @@ CLI_PLAIN_COMMAND(
     else if (json_array_size(values) == 0)
         puts("No external value is known; try: skein config show, skein status");
     else
-        table_show(stdout, columns, ARRAY_SIZE(columns), values, false);
+        table_print_all(stdout, columns, ARRAY_SIZE(columns), values, false);
     return 0;
 }

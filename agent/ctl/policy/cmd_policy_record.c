@@ -116,7 +116,7 @@ static int tell(const struct exporter *x, struct err *err)
         _cleanup_json_ json_t *doc =
             json_pack("{s:i, s:s, s:s, s:s, s:i}", "snapshots", x->written, "first", first, "last",
                       last, "folder", x->to, "twice", x->twice);
-        return print_canonical(doc, err);
+        return print_canonical_json(doc, err);
     }
     printf("%d snapshots from %s to %s in %s\n", x->written, first, last, x->to);
     return 0;

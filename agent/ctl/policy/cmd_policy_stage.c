@@ -23,7 +23,7 @@ static char *promoter_cell(const json_t *policy)
     return xstrdup(text_or(policy, "active.person", active ? "agent.conf" : "-"));
 }
 
-/* An older leader reports no mode. */
+/* Formats the policy's mode for the table, or its automation level if the leader is older. */
 static char *level_cell(const json_t *policy)
 {
     const char *level = text_or(policy, "automation.level", "?");
@@ -155,7 +155,7 @@ CLI_PLAIN_COMMAND(
         return 0;
     }
     const json_t *list = json_object_get(doc, "policies");
-    table_show(stdout, list_columns, ARRAY_SIZE(list_columns), list, false);
+    table_print_all(stdout, list_columns, ARRAY_SIZE(list_columns), list, false);
     if (text_at(doc, "paused.person") != NULL)
         printf("\nall policies were paused by %s at %s; to end that, run: skein policy resume\n",
                text_at(doc, "paused.person"), text_of(doc, "paused.since"));
@@ -186,7 +186,7 @@ CLI_PLAIN_COMMAND(
         return 0;
     }
     text_tidy_json(&record);
-    table_show_one(stdout, list_columns, ARRAY_SIZE(list_columns), record);
+    table_print_details(stdout, list_columns, ARRAY_SIZE(list_columns), record);
     print_details(record);
     return 0;
 }
@@ -382,7 +382,7 @@ static int shadow_if_off(const struct cli *cli, const struct sign_args *sign, co
     if (rc < 0 || !has_text(record, "state", "off") ||
         (rc = sign_open(cli, sign, &signer, err)) < 0)
         return rc;
-    return policy_switch(cli, signer, name, "shadow", err);
+    return policy_send_switch_command(cli, signer, name, "shadow", err);
 }
 
 struct version_args {
@@ -417,7 +417,7 @@ CLI_COMMAND(
     if (!file && params.all == NULL && order_limits_record(cli, cli->operands[0], &record, err) < 0)
         return cli_failed(err);
     if (text_at(record, "active.digest") != NULL || text_at(record, "shadow.digest") != NULL)
-        return policy_stop(cli, &a.sign, "shadow", err);
+        return policy_run_stop_command(cli, &a.sign, "shadow", err);
     if ((file ? policy_version_of_file(cli->operands[0], &params, &v, err)
               : version_held(cli, cli->operands[0], held_active, &params, &v, &file, err)) < 0 ||
         send_version(cli, &a.sign, "policy-shadow", &v, true, &answer, err) < 0 ||

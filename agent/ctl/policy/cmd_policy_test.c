@@ -209,7 +209,7 @@ CLI_PLAIN_COMMAND(
         _cleanup_json_ json_t *report = NULL;
         rc = run_tests(policy, &report, err);
         if (rc == 0 && cli->format == CLI_JSON)
-            rc = print_canonical(report, err);
+            rc = print_canonical_json(report, err);
         else if (rc == 0)
             print_report(policy, report);
         if (rc < 0)

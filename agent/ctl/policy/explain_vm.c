@@ -71,7 +71,7 @@ static int begin(const struct explain_vm *x, json_t **ret, struct err *err)
 
 /* ---- what one policy says ---- */
 
-/* Compares UUIDs if possible, because VMs on different hosts can have the same name. */
+/* Returns true if the entry is about the VM. Prefers the UUID, as VM names need not be unique. */
 static bool is_about(const json_t *o, const json_t *vm)
 {
     const char *key = text_at(o, "uuid") != NULL ? "uuid" : "vm";

@@ -99,9 +99,9 @@ static unsigned fetch(const char *directory, const char *host, const char *plan)
 {
     /* The files' names begin with their host's; what is the same everywhere is here already. */
     const struct shell_line there =
-        shell_line("d=$(mktemp -d) && skein support-bundle --to \"$d\" %s >/dev/null; "
-                   "tar -C \"$d\" -c . && rm -r \"$d\"",
-                   plan);
+        shell_format_command("d=$(mktemp -d) && skein support-bundle --to \"$d\" %s >/dev/null; "
+                             "tar -C \"$d\" -c . && rm -r \"$d\"",
+                             plan);
     const char *const argv[] = {"bash",
                                 "-c",
                                 "set -o pipefail; ssh -o BatchMode=yes -- \"$1\" \"$2\" | "

@@ -137,7 +137,7 @@ static void print_report(const struct cli *cli, const json_t *report)
     struct table *t = table_new(columns, ARRAY_SIZE(columns), cli->format == CLI_WIDE);
     print_head(report);
     JSON_EACH (move, json_object_get(report, "moves")) {
-        table_add(t, move);
+        table_add_row(t, move);
         done = text_is_move(move) ? done : "done";
     }
     table_print(t, stdout);

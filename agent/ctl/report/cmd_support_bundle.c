@@ -65,7 +65,7 @@ static json_t *ask(struct bundle *b, const char *path, const char *name)
     return NULL;
 }
 
-/* Only a file that cannot be written is an error. */
+/* Saves an API response in the bundle. Fails only if the file cannot be written. */
 static int fetch(struct bundle *b, const char *path, const char *name, struct err *err)
 {
     _cleanup_json_ json_t *doc = ask(b, path, name);

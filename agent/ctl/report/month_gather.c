@@ -131,7 +131,7 @@ static void take_kept_readings(struct gathering *g, const char *path)
         _cleanup_json_ json_t *reading = json_loads(line, 0, NULL);
         int64_t bound = number_at(reading, "standby_bound");
         if (bound >= 0 && bound <= INT32_MAX)
-            month_add_max_standby(g->hosts, time_at(reading, "at"), (int)bound);
+            month_record_standby_limit(g->hosts, time_at(reading, "at"), (int)bound);
         if (time_at(reading, "at") >= 0)
             month_hosts_reading(g->hosts, time_at(reading, "at"), json_at(reading, "hosts"));
         else
@@ -169,7 +169,8 @@ static void take_recorded(struct gathering *g, const char *path)
         month_hosts_reading(g->hosts, r.at, json_object_get(snapshot, "hosts"));
         _cleanup_(model_freep) struct model *m = NULL;
         if (model_parse(r.text, r.text_len, &m, &(struct err){0}) == 0)
-            month_add_max_standby(g->hosts, r.at, standby_bound(m, QUANTITY_UNKNOWN));
+            month_record_standby_limit(g->hosts, r.at,
+                                       standby_compute_max_hosts(m, QUANTITY_UNKNOWN));
         due = r.at + RECORDED_EVERY;
     }
     if (rc < 0)
@@ -222,7 +223,7 @@ static int keep_reading(const struct cli *cli, const char *folder, msec now, str
     _cleanup_(model_freep) struct model *m = standby_fetch_snapshot(cli);
     if (m != NULL)
         json_object_set_new(reading, "standby_bound",
-                            json_integer(standby_bound(m, QUANTITY_UNKNOWN)));
+                            json_integer(standby_compute_max_hosts(m, QUANTITY_UNKNOWN)));
     _cleanup_(freep) char *text = json_dumps(reading, JSON_COMPACT | JSON_REAL_PRECISION(9));
     FILE *f = fopen(path, "a+e");
     if (f == NULL)

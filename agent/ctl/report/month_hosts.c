@@ -27,7 +27,7 @@ struct host {
     size_t n, cap;
     milli curve_watts, least_watts; /* idle by its newest curve; the lowest that was measured */
     msec curve_at;
-    int wake_ups; /* in this month */
+    int wake_ups; /* number of wake-ups in this month */
     bool present; /* something is known of it in this month */
 };
 
@@ -134,7 +134,7 @@ void month_hosts_reading(struct month_hosts *m, msec at, const json_t *hosts)
     }
 }
 
-void month_add_max_standby(struct month_hosts *m, msec at, int hosts)
+void month_record_standby_limit(struct month_hosts *m, msec at, int hosts)
 {
     if (!month_has(&m->month, at))
         return;

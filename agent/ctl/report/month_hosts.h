@@ -20,18 +20,18 @@ DEFINE_CLEANUP(struct month_hosts, month_hosts_free)
 
 /* hosts: as in a snapshot. Those of other months may tell how a sleep began or ended. */
 void month_hosts_reading(struct month_hosts *m, msec at, const json_t *hosts);
-/* Records the maximum number of hosts that could be in standby at that time (standby_bound.h). Like
- * a reading, the value applies until the next one, for a limited time. */
-void month_add_max_standby(struct month_hosts *m, msec at, int hosts);
+/* Records the maximum number of hosts that could be in standby at that time (standby_bound.h). The
+ * value applies until the next sample, but only for a limited time. */
+void month_record_standby_limit(struct month_hosts *m, msec at, int hosts);
 void month_hosts_plan(struct month_hosts *m, const json_t *report);
 /* All that month_hosts_reading looks at, to be kept. A new reference. */
 json_t *month_hosts_essence(const json_t *hosts);
 
-/* Once, at the end: adds to doc {hosts: [{name, idle_watts, standby_hours, wake_ups, saved_kwh,
- * days: [{day, cpu_celsius, inlet_celsius, at_limit, standby_hours, saved_kwh}]}], days_read,
- * saved: {host_hours, wake_ups, kwh, mean_watts, hours_without_watts, bound_host_hours,
- * bound_covers_hours}}. Hosts are in the order of their names and have every day of the month;
- * temperatures are the highest, or null. mean_watts: over the month up to now. */
+/* Adds the month's totals to doc; call this once, at the end. The members are {hosts: [{name,
+ * idle_watts, standby_hours, wake_ups, saved_kwh, days: [{day, cpu_celsius, inlet_celsius,
+ * at_limit, standby_hours, saved_kwh}]}], days_read, saved: {host_hours, wake_ups, kwh, mean_watts,
+ * hours_without_watts, bound_host_hours, bound_covers_hours}}. Hosts are sorted by name and list
+ * every day. Temperatures are daily maxima, or null. mean_watts covers the month up to now. */
 void month_hosts_sum(struct month_hosts *m, msec now, json_t *doc);
 
 #endif

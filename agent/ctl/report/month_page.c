@@ -74,7 +74,7 @@ static void put_sums(FILE *to, const json_t *doc)
              watts > 0 ? with_unit(watts, " W on average", b) : "");
     fputs("</dl>\n", to);
     if (text_at(doc, "forgotten_before") != NULL)
-        html_format(
+        html_printf(
             to,
             "<p class=\"note\">Plans made before %s are no longer stored and are not counted. "
             "Enable skein-report-keep.timer to archive plans.</p>\n",
@@ -119,7 +119,7 @@ static void put_causes(FILE *to, const json_t *causes)
         page_figure(to, NUMBER_TEXT(number_at(c, "moves")), "");
         page_cell(to, text_of(c, "cause"));
         page_cell(to, text_of(c, "remedy"));
-        html_format(to, "<td><small>%s, plan %s: %s</small></td></tr>\n",
+        html_printf(to, "<td><small>%s, plan %s: %s</small></td></tr>\n",
                     text_or(c, "last.vm", "?"), text_or(c, "last.plan", "?"),
                     text_of(c, "last.message"));
     }
@@ -179,7 +179,7 @@ static void put_plot(FILE *to, const json_t *actions)
             continue;
         fprintf(to, "<circle r=\"3\" cx=\"%.1f\" cy=\"%.1f\"><title>", PLOT_LEFT + along(said),
                 PLOT_TOP + PLOT - along(is));
-        html_format(to, "%s</title></circle>\n", text_or(a, "vm", "?"));
+        html_printf(to, "%s</title></circle>\n", text_or(a, "vm", "?"));
         n++;
     }
     fputs("</svg>\n", to);
@@ -334,7 +334,7 @@ static void put_grid(FILE *to, const struct month *month, const json_t *hosts,
         fprintf(to, "</th><th>%d", day + 1);
     fputs("</th></tr></thead>\n<tbody>\n", to);
     JSON_EACH (host, hosts) {
-        html_format(to, "<tr><th>%s</th>", text_or(host, "name", "?"));
+        html_printf(to, "<tr><th>%s</th>", text_or(host, "name", "?"));
         for (int day = 0; day < month->days; day++) {
             double celsius = begin_day(to, s, day_of(host, day));
             if (!isnan(celsius))

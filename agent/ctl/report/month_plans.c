@@ -44,7 +44,7 @@ struct totals {
     int64_t mib, moves, ended, succeeded;
 };
 
-/* An action that the leader cancelled as no longer valid has a failure too. */
+/* Returns true if the action has ended, including one that the leader cancelled as invalid. */
 static bool has_ended(const json_t *move)
 {
     return has_text(move, "state", "SUCCEEDED") || has_text(move, "state", "FAILED") ||
@@ -204,7 +204,7 @@ static json_t *prediction_of(const json_t *actions, const char *key)
     return o;
 }
 
-/* Takes actions. */
+/* Adds the actions and their statistics to the report. Takes ownership of `actions`. */
 static void add_lists(json_t *o, json_t *actions)
 {
     static const char *const keys[] = {"duration_ms", "downtime_ms", "transferred_mib"};

@@ -30,7 +30,7 @@ static void put_both(FILE *to, const char *text, const char *aside)
     if (strcmp(aside, "-") == 0 || strcmp(aside, "0 ms") == 0 || strcmp(aside, "0 MiB") == 0 ||
         aside[0] == '\0')
         return;
-    html_format(to, " <small>(%s)</small>", aside);
+    html_printf(to, " <small>(%s)</small>", aside);
 }
 
 void page_sum(FILE *to, const char *term, const char *text, const char *aside)
@@ -42,7 +42,7 @@ void page_sum(FILE *to, const char *term, const char *text, const char *aside)
 
 void page_cell(FILE *to, const char *text)
 {
-    html_format(to, "<td>%s</td>", text);
+    html_printf(to, "<td>%s</td>", text);
 }
 
 void page_figure(FILE *to, const char *text, const char *aside)
@@ -54,6 +54,6 @@ void page_figure(FILE *to, const char *text, const char *aside)
 
 void page_state(FILE *to, const char *tag, const char *state)
 {
-    html_format(to, "<%s class=\"state %s\">%s</%s>", tag,
+    html_printf(to, "<%s class=\"state %s\">%s</%s>", tag,
                 text_state_color(state) != NULL ? state : "", state, tag);
 }

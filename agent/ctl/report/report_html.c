@@ -44,7 +44,7 @@ static void put_votes(FILE *to, const json_t *report)
 {
     char at[TEXT_SIZE];
     JSON_EACH (vote, json_object_get(report, "approvals"))
-        html_format(to, "<dt>%s</dt><dd>%s (%s), %s%s%s</dd>\n", text_verdict(vote),
+        html_printf(to, "<dt>%s</dt><dd>%s (%s), %s%s%s</dd>\n", text_verdict(vote),
                     text_or(vote, "person", "?"), text_or(vote, "role", "?"),
                     when(vote, "at", "?", at), text_at(vote, "reason") != NULL ? ": " : "",
                     text_or(vote, "reason", ""));
@@ -54,15 +54,15 @@ static void put_facts(FILE *to, const json_t *report)
 {
     char at[TEXT_SIZE], end[TEXT_SIZE];
     fputs("<dl class=\"facts\">\n", to);
-    html_format(to, "<dt>class</dt><dd>%s</dd>\n", text_or(report, "class", "?"));
-    html_format(to, "<dt>policy</dt><dd>%s</dd>\n", text_or(report, "policy", "none"));
-    html_format(to, "<dt>made</dt><dd>%s, by %s</dd>\n", when(report, "made_at", "?", at),
+    html_printf(to, "<dt>class</dt><dd>%s</dd>\n", text_or(report, "class", "?"));
+    html_printf(to, "<dt>policy</dt><dd>%s</dd>\n", text_or(report, "policy", "none"));
+    html_printf(to, "<dt>made</dt><dd>%s, by %s</dd>\n", when(report, "made_at", "?", at),
                 text_or(report, "author", "?"));
     put_votes(to, report);
-    html_format(to, "<dt>executed</dt><dd>%s to %s</dd>\n",
+    html_printf(to, "<dt>executed</dt><dd>%s to %s</dd>\n",
                 when(report, "started_at", "not started", at),
                 when(report, "ended_at", "not ended", end));
-    html_format(to, "<dt>digest</dt><dd>%s</dd>\n", text_or(report, "digest", "?"));
+    html_printf(to, "<dt>digest</dt><dd>%s</dd>\n", text_or(report, "digest", "?"));
     fputs("</dl>\n", to);
 }
 
@@ -71,14 +71,14 @@ static void put_head(FILE *to, const json_t *report)
     const char *id = text_or(report, "id", "?"), *reason = text_at(report, "state_reason");
     _cleanup_(freep) char *title = xasprintf("plan %s", id);
     page_begin(to, title, style);
-    html_format(to, "<h1>Plan %s", id);
+    html_printf(to, "<h1>Plan %s", id);
     page_state(to, "span", text_or(report, "state", "?"));
-    html_format(to, "</h1>\n<p class=\"why\">%s", text_or(report, "why", "-"));
+    html_printf(to, "</h1>\n<p class=\"why\">%s", text_or(report, "why", "-"));
     JSON_EACH (origin, json_object_get(report, "origins"))
-        html_format(to, "<br>Ordered by %s: %s", text_or(origin, "person", "the host"),
+        html_printf(to, "<br>Ordered by %s: %s", text_or(origin, "person", "the host"),
                     text_or(origin, "text", "?"));
     if (reason != NULL)
-        html_format(to, "<br><small>%s</small>", reason);
+        html_printf(to, "<br><small>%s</small>", reason);
     fputs("</p>\n", to);
 }
 
@@ -101,7 +101,7 @@ static void put_line(FILE *to, const char *what, const char *text)
 {
     if (text == NULL)
         return;
-    html_format(to, "%s: %s<br>", what, text);
+    html_printf(to, "%s: %s<br>", what, text);
 }
 
 /* Below what did not succeed: what was said and seen, the usual cause, and the remedy. */
@@ -160,7 +160,7 @@ static void put_commands(FILE *to, const json_t *report)
         fputs(n++ == 0 ? "<h2>Equivalent virsh commands</h2>\n<div class=\"hand\">\n<code>"
                        : "<code>",
               to);
-        html_format(to, "%s</code>\n", text_at(move, "virsh"));
+        html_printf(to, "%s</code>\n", text_at(move, "virsh"));
     }
     if (n > 0)
         fputs("</div>\n", to);

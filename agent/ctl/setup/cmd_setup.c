@@ -21,7 +21,7 @@
 #include "tls/pki/pki.h"
 
 #define HOSTS_MAX 1000
-#define SETTINGS_COMMAND_MAX 65536 /* bytes, with the signer's certificate */
+#define SETTINGS_COMMAND_MAX 65536 /* size limit in bytes, including the certificate */
 
 struct setup_args {
     struct fleet_options fleet; /* as given; fleet() adds the defaults */

@@ -222,7 +222,7 @@ static int carry_out(const struct ssh *ssh, struct fleet *f, struct ssh_task *ta
         return MIN(rc, 0);
     fleet_remember(f);
     fleet_warn_without_witness(f);
-    fleet_show_storage(f);
+    fleet_print_storage_settings(f);
     if (changes == 0 && o->storage_local == NULL && o->storage_unlocked == NULL) {
         fputs(HOST_NOTHING, stdout);
         if (f->is_new || o->consent == HOST_DRY_RUN)
@@ -313,7 +313,7 @@ int fleet_setup(struct inventory *hosts, const struct fleet_options *o, struct e
 
 /* ---- undo ---- */
 
-/* After apt remove, skein is gone, so run the copy that the package saved with the undo record. */
+/* Runs the skein binary that the package saved for the undo, as apt remove deletes the original. */
 #define UNDO(how)                                                                                  \
     "kept=" HOST_UNDO "/program; if [ ! -e " HOST_UNDO " ]; then echo nothing to undo; "           \
     "elif [ -e $kept/loader ] && ! command -v skein >/dev/null; then "                             \

@@ -17,7 +17,7 @@ struct fleet_options {
     const char *repository_key;  /* the file with that repository's public key */
     const char *network; /* the beginning of the hosts' addresses; NULL: where ssh arrives */
     const char *witness; /* the name of one of the hosts; may be NULL */
-    const char *storage_local, *storage_unlocked; /* NULL: ask, if the cluster is new */
+    const char *storage_local, *storage_unlocked; /* NULL: ask the user if the cluster is new */
     enum host_consent consent;
     const char *leaving;   /* an issuer that is being removed, and that another host replaces */
     const json_t *staying; /* with leaving: the list of GET /v1/hosts, which ssh must all reach */

@@ -44,8 +44,8 @@ static const char from_archive[] =
     "[ -e \"$1\" ] || { echo \"there are no packages for $PRETTY_NAME\" >&2; exit 1; }; " //
     INSTALL("\"$@\"");
 
-/* Standard input is the apt source entry without its Suites line. A source that does not work is
- * removed again, because it would make every later apt update on the host fail. */
+/* A shell script that adds the apt source on its standard input and installs Skein. The script
+ * removes a source that does not work, which would otherwise break every later apt update. */
 static const char from_new_repository[] = DETECT
     "[ $format = deb ] || { echo \"$PRETTY_NAME does not use apt\" >&2; exit 1; }; "
     "file=/etc/apt/sources.list.d/skein.sources; "

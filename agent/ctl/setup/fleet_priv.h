@@ -46,16 +46,15 @@ void fleet_retire_issuer(json_t *notes, const char *name, const char *address);
 /* Creates the admin's context, or adds the hosts to the existing one. */
 void fleet_write_context(const struct fleet *f);
 
-/* An admin whose key is in the identity directory, preferably the one that --admin names; or NULL.
- */
-const char *fleet_admin_with_key(const struct fleet *f);
+/* Returns an admin whose key is in the identity directory, preferably that of --admin, or NULL. */
+const char *fleet_find_admin_with_key(const struct fleet *f);
 
 /* ---- fleet_storage.c ---- */
 
 /* Prints the storage settings that the options ask for. */
-void fleet_show_storage(const struct fleet *f);
-/* Applies these settings. For a new cluster, also proposes the settings that its VMs need. */
-int fleet_set_storage(const struct ssh *ssh, const struct fleet *f, struct err *err);
+void fleet_print_storage_settings(const struct fleet *f);
+/* Applies the storage options. For a new cluster, also proposes the settings that its VMs need. */
+int fleet_apply_storage_settings(const struct ssh *ssh, const struct fleet *f, struct err *err);
 
 /* ---- fleet_known.c ---- */
 
@@ -72,8 +71,8 @@ void fleet_forget_host(json_t *notes, const char *name);
 
 /* ---- fleet_packages.c ---- */
 
-/* Reads the input of fleet_install(): the apt source of o->repository, or else an archive of the
- * packages in o->packages. Without either option, the working directory's packages are optional. */
+/* Reads the data that fleet_install() sends to the hosts: the apt source for o->repository, or an
+ * archive of the packages in o->packages or, by default, of any in the working directory. */
 int fleet_read_packages(const struct fleet_options *o, struct buf *ret, struct err *err);
 /* Without an archive apt may know them. */
 int fleet_install(const struct ssh *ssh, const struct fleet_options *o, const struct buf *archive,

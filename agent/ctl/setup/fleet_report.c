@@ -97,7 +97,7 @@ int fleet_report(const struct ssh *ssh, const struct fleet *f, struct ssh_task *
                  struct err *err)
 {
     bool all = settles(ssh, f, &tasks[0]);
-    int rc = all ? fleet_set_storage(ssh, f, err) : 0;
+    int rc = all ? fleet_apply_storage_settings(ssh, f, err) : 0;
     if (f->options->leaving == NULL) {
         ssh_all(ssh, "skein doctor -o json " HOST_SOCKET, tasks, f->n);
         show_findings(f, tasks);

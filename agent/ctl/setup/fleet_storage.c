@@ -11,7 +11,7 @@
 #include "agent/ctl/setup/fleet_priv.h"
 #include "proto/canon.h"
 
-#define ATTEMPTS 15 /* one second apart, while the new cluster starts up */
+#define ATTEMPTS 15 /* retries, one second apart, while the new cluster starts up */
 
 static json_t *ask(const struct ssh *ssh, const struct fleet *f, const char *command)
 {
@@ -20,7 +20,7 @@ static json_t *ask(const struct ssh *ssh, const struct fleet *f, const char *com
     return task.status == 0 ? json_loads(task.out, 0, NULL) : NULL;
 }
 
-/* Retries until the list is complete: a new leader receives VM counts before the VM details. */
+/* Lists the cluster's VMs, retrying until a new leader has received the details of all of them. */
 static json_t *list_vms(const struct ssh *ssh, const struct fleet *f)
 {
     _cleanup_json_ json_t *status = ask(ssh, f, "skein status -o json " HOST_SOCKET);
@@ -37,7 +37,7 @@ static json_t *list_vms(const struct ssh *ssh, const struct fleet *f)
 static struct storage_needs detect(const struct ssh *ssh, const struct fleet *f)
 {
     _cleanup_json_ json_t *vms = list_vms(ssh, f);
-    struct storage_needs needs = storage_needs_count(vms);
+    struct storage_needs needs = storage_count_affected_vms(vms);
     if (f->options->storage_local != NULL)
         needs.local = 0;
     if (f->options->storage_unlocked != NULL)
@@ -66,7 +66,7 @@ static bool user_agrees(const struct fleet *f, const struct storage_needs *needs
 static int sign_values(const struct fleet *f, json_t *values, char **ret, struct err *err)
 {
     const struct fleet_options *o = f->options;
-    const char *admin = fleet_admin_with_key(f);
+    const char *admin = fleet_find_admin_with_key(f);
     _cleanup_(sign_closep) struct signer *signer = NULL;
     if (admin == NULL)
         return err_set(err, ERR_NOT_FOUND, "%s contains no admin's key", o->directory);
@@ -103,25 +103,25 @@ static json_t *values_of_options(const struct fleet_options *o)
                      o->storage_unlocked);
 }
 
-void fleet_show_storage(const struct fleet *f)
+void fleet_print_storage_settings(const struct fleet *f)
 {
     _cleanup_json_ json_t *values = values_of_options(f->options);
-    _cleanup_(freep) char *command = storage_settings_command(values);
+    _cleanup_(freep) char *command = storage_format_config_command(values);
     if (command != NULL)
         printf("== cluster settings\n%s\n\n", command);
 }
 
-int fleet_set_storage(const struct ssh *ssh, const struct fleet *f, struct err *err)
+int fleet_apply_storage_settings(const struct ssh *ssh, const struct fleet *f, struct err *err)
 {
     _cleanup_json_ json_t *values = values_of_options(f->options);
     const struct storage_needs needs = f->is_new ? detect(ssh, f) : (struct storage_needs){0};
-    _cleanup_json_ json_t *proposed = storage_needs_settings(&needs);
-    _cleanup_(freep) char *later = storage_settings_command(proposed);
+    _cleanup_json_ json_t *proposed = storage_propose_settings(&needs);
+    _cleanup_(freep) char *later = storage_format_config_command(proposed);
     if (later != NULL && user_agrees(f, &needs))
         json_object_update(values, proposed);
     else if (later != NULL)
         printf("These VMs will not migrate. To change that, run: %s\n\n", later);
-    _cleanup_(freep) char *command = storage_settings_command(values);
+    _cleanup_(freep) char *command = storage_format_config_command(values);
     if (command == NULL)
         return 0;
     if (store(ssh, f, values, err) < 0)

@@ -7,12 +7,12 @@
 #include "agent/ctl/setup/undo.h"
 #include "proto/base/util.h"
 
-/* The certificates and keys in a folder, as skein cert issue writes it: a new reference.
- * ERR_NOT_FOUND: it is no such folder. */
+/* Reads the certificates and keys from a directory that skein cert issue has written. *ret is a new
+ * reference. Returns ERR_NOT_FOUND for any other directory. */
 int identity_read(const char *folder, json_t **ret, struct err *err);
 
-/* files as identity_read has them; NULL: they are there. authorities: of others, to be believed
- * too. */
+/* Installs `files` from identity_read(), or keeps the installed files if that is NULL.
+ * `authorities` holds other CA certificates that must also be trusted. */
 int identity_install(const json_t *files, const char *authorities, struct undo *undo,
                      struct err *err);
 

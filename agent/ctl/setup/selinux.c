@@ -11,8 +11,8 @@ static bool is_enforcing(const char *root)
     return file_read(path, 16, &mode, NULL, NULL) == 0 && mode[0] == '1';
 }
 
-/* semodule stores a module in a directory named after its priority, and marks a disabled module
- * with a file in the directory "disabled". */
+/* Returns true if Skein's SELinux module is in this directory of the module store. semodule uses a
+ * directory for each priority, and the directory "disabled" for disabled modules. */
 static bool is_module_in(const char *root, const char *directory)
 {
     _cleanup_(freep) char *pattern =

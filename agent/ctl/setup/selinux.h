@@ -1,11 +1,11 @@
-/* selinux.h - whether the host's SELinux policy lets virtlockd open the disks of VMs. */
+/* selinux.h - checks whether the host's SELinux policy lets virtlockd open the disks of VMs. */
 #ifndef SKEIN_AGENT_CTL_SETUP_SELINUX_H
 #define SKEIN_AGENT_CTL_SETUP_SELINUX_H
 
 #include "proto/base/err.h"
 
 /* Returns ERR_UNSUPPORTED if SELinux is enforcing and none of the modules in deploy/selinux is
- * installed. root: "", or a directory that stands for "/". */
+ * installed. `root` is prefixed to all paths, and is normally "". */
 int selinux_check_lockd(const char *root, struct err *err);
 
 #endif

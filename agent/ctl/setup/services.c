@@ -176,7 +176,7 @@ int services_start(const struct services *s, struct undo *undo, struct err *err)
     return rc == 0 && s->agent ? systemctl("restart", AGENT, NULL, err) : rc;
 }
 
-/* On a purge, the undo runs after the package's units have been removed. */
+/* Returns true if the systemd unit exists. A package purge removes the units before the undo. */
 bool services_has_unit(const char *unit)
 {
     return run_succeeds((const char *const[]){"systemctl", "cat", unit, NULL});

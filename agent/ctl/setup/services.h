@@ -7,7 +7,7 @@
 #include "agent/setup/daemons.h"
 
 enum libvirt_kind services_kind(void);
-bool services_has_unit(const char *unit); /* is the unit installed? */
+bool services_has_unit(const char *unit); /* true if the unit is installed */
 
 /* The running service of a manager that has libvirt's settings in its care, or NULL. */
 const char *services_manager(void);

@@ -39,7 +39,7 @@ void html_put(FILE *to, const char *text)
     }
 }
 
-void html_format(FILE *to, const char *markup, ...)
+void html_printf(FILE *to, const char *markup, ...)
 {
     va_list args;
     va_start(args, markup);

@@ -9,8 +9,8 @@ void html_begin(FILE *to, const char *title, const char *style);
 void html_end(FILE *to);
 /* Names and messages come from anywhere: text stays text. */
 void html_put(FILE *to, const char *text);
-/* Prints markup in which each %s stands for an escaped text. There are no other conversions.
- * Put a name in <bdi>, so that right-to-left text does not reorder the text around the name. */
-void html_format(FILE *to, const char *markup, ...) __attribute__((format(printf, 2, 3)));
+/* Prints the markup, replacing each %s with an HTML-escaped argument. Only %s is supported. Put a
+ * name in <bdi>, so that right-to-left text does not reorder the text around the name. */
+void html_printf(FILE *to, const char *markup, ...) __attribute__((format(printf, 2, 3)));
 
 #endif

@@ -126,7 +126,7 @@ static char *format_cell(const struct table_column *c, const json_t *row)
     return format_value(c, row, c->path);
 }
 
-void table_add(struct table *t, const json_t *row)
+void table_add_row(struct table *t, const json_t *row)
 {
     table_line(t);
     for (size_t i = 0; i < t->n; i++) {
@@ -142,7 +142,7 @@ void table_add(struct table *t, const json_t *row)
     }
 }
 
-void table_show_one(FILE *to, const struct table_column *columns, size_t n, const json_t *row)
+void table_print_details(FILE *to, const struct table_column *columns, size_t n, const json_t *row)
 {
     int width = 0;
     for (size_t i = 0; i < n; i++)
@@ -204,11 +204,11 @@ void table_print(struct table *t, FILE *to)
     free(t);
 }
 
-void table_show(FILE *to, const struct table_column *columns, size_t n, const json_t *rows,
-                bool wide)
+void table_print_all(FILE *to, const struct table_column *columns, size_t n, const json_t *rows,
+                     bool wide)
 {
     struct table *t = table_new(columns, n, wide);
     JSON_EACH (row, rows)
-        table_add(t, row);
+        table_add_row(t, row);
     table_print(t, to);
 }

@@ -9,7 +9,7 @@
 
 struct table; /* opaque */
 
-/* How a column shows the value at its path. */
+/* The format in which a column shows its value. */
 enum table_unit {
     CELL_TEXT,
     CELL_STATE, /* text, coloured according to the state */
@@ -26,13 +26,13 @@ enum table_unit {
 /* A table is defined by an array of columns. Cells come from a JSON path or from a function. */
 struct table_column {
     const char *name; /* of the first column NULL: no headings */
-    const char *path; /* in the row's object */
+    const char *path; /* path of the value in the row's JSON object */
     enum table_unit unit;
     const char *absent; /* shown for a missing text or an empty list; NULL: "-" */
     const char *prefix; /* precedes each cell, such as "~" */
     int most;           /* maximum bytes of text to show; 0: no limit */
-    /* If join is set, it combines the values at path and other. Otherwise other is a fallback path
-     * for a missing text. join and cell return allocated text, which the caller frees. */
+    /* `other` is a second JSON path. join(), if set, combines the two values; otherwise `other` is
+     * used if `path` has no text. join() and cell() return text that the caller frees. */
     const char *other;
     char *(*join)(const char *value, const char *other);
     char *(*cell)(const json_t *row);
@@ -44,18 +44,18 @@ struct table_column {
 };
 
 /* Prints one line for each object in rows, whose strings must already be sanitised (text.h). */
-void table_show(FILE *to, const struct table_column *columns, size_t n, const json_t *rows,
-                bool wide);
+void table_print_all(FILE *to, const struct table_column *columns, size_t n, const json_t *rows,
+                     bool wide);
 
 /* Prints one object with all columns, each on a line of its own. */
-void table_show_one(FILE *to, const struct table_column *columns, size_t n, const json_t *row);
+void table_print_details(FILE *to, const struct table_column *columns, size_t n, const json_t *row);
 
 /* ---- line by line, for tables that are sorted, filtered or irregular ---- */
 
 /* Columns marked wide are left out unless wide. columns is borrowed. */
 struct table *table_new(const struct table_column *columns, size_t n, bool wide);
-/* A line with the cells that the columns declare. */
-void table_add(struct table *t, const json_t *row);
+/* Adds a row, with cells taken from the JSON object as the columns specify. */
+void table_add_row(struct table *t, const json_t *row);
 /* A line; cells are set by column number, those left out are empty. Text is copied. */
 void table_line(struct table *t);
 void table_set(struct table *t, size_t column, const char *text);

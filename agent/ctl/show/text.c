@@ -70,7 +70,7 @@ static json_t *tidy_object(const json_t *doc)
     json_t *copy = json_object();
     JSON_EACH_MEMBER (key, value, doc) {
         _cleanup_(freep) char *name = text_escape(key);
-        json_object_set_new(copy, name, text_tidy_copy(value));
+        json_object_set_new(copy, name, text_sanitize_json_copy(value));
     }
     return copy;
 }
@@ -86,7 +86,7 @@ static json_t *tidy_string(const json_t *doc)
     return json_string(escaped);
 }
 
-json_t *text_tidy_copy(const json_t *doc)
+json_t *text_sanitize_json_copy(const json_t *doc)
 {
     if (json_is_string(doc))
         return tidy_string(doc);
@@ -96,13 +96,13 @@ json_t *text_tidy_copy(const json_t *doc)
         return json_deep_copy(doc);
     json_t *copy = json_array();
     JSON_EACH (item, doc)
-        json_array_append_new(copy, text_tidy_copy(item));
+        json_array_append_new(copy, text_sanitize_json_copy(item));
     return copy;
 }
 
 void text_tidy_json(json_t **doc)
 {
-    json_t *copy = text_tidy_copy(*doc);
+    json_t *copy = text_sanitize_json_copy(*doc);
     json_decref(*doc);
     *doc = copy;
 }

@@ -1,6 +1,5 @@
-/* text.h - formats JSON values for display: actions, quantities with units and sanitised text.
- * Names and reasons come from policies, guests and other hosts, so they must not be able to send
- * control sequences to a terminal. */
+/* text.h - formats JSON values for display: actions, quantities and sanitised text. Names and
+ * reasons come from untrusted sources, and must not send control sequences to a terminal. */
 #ifndef SKEIN_AGENT_CTL_SHOW_TEXT_H
 #define SKEIN_AGENT_CTL_SHOW_TEXT_H
 
@@ -32,8 +31,8 @@ const char *text_verdict(const json_t *vote);
 
 /* text_escape of every string and key of the document: *doc is replaced by a tidy copy. */
 void text_tidy_json(json_t **doc);
-/* The same copy as a new reference, which leaves doc unchanged. */
-json_t *text_tidy_copy(const json_t *doc);
+/* Returns a sanitised copy of doc as a new reference, and leaves doc unchanged. */
+json_t *text_sanitize_json_copy(const json_t *doc);
 
 /* ---- lines ---- */
 
@@ -54,7 +53,7 @@ const char *text_number(int64_t value, char ret[TEXT_SIZE]);  /* "4" */
 const char *text_age(msec age, char ret[TEXT_SIZE]);          /* "0 s", "14 s": no fractions */
 const char *text_ago(msec at, msec now, char ret[TEXT_SIZE]); /* "14 s ago" */
 
-/* The same functions for use as call arguments. Each text lives until the enclosing block ends. */
+/* Macro forms of the functions above. Each result is valid until the enclosing block ends. */
 #define MIB_TEXT(mib) text_mib(mib, (char[TEXT_SIZE]){""})
 #define MS_TEXT(ms) text_ms(ms, (char[TEXT_SIZE]){""})
 #define MILLI_TEXT(value) text_milli(value, (char[TEXT_SIZE]){""})

@@ -139,7 +139,7 @@ static char *hosts_as_typed(const struct cli *cli, const struct options *o)
 static int evaluate_all(const struct options *o, const struct survey_input *in, json_t **ret,
                         struct err *err)
 {
-    const struct advice_hooks hooks = {.plan = survey_plan, .progress = show_assessed};
+    const struct advice_hooks hooks = {.plan = survey_make_drain_plan, .progress = show_assessed};
     _cleanup_json_ json_t *advice = NULL, *balance = NULL, *night = NULL, *own = NULL;
     int rc;
     show_stage("Simulating host failures and drains");
@@ -171,9 +171,9 @@ static int make_advice(const struct options *o, const struct survey_input *given
         evaluate_all(o, text != NULL ? &(struct survey_input){text, len, assumed} : given, ret,
                      err) < 0)
         return -(int)err->code;
-    json_object_set_new(*ret, "storage", survey_storage(given->model, *ret));
+    json_object_set_new(*ret, "storage", survey_summarize_storage(given->model, *ret));
     json_object_update_new(*ret,
-                           json_pack("{s:o*}", "common_cpu", common_cpu_advice(given->model)));
+                           json_pack("{s:o*}", "common_cpu", common_cpu_make_advice(given->model)));
     return 0;
 }
 

@@ -27,7 +27,7 @@ static const char style[] =
 
 static void put_cell(FILE *to, const char *title, const char *text)
 {
-    html_format(to, "<td data-title=\"%s\"><bdi>%s</bdi></td>", title, text);
+    html_printf(to, "<td data-title=\"%s\"><bdi>%s</bdi></td>", title, text);
 }
 
 static void put_stuck(FILE *to, const struct survey *s)
@@ -41,7 +41,7 @@ static void put_stuck(FILE *to, const struct survey *s)
           "</thead>\n",
           to);
     JSON_EACH (one, stuck) {
-        html_format(to, "<tr><td><bdi>%s</bdi></td>", text_or(one, "vm", "?"));
+        html_printf(to, "<tr><td><bdi>%s</bdi></td>", text_or(one, "vm", "?"));
         put_cell(to, "Host", text_or(one, "host", "?"));
         put_cell(to, "Reason", text_or(one, "message", "?"));
         put_cell(to, "Remedy", text_or(one, "relax", "–"));
@@ -56,9 +56,9 @@ static void put_move(FILE *to, const struct survey *s, const json_t *move)
 {
     _cleanup_(freep) char *command = survey_command(move, s->uris);
     fprintf(to, "<li><small>Step %lld</small> <strong>", (long long)number_at(move, "step"));
-    html_format(to, "<bdi>%s</bdi></strong> from <bdi>%s</bdi> to <bdi>%s</bdi>: ",
+    html_printf(to, "<bdi>%s</bdi></strong> from <bdi>%s</bdi> to <bdi>%s</bdi>: ",
                 text_or(move, "vm", "?"), text_or(move, "from", "?"), text_or(move, "to", "?"));
-    html_format(to, "%s<code>%s</code></li>\n", text_or(move, "reason", ""), command);
+    html_printf(to, "%s<code>%s</code></li>\n", text_or(move, "reason", ""), command);
 }
 
 /* all: as in survey_policy.h. */
@@ -98,7 +98,7 @@ static void put_night(FILE *to, const struct survey *s)
     }
     _cleanup_(freep) char *names = survey_names(hosts, 6);
     int64_t watts = number_at(night, "watts");
-    html_format(to, "<p>%s", names);
+    html_printf(to, "<p>%s", names);
     fprintf(to,
             " could enter standby. That saves about <strong>%lld&nbsp;W, or %s&nbsp;kWh per "
             "night</strong>. "
@@ -133,7 +133,7 @@ static void put_differences(FILE *to, const struct survey *s)
     JSON_EACH (one, differences) {
         _cleanup_(freep) char *on = survey_names(json_object_get(one, "on"), 6),
                               *off = survey_names(json_object_get(one, "not_on"), 6);
-        html_format(to, "<tr><td><bdi>%s</bdi></td>", text_or(one, "what", "?"));
+        html_printf(to, "<tr><td><bdi>%s</bdi></td>", text_or(one, "what", "?"));
         put_cell(to, "Present on", on);
         put_cell(to, "Missing on", off);
         fputs("</tr>\n", to);
@@ -152,16 +152,16 @@ static void put_next(FILE *to, const struct survey *s)
           "run:</p>\n"
           "<p><code>skein setup ",
           to);
-    html_format(to, "%s</code></p>\n", s->hosts);
+    html_printf(to, "%s</code></p>\n", s->hosts);
 }
 
 static void put_said(FILE *to, const struct survey *s)
 {
     fputs("<ul class=\"said\">\n", to);
     JSON_EACH (one, s->sentences)
-        html_format(to, "<li>%s</li>\n", json_string_value(one));
+        html_printf(to, "<li>%s</li>\n", json_string_value(one));
     JSON_EACH (one, s->silent)
-        html_format(to, "<li><span class=\"no\">Not seen:</span> <bdi>%s</bdi> (%s).</li>\n",
+        html_printf(to, "<li><span class=\"no\">Not seen:</span> <bdi>%s</bdi> (%s).</li>\n",
                     text_or(one, "host", "?"), text_or(one, "why", "?"));
     fputs("</ul>\n", to);
 }

@@ -136,7 +136,7 @@ static void put_vms(FILE *to, const struct survey *s, int host)
             continue;
         }
         fputs(stuck ? "<li class=\"no\">⚑ " : "<li>", to);
-        html_format(to, "<bdi>%s</bdi></li>", name);
+        html_printf(to, "<bdi>%s</bdi></li>", name);
     }
     if (more > 0)
         fprintf(to, "<li>and %d more</li>", more);
@@ -161,7 +161,7 @@ static void put_card(FILE *to, const struct survey *s, int host)
     struct figure figures[FIGURES];
     long long vms = number_at(advice_on(s, host), "vms");
     figures_of(&s->model->hosts[host], figures);
-    html_format(to, "<li><h3><bdi>%s</bdi>", name_of(s, host));
+    html_printf(to, "<li><h3><bdi>%s</bdi>", name_of(s, host));
     fprintf(to, " <small>%lld running VM%s</small></h3><dl>", vms, vms == 1 ? "" : "s");
     for (const struct figure *f = figures; f < figures + FIGURES; f++) {
         fprintf(to, "<dt>%s</dt><dd>", f->term);
@@ -181,7 +181,7 @@ static void put_tile(FILE *to, const struct survey *s, int host)
     bool bad = json_array_size(json_at(advice_on(s, host), "loss.vms")) > 0;
     figures_of(&s->model->hosts[host], figures);
     fprintf(to, "<li><a href=\"#host%d\"><b%s", host, bad ? " class=\"no\">✗ " : ">");
-    html_format(to, "<bdi>%s</bdi>", name_of(s, host));
+    html_printf(to, "<bdi>%s</bdi>", name_of(s, host));
     fprintf(to, "</b> %lld&nbsp;VMs", (long long)number_at(advice_on(s, host), "vms"));
     for (int i = PROCESSOR; i <= HEAT; i++)
         put_bar(to, figures[i].percent == QUANTITY_UNKNOWN ? 0 : figures[i].percent);
@@ -208,7 +208,7 @@ static void put_loss(FILE *to, const struct survey *s, const json_t *host)
 {
     _cleanup_(freep) char *loss = survey_loss(s->advice, host);
     if (loss != NULL) {
-        html_format(to, "<span class=\"no\">No:</span> %s", loss);
+        html_printf(to, "<span class=\"no\">No:</span> %s", loss);
     } else
         fputs(json_at(host, "loss") != NULL ? "<span class=\"yes\">Yes</span>"
                                             : "The host is not up",
@@ -226,7 +226,7 @@ static void put_works(FILE *to, const json_t *host)
         fputs("no moves", to);
     if (json_array_size(stays) > 0) {
         _cleanup_(freep) char *names = survey_names(stays, 3);
-        html_format(to, "; cannot move: %s", names);
+        html_printf(to, "; cannot move: %s", names);
     }
 }
 
@@ -235,7 +235,7 @@ static void put_host_row(FILE *to, const struct survey *s, int host)
     struct figure figures[FIGURES];
     figures_of(&s->model->hosts[host], figures);
     fprintf(to, "<tr id=\"host%d\"><td>", host);
-    html_format(to, "<bdi>%s</bdi></td><td data-title=\"CPU, memory, temperature, power\">",
+    html_printf(to, "<bdi>%s</bdi></td><td data-title=\"CPU, memory, temperature, power\">",
                 name_of(s, host));
     for (int i = 0; i < FIGURES; i++) {
         fputs(i > 0 ? " · " : "", to);
@@ -308,7 +308,7 @@ static void put_change_row(FILE *to, const struct survey *s, int host, const str
 {
     const struct model_host *h = &s->model->hosts[host];
     long long vms = number_at(advice_on(s, host), "vms");
-    html_format(to, "<tr><td><bdi>%s</bdi></td>", name_of(s, host));
+    html_printf(to, "<tr><td><bdi>%s</bdi></td>", name_of(s, host));
     put_change(to, "CPU", h->used_cores, by->cores, h->cores);
     put_change(to, "Memory", number_at(advice_on(s, host), "memory_mib"), by->mib, h->total_mib);
     fprintf(to, "<td data-title=\"VMs\">%lld → %lld</td></tr>\n", vms, vms + by->vms);

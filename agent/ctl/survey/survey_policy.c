@@ -14,14 +14,14 @@ static int run_in_worker(const char *path, const struct survey_input *in, json_t
                          struct err *err)
 {
     _cleanup_(worker_result_done) struct worker_result r = {0};
-    int rc = plan_args_run(&(struct plan_args){.policy = path}, in->text, in->len, &r, err);
+    int rc = plan_args_run_policy(&(struct plan_args){.policy = path}, in->text, in->len, &r, err);
     if (rc == 0)
         *ret_body = json_incref(r.body);
     return rc;
 }
 
-/* Shipped policies are trusted, so they run in this process and share one parsed snapshot. A
- * snapshot with guards comes from a cluster, and needs the confined worker. */
+/* Runs a shipped policy in this process, which avoids parsing the snapshot again. If the snapshot
+ * has guards, which are untrusted Lua code, the policy runs in the sandboxed worker instead. */
 static int run_shipped(const char *name, const struct survey_input *in, json_t **ret_body,
                        struct err *err)
 {
@@ -35,8 +35,8 @@ static int run_shipped(const char *name, const struct survey_input *in, json_t *
     return 0;
 }
 
-int survey_plan(const struct model *m, const struct plan_request *request, json_t **ret,
-                struct err *err)
+int survey_make_drain_plan(const struct model *m, const struct plan_request *request, json_t **ret,
+                           struct err *err)
 {
     struct model only = *m;
     _cleanup_json_ json_t *answer = NULL;
@@ -173,7 +173,8 @@ int survey_night(const struct survey_input *in, json_t **ret, struct err *err)
         return rc;
     add_savings(in->model, body, night);
     json_object_set_new(night, "voters", json_integer(voters));
-    json_object_set_new(night, "bound", json_integer(standby_bound(in->model, QUANTITY_UNKNOWN)));
+    json_object_set_new(night, "bound",
+                        json_integer(standby_compute_max_hosts(in->model, QUANTITY_UNKNOWN)));
     if (json_array_size(json_object_get(night, "hosts")) ==
         0) /* its moves relieve overloaded hosts */
         json_object_update_new(night, json_pack("{s:[], s:i, s:o}", "moves", "ms", 0, "after",

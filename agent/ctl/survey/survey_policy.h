@@ -29,14 +29,14 @@ int survey_policy(const char *path, const struct survey_input *in, json_t **ret,
 /* The plan of the shipped policy balance. */
 int survey_balance(const struct survey_input *in, json_t **ret, struct err *err);
 
-/* Returns the shipped consolidation policy's plan, plus "hosts" (entering standby), "watts",
- * "assumed" (SURVEY_IDLE_WATTS was used), "voters" (a count) and "bound" (standby_bound.h).
- * "host_hours", "kwh" and "wake_ups" cover one night, after which all hosts wake. Unknown voter and
- * standby properties in the model are set to those of a typical installation. */
+/* Estimates one night's saving. Returns the shipped consolidation policy's plan, plus "hosts"
+ * (those entering standby), "watts", "assumed" (true if SURVEY_IDLE_WATTS was used), "voters" (a
+ * count), "bound" (standby_bound.h), "host_hours", "kwh" and "wake_ups". Typical values are assumed
+ * where the model does not say which hosts are voters or can enter standby. */
 int survey_night(const struct survey_input *in, json_t **ret, struct err *err);
 
-/* Plans with the shipped policy maintenance_drain; for advice_hooks.plan. */
-int survey_plan(const struct model *m, const struct plan_request *request, json_t **ret,
-                struct err *err);
+/* Makes a plan with the shipped policy maintenance_drain, as the callback advice_hooks.plan. */
+int survey_make_drain_plan(const struct model *m, const struct plan_request *request, json_t **ret,
+                           struct err *err);
 
 #endif

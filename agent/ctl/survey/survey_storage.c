@@ -83,7 +83,7 @@ static int64_t copy_ms(const struct model *m, int vm)
     return estimate.ms;
 }
 
-json_t *survey_storage(const struct model *given, const json_t *advice)
+json_t *survey_summarize_storage(const struct model *given, const json_t *advice)
 {
     _cleanup_json_ json_t *stuck = stuck_set(advice);
     json_int_t copies = 0, unlocked = 0, mib = 0, ms = 0;
@@ -102,8 +102,8 @@ json_t *survey_storage(const struct model *given, const json_t *advice)
         }
     }
     const struct storage_needs missing = missing_settings(given);
-    _cleanup_json_ json_t *values = storage_needs_settings(&missing);
-    _cleanup_(freep) char *command = storage_settings_command(values);
+    _cleanup_json_ json_t *values = storage_propose_settings(&missing);
+    _cleanup_(freep) char *command = storage_format_config_command(values);
     return json_pack("{s:{s:I, s:I, s:I}, s:{s:I}, s:s?}", "copies", "vms", copies, "mib", mib,
                      "ms", ms, "unlocked", "vms", unlocked, "command", command);
 }

@@ -11,11 +11,11 @@
 int survey_fill_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
                                  struct err *err);
 
-/* `given` is the snapshot before the assumption, and `advice` describes the snapshot after it.
- * Returns a new reference; the numbers leave out the VMs that cannot move anyway:
+/* Summarises the VMs that depend on the assumed storage settings, leaving out VMs that cannot move
+ * anyway. `given` is the original snapshot, and `advice` was computed with the settings. Returns:
  *   {"copies": {"vms", "mib", "ms"},  VMs that move with a disk copy, one after the other
  *    "unlocked": {"vms"},             VMs that need storage.unlocked
- *    "command"}                       sets the assumed settings; null if there are none */
-json_t *survey_storage(const struct model *given, const json_t *advice);
+ *    "command"}                       applies the assumed settings; null if there are none */
+json_t *survey_summarize_storage(const struct model *given, const json_t *advice);
 
 #endif

@@ -210,7 +210,7 @@ static void catch_signals(void)
 
 static void say_trial(const json_t *raw)
 {
-    _cleanup_json_ json_t *trial = text_tidy_copy(raw);
+    _cleanup_json_ json_t *trial = text_sanitize_json_copy(raw);
     if (strcmp(text_or(trial, "state", ""), "SUCCEEDED") != 0)
         fprintf(stderr, "  %s: %s\n", text_or(trial, "state", "?"), text_or(trial, "message", ""));
     else
@@ -290,7 +290,7 @@ static int try_all(const struct tuning *t, const struct programme *p, json_t *do
 
 static int show(const struct cli *cli, json_t *doc, FILE *page, struct err *err)
 {
-    _cleanup_json_ json_t *tidy = text_tidy_copy(doc);
+    _cleanup_json_ json_t *tidy = text_sanitize_json_copy(doc);
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
     else

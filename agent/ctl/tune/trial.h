@@ -17,7 +17,7 @@ struct tuning { /* everything is borrowed */
     const char *ticket;                    /* may be NULL */
     const char *vm, *uuid, *home;
     const volatile sig_atomic_t *interrupted;
-    msec until; /* clock_mono(); after this time, no VM leaves its original host */
+    msec until; /* monotonic time after which no new trial migration starts */
 };
 
 /* Why nothing more is to leave home; NULL: go on. */

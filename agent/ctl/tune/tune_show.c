@@ -133,11 +133,11 @@ static void put_metadata(FILE *to, const json_t *doc)
 {
     if (text_at(doc, "best") == NULL)
         return;
-    html_format(to, "<h2>Metadata</h2>\n<p>%s</p>\n<div class=\"hand\">", adding);
-    html_format(to, "<code>%s</code>", text_at(doc, "metadata.element"));
-    html_format(to, "<code>%s</code></div>\n", text_at(doc, "metadata.edit"));
-    html_format(to, "<p>%s</p>\n<div class=\"hand\">", setting);
-    html_format(to, "<code>%s</code></div>\n", text_at(doc, "metadata.set"));
+    html_printf(to, "<h2>Metadata</h2>\n<p>%s</p>\n<div class=\"hand\">", adding);
+    html_printf(to, "<code>%s</code>", text_at(doc, "metadata.element"));
+    html_printf(to, "<code>%s</code></div>\n", text_at(doc, "metadata.edit"));
+    html_printf(to, "<p>%s</p>\n<div class=\"hand\">", setting);
+    html_printf(to, "<code>%s</code></div>\n", text_at(doc, "metadata.set"));
 }
 
 static void put_trials(FILE *to, const json_t *trials)
@@ -169,9 +169,9 @@ void tune_page(FILE *to, const json_t *doc)
     _cleanup_(freep) char *title = xasprintf("Migration trials of %s", text_or(doc, "vm", "?"));
     _cleanup_(freep) char *best = conclusion(doc), *end = ending(doc);
     page_begin(to, title, style);
-    html_format(to, "<h1>%s</h1>\n<p class=\"why\">%s", title, best);
+    html_printf(to, "<h1>%s</h1>\n<p class=\"why\">%s", title, best);
     fprintf(to, "<br><small>Started at %.19s UTC. ", text_or(doc, "started_at", "?"));
-    html_format(to, "%s</small></p>\n<div class=\"charts\">\n", end);
+    html_printf(to, "%s</small></p>\n<div class=\"charts\">\n", end);
     for (size_t i = 0; i < ARRAY_SIZE(figures) && json_array_size(json_at(doc, "ways")) > 0; i++)
         put_chart(to, doc, &figures[i]);
     fputs("</div>\n<p><small>The charts show medians of the outbound migrations. The slowdown is "

@@ -68,7 +68,7 @@ int notary_open(const struct notary_conf *conf, msec wall, struct notary **ret, 
     return 0;
 }
 
-/* Those who wait get what there is, or the reason why not. The list is empty afterwards. */
+/* Passes the text or the error to all waiting callers, and empties the list. */
 static void serve(struct waiters *list, const struct err *err, const char *text)
 {
     struct waiters taken = *list;

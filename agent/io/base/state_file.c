@@ -52,13 +52,13 @@ void state_file_write(const char *directory, const char *name, const json_t *doc
         log_err(&err, "%s", name);
 }
 
-char *state_file_agent_directory(const char *host_dir)
+char *state_file_get_agent_dir(const char *host_dir)
 {
     _cleanup_(freep) char *path = xasprintf("%s/" STATE_AGENT_DIRECTORY, host_dir);
     return access(path, F_OK) == 0 ? TAKE_PTR(path) : xstrdup(host_dir);
 }
 
-char *state_file_backups_directory(const char *host_dir)
+char *state_file_get_backup_dir(const char *host_dir)
 {
     size_t len = strlen(host_dir);
     while (len > 1 && host_dir[len - 1] == '/')

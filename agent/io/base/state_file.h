@@ -13,10 +13,10 @@
 
 #define STATE_AGENT_DIRECTORY "agent"
 
-/* The directory with the agent's own files, to be freed. This is the subdirectory that
- * `skein-hostd --prepare` creates for the agent's user. Without it, this is host_dir itself. */
-char *state_file_agent_directory(const char *host_dir);
-char *state_file_backups_directory(const char *host_dir); /* beside host_dir; to be freed */
+/* Returns the directory of the agent's own files, which the caller frees: the subdirectory that
+ * `skein-hostd --prepare` creates for the agent's user if it exists, or else host_dir. */
+char *state_file_get_agent_dir(const char *host_dir);
+char *state_file_get_backup_dir(const char *host_dir); /* HOST_DIR-backups; the caller frees it */
 
 json_t *state_file_read(const char *directory, const char *name); /* a new reference, or NULL */
 /* Replaces the file; not synced: at worst the file before it, or none, is there after a power cut.

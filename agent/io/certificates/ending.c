@@ -22,7 +22,7 @@ static bool intermediate_is_near(const struct config *config, msec wall, msec *r
     _cleanup_(freep) char *pem = NULL;
     _cleanup_(chain_done) struct chain chain = {.n = 0};
     struct err err;
-    if (file_read_in(config->tls_directory, "host.pem", PEM_MAX, &pem, &err) < 0 ||
+    if (file_read_in_dir(config->tls_directory, "host.pem", PEM_MAX, &pem, &err) < 0 ||
         chain_read(pem, &chain, &err) < 0 || chain.n < 2)
         return false;
     *ret_end = (msec)gnutls_x509_crt_get_expiration_time(chain.crts[1]) * 1000;
@@ -80,14 +80,14 @@ const char *ending_find(const struct config *config, msec wall, msec *ret_end)
     return "the intermediate CA's";
 }
 
-char *ending_pki_directory(const struct config *config)
+char *cert_get_pki_directory(const struct config *config)
 {
     const char *directory = config->tls_directory, *slash = strrchr(directory, '/');
     return xasprintf("%.*s", slash != NULL ? (int)(slash - directory) : 0, directory);
 }
 
-bool ending_is_superseded(const struct config *config, const char *machines, msec wall)
+bool cert_has_outdated_root_ca(const struct config *config, const char *machines, msec wall)
 {
-    _cleanup_(freep) char *out = ending_pki_directory(config);
+    _cleanup_(freep) char *out = cert_get_pki_directory(config);
     return !renew_is_newest(out, config->cluster, machines, wall);
 }

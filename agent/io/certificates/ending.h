@@ -10,9 +10,9 @@ const char *ending_find(const struct config *config, msec wall, msec *ret_end);
 /* When this host's revocation list expires, if that is within 30 days; otherwise 0. */
 msec ending_of_crl(const struct config *config, msec wall);
 
-/* The directory above tls.directory, which has all of the host's certificates; to be freed. */
-char *ending_pki_directory(const struct config *config);
-/* Is one of them not below the newest of these root CAs? */
-bool ending_is_superseded(const struct config *config, const char *machines, msec wall);
+/* Returns the parent of tls.directory, which holds all host certificates. The caller frees it. */
+char *cert_get_pki_directory(const struct config *config);
+/* Returns true if any host certificate does not chain to the newest root CA in `machines`. */
+bool cert_has_outdated_root_ca(const struct config *config, const char *machines, msec wall);
 
 #endif

@@ -26,7 +26,7 @@ struct waiting {
     uint64_t token; /* of our question; 0: free */
     uint64_t from;  /* who asked */
     struct join_request request;
-    char *bytes; /* owned: the request as it came */
+    char *bytes; /* owned: the serialised request as received */
     size_t len;
 };
 
@@ -113,7 +113,7 @@ static int sign(struct issuer *s, const struct issuer_order *order, msec wall, j
                 struct err *err)
 {
     return s->conf.sign != NULL ? s->conf.sign(order, ret, err)
-                                : issuer_sign(s, order, wall, ret, err);
+                                : issuer_sign_certs(s, order, wall, ret, err);
 }
 
 int issuer_reload(struct issuer *s, msec wall, struct err *err)
@@ -225,7 +225,7 @@ void issuer_join(struct issuer *s, struct moment now, uint64_t from, const char 
         s->conf.answer(s->conf.arg, from, NULL, &err); /* no record: it would be their doing */
         return;
     }
-    /* The issuer is checked before a token is spent for nothing. */
+    /* Check first that this issuer can sign, so that the token is not used up in vain. */
     if (sign(s, &(struct issuer_order){0}, now.wall, NULL, &err) < 0 ||
         join_request_read(bytes, len, &request, &err) < 0) {
         refuse(s, now.mono, from, NULL, &err);
@@ -323,8 +323,8 @@ static void issued_done(struct issued *i)
         free(i->certificates[use]);
 }
 
-/* Certifies the key that was requested for a use, with the names in request. A copy of the
- * certificate and the issuer's is kept, so that the certificate can be revoked. */
+/* Issues the certificate for one use of the requested key, with the names in `request`. A copy is
+ * stored with the issuer's certificate, so that the certificate can be revoked later. */
 static int issue_use(const struct issuer *s, const struct join_request *r,
                      struct pki_request *request, enum identity_use use, msec wall,
                      struct issued *ret, struct err *err)
@@ -395,7 +395,7 @@ static char *answer_of(const struct issuer *s, const struct issued *issued)
     return join_answer_write(&answer);
 }
 
-/* person is NULL for a renewal. */
+/* Builds the reply and the audit fields for issued certificates. person is NULL for a renewal. */
 static json_t *result_of(const struct issuer *s, const struct join_request *r, const char *person,
                          const struct issued *issued)
 {
@@ -422,7 +422,7 @@ static void sign_and_answer(struct issuer *s, const struct issuer_order *order,
                    &err);
 }
 
-/* The process with the key verifies the token again, but knows neither the mesh nor the state. */
+/* Completes a join after the voters have answered: verifies the token, then signs and replies. */
 static void conclude(struct issuer *s, const struct waiting *w, const json_t *answer,
                      struct moment now)
 {
@@ -491,8 +491,8 @@ static int renew_all(const struct issuer *s, const struct join_request *r, const
     return 0;
 }
 
-int issuer_sign(struct issuer *s, const struct issuer_order *order, msec wall, json_t **ret,
-                struct err *err)
+int issuer_sign_certs(struct issuer *s, const struct issuer_order *order, msec wall, json_t **ret,
+                      struct err *err)
 {
     _cleanup_(join_request_done) struct join_request r = {.secret = ""};
     _cleanup_(trust_command_done) struct trust_command command = {0};

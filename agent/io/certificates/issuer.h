@@ -16,13 +16,13 @@
 
 struct issuer; /* opaque */
 
-/* The part of a request that needs the issuer's key. */
+/* A signing request for the process that holds the issuer's private key. */
 struct issuer_order {
-    bool reloads;        /* read the key and the certificate again first */
-    const char *request; /* NULL: only check that the issuer may issue */
+    bool reloads;        /* reload the key and the certificate before signing */
+    const char *request; /* the host's request; NULL: only test that signing is possible */
     size_t len;
-    const json_t *spent; /* a join: the voters' answer, with the admins' signatures */
-    const char *peer;    /* a renewal: PEM of the chain that the host has presented */
+    const json_t *spent; /* for a join: the voters' reply, with the admins' signatures */
+    const char *peer;    /* for a renewal: the host's current certificate chain, in PEM */
 };
 
 /* Everything is borrowed. */
@@ -41,7 +41,7 @@ struct issuer_conf {
     /* event "certificates.issued" or "certificates.refused"; fields is borrowed. Of what anybody
      * can cause one refusal a minute is told, with the count of those that were not. */
     void (*audit)(void *arg, const char *event, const json_t *fields);
-    /* Has another process call issuer_sign(). NULL: this process holds the key. */
+    /* Has another process sign the request. If NULL, this process holds the key. */
     int (*sign)(const struct issuer_order *order, json_t **ret, struct err *err);
 };
 
@@ -52,10 +52,10 @@ void issuer_free(struct issuer *issuer);
  * error what was in use stays. */
 int issuer_reload(struct issuer *issuer, msec wall, struct err *err);
 
-/* Verifies the request itself, and issues the certificates. *ret is {"answer": TEXT, "audit":
- * FIELDS}. Of the conf, it needs only config and trust. */
-int issuer_sign(struct issuer *issuer, const struct issuer_order *order, msec wall, json_t **ret,
-                struct err *err);
+/* Verifies the request and issues the certificates. *ret is {"answer": TEXT, "audit": FIELDS}. Only
+ * the members `config` and `trust` of the issuer's configuration are used. */
+int issuer_sign_certs(struct issuer *issuer, const struct issuer_order *order, msec wall,
+                      json_t **ret, struct err *err);
 
 /* A host's whole request; answered by conf.answer, now or later. network: whence (http_network),
  * so that whoever asks too often keeps nobody else out. */

@@ -37,8 +37,8 @@ static void work_run(void *arg)
 {
     struct work *w = arg;
     _cleanup_(freep) char *machines = NULL, *crl = NULL;
-    if (file_read_in(w->directory, "machines.pem", PEM_MAX, &machines, &w->err) < 0 ||
-        file_read_in(w->directory, "crl.pem", PEM_MAX, &crl, &w->err) < 0)
+    if (file_read_in_dir(w->directory, "machines.pem", PEM_MAX, &machines, &w->err) < 0 ||
+        file_read_in_dir(w->directory, "crl.pem", PEM_MAX, &crl, &w->err) < 0)
         return;
     for (size_t i = 0; i < w->n; i++) {
         const struct ask question = {.address = w->addresses[i],

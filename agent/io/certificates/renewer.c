@@ -82,10 +82,10 @@ static int reload_libvirt(struct err *err)
     return revoker_reload_libvirt(&nobody, &ended, err);
 }
 
-int renewer_renew(const struct config *config, const char *from, struct err *err)
+int renewer_renew_certs(const struct config *config, const char *from, struct err *err)
 {
     struct work w = {.now = clock_wall(), .renew = renew, .reload = reload_libvirt};
-    _cleanup_(freep) char *out = w.out = ending_pki_directory(config),
+    _cleanup_(freep) char *out = w.out = cert_get_pki_directory(config),
                           *issuer = w.from = xstrdup(from);
     return carry_out(&w, err);
 }
@@ -152,7 +152,7 @@ static int read_times(struct renewer *r, struct err *err)
 
 static bool waits_for_migration(const struct renewer *r)
 {
-    return r->conf.migrating != NULL && renew_can_wait(&r->when, r->conf.wall()) &&
+    return r->conf.migrating != NULL && renew_can_be_postponed(&r->when, r->conf.wall()) &&
            r->conf.migrating(r->conf.arg);
 }
 
@@ -221,7 +221,7 @@ int renewer_open(const struct renewer_conf *conf, struct renewer **ret, struct e
                        directory);
     struct renewer *r = xcalloc(1, sizeof *r);
     r->conf = *conf;
-    r->out = ending_pki_directory(conf->config);
+    r->out = cert_get_pki_directory(conf->config);
     r->when.seed = seed_of(conf->config->host);
     if (r->conf.wall == NULL)
         r->conf.wall = clock_wall;

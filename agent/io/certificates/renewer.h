@@ -32,8 +32,8 @@ struct renewer_conf {
 
 struct renewer; /* opaque; used on the loop thread only */
 
-/* The work of the thread, with the default functions. Blocks. */
-int renewer_renew(const struct config *config, const char *from, struct err *err);
+/* Renews this host's certificates at the issuer `from`, and reloads libvirt. Blocks. */
+int renewer_renew_certs(const struct config *config, const char *from, struct err *err);
 
 /* ERR_INVALID: tls.directory is no folder "skein", beside which the others are. */
 int renewer_open(const struct renewer_conf *conf, struct renewer **ret, struct err *err);

@@ -30,11 +30,11 @@ struct revoker_conf {
     /* In the thread; NULL: libvirtd's administration. libvirtd reads its files again, and ends
      * the sessions of those whom revoked names. */
     int (*reload)(const struct revoked *revoked, unsigned *ret_ended, struct err *err);
-    /* In the thread; NULL: revoker_apply(). */
+    /* Applies the revocations; called in a worker thread. NULL selects revoker_apply(). */
     int (*apply)(struct revoked *ret, unsigned *ret_ended, struct err *err);
 };
 
-/* The work of the thread. ret->list stays NULL if nothing is new. Blocks. */
+/* Applies new revocation lists to libvirt. Blocks. ret->list stays NULL if nothing has changed. */
 int revoker_apply(const struct revoker_conf *conf, const char *roots, const char *crls,
                   struct revoked *ret, unsigned *ret_ended, struct err *err);
 

@@ -13,7 +13,7 @@
 #define PEM_MAX (64 << 10)
 #define CRL_MAX (1 << 20)
 
-/* Roots and roster that judge envelopes. */
+/* The root CAs and the roster against which signed commands are verified. */
 struct court {
     struct cluster cluster;
     char *machines_pem, *people_pem, *crl, *text; /* owned; text: of the roster */
@@ -22,13 +22,13 @@ struct court {
     struct trust_roots roots;
 };
 
-/* trust.arg points to it. A store that follow() returns has only own and trust. */
+/* The object behind trust.arg. In a store from follow(), only `own` and `trust` are set. */
 struct trust_store {
     char *directory;
     struct cluster cluster;
     struct court *own;  /* of this host's files */
     struct trust trust; /* over own: stays where it is when own is replaced */
-    int (*keep)(const struct trust_roots *roots, struct err *err); /* NULL: writes the files */
+    int (*keep)(const struct trust_roots *roots, struct err *err); /* NULL: write files directly */
 };
 
 _Static_assert((int)ROLE_VIEWER == (int)TRUST_VIEWER && (int)ROLE_OPERATOR == (int)TRUST_OPERATOR &&
@@ -245,10 +245,10 @@ int trust_reload(struct trust_store *store, msec wall, struct err *err)
     _cleanup_(freep) char *machines = NULL, *people = NULL, *crl = NULL, *roster = NULL;
     struct court *c;
     int rc;
-    if ((rc = file_read_in(store->directory, "machines.pem", PEM_MAX, &machines, err)) < 0 ||
-        (rc = file_read_in(store->directory, "people.pem", PEM_MAX, &people, err)) < 0 ||
-        (rc = file_read_in(store->directory, "crl.pem", CRL_MAX, &crl, err)) < 0 ||
-        (rc = file_read_in(store->directory, "roster.json", ROSTER_MAX, &roster, err)) < 0)
+    if ((rc = file_read_in_dir(store->directory, "machines.pem", PEM_MAX, &machines, err)) < 0 ||
+        (rc = file_read_in_dir(store->directory, "people.pem", PEM_MAX, &people, err)) < 0 ||
+        (rc = file_read_in_dir(store->directory, "crl.pem", CRL_MAX, &crl, err)) < 0 ||
+        (rc = file_read_in_dir(store->directory, "roster.json", ROSTER_MAX, &roster, err)) < 0)
         return rc;
     struct trust_roots roots = {machines, people, crl, roster, 0, 0, 0};
     /* Its files are the host's own word: only the roster must follow, and may stay the same. */
@@ -281,8 +281,8 @@ static struct trust_roots newest(const struct court *own, const struct court *th
     return next;
 }
 
-/* What is kept of what the voters agreed on must survive a restart.
- * The roots first: what was signed below them is worth nothing without. */
+/* Saves the root CAs, the CRL and the roster, so that they survive a restart. The root CAs are
+ * written first, because the other files cannot be verified without them. */
 static int keep_all(const struct trust_store *store, const struct court *c, struct err *err)
 {
     int rc;
@@ -345,16 +345,16 @@ int trust_open(const char *directory, msec wall, struct trust_store **ret, struc
     return 0;
 }
 
-void trust_set_keeper(struct trust_store *store,
-                      int (*keeper)(const struct trust_roots *roots, struct err *err))
+void trust_set_save_callback(struct trust_store *store,
+                             int (*keeper)(const struct trust_roots *roots, struct err *err))
 {
     store->keep = keeper;
 }
 
-int trust_seal(const struct trust_store *store, const Skein__VmDefinition *definition, msec wall,
-               struct err *err)
+int trust_verify_seal(const struct trust_store *store, const Skein__VmDefinition *definition,
+                      msec wall, struct err *err)
 {
-    return seal_verify(definition, store->own->machines, &store->cluster, wall, err);
+    return seal_verify_definition(definition, store->own->machines, &store->cluster, wall, err);
 }
 
 int trust_guest(const struct trust_store *store, void *session, msec wall, struct api_client *ret,

@@ -9,7 +9,7 @@
 #include "tls/pki/names.h"
 #include "tls/signed/api_client.h"
 
-#define MEMBER_FILE "member" /* in tls.directory: the cluster has had a state */
+#define MEMBER_FILE "member" /* in tls.directory; shows that this host has been a member */
 
 struct trust_store; /* opaque */
 
@@ -21,12 +21,12 @@ int trust_reload(struct trust_store *store, msec wall, struct err *err);
  * it the roots that it names. Kept in the files. The numbers in told are not looked at. */
 int trust_adopt(struct trust_store *store, const struct trust_roots *told, msec wall,
                 bool *ret_changed, struct err *err);
-/* From now on, trust_adopt() hands the new files to this function instead of writing them. */
-void trust_set_keeper(struct trust_store *store,
-                      int (*keeper)(const struct trust_roots *roots, struct err *err));
-/* Has the root process of a host sealed the definition (tls/signed/seal.h)? */
-int trust_seal(const struct trust_store *store, const Skein__VmDefinition *definition, msec wall,
-               struct err *err);
+/* Makes trust_adopt() pass new trust files to this callback instead of writing them. */
+void trust_set_save_callback(struct trust_store *store,
+                             int (*keeper)(const struct trust_roots *roots, struct err *err));
+/* Verifies that a host's skein-hostd has sealed the VM definition (tls/signed/seal.h). */
+int trust_verify_seal(const struct trust_store *store, const Skein__VmDefinition *definition,
+                      msec wall, struct err *err);
 /* The person at the other end of a TLS session (tls/signed/api_client.h), by this host's own roots,
  * revocations and roster. */
 int trust_guest(const struct trust_store *store, void *session, msec wall, struct api_client *ret,

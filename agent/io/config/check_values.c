@@ -137,7 +137,7 @@ static int check_mesh_listen(const struct config *c, struct err *err)
     return rc;
 }
 
-/* Unlike the mesh, a server can listen on an IPv6 address without brackets or with a zone. */
+/* Validates a listen address, which may be an IPv6 address without brackets or with a zone. */
 static int check_listen(const char *key, const char *value, struct err *err)
 {
     const char *colon = strrchr(value, ':'), *start = value + (value[0] == '[');
@@ -181,7 +181,7 @@ int config_check_issuers(const struct config *c, struct err *err)
     return 0;
 }
 
-/* Other agents drop messages that contain invalid text, and would then consider this host dead. */
+/* Checks a value that is sent to other agents, which drop any message with invalid text. */
 static int check_sent_text(const char *key, const char *text, struct err *err)
 {
     if (codec_text_ok(text, CODEC_NAME_MAX))
@@ -208,7 +208,7 @@ static int check_sent_texts(const struct config *c, struct err *err)
     return rc;
 }
 
-/* Host names are case-sensitive, so "HV01" for hv01 would name a host that never joins. */
+/* Validates a host name, and refuses one that differs from this host's name only in case. */
 static int check_member(const struct config *c, const char *key, const char *name, struct err *err)
 {
     if (strcasecmp(name, c->host) == 0 && strcmp(name, c->host) != 0)

@@ -473,7 +473,7 @@ int config_load(const char *path, struct config **ret, struct err *err)
         config_free(c);
         return rc;
     }
-    c->state_dir = state_file_agent_directory(c->host_dir);
+    c->state_dir = state_file_get_agent_dir(c->host_dir);
     forget_own_seed(c);
     settle_holders(c);
     *ret = c;

@@ -19,8 +19,8 @@ struct config_tag {
 
 struct config {
     char *cluster, *host, *failure_domain;
-    char *host_dir;  /* the key state_dir: has the files of the host's jobs */
-    char *state_dir; /* has the agent's own files; see state_file_agent_directory() */
+    char *host_dir;  /* the setting state_dir; holds the files of hypervisor jobs */
+    char *state_dir; /* holds the agent's own files; see state_file_get_agent_dir() */
     struct config_tag *tags;
     size_t n_tags;
     char *mesh_listen;
@@ -89,7 +89,7 @@ struct config {
     struct notifier_settings notices;
     char *log_level;
     json_t *keys_in_file;    /* an object with the keys "group.name" that the file sets */
-    json_t *keys_in_cluster; /* the same for the cluster settings; NULL for a file */
+    json_t *keys_in_cluster; /* the keys that the cluster settings set; NULL for a file */
 };
 
 /* Read and check path. Errors name file and line: "agent.conf:7: mesh.seds: unknown key; did you

@@ -1,4 +1,4 @@
-/* devices.h - opens the hypervisor, sensors, firewall and power driver of a configuration. */
+/* devices.h - opens the configured hypervisor, sensors, firewall and power driver. */
 #ifndef SKEIN_AGENT_IO_CONFIG_DEVICES_H
 #define SKEIN_AGENT_IO_CONFIG_DEVICES_H
 
@@ -7,7 +7,7 @@
 
 struct sensors_conf sensors_conf_of(const struct config *config); /* borrows */
 
-/* Takes manager, which may be NULL, also on failure. */
+/* Opens the hypervisor driver. Takes ownership of `manager` (may be NULL), even on failure. */
 int config_open_hypervisor(const struct config *config, struct manager_driver *manager,
                            struct hypervisor **ret, struct err *err);
 

@@ -330,7 +330,7 @@ static void describe_sites(struct effective *e, json_t *values, struct err *prob
     }
 }
 
-/* The leader ignores the name of a policy that is not active or not of the class drain. */
+/* Shows the setting policies.drain. Only the syntax of the policy name is checked here. */
 static void describe_drain_policy(struct effective *e, json_t *values, struct err *problem)
 {
     const char *name = json_string_value(json_object_get(values, LEADER_DRAIN_SETTING));
@@ -456,7 +456,7 @@ static int check_key(const char *key, struct err *err)
             return 0;
         names[i + 1] = stored[i].key;
     }
-    if (starts_with(key, SETTINGS_TAG_PREFIX)) /* the tags' own code checks these keys */
+    if (starts_with(key, SETTINGS_TAG_PREFIX)) /* tag keys are validated separately */
         return 0;
     if (shared_of(key) != NULL || strcmp(key, LEADER_DRAIN_SETTING) == 0)
         return 0;

@@ -15,7 +15,7 @@ void host_security_check_firewalld(firewalld_run *run, const char *libvirt_direc
 void host_security_check_labels(const char *root, const char *directory, struct hv_findings *f);
 
 /* Reports a host that runs sanlock with the kernel module softdog, which wdmd's start script loads
- * if the host has no other watchdog. root: as above. */
+ * if the host has no other watchdog. `root` is prefixed to all paths. */
 void host_security_check_watchdog(const char *root, struct hv_findings *f);
 
 #endif

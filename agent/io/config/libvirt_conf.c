@@ -55,8 +55,8 @@ static bool is_set(const char *directory, const char *file, const char *key, con
            (to != NULL ? strcmp(value, to) == 0 : value[0] == '/');
 }
 
-/* libvirt uses the LVM and SCSI directories only if lvs or scsi_id returns a key for the device,
- * which scsi_id does not for NVMe and RBD devices (virLockManagerLockDaemonAddResource). */
+/* Returns the lockd setting for the device's lockspace. As in virLockManagerLockDaemonAddResource,
+ * the LVM and SCSI ones need a key from lvs or scsi_id, which NVMe and RBD devices lack. */
 static const char *lockspace_key(const char *directory, const struct device *device)
 {
     if (device->volume && is_set(directory, LOCKD_CONF, "lvm_lockspace_dir", NULL))
@@ -66,8 +66,8 @@ static const char *lockspace_key(const char *directory, const struct device *dev
     return "file_lockspace_dir";
 }
 
-/* Without a lockspace directory, virtlockd locks the device's own node, which no other host sees.
- * sanlock requires leases unless it is configured otherwise. */
+/* Without a shared lockspace directory, virtlockd locks the device node, which other hosts cannot
+ * see. sanlock counts as locking unless it is configured to allow disks without leases. */
 bool libvirt_locks_devices(const char *directory, const char *mounts, const struct device *device)
 {
     static const char sanlock[] = "qemu-sanlock.conf";

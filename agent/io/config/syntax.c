@@ -53,7 +53,7 @@ static void add_number(struct buf *out, const char *p, size_t len)
                  strspn(p, DIGITS) == len && value > INT32_MAX ? "L" : "");
 }
 
-/* Is the token at p followed by "=" or ":"? */
+/* Returns true if the token at p is followed by "=" or ":". */
 static bool is_key(const char *p, size_t len)
 {
     for (p += len; gap_length(p) > 0 || starts_with(p, NO_BREAK_SPACE);)

@@ -18,7 +18,7 @@ static uint8_t *pack(const struct raft_wire *w, Skein__RaftMessage m, size_t *re
     return codec_pack(&m.base, ret_len);
 }
 
-/* A message of this kind, whose member points to the content. */
+/* Builds a temporary Raft message of this kind, whose `member` points to the content. */
 #define MESSAGE(kind, member, content)                                                             \
     ((Skein__RaftMessage){.kind_case = SKEIN__RAFT_MESSAGE__KIND_##kind, .member = (content)})
 

@@ -83,7 +83,7 @@ static int read_lineage(struct voter_groups *c, struct err *err)
 static int read_chain(struct voter_groups *c, struct err *err)
 {
     uint8_t digest[HASH_SIZE];
-    _cleanup_(freep) void *last = NULL; /* the digest of what was configured at the last start */
+    _cleanup_(freep) void *last = NULL; /* digest of the configuration at the last start */
     size_t len = 0;
     int rc = read_lineage(c, err);
     if (rc < 0)
@@ -139,7 +139,7 @@ static int read_group(struct voter_groups *c, struct err *err)
     return 0;
 }
 
-/* store and loop are NULL if the seams stand in for them. */
+/* Creates the voter groups. `store` and `loop` are NULL if the test hooks (seams) replace them. */
 static int open_council(const struct voter_groups_conf *conf,
                         const struct voter_groups_seams *seams, struct store *store,
                         uv_loop_t *loop, const struct voter_groups_callbacks *cb,

@@ -10,9 +10,9 @@ struct replica {
     char *xml;             /* owned; without console passwords and HTTP cookies */
     bool console_password; /* a <graphics> device had a password */
     bool disks_differ;     /* the live VM writes to other disks, or a block job runs */
-    /* The first read-only file that a start needs and that the live VM does not use, such as a CD
-     * that was ejected only from the live VM, and its drive. Owned; both are NULL if there is none.
-     */
+    /* The path and the drive of the first read-only file that the persistent definition needs but
+     * the running VM does not use, such as a CD that was ejected only from the running VM. Both are
+     * owned, and NULL if there is no such file. */
     char *idle_medium, *idle_drive;
 };
 

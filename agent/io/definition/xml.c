@@ -227,8 +227,8 @@ uint32_t xml_hugepages_kib(node_t domain)
     node_t page = xml_child(huge, "page");
     _xml_text_ unit = xml_attr(page, "unit");
     _xml_text_ size = xml_attr(page, "size");
-    uint64_t scale = xml_unit(unit != NULL ? unit : "KiB"), value;
-    if (scale != 0 && xml_number(size, XML_BYTES_MAX / scale, &value))
+    uint64_t scale = xml_unit_to_bytes(unit != NULL ? unit : "KiB"), value;
+    if (scale != 0 && xml_parse_number(size, XML_BYTES_MAX / scale, &value))
         kib = value * scale / 1024;
     return kib > 0 && kib <= 16u << 20 ? (uint32_t)kib : 2048;
 }
@@ -253,7 +253,7 @@ static int read_size(Skein__VmDetail *vm, node_t root, struct err *err)
     _xml_text_ maximum = xml_content(vcpu);
     if (!xml_kib(xml_child(root, "memory"), &kib))
         return err_set(err, ERR_INVALID, "domain \"%s\": no valid <memory>", vm->name);
-    if (!xml_number(current != NULL ? current : maximum, 65536, &vcpus) || vcpus == 0)
+    if (!xml_parse_number(current != NULL ? current : maximum, 65536, &vcpus) || vcpus == 0)
         return err_set(err, ERR_INVALID, "domain \"%s\": no valid <vcpu>", vm->name);
     vm->has_memory_mib = vm->has_vcpus = 1;
     vm->memory_mib = (kib + 1023) / 1024;

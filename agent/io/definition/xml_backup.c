@@ -6,7 +6,7 @@
 #include "proto/base/tidy.h"
 #include "proto/local_hold.h"
 
-#define REASON_MAX 60 /* bytes; the reason becomes part of a blocker */
+#define REASON_MAX 60 /* maximum bytes of a hold's reason that a blocker shows */
 
 static node_t find_metadata(node_t root, const char *uri)
 {
@@ -23,15 +23,15 @@ static bool read_until(node_t element, msec *ret)
            quantity_parse_time(text, (struct time_rules){.date_means_end = true}, ret, NULL) == 0;
 }
 
-/* Returns 0 if the attribute is missing. libvirt's numbers start at 1. */
+/* Reads a numeric attribute, or returns 0 if it is missing. libvirt's indexes start at 1. */
 static uint64_t read_number(node_t element, const char *name)
 {
     uint64_t number;
     _xml_text_ text = xml_attr(element, name);
-    return xml_number(text, UINT32_MAX, &number) ? number : 0;
+    return xml_parse_number(text, UINT32_MAX, &number) ? number : 0;
 }
 
-/* A hold with an unparsable expiry time lasts until it is released, which is the safe choice. */
+/* Reads the local hold. If its expiry time cannot be parsed, it lasts until it is released. */
 static void read_hold(node_t root, msec now, struct backup_xml *ret)
 {
     node_t hold = find_metadata(root, LOCAL_HOLD_URI);
@@ -57,7 +57,7 @@ static uint64_t last_ignored_index(node_t root, msec now)
     return read_number(ignore, "last_index");
 }
 
-/* layer is a <disk> or a <backingStore>. */
+/* Returns libvirt's index of the image in `layer`, which is a <disk> or a <backingStore>. */
 static uint64_t index_of(node_t layer)
 {
     if (xml_is(layer, "disk"))

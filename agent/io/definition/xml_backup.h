@@ -1,12 +1,12 @@
-/* xml_backup.h - the signs of a running backup in a domain definition. Pure.
+/* xml_backup.h - detects a running backup from a domain's XML. Pure.
  *
- * The usual backup script puts a temporary overlay on each disk, copies the file below it, and then
- * commits and deletes the overlay. libvirt runs no job while the script copies.
+ * A typical backup script adds a temporary overlay to each disk, copies the backing file, and then
+ * commits and deletes the overlay. libvirt shows no job while the script is copying.
  *
- * libvirt numbers the images of a running VM in the order in which it opens them (the attribute
- * "index"), and opens an existing chain from the top down. An image with a higher number than its
- * backing file was therefore added while the VM ran. libvirt keeps the numbers across its own
- * restarts, so the agent needs no record of its own. A linked clone starts with its overlay. */
+ * libvirt numbers a running VM's images (attribute "index") in the order in which it opens them,
+ * and opens an existing chain from the top down. An image with a higher index than its backing file
+ * was therefore added while the VM ran, unlike the overlay of a linked clone. The indexes survive a
+ * restart of libvirt, so the agent needs no record of its own. */
 #ifndef SKEIN_AGENT_IO_DEFINITION_XML_BACKUP_H
 #define SKEIN_AGENT_IO_DEFINITION_XML_BACKUP_H
 
@@ -17,18 +17,18 @@
 struct backup_overlay {
     char *target;
     char *path;    /* NULL: the overlay is a network disk */
-    char *backing; /* the path of the image directly below; NULL: it has none */
+    char *backing; /* path of the overlay's backing file; NULL if there is none */
 };
 
 struct backup_xml {
-    bool is_held;                    /* the VM has a local hold that has not expired */
-    msec hold_until;                 /* wall; TIME_MAX if the time cannot be parsed */
-    char *hold_reason;               /* owned; or NULL */
+    bool is_held;      /* the VM has a local hold that has not expired */
+    msec hold_until;   /* wall-clock expiry of the hold; TIME_MAX if it cannot be parsed */
+    char *hold_reason; /* owned; or NULL */
     struct backup_overlay *overlays; /* excludes overlays that an operator told Skein to ignore */
     size_t n_overlays;
 };
 
-/* now is the wall clock. */
+/* Parses the local hold and the backup overlays from domain XML. `now` is the wall-clock time. */
 int backup_xml_parse(const char *text, msec now, struct backup_xml *ret, struct err *err);
 void backup_xml_done(struct backup_xml *b);
 

@@ -41,15 +41,15 @@ static void read_guest(Skein__HostCapability *cap, struct caps_xml *c, node_t ro
 /* Every QEMU that there is, and what it emulates. */
 static void read_emulators(Skein__HostCapability *cap, const struct caps_xml *c, node_t root)
 {
-    xml_offer(cap, "accelerator", c->kvm ? "kvm" : NULL);
+    xml_add_host_feature(cap, "accelerator", c->kvm ? "kvm" : NULL);
     foreach (guest, root, "guest") {
         node_t arch = xml_child(guest, "arch");
         _cleanup_(freep) char *name = xml_clean_attr(arch, "name");
         _cleanup_(freep) char *emulator = xml_clean_content(xml_child(arch, "emulator"));
         if (name == NULL || emulator == NULL)
             continue;
-        xml_offer(cap, "guest", name);
-        xml_offer(cap, "emulator", emulator);
+        xml_add_host_feature(cap, "guest", name);
+        xml_add_host_feature(cap, "emulator", emulator);
     }
 }
 
@@ -61,7 +61,7 @@ static void read_clock(Skein__HostCapability *cap, node_t cpu)
         _cleanup_(freep) char *hertz = xml_clean_attr(counter, "frequency");
         if (hertz != NULL && xml_attr_is(counter, "name", "tsc") &&
             xml_attr_is(counter, "scaling", "no"))
-            xml_offer(cap, "clock", hertz);
+            xml_add_host_feature(cap, "clock", hertz);
     }
 }
 
@@ -86,8 +86,8 @@ static void read_cell_pages(Skein__HostCapability *cap, node_t cell, uint32_t pa
         _xml_text_ size = xml_attr(n, "size");
         _xml_text_ count = xml_content(n);
         uint64_t kib, total;
-        if (!xml_attr_is(n, "unit", "KiB") || !xml_number(size, 16u << 20, &kib) ||
-            kib <= page_kib || !xml_number(count, UINT32_MAX, &total) || total == 0)
+        if (!xml_attr_is(n, "unit", "KiB") || !xml_parse_number(size, 16u << 20, &kib) ||
+            kib <= page_kib || !xml_parse_number(count, UINT32_MAX, &total) || total == 0)
             continue;
         Skein__HugePages *h = huge_pages(cap, (uint32_t)kib);
         if (h != NULL)
@@ -108,7 +108,7 @@ static void read_cells(Skein__HostCapability *cap, node_t root, uint32_t page_ki
         Skein__NumaNode *node = cap->numa[cap->n_numa++] = codec_new(&skein__numa_node__descriptor);
         node->has_memory_mib = xml_kib(xml_child(cell, "memory"), &kib);
         node->memory_mib = node->has_memory_mib ? kib / 1024 : 0;
-        node->has_cores = xml_number(num, 65536, &cpus);
+        node->has_cores = xml_parse_number(num, 65536, &cpus);
         node->cores = node->has_cores ? (uint32_t)cpus : 0;
     }
 }
@@ -199,7 +199,7 @@ int cpu_xml_parse(const char *text, Skein__HostCapability *cap, struct err *err)
     _cleanup_(freep) char *vendor = xml_clean_content(xml_child(cpu, "vendor"));
     xml_add_features(&cap->cpu_features, &cap->n_cpu_features, cpu);
     if (vendor != NULL)
-        xml_offer(cap, "vendor", vendor);
+        xml_add_host_feature(cap, "vendor", vendor);
     return 0;
 }
 
@@ -208,7 +208,7 @@ int cpu_xml_parse(const char *text, Skein__HostCapability *cap, struct err *err)
 /* Paths are compared as text: no slash at the end. */
 static char *clean_path(node_t n)
 {
-    char *path = xml_owned_or_empty(xml_clean_content(n));
+    char *path = xml_take_or_empty(xml_clean_content(n));
     size_t len = strlen(path);
     while (len > 1 && path[len - 1] == '/')
         path[--len] = '\0';
@@ -225,10 +225,10 @@ int pool_xml_parse(const char *text, struct pool_xml *ret, struct err *err)
     if (name == NULL)
         return err_set(err, ERR_INVALID, "storage pool: its name is missing or invalid");
     ret->name = name;
-    ret->type = xml_owned_or_empty(xml_clean_attr(root, "type"));
+    ret->type = xml_take_or_empty(xml_clean_attr(root, "type"));
     ret->path = clean_path(xml_child(xml_child(root, "target"), "path"));
     ret->source =
-        xml_owned_or_empty(xml_clean_content(xml_child(xml_child(root, "source"), "name")));
+        xml_take_or_empty(xml_clean_content(xml_child(xml_child(root, "source"), "name")));
     return 0;
 }
 

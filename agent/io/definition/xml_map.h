@@ -15,8 +15,8 @@ struct xml_map {
     bool merges_layers; /* the copies have no backing files */
 };
 
-/* root is "domain" or "domainsnapshot". Only the sources of interfaces, and the sources and
- * backing files of the copied disks change. The caller frees *ret. */
+/* Rewrites XML whose root element is `root` ("domain" or "domainsnapshot"). Only interface sources,
+ * and the sources and backing files of copied disks, change. The caller frees *ret. */
 int xml_map_apply(const struct xml_map *m, const char *text, const char *root, char **ret,
                   struct err *err);
 

@@ -17,7 +17,7 @@
 
 #define TAGS_MAX 64
 
-/* The warning lists as many problems as fit. */
+/* Appends a metadata problem to d->warning, or "and more" if the buffer is full. */
 static void warn(struct domain_xml *d, const char *element, const char *why)
 {
     static const char more[] = "; and more";
@@ -142,7 +142,7 @@ static void metadata_element(struct domain_xml *d, node_t n)
         if (vm->owner == NULL)
             warn(d, "owner", "the name is empty");
     } else if (xml_is(n, "priority")) {
-        vm->has_priority = xml_number(text, 1000, &value);
+        vm->has_priority = xml_parse_number(text, 1000, &value);
         vm->priority = vm->has_priority ? (uint32_t)value : 0;
         if (!vm->has_priority)
             warn(d, "priority", "not a whole number from 0 to 1000; it is ignored");
@@ -165,7 +165,7 @@ static void metadata_element(struct domain_xml *d, node_t n)
 
 /* ---- slightly malformed metadata ---- */
 
-/* A hold is honoured even in the wrong place, because ignoring it could let the VM migrate. */
+/* Reads a hold from a misplaced attribute, because ignoring the hold could let the VM migrate. */
 static void read_hold_attributes(struct domain_xml *d, node_t n)
 {
     for (const xmlAttr *a = n->properties; a != NULL; a = a->next) {
@@ -184,7 +184,7 @@ static void read_misplaced_holds(struct domain_xml *d, node_t n)
         read_misplaced_holds(d, e);
 }
 
-/* libvirt drops an element without a namespace, but a file for a new VM can still have one. */
+/* Returns true if a metadata element looks intended for Skein, even without the right namespace. */
 static bool is_meant_for_skein(node_t n)
 {
     if (n->ns != NULL && (text_is((const char *)n->ns->href, LOCAL_HOLD_URI) ||
@@ -197,7 +197,7 @@ static bool is_meant_for_skein(node_t n)
            starts_with((const char *)n->name, "skein:");
 }
 
-/* Returns NULL if n has the documented form. The name of the outer element does not matter. */
+/* Returns what is wrong with the structure of the metadata element n, or NULL if nothing is. */
 static const char *find_wrong_form(node_t n)
 {
     if (n->ns == NULL || strcmp((const char *)n->ns->href, LIBVIRT_METADATA_URI) != 0)

@@ -13,7 +13,7 @@ static uint32_t mtu_of(node_t n)
 {
     uint64_t mtu;
     _xml_text_ size = xml_attr(xml_child(n, "mtu"), "size");
-    return xml_number(size, UINT32_MAX, &mtu) ? (uint32_t)mtu : 0;
+    return xml_parse_number(size, UINT32_MAX, &mtu) ? (uint32_t)mtu : 0;
 }
 
 /* ---- networks ---- */
@@ -28,7 +28,7 @@ int net_xml_parse(const char *text, struct host_net *ret, struct err *err)
     if (net.name == NULL)
         return err_set(err, ERR_INVALID, "network: its name is missing or invalid");
     net.mtu = mtu_of(root);
-    net.virtualport = xml_owned_or_empty(xml_clean_attr(xml_child(root, "virtualport"), "type"));
+    net.virtualport = xml_take_or_empty(xml_clean_attr(xml_child(root, "virtualport"), "type"));
     foreach (group, root, "portgroup")
         xml_add_attr(&net.portgroups, &net.n_portgroups, group, "name");
     *ret = net;
@@ -50,7 +50,7 @@ static void add_line(struct vm_needs *n, const char *kind, const char *of, const
 {
     if (value == NULL || value[0] == '\0')
         return;
-    xml_add_line(&n->lines, &n->n_lines, "%s%s%s:%s", kind, of[0] != '\0' ? "@" : "", of, value);
+    xml_add_string(&n->lines, &n->n_lines, "%s%s%s:%s", kind, of[0] != '\0' ? "@" : "", of, value);
 }
 
 /* At least so many of what hosts have in number. */
@@ -147,8 +147,8 @@ static void read_disk(struct vm_needs *n, node_t disk)
     if (n->n_disks >= XML_ITEMS_MAX)
         return;
     d.path = xml_clean_attr(source, d.block ? "dev" : "file");
-    d.target = xml_owned_or_empty(xml_clean_attr(xml_child(disk, "target"), "dev"));
-    d.cache = xml_owned_or_empty(xml_clean_attr(xml_child(disk, "driver"), "cache"));
+    d.target = xml_take_or_empty(xml_clean_attr(xml_child(disk, "target"), "dev"));
+    d.cache = xml_take_or_empty(xml_clean_attr(xml_child(disk, "driver"), "cache"));
     d.readonly = xml_child(disk, "readonly") != NULL;
     n->disks = xrealloc(n->disks, n->n_disks + 1, sizeof *n->disks);
     n->disks[n->n_disks++] = d;
@@ -215,7 +215,7 @@ static void add_port(struct vm_needs *n, const char *of, node_t at, const char *
 {
     uint64_t port;
     _xml_text_ text = xml_attr(at, attribute);
-    if (xml_number(text, NEEDS_PORT_LAST, &port) && port >= NEEDS_PORT_FIRST)
+    if (xml_parse_number(text, NEEDS_PORT_LAST, &port) && port >= NEEDS_PORT_FIRST)
         add_line(n, "vacant", of, text);
 }
 
@@ -248,7 +248,7 @@ static void read_addresses(struct vm_needs *n, node_t devices)
     static const char *const ports[] = {"serial",  "parallel", "console",  "channel",
                                         "monitor", "redirdev", "smartcard"};
     foreach (screen, devices, "graphics") {
-        _cleanup_(freep) char *type = xml_owned_or_empty(xml_clean_attr(screen, "type"));
+        _cleanup_(freep) char *type = xml_take_or_empty(xml_clean_attr(screen, "type"));
         node_t listen = xml_child(screen, "listen");
         if (xml_attr_is(screen, "autoport", "no")) {
             add_port(n, type, screen, "port");
@@ -309,7 +309,8 @@ static void read_clock(struct vm_needs *n, node_t root)
     foreach (timer, xml_child(root, "clock"), "timer") {
         uint64_t hertz;
         _xml_text_ text = xml_attr(timer, "frequency");
-        if (xml_attr_is(timer, "name", "tsc") && xml_number(text, INT64_MAX, &hertz) && hertz > 0)
+        if (xml_attr_is(timer, "name", "tsc") && xml_parse_number(text, INT64_MAX, &hertz) &&
+            hertz > 0)
             add_line(n, "clock", "", text);
     }
 }

@@ -48,9 +48,9 @@ static struct part part_of_cell(node_t cell, node_t tune)
     _xml_text_ id = xml_attr(cell, "id");
     _xml_text_ memory = xml_attr(cell, "memory");
     _xml_text_ unit = xml_attr(cell, "unit");
-    uint64_t scale = xml_unit(unit != NULL ? unit : "KiB"), amount;
+    uint64_t scale = xml_unit_to_bytes(unit != NULL ? unit : "KiB"), amount;
     struct part p = {.mask = binding_of(xml_child(tune, "memory"))};
-    if (scale != 0 && xml_number(memory, XML_BYTES_MAX / scale, &amount))
+    if (scale != 0 && xml_parse_number(memory, XML_BYTES_MAX / scale, &amount))
         p.kib = amount * scale / 1024;
     foreach (own, tune, "memnode")
         if (id != NULL && xml_attr_is(own, "cellid", id))
@@ -75,13 +75,13 @@ static bool is_backed(node_t root, node_t cell, uint64_t page_kib)
     uint64_t number, size;
     if (!has_pages_per_cell(root))
         return true;
-    if (!xml_number(id, NODES_MAX - 1, &number))
+    if (!xml_parse_number(id, NODES_MAX - 1, &number))
         return false;
     foreach (page, xml_child(xml_child(root, "memoryBacking"), "hugepages"), "page") {
         _xml_text_ set = xml_attr(page, "nodeset");
         _xml_text_ text = xml_attr(page, "size"); /* libvirt always prints KiB */
         if (set != NULL && (mask_of(set) >> number & 1) != 0)
-            return xml_number(text, UINT32_MAX, &size) && size == page_kib;
+            return xml_parse_number(text, UINT32_MAX, &size) && size == page_kib;
     }
     return false;
 }

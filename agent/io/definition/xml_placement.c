@@ -16,7 +16,7 @@ static void set_child(xmlNode *root, const char *name, const char *text)
     xmlNodeSetContent(child, (const xmlChar *)text);
 }
 
-/* Normalises the UUID, in which libvirt accepts upper case, dashes and spaces, or adds one. */
+/* Normalises the UUID, which libvirt accepts in several spellings, or adds one if it is missing. */
 static void complete_uuid(xmlNode *root, const char *generated)
 {
     _xml_text_ typed = xml_content(xml_child(root, "uuid"));
@@ -34,15 +34,15 @@ static void complete_uuid(xmlNode *root, const char *generated)
         set_child(root, "uuid", uuid.data);
 }
 
-/* The memory of the NUMA cells and the memory devices, or 0 if there are no valid cells. */
+/* Returns the total memory of the NUMA cells and memory devices, or 0 without valid cells. */
 static uint64_t numa_kib(node_t root)
 {
     uint64_t sum = 0, amount;
     foreach (cell, xml_child(xml_child(root, "cpu"), "numa"), "cell") {
         _xml_text_ unit = xml_attr(cell, "unit");
         _xml_text_ memory = xml_attr(cell, "memory");
-        uint64_t scale = xml_unit(unit != NULL ? unit : "KiB");
-        if (scale == 0 || !xml_number(memory, XML_BYTES_MAX / scale, &amount))
+        uint64_t scale = xml_unit_to_bytes(unit != NULL ? unit : "KiB");
+        if (scale == 0 || !xml_parse_number(memory, XML_BYTES_MAX / scale, &amount))
             return 0;
         sum = MIN(sum + (amount * scale + 1023) / 1024, XML_BYTES_MAX);
     }
@@ -52,7 +52,7 @@ static uint64_t numa_kib(node_t root)
     return sum;
 }
 
-/* When libvirt's QEMU driver defines a domain, the NUMA cells override <memory>. */
+/* Sets <memory> to the total of the NUMA cells, as libvirt does when it defines the domain. */
 static void complete_memory(xmlNode *root)
 {
     uint64_t kib = numa_kib(root);
@@ -64,8 +64,8 @@ static void complete_memory(xmlNode *root)
                (const xmlChar *)"KiB");
 }
 
-/* Fills in the values that libvirt derives when a domain is defined. virt-v2v and hand-written XML
- * rely on that. */
+/* Fills in the values that libvirt would derive when the domain is defined, which the XML from
+ * virt-v2v and hand-written XML often omit. */
 static int complete(const char *text, const char *uuid, char **ret, struct err *err)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;

@@ -20,12 +20,12 @@ DEFINE_CLEANUP(xmlDoc, xmlFreeDoc)
 /* what: for messages; root: what the document must be. */
 int xml_parse(const char *what, const char *text, const char *root, xmlDoc **ret, struct err *err);
 
-#define ANY_ELEMENT NULL /* as a name, it matches every element */
+#define ANY_ELEMENT NULL /* an element name that matches every element */
 bool xml_is(node_t n, const char *name);
 node_t xml_next(node_t n, const char *name); /* n or the next beside it of that name */
 node_t xml_child(node_t n, const char *name);
 
-/* Every child of that name. */
+/* Loops over the child elements of `of` that have this name. */
 #define foreach(it, of, name)                                                                      \
     for (node_t it = xml_child(of, name); it != NULL; it = xml_next(it->next, name))
 
@@ -42,8 +42,8 @@ static inline void xml_text_freep(char **p)
 
 bool xml_attr_is(node_t n, const char *name, const char *want);
 /* Reads an unsigned decimal number of at most limit. */
-bool xml_number(const char *text, uint64_t limit, uint64_t *ret);
-uint64_t xml_unit(const char *unit); /* in bytes; 0: not known */
+bool xml_parse_number(const char *text, uint64_t limit, uint64_t *ret);
+uint64_t xml_unit_to_bytes(const char *unit); /* in bytes; 0: not known */
 /* <x unit='KiB'>N</x> in KiB, rounded up. */
 bool xml_kib(node_t n, uint64_t *ret);
 
@@ -55,7 +55,7 @@ uint32_t xml_hugepages_kib(node_t domain);
 char *xml_clean(const char *text);
 char *xml_clean_attr(node_t n, const char *name);
 char *xml_clean_content(node_t n);
-char *xml_owned_or_empty(char *text); /* takes text; a copy of "" for NULL */
+char *xml_take_or_empty(char *text); /* returns text, or a new "" if text is NULL */
 
 /* A node as text; the caller frees it. */
 char *xml_dump(node_t n);
@@ -77,11 +77,11 @@ void xml_read_paths(struct vm_needs *n, node_t root);
 /* To a message's strings, where they are clean. */
 void xml_add_attr(char ***items, size_t *n, node_t node, const char *name);
 void xml_add_content(char ***items, size_t *n, node_t node);
-/* Returns false if the line may not stand in a message. */
-bool xml_add_line(char ***items, size_t *n, const char *fmt, ...)
+/* Appends a formatted string to the list. Returns false if it is too long or not valid text. */
+bool xml_add_string(char ***items, size_t *n, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
-/* "KIND:VALUE"; value may be NULL. */
-void xml_offer(Skein__HostCapability *cap, const char *kind, const char *value);
+/* Adds "KIND:VALUE" to the features that the host offers. value may be NULL. */
+void xml_add_host_feature(Skein__HostCapability *cap, const char *kind, const char *value);
 /* The names of the features that a <cpu> requires, sorted. */
 void xml_add_features(char ***items, size_t *n, node_t cpu);
 

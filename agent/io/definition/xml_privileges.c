@@ -50,7 +50,7 @@ static bool is_harmless(node_t element, const char *attribute, const char *path)
     return false;
 }
 
-/* The format of the image that a <source> names. NULL if the definition states none. */
+/* Returns the format of the image that a <source> names, or NULL if the XML specifies none. */
 static char *format_of(node_t source)
 {
     if (xml_is(source->parent, "backingStore"))
@@ -76,7 +76,7 @@ static int check_path(node_t element, const char *attribute, const char *path,
                    shown != NULL ? shown : "?");
 }
 
-/* libvirt also accepts relative paths, so some attributes are treated as paths by name alone. */
+/* Returns true if the attribute's name or value shows that it holds a path on the host. */
 static bool is_path_attribute(node_t element, const xmlAttr *attribute, const char *value)
 {
     static const char *const paths[] = {"file",     "dir",        "path",    "socket",
@@ -123,7 +123,7 @@ static int check_volume(node_t source, const struct privileges_host *host, struc
                    "a volume that is missing, or that refers to a file outside the storage pools");
 }
 
-/* Only a label that libvirt generates confines the guest. */
+/* Returns true if libvirt generates the security label. Any other label may not confine QEMU. */
 static bool is_generated_label(node_t label)
 {
     return xml_attr_is(label, "type", "dynamic") && xml_child(label, "baselabel") == NULL;
@@ -153,7 +153,7 @@ static int check_element(node_t element, const struct privileges_host *host, str
     return check_paths(element, host, err);
 }
 
-/* The parser limits the depth of the tree. libvirt does not interpret <metadata>. */
+/* Checks all descendants except <metadata>. The XML parser limits the recursion depth. */
 /* NOLINTNEXTLINE(misc-no-recursion) */
 static int check_children(node_t parent, const struct privileges_host *host, struct err *err)
 {
@@ -167,7 +167,7 @@ static int check_children(node_t parent, const struct privileges_host *host, str
     return 0;
 }
 
-int xml_privileges_check(const char *text, const struct privileges_host *host, struct err *err)
+int xml_check_host_access(const char *text, const struct privileges_host *host, struct err *err)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
     if (xml_parse("domain", text, "domain", &doc, err) < 0)

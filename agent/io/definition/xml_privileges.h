@@ -19,8 +19,8 @@ struct privileges_host {
     bool (*has_emulator)(void *arg, const char *path);
 };
 
-/* ERR_DENIED if the definition is privileged. The message is a noun phrase for the first such part,
- * such as "a script (<script>)". */
-int xml_privileges_check(const char *text, const struct privileges_host *host, struct err *err);
+/* Returns ERR_DENIED if the definition gives access to the host. The message is a noun phrase for
+ * the first such element, for example "a script (<script>)". */
+int xml_check_host_access(const char *text, const struct privileges_host *host, struct err *err);
 
 #endif

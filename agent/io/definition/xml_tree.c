@@ -39,7 +39,7 @@ static bool is_too_deep(const char *text)
     return depth > DEPTH_MAX;
 }
 
-/* libxml2 continues after an error, and its later errors are only consequences of the first. */
+/* An error callback that keeps only libxml2's first error, from which the later ones follow. */
 static void keep_first_error(void *parser, const xmlError *error)
 {
     struct err *first = ((xmlParserCtxt *)parser)->_private;
@@ -132,12 +132,12 @@ bool xml_attr_is(node_t n, const char *name, const char *want)
     return text_is(value, want);
 }
 
-bool xml_number(const char *text, uint64_t limit, uint64_t *ret)
+bool xml_parse_number(const char *text, uint64_t limit, uint64_t *ret)
 {
     uint64_t v = 0;
     if (text == NULL)
         return false;
-    text += strspn(text, " \t\r\n"); /* libvirt reads numbers with strtoull() */
+    text += strspn(text, " \t\r\n"); /* libvirt accepts leading white space */
     text += *text == '+';
     if (*text == '\0')
         return false;
@@ -152,8 +152,8 @@ bool xml_number(const char *text, uint64_t limit, uint64_t *ret)
     return true;
 }
 
-/* The units of libvirt's virScaleInteger(). */
-uint64_t xml_unit(const char *unit)
+/* Returns the unit's size in bytes, or 0 if it is invalid, as libvirt's virScaleInteger() does. */
+uint64_t xml_unit_to_bytes(const char *unit)
 {
     static const char prefixes[] = "kmgtpe";
     if (strcasecmp(unit, "b") == 0 || strcasecmp(unit, "byte") == 0 ||
@@ -175,8 +175,8 @@ bool xml_kib(node_t n, uint64_t *ret)
 {
     _xml_text_ unit = xml_attr(n, "unit");
     _xml_text_ text = xml_content(n);
-    uint64_t value, scale = xml_unit(unit != NULL ? unit : "KiB");
-    if (scale == 0 || !xml_number(text, XML_BYTES_MAX / scale, &value))
+    uint64_t value, scale = xml_unit_to_bytes(unit != NULL ? unit : "KiB");
+    if (scale == 0 || !xml_parse_number(text, XML_BYTES_MAX / scale, &value))
         return false;
     *ret = (value * scale + 1023) / 1024;
     return true;
@@ -200,7 +200,7 @@ char *xml_clean_content(node_t n)
     return xml_clean(text);
 }
 
-char *xml_owned_or_empty(char *text)
+char *xml_take_or_empty(char *text)
 {
     return text != NULL ? text : xstrdup("");
 }
@@ -232,9 +232,9 @@ void xml_add_content(char ***items, size_t *n, node_t node)
         strings_add(items, n, text);
 }
 
-bool xml_add_line(char ***items, size_t *n, const char *fmt, ...)
+bool xml_add_string(char ***items, size_t *n, const char *fmt, ...)
 {
-    char line[CODEC_NAME_MAX + 2]; /* a line that is cut to this size is still too long */
+    char line[CODEC_NAME_MAX + 2]; /* one spare byte, so that truncation is detected */
     FORMAT_ARGS(line, sizeof line, fmt);
     bool fits = codec_text_ok(line, CODEC_NAME_MAX);
     if (fits)
@@ -242,9 +242,9 @@ bool xml_add_line(char ***items, size_t *n, const char *fmt, ...)
     return fits;
 }
 
-void xml_offer(Skein__HostCapability *cap, const char *kind, const char *value)
+void xml_add_host_feature(Skein__HostCapability *cap, const char *kind, const char *value)
 {
-    xml_add_line(&cap->offers, &cap->n_offers, "%s:%s", kind, or_empty(value));
+    xml_add_string(&cap->offers, &cap->n_offers, "%s:%s", kind, or_empty(value));
 }
 
 void xml_add_features(char ***items, size_t *n, node_t cpu)

@@ -98,7 +98,7 @@ static int body_of(const struct worker_result *result, struct evaluated *ret, st
     return rc < 0 ? rc : canon_dump(result->body, &ret->body, &ret->body_len, err);
 }
 
-/* A planning result is a plan, a reason why there is no plan, or just an outcome document. */
+/* Converts the worker's result, which is a plan, the reason for having none, or a JSON report. */
 static int outcome_of(const struct worker_result *result, struct evaluated *ret, struct err *err)
 {
     const char *nothing = json_string_value(json_object_get(result->notes, "nothing"));
@@ -133,7 +133,7 @@ static void learn_class(struct evaluator *ev, const struct evaluation *e, const 
 static struct lane *lane_of_request(struct evaluator *ev, const json_t *doc)
 {
     struct plan_request request;
-    struct err ignored; /* the worker reports a malformed request */
+    struct err ignored; /* ignored here; the worker reports a malformed request */
     if (plan_request_read(doc, &request, &ignored) < 0 || !request.preview)
         return &ev->lanes[URGENT];
     return &ev->lanes[plan_request_is_slow(&request) ? FORECAST : PREVIEW];

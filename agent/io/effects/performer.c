@@ -37,7 +37,7 @@ static bool is_job(enum effect_kind kind)
     return kind == EFFECT_JOB || kind == EFFECT_EVALUATE;
 }
 
-/* Gossip and changes of links promise nothing that has to be on the disk. */
+/* Returns true for gossip and connection changes, which need not wait for a write to disk. */
 static bool is_immediate(const struct effect *e)
 {
     return (e->kind == EFFECT_SEND && e->gossip) || e->kind == EFFECT_DIAL ||
@@ -77,7 +77,7 @@ static void stored(void *arg, const struct err *err)
     perform_ready(p);
 }
 
-/* Returns whether anything else is left. */
+/* Performs the effects that need not wait for the disk. Returns true if other effects remain. */
 static bool perform_immediate(struct performer *p, struct effects *effects)
 {
     bool rest = false;

@@ -12,8 +12,8 @@ struct performer; /* opaque; belongs to the loop thread */
 
 struct performer_hands {
     void *arg;
-    /* Carries out one effect; it may take parts of it (set them to NULL). Never called from within
-     * performer_take when something before it still waits for the disk. */
+    /* Performs one effect, and may take ownership of its members by setting them to NULL. It is not
+     * called while an earlier effect is still waiting for the disk. */
     void (*perform)(void *arg, struct effect *effect);
     void (*failed)(void *arg, const struct err *err); /* the store refused; nothing more happens */
 };

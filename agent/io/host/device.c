@@ -191,7 +191,7 @@ static void identify_map(const struct slaves *s, struct device *ret)
     }
 }
 
-/* The device mapper's name is "VG-LV", with each hyphen in the two names doubled. */
+/* Describes an LVM volume from its device mapper name, "VG-LV", in which hyphens are doubled. */
 static void describe_local_volume(const char *sysfs, const char *name, const char *uuid,
                                   struct device *ret)
 {
@@ -366,7 +366,7 @@ char **device_list(const char *sysfs, size_t *ret_n)
 
 uint64_t device_names(const char *sysfs)
 {
-    uint64_t sum = 0; /* because the order varies */
+    uint64_t sum = 0; /* a sum, so that the order of the devices does not matter */
     _cleanup_(freep) char *path = xasprintf("%s/block", sysfs);
     FOR_EACH_DIR_ENTRY (e, dir, path)
         sum += hash_fnv(HASH_FNV_START, e->d_name, strlen(e->d_name));

@@ -39,7 +39,7 @@ struct image {
 enum image_flags {
     IMAGE_LUKS = 1,     /* the definition says that this raw file is encrypted */
     IMAGE_ESTIMATE = 2, /* also fill compressed and hidden_holes, which reads up to 16 clusters */
-    IMAGE_BLANK = 4,    /* also fill blank */
+    IMAGE_BLANK = 4,    /* also determine image.blank */
     IMAGE_BY_HEADER = 8 /* reuse a cached result while the header is unchanged */
 };
 

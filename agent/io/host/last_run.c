@@ -11,7 +11,7 @@ static char *path_of(const char *state_dir, const char *uuid)
     return xasprintf("%s/last-run/%s", state_dir, uuid);
 }
 
-void last_run_record(const char *state_dir, const char *uuid)
+void last_run_record_now(const char *state_dir, const char *uuid)
 {
     if (state_dir == NULL)
         return;
@@ -24,7 +24,7 @@ void last_run_record(const char *state_dir, const char *uuid)
     close(fd);
 }
 
-msec last_run_read(const char *state_dir, const char *uuid)
+msec last_run_get_time(const char *state_dir, const char *uuid)
 {
     struct stat st;
     if (state_dir == NULL)

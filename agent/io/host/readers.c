@@ -8,8 +8,8 @@
 #include "proto/base/fd.h"
 #include "proto/base/util.h"
 
-/* qemu-img and qemu-nbd must not match. The emulator is qemu-kvm on RHEL, and also kvm on
- * Debian. */
+/* Returns true if the process is a QEMU system emulator, as opposed to qemu-img or qemu-nbd. The
+ * emulator is called qemu-kvm on RHEL, and may be called kvm on Debian. */
 static bool is_emulator(const char *pid)
 {
     static const char *const names[] = {"qemu-system-", "qemu-kvm\n", "kvm\n"};
@@ -33,7 +33,7 @@ static bool has_open(const char *pid, const char *path)
     return false;
 }
 
-bool readers_have_file_open(const char *path)
+bool file_is_open_in_other_process(const char *path)
 {
     FOR_EACH_DIR_ENTRY (p, processes, "/proc") {
         long pid = strtol(p->d_name, NULL, 10);

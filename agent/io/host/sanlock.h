@@ -22,7 +22,7 @@ char *sanlock_lease_of(const char *status, long pid);
 /* Acquires the lease and releases it at once. ERR_CONFLICT: another host still holds it. */
 int sanlock_try_lease(const char *lease, struct err *err);
 
-/* Does the output of "sanlock client host_status -D" list the host that holds the lease? */
-bool sanlock_lists_owner(const char *hosts, const char *lease);
+/* Returns true if the output of "sanlock client host_status -D" lists the lease's owner. */
+bool sanlock_has_lease_owner(const char *hosts, const char *lease);
 
 #endif

@@ -10,9 +10,8 @@
 #include "proto/base/err.h"
 #include "proto/skein.pb-c.h"
 
-/* A sensor is named "CHIP/LABEL" as `sensors` prints them, with shell wildcards,
- * for instance "coretemp-isa-0000/Package id ?". NULL: found by what the chips and labels are
- * called. */
+/* A sensor is named "CHIP/LABEL" as `sensors` prints them, with shell wildcards, for instance
+ * "coretemp-isa-0000/Package id ?". NULL: found by what the chips and labels are called. */
 struct sensors_conf {
     const char *source; /* "hwmon", or "none" */
     const char *inlet, *outlet, *cpu, *watts;

@@ -13,16 +13,16 @@
 #define DIRECTORY "unapplied-edits"
 #define COMMENT_BEGIN "<!-- "
 #define COMMENT_END " -->\n"
-#define SUMMARY_MAX 400 /* bytes; less than a finding can hold */
+#define SUMMARY_MAX 400 /* maximum bytes of a summary, which must fit in a finding */
 #define REPORTED_MAX 16
 
-/* Everybody who can read the cluster's status can read a finding. */
+/* Returns true if the XML line may hold a secret, which must not appear in a health finding. */
 static bool may_hold_secret(const char *line)
 {
     return strstr(line, "passwd") != NULL || strstr(line, "<cookie") != NULL;
 }
 
-/* Adds the lines of text that other lacks. */
+/* Appends the lines that occur in `text` but not in `other`, with passwords hidden. */
 static void add_own_lines(struct buf *b, const char *label, const char *text, const char *other)
 {
     _cleanup_(freep) char *copy = xstrdup(text);

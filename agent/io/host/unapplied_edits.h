@@ -16,7 +16,7 @@ struct unapplied_edit {
     const char *before, *edited; /* the definitions, as libvirt formats them */
 };
 
-/* Storing the same edit again replaces its file. */
+/* Saves the edit to a file in state_dir. Storing the same edit again replaces that file. */
 int unapplied_edits_store(const char *state_dir, const struct unapplied_edit *edit,
                           struct err *err);
 

@@ -12,15 +12,15 @@
 #include "proto/base/file_read.h"
 #include "proto/base/log.h"
 
-#define CONNECT_MS 15000 /* systemd restarts skein-hostd much sooner */
+#define CONNECT_MS 15000 /* connect timeout; systemd restarts skein-hostd much sooner */
 #define CONNECT_AGAIN_US 20000
 
 #define MESSAGE _cleanup_(hostd_message_done) struct hostd_message
 
 static struct {
-    int fd; /* the connection of HOSTD_HELLO; -1: this agent does not use skein-hostd */
+    int fd; /* the long-lived connection to skein-hostd; -1 if skein-hostd is not used */
     char migration_ports[16];
-    pthread_mutex_t lock; /* for the members below */
+    pthread_mutex_t lock; /* protects the members below */
     hypervisor_changed changed;
     void *changed_arg;
 } session = {.fd = -1, .lock = PTHREAD_MUTEX_INITIALIZER};
@@ -29,7 +29,7 @@ static struct {
 
 static _Noreturn void exit_without_hostd(void)
 {
-    log_warn("the agent exits, because it has lost its connection to skein-hostd");
+    log_warn("exiting, because the connection to skein-hostd was lost");
     _exit(1);
 }
 
@@ -51,13 +51,13 @@ static int outcome(const struct hostd_message *reply, struct err *err)
     struct err failure;
     if (reply->call != HOSTD_FAILED)
         return 0;
-    REQUIRE(hostd_get(reply, 0, &failure, sizeof failure));
+    REQUIRE(hostd_get_bytes(reply, 0, &failure, sizeof failure));
     if (err != NULL)
         *err = failure;
     return -(int)failure.code;
 }
 
-/* Replaces the request by its reply. ret_file and err may be NULL. */
+/* Sends the request in *m, and replaces it with the reply. ret_file and err may be NULL. */
 static int call(struct hostd_message *m, int *ret_file, struct err *err)
 {
     _cleanup_(closep) int fd = dial();
@@ -69,19 +69,19 @@ static int call(struct hostd_message *m, int *ret_file, struct err *err)
     return outcome(m, err);
 }
 
-/* The flags are those that skein-hostd allows for the path. */
+/* Asks skein-hostd to open the file. `flags` is ignored, as skein-hostd chooses the access mode. */
 static int open_file(const char *path, int flags _unused_)
 {
     MESSAGE m = {.call = HOSTD_OPEN};
     int file = -1, error = EACCES;
     hostd_put_text(&m, 0, path);
     if (call(&m, &file, NULL) == 0)
-        hostd_get(&m, 0, &error, sizeof error);
+        hostd_get_bytes(&m, 0, &error, sizeof error);
     errno = error;
     return file;
 }
 
-/* ---- the session ---- */
+/* ---- the long-lived connection ---- */
 
 static void *watch_session(void *arg _unused_)
 {
@@ -95,12 +95,12 @@ static void *watch_session(void *arg _unused_)
     exit_without_hostd();
 }
 
-/* False if skein-hostd is not running yet, or is ending together with the previous agent. */
+/* Sends HOSTD_HELLO. Returns false if skein-hostd has not started yet or is still exiting. */
 static bool greet(struct hostd_message *ret)
 {
     MESSAGE hello = {.call = HOSTD_HELLO};
-    uint64_t layout = hostd_layout();
-    hostd_put(&hello, 0, &layout, sizeof layout);
+    uint64_t layout = hostd_hash_struct_sizes();
+    hostd_put_bytes(&hello, 0, &layout, sizeof layout);
     session.fd = dial();
     if (session.fd >= 0 && hostd_send(session.fd, &hello, -1) &&
         hostd_receive(session.fd, ret, NULL))
@@ -121,8 +121,9 @@ int hostd_connect(struct err *err)
                            "; see: journalctl -u skein-hostd");
     if (outcome(&reply, err) < 0)
         return -(int)err->code;
-    snprintf(session.migration_ports, sizeof session.migration_ports, "%s", hostd_text(&reply, 0));
-    file_set_opener(open_file);
+    snprintf(session.migration_ports, sizeof session.migration_ports, "%s",
+             hostd_get_text(&reply, 0));
+    file_set_fallback(open_file);
     int rc = pthread_create(&thread, NULL, watch_session, NULL);
     if (rc != 0)
         return err_set(err, ERR_LIMIT, "cannot start a thread: %s", strerror(rc));
@@ -135,7 +136,7 @@ bool hostd_is_used(void)
     return session.fd >= 0;
 }
 
-const char *hostd_migration_ports(void)
+const char *hostd_get_migration_ports(void)
 {
     return session.migration_ports;
 }
@@ -192,7 +193,7 @@ int hostd_open_hypervisor(const struct config *config, struct manager_driver *ma
 
 /* ---- certificates ---- */
 
-int hostd_keep_roots(const struct trust_roots *roots, struct err *err)
+int hostd_save_roots(const struct trust_roots *roots, struct err *err)
 {
     MESSAGE m = {.call = HOSTD_ROOTS};
     hostd_put_text(&m, 0, roots->machines);
@@ -202,119 +203,119 @@ int hostd_keep_roots(const struct trust_roots *roots, struct err *err)
     return call(&m, NULL, err);
 }
 
-int hostd_revoke(struct revoked *ret, unsigned *ret_ended, struct err *err)
+int hostd_apply_crls(struct revoked *ret, unsigned *ret_ended, struct err *err)
 {
     MESSAGE m = {.call = HOSTD_REVOKE};
     if (call(&m, NULL, err) < 0)
         return -(int)err->code;
-    if (!hostd_get(&m, 0, ret_ended, sizeof *ret_ended))
+    if (!hostd_get_bytes(&m, 0, ret_ended, sizeof *ret_ended))
         return 0;
-    ret->list = xstrdup(hostd_text(&m, 1));
-    hostd_get(&m, 2, &ret->unmarked, sizeof ret->unmarked);
+    ret->list = xstrdup(hostd_get_text(&m, 1));
+    hostd_get_bytes(&m, 2, &ret->unmarked, sizeof ret->unmarked);
     ret->n = ret->cap = m.parts[3].len / SERIAL_BYTES;
     ret->serials = (void *)TAKE_PTR(m.parts[3].data);
     return 0;
 }
 
-int hostd_renew(const struct renewal *renewal, struct err *err)
+int hostd_renew_certs(const struct renewal *renewal, struct err *err)
 {
     MESSAGE m = {.call = HOSTD_RENEW};
     hostd_put_text(&m, 0, renewal->from);
     return call(&m, NULL, err);
 }
 
-int hostd_sign(const struct issuer_order *order, json_t **ret, struct err *err)
+int hostd_sign_certs(const struct issuer_order *order, json_t **ret, struct err *err)
 {
     MESSAGE m = {.call = HOSTD_SIGN};
     _cleanup_(freep) char *spent = order->spent != NULL ? json_dumps(order->spent, 0) : NULL;
     hostd_put_text(&m, 0, order->reloads ? "" : NULL);
-    hostd_put(&m, 1, order->request, order->len);
+    hostd_put_bytes(&m, 1, order->request, order->len);
     hostd_put_text(&m, 2, spent);
     hostd_put_text(&m, 3, order->peer);
     if (call(&m, NULL, err) < 0)
         return -(int)err->code;
     if (order->request != NULL)
-        *ret = json_loads(hostd_text(&m, 0), 0, NULL);
+        *ret = json_loads(hostd_get_text(&m, 0), 0, NULL);
     return 0;
 }
 
-struct hostd_certificates hostd_certificates(void)
+struct hostd_certificates hostd_get_certificate_status(void)
 {
     MESSAGE m = {.call = HOSTD_CERTIFICATES};
     struct hostd_certificates found = {0};
     call(&m, NULL, NULL);
-    hostd_get(&m, 0, &found, sizeof found);
+    hostd_get_bytes(&m, 0, &found, sizeof found);
     return found;
 }
 
-int hostd_mark_member(struct err *err)
+int hostd_write_member_marker(struct err *err)
 {
     MESSAGE m = {.call = HOSTD_MARK_MEMBER};
     return call(&m, NULL, err);
 }
 
-/* ---- the other work of root ---- */
+/* ---- other privileged operations ---- */
 
-void hostd_settings(const Skein__Settings *settings)
+void hostd_send_settings(const Skein__Settings *settings)
 {
     MESSAGE m = {.call = HOSTD_SETTINGS};
     struct err err;
-    hostd_put_message(&m, 0, settings);
+    hostd_put_protobuf(&m, 0, settings);
     if (call(&m, NULL, &err) < 0)
         log_err(&err, "skein-hostd has not accepted all cluster settings");
 }
 
-int hostd_note_consent(const Skein__Vote *vote, struct err *err)
+int hostd_record_ha_state(const Skein__Vote *vote, struct err *err)
 {
     MESSAGE m = {.call = HOSTD_CONSENT};
-    hostd_put_message(&m, 0, vote);
+    hostd_put_protobuf(&m, 0, vote);
     return call(&m, NULL, err);
 }
 
-Skein__RollAnswer hostd_roll(const void *ask, size_t len, const struct roll_task *task,
-                             const struct hv_findings *findings, struct err *ret_words)
+Skein__RollAnswer hostd_run_roll_task(const void *ask, size_t len, const struct roll_task *task,
+                                      const struct hv_findings *findings, struct err *ret_words)
 {
     MESSAGE m = {.call = HOSTD_ROLL};
     Skein__RollAnswer answer = SKEIN__ROLL_ANSWER__ANSWER_FAILED;
-    hostd_put(&m, 0, ask, len);
-    hostd_put(&m, 1, findings, sizeof *findings);
+    hostd_put_bytes(&m, 0, ask, len);
+    hostd_put_bytes(&m, 1, findings, sizeof *findings);
     hostd_put_text(&m, 2, task->not_now.code != ERR_OK ? task->not_now.msg : NULL);
-    if (call(&m, NULL, ret_words) == 0 && hostd_get(&m, 0, &answer, sizeof answer))
-        hostd_get(&m, 1, ret_words, sizeof *ret_words);
+    if (call(&m, NULL, ret_words) == 0 && hostd_get_bytes(&m, 0, &answer, sizeof answer))
+        hostd_get_bytes(&m, 1, ret_words, sizeof *ret_words);
     return answer;
 }
 
-void hostd_doctor(const struct doctor_conf *conf, struct hv_findings *ret)
+void hostd_check_host(const struct doctor_conf *conf, struct hv_findings *ret)
 {
     MESSAGE m = {.call = HOSTD_DOCTOR};
     struct rlimit files = {0};
     getrlimit(RLIMIT_NOFILE, &files);
     uint64_t limit = files.rlim_cur;
-    hostd_put(&m, 0, &conf->inflow, sizeof conf->inflow);
-    hostd_put(&m, 1, &limit, sizeof limit);
+    hostd_put_bytes(&m, 0, &conf->inflow, sizeof conf->inflow);
+    hostd_put_bytes(&m, 1, &limit, sizeof limit);
     if (call(&m, NULL, NULL) == 0)
         hostd_get_findings(&m, 0, ret);
 }
 
-bool hostd_hung_mount(size_t index, char *ret, size_t size)
+bool hostd_get_hung_mount(size_t index, char *ret, size_t size)
 {
     MESSAGE m = {.call = HOSTD_HUNG_MOUNT};
-    hostd_put(&m, 0, &index, sizeof index);
-    if (call(&m, NULL, NULL) < 0 || hostd_text(&m, 0) == NULL)
+    hostd_put_bytes(&m, 0, &index, sizeof index);
+    if (call(&m, NULL, NULL) < 0 || hostd_get_text(&m, 0) == NULL)
         return false;
-    snprintf(ret, size, "%s", hostd_text(&m, 0));
+    snprintf(ret, size, "%s", hostd_get_text(&m, 0));
     return true;
 }
 
-json_t *hostd_gate_files(void)
+json_t *hostd_take_gate_files(void)
 {
     MESSAGE m = {.call = HOSTD_GATE_FILES};
-    return call(&m, NULL, NULL) == 0 ? json_loads(hostd_text(&m, 0), 0, NULL) : NULL;
+    return call(&m, NULL, NULL) == 0 ? json_loads(hostd_get_text(&m, 0), 0, NULL) : NULL;
 }
 
-Skein__HostChecks *hostd_checks(void)
+Skein__HostChecks *hostd_list_unapplied_edits(void)
 {
     MESSAGE m = {.call = HOSTD_CHECKS};
     REQUIRE(call(&m, NULL, NULL) == 0);
-    return hostd_reply_message(&m, 0, &skein__host_checks__descriptor);
+    return hostd_get_reply_protobuf(&m, 0, &skein__host_checks__descriptor);
 }

@@ -1,4 +1,4 @@
-/* guard.c - sorts the jobs, and checks those that belong to no plan. */
+/* guard.c - dispatches the authorization check of each job, and checks jobs without a plan. */
 #include <stdio.h>
 
 #include "agent/core/orders/cluster_command.h"
@@ -24,7 +24,7 @@ void guard_unlock(struct guard *g)
 
 /* ---- shared checks ---- */
 
-/* Locked. A consent never expires, so the ledger remembers that it was disabled or replaced. */
+/* Accepts the command that enabled HA, unless the ledger shows it revoked. Needs the lock. */
 static int accept_consent(const struct guard *g, const Skein__Vote *vote, msec wall,
                           struct ha_consent *ret, struct err *err)
 {
@@ -34,7 +34,7 @@ static int accept_consent(const struct guard *g, const Skein__Vote *vote, msec w
         command_open(conf->trust, conf->cluster_uuid, vote->envelope.data, vote->envelope.len,
                      MAX(wall, (msec)MIN(vote->at_ms, (uint64_t)TIME_MAX)), &t, err) < 0)
         return -(int)err->code;
-    struct ledger_consent newest = ledger_get_consent(g->ledger);
+    struct ledger_consent newest = ledger_get_ha_state(g->ledger);
     bool is_newest = strcmp(newest.digest, t.digest) == 0;
     if (is_newest ? newest.is_disabled : t.issued_at < newest.issued_at)
         return err_set(err, ERR_STALE,
@@ -44,10 +44,10 @@ static int accept_consent(const struct guard *g, const Skein__Vote *vote, msec w
         return 0;
     newest = (struct ledger_consent){.issued_at = t.issued_at};
     memcpy(newest.digest, t.digest, sizeof newest.digest);
-    return ledger_put_consent(g->ledger, &newest, err);
+    return ledger_put_ha_state(g->ledger, &newest, err);
 }
 
-int guard_note_consent(struct guard *g, const Skein__Vote *vote, msec wall, struct err *err)
+int guard_record_ha_state(struct guard *g, const Skein__Vote *vote, msec wall, struct err *err)
 {
     struct ha_consent unused;
     int rc;
@@ -55,31 +55,31 @@ int guard_note_consent(struct guard *g, const Skein__Vote *vote, msec wall, stru
     if (vote != NULL) {
         rc = accept_consent(g, vote, wall, &unused, err);
     } else {
-        struct ledger_consent newest = ledger_get_consent(g->ledger);
+        struct ledger_consent newest = ledger_get_ha_state(g->ledger);
         if (newest.issued_at != 0 && !newest.is_disabled)
             log_info("high availability is disabled, so its signature is no longer accepted");
         newest.is_disabled = true;
-        rc = ledger_put_consent(g->ledger, &newest, err);
+        rc = ledger_put_ha_state(g->ledger, &newest, err);
     }
     guard_unlock(g);
     return rc;
 }
 
-int check_consent(const struct check *c, struct ha_consent *ret, struct err *err)
+int guard_check_ha_enabled(const struct check *c, struct ha_consent *ret, struct err *err)
 {
     struct ha_consent unused;
     return accept_consent(c->guard, c->job->command, c->wall, ret != NULL ? ret : &unused, err);
 }
 
-int check_attempt(struct check *c, const char *use, struct err *err)
+int guard_count_attempt(struct check *c, const char *use, struct err *err)
 {
-    if (ledger_begin(c->guard->ledger, use, err) < 0)
+    if (ledger_begin_attempt(c->guard->ledger, use, err) < 0)
         return -(int)err->code;
     snprintf(c->attempt, sizeof c->attempt, "%s", use);
     return 0;
 }
 
-int check_other_copy(const struct check *c, bool must_run, struct err *err)
+int guard_check_vm_on_peer(const struct check *c, bool must_run, struct err *err)
 {
     _cleanup_(hv_result_done) struct hv_result r;
     const struct hv_move *move = &c->job->move;
@@ -89,7 +89,7 @@ int check_other_copy(const struct check *c, bool must_run, struct err *err)
     if (r.err.code != ERR_OK)
         return err_set(err, ERR_CONFLICT, "cannot confirm that %s has VM %s: %s", move->to,
                        move->vm, r.err.msg);
-    /* A copy in post-copy still needs the memory on this host. */
+    /* A copy in post-copy does not count as running, as it still needs this host's memory. */
     bool runs = (r.seen.state == SKEIN__VM_STATE__VM_RUNNING || hv_paused_by_user(&r.seen)) &&
                 !starts_with(r.seen.reason, HV_REASON_POSTCOPY);
     if (!r.seen.present || (must_run && !runs))
@@ -98,7 +98,7 @@ int check_other_copy(const struct check *c, bool must_run, struct err *err)
     return 0;
 }
 
-/* ---- signed commands; all of these are locked ---- */
+/* ---- checks of signed commands; the caller holds the guard's lock ---- */
 
 static int open_command(const struct check *c, msec wall, struct trust_command *ret,
                         struct err *err)
@@ -106,7 +106,8 @@ static int open_command(const struct check *c, msec wall, struct trust_command *
     const struct node_conf *conf = &c->guard->conf;
     const Skein__Vote *vote = c->job->command;
     if (vote == NULL)
-        return err_set(err, ERR_DENIED, "it has neither an approved plan nor a signed command");
+        return err_set(err, ERR_DENIED,
+                       "the job has neither an approved plan nor a signed command");
     return command_open(conf->trust, conf->cluster_uuid, vote->envelope.data, vote->envelope.len,
                         wall, ret, err);
 }
@@ -114,12 +115,12 @@ static int open_command(const struct check *c, msec wall, struct trust_command *
 static int use_once(struct check *c, const struct trust_command *t, const char *subject,
                     bool permanent, struct err *err)
 {
-    ledger_name(t->digest, subject, permanent, c->completes);
-    return check_attempt(c, c->completes, err);
+    ledger_make_entry_name(t->digest, subject, permanent, c->completes);
+    return guard_count_attempt(c, c->completes, err);
 }
 
-/* A guest may ignore a shutdown request, so the request can be repeated until the command expires.
- * A start must work while the clock is wrong, so its use is never forgotten instead. */
+/* Authorizes a job by a signed cluster shutdown or start. A shutdown may be repeated until the
+ * command expires. A start never expires, as clocks may be wrong, but works only once per VM. */
 static int check_cluster_command(struct check *c, struct err *err)
 {
     _cleanup_(trust_command_done) struct trust_command t = {0};
@@ -138,12 +139,12 @@ static int check_cluster_command(struct check *c, struct err *err)
     return use_once(c, &t, starts ? job->move.uuid : "power", starts, err);
 }
 
-/* Only a VM that is already defined starts without a plan. */
+/* Authorizes a start without a plan: a deferred start, or a cluster start of a defined VM. */
 static int check_start(struct check *c, struct err *err)
 {
     struct hv_job *job = c->job;
     if (job->definition != NULL || job->move.restarts || job->move.autostart)
-        return err_set(err, ERR_DENIED, "it has no approved plan");
+        return err_set(err, ERR_DENIED, "the job has no approved plan");
     if (job->command == NULL && ledger_take_deferred_start(c->guard->ledger, job->move.uuid))
         return 0;
     return check_cluster_command(c, err);
@@ -163,7 +164,7 @@ static int check_release(const struct check *c, struct err *err)
     return 0;
 }
 
-/* The voters' decision that a host is lost has no signature, so the consent allows any host. */
+/* Authorizes fencing. A drill covers one host. The command that enabled HA covers any host. */
 static int check_power_off(struct check *c, struct err *err)
 {
     _cleanup_(trust_command_done) struct trust_command t = {0};
@@ -177,13 +178,13 @@ static int check_power_off(struct check *c, struct err *err)
             return err_set(err, ERR_DENIED, "the signed drill is for host %s", drill.host);
         return use_once(c, &t, job->fence->device, false, err);
     }
-    if (check_consent(c, &consent, err) < 0)
+    if (guard_check_ha_enabled(c, &consent, err) < 0)
         return -(int)err->code;
     if (consent.n_fencers > 0 &&
         !texts_contain_n(consent.fencers, consent.n_fencers, c->guard->conf.host))
         return err_set(err, ERR_DENIED, "this host is not one of the fencers");
-    if (ledger_count_hourly(c->guard->ledger, ledger_get_consent(c->guard->ledger).digest,
-                            job->move.to, consent.fences_per_hour, c->wall, err) < 0)
+    if (ledger_charge_hourly(c->guard->ledger, ledger_get_ha_state(c->guard->ledger).digest,
+                             job->move.to, consent.fences_per_hour, c->wall, err) < 0)
         return err_wrap(err, "powering off host %s", job->move.to);
     return 0;
 }
@@ -196,7 +197,7 @@ static int check_command(struct check *c, struct err *err)
     if (job->kind == HV_FENCE && job->fence->op == FENCE_OP_OFF)
         rc = check_power_off(c, err);
     else if (job->kind == HV_FENCE || job->kind == HV_FORGET)
-        rc = check_consent(c, NULL, err);
+        rc = guard_check_ha_enabled(c, NULL, err);
     else if (job->kind == HV_DISK_TIDY)
         rc = check_release(c, err);
     else if (job->kind == HV_START)
@@ -207,9 +208,9 @@ static int check_command(struct check *c, struct err *err)
     return rc;
 }
 
-/* ---- all jobs ---- */
+/* ---- dispatch by job kind ---- */
 
-/* No user signs the removal of an obsolete copy, so the other copy must really exist. */
+/* Authorizes the removal of a VM. A stale copy is removed only if another host has the VM. */
 static int check_forget(struct check *c, struct err *err)
 {
     enum hv_forget what = c->job->move.forget;
@@ -218,7 +219,7 @@ static int check_forget(struct check *c, struct err *err)
     if (what != HV_FORGET_DEFINITION && check_command(c, err) < 0)
         return -(int)err->code;
     if (what == HV_FORGET_DEFINITION || what == HV_FORGET_COPY)
-        return check_other_copy(c, what == HV_FORGET_COPY, err);
+        return guard_check_vm_on_peer(c, what == HV_FORGET_COPY, err);
     return 0;
 }
 
@@ -237,12 +238,12 @@ static int check_job(struct check *c, struct err *err)
     case HV_DISK_LOOK:
     case HV_DEFINITION:
     case HV_TELL:
-    case HV_GATE: /* the start gate and the firewall only restrict what works without Skein */
+    case HV_GATE: /* start gate and firewall jobs only add restrictions, so are allowed */
     case HV_OPEN:
     case HV_CLOSE:
         return 0;
-    case HV_ADMIT: /* of a migration, it can create files */
-        return job->move.starts ? 0 : check_planned(c, err);
+    case HV_ADMIT: /* admitting a migration can create files */
+        return job->move.starts ? 0 : guard_check_plan_job(c, err);
     case HV_FENCE:
         if (job->fence->op == FENCE_OP_OFF || job->fence->op == FENCE_OP_LEASE)
             return check_command(c, err);
@@ -252,9 +253,9 @@ static int check_job(struct check *c, struct err *err)
     case HV_START:
     case HV_SHUTDOWN:
     case HV_STANDBY:
-        return job->action != NULL ? check_planned(c, err) : check_command(c, err);
+        return job->action != NULL ? guard_check_plan_job(c, err) : check_command(c, err);
     case HV_DISK_TIDY:
-        return job->move.released != 0 ? check_command(c, err) : check_planned(c, err);
+        return job->move.released != 0 ? check_command(c, err) : guard_check_plan_job(c, err);
     case HV_MIGRATE:
     case HV_TUNE:
     case HV_POSTCOPY:
@@ -270,45 +271,45 @@ static int check_job(struct check *c, struct err *err)
     case HV_DISK_PIVOT:
     case HV_DISK_ABORT:
     case HV_WAKE:
-        return check_planned(c, err);
+        return guard_check_plan_job(c, err);
     case HV_ASK:
     case HV_MANAGER:
     case HV_REACH:
     case HV_KINDS:
         break;
     }
-    return err_set(err, ERR_DENIED, "it does not need root");
+    return err_set(err, ERR_DENIED, "this kind of job does not need root");
 }
 
-void guard_run(struct guard *g, struct hv_job *job, msec wall, struct hv_result *ret)
+void guard_run_job(struct guard *g, struct hv_job *job, msec wall, struct hv_result *ret)
 {
     struct check c = {.guard = g, .job = job, .wall = wall};
     *ret = (struct hv_result){.job = job->id, .kind = job->kind};
     if (check_job(&c, &ret->err) < 0) {
         err_wrap(&ret->err, "skein-hostd on %s refuses the job", g->conf.host);
-        if (ret->err.code != ERR_CONFLICT) /* the agent retries those while a host is down */
+        if (ret->err.code != ERR_CONFLICT) /* conflicts are retried, so do not log them */
             log_warn("%s", ret->err.msg);
         return;
     }
     hypervisor_call(g->hv, job, ret);
     pthread_mutex_lock(&g->lock);
     if (ret->err.code != ERR_OK && c.attempt[0] != '\0')
-        ledger_failed(g->ledger, c.attempt);
+        ledger_cancel_attempt(g->ledger, c.attempt);
     else if (ret->err.code == ERR_OK && c.completes[0] != '\0')
-        ledger_succeeded(g->ledger, c.completes);
+        ledger_mark_succeeded(g->ledger, c.completes);
     guard_unlock(g);
 }
 
-/* roll_program.h starts the program only once for each signature. */
-int guard_roll(struct guard *g, const Skein__RollAsk *ask, msec wall, struct roll_task *ret,
-               struct err *err)
+/* Replays are not checked here, because roll_program.h runs the program once per signature. */
+int guard_verify_rolling_update(struct guard *g, const Skein__RollAsk *ask, msec wall,
+                                struct roll_task *ret, struct err *err)
 {
     guard_lock(g);
     int rc =
-        roll_turn_verify(g->conf.trust, g->conf.cluster_uuid, g->conf.host, wall, ask, ret, err);
+        roll_verify_task(g->conf.trust, g->conf.cluster_uuid, g->conf.host, wall, ask, ret, err);
     guard_unlock(g);
     if (rc < 0 || !ret->works || ret->not_now.code != ERR_OK)
         return rc;
-    hypervisor_check_idle(g->hv, &ret->not_now);
+    hypervisor_check_no_active_vms(g->hv, &ret->not_now);
     return 0;
 }

@@ -1,9 +1,9 @@
-/* guard.h - decides whether skein-hostd runs a job. The agent is not trusted.
+/* guard.h - decides whether skein-hostd runs a job for the agent, which is not trusted.
  *
- * A query needs nothing. A job that begins an action needs the signed approvals of its plan, and
- * gets its parameters from that plan. A job that finishes or undoes the action needs the grant that
- * the beginning has left (ledger.h). docs/concepts/privilege-separation.md has the whole table, and
- * lists what cannot be verified here. Thread-safe. */
+ * A read-only job is always allowed. A job that begins an action needs the plan's signed approvals,
+ * and takes its parameters from the plan. skein-hostd then records a "grant" (ledger.h), which
+ * authorizes the later jobs that finish or undo the action. Thread-safe.
+ * docs/concepts/privilege-separation.md lists all checks, and what cannot be verified. */
 #ifndef SKEIN_AGENT_IO_HOSTD_GUARD_H
 #define SKEIN_AGENT_IO_HOSTD_GUARD_H
 
@@ -14,29 +14,29 @@
 #include "agent/io/hostd/ledger.h"
 #include "agent/io/hypervisor/hypervisor.h"
 
-/* All members are borrowed. */
+/* The state needed to authorize jobs. All members are borrowed. */
 struct guard {
     struct hypervisor *hv;
-    /* For the members below, and for the ledger. It is never held during a hypervisor call. */
+    /* Protects the members below and the ledger. Never held during a hypervisor call. */
     pthread_mutex_t lock;
-    struct node_conf conf;     /* only host, cluster_uuid, own, trust and settings */
-    struct trust_store *store; /* behind conf.trust; NULL in tests: no seal is valid */
-    const char *ledger;        /* the directory */
+    struct node_conf conf;     /* only host, cluster_uuid, own, trust and settings are set */
+    struct trust_store *store; /* provides conf.trust; NULL in tests, where no seal is valid */
+    const char *ledger;        /* path of the ledger's directory (ledger.h) */
 };
 
-/* Takes the lock, and reads the roster again, because root may have replaced its file. */
+/* Takes the lock, and reloads the roster, because root may have replaced the roster's file. */
 void guard_lock(struct guard *g);
 void guard_unlock(struct guard *g);
 
-/* Runs the job if it is allowed, and may change the job before. Fills all of *ret. */
-void guard_run(struct guard *g, struct hv_job *job, msec wall, struct hv_result *ret);
+/* Runs the job if it is authorized, with the approved parameters. Always fills all of *ret. */
+void guard_run_job(struct guard *g, struct hv_job *job, msec wall, struct hv_result *ret);
 
-/* Records the cluster's current consent to high availability; NULL means that it is disabled. All
- * earlier consents are then refused. Returns ERR_STALE if the vote is one of those. */
-int guard_note_consent(struct guard *g, const Skein__Vote *vote, msec wall, struct err *err);
+/* Records the signed command that currently enables HA, or NULL if HA is disabled. All earlier
+ * commands are refused from then on. Returns ERR_STALE if `vote` is such an earlier command. */
+int guard_record_ha_state(struct guard *g, const Skein__Vote *vote, msec wall, struct err *err);
 
-/* Fills *ret for a signed rolling update of this host. ret->not_now is set while a VM is active. */
-int guard_roll(struct guard *g, const Skein__RollAsk *ask, msec wall, struct roll_task *ret,
-               struct err *err);
+/* Verifies a rolling update's signature and fills *ret. Sets ret->not_now if a VM is active. */
+int guard_verify_rolling_update(struct guard *g, const Skein__RollAsk *ask, msec wall,
+                                struct roll_task *ret, struct err *err);
 
 #endif

@@ -1,4 +1,4 @@
-/* guard_plan.c - checks the jobs that belong to an action of a plan. */
+/* guard_plan.c - authorizes the jobs that belong to an action of a plan. */
 #include <stdio.h>
 
 #include "agent/core/ha/restart.h"
@@ -10,21 +10,21 @@
 #include "proto/base/texts.h"
 
 #define TYPE(name) (1u << PLAN_##name)
-#define COPY_DIGITS 12 /* as in execution/disk.c */
+#define COPY_DIGITS 12 /* hex digits in the name of a disk copy (execution/disk.c) */
 
 enum side { SOURCE, DESTINATION, EITHER };
 
 enum stage {
-    FOLLOWS, /* finishes or undoes an action, and needs only its grant */
-    REPEATS, /* needs valid signatures each time */
-    BEGINS   /* needs valid signatures that have not been used */
+    FOLLOWS, /* the job finishes or undoes an action, and needs only a grant (ledger.h) */
+    REPEATS, /* the job may be repeated, and needs valid signatures each time */
+    BEGINS   /* the job begins an action, and needs valid signatures that are still unused */
 };
 
 static const struct rule {
-    unsigned types; /* of the actions that have this job */
+    unsigned types; /* bit mask of the action types that may use this job */
     enum side side;
     enum stage stage;
-    bool completes; /* after its success, the action cannot begin again */
+    bool completes; /* once this job succeeds, the action's signatures are used up */
 } rules[HV_KINDS] = {
     [HV_ADMIT] = {TYPE(MIGRATE), DESTINATION, REPEATS, false},
     [HV_MIGRATE] = {TYPE(MIGRATE), SOURCE, BEGINS, true},
@@ -59,7 +59,7 @@ static void permit_digest(const Skein__Permit *p, char ret[HASH_HEX_SIZE])
     hash_domain_hex("skein.grant/1", text, strlen(text), ret);
 }
 
-/* Approval rules and power policies depend on the VM's tags, which the agent could misreport. */
+/* Returns true if the check needs the VM's tags from libvirt, as the agent could misreport them. */
 static bool needs_tags(const struct check *c)
 {
     const struct hv_job *job = c->job;
@@ -72,8 +72,8 @@ static bool needs_tags(const struct check *c)
     return needed && job->kind != HV_ADMIT;
 }
 
-/* No user has signed such a plan, and the agent's key has signed the definition. Only a seal shows
- * that a privileged definition comes from a host's libvirt. */
+/* Takes the VM definition for an HA restart, which no user has signed. If the definition gives
+ * access to the host, it needs a seal as proof that it came from libvirt and not from an agent. */
 static int take_restart(const struct check *c, const struct plan_move *move, struct err *err)
 {
     const struct guard *g = c->guard;
@@ -94,7 +94,8 @@ static int take_restart(const struct check *c, const struct plan_move *move, str
     job->move.restarts = true;
     job->move.autostart = d->vm->autostart;
     job->move.console_password = d->console_password;
-    job->move.privileged = g->store != NULL && trust_seal(g->store, d, c->wall, &unsealed) == 0;
+    job->move.privileged =
+        g->store != NULL && trust_verify_seal(g->store, d, c->wall, &unsealed) == 0;
     return 0;
 }
 
@@ -113,7 +114,7 @@ static int take_start(const struct check *c, const struct plan_body *body,
     return 0;
 }
 
-/* The agent chooses the plan's class, but the class of a shipped policy is known. */
+/* Returns true for a drain plan. For a shipped policy, the agent's claimed class is ignored. */
 static bool is_drain(const struct plan_body *body)
 {
     size_t len;
@@ -122,13 +123,13 @@ static bool is_drain(const struct plan_body *body)
     return strcmp(body->class, "drain") == 0;
 }
 
-/* An agent can make up any plan that a standing approval covers, so its actions are limited. */
+/* Restricts a plan that no user has approved individually, as the agent could have forged it. */
 static int check_standing(const struct check *c, const struct plan_body *body,
                           const struct plan_move *move, const struct gate_verdict *verdict,
                           struct err *err)
 {
-    if (plan_class_is_ha_approved(body->class)) /* the plan's parser limits these */
-        return check_consent(c, NULL, err);
+    if (plan_class_is_ha_approved(body->class)) /* the parser has restricted the actions */
+        return guard_check_ha_enabled(c, NULL, err);
     if (verdict->order[0] != '\0' && plan_move_stops(move) && !is_drain(body) &&
         !plan_move_is_policy_power(body, move))
         return err_set(err, ERR_DENIED, "standing order %s does not approve stopping VM %s",
@@ -136,7 +137,7 @@ static int check_standing(const struct check *c, const struct plan_body *body,
     return 0;
 }
 
-/* Locked. vm may be NULL. */
+/* Verifies the approvals and the permit, and fills *ret. Needs the guard's lock. vm may be NULL. */
 static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct grant *ret,
                              struct err *err)
 {
@@ -161,7 +162,7 @@ static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct 
     c->order = budget_order_of(&verdict);
     permit_digest(a->permit, ret->permit);
     if (ret->is_source && !plan_class_is_ha_approved(body->class))
-        ledger_name(body->digest, move->id, false, ret->use);
+        ledger_make_entry_name(body->digest, move->id, false, ret->use);
     if (move->map != NULL)
         ret->move.map = *move->map;
     snprintf(ret->move.uuid, sizeof ret->move.uuid, "%s", move->uuid);
@@ -172,8 +173,7 @@ static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct 
 
 /* ---- grants ---- */
 
-/* The jobs that follow can remove a definition or a file, so the grant names what they may remove.
- */
+/* Records in the grant which VM definition or disk file the action's later jobs may remove. */
 static int note_leftovers(const struct check *c, struct grant *grant, struct err *err)
 {
     _cleanup_(hv_result_done) struct hv_result r = {0};
@@ -212,22 +212,22 @@ static int grant_new(struct check *c, struct grant *ret, struct err *err)
     return rc < 0 ? rc : note_leftovers(c, ret, err);
 }
 
-/* Locked. A crash can hide the success of an action. The VM's next action shows that it is over. */
+/* Stores the VM's new grant, and marks its previous action as completed. Needs the guard's lock. */
 static int replace_grant(const struct check *c, const struct grant *grant, struct err *err)
 {
     const char *ledger = c->guard->ledger;
     struct grant old;
-    if (!uuid_is_valid(grant->move.uuid)) /* an action about a host */
+    if (!uuid_is_valid(grant->move.uuid)) /* the action concerns a host, not a VM */
         return 0;
     bool has_old = ledger_get_grant(ledger, grant->move.uuid, &old);
     if (has_old && strcmp(old.permit, grant->permit) == 0)
         return 0;
     if (has_old && old.use[0] != '\0' && strcmp(old.use, grant->use) != 0)
-        ledger_succeeded(ledger, old.use);
+        ledger_mark_succeeded(ledger, old.use);
     return ledger_put_grant(ledger, grant, err);
 }
 
-/* Gives the job the parameters that were approved, whatever the agent has sent. */
+/* Overwrites the job's parameters with the approved ones from the grant. */
 static int apply_grant(const struct check *c, const struct grant *grant, struct err *err)
 {
     struct hv_job *job = c->job;
@@ -235,12 +235,12 @@ static int apply_grant(const struct check *c, const struct grant *grant, struct 
     const struct rule *rule = &rules[job->kind];
     if ((rule->types & 1u << grant->type) == 0 ||
         (rule->side != EITHER && grant->is_source != (rule->side == SOURCE)))
-        return err_set(err, ERR_DENIED, "the approved action does not include it");
+        return err_set(err, ERR_DENIED, "the approved action does not include this job");
     if (job->kind != HV_ADMIT)
         memcpy(move->to, grant->move.to, sizeof move->to);
     memcpy(move->vm, grant->move.vm, sizeof move->vm);
     memcpy(move->copy, grant->move.copy, sizeof move->copy);
-    bool lacks_zstd = move->how.zstd_level == 0; /* an earlier attempt may have shown that */
+    bool lacks_zstd = move->how.zstd_level == 0; /* the agent may turn zstd off */
     move->how = grant->move.how;
     if (lacks_zstd)
         move->how.zstd_level = 0;
@@ -255,7 +255,7 @@ static int apply_grant(const struct check *c, const struct grant *grant, struct 
     if (job->kind == HV_TIDY && grant->type == PLAN_START && !grant->defines)
         return err_set(err, ERR_DENIED, "VM %s was defined before its start", move->vm);
     if ((job->kind == HV_TIDY && grant->type == PLAN_MIGRATE) || job->kind == HV_DISCARD)
-        return check_other_copy(c, job->kind == HV_DISCARD, err);
+        return guard_check_vm_on_peer(c, job->kind == HV_DISCARD, err);
     return 0;
 }
 
@@ -263,13 +263,13 @@ static int apply_grant(const struct check *c, const struct grant *grant, struct 
 static int begin_action(struct check *c, const char *use, struct err *err)
 {
     const struct budget_order *order = &c->order;
-    if (order->order[0] != '\0' && ledger_count_hourly(c->guard->ledger, order->order, use,
-                                                       order->moves_per_hour, c->wall, err) < 0)
+    if (order->order[0] != '\0' && ledger_charge_hourly(c->guard->ledger, order->order, use,
+                                                        order->moves_per_hour, c->wall, err) < 0)
         return err_wrap(err, "standing order %s", order->name);
-    return check_attempt(c, use, err);
+    return guard_count_attempt(c, use, err);
 }
 
-int check_planned(struct check *c, struct err *err)
+int guard_check_plan_job(struct check *c, struct err *err)
 {
     const struct hv_job *job = c->job;
     const struct rule *rule = &rules[job->kind];
@@ -278,12 +278,12 @@ int check_planned(struct check *c, struct err *err)
     struct grant grant;
     if (job->action != NULL)
         permit_digest(job->action->permit, permit);
-    /* An action that an older version has begun has no grant, and gets one from its signatures. */
+    /* If the action has no grant, for example after an upgrade, verify its signatures instead. */
     bool is_granted = stage == FOLLOWS &&
                       ledger_get_grant(c->guard->ledger, job->move.uuid, &grant) &&
                       (job->action == NULL || strcmp(permit, grant.permit) == 0);
     if (!is_granted && job->action == NULL)
-        return err_set(err, ERR_DENIED, "it has no approved plan");
+        return err_set(err, ERR_DENIED, "the job has no approved plan");
     if ((!is_granted && grant_new(c, &grant, err) < 0) || apply_grant(c, &grant, err) < 0)
         return -(int)err->code;
     if (rule->completes)

@@ -7,23 +7,23 @@
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/hostd/guard.h"
 
-/* One job on its way through the guard. */
+/* The state of the authorization check of one job. */
 struct check {
     struct guard *guard;
     struct hv_job *job;
     msec wall;
-    char attempt[LEDGER_NAME_SIZE];   /* the use that was counted for the job; "": none */
-    char completes[LEDGER_NAME_SIZE]; /* the use that ends if the job succeeds; "": none */
+    char attempt[LEDGER_NAME_SIZE];   /* ledger entry that counts this attempt; "": none */
+    char completes[LEDGER_NAME_SIZE]; /* ledger entry to mark as used on success; "": none */
     struct budget_order order;        /* the standing order that approves the job's plan */
 };
 
-/* Locked. Verifies job->command as the consent to high availability. ret may be NULL. */
-int check_consent(const struct check *c, struct ha_consent *ret, struct err *err);
-/* Locked. Counts an attempt of the use. */
-int check_attempt(struct check *c, const char *use, struct err *err);
-/* Not locked. Asks the libvirt of the host job->move.to whether it has the VM too. */
-int check_other_copy(const struct check *c, bool must_run, struct err *err);
-/* Not locked. */
-int check_planned(struct check *c, struct err *err);
+/* Verifies that job->command enables HA. The caller holds the guard's lock. ret may be NULL. */
+int guard_check_ha_enabled(const struct check *c, struct ha_consent *ret, struct err *err);
+/* Counts an attempt in the ledger entry named `use`. The caller holds the guard's lock. */
+int guard_count_attempt(struct check *c, const char *use, struct err *err);
+/* Checks with libvirt on job->move.to that the VM exists there. Call without the guard's lock. */
+int guard_check_vm_on_peer(const struct check *c, bool must_run, struct err *err);
+/* Authorizes a job that belongs to a plan. Call this without the guard's lock. */
+int guard_check_plan_job(struct check *c, struct err *err);
 
 #endif

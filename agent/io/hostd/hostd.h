@@ -1,4 +1,4 @@
-/* hostd.h - the state of skein-hostd, which lives as long as the process. */
+/* hostd.h - the process-wide state of skein-hostd, and its entry points. */
 #ifndef SKEIN_AGENT_IO_HOSTD_HOSTD_H
 #define SKEIN_AGENT_IO_HOSTD_HOSTD_H
 
@@ -14,19 +14,19 @@
 struct hostd {
     const char *config_path;
     struct config *config;
-    struct guard guard;        /* its lock also covers the members below */
-    struct settings *settings; /* behind guard.conf.settings */
+    struct guard guard;        /* guard.lock also protects the members below */
+    struct settings *settings; /* owned; guard.conf.settings points to it */
     struct issuer *issuer;     /* NULL until the agent first needs it */
 };
 
 /* Reads the configuration, the roster and the settings, and opens the hypervisor. */
 int hostd_open(struct hostd *h, struct err *err);
 /* Answers one request on the connection. Thread-safe. */
-void hostd_serve(struct hostd *h, int fd, const struct hostd_message *request);
-void hostd_fail(int fd, const struct err *err); /* sends the error as a reply */
+void hostd_serve_request(struct hostd *h, int fd, const struct hostd_message *request);
+void hostd_send_error(int fd, const struct err *err); /* replies with the error */
 
-/* Gives the agent's files to its user, in directories of their own. The agent must not be running,
- * so that nothing changes below root's hands. */
-int hostd_prepare(const struct config *config, const struct passwd *user, struct err *err);
+/* Moves the agent's files into separate directories that the agent's user owns. The agent must not
+ * be running, because it could replace a file while root is changing the file's owner. */
+int hostd_prepare_dirs(const struct config *config, const struct passwd *user, struct err *err);
 
 #endif

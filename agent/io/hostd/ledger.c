@@ -10,12 +10,12 @@
 #include "proto/base/texts.h"
 #include "tls/pki/file.h"
 
-#define KEEP_S (62 * 86400) /* twice the longest life of a signature that expires */
-#define SUCCEEDED 1000      /* as a count of attempts */
+#define KEEP_S (62 * 86400) /* 62 days: twice the maximum lifetime of a signature */
+#define SUCCEEDED 1000      /* the attempt count that marks an entry as succeeded */
 #define PERMANENT "kept-"
 #define TEMPORARY "tmp-"
 #define CONSENT PERMANENT "consent"
-/* Less than an hour, because the agent and the voters count each action slightly earlier. */
+/* The window of an hourly limit. It is shorter, as the agent counts each action a bit earlier. */
 #define HOURLY_WINDOW_MS (55 * 60000)
 #define HOURLY_FILE_MAX (1 << 20)
 
@@ -26,7 +26,7 @@ static int put(const char *directory, const char *name, const void *data, size_t
     return file_write(path, data, len, FILE_KEY_MODE, FILE_ANY_GROUP, err);
 }
 
-/* Returns false, and leaves *ret unchanged, unless the file has exactly this size. */
+/* Reads a file into *ret. Returns false, and reads nothing, unless the file has this size. */
 static bool get(const char *directory, const char *name, void *ret, size_t size)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name), *bytes = NULL;
@@ -37,17 +37,17 @@ static bool get(const char *directory, const char *name, void *ret, size_t size)
     return true;
 }
 
-/* ---- uses ---- */
+/* ---- replay protection ---- */
 
-void ledger_name(const char *digest, const char *subject, bool permanent,
-                 char ret[LEDGER_NAME_SIZE])
+void ledger_make_entry_name(const char *digest, const char *subject, bool permanent,
+                            char ret[LEDGER_NAME_SIZE])
 {
     char hex[HASH_HEX_SIZE];
     hash_domain_hex(digest, subject, strlen(subject), hex);
     snprintf(ret, LEDGER_NAME_SIZE, "%s%s", permanent ? PERMANENT : TEMPORARY, hex);
 }
 
-/* A file that cannot be read allows nothing. */
+/* Returns the entry's attempt count. An unreadable entry counts as used, which refuses the job. */
 static long attempts_of(const char *directory, const char *name)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name), *text = NULL;
@@ -63,15 +63,15 @@ static int set_attempts(const char *directory, const char *name, long n, struct 
     return put(directory, name, text, strlen(text), err);
 }
 
-int ledger_begin(const char *directory, const char *name, struct err *err)
+int ledger_begin_attempt(const char *directory, const char *name, struct err *err)
 {
     long n = attempts_of(directory, name);
     if (n >= LEDGER_ATTEMPTS)
-        return err_set(err, ERR_DENIED, "its signature has already been used");
+        return err_set(err, ERR_DENIED, "the job's signature has already been used");
     return set_attempts(directory, name, n + 1, err);
 }
 
-void ledger_failed(const char *directory, const char *name)
+void ledger_cancel_attempt(const char *directory, const char *name)
 {
     struct err err;
     long n = attempts_of(directory, name);
@@ -79,7 +79,7 @@ void ledger_failed(const char *directory, const char *name)
         set_attempts(directory, name, n - 1, &err);
 }
 
-void ledger_succeeded(const char *directory, const char *name)
+void ledger_mark_succeeded(const char *directory, const char *name)
 {
     struct err err;
     if (attempts_of(directory, name) < SUCCEEDED &&
@@ -88,11 +88,11 @@ void ledger_succeeded(const char *directory, const char *name)
 }
 
 /* The file has one line "TIME DIGEST_OF_SUBJECT" for each subject within the window. */
-int ledger_count_hourly(const char *directory, const char *digest, const char *subject,
-                        unsigned per_hour, msec wall, struct err *err)
+int ledger_charge_hourly(const char *directory, const char *digest, const char *subject,
+                         unsigned per_hour, msec wall, struct err *err)
 {
     char name[LEDGER_NAME_SIZE], id[HASH_HEX_SIZE];
-    ledger_name(digest, "hourly", false, name);
+    ledger_make_entry_name(digest, "hourly", false, name);
     hash_sha256_hex(subject, strlen(subject), id);
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name), *text = NULL;
     _cleanup_(buf_done) struct buf recent = {0};
@@ -114,28 +114,29 @@ int ledger_count_hourly(const char *directory, const char *digest, const char *s
     return put(directory, name, recent.data, recent.len, err);
 }
 
-/* ---- the consent ---- */
+/* ---- the command that enabled high availability ---- */
 
-struct ledger_consent ledger_get_consent(const char *directory)
+struct ledger_consent ledger_get_ha_state(const char *directory)
 {
     struct ledger_consent consent = {0};
     get(directory, CONSENT, &consent, sizeof consent);
     return consent;
 }
 
-int ledger_put_consent(const char *directory, const struct ledger_consent *consent, struct err *err)
+int ledger_put_ha_state(const char *directory, const struct ledger_consent *consent,
+                        struct err *err)
 {
     return put(directory, CONSENT, consent, sizeof *consent, err);
 }
 
 /* ---- grants ---- */
 
-/* A grant is stored as its bytes, so a version with another layout ignores it. */
+/* A grant is stored as a raw struct, so a file of any other size is ignored. */
 bool ledger_get_grant(const char *directory, const char *uuid, struct grant *ret)
 {
     _cleanup_(freep) char *name = xasprintf(TEMPORARY "grant-%s", uuid);
     return uuid_is_valid(uuid) && get(directory, name, ret, sizeof *ret) &&
-           hostd_clean_move(&ret->move);
+           hostd_sanitize_move(&ret->move);
 }
 
 int ledger_put_grant(const char *directory, const struct grant *grant, struct err *err)
@@ -147,7 +148,7 @@ int ledger_put_grant(const char *directory, const struct grant *grant, struct er
 
 /* ---- deferred starts ---- */
 
-void ledger_defer_start(const char *directory, const char *uuid)
+void ledger_record_deferred_start(const char *directory, const char *uuid)
 {
     _cleanup_(freep) char *name = xasprintf(TEMPORARY "deferred-%s", uuid);
     struct err err;
@@ -161,7 +162,7 @@ bool ledger_take_deferred_start(const char *directory, const char *uuid)
     return uuid_is_valid(uuid) && unlink(path) == 0;
 }
 
-void ledger_sweep(const char *directory)
+void ledger_delete_expired(const char *directory)
 {
     struct stat st;
     FOR_EACH_DIR_ENTRY (e, dir, directory)

@@ -1,5 +1,5 @@
-/* skein-hostd: does the work of one agent that needs root. It listens only on a Unix socket, serves
- * each connection in a thread, and exits when the agent does (client.h). */
+/* skein-hostd: performs the operations that need root on behalf of one agent. It listens only on a
+ * Unix socket, serves each connection in a thread, and exits when the agent exits (client.h). */
 #include <errno.h>
 #include <getopt.h>
 #include <malloc.h>
@@ -20,7 +20,7 @@
 #include "proto/base/version.h"
 #include "tls/pki/file.h"
 
-#define STACK_SIZE (2u << 20) /* as for the agent's own jobs */
+#define STACK_SIZE (2u << 20) /* the same as for the agent's job threads */
 #define LARGE_BLOCK (128 << 10)
 #define TRIM_EVERY_MS 10000
 #define SWEEP_EVERY_MS 86400000
@@ -40,7 +40,7 @@ static const char help[] =
 
 static struct hostd hostd = {.config_path = "/etc/skein/agent.conf"};
 
-/* Only the agent's user may connect. Other members of its group read the agent's API. */
+/* Creates the listening socket, to which only the agent's user may connect, not its group. */
 static int listen_for(const struct passwd *user, struct err *err)
 {
     const struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = HOSTD_SOCKET};
@@ -59,19 +59,19 @@ static void tell_changed(void *session)
     send((int)(intptr_t)session, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-/* The configuration is read only now, so that it is the one that the agent reads. */
+/* Accepts the agent's HOSTD_HELLO. Loads the configuration only now, to match the agent's copy. */
 static int begin_session(int fd, struct err *err)
 {
     _cleanup_(hostd_message_done) struct hostd_message hello = {0}, reply = {.call = HOSTD_DONE};
     uint64_t layout;
     if (!hostd_receive(fd, &hello, NULL) || hello.call != HOSTD_HELLO)
         return err_set(err, ERR_UNAVAILABLE, "skein-hostd was restarted");
-    if (!hostd_get(&hello, 0, &layout, sizeof layout) || layout != hostd_layout())
-        err_set(err, ERR_INCOMPATIBLE, "skein-hostd has another version than the agent");
+    if (!hostd_get_bytes(&hello, 0, &layout, sizeof layout) || layout != hostd_hash_struct_sizes())
+        err_set(err, ERR_INCOMPATIBLE, "skein-hostd and the agent have different versions");
     else if (hostd_open(&hostd, err) == 0)
         hostd_put_text(&reply, 0, hostd.config->migration_ports);
-    if (hostd_text(&reply, 0) == NULL) {
-        hostd_fail(fd, err);
+    if (hostd_get_text(&reply, 0) == NULL) {
+        hostd_send_error(fd, err);
         return -(int)err->code;
     }
     hostd_send(fd, &reply, -1);
@@ -84,7 +84,7 @@ static void *serve_connection(void *arg)
     _cleanup_(closep) int fd = (int)(intptr_t)arg;
     _cleanup_(hostd_message_done) struct hostd_message request = {0};
     if (hostd_receive(fd, &request, NULL))
-        hostd_serve(&hostd, fd, &request);
+        hostd_serve_request(&hostd, fd, &request);
     return NULL;
 }
 
@@ -103,7 +103,7 @@ static void accept_call(int listener)
     pthread_attr_destroy(&attr);
 }
 
-/* Returns when the agent has exited. The agent makes a call every few seconds. */
+/* Serves requests until the agent exits. The agent's frequent calls also drive the cleanup. */
 static void serve(int listener, int session)
 {
     struct pollfd files[] = {{.fd = session, .events = POLLIN}, {.fd = listener, .events = POLLIN}};
@@ -114,7 +114,7 @@ static void serve(int listener, int session)
         if (files[0].revents != 0 && hostd.guard.hv->ops->reset != NULL)
             hostd.guard.hv->ops->reset(hostd.guard.hv);
         if (clock_mono() >= sweep_at) {
-            ledger_sweep(hostd.guard.ledger);
+            ledger_delete_expired(hostd.guard.ledger);
             sweep_at = clock_mono() + SWEEP_EVERY_MS;
         }
         if (clock_mono() >= trim_at) {
@@ -134,9 +134,9 @@ static int run(bool prepares, struct err *err)
                        "the user " HOSTD_USER " does not exist; run: systemd-sysusers");
     if (prepares) {
         int rc = config_load(hostd.config_path, &hostd.config, err);
-        return rc < 0 ? rc : hostd_prepare(hostd.config, user, err);
+        return rc < 0 ? rc : hostd_prepare_dirs(hostd.config, user, err);
     }
-    mallopt(M_ARENA_MAX, 1); /* as in the agent */
+    mallopt(M_ARENA_MAX, 1); /* one malloc arena saves memory */
     mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK);
     signal(SIGPIPE, SIG_IGN);
     umask(0077);
@@ -148,7 +148,7 @@ static int run(bool prepares, struct err *err)
     if (begin_session(session, err) < 0)
         return -(int)err->code;
     serve(listener, session);
-    _exit(0); /* exit() would tear libraries down under the threads that are still in them */
+    _exit(0); /* exit() would run library destructors while other threads still use them */
 }
 
 int main(int argc, char **argv)

@@ -1,8 +1,8 @@
 /* prepare.c - divides the state directory between root and the agent's user.
  *
- * Root keeps the directory itself, because it acts on what it finds there. The agent gets one
- * subdirectory, into which the files of a single-process agent are moved. This runs before each
- * start of the agent, so it also returns the files that `skein recover` has written as root. */
+ * Root owns the state directory, because skein-hostd trusts the files in it. The agent owns one
+ * subdirectory, into which the files of an earlier single-process agent are moved. This runs before
+ * each agent start, so it also fixes the owner of files that `skein recover` wrote. */
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
@@ -19,14 +19,14 @@
 #define RECORDED "recorded"
 #define WALK_FILES 8 /* directories that nftw() keeps open */
 
-static const struct passwd *owner; /* nftw() passes no argument */
+static const struct passwd *owner; /* global, as nftw() passes no user data */
 
 static int io_error(const char *path, struct err *err)
 {
     return err_set(err, ERR_IO, "%s: %s", path, strerror(errno));
 }
 
-/* A database has further files, whose names begin with its own. */
+/* Returns true if the file belongs to the agent. A prefix also matches a database's side files. */
 static bool is_agents(const char *name)
 {
     static const char *const prefixes[] = {"skein.db",         "consensus.db", STATE_FILE_WEEK,
@@ -38,7 +38,7 @@ static bool is_agents(const char *name)
     return false;
 }
 
-/* An interrupted run continues at the next start, before the agent opens any of the files. */
+/* Moves the agent's files to its directory. If interrupted, this continues at the next start. */
 static int move_files(const char *from, const char *to, struct err *err)
 {
     struct stat st;
@@ -54,7 +54,7 @@ static int move_files(const char *from, const char *to, struct err *err)
     return 0;
 }
 
-/* A second link could make the file one of root's. */
+/* Gives a file to the agent's user. Skips hard links, which could point to root's files. */
 static int give(const char *path, const struct stat *st, int type _unused_,
                 struct FTW *where _unused_)
 {
@@ -67,12 +67,11 @@ static int give_directory(const char *path, struct err *err)
 {
     if (file_make_directory(path, 0750, err) < 0)
         return -(int)err->code;
-    _cleanup_(freep) char *itself = xasprintf("%s/.", path); /* root may have made it a link */
+    _cleanup_(freep) char *itself = xasprintf("%s/.", path); /* "/." follows a symlink */
     return nftw(itself, give, WALK_FILES, FTW_PHYS) == 0 ? 0 : io_error(path, err);
 }
 
-/* libcurl opens a CA file itself, so skein-hostd cannot open it for the agent. It has no secrets.
- */
+/* Makes a CA file readable by the agent's group, because libcurl opens the file itself. */
 static void share_ca(const char *path)
 {
     struct stat st;
@@ -82,11 +81,11 @@ static void share_ca(const char *path)
         log_warn("the agent cannot read %s: %m", path);
 }
 
-int hostd_prepare(const struct config *config, const struct passwd *user, struct err *err)
+int hostd_prepare_dirs(const struct config *config, const struct passwd *user, struct err *err)
 {
     const char *top = config->host_dir;
     _cleanup_(freep) char *own = xasprintf("%s/" STATE_AGENT_DIRECTORY, top);
-    _cleanup_(freep) char *backups = state_file_backups_directory(top);
+    _cleanup_(freep) char *backups = state_file_get_backup_dir(top);
     _cleanup_(freep) char *link = xasprintf("%s/" RECORDED, top);
     owner = user;
     share_ca(config->manager_ca);
@@ -95,7 +94,7 @@ int hostd_prepare(const struct config *config, const struct passwd *user, struct
         return -(int)err->code;
     if (chown(top, 0, user->pw_gid) < 0 || chmod(top, 0750) < 0)
         return io_error(top, err);
-    /* The commands that read the recorded load have this path as their default. */
+    /* Keep the old path as a symlink, as commands look for the recorded load there by default. */
     if (symlink(STATE_AGENT_DIRECTORY "/" RECORDED, link) < 0 && errno != EEXIST)
         return io_error(link, err);
     return give_directory(own, err) < 0 ? -(int)err->code : give_directory(backups, err);

@@ -1,4 +1,4 @@
-/* serve.c - the calls that skein-hostd answers (wire.h). */
+/* serve.c - handles the requests that the agent sends to skein-hostd (wire.h). */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -27,11 +27,11 @@
 #define SETTINGS_FILE "cluster-settings" /* in the ledger's directory */
 #define ANCHOR_PREFIX "file:"
 
-/* One request, and its reply. */
+/* A request from the agent, and the reply that is being built. */
 struct call {
     const struct hostd_message *in;
     struct hostd_message out;
-    int file; /* is passed with the reply; -1: none */
+    int file; /* file descriptor to send with the reply; -1: none */
 };
 
 static int malformed(struct err *err)
@@ -53,28 +53,29 @@ static int serve_job(struct hostd *h, struct call *c, struct err *err)
     _cleanup_(hv_result_done) struct hv_result result = {0};
     if (hostd_get_job(c->in, &job, err) < 0)
         return -(int)err->code;
-    guard_run(&h->guard, &job, clock_wall(), &result);
+    guard_run_job(&h->guard, &job, clock_wall(), &result);
     hostd_put_result(&c->out, &result);
     return 0;
 }
 
 static int serve_roll(struct hostd *h, struct call *c, struct err *err)
 {
-    const struct roll_program_conf conf = roll_program_conf_of(h->config);
+    const struct roll_program_conf conf = roll_program_make_conf(h->config);
     _cleanup_(decoded_freep) ProtobufCMessage *ask = NULL;
     struct hv_findings findings;
     struct roll_task task;
     struct err words;
-    if (hostd_get_message(c->in, 0, &skein__roll_ask__descriptor, &ask, err) < 0 || ask == NULL ||
+    if (hostd_get_protobuf(c->in, 0, &skein__roll_ask__descriptor, &ask, err) < 0 || ask == NULL ||
         !hostd_get_findings(c->in, 1, &findings))
         return malformed(err);
-    if (guard_roll(&h->guard, (const Skein__RollAsk *)ask, clock_wall(), &task, err) < 0)
+    if (guard_verify_rolling_update(&h->guard, (const Skein__RollAsk *)ask, clock_wall(), &task,
+                                    err) < 0)
         return err_wrap(err, "skein-hostd refuses the rolling update");
-    if (hostd_text(c->in, 2) != NULL)
-        err_set(&task.not_now, ERR_UNAVAILABLE, "%s", hostd_text(c->in, 2));
+    if (hostd_get_text(c->in, 2) != NULL)
+        err_set(&task.not_now, ERR_UNAVAILABLE, "%s", hostd_get_text(c->in, 2));
     Skein__RollAnswer answer = roll_program_look(&conf, &task, &findings, &words);
-    hostd_put(&c->out, 0, &answer, sizeof answer);
-    hostd_put(&c->out, 1, &words, sizeof words);
+    hostd_put_bytes(&c->out, 0, &answer, sizeof answer);
+    hostd_put_bytes(&c->out, 1, &words, sizeof words);
     return 0;
 }
 
@@ -82,14 +83,14 @@ static int serve_gate_files(struct hostd *h, struct call *c, struct err *err _un
 {
     _cleanup_json_ json_t *files = start_gate_take_files(h->config->host_dir);
     JSON_EACH (uuid, json_object_get(files, "deferred"))
-        ledger_defer_start(h->guard.ledger, json_string_value(uuid));
+        ledger_record_deferred_start(h->guard.ledger, json_string_value(uuid));
     put_json(c, files);
     return 0;
 }
 
 /* ---- files ---- */
 
-/* The name of the file if it is directly in the directory; otherwise "". */
+/* Returns the file's base name if the file is directly in the directory, and otherwise "". */
 static const char *name_in(const char *directory, const char *path)
 {
     size_t len = strlen(directory);
@@ -97,7 +98,7 @@ static const char *name_in(const char *directory, const char *path)
     return is_in ? path + len + 1 : "";
 }
 
-/* The flags with which the agent may have the file, or -1. */
+/* Returns the flags with which the file may be opened for the agent, or -1 if it may not be. */
 static int allowed_flags(const struct hostd *h, const char *path)
 {
     static const char *const identity[] = {"host.key", "host.pem",    "machines.pem", "people.pem",
@@ -117,13 +118,13 @@ static int allowed_flags(const struct hostd *h, const char *path)
 
 static int serve_open(struct hostd *h, struct call *c, struct err *err)
 {
-    const char *path = hostd_text(c->in, 0);
+    const char *path = hostd_get_text(c->in, 0);
     int flags = path != NULL ? allowed_flags(h, path) : -1;
     if (flags < 0)
         return err_set(err, ERR_DENIED, "the agent may not open this file");
     c->file = open(path, flags | O_CLOEXEC | O_NOCTTY, FILE_KEY_MODE);
     int error = c->file < 0 ? errno : 0;
-    hostd_put(&c->out, 0, &error, sizeof error);
+    hostd_put_bytes(&c->out, 0, &error, sizeof error);
     return 0;
 }
 
@@ -138,10 +139,10 @@ static int serve_mark_member(struct hostd *h, struct call *c _unused_, struct er
 
 static int serve_roots(struct hostd *h, struct call *c, struct err *err)
 {
-    const struct trust_roots told = {.machines = hostd_text(c->in, 0),
-                                     .people = hostd_text(c->in, 1),
-                                     .crl = hostd_text(c->in, 2),
-                                     .roster = hostd_text(c->in, 3)};
+    const struct trust_roots told = {.machines = hostd_get_text(c->in, 0),
+                                     .people = hostd_get_text(c->in, 1),
+                                     .crl = hostd_get_text(c->in, 2),
+                                     .roster = hostd_get_text(c->in, 3)};
     bool changed;
     if (told.machines == NULL || told.people == NULL || told.crl == NULL || told.roster == NULL)
         return malformed(err);
@@ -151,14 +152,14 @@ static int serve_roots(struct hostd *h, struct call *c, struct err *err)
     return rc;
 }
 
-/* The copy has the signed tags, and never forgets that a standing order was revoked. */
+/* Verifies the cluster settings and updates skein-hostd's copy, which keeps all revocations. */
 static int serve_settings(struct hostd *h, struct call *c, struct err *err)
 {
     const struct node_conf *conf = &h->guard.conf;
     _cleanup_(decoded_freep) ProtobufCMessage *offered = NULL;
     _cleanup_(freep) char *path = xasprintf("%s/" SETTINGS_FILE, h->guard.ledger);
     size_t len;
-    if (hostd_get_message(c->in, 0, &skein__settings__descriptor, &offered, err) < 0 ||
+    if (hostd_get_protobuf(c->in, 0, &skein__settings__descriptor, &offered, err) < 0 ||
         offered == NULL)
         return malformed(err);
     guard_lock(&h->guard);
@@ -174,9 +175,9 @@ static int serve_settings(struct hostd *h, struct call *c, struct err *err)
 static int serve_consent(struct hostd *h, struct call *c, struct err *err)
 {
     _cleanup_(decoded_freep) ProtobufCMessage *vote = NULL;
-    if (hostd_get_message(c->in, 0, &skein__vote__descriptor, &vote, err) < 0)
+    if (hostd_get_protobuf(c->in, 0, &skein__vote__descriptor, &vote, err) < 0)
         return malformed(err);
-    return guard_note_consent(&h->guard, (const Skein__Vote *)vote, clock_wall(), err);
+    return guard_record_ha_state(&h->guard, (const Skein__Vote *)vote, clock_wall(), err);
 }
 
 static int load_settings(struct hostd *h, struct err *err)
@@ -212,37 +213,37 @@ static int serve_revoke(struct hostd *h, struct call *c, struct err *err)
     int rc = revoker_apply(&conf, roots, crl, &revoked, &ended, err);
     if (rc < 0 || revoked.list == NULL)
         return rc;
-    hostd_put(&c->out, 0, &ended, sizeof ended);
+    hostd_put_bytes(&c->out, 0, &ended, sizeof ended);
     hostd_put_text(&c->out, 1, revoked.list);
-    hostd_put(&c->out, 2, &revoked.unmarked, sizeof revoked.unmarked);
-    hostd_put(&c->out, 3, revoked.serials, revoked.n * SERIAL_BYTES);
+    hostd_put_bytes(&c->out, 2, &revoked.unmarked, sizeof revoked.unmarked);
+    hostd_put_bytes(&c->out, 3, revoked.serials, revoked.n * SERIAL_BYTES);
     return 0;
 }
 
 static int serve_renew(struct hostd *h, struct call *c, struct err *err)
 {
-    const char *from = hostd_text(c->in, 0);
-    return from != NULL ? renewer_renew(h->config, from, err) : malformed(err);
+    const char *from = hostd_get_text(c->in, 0);
+    return from != NULL ? renewer_renew_certs(h->config, from, err) : malformed(err);
 }
 
 static int serve_sign(struct hostd *h, struct call *c, struct err *err)
 {
     const struct issuer_conf conf = {.config = h->config, .trust = h->guard.store};
-    const char *text = hostd_text(c->in, 2);
+    const char *text = hostd_get_text(c->in, 2);
     _cleanup_json_ json_t *result = NULL, *spent = NULL;
     if (text != NULL)
         spent = json_loads(text, JSON_REJECT_DUPLICATES, NULL);
-    const struct issuer_order order = {.reloads = hostd_text(c->in, 0) != NULL,
-                                       .request = hostd_text(c->in, 1),
+    const struct issuer_order order = {.reloads = hostd_get_text(c->in, 0) != NULL,
+                                       .request = hostd_get_text(c->in, 1),
                                        .len = c->in->parts[1].len,
                                        .spent = spent,
-                                       .peer = hostd_text(c->in, 3)};
+                                       .peer = hostd_get_text(c->in, 3)};
     if (h->config->issuer_listen[0] == '\0')
         return err_set(err, ERR_DENIED, "this host is not a certificate issuer");
     guard_lock(&h->guard);
     int rc = h->issuer == NULL ? issuer_open(&conf, clock_wall(), &h->issuer, err) : 0;
     if (rc == 0)
-        rc = issuer_sign(h->issuer, &order, clock_wall(), &result, err);
+        rc = issuer_sign_certs(h->issuer, &order, clock_wall(), &result, err);
     guard_unlock(&h->guard);
     put_json(c, result);
     return rc;
@@ -256,23 +257,24 @@ static int serve_certificates(struct hostd *h, struct call *c, struct err *err _
     const char *whose = ending_find(h->config, clock_wall(), &found.ends_at);
     snprintf(found.ending, sizeof found.ending, "%s", whose != NULL ? whose : "");
     guard_lock(&h->guard);
-    found.superseded = ending_is_superseded(h->config, trust->roots(trust)->machines, clock_wall());
+    found.superseded =
+        cert_has_outdated_root_ca(h->config, trust->roots(trust)->machines, clock_wall());
     guard_unlock(&h->guard);
-    hostd_put(&c->out, 0, &found, sizeof found);
+    hostd_put_bytes(&c->out, 0, &found, sizeof found);
     return 0;
 }
 
-/* ---- the host's health ---- */
+/* ---- health checks of the host ---- */
 
 static int serve_doctor(struct hostd *h, struct call *c, struct err *err)
 {
-    struct doctor_conf conf = doctor_conf_of(h->config);
+    struct doctor_conf conf = doctor_make_conf(h->config);
     struct hv_findings findings;
-    if (!hostd_get(c->in, 0, &conf.inflow, sizeof conf.inflow) ||
-        !hostd_get(c->in, 1, &conf.files_limit, sizeof conf.files_limit))
+    if (!hostd_get_bytes(c->in, 0, &conf.inflow, sizeof conf.inflow) ||
+        !hostd_get_bytes(c->in, 1, &conf.files_limit, sizeof conf.files_limit))
         return malformed(err);
     doctor_host(&conf, clock_wall(), &findings);
-    hostd_put(&c->out, 0, &findings, sizeof findings);
+    hostd_put_bytes(&c->out, 0, &findings, sizeof findings);
     return 0;
 }
 
@@ -280,7 +282,7 @@ static int serve_checks(struct hostd *h, struct call *c, struct err *err _unused
 {
     Skein__HostChecks *checks = codec_new(&skein__host_checks__descriptor);
     unapplied_edits_report(h->config->host_dir, checks);
-    hostd_put_message(&c->out, 0, checks);
+    hostd_put_protobuf(&c->out, 0, checks);
     skein__host_checks__free_unpacked(checks, NULL);
     return 0;
 }
@@ -289,23 +291,23 @@ static int serve_hung_mount(struct hostd *h _unused_, struct call *c, struct err
 {
     char path[HV_NAME_MAX];
     size_t index;
-    if (!hostd_get(c->in, 0, &index, sizeof index))
+    if (!hostd_get_bytes(c->in, 0, &index, sizeof index))
         return malformed(err);
     if (mounts_hung(index, path, sizeof path))
         hostd_put_text(&c->out, 0, path);
     return 0;
 }
 
-/* ---- all calls ---- */
+/* ---- request dispatch ---- */
 
-void hostd_fail(int fd, const struct err *err)
+void hostd_send_error(int fd, const struct err *err)
 {
     _cleanup_(hostd_message_done) struct hostd_message reply = {.call = HOSTD_FAILED};
-    hostd_put(&reply, 0, err, sizeof *err);
+    hostd_put_bytes(&reply, 0, err, sizeof *err);
     hostd_send(fd, &reply, -1);
 }
 
-void hostd_serve(struct hostd *h, int fd, const struct hostd_message *request)
+void hostd_serve_request(struct hostd *h, int fd, const struct hostd_message *request)
 {
     static int (*const handlers[HOSTD_CALLS])(struct hostd *, struct call *, struct err *) = {
         [HOSTD_JOB] = serve_job,
@@ -332,14 +334,14 @@ void hostd_serve(struct hostd *h, int fd, const struct hostd_message *request)
     else
         rc = request->call < HOSTD_CALLS ? handlers[request->call](h, &c, &err) : malformed(&err);
     if (rc < 0)
-        hostd_fail(fd, &err);
+        hostd_send_error(fd, &err);
     else
         hostd_send(fd, &c.out, c.file);
     hostd_message_done(&c.out);
     closep(&c.file);
 }
 
-/* Approval rules can depend on the host's tags. */
+/* Builds a description of this host with only its tags, on which approval rules can depend. */
 static Skein__HostDetail *own_detail(const struct config *config)
 {
     Skein__HostDetail *own = codec_new(&skein__host_detail__descriptor);

@@ -17,7 +17,7 @@
 
 struct asked {
     uint64_t job, token;  /* job 0: free */
-    char uuid[UUID_SIZE]; /* of the VM; "" for the host */
+    char uuid[UUID_SIZE]; /* the VM to check; "" to check the host */
 };
 
 struct doctor {
@@ -88,7 +88,7 @@ static const Skein__VmDetail *own_vm(const struct doctor *d, const char *uuid)
 
 static bool is_unlocked(const struct doctor *d, const char *uuid)
 {
-    return d->conf.node != NULL && storage_allows_unlocked(node_settings(d->conf.node),
+    return d->conf.node != NULL && storage_allows_unlocked(node_get_settings(d->conf.node),
                                                            state_admin(node_state(d->conf.node)),
                                                            own_vm(d, uuid), wall_now());
 }
@@ -196,7 +196,7 @@ static void answer_host(const struct doctor *d, uint64_t token, const struct hv_
         if (all.n < HV_FINDINGS_MAX)
             all.items[all.n++] = result->findings->items[i];
     if (own != NULL)
-        doctor_check_host_storage(node_settings(d->conf.node),
+        doctor_check_host_storage(node_get_settings(d->conf.node),
                                   state_admin(node_state(d->conf.node)), own, wall_now(), &all);
     answer_findings(d, token, &all);
 }
@@ -206,7 +206,7 @@ static void answer_vm(const struct doctor *d, const struct asked *asked,
 {
     struct hv_findings all = *found;
     if (d->conf.node != NULL)
-        doctor_check_vm_storage(node_settings(d->conf.node), own_vm(d, asked->uuid), &all);
+        doctor_check_vm_storage(node_get_settings(d->conf.node), own_vm(d, asked->uuid), &all);
     answer_findings(d, asked->token, &all);
 }
 

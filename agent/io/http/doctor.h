@@ -23,7 +23,7 @@ struct doctor_conf {
     const char *migration_ports; /* "49152-49215": as the agent has them; NULL: not known */
     unsigned inflow;             /* moves that may arrive at once */
     uint64_t files_limit;        /* the agent's limit of open files; 0: that of this process */
-    /* Replace doctor_host() and mounts_hung() if the files are root's; or NULL. */
+    /* If set, these replace doctor_host() and mounts_hung(), for files that only root can read. */
     void (*host_findings)(const struct doctor_conf *conf, struct hv_findings *ret);
     bool (*hung_mount)(size_t index, char *ret, size_t size);
     struct jobs *jobs;
@@ -31,7 +31,7 @@ struct doctor_conf {
     const struct node *node; /* whose state has the exceptions of VMs; NULL: there are none */
 };
 
-struct doctor_conf doctor_conf_of(const struct config *config); /* with the paths and ports */
+struct doctor_conf doctor_make_conf(const struct config *config); /* sets the paths and ports */
 struct doctor *doctor_new(const struct doctor_conf *conf);
 void doctor_stop(struct doctor *d); /* before http and jobs close */
 void doctor_free(struct doctor *d);

@@ -1,4 +1,4 @@
-/* doctor_host.c - what the files, ports and limits of this host say. */
+/* doctor_host.c - the checks of skein doctor for this host's files, ports and resource limits. */
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
@@ -17,9 +17,9 @@
 #define STATE_FREE_MIB 256
 #define PORT_TLS 16514
 #define PORT_TCP 16509
-#define SOON (2 * 24 * 3600000LL) /* a revocation list is renewed every week */
+#define SOON (2 * 24 * 3600000LL) /* warning period; CRLs are renewed weekly */
 
-struct doctor_conf doctor_conf_of(const struct config *config)
+struct doctor_conf doctor_make_conf(const struct config *config)
 {
     return (struct doctor_conf){.host = config->host,
                                 .state_dir = config->state_dir,

@@ -45,7 +45,7 @@ void doctor_check_vm_storage(const struct settings *settings, const Skein__VmDet
     if (vm == NULL || vm->state == SKEIN__VM_STATE__VM_STOPPED)
         return;
     const struct storage_job drain = {.class = "drain"};
-    bool is_copied = storage_local_allows(storage_get_local_rule(settings, vm), &drain);
+    bool is_copied = storage_local_allows_copy(storage_get_local_rule(settings, vm), &drain);
     const char *remedy = "allow drains to copy the disk (" STORAGE_COMMAND_DRAIN "), copy it once "
                          "(skein migrate --copy-storage), or move it to a shared pool (skein "
                          "migrate --storage)";

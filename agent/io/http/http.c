@@ -91,7 +91,7 @@ static msec now_of(const struct http *http)
     return (msec)uv_now(http->conf.loop);
 }
 
-/* Those that came long ago leave the hosts' door. Returns the time until the next one leaves. */
+/* Closes expired connections on the hosts' listener. Returns the time until the next expiry. */
 static uint64_t end_guests(struct http *http)
 {
     struct connection_limit *crowd = &http->doors[HTTP_HOSTS].crowd;

@@ -57,10 +57,10 @@ static void list_host(const char *directory, const char *host, Skein__FenceRepor
     if (load(directory, host, &devices, &version, &err) < 0)
         add_device(report, cap, host, version)->message = text_label(err.msg, MESSAGE_MAX);
     struct fence_group groups[FENCE_DEVICES_MAX];
-    for (size_t i = 0, n = fence_devices_group(&devices, groups); i < n; i++) {
+    for (size_t i = 0, n = fence_group_parts_by_device(&devices, groups); i < n; i++) {
         char id[FENCE_ID_SIZE];
         Skein__FenceDevice *device = add_device(report, cap, host, version);
-        fence_group_id(&groups[i], id, sizeof id);
+        fence_group_compute_id(&groups[i], id, sizeof id);
         device->id = xstrdup(id);
         device->name = xstrdup(groups[i].name);
         device->agent = text_label(groups[i].parts[0]->agent, 200);
@@ -110,7 +110,7 @@ static int run_agent(const struct fence_device *device, enum fence_op op, bool *
     return fence_command_result(device, status, output, op == FENCE_OP_STATUS ? ret_on : NULL, err);
 }
 
-/* Power-on continues after a part fails, because one working power feed is enough for the host. */
+/* Runs the operation on each part of a fence device. Power-on continues if one part fails. */
 static int run_parts(const struct fence_group *group, enum fence_op op, bool *ret_on,
                      struct err *err)
 {
@@ -145,9 +145,9 @@ int fence_driver_call(const char *directory, const char *host, const struct fenc
     if (load(directory, host, &devices, &version, err) < 0)
         return -(int)err->code;
     struct fence_group groups[FENCE_DEVICES_MAX];
-    for (size_t i = 0, n = fence_devices_group(&devices, groups); i < n; i++) {
+    for (size_t i = 0, n = fence_group_parts_by_device(&devices, groups); i < n; i++) {
         char id[FENCE_ID_SIZE];
-        fence_group_id(&groups[i], id, sizeof id);
+        fence_group_compute_id(&groups[i], id, sizeof id);
         if (strcmp(id, call->device) == 0)
             return run_parts(&groups[i], call->op, &ret->on, err);
     }

@@ -124,7 +124,7 @@ void hypervisor_close(struct hypervisor *hv)
 }
 
 /* Whatever was planned: a host on which something is active does not go to sleep. */
-int hypervisor_check_idle(struct hypervisor *hv, struct err *err)
+int hypervisor_check_no_active_vms(struct hypervisor *hv, struct err *err)
 {
     Skein__HostDetail *detail = NULL;
     struct hv_clock clock = {0};
@@ -144,13 +144,13 @@ static int call_power(struct hypervisor *hv, const struct hv_job *job, struct er
         return err_set(err, ERR_UNSUPPORTED, "this host has no power driver");
     if (job->kind == HV_WAKE)
         return power_driver_wake(hv->power, job->move.to, job->mac, err);
-    /* A witness or a simulated host shares its machine with other services. */
+    /* Never power off the machine of a witness or a simulated host, which runs other services. */
     if (job->power_off)
-        return power_driver_off(hv->power, hv->host,
-                                hv->ops != &hypervisor_none_ops && hv->ops != &hypervisor_sim_ops &&
-                                    hv->ops->told == NULL,
-                                err);
-    int rc = hypervisor_check_idle(hv, err);
+        return power_driver_power_off(hv->power, hv->host,
+                                      hv->ops != &hypervisor_none_ops &&
+                                          hv->ops != &hypervisor_sim_ops && hv->ops->told == NULL,
+                                      err);
+    int rc = hypervisor_check_no_active_vms(hv, err);
     return rc < 0 ? rc : power_driver_standby(hv->power, hv->host, err);
 }
 
@@ -248,7 +248,7 @@ static int call_admit(struct hypervisor *hv, const struct hv_job *job, struct er
     return hv->ops->admit(hv, &job->move, job->vm, err);
 }
 
-/* Without a seal, skein-hostd restarts the VM only if its definition is not privileged. */
+/* Reads a VM's definition and seals it, which an HA restart needs if the VM has host access. */
 static int call_definition(struct hypervisor *hv, const char *uuid, struct hv_result *ret)
 {
     _cleanup_(identity_freep) struct identity *identity = NULL;
@@ -260,7 +260,7 @@ static int call_definition(struct hypervisor *hv, const char *uuid, struct hv_re
         return rc;
     if (identity_load(LIBVIRT_CLIENT_CERTIFICATE, LIBVIRT_CLIENT_KEY, NULL, NULL, &identity, &err) <
             0 ||
-        seal_make(ret->definition, identity, clock_wall(), &err) < 0)
+        seal_sign_definition(ret->definition, identity, clock_wall(), &err) < 0)
         log_debug("cannot seal the definition of VM %s: %s", uuid, err.msg);
     return 0;
 }
@@ -353,7 +353,7 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     return err_set(err, ERR_INTERNAL, "no such call");
 }
 
-bool hypervisor_needs_root(enum hv_kind kind)
+bool hypervisor_job_needs_root(enum hv_kind kind)
 {
     return kind != HV_ASK && kind != HV_MANAGER && kind != HV_REACH;
 }
@@ -362,7 +362,7 @@ void hypervisor_call(struct hypervisor *hv, const struct hv_job *job, struct hv_
 {
     const char *uuid = job->move.uuid;
     *ret = (struct hv_result){.job = job->id, .kind = job->kind};
-    if (hv->ops->forward != NULL && hypervisor_needs_root(job->kind)) {
+    if (hv->ops->forward != NULL && hypervisor_job_needs_root(job->kind)) {
         hv->ops->forward(job, ret);
         return;
     }

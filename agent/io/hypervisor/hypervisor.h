@@ -32,7 +32,7 @@ struct hypervisor_conf {
     const char *hooks;           /* folder of the gate rules' hooks; NULL: HOOKS_DIRECTORY */
     const char *fence_directory; /* of the fence devices; NULL: FENCE_DIRECTORY */
     const char *state_dir; /* for the records of unfinished transfers; NULL: none can be kept */
-    const struct hypervisor_ops *ops; /* replaces the implementation that uri names; or NULL */
+    const struct hypervisor_ops *ops; /* if set, overrides the driver that uri selects */
     const char *firewall_ports; /* to be closed to all but reserved sources; NULL: no firewall */
     struct sensors *sensors;    /* temperatures; taken, also on failure; NULL: none known */
     struct power_driver
@@ -53,7 +53,7 @@ struct hypervisor_ops {
     void (*close)(struct hypervisor *hv);
     /* Call changed from now on; NULL: no more, and none is running when this returns. */
     void (*watch)(struct hypervisor *hv, hypervisor_changed changed, void *arg);
-    /* A call hung: use fresh connections from now on. Never blocks. NULL: it keeps none. */
+    /* Switches to new connections after a call has hung. Never blocks. May be NULL. */
     void (*reset)(struct hypervisor *hv);
     /* summary (observed_at, cores, used, memory, pressure, temperature, vms, hypervisor_ok),
      * capability (what the hypervisor and the hardware have) and vms, sorted by UUID. What only the
@@ -65,8 +65,8 @@ struct hypervisor_ops {
     int (*look_remote)(struct hypervisor *hv, const struct hv_move *move, struct hv_seen *ret,
                        struct err *err);
     int (*precheck)(struct hypervisor *hv, const struct hv_move *move, struct err *err);
-    /* Adds what is in the way, or (no move.uuid) wrong with this host; fails only where it cannot
-     * look. NULL: there are never any findings. */
+    /* Adds findings about obstacles to the migration or, without move.uuid, about this host. Fails
+     * only if the checks cannot run. May be NULL. */
     int (*examine)(struct hypervisor *hv, const struct hv_move *move, struct hv_findings *ret,
                    struct err *err);
     /* What the VM is like, to be compared after a move, and whether its guest is heard at
@@ -83,7 +83,7 @@ struct hypervisor_ops {
                    struct err *err);
     int (*progress)(struct hypervisor *hv, const char *uuid, struct hv_progress *ret,
                     struct err *err);
-    /* NULL: a running migration needs no tuning. */
+    /* Adjusts a running migration. NULL if the hypervisor needs no tuning. */
     int (*tune)(struct hypervisor *hv, const struct hv_move *move, struct err *err);
     int (*postcopy)(struct hypervisor *hv, const char *uuid, struct err *err);
     int (*abort)(struct hypervisor *hv, const char *uuid, struct err *err);
@@ -95,7 +95,7 @@ struct hypervisor_ops {
     int (*start)(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);
     /* HV_GATE. NULL: this hypervisor has no start gate. */
     int (*gate)(struct hypervisor *hv, const char *uuids, struct err *err);
-    /* NULL: a VM keeps its autostart flag when it migrates. */
+    /* Restores the VM's autostart flag. NULL if a migration preserves that flag. */
     int (*autostart)(struct hypervisor *hv, const char *uuid, struct err *err);
     /* NULL: this hypervisor never reports a pending transfer. */
     int (*transfer)(struct hypervisor *hv, const struct hv_move *move, struct err *err);
@@ -103,14 +103,14 @@ struct hypervisor_ops {
     int (*disk)(struct hypervisor *hv, enum hv_kind kind, const struct hv_move *move,
                 struct hv_disk *ret, struct err *err);
     int (*discard)(struct hypervisor *hv, const char *uuid, struct err *err);
-    /* NULL if the hypervisor ignores move.handover. */
+    /* Resumes or removes a paused copy. NULL if the hypervisor ignores move.handover. */
     int (*handover)(struct hypervisor *hv, const struct hv_move *move, struct err *err);
     /* Where a host's VMs are known only to their manager: this host's part of what the manager
      * knows, whenever that is new; borrowed. Such a hypervisor only observes, looks and examines:
      * its other operations may be NULL. NULL: it sees the VMs by itself. */
     void (*told)(struct hypervisor *hv, const Skein__ManagerFacts *facts);
-    /* Has another process carry out each job for which hypervisor_needs_root() is true. All
-     * operations from observe on are then unused. NULL: this process carries them out. */
+    /* Forwards each job for which hypervisor_job_needs_root() is true to another process, in place
+     * of `observe` and the operations after it. If NULL, this process runs the jobs itself. */
     void (*forward)(const struct hv_job *job, struct hv_result *ret);
 };
 
@@ -128,7 +128,7 @@ struct hypervisor {
 /* Checks the URI and prepares; a hypervisor that does not answer yet is no error (calls say so).
  * Unknown schemes: ERR_INVALID naming those that exist. */
 int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret, struct err *err);
-int hypervisor_check_uri(const char *uri, struct err *err); /* only checks the scheme */
+int hypervisor_check_uri(const char *uri, struct err *err); /* checks only the URI scheme */
 void hypervisor_close(struct hypervisor *hv);               /* NULL is fine */
 
 /* What forbids a move; what is only to be known. evidence is formatted; beyond HV_FINDINGS_MAX
@@ -138,11 +138,11 @@ void finding_add(struct hv_findings *f, const char *code, const char *remedy, co
 void finding_advise(struct hv_findings *f, const char *code, const char *remedy,
                     const char *evidence, ...) __attribute__((format(printf, 4, 5)));
 
-/* ERR_CONFLICT if a VM is active on this host. Blocks. */
-int hypervisor_check_idle(struct hypervisor *hv, struct err *err);
+/* Returns ERR_CONFLICT if any VM is active on this host. Blocks. */
+int hypervisor_check_no_active_vms(struct hypervisor *hv, struct err *err);
 
-/* False for the jobs that only talk to other programs and servers. */
-bool hypervisor_needs_root(enum hv_kind kind);
+/* Returns true unless jobs of this kind only talk to other programs and servers. */
+bool hypervisor_job_needs_root(enum hv_kind kind);
 
 /* Carry out one job; blocks. Fills all of *ret (job, kind and err included). */
 void hypervisor_call(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);

@@ -171,8 +171,8 @@ int power_driver_standby(const struct power_driver *p, const char *host, struct 
     return run_command(p, "standby", host, NULL, err);
 }
 
-int power_driver_off(const struct power_driver *p, const char *host, bool owns_machine,
-                     struct err *err)
+int power_driver_power_off(const struct power_driver *p, const char *host, bool owns_machine,
+                           struct err *err)
 {
     static char *const poweroff[] = {(char *)(uintptr_t)SUSPEND, (char *)(uintptr_t) "poweroff",
                                      NULL};

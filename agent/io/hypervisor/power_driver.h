@@ -25,10 +25,10 @@ void power_driver_free(struct power_driver *p);         /* NULL is fine */
 
 /* 0: it was ordered, or is over. What the command says on its standard error is the message. */
 int power_driver_standby(const struct power_driver *p, const char *host, struct err *err);
-/* With the driver "command", runs COMMAND off HOST. With any other driver, asks systemd to power
- * off, but only if owns_machine is true. */
-int power_driver_off(const struct power_driver *p, const char *host, bool owns_machine,
-                     struct err *err);
+/* Powers off the host. The driver "command" runs COMMAND off HOST. Any other driver asks systemd to
+ * power off, but only if owns_machine is true. */
+int power_driver_power_off(const struct power_driver *p, const char *host, bool owns_machine,
+                           struct err *err);
 int power_driver_wake(const struct power_driver *p, const char *host, const char *mac,
                       struct err *err);
 

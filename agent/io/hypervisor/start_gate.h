@@ -14,7 +14,7 @@
 
 #define START_GATE_ARGUMENT "--start-gate-hook"
 
-#define START_GATE_SOCKET "start-gate.sock" /* among the agent's own files */
+#define START_GATE_SOCKET "start-gate.sock" /* in the agent's own directory */
 #define START_GATE_DIRECTORY "start-gate"   /* in the state directory */
 /* Prefixes of files in that directory: overrides that are not in the audit log yet, and starts that
  * were refused during the boot. */
@@ -27,7 +27,7 @@
 /* Stores the list of protected UUIDs and installs the hook. uuids NULL: removes both. */
 int start_gate_store(const char *state_dir, const char *uuids, struct err *err);
 
-/* Returns {"overrides": [AUDIT FIELDS], "deferred": [UUID]}, and removes the overrides' files. */
+/* Returns the hook's {"overrides": [AUDIT FIELDS], "deferred": [UUID]}; deletes override files. */
 json_t *start_gate_take_files(const char *state_dir);
 
 /* Lets the VM with this name or UUID pass the gate once, within ten minutes. */

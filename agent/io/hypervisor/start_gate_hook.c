@@ -32,8 +32,8 @@ struct gate_vm {
     bool has_manager; /* another manager owns the VM, so Skein never protects it */
 };
 
-/* The hook has no XML parser. libvirt puts each element of <metadata> on its own line, indented by
- * four spaces. Any other layout counts as a VM without a manager, which is the safe side. */
+/* Returns true if <metadata> has another manager's namespace. The hook has no XML parser, so it
+ * relies on libvirt's indentation. Any other layout safely counts as having no manager. */
 static bool has_manager_metadata(const char *xml)
 {
     char prefix[32], declared[32], space[64];
@@ -105,7 +105,7 @@ static bool ask_agent(const char *state_dir, const char *line, time_t timeout_s,
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     const struct timeval timeout = {.tv_sec = timeout_s};
     size_t len = 0;
-    _cleanup_(freep) char *directory = state_file_agent_directory(state_dir);
+    _cleanup_(freep) char *directory = state_file_get_agent_dir(state_dir);
     snprintf(address.sun_path, sizeof address.sun_path, "%s/" START_GATE_SOCKET, directory);
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0)

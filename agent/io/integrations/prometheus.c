@@ -135,7 +135,7 @@ struct query {
     msec started_at, due_at;
     struct err failure;     /* of the last request */
     json_t *series;         /* result of the last successful request, by label; or NULL */
-    uint64_t matched_fleet; /* fleet_size() at the last matching; 0: not matched yet */
+    uint64_t matched_fleet; /* fleet_size() when the series were last matched; 0: never */
     struct err mismatch;
 };
 
@@ -270,7 +270,7 @@ json_t *prometheus_results(const struct prometheus *p)
     return p->results;
 }
 
-/* A number that changes when the agent learns of further hosts, addresses or VMs. Never 0. */
+/* Returns a nonzero count that changes when the agent learns of more hosts, addresses or VMs. */
 static uint64_t fleet_size(const struct view *view, enum external_scope scope)
 {
     uint64_t size = 1;

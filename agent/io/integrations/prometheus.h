@@ -35,7 +35,7 @@ void prometheus_poll(struct prometheus *p, json_t *settings, msec mono);
 json_t *prometheus_results(const struct prometheus *p);
 
 /* Matches new series to the view's hosts and VMs, and adds a finding for each query that has failed
- * or does not match. Only an agent that leads knows all VMs. */
+ * or does not match. `leads` must be true only on the leader, which alone knows all VMs. */
 void prometheus_report(struct prometheus *p, const struct view *view, bool leads,
                        Skein__HostChecks *checks);
 

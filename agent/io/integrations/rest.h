@@ -40,8 +40,8 @@ char *rest_header(const struct rest_answer *answer, const char *name);
 /* The body, a new reference; NULL: it is no JSON. */
 json_t *rest_json(const struct rest_answer *answer);
 
-/* The code for a status that is no success. ERR_UNKNOWN (5xx) is the only code with which the
- * server may have acted, because a proxy also returns 5xx after it has forwarded a request. */
+/* Maps an HTTP error status to an error code. Only ERR_UNKNOWN (5xx) means that the server may have
+ * acted, because a proxy also returns 5xx after it has forwarded a request. */
 static inline enum err_code rest_status_code(long status)
 {
     switch (status) {

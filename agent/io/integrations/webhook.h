@@ -21,9 +21,9 @@ struct proxy {
     const char *except; /* comma-separated hosts and domains that are reached directly */
 };
 
-/* POST and wait, in a thread that may. 0: it answered with a status of 2xx, and what stands in
- * answer. ERR_TIMEOUT, ERR_UNAVAILABLE, ERR_DENIED (another status), ERR_LIMIT; err names the
- * server alone, for the rest of a URL is often a secret. proxy may be NULL. */
+/* Sends a POST request, and blocks. On a 2xx status, returns 0 with the response in `answer`.
+ * Otherwise returns ERR_TIMEOUT, ERR_UNAVAILABLE, ERR_LIMIT or ERR_DENIED (another status). err
+ * names only the server, because the rest of a URL is often secret. proxy may be NULL. */
 int webhook_ask(const struct proxy *proxy, const char *url, const char *body, long timeout_ms,
                 struct buf *answer, struct err *err);
 

@@ -10,8 +10,7 @@
 #include "proto/codec.h"
 #include "proto/local_hold.h"
 
-/* The remedies name no command that changes the VM, because Skein cannot know whether the script is
- * still running. */
+/* The remedies never suggest changing the VM, because the backup script may still be running. */
 #define REMEDY "wait for the backup to finish (if none is running, see skein hold --help)"
 
 /* An overlay that belongs to a libvirt snapshot can be permanent, and migrates with the snapshot's
@@ -21,10 +20,10 @@ static bool is_backup(const struct backup_overlay *overlay, const struct state_s
 {
     if (overlay->path == NULL || !texts_contain_n(snapshots->items, snapshots->n, overlay->path))
         return true;
-    return is_local && overlay->backing != NULL && readers_have_file_open(overlay->backing);
+    return is_local && overlay->backing != NULL && file_is_open_in_other_process(overlay->backing);
 }
 
-/* Appends the files of the VM's own snapshots to `snapshots`, which may already list others. */
+/* Returns an overlay that indicates a backup, or NULL. Adds the snapshot files to `snapshots`. */
 static const struct backup_overlay *find_overlay(virDomainPtr dom, const struct backup_xml *b,
                                                  struct state_strings *snapshots, bool is_local)
 {
@@ -46,7 +45,7 @@ static char *hold_evidence(const struct backup_xml *b)
                      b->hold_reason != NULL ? b->hold_reason : "backup");
 }
 
-/* Returns NULL if nothing indicates a backup. The caller frees the text. */
+/* Describes the sign that a backup is running, or returns NULL. The caller frees the text. */
 static char *find_evidence(virDomainPtr dom, const char *text, struct state_strings *snapshots,
                            bool is_local)
 {
@@ -66,7 +65,7 @@ static char *find_evidence(virDomainPtr dom, const char *text, struct state_stri
 
 void backup_add_blocker(virDomainPtr dom, const char *text, bool is_local, Skein__VmDetail *vm)
 {
-    if (vm->manager != NULL) /* the manager knows its own snapshots and backups */
+    if (vm->manager != NULL) /* another manager's VM is not checked for backups */
         return;
     _cleanup_(state_strings_done) struct state_strings snapshots = {0};
     _cleanup_(freep) char *evidence = find_evidence(dom, text, &snapshots, is_local);
@@ -102,11 +101,11 @@ int backup_check_not_running(struct libvirt *lv, virDomainPtr dom, struct err *e
         return 0;
     libvirt_forget(lv, uuid, false); /* refresh the VM's details, so the leader sees the blocker */
     return err_set_cause(err, ERR_UNAVAILABLE, "BACKUP",
-                         "BACKUP: VM \"%s\" must stay as it is: %s; " REMEDY, virDomainGetName(dom),
-                         evidence);
+                         "BACKUP: VM \"%s\" cannot be moved or stopped now: %s; " REMEDY,
+                         virDomainGetName(dom), evidence);
 }
 
-int backup_check_pre_migration(struct libvirt *lv, virDomainPtr dom, struct err *err)
+int backup_check_before_migration(struct libvirt *lv, virDomainPtr dom, struct err *err)
 {
     struct hv_seen seen;
     if (libvirt_seen(dom, &seen, err) < 0)
@@ -123,7 +122,7 @@ void backup_abort_migration(struct libvirt *lv, virConnectPtr conn, const Skein_
     _cleanup_dom_ virDomainPtr dom = NULL;
     struct hv_seen seen;
     struct err err = {0};
-    if (!state_is_blocked_by(vm, FIT_BACKUP) || !transfer_is_migrating(lv, vm->uuid) ||
+    if (!state_is_blocked_by(vm, FIT_BACKUP) || !transfer_vm_is_migrating(lv, vm->uuid) ||
         libvirt_domain(conn, vm->uuid, &dom, &err) < 0 || libvirt_seen(dom, &seen, &err) < 0)
         return;
     /* Abort only a migration, not the backup's own job. libvirt refuses this during post-copy. */

@@ -1,4 +1,4 @@
-/* backup.h - a VM that is being backed up stays on its host.
+/* backup.h - keeps a VM on its host while the VM is being backed up.
  *
  * A backup script works on one host. If the VM leaves, the script cannot commit its overlay, and
  * many scripts then delete the overlay that the VM still writes to. */
@@ -7,21 +7,21 @@
 
 #include "agent/io/libvirt/libvirt.h"
 
-/* Adds the blocker BACKUP if the VM has a local hold or the overlay of a backup. text is the VM's
- * current definition. is_local: the VM is on this machine. */
+/* Adds the blocker BACKUP if the VM has a local hold or a backup overlay. `text` is the VM's
+ * current XML, and is_local is true if the VM is on this machine. */
 void backup_add_blocker(virDomainPtr dom, const char *text, bool is_local, Skein__VmDetail *vm);
 
-/* If the VM is being backed up, removes its other blockers. Their remedies could damage the backup,
- * and a permanent blocker would allow a drain to shut the VM down. Returns true in that case. */
+/* If the VM is being backed up, removes its other blockers and returns true. Their remedies could
+ * damage the backup, and a permanent blocker would allow a drain to shut the VM down. */
 bool backup_hide_other_blockers(Skein__VmDetail *vm);
 
 /* Reads the definition again. Returns ERR_UNAVAILABLE, with the cause BACKUP, if the VM has a local
  * hold or the overlay of a backup. */
 int backup_check_not_running(struct libvirt *lv, virDomainPtr dom, struct err *err);
 
-/* The last check before a migration. It also refuses while another job runs: libvirt would wait for
- * the backup's snapshot to complete, and then migrate the VM with the new overlay. */
-int backup_check_pre_migration(struct libvirt *lv, virDomainPtr dom, struct err *err);
+/* Checks for a backup just before a migration. Also refuses while any other job runs, because
+ * libvirt would wait for the backup's snapshot, and then migrate the VM with the new overlay. */
+int backup_check_before_migration(struct libvirt *lv, virDomainPtr dom, struct err *err);
 
 /* Aborts this agent's migration of a VM that is being backed up. libvirt blocks new snapshots and
  * holds during a migration, but one can be created between the last check and the migration. */

@@ -26,7 +26,7 @@
 static void offer_all(Skein__HostCapability *cap, const char *kind, struct state_strings *values)
 {
     for (size_t i = 0; i < values->n; i++)
-        xml_offer(cap, kind, values->items[i]);
+        xml_add_host_feature(cap, kind, values->items[i]);
     state_strings_done(values);
 }
 
@@ -256,7 +256,7 @@ uint64_t contents_stamp(const struct host_pools *pools)
     static const char *const paths[] = {
         LIBVIRT_CONF_DIRECTORY "/nwfilter", LIBVIRT_CONF_DIRECTORY "/secrets",
         LIBVIRT_CONF_DIRECTORY "/qemu.conf", "/run/libvirt/network", STATE_SAVE_DIRECTORY};
-    uint64_t stamp = file_records_generation(); /* a migration has created or deleted a file */
+    uint64_t stamp = file_records_generation(); /* changes if a migration adds or deletes a file */
     struct stat st;
     for (size_t i = 0; pools->mounts != NULL && i < ARRAY_SIZE(paths); i++)
         if (!state_is_shared(pools, paths[i]) && stat(paths[i], &st) == 0) /* a mount may hang */
@@ -276,7 +276,7 @@ static void require(const Skein__HostCapability *home, const char *kind, const c
         const char *offer = home->offers[i];
         if (strncmp(offer, start, len) != 0 || strchr(offer + len, ' ') != NULL)
             continue;
-        xml_add_line(&vm->needs, &vm->n_needs, "%s%s%s", kind, of, offer + strlen(kind));
+        xml_add_string(&vm->needs, &vm->n_needs, "%s%s%s", kind, of, offer + strlen(kind));
     }
 }
 
@@ -286,7 +286,7 @@ static void mark_private(const Skein__HostCapability *home, const char *of, cons
 {
     _cleanup_(freep) char *offer = xasprintf("private:%s", name);
     if (texts_contain_n(home->offers, home->n_offers, offer))
-        xml_add_line(&vm->needs, &vm->n_needs, "unverified%s:%s", of, name);
+        xml_add_string(&vm->needs, &vm->n_needs, "unverified%s:%s", of, name);
 }
 
 void contents_require(const Skein__HostCapability *home, Skein__VmDetail *vm)

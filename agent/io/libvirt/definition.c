@@ -33,7 +33,7 @@ void libvirt_digest_definition(virDomainPtr dom, const char *live, Skein__VmDeta
     memcpy(&vm->definition_digest, hash, sizeof vm->definition_digest);
 }
 
-/* Returns 1 if only this host can read the file. path may be NULL. */
+/* Returns 1 if the file is on local storage, 0 if it is shared or path is NULL, or an error. */
 static int is_local(virConnectPtr conn, const char *path, struct err *err)
 {
     _cleanup_(host_pools_done) struct host_pools pools = {0};

@@ -109,7 +109,7 @@ static void describe_link(const Skein__HostCapability *home, const struct host_p
             break;
     }
     if (end != NULL)
-        xml_add_line(&vm->needs, &vm->n_needs, "%s@%s%s", kind, of, strchr(offer, ':'));
+        xml_add_string(&vm->needs, &vm->n_needs, "%s@%s%s", kind, of, strchr(offer, ':'));
 }
 
 static bool has_disk_on(const struct host_pools *pools, const struct domain_xml *d,

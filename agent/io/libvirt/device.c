@@ -19,8 +19,8 @@ char *host_volume_path(virConnectPtr conn, const char *pool, const char *volume)
     return v != NULL ? virStorageVolGetPath(v) : NULL;
 }
 
-int libvirt_fresh_pool(virConnectPtr conn, const char *name, virStoragePoolPtr *ret,
-                       struct err *err)
+int libvirt_refresh_pool(virConnectPtr conn, const char *name, virStoragePoolPtr *ret,
+                         struct err *err)
 {
     *ret = virStoragePoolLookupByName(conn, name);
     if (*ret == NULL)

@@ -8,7 +8,7 @@
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 
-/* The parameter that lets QEMU punch holes into a copy, and the first libvirt that has it. */
+/* The migration parameter that keeps a disk copy sparse, and the first libvirt version with it. */
 #define DISKS_DETECT_ZEROES "migrate_disks_detect_zeroes"
 #define DISKS_DETECT_ZEROES_SINCE 10009000
 
@@ -40,8 +40,8 @@ bool disks_retry_creation(unsigned *attempts);
 int disks_precheck(struct subject *s, const struct hv_move *move, struct err *err);
 /* Source: adds the same checks to the doctor's findings. */
 void disks_examine(struct subject *s, struct hv_findings *f);
-/* Source: records the files that the migration will leave behind, and sends the read-only files for
- * which the destination has created empty ones. */
+/* On the source: records the files that the migration will leave behind, and uploads each read-only
+ * file for which the destination has created an empty placeholder. */
 int disks_leaving(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
                   struct err *err);
 /* Source: adds the migration parameters with which QEMU keeps raw images sparse. */
@@ -68,13 +68,13 @@ int disks_discard(virConnectPtr conn, const char *uuid, struct err *err);
 int leftovers_lock(struct err *err);
 void leftovers_unlock(void);
 
-/* The active pool of files or logical volumes whose directory directly contains path, or NULL. */
+/* Returns the active directory or LVM pool that directly contains `path`, or NULL. */
 const struct host_pool *leftovers_pool_of(const struct host_pools *pools, const char *path);
 /* Sets *ret to a description of the VM, image or process that uses path, or to NULL. The VM with
  * the UUID except, which may be NULL, does not count. The caller frees *ret. */
 int leftovers_find_user(virConnectPtr conn, const struct host_pools *pools, const char *path,
                         const char *except, char **ret, struct err *err);
-/* The same, but considers only VMs as users of the file. */
+/* Like leftovers_find_user(), but considers only VMs as users of the file. */
 int leftovers_find_vm_using(virConnectPtr conn, const struct host_pools *pools, const char *path,
                             const char *except, char **ret, struct err *err);
 /* Deletes the file without any check. A file that does not exist is not an error. */

@@ -67,8 +67,8 @@ void disks_examine(struct subject *s, struct hv_findings *f)
         add_finding(f, &err);
 }
 
-/* A path that is neither a regular file nor a logical volume needs no record, because Skein never
- * deletes it. */
+/* Records a file that a migration creates or leaves behind. Anything other than a regular file or a
+ * logical volume is skipped, because Skein never deletes it. */
 static int record_file(const Skein__VmDetail *vm, const char *path, enum file_kind kind,
                        const char *keep, const char *copy, struct err *err)
 {
@@ -226,7 +226,7 @@ int disks_discard(virConnectPtr conn, const char *uuid, struct err *err)
 /* ---- the destination ---- */
 
 struct copy {
-    Skein__DiskImage disk;        /* owns only its path; a read-only file is an empty raw image */
+    Skein__DiskImage disk;        /* only `path` is owned; a read-only file counts as a raw image */
     const char *digest;           /* checksum of a read-only file; NULL for a disk */
     const struct host_pool *pool; /* NULL: none */
     enum disk_preparation preparation;
@@ -332,7 +332,7 @@ static int plan_copy(virConnectPtr conn, const struct host_pools *pools,
     return check_volume_group(move, copy, err);
 }
 
-/* The source fills the empty file that the destination creates, and writes to no other file. */
+/* Plans the empty file that the destination creates for the source to upload a read-only file. */
 static int plan_file(virConnectPtr conn, const struct host_pools *pools,
                      const Skein__HostCapability *cap, const struct disk_move *move,
                      const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
@@ -449,7 +449,7 @@ static char *volume_xml(const Skein__DiskImage *disk, const Skein__DiskLayer *ba
     return buf_take(&b);
 }
 
-/* LVM rounds the size of a volume up to whole extents, which can differ between hosts. */
+/* Checks a new logical volume's size, which LVM rounds up, or resizes a new image exactly. */
 static int complete_volume(virStorageVolPtr volume, const struct disk_move *move,
                            const Skein__DiskImage *disk, struct err *err)
 {
@@ -469,7 +469,7 @@ static int create_volume(virConnectPtr conn, const struct disk_move *move, const
     _cleanup_(freep) char *xml = volume_xml(disk, disk_copy_backing(disk, move->how));
     _cleanup_pool_ virStoragePoolPtr pool = NULL;
     _cleanup_volume_ virStorageVolPtr volume = NULL;
-    if (libvirt_fresh_pool(conn, copy->pool->xml.name, &pool, err) < 0)
+    if (libvirt_refresh_pool(conn, copy->pool->xml.name, &pool, err) < 0)
         return -(int)err->code;
     unsigned attempts = 0;
     do
@@ -554,7 +554,7 @@ static void discover_volume(virConnectPtr conn, const char *pool_name, const cha
     _cleanup_(freep) char *known = host_volume_path(conn, pool_name, slash + 1);
     _cleanup_pool_ virStoragePoolPtr pool = NULL;
     if (known == NULL)
-        libvirt_fresh_pool(conn, pool_name, &pool, NULL);
+        libvirt_refresh_pool(conn, pool_name, &pool, NULL);
 }
 
 int disks_prepare(virConnectPtr conn, const struct host_pools *pools,

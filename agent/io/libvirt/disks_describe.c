@@ -275,8 +275,8 @@ static void describe_holes(const struct context *c, const struct disk_chain *cha
         !(chain->discards && libvirt >= DISKS_DETECT_ZEROES_SINCE);
 }
 
-/* Only raw volumes qualify, because the agent cannot open a device to read a qcow2 or LUKS header.
- * Aliases such as those in /dev/disk/by-id are excluded: they would not match a new volume. */
+/* Sets disk->logical_volume if the disk is a raw LVM volume that Skein can recreate elsewhere. An
+ * alias, such as a path in /dev/disk/by-id, is excluded because it would not match a new volume. */
 static void describe_logical_volume(const struct device *device, Skein__DiskImage *disk)
 {
     if (device == NULL || device->volume_path[0] == '\0' || disk->path == NULL || disk->encrypted ||
@@ -338,7 +338,7 @@ void disks_describe(virDomainPtr dom, const char *text, const struct host_pools 
 static bool add_need(Skein__VmDetail *vm, const char *kind, const Skein__DiskImage *disk,
                      const char *value)
 {
-    return xml_add_line(&vm->needs, &vm->n_needs, "%s@%s:%s", kind, disk->target, value);
+    return xml_add_string(&vm->needs, &vm->n_needs, "%s@%s:%s", kind, disk->target, value);
 }
 
 /* A backing file below a disk that is copied in full matters only to an incremental copy. */

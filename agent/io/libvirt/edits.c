@@ -16,12 +16,10 @@
 #define BEFORE "before"
 #define EDITED "edited"
 
-/* An edit that has not been transferred within this time is reported. The transfer normally follows
- * the migration within seconds. */
+/* An edit that is not transferred within this time is reported. A transfer takes only seconds. */
 #define UNCLAIMED_MS (5 * 60000)
 
-/* Keeps an observation from dropping the record of a migration that begins at the same time. It is
- * never held across a call to libvirt. */
+/* Keeps the cleanup from deleting a new migration's record. Never held during a libvirt call. */
 static pthread_mutex_t record_lock = PTHREAD_MUTEX_INITIALIZER;
 
 /* ---- the record ---- */
@@ -31,7 +29,7 @@ static char *record_path(const struct libvirt *lv, const char *uuid, const char 
     return xasprintf("%s/edits/%s.%s", lv->state_dir, uuid, kind);
 }
 
-/* Returns NULL if there is no such file. */
+/* Reads one of the VM's saved definitions. Returns NULL if there is no such file. */
 static char *record_read(const struct libvirt *lv, const char *uuid, const char *kind)
 {
     char *text = NULL;
@@ -42,7 +40,7 @@ static char *record_read(const struct libvirt *lv, const char *uuid, const char 
     return text;
 }
 
-/* A definition may contain passwords, so only root can read the files. */
+/* Saves one of the VM's definitions. Only root can read the file, as it may contain passwords. */
 static int record_write(const struct libvirt *lv, const char *uuid, const char *kind,
                         const char *text, struct err *err)
 {
@@ -128,7 +126,7 @@ static bool is_unclaimed(const struct libvirt *lv, const char *uuid)
     return stat(path, &st) == 0 && clock_wall() - (msec)st.st_mtime * 1000 >= UNCLAIMED_MS;
 }
 
-/* Call only if the VM is not migrating. If the VM stayed on this host, its edit was not lost. */
+/* Deletes the saved definitions after a migration, and reports an edit that was not transferred. */
 static void drop_record(struct libvirt *lv, const char *uuid, bool has_stayed)
 {
     struct err err;
@@ -137,14 +135,14 @@ static void drop_record(struct libvirt *lv, const char *uuid, bool has_stayed)
     if (!has_stayed && report(lv, uuid, uuid, "it could not be transferred in time", &err) < 0)
         return;
     pthread_mutex_lock(&record_lock);
-    if (!transfer_is_migrating(lv, uuid)) {
+    if (!transfer_vm_is_migrating(lv, uuid)) {
         record_remove(lv, uuid, EDITED);
         record_remove(lv, uuid, BEFORE);
     }
     pthread_mutex_unlock(&record_lock);
 }
 
-/* A migration that began before the agent restarted is visible only as a libvirt job. */
+/* Saves a pending edit, and cleans up once neither this agent nor libvirt is migrating the VM. */
 static void observe_record(struct libvirt *lv, virConnectPtr conn, const char *uuid)
 {
     _cleanup_dom_ virDomainPtr dom = NULL;
@@ -152,7 +150,7 @@ static void observe_record(struct libvirt *lv, virConnectPtr conn, const char *u
     struct err err = {0};
     if (libvirt_domain(conn, uuid, &dom, &err) == 0)
         save_edit(lv, dom, uuid);
-    if (!transfer_is_migrating(lv, uuid) && libvirt_look_on(conn, uuid, &seen, &err) == 0 &&
+    if (!transfer_vm_is_migrating(lv, uuid) && libvirt_look_on(conn, uuid, &seen, &err) == 0 &&
         !seen.job)
         drop_record(lv, uuid, seen.present && seen.state != SKEIN__VM_STATE__VM_STOPPED);
 }
@@ -210,7 +208,7 @@ static size_t count_line(const char *text, const char *line)
     return n;
 }
 
-/* Ignores the order of lines, because the destination's libvirt reorders the controllers. */
+/* Compares two definitions, ignoring line order, because libvirt may reorder the controllers. */
 static bool have_same_lines(const char *a, const char *b)
 {
     _cleanup_(freep) char *copy = xstrdup(a);
@@ -223,8 +221,8 @@ static bool have_same_lines(const char *a, const char *b)
     return true;
 }
 
-/* The destination's definition differs from the recorded one if it was edited there too, or if the
- * migration has changed its networks or paths. The edit must not undo those changes. */
+/* Defines the edited XML on the destination. Refuses if the definition there has other changes,
+ * such as a second edit or remapped networks or paths, which this edit would undo. */
 static int apply(virConnectPtr here, virConnectPtr there, const struct hv_move *move,
                  const char *before, const char *edited, struct err *err)
 {

@@ -17,8 +17,8 @@
 int edits_start_tracking(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
                          struct err *err);
 
-/* Saves the edits of all migrating VMs, and drops the records of migrations that have ended. Each
- * observation calls this first. libvirt's event for an edit starts an observation. */
+/* Saves the edits of all migrating VMs, and deletes the records of finished migrations. This runs
+ * first in each poll of libvirt, and libvirt's event for an edit triggers such a poll. */
 void edits_save_pending(struct libvirt *lv, virConnectPtr conn);
 
 bool edits_are_pending(const struct libvirt *lv, const char *uuid);

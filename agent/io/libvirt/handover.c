@@ -29,7 +29,7 @@ static int resume(virConnectPtr destination, const struct hv_move *move, struct 
     return 0;
 }
 
-/* Also undefines the copy, because no lock would prevent a second start from that definition. */
+/* Destroys and undefines the paused copy, which no lock would prevent from being started again. */
 static int discard(virConnectPtr destination, const struct hv_move *move, struct err *err)
 {
     _cleanup_dom_ virDomainPtr dom = NULL;
@@ -61,9 +61,9 @@ int libvirt_finish_handover(struct hypervisor *hv, const struct hv_move *move, s
     if (libvirt_look_on(destination, move->uuid, &at_destination, err) < 0 ||
         libvirt_look_on(source, move->uuid, &at_source, err) < 0)
         return -(int)err->code;
-    enum handover_step step = handover_decide(&at_source, &at_destination, move->persistent);
+    enum handover_step step = handover_decide_step(&at_source, &at_destination, move->persistent);
     if (move->timeout_ms > 0 && clock_mono() > deadline)
-        return err_set(err, ERR_TIMEOUT, "the states of VM \"%s\" came too late", move->vm);
+        return err_set(err, ERR_TIMEOUT, "timed out reading the state of VM \"%s\"", move->vm);
     if (step == HANDOVER_RESUME && !move->discards) {
         log_info("VM %s: resuming it after an interrupted handover", move->vm);
         return resume(destination, move, err);
@@ -88,8 +88,8 @@ void handover_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *
     ret->ceph_clients = rbd_list_clients(dom);
 }
 
-int handover_resume(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
-                    struct err *err)
+int handover_resume_vm(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
+                       struct err *err)
 {
     _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
     struct err first;
@@ -98,11 +98,12 @@ int handover_resume(struct libvirt *lv, const struct handover *h, const struct h
     if (connect_peer(lv, move, LIBVIRT_PEER_ASK, &peer, err) == 0 &&
         resume(peer.conn, move, err) == 0)
         return 0;
-    err->code = ERR_UNAVAILABLE; /* ERR_CONFLICT would mean that the migration did not begin */
+    err->code = ERR_UNAVAILABLE; /* not ERR_CONFLICT, which means that nothing has changed */
     return err_wrap(err, "the VM has arrived, but is still paused");
 }
 
-void handover_blocklist_dest(const struct handover *h, virDomainPtr dom, const struct hv_move *move)
+void handover_blocklist_ceph_clients(const struct handover *h, virDomainPtr dom,
+                                     const struct hv_move *move)
 {
     struct hv_seen there;
     struct err ignored;

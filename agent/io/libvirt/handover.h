@@ -1,4 +1,4 @@
-/* handover.h - resumes or removes the paused copy of a VM without disk locks.
+/* handover.h - resumes or removes the paused copy that migrating a VM without disk locks creates.
  * agent/core/base/handover.h explains the protocol. */
 #ifndef SKEIN_AGENT_IO_LIBVIRT_HANDOVER_H
 #define SKEIN_AGENT_IO_LIBVIRT_HANDOVER_H
@@ -7,25 +7,25 @@
 
 #include "agent/io/libvirt/libvirt.h"
 
-/* What the source prepares before a migration. Stays empty unless move->handover is set. */
+/* The handover state that the source sets up before a migration, if move->handover is set. */
 struct handover {
     bool is_active;
     virConnectPtr destination; /* opened early to shorten the downtime; may be NULL */
-    json_t *ceph_clients;      /* see rbd_list_clients() */
+    json_t *ceph_clients;      /* the Ceph clients before the migration (rbd.h) */
 };
 
 void handover_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
                     struct handover *ret);
 /* After a successful migration: resumes the VM on the destination. */
-int handover_resume(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
-                    struct err *err);
+int handover_resume_vm(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
+                       struct err *err);
 /* After a failed migration, blocklists the destination's Ceph clients if the VM still runs on the
  * source and a copy may remain. The copy then cannot write even if a user resumes it. */
-void handover_blocklist_dest(const struct handover *h, virDomainPtr dom,
-                             const struct hv_move *move);
+void handover_blocklist_ceph_clients(const struct handover *h, virDomainPtr dom,
+                                     const struct hv_move *move);
 void handover_done(struct handover *h);
 
-/* HV_HANDOVER */
+/* Runs an HV_HANDOVER job, which resumes or removes the paused copy. */
 int libvirt_finish_handover(struct hypervisor *hv, const struct hv_move *move, struct err *err);
 
 #endif

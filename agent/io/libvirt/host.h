@@ -142,9 +142,9 @@ bool host_disk_unnamed(const struct domain_disk *disk);
  * system without a pool is named by where it is mounted. */
 void host_disk_place(const struct host_pools *pools, const struct domain_disk *disk, char *name,
                      size_t size, bool *ret_shared);
-/* Names the disk's image for a message. place is the name from host_disk_place(), which has only
- * the pool, and may be overwritten. */
-const char *host_disk_name(const struct domain_disk *disk, char place[CODEC_NAME_MAX + 1]);
+/* Returns a name for the disk's image, for use in a message. `place` holds the result of
+ * host_disk_place(), and may be overwritten. */
+const char *host_describe_disk(const struct domain_disk *disk, char place[CODEC_NAME_MAX + 1]);
 
 /* MiB that must be copied if this local disk is to move; at least 1. */
 uint64_t host_disk_mib(const struct domain_disk *disk);

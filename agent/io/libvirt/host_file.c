@@ -85,7 +85,7 @@ static int check_empty(virStorageVolPtr volume, const struct host_file *f, struc
         return libvirt_error(err, "cannot read the size of %s", f->path);
     if (info.allocation != 0 && info.allocation != f->size)
         return err_set_cause(err, ERR_INCOMPATIBLE, "FILE_DIFFERS",
-                             "FILE_DIFFERS: %s has another size on the destination", f->path);
+                             "FILE_DIFFERS: %s has a different size on the destination", f->path);
     return info.allocation == 0;
 }
 

@@ -144,7 +144,7 @@ static int create_volume(const struct job *job, off_t size, virStorageVolPtr *re
                   "<target><format type='raw'/></target></volume>",
                   name, (long long)size);
     _cleanup_pool_ virStoragePoolPtr pool = NULL;
-    if (libvirt_fresh_pool(job->conn, job->pool, &pool, err) < 0)
+    if (libvirt_refresh_pool(job->conn, job->pool, &pool, err) < 0)
         return -(int)err->code;
     *ret = virStorageVolCreateXML(pool, xml, 0);
     return *ret != NULL ? 0 : libvirt_error(err, "cannot create %s", job->path);

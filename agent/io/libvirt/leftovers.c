@@ -51,7 +51,7 @@ static bool holds_files(const struct host_pool *pool)
            text_is(pool->xml.type, "netfs");
 }
 
-/* Skein can create and delete the volumes of such a pool. */
+/* Returns true for a file or LVM pool, in which Skein can create and delete volumes. */
 static bool holds_disks(const struct host_pool *pool)
 {
     return holds_files(pool) || text_is(pool->xml.type, "logical");
@@ -238,7 +238,7 @@ int leftovers_delete_volume(virConnectPtr conn, const struct host_pool *pool, co
                             struct err *err)
 {
     _cleanup_pool_ virStoragePoolPtr p = NULL;
-    if (libvirt_fresh_pool(conn, pool->xml.name, &p, err) < 0)
+    if (libvirt_refresh_pool(conn, pool->xml.name, &p, err) < 0)
         return -(int)err->code;
     _cleanup_volume_ virStorageVolPtr volume = virStorageVolLookupByName(p, strrchr(path, '/') + 1);
     if (volume != NULL ? virStorageVolDelete(volume, 0) < 0 : access(path, F_OK) == 0)
@@ -257,7 +257,7 @@ static const char *reason_to_keep(const struct host_pools *pools, const struct f
         return NULL;
     if (probe_is_shared(pools->mounts, record->path))
         return "it is on shared storage, and other hosts may use it";
-    /* Only a migration to another host sets record->copy, after checking the volume's format. */
+    /* A block device with record->copy set was already checked when the VM migrated away. */
     if (files_is_below(record->path, "/dev") && record->copy[0] != '\0' &&
         stat(record->path, &st) == 0 && S_ISBLK(st.st_mode))
         return NULL;
@@ -356,7 +356,7 @@ static bool is_back_in_use(const struct observation *o, const struct file_record
            (r->kind != FILE_KIND_OLD_DISK || seen.state == SKEIN__VM_STATE__VM_RUNNING);
 }
 
-/* libvirt does not flush an upload, and the source deletes its file when the VM has arrived. */
+/* Syncs an uploaded file, because libvirt does not, and the source will delete the original. */
 static void flush_file(const char *path)
 {
     _cleanup_(closep) int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
@@ -477,7 +477,7 @@ static void report_hung_storage(Skein__HostCapability *cap)
         for (size_t k = 0; k < cap->n_storage; k++) {
             const char *mount = cap->storage[k]->mount;
             if (mount != NULL && strlen(mount) > strlen(suffix) && ends_with(mount, suffix))
-                xml_offer(cap, "hung", cap->storage[k]->name);
+                xml_add_host_feature(cap, "hung", cap->storage[k]->name);
         }
     }
 }
@@ -488,7 +488,8 @@ void leftovers_offer_directories(const struct host_pools *pools, Skein__HostCapa
         if (holds_disks(p) && !p->shared && codec_text_ok(p->xml.path, CODEC_NAME_MAX))
             strings_add(&cap->pool_directories, &cap->n_pool_directories, p->xml.path);
         if (holds_disks(p))
-            xml_add_line(&cap->offers, &cap->n_offers, "directory:%s %s", p->xml.name, p->xml.path);
+            xml_add_string(&cap->offers, &cap->n_offers, "directory:%s %s", p->xml.name,
+                           p->xml.path);
     }
     strings_add(&cap->offers, &cap->n_offers, MIGRATION_ACCEPTS_FILES);
 }

@@ -91,8 +91,8 @@ int libvirt_error(struct err *err, const char *fmt, ...) __attribute__((format(p
 int libvirt_domain(virConnectPtr conn, const char *uuid, virDomainPtr *ret, struct err *err);
 
 /* Looks the pool up and refreshes it, because files can be created or deleted without libvirt. */
-int libvirt_fresh_pool(virConnectPtr conn, const char *name, virStoragePoolPtr *ret,
-                       struct err *err);
+int libvirt_refresh_pool(virConnectPtr conn, const char *name, virStoragePoolPtr *ret,
+                         struct err *err);
 
 bool libvirt_is_running(virDomainPtr dom); /* false if the state cannot be read */
 
@@ -185,9 +185,9 @@ int libvirt_resume(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_shutdown(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_suspend(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);
-/* ERR_DENIED if the definition gives access to the host (definition/xml_privileges.h). */
-int libvirt_check_privileges(virConnectPtr conn, const char *vm, const char *definition,
-                             struct err *err);
+/* Returns ERR_DENIED if the definition gives access to the host (definition/xml_privileges.h). */
+int libvirt_check_host_access(virConnectPtr conn, const char *vm, const char *definition,
+                              struct err *err);
 int libvirt_gate(struct hypervisor *hv, const char *uuids, struct err *err);
 int libvirt_autostart(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_discard(struct hypervisor *hv, const char *uuid, struct err *err);
@@ -254,8 +254,8 @@ LIBVIRT_DEFINE_LIST(virStorageVol)
         (struct type##_list){items_, n_};                                                          \
     })
 
-/* Loops over such a list, and declares `item`. A call that fails has no items. The body can use
- * continue and return, but not break. */
+/* Loops over the result of list_all(), and declares `item`. A failed call gives no items. The body
+ * may use continue and return, but not break. */
 #define LIBVIRT_EACH(type, item, list_all, owner, flags)                                           \
     for (int item##_at_ = 0; item##_at_ == 0; item##_at_ = -1)                                     \
         for (LIBVIRT_LIST(type, item##_of_, list_all, owner, flags); item##_at_ < item##_of_.n;    \

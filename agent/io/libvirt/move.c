@@ -170,7 +170,7 @@ void libvirt_peer_end(struct libvirt_peer *peer)
     pthread_mutex_unlock(&lv->lock);
 }
 
-/* A VM must not count as the other copy of itself, under another name of this host. */
+/* Refuses a peer that is this host under another name, so that a VM is not its own second copy. */
 static int check_other_host(virConnectPtr peer, const char *name, struct err *err)
 {
     char own[HV_NAME_MAX] = "";
@@ -178,7 +178,7 @@ static int check_other_host(virConnectPtr peer, const char *name, struct err *er
     if (other == NULL)
         return libvirt_error(err, "reading the host name of %s", name);
     gethostname(own, sizeof own - 1);
-    size_t len = strlen(own); /* libvirt adds the domain to a short name */
+    size_t len = strlen(own); /* libvirt may append the DNS domain to the name */
     if (strncasecmp(own, other, len) == 0 && (other[len] == '\0' || other[len] == '.'))
         return err_set(err, ERR_CONFLICT, "%s is this host", name);
     return 0;
@@ -188,7 +188,7 @@ int libvirt_look_remote(struct hypervisor *hv, const struct hv_move *move, struc
                         struct err *err)
 {
     _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
-    const char *key = move->confirms ? move->uuid : move->to; /* several VMs at a time */
+    const char *key = move->confirms ? move->uuid : move->to; /* per VM, for concurrency */
     if (libvirt_check_name("host", move->to, "", err) < 0 ||
         libvirt_peer_begin((struct libvirt *)hv, move->to, key, LIBVIRT_PEER_LOOK, &peer, err) < 0)
         return -(int)err->code;
@@ -215,7 +215,7 @@ static bool uses_postcopy(const struct hv_move *move, int state)
     return migrate_is_postcopy(move->how.mode) && (state != VIR_DOMAIN_PAUSED || move->recover);
 }
 
-/* QEMU compresses with zstd only on multifd connections, of which one is enough. */
+/* Returns true if the migration uses multifd, which zstd requires even for one connection. */
 static bool uses_multifd(const struct migration_choice *how)
 {
     return how->parallel > 1 || how->zstd_level > 0;
@@ -414,7 +414,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     int rc = site_link_begin(lv, &self, move, err);
     if (rc == 0)
         rc = migrate(lv, dom, move, self.shaped != NULL, err);
-    int resumed = rc == 0 ? handover_resume(lv, &handover, move, err) : 0;
+    int resumed = rc == 0 ? handover_resume_vm(lv, &handover, move, err) : 0;
     msec took = clock_mono() - start;
     move_end(lv, &self, rc == 0);
     site_link_end(&self);
@@ -423,7 +423,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     else
         disks_stayed(dom, move);
     if (rc < 0)
-        handover_blocklist_dest(&handover, dom, move);
+        handover_blocklist_ceph_clients(&handover, dom, move);
     *ret = self.stats;
     if (move->handover && self.paused_at != 0) /* libvirt's downtime excludes the handover */
         ret->downtime_ms = MAX(ret->downtime_ms, (uint32_t)(start + took - self.paused_at));

@@ -90,7 +90,7 @@ struct observer {
     struct counter_rate load_clock; /* paces the sampling of the VMs' loads */
     bool local, samples_load;
     const char *state_dir; /* borrowed from struct libvirt; or NULL */
-    msec dirty_at;         /* the start of the last measurement of any VM */
+    msec dirty_at;         /* when the last dirty rate measurement of any VM began */
     msec capability_at, resources_at;
     uint64_t contents_stamp; /* when current was read */
     int64_t huge_pools_kib;  /* when capability was read */
@@ -523,15 +523,15 @@ static Skein__VmDetail *detail_unreadable(const struct known *k, virDomainPtr do
     return vm;
 }
 
-/* One timestamp per run is enough to tell which host ran the VM most recently. */
+/* Records once per run that the VM runs on this host, and reports that time for a stopped VM. */
 static void fill_last_run(const struct observer *o, struct known *k, Skein__VmDetail *vm)
 {
     bool runs = vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->paused_by_user;
     if (runs && !k->run_noted) {
-        last_run_record(o->state_dir, k->uuid);
+        last_run_record_now(o->state_dir, k->uuid);
         k->run_noted = true;
     } else if (vm->state == SKEIN__VM_STATE__VM_STOPPED) {
-        vm->last_run_ms = (uint64_t)last_run_read(o->state_dir, k->uuid);
+        vm->last_run_ms = (uint64_t)last_run_get_time(o->state_dir, k->uuid);
         vm->has_last_run_ms = vm->last_run_ms > 0;
     }
 }

@@ -23,7 +23,7 @@
 static void offer_amount(Skein__HostCapability *cap, const char *kind, size_t n)
 {
     if (n > 0)
-        xml_add_line(&cap->offers, &cap->n_offers, "%s:all %zu", kind, n);
+        xml_add_string(&cap->offers, &cap->n_offers, "%s:all %zu", kind, n);
 }
 
 /* ---- what libvirt knows ---- */
@@ -33,12 +33,12 @@ static void offer_secrets(virConnectPtr conn, Skein__HostCapability *cap)
     char uuid[VIR_UUID_STRING_BUFLEN];
     LIBVIRT_LIST(virSecret, secrets, virConnectListAllSecrets, conn, 0);
     if (secrets.n >= 0)
-        xml_offer(cap, "secret", NULL);
+        xml_add_host_feature(cap, "secret", NULL);
     for (int i = 0; i < secrets.n; i++) {
         if (virSecretGetUUIDString(secrets.items[i], uuid) == 0)
-            xml_offer(cap, "secret", uuid);
+            xml_add_host_feature(cap, "secret", uuid);
         if (virSecretGetUsageType(secrets.items[i]) != VIR_SECRET_USAGE_TYPE_NONE)
-            xml_offer(cap, "secret", virSecretGetUsageID(secrets.items[i]));
+            xml_add_host_feature(cap, "secret", virSecretGetUsageID(secrets.items[i]));
     }
 }
 
@@ -46,9 +46,9 @@ static void offer_filters(virConnectPtr conn, Skein__HostCapability *cap)
 {
     LIBVIRT_LIST(virNWFilter, filters, virConnectListAllNWFilters, conn, 0);
     if (filters.n >= 0)
-        xml_offer(cap, "filter", NULL);
+        xml_add_host_feature(cap, "filter", NULL);
     for (int i = 0; i < filters.n; i++)
-        xml_offer(cap, "filter", virNWFilterGetName(filters.items[i]));
+        xml_add_host_feature(cap, "filter", virNWFilterGetName(filters.items[i]));
 }
 
 static void offer_pools(virConnectPtr conn, Skein__HostCapability *cap)
@@ -56,9 +56,9 @@ static void offer_pools(virConnectPtr conn, Skein__HostCapability *cap)
     LIBVIRT_LIST(virStoragePool, pools, virConnectListAllStoragePools, conn,
                  VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE);
     if (pools.n >= 0)
-        xml_offer(cap, "pool", NULL);
+        xml_add_host_feature(cap, "pool", NULL);
     for (int i = 0; i < pools.n; i++)
-        xml_offer(cap, "pool", virStoragePoolGetName(pools.items[i]));
+        xml_add_host_feature(cap, "pool", virStoragePoolGetName(pools.items[i]));
 }
 
 static void offer_network(virNetworkPtr network, Skein__HostCapability *cap)
@@ -68,12 +68,13 @@ static void offer_network(virNetworkPtr network, Skein__HostCapability *cap)
     _cleanup_(freep) char *text = virNetworkGetXMLDesc(network, 0);
     if (text == NULL || net_xml_parse(text, &net, &err) < 0)
         return;
-    xml_add_line(&cap->offers, &cap->n_offers, "port:%s %s", net.name,
-                 net.virtualport[0] != '\0' ? net.virtualport : "plain");
-    xml_add_line(&cap->offers, &cap->n_offers, "mtu:%s %u", net.name,
-                 net.mtu != 0 ? net.mtu : 1500);
+    xml_add_string(&cap->offers, &cap->n_offers, "port:%s %s", net.name,
+                   net.virtualport[0] != '\0' ? net.virtualport : "plain");
+    xml_add_string(&cap->offers, &cap->n_offers, "mtu:%s %u", net.name,
+                   net.mtu != 0 ? net.mtu : 1500);
     for (size_t i = 0; i < net.n_portgroups; i++)
-        xml_add_line(&cap->offers, &cap->n_offers, "portgroup:%s %s", net.name, net.portgroups[i]);
+        xml_add_string(&cap->offers, &cap->n_offers, "portgroup:%s %s", net.name,
+                       net.portgroups[i]);
     net_xml_done(&net);
 }
 
@@ -82,7 +83,7 @@ static void offer_networks(virConnectPtr conn, Skein__HostCapability *cap)
     LIBVIRT_LIST(virNetwork, networks, virConnectListAllNetworks, conn,
                  VIR_CONNECT_LIST_NETWORKS_ACTIVE);
     if (networks.n >= 0)
-        xml_offer(cap, "portgroup", NULL);
+        xml_add_host_feature(cap, "portgroup", NULL);
     for (int i = 0; i < networks.n; i++)
         offer_network(networks.items[i], cap);
 }
@@ -91,7 +92,7 @@ static void offer_labels(virConnectPtr conn, Skein__HostCapability *cap)
 {
     virSecurityModel model;
     if (virNodeGetSecurityModel(conn, &model) == 0)
-        xml_offer(cap, "label", strcmp(model.model, "none") != 0 ? model.model : NULL);
+        xml_add_host_feature(cap, "label", strcmp(model.model, "none") != 0 ? model.model : NULL);
 }
 
 void host_offers(virConnectPtr conn, Skein__HostCapability *cap)
@@ -115,9 +116,9 @@ static void offer_addresses(Skein__HostCapability *cap)
     size_t n = 0;
     if (getifaddrs(&list) < 0)
         return;
-    xml_offer(cap, "address", NULL);
+    xml_add_host_feature(cap, "address", NULL);
     if (gethostname(name, sizeof name - 1) == 0)
-        xml_offer(cap, "address", needs_host_name(name));
+        xml_add_host_feature(cap, "address", needs_host_name(name));
     for (const struct ifaddrs *a = list; a != NULL && n < ADDRESSES_MAX; a = a->ifa_next) {
         int family = a->ifa_addr != NULL ? a->ifa_addr->sa_family : AF_UNSPEC;
         const void *address =
@@ -127,7 +128,7 @@ static void offer_addresses(Skein__HostCapability *cap)
         if (address == NULL || inet_ntop(family, address, text, sizeof text) == NULL ||
             starts_with(text, "127.") || strcmp(text, "::1") == 0 || starts_with(text, "fe80:"))
             continue;
-        xml_offer(cap, "address", text);
+        xml_add_host_feature(cap, "address", text);
         n++;
     }
     freeifaddrs(list);
@@ -142,9 +143,9 @@ static void offer_files(const struct host_pools *pools, Skein__HostCapability *c
             folders[n++] = pools->items[i].xml.path;
     size_t n_files;
     char **files = files_list(pools->mounts, folders, n, &n_files);
-    xml_offer(cap, "file", NULL);
+    xml_add_host_feature(cap, "file", NULL);
     for (size_t i = 0; i < n_files; i++)
-        xml_offer(cap, "file", files[i]);
+        xml_add_host_feature(cap, "file", files[i]);
     texts_free(files, n_files);
     free(folders);
 }
@@ -154,9 +155,9 @@ static void offer_ways(const struct host_pools *pools, Skein__HostCapability *ca
     size_t n;
     _cleanup_(freep) char **links = files_links(pools->mounts, &n);
     if (links != NULL) /* of a part of them, the others would seem missing */
-        xml_offer(cap, "link", NULL);
+        xml_add_host_feature(cap, "link", NULL);
     for (size_t i = 0; links != NULL && i < n; i++) {
-        xml_offer(cap, "link", links[i]);
+        xml_add_host_feature(cap, "link", links[i]);
         free(links[i]);
     }
 }
@@ -172,7 +173,7 @@ static void offer_links(Skein__HostCapability *cap)
             continue;
         snprintf(text, sizeof text, "%s %u", links[i].name,
                  link_takes_any_mtu(&links[i], links, n) ? NEEDS_MTU_ANY : links[i].mtu);
-        xml_offer(cap, "mtu", text);
+        xml_add_host_feature(cap, "mtu", text);
     }
 }
 
@@ -181,7 +182,7 @@ static void offer_ports(Skein__HostCapability *cap)
     unsigned ports[PORTS_MAX];
     size_t n = listener_ports(NEEDS_PORT_FIRST, NEEDS_PORT_LAST, ports, PORTS_MAX);
     for (size_t i = 0; i < n; i++)
-        xml_add_line(&cap->offers, &cap->n_offers, "busy:%u", ports[i]);
+        xml_add_string(&cap->offers, &cap->n_offers, "busy:%u", ports[i]);
 }
 
 /* What VMs that can move may hold: virtual functions of cards, and mediated devices. */
@@ -191,10 +192,10 @@ static void offer_devices(Skein__HostCapability *cap)
     glob("/sys/bus/pci/devices/*/physfn", 0, NULL, &found);
     glob("/sys/bus/mdev/devices/*/mdev_type", GLOB_APPEND, NULL, &found);
     if (found.gl_pathc <= FUNCTIONS_MAX) /* of a part of them, the others would seem missing */
-        xml_offer(cap, "device", NULL);
+        xml_add_host_feature(cap, "device", NULL);
     for (size_t i = 0; found.gl_pathc <= FUNCTIONS_MAX && i < found.gl_pathc; i++) {
         *strrchr(found.gl_pathv[i], '/') = '\0';
-        xml_offer(cap, "device", strrchr(found.gl_pathv[i], '/') + 1);
+        xml_add_host_feature(cap, "device", strrchr(found.gl_pathv[i], '/') + 1);
     }
     globfree(&found);
 }
@@ -205,7 +206,7 @@ static void offer_tpm(Skein__HostCapability *cap)
     bool found = false;
     for (size_t i = 0; i < ARRAY_SIZE(paths); i++)
         found = found || access(paths[i], X_OK) == 0;
-    xml_offer(cap, "tpm", found ? "emulator" : NULL);
+    xml_add_host_feature(cap, "tpm", found ? "emulator" : NULL);
 }
 
 void host_offers_own(const struct host_pools *pools, Skein__HostCapability *cap)

@@ -52,7 +52,7 @@ static bool file_is_in_pool(void *arg, const char *path, const char *format)
         if (is_raw)
             return true;
         image_read(path, format, 0, &image);
-        if (!image.readable) /* libvirt creates some files, such as NVRAM */
+        if (!image.readable) /* a missing file is fine: libvirt creates NVRAM files */
             return access(path, F_OK) < 0 && errno == ENOENT;
         if (image.format[0] == '\0' || image.unsupported[0] != '\0')
             return false;
@@ -69,7 +69,7 @@ static bool volume_is_in_pool(void *arg, const char *pool, const char *volume, c
 {
     const struct known_host *host = arg;
     _cleanup_(freep) char *path = host_volume_path(host->conn, pool, volume);
-    if (path != NULL && path[0] != '/') /* on the network, such as an RBD image */
+    if (path != NULL && path[0] != '/') /* a network volume, such as an RBD image */
         return format == NULL || strcmp(format, "raw") == 0;
     return path != NULL && file_is_in_pool(arg, path, format);
 }
@@ -81,8 +81,8 @@ static bool has_emulator(void *arg, const char *path)
     return strchr(path, '<') == NULL && strstr(host->capabilities, element) != NULL;
 }
 
-int libvirt_check_privileges(virConnectPtr conn, const char *vm, const char *definition,
-                             struct err *err)
+int libvirt_check_host_access(virConnectPtr conn, const char *vm, const char *definition,
+                              struct err *err)
 {
     _cleanup_(freep) char *capabilities = virConnectGetCapabilities(conn);
     struct known_host known = {.conn = conn, .capabilities = capabilities};
@@ -92,7 +92,7 @@ int libvirt_check_privileges(virConnectPtr conn, const char *vm, const char *def
         return libvirt_error(err, "reading the host's capabilities");
     if (host_pools_read(conn, &known.pools, err) < 0)
         return -(int)err->code;
-    int rc = xml_privileges_check(definition, &host, &found);
+    int rc = xml_check_host_access(definition, &host, &found);
     host_pools_done(&known.pools);
     if (rc != -ERR_DENIED)
         return rc == 0 ? 0 : err_set(err, found.code, "%s", found.msg);

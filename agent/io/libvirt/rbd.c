@@ -17,8 +17,8 @@
 
 #define EVICT_TIMEOUT_MS 15000     /* for all disks of a VM */
 #define EXAMINE_TIMEOUT_MS 5000    /* for all VMs */
-#define LIST_TIMEOUT_MS 5000       /* for all disks of a VM; it delays a migration */
-#define BLOCKLIST_SECONDS "604800" /* a paused copy may outlast Ceph's default of one hour */
+#define LIST_TIMEOUT_MS 5000       /* total for all disks of a VM; short, as the migration waits */
+#define BLOCKLIST_SECONDS "604800" /* 7 days; a paused copy may outlast the 1 hour default */
 #define OUTPUT_MAX 16384
 #define ARGUMENTS_MAX 24
 #define DEFAULT_CONFIG "/etc/ceph/ceph.conf"
@@ -133,7 +133,7 @@ void rbd_evict_old_clients(virConnectPtr conn, const char *vm, const char *defin
                      vm, disks.items[i].image, err.msg);
 }
 
-/* ---- the copy that a failed migration leaves ---- */
+/* ---- blocklisting the copy that a failed migration leaves behind ---- */
 
 static void read_disks(virDomainPtr dom, struct rbd_disks *ret)
 {
@@ -143,7 +143,7 @@ static void read_disks(virDomainPtr dom, struct rbd_disks *ret)
         rbd_disks_parse(text, ret, &ignored);
 }
 
-/* {ADDRESS: true}; empty if Ceph does not answer. */
+/* Returns {ADDRESS: true} for each Ceph client of the image; empty if Ceph does not reply. */
 static json_t *watchers_of(virDomainPtr dom, const struct rbd_disk *disk, msec deadline)
 {
     const char *const status[] = {"rbd", "status", "--format=json", "--", disk->image, NULL};
@@ -175,7 +175,7 @@ json_t *rbd_list_clients(virDomainPtr dom)
     return clients;
 }
 
-/* client is IP:PORT/NONCE. Returns false if in doubt, so local clients are never blocklisted. */
+/* Returns true only if the client (IP:PORT/NONCE) is certainly on another host. */
 static bool is_on_other_host(const char *client)
 {
     const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_DGRAM};

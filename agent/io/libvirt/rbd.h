@@ -12,8 +12,8 @@
  * copy has stopped. A failure is logged, because the VM can start anyway. */
 void rbd_evict_old_clients(virConnectPtr conn, const char *vm, const char *definition);
 
-/* The clients that have the VM's images open: {IMAGE: {ADDRESS: true}}, a new reference. An image
- * is left out if Ceph does not answer. */
+/* Returns the Ceph clients that have the VM's images open, as a new {IMAGE: {ADDRESS: true}}. An
+ * image is left out if Ceph does not respond. */
 json_t *rbd_list_clients(virDomainPtr dom);
 
 /* Blocklists the clients on other hosts that have opened these images since `before` was listed.

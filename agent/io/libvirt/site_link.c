@@ -65,7 +65,7 @@ void site_link_end(const struct libvirt_move *self)
 
 void site_link_tidy(struct libvirt *lv, const char *uuid)
 {
-    if (!transfer_is_migrating(lv, uuid) && libvirt_is_local(lv))
+    if (!transfer_vm_is_migrating(lv, uuid) && libvirt_is_local(lv))
         shaper_remove_stale(uuid);
 }
 

@@ -81,8 +81,8 @@ static int add_definition(const struct xml_map *m, virDomainPtr dom, unsigned fl
                : 0;
 }
 
-/* libvirt on the destination opens the backing files that a definition names explicitly, although
- * a full copy has merged them into the disk. */
+/* Returns true if the XML to be sent lists backing files of a copied disk. The destination's
+ * libvirt would try to open those files, although a full copy merges them into the disk. */
 static bool names_backing_files(virDomainPtr dom, unsigned flags,
                                 const struct libvirt_disks *copied)
 {
@@ -91,7 +91,7 @@ static bool names_backing_files(virDomainPtr dom, unsigned flags,
     _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, flags | VIR_DOMAIN_XML_MIGRATABLE);
     if (text == NULL || disk_chains_parse(text, &sent, &err) < 0)
         return true;
-    /* The persistent definition can have a copied disk under another target. */
+    /* In the persistent definition, check all disks, as their target names may differ. */
     for (size_t i = 0; i < sent.n; i++)
         if (sent.items[i].n_layers > 1 &&
             (flags != 0 || texts_contain_n(copied->targets, copied->n, sent.items[i].target)))

@@ -203,8 +203,8 @@ static bool has_need(const Skein__VmDetail *vm, const char *need)
 static void add_next_need(Skein__VmDetail *vm, const char *need)
 {
     size_t kind = strcspn(need, "@:");
-    xml_add_line(&vm->needs, &vm->n_needs, "%.*s@%c%s", (int)kind, need, NEED_NEXT_START,
-                 need + kind + (need[kind] == '@'));
+    xml_add_string(&vm->needs, &vm->n_needs, "%.*s@%c%s", (int)kind, need, NEED_NEXT_START,
+                   need + kind + (need[kind] == '@'));
 }
 
 static void add_next_value(Skein__VmDetail *vm, const char *kind, const char *of, const char *value)
@@ -253,7 +253,7 @@ static void describe_next_disk(const struct host_pools *pools, struct domain_dis
         xml_add_blocker(
             vm, "NEXT_START", NEXT_START_REMEDY,
             "at its next start, the VM needs disk %s (%s), which exists only on its current host",
-            target, host_disk_name(disk, storage));
+            target, host_describe_disk(disk, storage));
 }
 
 static size_t count_devices(const Skein__VmDetail *vm, const char *type)

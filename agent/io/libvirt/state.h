@@ -70,8 +70,8 @@ int paused_activate_disks(virDomainPtr dom, struct err *err);
  * this if transfer_is_pending(). */
 int transfer_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
                    struct err *err);
-/* Is this process carrying out a migration of the VM? */
-bool transfer_is_migrating(struct libvirt *lv, const char *uuid);
+/* Returns true if this process is migrating the VM. */
+bool transfer_vm_is_migrating(struct libvirt *lv, const char *uuid);
 /* Adds the files of the snapshots whose metadata a migration has temporarily removed. */
 void transfer_read_snapshot_files(const struct libvirt *lv, const char *uuid,
                                   struct state_strings *files);

@@ -2,7 +2,7 @@
 #include "agent/io/libvirt/backup.h"
 #include "agent/io/libvirt/libvirt.h"
 
-/* The VM must be running, and must have a definition that stays behind. */
+/* Shuts down or saves a VM, which must be running and persistent. */
 static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err *err)
 {
     struct hv_seen seen;

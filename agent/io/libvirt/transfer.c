@@ -78,7 +78,7 @@ bool transfer_is_pending(const struct libvirt *lv, const char *uuid)
     return has_record(lv, uuid) || edits_are_pending(lv, uuid);
 }
 
-bool transfer_is_migrating(struct libvirt *lv, const char *uuid)
+bool transfer_vm_is_migrating(struct libvirt *lv, const char *uuid)
 {
     bool found = false;
     pthread_mutex_lock(&lv->lock);
@@ -91,7 +91,7 @@ bool transfer_is_migrating(struct libvirt *lv, const char *uuid)
 void transfer_read_snapshot_files(const struct libvirt *lv, const char *uuid,
                                   struct state_strings *files)
 {
-    struct err ignored; /* the snapshots were checked before they were recorded */
+    struct err ignored; /* these snapshots have already been validated */
     if (!has_record(lv, uuid))
         return;
     _cleanup_(freep) char *path = record_path(lv, uuid);
@@ -382,7 +382,7 @@ int transfer_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
         return -(int)err->code;
     if (begin(&t, dom, &pools, err) < 0)
         return err_wrap(err, "cannot transfer the state of VM \"%s\" to %s", move->vm, move->to);
-    return backup_check_pre_migration(lv, dom, err);
+    return backup_check_before_migration(lv, dom, err);
 }
 
 /* ---- after the migration ---- */

@@ -120,11 +120,11 @@ struct store_value {
 #define SQL_BLOB(data, len) ((struct store_value){SQLITE_BLOB, 0, data, len})
 #define SQL_VALUES(...) ((const struct store_value[]){__VA_ARGS__, {0}})
 
-/* Returns the statement with the values (SQL_VALUES, or NULL) bound to ?1, ?2 and so on, or NULL
- * with err set. Give it back with store_db_reset. */
+/* Returns the prepared statement with `values` (SQL_VALUES, or NULL) bound to ?1, ?2 and so on, or
+ * NULL with err set. Release the statement with store_db_reset(). */
 sqlite3_stmt *store_db_statement(struct store_db *db, enum store_statement which,
                                  const struct store_value *values, struct err *err);
-/* Runs a statement that returns no rows. what names the action in an error. */
+/* Runs a statement that returns no rows. `what` names the operation in an error message. */
 int store_db_execute(struct store_db *db, enum store_statement which,
                      const struct store_value *values, const char *what, struct err *err);
 void store_db_reset(sqlite3_stmt **statement);

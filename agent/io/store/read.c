@@ -24,7 +24,7 @@ static bool sum_holds(sqlite3_stmt *s, int at, const uint8_t want[STORE_SUM_SIZE
            memcmp(sqlite3_column_blob(s, at), want, STORE_SUM_SIZE) == 0;
 }
 
-/* Calls add for each row of the statement, until add fails. what names the action in an error. */
+/* Calls add() for each result row, until add() fails. `what` names the operation in an error. */
 static int
 read_rows(struct store_db *db, enum store_statement which, const struct store_value *values,
           int (*add)(struct store_db *db, sqlite3_stmt *s, struct request *r, struct err *err),

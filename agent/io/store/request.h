@@ -15,10 +15,10 @@ struct store_pair {
     size_t len;
 };
 
-/* Answers a question on the storage thread. The request owns the answer, also after a failure. */
+/* Runs a read request on the storage thread. The request owns the result, even after a failure. */
 typedef int store_reader(struct store_db *db, struct request *r, struct err *err);
 
-store_reader store_read_journal, store_read_values; /* into pairs, in the order of keys */
+store_reader store_read_journal, store_read_values; /* fill `pairs`, sorted by key */
 store_reader store_read_value, store_read_snapshot; /* into data */
 store_reader store_read_audit;                      /* into audit */
 store_reader store_read_proof;                      /* into proof */

@@ -5,7 +5,7 @@
 #include "planner/core/constraints/fit_files.h"
 #include "proto/base/shell.h"
 
-/* Returns false if the storage rule does not apply, so that p->copy_storage alone decides. */
+/* Describes the problem as a storage_job. Returns false if storage.local does not apply to it. */
 static bool find_job(const struct planner_problem *p, const struct model_vm *vm,
                      struct storage_job *ret)
 {
@@ -21,18 +21,18 @@ static bool find_job(const struct planner_problem *p, const struct model_vm *vm,
     return !p->copy_storage && p->mode != PLANNER_MOVES;
 }
 
-bool copy_rule_allows(const struct planner_problem *p, int v)
+bool copy_rule_allows_disk_copy(const struct planner_problem *p, int v)
 {
     const struct model_vm *vm = &p->model->vms[v];
     struct storage_job job;
     if (vm->host == MODEL_NONE ||
-        !(fit_has_local_disk(vm, &p->model->hosts[vm->host]) || fit_files_has_read_only(vm)))
+        !(fit_has_local_disk(vm, &p->model->hosts[vm->host]) || fit_vm_has_read_only_file(vm)))
         return false;
     if (!find_job(p, vm, &job))
         return p->copy_storage;
     const char *tag = model_tag(&vm->tags, STORAGE_LOCAL_KEY);
-    return storage_local_allows(tag != NULL ? storage_local_parse(tag) : p->model->storage_local,
-                                &job);
+    return storage_local_allows_copy(
+        tag != NULL ? storage_local_parse(tag) : p->model->storage_local, &job);
 }
 
 static void recommend(const struct planner_problem *p, const struct model_vm *vm,
@@ -41,10 +41,10 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
     struct storage_job job;
     if (!find_job(p, vm, &job))
         return;
-    /* For a read-only file, the remedy continues with a way to migrate the VM without a copy. */
+    /* For a read-only file, keep the remedy's alternative (", or ..."), which needs no copy. */
     const char *rest = ret->code != FIT_LOCAL_DISK ? strstr(ret->relax, ", or ") : NULL;
     _cleanup_(freep) char *other = xstrdup(rest != NULL ? rest : "");
-    bool drain_suffices = storage_local_allows(STORAGE_LOCAL_DRAIN, &job);
+    bool drain_suffices = storage_local_allows_copy(STORAGE_LOCAL_DRAIN, &job);
     const char *value = drain_suffices ? "drain" : "always";
     if (model_tag(&vm->tags, STORAGE_LOCAL_KEY) != NULL)
         fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject, "change the VM's tag (%s)",
@@ -60,7 +60,7 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
 enum fit_code copy_rule_check_host(const struct planner_problem *p, int vm, int host,
                                    struct fit_refusal *ret)
 {
-    enum fit_code code = fit_compatible(p->model, vm, host, copy_rule_allows(p, vm), ret);
+    enum fit_code code = fit_compatible(p->model, vm, host, copy_rule_allows_disk_copy(p, vm), ret);
     bool copy_helps = code != FIT_OK && ret != NULL && ret->unit != NULL &&
                       strcmp(ret->unit, "copy_storage") == 0;
     if (copy_helps && vm_can_migrate_live(&p->model->vms[vm]))

@@ -43,7 +43,7 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
         return fit_relax(ret, c, "memory_mib", lack, NULL, "free %" PRId64 " MiB on %s", lack,
                          name);
     case LOWER_RESIDENT:
-        return physical_memory_refuse(&l->m->vms[vm], &l->m->hosts[host], room, ret);
+        return physical_memory_refuse_vm(&l->m->vms[vm], &l->m->hosts[host], room, ret);
     case LOWER_VCPUS:
         c = fit_refuse(ret, FIT_VCPUS, "%s needs %" PRId64 " vCPUs, %s has %" PRId64 " left", who,
                        need, name, MAX(room, 0));
@@ -90,7 +90,7 @@ static enum fit_code explain_rule(const struct lower *l, int rule, int vm, int h
     enum fit_code c = fit_refuse(
         ret, code_of_type[r->type], "rule %s (%s) would be broken by placing %s on %s", r->name,
         rule_type_name(r->type), vm_label(&l->m->vms[vm]), l->m->hosts[host].name);
-    return fit_suggest_relax_rule(ret, c, r, r->name);
+    return fit_suggest_relaxing_rule(ret, c, r, r->name);
 }
 
 static enum fit_code explain_load(const struct lower *l, int vm, int host, struct fit_refusal *ret)

@@ -154,7 +154,7 @@ static enum fit_code check_devices(const struct model_vm *vm, struct fit_refusal
  * 24 h after the first, six hours at most unless the cooldown itself is longer. */
 #define COOLDOWN_BACKED_OFF ((msec)6 * 3600000)
 
-msec fit_cooldown_end(msec last_move, int64_t moves_24h, msec cooldown_ms)
+msec fit_get_cooldown_end(msec last_move, int64_t moves_24h, msec cooldown_ms)
 {
     int64_t moves = moves_24h == QUANTITY_UNKNOWN ? 1 : moves_24h;
     msec rest = cooldown_ms;
@@ -178,7 +178,7 @@ static enum fit_code check_times(const struct model_vm *vm, msec now, msec coold
     }
     msec ready = vm->last_move == QUANTITY_UNKNOWN
                      ? QUANTITY_UNKNOWN
-                     : fit_cooldown_end(vm->last_move, vm->moves_24h, cooldown_ms);
+                     : fit_get_cooldown_end(vm->last_move, vm->moves_24h, cooldown_ms);
     if (cooldown_ms > 0 && ready != QUANTITY_UNKNOWN && ready > now) {
         time_format(ready, until);
         enum fit_code c = fit_refuse(ret, FIT_COOLDOWN,
@@ -200,8 +200,8 @@ static enum fit_code check_source(const struct model *m, const struct model_vm *
     return FIT_OK;
 }
 
-enum fit_code fit_suggest_relax_rule(struct fit_refusal *ret, enum fit_code code,
-                                     const struct model_rule *rule, const char *names)
+enum fit_code fit_suggest_relaxing_rule(struct fit_refusal *ret, enum fit_code code,
+                                        const struct model_rule *rule, const char *names)
 {
     /* The rules of policies and managers are named "KEY=VALUE" and "MANAGER: NAME", and a group of
      * a rule with "each" is named "RULE (KEY=VALUE)". */
@@ -228,7 +228,7 @@ static enum fit_code refuse_kept(const struct model_vm *vm, const struct model_r
     }
     enum fit_code c =
         fit_refuse(ret, FIT_RULE_KEEP, "%s keeps %s on its current host", keep->name, vm_label(vm));
-    return fit_suggest_relax_rule(ret, c, keep, keep->name);
+    return fit_suggest_relaxing_rule(ret, c, keep, keep->name);
 }
 
 enum fit_code fit_may_leave(const struct model *m, int v, struct fit_refusal *ret)
@@ -545,8 +545,8 @@ static enum fit_code check_needs(const struct fit_crossing *x, int *item, struct
     do {
         c = fit_sites_are_mapped(x) ? fit_sites_check_needs(x, item, ret)
                                     : needs_check(x->vm, x->to, item, ret);
-        is_sent =
-            c != FIT_OK && fit_files_satisfy_need(x->vm, &x->vm->needs[*item - 1], x->from, x->to);
+        is_sent = c != FIT_OK &&
+                  fit_copy_provides_needed_file(x->vm, &x->vm->needs[*item - 1], x->from, x->to);
     } while (is_sent && x->copy_storage);
     if (is_sent && (c == FIT_MEDIUM || c == FIT_FILE) && ret != NULL) {
         _cleanup_(freep) char *other = xstrdup(ret->relax);

@@ -20,12 +20,12 @@ struct fit_refusal {
     const char *subject;        /* name of the rule, network, storage ..., the model's; or NULL */
 };
 
-/* When the cooldown after a VM's last migration ends. moves_24h may be QUANTITY_UNKNOWN. */
-msec fit_cooldown_end(msec last_move, int64_t moves_24h, msec cooldown_ms);
+/* Returns when the cooldown after a VM's last migration ends. moves_24h may be QUANTITY_UNKNOWN. */
+msec fit_get_cooldown_end(msec last_move, int64_t moves_24h, msec cooldown_ms);
 
-/* Sets the remedy "relax NAMES". For a user-defined rule, adds the command that suspends it. */
-enum fit_code fit_suggest_relax_rule(struct fit_refusal *ret, enum fit_code code,
-                                     const struct model_rule *rule, const char *names);
+/* Sets the remedy to "relax NAMES". For a user's rule, adds the command that suspends the rule. */
+enum fit_code fit_suggest_relaxing_rule(struct fit_refusal *ret, enum fit_code code,
+                                        const struct model_rule *rule, const char *names);
 
 /* May it move at all? override: classes safety, drain and user go over hold and cooldown.
  * cooldown_ms: no second move within; 0 = none. now: wall clock. FIT_OK, or a refusal in *ret

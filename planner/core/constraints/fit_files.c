@@ -6,7 +6,7 @@
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
-/* Does text have the form "KIND:PATH WORD"? */
+/* Returns true if the text has the form "KIND:PATH WORD" for this kind and path. */
 static bool is_about(const char *text, const char *kind, const char *path)
 {
     size_t n = strlen(kind);
@@ -14,7 +14,7 @@ static bool is_about(const char *text, const char *kind, const char *path)
            strrchr(text, ' ') == text + n + strlen(path);
 }
 
-/* An "absent:" entry overrides the host's file list, because the entry is more recent. */
+/* Returns true if the host has the file. An "absent:" entry overrides the older file list. */
 static bool has_file(const struct model_host *h, const char *path)
 {
     bool is_listed = false;
@@ -46,7 +46,7 @@ const struct model_storage *fit_files_find_pool(const struct model_file *file,
 
 /* ---- read-only files ---- */
 
-bool fit_files_has_read_only(const struct model_vm *vm)
+bool fit_vm_has_read_only_file(const struct model_vm *vm)
 {
     return FIND_BY_VALUE(vm->files, vm->n_files, read_only, TRI_YES) != NULL;
 }
@@ -70,8 +70,8 @@ static bool is_met(const struct model_vm *vm, int need, const struct model_host 
     return needs_check(&one, h, &need, NULL) == FIT_OK;
 }
 
-bool fit_files_would_send(const struct model_vm *vm, const struct model_file *file,
-                          const struct model_host *h)
+bool fit_copy_would_send_file(const struct model_vm *vm, const struct model_file *file,
+                              const struct model_host *h)
 {
     if (file->read_only != TRI_YES)
         return true;
@@ -83,24 +83,24 @@ bool fit_files_would_send(const struct model_vm *vm, const struct model_file *fi
     return !has_file(h, file->path);
 }
 
-/* A migration to another site is a disk copy only if the VM has a local disk. */
+/* Returns true if the migration may send files. Between sites, that requires a local disk. */
 static bool may_send(const struct model_vm *vm, const struct model_host *from,
                      const struct model_host *h)
 {
     return from->site == h->site || fit_has_local_disk(vm, from);
 }
 
-bool fit_files_need_copy(const struct model_vm *vm, const struct model_host *from,
-                         const struct model_host *h)
+bool fit_vm_needs_file_copy(const struct model_vm *vm, const struct model_host *from,
+                            const struct model_host *h)
 {
     for (int i = 0; i < vm->n_files && may_send(vm, from, h); i++)
-        if (fit_files_would_send(vm, &vm->files[i], h))
+        if (fit_copy_would_send_file(vm, &vm->files[i], h))
             return true;
     return fit_has_local_disk(vm, from);
 }
 
-bool fit_files_satisfy_need(const struct model_vm *vm, const struct model_need *need,
-                            const struct model_host *from, const struct model_host *h)
+bool fit_copy_provides_needed_file(const struct model_vm *vm, const struct model_need *need,
+                                   const struct model_host *from, const struct model_host *h)
 {
     for (int i = 0; i < vm->n_files; i++)
         if (is_need_of(need, &vm->files[i]))
@@ -110,7 +110,7 @@ bool fit_files_satisfy_need(const struct model_vm *vm, const struct model_need *
 
 /* ---- refusals ---- */
 
-/* text is "CODE: MESSAGE; REMEDY". */
+/* Converts a refusal that an agent has reported as "CODE: MESSAGE; REMEDY" into *ret. */
 static enum fit_code refuse_as_agent(const char *text, struct fit_refusal *ret)
 {
     _cleanup_(freep) char *name = xasprintf("%.*s", (int)strcspn(text, ":"), text);
@@ -125,7 +125,7 @@ static enum fit_code refuse_as_agent(const char *text, struct fit_refusal *ret)
     return fit_relax(ret, code, NULL, QUANTITY_UNKNOWN, NULL, "%s", remedy + 2);
 }
 
-/* Without a pool, the copy can still use an image that was pre-created on the destination. */
+/* Checks that the host can receive the disk, in a storage pool or in a pre-created image. */
 static enum fit_code check_disk(const struct model_vm *vm, const struct model_file *file,
                                 const struct model_host *h, struct fit_refusal *ret)
 {
@@ -149,11 +149,11 @@ static enum fit_code check_disk(const struct model_vm *vm, const struct model_fi
                      "define and start that pool on %s (virsh pool-define-as)", h->name);
 }
 
-enum fit_code fit_files_check(const struct model_vm *vm, const struct model_host *from,
-                              const struct model_host *h, struct fit_refusal *ret)
+enum fit_code fit_check_file_copies(const struct model_vm *vm, const struct model_host *from,
+                                    const struct model_host *h, struct fit_refusal *ret)
 {
     enum fit_code code = FIT_OK;
-    if (vm->n_files == 0 || from->site != h->site || !fit_files_need_copy(vm, from, h))
+    if (vm->n_files == 0 || from->site != h->site || !fit_vm_needs_file_copy(vm, from, h))
         return FIT_OK;
     for (int i = 0; i < vm->copy_refusals.n; i++) {
         const char *text = vm->copy_refusals.items[i];

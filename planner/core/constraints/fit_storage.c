@@ -63,7 +63,7 @@ enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm 
                                    const struct model_host *h, const struct model_host *from,
                                    bool copy_storage, struct fit_refusal *ret)
 {
-    enum fit_code refused = copy_storage ? fit_files_check(vm, from, h, ret) : FIT_OK;
+    enum fit_code refused = copy_storage ? fit_check_file_copies(vm, from, h, ret) : FIT_OK;
     if (refused != FIT_OK || !fit_has_local_disk(vm, from))
         return refused;
     if (!copy_storage) {

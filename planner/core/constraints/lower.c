@@ -72,8 +72,8 @@ static bool same_storage(const struct model *m, const struct model_vm *a, const 
                   (size_t)a->storage.n * sizeof *a->storage.items) == 0;
 }
 
-/* Keeps one representative VM for each combination of storages and directories of local disks,
- * because the destination of a disk copy depends on nothing else. */
+/* Records one representative VM for each distinct set of storages and disk directories, which alone
+ * determine where a disk copy can go. */
 static void add_disk_kind(struct lower *l, int v)
 {
     const struct model *m = l->m;
@@ -103,7 +103,7 @@ static void widen_demands(struct lower *l)
         const struct model_vm *vm = &l->m->vms[v];
         int64_t *d = &in->demand[(size_t)v * n];
         memcpy(d, &narrow[(size_t)v * LOWER_PAGES], LOWER_PAGES * sizeof *d);
-        lower_pools_set_demand(l, vm, d);
+        lower_set_pool_demand(l, vm, d);
         if (!l->runs[v] || d[LOWER_MEMORY] != 0 || fit_hugepages(vm) <= 0)
             continue;
         int pages = page_resource(l, vm->hugepages_kib);
@@ -140,8 +140,8 @@ static void survey_vms(struct lower *l)
             vm->in_flight && vm->in_flight_to != MODEL_NONE && vm->in_flight_to != vm->host;
         set_demand(l, v);
         if (overcommits) {
-            in->demand[(size_t)v * LOWER_PAGES + LOWER_RESIDENT] = physical_resident_mib(vm);
-            l->resident_at_home[vm->home] += physical_resident_mib(vm);
+            in->demand[(size_t)v * LOWER_PAGES + LOWER_RESIDENT] = physical_get_resident_mib(vm);
+            l->resident_at_home[vm->home] += physical_get_resident_mib(vm);
         }
         add_disk_kind(l, v);
         lower_classes_add(l, &classes, v);
@@ -149,7 +149,7 @@ static void survey_vms(struct lower *l)
             l->numa_vms[l->n_numa_vms++] = v;
     }
     lower_classes_end(l, &classes);
-    lower_pools_add(l);
+    lower_add_pool_resources(l);
     l->first_limit = in->n_resources;
     in->n_resources += l->p->n_limits;
     if (in->n_resources > LOWER_PAGES)
@@ -197,7 +197,7 @@ static void set_capacity(struct lower *l, int host)
         for (int r = 0; r < in->n_resources; r++)
             there[r] += inst_demand(in, h->vms[i])[r];
     c[LOWER_MEMORY] = known_or_zero(host_memory_for_vms_mib(h));
-    c[LOWER_RESIDENT] = MIN(physical_capacity_mib(h, l->resident_at_home[host]), LOWER_PLENTY);
+    c[LOWER_RESIDENT] = MIN(physical_get_capacity_mib(h, l->resident_at_home[host]), LOWER_PLENTY);
     c[LOWER_VCPUS] = known_or_zero(host_vcpus(h));
     c[LOWER_CPU] = l->p->mode == PLANNER_CONSOLIDATE
                        ? known_or_zero(h->cores) * safety_pct(l->p) / 100
@@ -207,7 +207,7 @@ static void set_capacity(struct lower *l, int host)
     for (int r = LOWER_PAGES; r < l->first_pool; r++)
         c[r] = free_pages(h, l->page_kib[r]) + there[r];
     for (int r = l->first_pool; r < l->first_limit; r++)
-        c[r] = sat_add(lower_pools_free_mib(l, h, r), there[r]);
+        c[r] = sat_add(lower_get_pool_free_mib(l, h, r), there[r]);
 }
 
 static void promise(struct lower *l, int host, size_t r, int64_t amount)
@@ -301,7 +301,7 @@ static int add_scope(struct lower *l, int64_t level)
 
 #define SCOPES_MAX 16
 
-/* levels: [scope] the level of each scope but scope 0, which is that of the hosts. */
+/* Finds or adds the rule's scope. levels[scope] is its failure domain level; scope 0 is hosts. */
 static int find_scope(struct lower *l, int64_t *levels, const struct model_rule *r)
 {
     if (r->scope == SCOPE_HOST)
@@ -496,7 +496,7 @@ static void find_blocks(struct lower *l)
         const struct inst_rule *r = &in->rules[i];
         const struct inst_set *set = &in->sets[r->set];
         bool together = l->m->rules[r->origin].must && kind_moves_as_one(in, r) &&
-                        lower_shares_host(set, in->initial);
+                        lower_set_on_one_host(set, in->initial);
         for (int k = 1; together && k < set->n; k++)
             l->block[union_find_root(l->block, set->members[k])] =
                 union_find_root(l->block, set->members[0]);

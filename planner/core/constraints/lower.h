@@ -9,22 +9,22 @@
 #include "planner/core/search/instance.h"
 #include "planner/core/search/state.h"
 
-/* Resources that every lowered instance has, by index; huge pages of each size follow, then
- * any pools (lower_pools.h), and then the problem's limits. */
+/* The indexes of the resources that every search instance has. They are followed by one resource
+ * for each huge page size, each storage pool (lower_pools.h) and each limit of the problem. */
 enum lower_resource {
     LOWER_MEMORY,   /* MiB for VMs, hard */
     LOWER_VCPUS,    /* hard */
     LOWER_CPU,      /* milli-cores used: soft; up to the safety level where hosts are packed */
     LOWER_LOAD,     /* the caller's own, hard where there is one */
     LOWER_DISK,     /* MiB of local storage for copied disks; what a mover left is not given back */
-    LOWER_RESIDENT, /* MiB of physical memory; hard on hosts that overcommit memory */
+    LOWER_RESIDENT, /* MiB of physical memory; a hard limit on overcommitted hosts */
     LOWER_PAGES     /* first of the huge-page sizes */
 };
 
 #define LOWER_PLENTY ((int64_t)1 << 60) /* a capacity that is no limit */
 
 struct lower_pool {
-    const char *directory, *name; /* as on the hosts that hold the files now; each may be NULL */
+    const char *directory, *name; /* the pool's directory and name on the source; may be NULL */
 };
 
 struct lower {
@@ -78,13 +78,13 @@ static inline int64_t known_or_zero(int64_t q)
     return q == QUANTITY_UNKNOWN ? 0 : q;
 }
 
-/* Is the host up, with values that can be trusted? */
+/* Returns true if the host is up and its reported values are plausible. */
 static inline bool lower_host_is_usable(const struct model_host *h)
 {
     return h->state == HOST_UP && h->implausible == NULL;
 }
 
-/* The root of v in a union-find forest. Halves the path to the root. */
+/* Returns the root of v in a union-find forest, with path halving. */
 static inline int union_find_root(int *parent, int v)
 {
     while (parent[v] != v)
@@ -92,8 +92,8 @@ static inline int union_find_root(int *parent, int v)
     return v;
 }
 
-/* Does the placement `at` have all members of the set on one host? */
-bool lower_shares_host(const struct inst_set *set, const int *at);
+/* Returns true if the placement `at` puts all members of the set on one host. */
+bool lower_set_on_one_host(const struct inst_set *set, const int *at);
 
 /* Hosts whose loss is to stay survivable: the caller's, or the snapshot's limit. */
 static inline int64_t lower_n_plus(const struct planner_problem *p)

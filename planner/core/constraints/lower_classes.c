@@ -27,7 +27,7 @@ static inline void add_strings(struct class_key *key, const struct model_strings
     add_pointer(key, NULL);
 }
 
-/* VMs share a class if their disks use the same pools and no file needs per-host handling. */
+/* Adds a file to the key that groups equivalent VMs. A read-only file makes the VM unique. */
 static void add_file(struct class_key *key, const struct model_vm *vm,
                      const struct model_file *file)
 {
@@ -61,7 +61,7 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
     int64_t at_home = vm->home != MODEL_NONE ? l->m->hosts[vm->home].cores : 0;
     int64_t numbers[] = {wide ? vm->vcpus : 0,
                          fit_has_local_disk(vm, from),
-                         copy_rule_allows(l->p, v),
+                         copy_rule_allows_disk_copy(l->p, v),
                          vm->local_disk_mib == QUANTITY_UNKNOWN,
                          fit_hugepages(vm) > 0 ? vm->hugepages_kib : 0,
                          vm->numa_nodes,

@@ -10,7 +10,7 @@ static const char *pool_name(const struct lower *l, const struct model_vm *vm,
     return pool != NULL ? pool->name : file->pool;
 }
 
-/* Files map to the same pool on another host if they share a directory or a pool name. */
+/* Returns the resource of the file's pool, matched by directory or else by name, or -1. */
 static int find_resource(const struct lower *l, const struct model_vm *vm,
                          const struct model_file *file, int end)
 {
@@ -24,10 +24,10 @@ static int find_resource(const struct lower *l, const struct model_vm *vm,
     return -1;
 }
 
-void lower_pools_add(struct lower *l)
+void lower_add_pool_resources(struct lower *l)
 {
     int end = l->first_pool = l->in.n_resources;
-    if (l->m->n_links > 0) /* a link can map the pools */
+    if (l->m->n_links > 0) /* a link between sites may map pools to other pools */
         return;
     for (int k = 0; k < l->n_disk_kinds; k++) {
         const struct model_vm *vm = &l->m->vms[l->disk_kinds[k]];
@@ -45,7 +45,7 @@ void lower_pools_add(struct lower *l)
         l->in.n_resources = end;
 }
 
-void lower_pools_set_demand(const struct lower *l, const struct model_vm *vm, int64_t *demand)
+void lower_set_pool_demand(const struct lower *l, const struct model_vm *vm, int64_t *demand)
 {
     if (l->first_pool == l->first_limit || demand[LOWER_DISK] == 0)
         return;
@@ -56,8 +56,8 @@ void lower_pools_set_demand(const struct lower *l, const struct model_vm *vm, in
     }
 }
 
-/* A host without the pool can receive such a file only into a pre-created image. */
-int64_t lower_pools_free_mib(const struct lower *l, const struct model_host *h, int resource)
+/* If the host lacks the pool, a file needs a pre-created image, so other storage is counted. */
+int64_t lower_get_pool_free_mib(const struct lower *l, const struct model_host *h, int resource)
 {
     const struct model_storage *least = NULL, *other = NULL;
     for (int k = 0; k < l->n_disk_kinds; k++) {

@@ -1,18 +1,18 @@
-/* lower_pools.h - one resource for each pool that disks are copied to. Pure.
+/* lower_pools.h - models each storage pool that receives disk copies as a separate resource. Pure.
  *
- * LOWER_DISK alone is the free space of a host's fullest pool, so a small pool for cloud-init
- * images would keep a large disk out of another pool. If the snapshot lists the files of all local
- * disks, and they are in several pools, these resources replace LOWER_DISK. */
+ * LOWER_DISK is only the free space of a host's fullest pool, so a small pool for cloud-init images
+ * would wrongly block a large disk that goes to another pool. The resources of this module replace
+ * LOWER_DISK if the snapshot lists the files of all local disks and they span several pools. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_LOWER_POOLS_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_LOWER_POOLS_H
 
 #include "planner/core/constraints/lower.h"
 
-/* Appends the resources from l->first_pool on, if any. Requires l->disk_kinds. */
-void lower_pools_add(struct lower *l);
+/* Adds a resource for each pool, from index l->first_pool. l->disk_kinds must be filled first. */
+void lower_add_pool_resources(struct lower *l);
 /* Moves the VM's demand from LOWER_DISK to the pools. */
-void lower_pools_set_demand(const struct lower *l, const struct model_vm *vm, int64_t *demand);
-/* The free space in MiB of that resource on the host. */
-int64_t lower_pools_free_mib(const struct lower *l, const struct model_host *h, int resource);
+void lower_set_pool_demand(const struct lower *l, const struct model_vm *vm, int64_t *demand);
+/* Returns the host's free space, in MiB, in the pool that the resource stands for. */
+int64_t lower_get_pool_free_mib(const struct lower *l, const struct model_host *h, int resource);
 
 #endif

@@ -172,7 +172,7 @@ struct names {
     const char *vm, *host, *of, *value;
 };
 
-/* If quote is set, the text is a remedy, so names are quoted for use as shell arguments. */
+/* Fills in the text's placeholders, such as {vm}. If `quote` is set, quotes them for a shell. */
 static void expand(const char *text, const struct names *names, bool quote, char ret[FIT_TEXT_MAX])
 {
     const struct {

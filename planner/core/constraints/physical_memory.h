@@ -21,16 +21,16 @@ enum fit_code physical_check_node_pages(const struct model_vm *vm, const struct 
 enum fit_code physical_check_resident(const struct model_vm *vm, const struct model_host *h,
                                       struct fit_refusal *ret);
 
-/* The physical memory that the VM occupies outside huge pages; 0 if that is not known. */
-int64_t physical_resident_mib(const struct model_vm *vm);
+/* Returns the physical memory that the VM occupies outside huge pages, or 0 if it is unknown. */
+int64_t physical_get_resident_mib(const struct model_vm *vm);
 
-/* The physical memory that the host has for VMs, if its VMs in the snapshot occupy resident_mib.
- * INT64_MAX if the host does not overcommit, or its memory use is not known. */
-int64_t physical_capacity_mib(const struct model_host *h, int64_t resident_mib);
+/* Returns the host's physical memory for VMs, given that its VMs now occupy resident_mib. Returns
+ * INT64_MAX if the host does not overcommit memory, or if its memory use is unknown. */
+int64_t physical_get_capacity_mib(const struct model_host *h, int64_t resident_mib);
 
 /* Refuses the VM, because the host has only `available` MiB of physical memory left. */
-enum fit_code physical_memory_refuse(const struct model_vm *vm, const struct model_host *h,
-                                     int64_t available, struct fit_refusal *ret);
+enum fit_code physical_memory_refuse_vm(const struct model_vm *vm, const struct model_host *h,
+                                        int64_t available, struct fit_refusal *ret);
 
 /* A VM that uses at most this much passes physical_check_resident() on every host. */
 int64_t physical_least_available_mib(const struct model *m);

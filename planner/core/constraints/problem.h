@@ -90,8 +90,8 @@ struct planner_problem {
     msec cooldown_ms;    /* no second move of a VM within; 0 = none */
     bool override_holds; /* class safety, drain or user */
     bool copy_storage;   /* the caller asks for local disks to be copied */
-    /* The plan class to check against storage.local (copy_rule.h). If NULL, the class follows from
-     * the mode, unless copy_storage is set: a user's explicit request is not checked. */
+    /* The plan class to check against storage.local (copy_rule.h). If NULL, the class is derived
+     * from the mode, except that an explicit request with copy_storage is not checked. */
     const char *job_class;
     bool power;  /* hosts may be woken for it, and put on standby where it empties them */
     bool packed; /* mode moves: they are what packing found, so that hosts may sleep after them */
@@ -121,7 +121,7 @@ struct planner_problem {
     /* What moving a VM costs beside the weights, and in which order moves happen as far as that is
      * safe: the smallest first, then as without it. NULL = nothing; by priority. Thousandths. */
     const int64_t *vm_cost, *vm_order; /* [n_vms] */
-    const uint8_t *extra_moves; /* [n_vms] extra cost of a move, in moves; set by planner_run() */
+    const uint8_t *extra_moves;        /* [n_vms] penalty per VM, in moves; set by planner_run() */
     const bool
         *awake; /* [n_hosts] hosts that are neither emptied nor put on standby; NULL = none */
     const char *load_unit; /* of what the thousandths are of, for messages: "°C" */

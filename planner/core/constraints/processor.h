@@ -12,8 +12,8 @@
 /* Is it all that its host's processor has, whatever that is? "host-passthrough" and the like. */
 bool processor_is_hosts(const char *cpu_model);
 
-/* A newer x86 model has a higher rank. The rank of an unknown model is 0. */
-int processor_model_rank(const char *model);
+/* Ranks an x86 CPU model by age. A newer model has a higher rank, and an unknown one has 0. */
+int processor_rank_model_by_age(const char *model);
 
 /* from: where it would come from. */
 enum fit_code processor_check(const struct model *m, const struct model_vm *vm,

@@ -23,8 +23,8 @@ static unsigned judge(struct survive *x, int depth, unsigned asked)
 {
     if (depth == 1 && survive_has_margin(x, x->chosen[0]))
         return asked;
-    survive_list_lost(x, x->chosen, depth);
-    unsigned good = survive_ways_out(x, asked);
+    survive_list_vms_of_lost_hosts(x, x->chosen, depth);
+    unsigned good = survive_try_packings(x, asked);
     if (good != asked) {
         memcpy(x->worst, x->chosen, (size_t)depth * sizeof *x->worst);
         x->n_worst = depth;
@@ -70,8 +70,8 @@ static bool worst_is_too_much(struct survive *x, unsigned asked)
         return false;
     for (int i = 0; i < x->k; i++)
         x->lost[x->worst[i]] = true;
-    survive_list_lost(x, x->worst, x->k);
-    bool fails = survive_ways_out(x, asked) != asked;
+    survive_list_vms_of_lost_hosts(x, x->worst, x->k);
+    bool fails = survive_try_packings(x, asked) != asked;
     for (int i = 0; i < x->k; i++)
         x->lost[x->worst[i]] = false;
     return fails;
@@ -119,7 +119,7 @@ static void take_stock(struct survive *x)
         for (size_t i = h * n; x->changed[h] && i < (h + 1) * n; i++)
             x->left[i] = in->capacity[i] + x->l->promised[i] - x->s->use[i];
     if (moves > MANY_MOVES)
-        qsort_r(x->order, (size_t)in->n_hosts, sizeof *x->order, survive_by_memory_left, x);
+        qsort_r(x->order, (size_t)in->n_hosts, sizeof *x->order, survive_compare_free_memory, x);
     x->sorted = moves > MANY_MOVES || (x->sorted && moves == 0);
     if (x->margin == NULL)
         survive_sort_hosts(x);
@@ -148,7 +148,7 @@ static void remember_answers(struct survive *x)
                                          .there = &x->answer[(2 * v + 1) * hosts]};
 }
 
-bool survive_may_skip_vms(const struct model *m)
+bool survive_may_exclude_tied_vms(const struct model *m)
 {
     return FIND_BY_VALUE(m->hosts, m->n_hosts, can_wake, TRI_YES) != NULL;
 }
@@ -178,7 +178,7 @@ static struct survive *look_with(struct lower *l, const struct state *s, int k, 
                           .took = xcalloc(hosts, sizeof(int)),
                           .chosen = xcalloc((size_t)k + 1, sizeof(int)),
                           .worst = xcalloc((size_t)k + 1, sizeof(int))};
-    if (survive_may_skip_vms(l->m))
+    if (survive_may_exclude_tied_vms(l->m))
         x->tied = xcalloc(vms, sizeof *x->tied);
     if (!by_class)
         remember_answers(x);
@@ -197,7 +197,7 @@ static struct survive *look_with(struct lower *l, const struct state *s, int k, 
     if (k == 1)
         x->margin = xcalloc(hosts * (PACKING_HOSTS + 1), sizeof *x->margin);
     else
-        qsort_r(x->by_size, vms - 1, sizeof(int), survive_by_size, x);
+        qsort_r(x->by_size, vms - 1, sizeof(int), survive_compare_vm_size, x);
     take_stock(x);
     survive_sort_hosts(x);
     if (with_rules)
@@ -291,7 +291,7 @@ int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t 
     return most(l, s, asked, true);
 }
 
-bool survive_skips_any_vm(struct lower *l, const struct state *s, int k)
+bool survive_excludes_tied_vms(struct lower *l, const struct state *s, int k)
 {
     struct survive *x = survive_look(l, s, k);
     bool any = false;
@@ -301,7 +301,7 @@ bool survive_skips_any_vm(struct lower *l, const struct state *s, int k)
     return any;
 }
 
-bool survive_is_whole(struct lower *l, const struct state *s, int k)
+bool survive_covers_all_vms(struct lower *l, const struct state *s, int k)
 {
     struct survive *x = survive_look(l, s, k);
     free(TAKE_PTR(x->tied));
@@ -324,7 +324,7 @@ static int64_t lack_from(struct survive *x, int first, int depth)
         sum = sat_add(sum, lack_from(x, h + 1, depth + 1));
         x->lost[h] = false;
     }
-    return any || (depth < x->k && !all_are_lost(x)) ? sum : survive_lack_of_lost(x, depth);
+    return any || (depth < x->k && !all_are_lost(x)) ? sum : survive_get_missing_capacity(x, depth);
 }
 
 int64_t survive_lack(struct survive *x)
@@ -336,7 +336,7 @@ int64_t survive_lack(struct survive *x)
     return x->few ? lack_from(x, 0, 0) : QUANTITY_UNKNOWN;
 }
 
-int64_t survive_lack_in_one_pass(struct survive *x)
+int64_t survive_estimate_shortfall(struct survive *x)
 {
     x->one_pass = true;
     int64_t lack = survive_lack(x);
@@ -356,7 +356,7 @@ bool survive_step(struct survive *x)
            (x->few && !worst_is_too_much(x, x->ways) && lose_from(x, 0, 0, x->ways) == x->ways);
 }
 
-void survive_set_up(struct survive *x, int host, bool is_up)
+void survive_mark_host_up(struct survive *x, int host, bool is_up)
 {
     x->up[host] = is_up;
     x->changed[host] = true;
@@ -364,9 +364,9 @@ void survive_set_up(struct survive *x, int host, bool is_up)
 
 bool survive_without(struct survive *x, int host)
 {
-    survive_set_up(x, host, false);
+    survive_mark_host_up(x, host, false);
     if (survive_step(x))
         return true;
-    survive_set_up(x, host, true);
+    survive_mark_host_up(x, host, true);
     return false;
 }

@@ -1,14 +1,13 @@
-/* survive.h - would the rest hold the VMs of lost hosts? Pure.
- * Asked of k = n_plus occupied hosts at a time: do their VMs fit on the other hosts that are up, in
- * memory, vCPUs, huge pages and compatibility, and within the must rules (survive_rules.h)? Room
- * promised to moves under way is not counted. A yes is proved by a packing; packing is hard, so
- * that a search with a bound says what counts: the checker has the same one, in code of its own,
- * and comes to the same answer.
+/* survive.h - the N+k check: could the other hosts run the VMs of any k failed hosts? Pure.
  *
- * A VM is tied if no other host could run it, even if that host were up and empty. If any host can
- * enter standby, the reserve leaves tied VMs out, because keeping hosts awake does not help them.
- * The plan then says so ("kept_without_tied"), and the checker enforces the reserve for the rest.
- */
+ * For each set of k = n_plus occupied hosts, the VMs must fit on the remaining hosts that are up,
+ * in memory, vCPUs, huge pages and compatibility, and within the must rules (survive_rules.h).
+ * Capacity reserved for running migrations is not counted. The check passes only if a bounded
+ * search finds a packing. The plan checker has its own implementation of the same search.
+ *
+ * A VM is "tied" if no other host could run it, even an empty one. If any host can enter standby,
+ * the N+k reserve excludes tied VMs, because keeping hosts up does not help them. The plan records
+ * this as "kept_without_tied", and the checker enforces the reserve for the other VMs. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_H
 
@@ -30,12 +29,12 @@ int64_t survive_most(struct lower *l, const struct state *s, int64_t asked);
 /* The same, counting only losses after which the must rules hold. Users are told this number. */
 int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t asked);
 
-/* Whether the N+k reserve may exclude tied VMs, and whether it excludes any. */
-bool survive_may_skip_vms(const struct model *m);
-bool survive_skips_any_vm(struct lower *l, const struct state *s, int k);
+/* Return true if the N+k reserve may exclude tied VMs, and if it does exclude any, respectively. */
+bool survive_may_exclude_tied_vms(const struct model *m);
+bool survive_excludes_tied_vms(struct lower *l, const struct state *s, int k);
 
-/* Is the loss of k survivable for every VM, also for the tied ones, and within the must rules? */
-bool survive_is_whole(struct lower *l, const struct state *s, int k);
+/* Returns true if N+k holds for all VMs, including tied ones, and within the must rules. */
+bool survive_covers_all_vms(struct lower *l, const struct state *s, int k);
 
 /* Is it still? Every simple way of packing that sufficed at the beginning must suffice, too:
  * whoever judges by one of them alone agrees. */
@@ -52,18 +51,18 @@ struct survive *survive_new_by_class(struct lower *l, const struct state *s, int
  * is nearer to it. QUANTITY_UNKNOWN where there are too many sets to look at. */
 int64_t survive_lack(struct survive *x);
 
-/* The same, if the VMs are placed in a single pass. This is fast enough to guide a search. Returns
- * QUANTITY_UNKNOWN also if no migration can help, because the hosts are too small in sum. */
-int64_t survive_lack_in_one_pass(struct survive *x);
+/* Like survive_lack(), but places the VMs in one pass, which is fast enough to guide a search. Also
+ * returns QUANTITY_UNKNOWN if the hosts' total capacity is too small for any migration to help. */
+int64_t survive_estimate_shortfall(struct survive *x);
 
-/* Is it one of the hosts that lacked least for those that found none? After a single pass, the
- * hosts of those VMs count too. */
+/* Returns true if the host came closest to fitting a VM that found no host. After a single pass,
+ * also returns true for the current hosts of such VMs. */
 bool survive_is_near(const struct survive *x, int host);
 
 /* Would it still be, were host asleep too? It then is, for what is asked later; else it stays up.
  */
 bool survive_without(struct survive *x, int host);
-void survive_set_up(struct survive *x, int host, bool is_up);
+void survive_mark_host_up(struct survive *x, int host, bool is_up);
 
 /* Place the VMs of one lost host in a single pass, the largest first, each on the host with the
  * most free memory. Fills ret with one move per VM (to MODEL_NONE: no host), and returns their

@@ -1,5 +1,4 @@
-/* survive_hosts.c - chooses hosts for the VMs of the lost hosts. survive.c decides which hosts are
- * lost. */
+/* survive_hosts.c - chooses new hosts for the VMs of the hosts that survive.c treats as lost. */
 #include <string.h>
 
 #include "planner/core/constraints/physical_memory.h"
@@ -67,7 +66,7 @@ bool survive_may_run(const struct survive *x, int vm, int host)
     return ask(m, vm, at, host, &a->there[host]);
 }
 
-/* Would the VM fit into the host's NUMA nodes if they were empty? */
+/* Returns true if the VM would fit into the host's NUMA nodes if those were empty. */
 static bool has_numa_nodes(const struct model_host *h, const struct model_vm *vm)
 {
     int64_t fitting = 0;
@@ -90,7 +89,7 @@ static bool is_compatible_if_empty(const struct model *m, int vm, int host)
     return code == FIT_OK;
 }
 
-/* The state and the load of the other hosts do not count, because they change. */
+/* Returns true if any other host could run the VM, ignoring the hosts' state and load. */
 static bool has_other_host(const struct survive *x, int vm)
 {
     const struct model *m = x->l->m;
@@ -232,7 +231,7 @@ static bool pack_without_rules(struct survive *x, enum way way)
     return ok;
 }
 
-int survive_by_memory_left(const void *a, const void *b, void *ctx)
+int survive_compare_free_memory(const void *a, const void *b, void *ctx)
 {
     int p = *(const int *)a, q = *(const int *)b;
     return p == q ? 0 : has_more_left(ctx, p, q) ? -1 : 1;
@@ -248,7 +247,7 @@ static bool turn_from(struct survive *x, int i)
         if (survive_can_take(x, x->vms[i], h))
             hosts[n++] = h;
     if (n > 1)
-        qsort_r(hosts, (size_t)n, sizeof *hosts, survive_by_memory_left, x);
+        qsort_r(hosts, (size_t)n, sizeof *hosts, survive_compare_free_memory, x);
     for (int k = 0; k < n && x->turns > 0; k++, x->turns--) {
         survive_take(x, x->vms[i], hosts[k], 1);
         bool ok = turn_from(x, i + 1);
@@ -259,7 +258,7 @@ static bool turn_from(struct survive *x, int i)
     return false;
 }
 
-/* If the sums do not fit, turning back would use up all its turns in vain. */
+/* A quick test before backtracking: returns false if the total demand exceeds the free capacity. */
 static bool fits_in_sum(const struct survive *x)
 {
     size_t n = (size_t)x->s->in->n_resources;
@@ -286,7 +285,7 @@ static bool each_finds_a_host(const struct survive *x)
     return true;
 }
 
-int survive_by_size(const void *a, const void *b, void *ctx)
+int survive_compare_vm_size(const void *a, const void *b, void *ctx)
 {
     const struct survive *x = ctx;
     int p = *(const int *)a, q = *(const int *)b;
@@ -316,15 +315,15 @@ static void list_vms(struct survive *x, const int *lost, int n_lost, bool with_t
         for (int v = x->head[lost[i]]; v >= 0; v = x->next[v])
             if (with_tied || !survive_vm_is_host_bound(x, v))
                 x->vms[x->n_vms++] = v;
-    qsort_r(x->vms, (size_t)x->n_vms, sizeof *x->vms, survive_by_size, x);
+    qsort_r(x->vms, (size_t)x->n_vms, sizeof *x->vms, survive_compare_vm_size, x);
 }
 
-void survive_list_lost(struct survive *x, const int *lost, int n_lost)
+void survive_list_vms_of_lost_hosts(struct survive *x, const int *lost, int n_lost)
 {
     list_vms(x, lost, n_lost, false);
 }
 
-unsigned survive_ways_out(struct survive *x, unsigned asked)
+unsigned survive_try_packings(struct survive *x, unsigned asked)
 {
     unsigned good = 0;
     for (int w = 0; w < WAYS; w++) {
@@ -395,20 +394,20 @@ static int64_t place_in_one_pass(struct survive *x)
     return sum;
 }
 
-int64_t survive_lack_of_lost(struct survive *x, int depth)
+int64_t survive_get_missing_capacity(struct survive *x, int depth)
 {
     if (depth == 1 && survive_has_margin(x, x->chosen[0]))
         return 0;
-    survive_list_lost(x, x->chosen, depth);
+    survive_list_vms_of_lost_hosts(x, x->chosen, depth);
     if (x->one_pass)
         return fits_in_sum(x) ? place_in_one_pass(x) : NOWHERE;
-    if (survive_ways_out(x, x->ways) == x->ways)
+    if (survive_try_packings(x, x->ways) == x->ways)
         return 0;
     int64_t sum = place_in_one_pass(x);
     return MAX(sum, (int64_t)1);
 }
 
-/* ---- one lost host ---- */
+/* ---- restart placement for a single lost host ---- */
 
 int survive_restart(struct survive *x, int host, struct planner_move *ret)
 {

@@ -1,5 +1,4 @@
-/* survive_parts.h - the state that survive.c shares with the choice of hosts and with its two
- * shortcuts. */
+/* survive_parts.h - the state of the N+k check, shared by the files survive*.c. */
 #ifndef SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_PARTS_H
 #define SKEIN_PLANNER_CORE_CONSTRAINTS_SURVIVE_PARTS_H
 
@@ -8,7 +7,7 @@
 
 #define MARGIN_HOSTS 16
 #define PACKING_HOSTS 40 /* of a margin that is one packing */
-/* The capacity that a VM lacks if more free memory would not help. */
+/* The shortfall reported for a VM that no amount of free memory would help. */
 #define NOWHERE ((int64_t)1 << 32)
 
 /* Each VM, the largest first, goes to the host that has most left, least, or that comes first. TURN
@@ -30,7 +29,7 @@ struct survive {
     bool few;         /* so few sets that each can be looked at */
     unsigned ways;    /* bits of those that suffice */
     bool steps;       /* asked of steps: all of them must */
-    bool one_pass;    /* see survive_lack_in_one_pass() */
+    bool one_pass;    /* see survive_estimate_shortfall() */
     int64_t *left;    /* [host * R + r] */
     bool *up, *lost;  /* [host] */
     bool *near;       /* [host] see survive_is_near() */
@@ -49,10 +48,10 @@ struct survive {
     int *used, n_used; /* hosts that took some */
     int *took;         /* [host] how many */
     int64_t turns;
-    int *chosen;             /* [k] hosts lost just now */
-    int *worst, n_worst;     /* [k] whose loss was last found too much: looked at first */
-    uint8_t *tied;           /* [vm] cache: 0 unknown, else 1 + is tied; NULL: no VM is excluded */
-    uint8_t **by_class;      /* [class][host] used instead of `answers`, or NULL */
+    int *chosen;         /* [k] hosts lost just now */
+    int *worst, n_worst; /* [k] whose loss was last found too much: looked at first */
+    uint8_t *tied;       /* [vm] 0: not computed, 1: not tied, 2: tied; NULL: no VM is excluded */
+    uint8_t **by_class;  /* [class][host] used instead of `answers`, or NULL */
     struct answers *answers; /* [vm]; NULL: too many */
     uint8_t *answer;         /* their memory */
 };
@@ -88,20 +87,20 @@ bool survive_would_take(const struct survive *x, int vm, int host);
 /* Restart the VM on the host (sign 1), or take that back (sign -1). */
 void survive_take(struct survive *x, int vm, int host, int sign);
 
-/* Orders for qsort_r(), with the struct survive as ctx: hosts and VMs, each the largest first. */
-int survive_by_memory_left(const void *a, const void *b, void *ctx);
-int survive_by_size(const void *a, const void *b, void *ctx);
+/* qsort_r() comparators for hosts and for VMs, largest first. ctx is the struct survive. */
+int survive_compare_free_memory(const void *a, const void *b, void *ctx);
+int survive_compare_vm_size(const void *a, const void *b, void *ctx);
 void survive_sort_hosts(struct survive *x);
 
-/* Fills x->vms with the VMs of these hosts that the reserve covers. */
-void survive_list_lost(struct survive *x, const int *lost, int n_lost);
-/* Returns the bits of the ways in `asked` that find hosts for x->vms. For a step, it stops at the
- * first way that fails. */
-unsigned survive_ways_out(struct survive *x, unsigned asked);
-/* The capacity that is missing if the first `depth` hosts of x->chosen are lost. */
-int64_t survive_lack_of_lost(struct survive *x, int depth);
+/* Fills x->vms with the VMs on the lost hosts, except those that the N+k reserve excludes. */
+void survive_list_vms_of_lost_hosts(struct survive *x, const int *lost, int n_lost);
+/* Tries each packing strategy (enum way) in the bit mask `asked`, and returns the mask of those
+ * that place all of x->vms. When checking a plan step, stops at the first strategy that fails. */
+unsigned survive_try_packings(struct survive *x, unsigned asked);
+/* Returns the capacity that would be missing if the first `depth` hosts of x->chosen failed. */
+int64_t survive_get_missing_capacity(struct survive *x, int depth);
 
-/* ---- the shortcuts ---- */
+/* ---- fast paths ---- */
 
 /* survive_plenty.c: is there so much room that no set of k hosts has to be examined? */
 bool survive_is_plenty(const struct survive *x);

@@ -28,7 +28,7 @@ static inline void blocker_expand(const char *text, size_t len, const char *vm, 
     }
 }
 
-/* A remedy contains commands, so it identifies the VM as shell_vm_arg() does. uuid can be NULL. */
+/* Parses a VM's blocker text, and quotes the VM's name in the remedy. uuid may be NULL. */
 static inline void blocker_read_vm(const char *text, const char *vm, const char *uuid,
                                    struct blocker *ret)
 {

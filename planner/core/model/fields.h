@@ -43,10 +43,10 @@ enum field_type {
     FIELD_STRINGS, /* struct model_strings */
     FIELD_VALUES,  /* struct model_values */
     FIELD_TAGS,    /* struct model_tags */
-    FIELD_CALL     /* whatever the function reads */
+    FIELD_CALL     /* parsed by the field's `call` function */
 };
 
-/* Reads the value v into *obj. */
+/* A callback that parses the JSON value v into *obj. */
 typedef int field_reader(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                          void *obj);
 
@@ -54,7 +54,7 @@ struct field {
     const char *key;
     enum field_type type;
     size_t offset;
-    field_reader *call; /* receives the address at the offset */
+    field_reader *call; /* for FIELD_CALL; receives the address of the member */
 };
 
 /* Read object v by a table (ending with key NULL) into *obj. null is as if absent. */
@@ -77,14 +77,14 @@ int fields_array(struct fields_ctx *c, const struct jnode *v, const struct where
 int fields_word(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                 const char *const *names, int *ret);
 
-/* Defines the reader of an object whose members the table describes. */
+/* Defines a function that parses a JSON object according to a table of fields. */
 #define DEFINE_OBJECT_READER(name, table)                                                          \
     static int name(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj) \
     {                                                                                              \
         return fields_read(c, table, v, w, obj);                                                   \
     }
 
-/* Defines the reader of an enum or bool whose values are the indexes of the words. */
+/* Defines a function that parses one of the words, and stores its index in an enum or bool. */
 #define DEFINE_WORD_READER(name, type, words)                                                      \
     static int name(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj) \
     {                                                                                              \

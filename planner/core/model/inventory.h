@@ -30,10 +30,9 @@ enum inventory_handling {
     HANDLING_NONE      /* the migration does not affect the item, or the item cannot exist */
 };
 
-/* id, name, description;
- * handling for LIVE, COPY, OFFLINE and POOL;
- * the reason code of a refusal, and whether a request may accept the loss instead;
- * what happens on the source; what happens on the destination. */
+/* id, name, description; handling for LIVE, COPY, OFFLINE and POOL; the reason code of a refusal,
+ * and whether a request may accept the loss instead; what happens on the source; what happens on
+ * the destination. */
 #define INVENTORY(X)                                                                               \
     X(MEMORY, "memory", "Memory and device state of a running or paused VM", LIBVIRT, LIBVIRT,     \
       NONE, NONE, DEVICE, false,                                                                   \

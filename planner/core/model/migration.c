@@ -37,7 +37,7 @@ static const char no_multifd[] = "QEMU does not support post-copy over parallel 
 static const char no_mirror[] = "a network failure after the switch to post-copy would leave disks "
                                 "and memory on different hosts";
 
-/* What does not go together, apart from two different modes. All else does. */
+/* Pairs of migration features that cannot be combined. Two different modes also conflict. */
 static const struct {
     enum migration_feature a, b;
     const char *why;

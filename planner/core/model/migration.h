@@ -52,8 +52,8 @@ bool migrate_is_postcopy(enum migrate_mode mode); /* it may be switched to post-
 #define MIGRATION_ZSTD_LEVEL_MAX 20 /* QEMU's upper limit */
 /* The maximum number of concurrent migrations in a drain if no limit is configured. */
 #define MIGRATION_CONCURRENT_MAX 8
-/* How many concurrent migrations may copy from one host. The remaining slots are for migrations
- * that are about to finish, so the next ones are prepared while the link is still busy. */
+/* How many of a drain's concurrent migrations may send data from one host at once. The remaining
+ * slots let the next migrations be prepared while the link is still busy. */
 #define MIGRATION_COPYING(concurrent) ((concurrent) > 4 ? (concurrent) / 2 : ((concurrent) + 1) / 2)
 #define MIGRATION_DISKS_SIZE 128
 #define MIGRATION_POOL_SIZE 128
@@ -81,8 +81,8 @@ struct migration_choice {
     bool between_sites;
     uint32_t link_mbps; /* the budget of the link between the sites; 0: none. Set by the planner. */
     uint32_t zstd_level; /* compresses the memory on each multifd connection; 0: no zstd */
-    /* Set by the planner: the maximum number of concurrent migrations in a rolling step (a step
-     * that exceeds the default limits). 0 in any other step. */
+    /* If the step has more migrations than the default limits allow (a "rolling" step), the planner
+     * sets how many of them may run concurrently. 0 in any other step. */
     uint32_t concurrent;
 };
 
@@ -119,9 +119,9 @@ enum inventory_mode migration_inventory_mode(const struct migration_choice *c);
 /* Adds one to answers. ERR_INVALID: it is no address with a port; ERR_LIMIT. */
 int migration_add_answer(struct migration_choice *c, const char *endpoint, struct err *err);
 
-/* Reads mode, tls, auto_converge, compression, parallel, bandwidth_mib_s, downtime_ms, deadline_s,
- * copy_storage, disks, pool, answers, accept_loss, zstd_level and concurrent of an action's
- * parameters, and checks them. What is absent is as in *ret. place is for messages. */
+/* Parses and validates an action's parameters: mode, tls, auto_converge, compression, parallel,
+ * bandwidth_mib_s, downtime_ms, deadline_s, copy_storage, disks, pool, answers, accept_loss,
+ * zstd_level and concurrent. Absent ones keep their value in *ret. `place` prefixes errors. */
 int migration_read(const json_t *parameters, const char *place, struct migration_choice *ret,
                    struct err *err);
 /* Does a migration done like this keep to what was asked for? It may take less bandwidth, a shorter
@@ -136,8 +136,8 @@ json_t *migration_request(const struct migration_choice *c);
 /* The capability string of a host that accepts small read-only files with a disk copy. */
 #define MIGRATION_ACCEPTS_FILES "accepts:files"
 
-/* Since version 9.1, QEMU allocates the holes of a raw image that it copies, unless the disk has
- * discard='unmap' (QEMU's commit d05ae948). version is such as "9.1.0", or NULL. */
+/* Returns true for QEMU 9.1 and later, which allocates the holes of a copied raw image unless the
+ * disk has discard='unmap' (QEMU commit d05ae948). `version` is like "9.1.0", or NULL. */
 bool migration_qemu_fills_holes(const char *version);
 
 #endif

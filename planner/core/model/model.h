@@ -158,8 +158,8 @@ struct model_host {
     int64_t wake_seconds;
     msec last_wake_proof;
     msec woken_at;          /* when Skein last woke the host, unless that was a wake test */
-    int64_t wakes_24h;      /* such wake-ups within the last 24 hours */
-    const char *needed_for; /* what needs the host awake: "plan", "roll", "placement" or NULL */
+    int64_t wakes_24h;      /* number of wake-ups in the last 24 hours, without wake tests */
+    const char *needed_for; /* why the host must stay up: "plan", "roll", "placement", NULL */
 
     struct model_storage *storage;
     int n_storage;
@@ -191,7 +191,7 @@ struct model_need {
 /* A local file or device that a disk copy brings to the destination. */
 struct model_file {
     const char *disk, *path; /* "vda" */
-    const char *directory;   /* of path */
+    const char *directory;   /* the directory part of `path` */
     const char *pool;        /* the pool, if the VM refers to the file as a volume; or NULL */
     int64_t mib;
     enum tri read_only;   /* TRI_YES: the file is copied only if the destination lacks it */
@@ -229,7 +229,7 @@ struct model_vm {
     int64_t local_disks, largest_disk_mib; /* 0 unless the VM has several local disks */
     struct model_file *files;
     int n_files;
-    struct model_strings copy_refusals; /* "HOST CODE: MESSAGE"; the host "*" stands for all */
+    struct model_strings copy_refusals; /* "HOST CODE: MESSAGE"; HOST "*" means every host */
     struct model_strings networks;
     const char *machine, *cpu_model;
     struct model_strings cpu_features;
@@ -296,7 +296,7 @@ struct model_link {
 
 struct model_limits {
     int64_t total, inflow_per_host, outflow_per_host; /* migrations in one step */
-    int64_t drain_concurrency; /* a drain may raise these three limits to this value; 0: never */
+    int64_t drain_concurrency; /* a drain may raise the three limits above to this; 0: no */
     int64_t n_plus;
     int64_t moves_per_hour; /* that no one waits for; QUANTITY_UNKNOWN: see allowance.h */
     milli min_gain;         /* what moves must save for what they cost */
@@ -379,8 +379,7 @@ static inline bool vm_boots_afresh(const struct model_vm *vm)
 int64_t host_memory_for_vms_mib(const struct model_host *h);
 int64_t host_vcpus(const struct model_host *h);
 
-/* Milliwatts drawn at a load of used_cores, from its
- * curve; QUANTITY_UNKNOWN without one. */
+/* Milliwatts drawn at a load of used_cores, from its curve; QUANTITY_UNKNOWN without one. */
 milli host_watts_at(const struct model_host *h, milli used_cores);
 
 #endif

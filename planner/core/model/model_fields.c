@@ -332,7 +332,7 @@ int model_read_host(struct fields_ctx *c, const struct jnode *v, const struct wh
 
 /* ---- VMs ---- */
 
-/* The model_vm is the first member of the raw_vm that is read. */
+/* The offset of a VM field. This works for a raw_vm too, whose first member is the model_vm. */
 #define VM(f) offsetof(struct model_vm, f)
 #define VM_ROW(wanted, member, wire, type, group, key, ...)                                        \
     METRIC_IF(wanted, group)({#key, FIELD_##type, VM(member), NULL}, )

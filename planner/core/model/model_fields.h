@@ -26,7 +26,7 @@ struct raw_vm {
 struct raw_rule {
     struct model_rule rule;
     struct model_strings vm_names, host_names;
-    struct model_tags select, select_hosts; /* items is NULL if the member is absent */
+    struct model_tags select, select_hosts; /* .items is NULL if the rule has no such selector */
     bool has_select, has_select_hosts;      /* also if there is only a list of missing tags */
     struct model_strings without_tags, hosts_without_tags;
     struct model_tags apart_from;

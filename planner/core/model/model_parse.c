@@ -57,8 +57,7 @@ static int add_rule(struct parser *p, const struct jnode *v, const struct where 
 
 /* ---- the other members ---- */
 
-/* The readers of the top object receive the model. The context is the first member of the parser.
- */
+/* Returns the parser that contains this context as its first member. */
 static struct parser *parser_of(struct fields_ctx *c)
 {
     return (struct parser *)c;

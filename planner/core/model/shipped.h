@@ -24,7 +24,7 @@ const char *shipped_nearest(const char *name);
 /* Is there a shipped policy of this name with another source? Stored parameters are ignored. */
 bool shipped_differs(const char *name, const char *source, size_t len);
 
-/* Is this a version of night_consolidation before 0.4.0, which wakes all hosts every morning? */
-bool shipped_has_timed_wake(const char *name, const char *source, size_t len);
+/* Returns true for a night_consolidation older than 0.4.0, which wakes all hosts every morning. */
+bool shipped_is_old_night_policy(const char *name, const char *source, size_t len);
 
 #endif

@@ -95,7 +95,7 @@ int site_windows_parse(const char *text, struct site_windows *ret, struct err *e
 {
     *ret = (struct site_windows){0};
     while (text != NULL && *text != '\0') {
-        size_t len = window_text_length(text);
+        size_t len = window_first_item_length(text);
         _cleanup_(freep) char *item = text_trim(strndup(text, len));
         text += len + (text[len] != '\0');
         if (item[0] == '\0')
@@ -103,7 +103,7 @@ int site_windows_parse(const char *text, struct site_windows *ret, struct err *e
         if (ret->n == SITE_WINDOWS_MAX)
             return err_set(err, ERR_LIMIT, "a link can have at most %d time windows",
                            SITE_WINDOWS_MAX);
-        /* The command line has normalised a window with a zone, but an API client might not. */
+        /* Accept the window as given or normalised, because an API client may not normalise it. */
         _cleanup_(freep) char *normal = window_normalise(item);
         if (window_parse(item, &ret->items[ret->n], err) < 0 &&
             window_parse(normal, &ret->items[ret->n], err) < 0)

@@ -29,7 +29,7 @@ bool storage_unlocked_parse(const char *text)
     return text != NULL && strcasecmp(text, "allow") == 0;
 }
 
-const char *storage_local_name(enum storage_local rule)
+const char *storage_local_to_string(enum storage_local rule)
 {
     return local_names[rule];
 }
@@ -50,14 +50,14 @@ int storage_check_setting(const char *key, const char *text, struct err *err)
     return 0;
 }
 
-/* Rolling updates and host shutdowns also match, because their plans have the class "drain". */
+/* Returns true for a drain (also in a rolling update), a restore or urgent thermal relief. */
 static bool empties_or_refills_host(const struct storage_job *job)
 {
     return strcmp(job->class, "drain") == 0 || strcmp(job->class, "restore") == 0 ||
            (strcmp(job->class, "thermal") == 0 && job->is_urgent);
 }
 
-bool storage_local_allows(enum storage_local rule, const struct storage_job *job)
+bool storage_local_allows_copy(enum storage_local rule, const struct storage_job *job)
 {
     switch (rule) {
     case STORAGE_LOCAL_UNSET:

@@ -12,7 +12,7 @@ static char *key_of(const char *item)
     return text_trim(xasprintf("%.*s", (int)strcspn(item, ",="), item));
 }
 
-/* A comma ends a value only if it is followed by another KEY=VALUE or by the end of the list. */
+/* Returns the length of the list's first item. A comma ends it only before KEY= or at the end. */
 static size_t item_length(const char *list)
 {
     _cleanup_(freep) char *key = key_of(list);

@@ -10,7 +10,7 @@
  * keys and values. A value can contain commas, as in "home=hv1,hv2". */
 int tag_list_parse(const char *text, json_t *list, struct err *err);
 
-/* Adds the items to the object. Each item needs a value, and a key cannot have two values. */
+/* Parses KEY=VALUE items into the object. Refuses a missing value, or two values for one key. */
 int tag_list_parse_values(const char *text, json_t *tags, struct err *err);
 
 #endif

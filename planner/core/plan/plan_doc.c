@@ -86,10 +86,10 @@ static bool copies_file(const struct model *m, const struct planner_action *a,
     if (a->type == PLAN_COPY_STORAGE)
         return strcmp(file->disk, a->how.disks) == 0;
     return a->type == PLAN_MIGRATE && a->how.storage != MIGRATE_STORAGE_NONE &&
-           fit_files_would_send(&m->vms[a->vm], file, &m->hosts[a->to]);
+           fit_copy_would_send_file(&m->vms[a->vm], file, &m->hosts[a->to]);
 }
 
-/* The source keeps its files after a move between sites, or if the copy may overwrite a file. */
+/* Lists the files that the action copies, and whether the source deletes each one afterwards. */
 static void put_files(json_t *o, const struct model *m, const struct planner_action *a)
 {
     const struct model_vm *vm = &m->vms[a->vm];
@@ -274,7 +274,7 @@ static json_t *predicted_json(const struct model *m, const struct planner_result
         json_t *n_plus = json_object();
         bool skips_tied;
         int64_t kept = rule_changes_n_plus(m, r, &skips_tied);
-        if (skips_tied) { /* "kept" is about all VMs */
+        if (skips_tied) { /* "kept" must cover all VMs, including tied ones */
             put(n_plus, "kept_without_tied", json_integer(kept));
             kept = 0;
         }

@@ -35,7 +35,7 @@ void plan_id(const char digest[HASH_HEX_SIZE], char ret[PLAN_ID_SIZE]);
  * a new reference; body is borrowed. */
 int plan_doc_new(json_t *body, json_t **ret, struct err *err);
 
-/* A plan read back: enough for those who carry it out. Strings are within the document. */
+/* Returns the name that plan documents use for this action type. */
 const char *plan_action_type_name(enum plan_action_type t);
 
 struct plan_action {

@@ -17,11 +17,11 @@
 /* A link nobody stated: gigabit, the least that is sold. */
 #define UNKNOWN_LINK_MBPS 1000
 #define DEFAULT_DOWNTIME_MS 500
-/* QEMU counts data as sent that still waits in a socket or a queue, and the paused VM waits for it.
+/* Data that QEMU counts as sent but that still waits in socket buffers, which adds to downtime.
  * Measured with one to eight migrations on links of 50 and 200 Mbit/s. */
 #define QUEUED_KIB 1024
 #define MAX_ROUNDS 30
-#define HARDLY_CONVERGES_COPIES 3 /* times the memory; an idle VM sends it about once */
+#define HARDLY_CONVERGES_COPIES 3 /* data sent as a multiple of memory; 1 for an idle VM */
 /* From here one connection does not fill the link (QEMU copies about 1 GiB/s in one thread). */
 #define PARALLEL_FROM_MIB_S 1200
 
@@ -32,9 +32,9 @@
 #define ZSTD_CORE_MIB_S 200
 #define ZSTD_HIGHER_LEVEL_CORE_MIB_S 60
 #define ZSTD_DECOMPRESSION_SPEEDUP 3
-/* The kernel gives QEMU's threads a share of the CPUs even on a host without idle cores. */
+/* The minimum CPU assumed for compression, which QEMU's threads get even on a fully busy host. */
 #define SPARE_MILLICORES_LEAST 500
-#define MIGRATION_MILLICORES_LEAST 250 /* that share, for each of many migrations */
+#define MIGRATION_MILLICORES_LEAST 250 /* minimum CPU for each of many migrations */
 
 static bool states_link(const struct model_host *h)
 {
@@ -56,7 +56,7 @@ static int64_t link_kib_s(const struct model_host *h)
     return sat_mul(stated_mbps(h), 1000000 / 8 * LINK_EFFICIENCY_PCT / 100) / 1024;
 }
 
-/* A measured rate already excludes TLS and framing overhead. It replaces an assumed link speed. */
+/* Returns the host's measured migration rate, capped by any known link speed, or that speed. */
 static int64_t measured_kib_s(const struct model_host *h, int64_t measured_mbps)
 {
     if (measured_mbps == QUANTITY_UNKNOWN || measured_mbps == 0)
@@ -244,16 +244,16 @@ static uint32_t lower(uint32_t a, uint32_t b)
     return a == 0 || b == 0 ? MAX(a, b) : MIN(a, b);
 }
 
-/* libvirt offers zstd since 9.4. With zstd, QEMU 9 does not send a packet that has only zero pages,
- * which corrupts the memory (fixed by QEMU's commit cdc3970f8597). */
+/* Returns true for libvirt 9.4 or later, unless the host has QEMU 9. With zstd, QEMU 9 omits
+ * packets that have only zero pages, which corrupts guest memory (fixed in commit cdc3970f8597). */
 static bool host_supports_zstd(const struct model_host *h)
 {
     return h->libvirt != NULL && strverscmp(h->libvirt, "9.4") >= 0 && h->qemu != NULL &&
            !starts_with(h->qemu, "9.");
 }
 
-/* Detects VMs that may still run on QEMU 9 after a host upgrade. Older machine types send zero
- * pages differently (hw_compat_8_2), and QEMU 9 cannot run newer machine types. */
+/* Returns true if the VM has a QEMU 9 machine type, and so may still run on QEMU 9 after a host
+ * upgrade. Older machine types avoid the zstd bug, as they send zero pages differently. */
 static bool has_machine_of_qemu_9(const struct model_vm *vm)
 {
     static const char *const marks[] = {"-9.", "-rhel9.6", "-rhel10.0", "-oracular", "-plucky"};
@@ -353,7 +353,7 @@ static int64_t zstd_kib_s(struct route r, const struct migration_choice *how)
     return MAX(cores * mib_s * 1024 / 1000, (int64_t)1024);
 }
 
-/* The share of raw_mib that crosses the link, in thousandths. */
+/* Returns the compressed size as a fraction of raw_mib, in thousandths. */
 static int64_t zstd_ratio(const struct model_vm *vm, int64_t raw_mib, uint32_t level)
 {
     int64_t ratio = ZSTD_RATIO;
@@ -408,7 +408,7 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
     estimate(vm, r, kib_s, how, ret);
 }
 
-void predict_on_shared_link(const struct model *m, int64_t sharing, struct planner_action *a)
+void predict_move_on_shared_link(const struct model *m, int64_t sharing, struct planner_action *a)
 {
     const struct route r = route_of(m, a->from, a->to, sharing, sharing);
     estimate(&m->vms[a->vm], r, capped(share_kib_s(r), &a->how), &a->how, &a->estimate);
@@ -450,8 +450,8 @@ void predict_again(const struct model *m, const struct planner_action *step, int
     estimate(&m->vms[a->vm], r, capped(share_kib_s(r), &a->how), &a->how, &a->estimate);
 }
 
-/* A rolling step lasts until its busiest source has sent everything, or until all migrations have
- * passed through the step's concurrency slots, whichever is later. */
+/* Returns the duration of a step whose migrations queue for slots. Either the busiest source or the
+ * number of slots is the bottleneck. */
 static int64_t rolling_ms(const struct model *m, const struct planner_action *step, int n)
 {
     _cleanup_(freep) int64_t *sending = xcalloc((size_t)m->n_hosts + 1, sizeof *sending);

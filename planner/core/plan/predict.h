@@ -16,21 +16,20 @@ void predict_move(const struct model *m, int vm, int from, int to, bool copy_sto
                   int64_t out_count, int64_t in_count, struct migration_choice *ret_how,
                   struct planner_estimate *ret);
 
-/* Updates the estimate of a migration whose settings have changed. a is one of the step's n
- * actions, or a copy of one. */
+/* Updates the estimate of migration a, one of the step's n actions or a copy, after a change. */
 void predict_again(const struct model *m, const struct planner_action *step, int n,
                    struct planner_action *a);
 
-/* The same, assuming that `sharing` migrations use each of its links. */
-void predict_on_shared_link(const struct model *m, int64_t sharing, struct planner_action *a);
+/* Like predict_again(), but assumes that `sharing` migrations use each of the action's links. */
+void predict_move_on_shared_link(const struct model *m, int64_t sharing, struct planner_action *a);
 
 bool predict_supports_zstd(const struct model *m, const struct model_vm *vm, int from, int to);
-bool predict_has_migration_tag(const struct model_vm *vm); /* in its tag (model/way.h) */
+bool predict_has_migration_tag(const struct model_vm *vm); /* see model/way.h */
 /* Returns false if the action's bandwidth limit comes only from an assumed link speed. */
 bool predict_knows_link_speed(const struct model *m, const struct planner_action *a);
 
-/* Returns the duration of a step of n > 0 migrations. In a rolling step, and on a link with a
- * bandwidth budget, not all of them run at once. */
+/* Returns the duration of a step of n > 0 migrations, allowing for migrations that have to queue
+ * for a concurrency slot or for a link's bandwidth budget. */
 int64_t predict_step_ms(const struct model *m, const struct planner_action *step, int n);
 
 /* Returns true if the migration ends within its downtime limit and without throttling the guest,

@@ -11,8 +11,8 @@
  */
 json_t *rule_changes_json(const struct model *m, const struct planner_result *r);
 
-/* r->n_plus_kept, or less if must rules prevent a restart for which there is capacity.
- * *ret_skips_tied is set if that reserve leaves out tied VMs (survive.h). */
+/* Returns r->n_plus_kept, or less if must rules prevent a restart for which there is capacity. Sets
+ * *ret_skips_tied if that reserve excludes tied VMs (survive.h). */
 int64_t rule_changes_n_plus(const struct model *m, const struct planner_result *r,
                             bool *ret_skips_tied);
 

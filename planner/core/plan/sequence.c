@@ -70,14 +70,14 @@ static bool at_target(const struct worker *w, int b)
 
 static void fill_step(struct worker *w)
 {
-    int64_t most = w->limits->total, concurrency = tuning_max_concurrency(w->l->p);
+    int64_t most = w->limits->total, concurrency = tuning_get_max_concurrency(w->l->p);
     if (concurrency > 0)
         most = MAX(most, (int64_t)TUNING_STEP_MAX);
     for (int i = 0; i < w->n_pending && w->step.total - w->step.turns < most; i++) {
         int b = w->pending[i], to = w->target[block_members(w->l, b)[0]];
         if (step_can_go(&w->step, b, to))
             add_block(w, b, to, false);
-        else /* a more urgent block must not wait for a long step */
+        else /* do not let the step grow, which would delay a more urgent group of moves */
             most = MAX(w->limits->total, concurrency);
     }
 }

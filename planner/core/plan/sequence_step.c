@@ -77,14 +77,14 @@ static bool within_limits(const struct step *t, int from, int to)
            t->outflow[from] < k->outflow_per_host;
 }
 
-/* A step has as few slots as its busiest VM allows. Only a small step mixes busy and quiet VMs,
- * because a second step would cost more time there than the missing slots. */
+/* Returns true if the move may join a queued step. The busiest VM limits a step's concurrency, so
+ * busy and quiet VMs are mixed only in a small step, where a second step would take longer. */
 static bool may_roll(const struct step *t, struct step_move m)
 {
-    int64_t slots = tuning_rolling_slots(t->l->p, m.vm, m.from, m.to);
+    int64_t slots = tuning_count_slots(t->l->p, m.vm, m.from, m.to);
     for (size_t i = 0; t->n_moves >= TUNING_MIXED_STEP_MAX && i < TUNING_MIXED_STEP_MAX; i++) {
         const struct step_move *other = &t->moves[i];
-        if (tuning_rolling_slots(t->l->p, other->vm, other->from, other->to) != slots)
+        if (tuning_count_slots(t->l->p, other->vm, other->from, other->to) != slots)
             return false;
     }
     return slots > 0;
@@ -101,11 +101,11 @@ static bool may_share(const struct step *t, struct step_move m, int from, int to
            tuning_may_share_link(t->l->p, m.vm, m.from, m.to, MAX(out, in));
 }
 
-/* Without configured limits, a drain's predictions decide which migrations share a step. */
+/* Returns true if block b may join the step, by the configured limits or else by predictions. */
 static bool allows_one_more(const struct step *t, int b, int from, int to)
 {
     int size = block_size(t->l, b);
-    if (tuning_max_concurrency(t->l->p) == 0 || t->n_moves == 0)
+    if (tuning_get_max_concurrency(t->l->p) == 0 || t->n_moves == 0)
         return within_limits(t, from, to);
     if (t->is_rolling && t->n_moves >= TUNING_STEP_MAX)
         return false;
@@ -293,7 +293,7 @@ static int64_t move_ms(const struct step *t, int vm, int from, int to, int out, 
 {
     struct migration_choice p;
     struct planner_estimate e;
-    bool copies = copy_rule_allows(t->l->p, vm);
+    bool copies = copy_rule_allows_disk_copy(t->l->p, vm);
     predict_move(t->l->m, vm, from, to, copies, out, in, &p, &e);
     return e.ms;
 }

@@ -5,18 +5,18 @@
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
-/* Longer migrations gain nothing from a higher concurrency, and each would have less bandwidth. */
+/* A drain raises its concurrency only if its migrations take at most this long on average. */
 #define SHORT_MIGRATION_MS 60000
 /* With two slots, one migration copies while the next one is prepared. */
 #define FEWEST_SLOTS 2
-/* One migration may not fill a link, so more slots win up to this share of the shortest time. */
+/* A higher concurrency is preferred if it takes at most this percentage of the shortest time. */
 #define MORE_SLOTS_PERCENT 110
 /* A link that is neither configured nor measured may be this many times slower than assumed. */
 #define GUESSED_LINK_MARGIN 5
 /* A setting that costs CPU time must cut the predicted duration to at most this percentage. */
 #define WORTHWHILE_PERCENT 97
-#define CLEARLY_FASTER_PERCENT 60 /* the same, for a source that is too hot or too busy */
-/* A host's CPU usage includes only its VMs, so a higher zstd level needs a wide margin. */
+#define CLEARLY_FASTER_PERCENT 60 /* like WORTHWHILE_PERCENT, for a hot or overloaded source */
+/* Idle CPU needed for a higher zstd level. Generous, as a host's CPU usage counts only its VMs. */
 #define HIGHER_LEVEL_IDLE_MILLICORES 4000
 /* xbzrle helps only if pages are resent, and if its single thread can keep up with the link. */
 #define XBZRLE_FROM_PERCENT 150 /* predicted transfer, as a percentage of the VM's memory */
@@ -24,13 +24,13 @@
 
 /* ---- concurrency ---- */
 
-/* A drain that waits for approval is planned again as a list of moves, with the same settings. */
+/* Returns true for a drain, including a waiting drain that is planned again as a list of moves. */
 static bool is_drain(const struct planner_problem *p)
 {
     return p->mode == PLANNER_DRAIN || (p->mode == PLANNER_MOVES && text_is(p->job_class, "drain"));
 }
 
-int64_t tuning_max_concurrency(const struct planner_problem *p)
+int64_t tuning_get_max_concurrency(const struct planner_problem *p)
 {
     if (!is_drain(p) || p->deadline_ms != 0)
         return 0;
@@ -43,18 +43,18 @@ static struct planner_action predict_sharing(const struct planner_problem *p, in
 {
     const struct model *m = p->model;
     struct planner_action plain = {.vm = vm, .from = from, .to = to};
-    predict_move(m, vm, from, to, copy_rule_allows(p, vm), sharing, sharing, &plain.how,
+    predict_move(m, vm, from, to, copy_rule_allows_disk_copy(p, vm), sharing, sharing, &plain.how,
                  &plain.estimate);
     plain.how.mode = MIGRATE_PRECOPY; /* never switch to post-copy because of link sharing */
     if (!predict_supports_zstd(m, &m->vms[vm], from, to) || predict_has_migration_tag(&m->vms[vm]))
         return plain;
     struct planner_action compressed = plain;
     compressed.how.zstd_level = 1;
-    predict_on_shared_link(m, sharing, &compressed);
+    predict_move_on_shared_link(m, sharing, &compressed);
     return compressed.estimate.ms < plain.estimate.ms ? compressed : plain;
 }
 
-/* If convergence cannot be predicted, only the fixed limits determine the concurrency. */
+/* Returns true if convergence can be predicted: same site, no manager, and a known dirty rate. */
 static bool is_predictable(const struct model *m, int vm, int from, int to)
 {
     return m->hosts[from].site == m->hosts[to].site && !m->vms[vm].carried &&
@@ -89,10 +89,10 @@ static bool is_only_source(const struct planner_problem *p, int host)
 }
 
 /* The slots count for the whole cluster, so a drain of several hosts needs limits.total of them. */
-int64_t tuning_rolling_slots(const struct planner_problem *p, int vm, int from, int to)
+int64_t tuning_count_slots(const struct planner_problem *p, int vm, int from, int to)
 {
     int64_t total = p->model->limits.total;
-    if (total > tuning_max_concurrency(p) || total <= FEWEST_SLOTS ||
+    if (total > tuning_get_max_concurrency(p) || total <= FEWEST_SLOTS ||
         !is_predictable(p->model, vm, from, to))
         return 0;
     if (converges_among(p, vm, from, to, total))
@@ -102,7 +102,7 @@ int64_t tuning_rolling_slots(const struct planner_problem *p, int vm, int from, 
     return 0;
 }
 
-/* All migrations must converge. More slots than limits.total are only for short migrations. */
+/* Returns true if all migrations converge with this many slots, and are short enough for them. */
 static bool allows_slots(const struct planner_problem *p, const struct planner_action *step, int n,
                          int64_t slots)
 {
@@ -138,7 +138,7 @@ static void choose_zstd(const struct planner_problem *p, const struct planner_ac
 {
     static const uint32_t levels[] = {1, 3}, connections[] = {0, 2, 4, 8};
     bool is_relief = p->mode == PLANNER_RELIEVE;
-    /* A higher level saves little data, and doubles the time if the CPU is scarcer than assumed. */
+    /* Try a higher zstd level only with idle CPUs: it saves little data and can double the time. */
     bool spares_cpu = is_relief || !has_idle_cores(&p->model->hosts[a->from]);
     struct planner_action best = *a, tried = *a;
     for (size_t i = 0; i < (spares_cpu ? 1 : ARRAY_SIZE(levels)); i++)
@@ -172,14 +172,14 @@ static void choose_compression(const struct planner_problem *p, const struct pla
         a->how.xbzrle = resends_pages(m, a);
 }
 
-/* ---- a step ---- */
+/* ---- the parameters of a whole step ---- */
 
 /* Completes the settings for this number of slots, and returns the step's predicted duration. */
 static int64_t complete_step(const struct planner_problem *p, struct planner_action *step, int n,
                              int64_t slots)
 {
     const struct model *m = p->model;
-    bool is_automatic = tuning_max_concurrency(p) > 0;
+    bool is_automatic = tuning_get_max_concurrency(p) > 0;
     for (struct planner_action *a = step; a < step + n; a++) {
         a->how.concurrent = (uint32_t)slots;
         /* Do not cap a drain's bandwidth at a link speed that is only assumed. */
@@ -193,12 +193,12 @@ static int64_t complete_step(const struct planner_problem *p, struct planner_act
     return slots > 0 ? predict_step_ms(m, step, n) : 0;
 }
 
-/* More slots hide the time between migrations, but a VM that gets less bandwidth sends more of its
- * pages again. */
+/* Chooses the step's concurrency. More slots hide the gaps between migrations, but a VM that gets
+ * less bandwidth has to resend more pages. */
 static int64_t choose_slots(const struct planner_problem *p, const struct planner_action *step,
                             int n)
 {
-    const int64_t choices[] = {FEWEST_SLOTS, p->model->limits.total, tuning_max_concurrency(p)};
+    const int64_t choices[] = {FEWEST_SLOTS, p->model->limits.total, tuning_get_max_concurrency(p)};
     int64_t chosen = FEWEST_SLOTS, shortest_ms = INT64_MAX;
     for (size_t i = 0; i < ARRAY_SIZE(choices); i++) {
         if (choices[i] > FEWEST_SLOTS && !allows_slots(p, step, n, choices[i]))

@@ -197,8 +197,8 @@ static void find_needs(struct job *j, int *asked)
     }
 }
 
-/* Sets the value of emptying each host. Without a weight per watt, the value grows with the host's
- * idle power above that of the most efficient host. An empty host counts as the least efficient. */
+/* Computes the benefit of emptying each host. Unless the policy sets a weight per watt, the benefit
+ * grows with the host's idle power relative to the most efficient host. */
 static void find_worths(struct job *j)
 {
     const struct lower *l = j->l;

@@ -1,6 +1,5 @@
 /* strides.h - the smallest safe steps from where a state stands: one unit moves, or a few that a
- * must rule ties to one another. Pure; internal
- * to refine/. */
+ * must rule ties to one another. Pure; internal to refine/. */
 #ifndef SKEIN_PLANNER_CORE_REFINE_STRIDES_H
 #define SKEIN_PLANNER_CORE_REFINE_STRIDES_H
 

@@ -217,9 +217,8 @@ static bool is_valid(const struct annealer *x)
     return true;
 }
 
-/* Can the moves be made one after another, without a stop on a third host? They are undone and
- * made again, each as soon as its destination has room. The sequencer checks the rules of joined
- * VMs. */
+/* Can the moves be made one after another, without a stop on a third host? They are undone and made
+ * again, each as soon as its destination has room. The sequencer checks the rules of joined VMs. */
 static bool has_order(struct annealer *x)
 {
     struct state *s = x->s;

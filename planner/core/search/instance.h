@@ -109,7 +109,7 @@ struct instance {
     void *pair_ctx;
 };
 
-/* The VM's demand and the host's capacity, indexed by resource. */
+/* These functions return the VM's demand and the host's capacity, indexed by resource. */
 static inline int64_t *inst_demand(const struct instance *in, int vm)
 {
     return &in->demand[(size_t)vm * (size_t)in->n_resources];

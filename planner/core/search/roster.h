@@ -32,7 +32,7 @@ static inline void roster_done(struct roster *r)
     free(r->next);
 }
 
-/* Updates the lists alone, for a move that the caller makes in the state. */
+/* Moves the VM between the per-host lists only. The caller updates the search state. */
 static inline void roster_relink(struct roster *r, int vm, int from, int host)
 {
     int *at = &r->first[from];

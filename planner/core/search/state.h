@@ -79,8 +79,8 @@ int64_t state_cost_delta(struct state *s, int vm, int host);
 /* The change of soft rules' cost alone. */
 int64_t state_soft_delta(const struct state *s, int vm, int host);
 
-/* For swapping two VMs: whether each fits once the other has left, and the change in cost without
- * soft rules. If a set contains both VMs, check the rules by actually making the moves. */
+/* These functions test a swap of two VMs: whether each fits once the other has left, and the change
+ * in cost without soft rules. If a rule covers both VMs, make the moves to check it. */
 bool state_swap_fits(const struct state *s, int v, int w);
 int64_t state_swap_delta(struct state *s, int v, int w);
 
@@ -121,13 +121,13 @@ void state_assign(struct state *s, const int *at);
 
 /* ---- looked at for every move: inline ---- */
 
-/* The use of the host's VMs, indexed by resource. */
+/* Returns the total usage of the host's VMs, indexed by resource. */
 static inline const int64_t *state_use(const struct state *s, int host)
 {
     return &s->use[(size_t)host * (size_t)s->in->n_resources];
 }
 
-/* The host's capacity that is neither used nor held. It is negative if the host is overfull. */
+/* Returns the host's capacity that is neither used nor reserved; negative if it is overfull. */
 static inline int64_t state_room(const struct state *s, int host, int resource)
 {
     size_t at = (size_t)host * (size_t)s->in->n_resources + (size_t)resource;

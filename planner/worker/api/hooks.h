@@ -79,11 +79,11 @@ int hook_objective(struct hooks *k, struct objective *o, struct err *err);
 
 enum numbers_of { OF_HOSTS, OF_VMS };
 
-/* One number a host or VM from a function of the objective, in thousandths; QUANTITY_UNKNOWN for
- * nil. want[] may be NULL: all. Does nothing if ref is LUA_NOREF. The caller frees *ret, also after
- * a failure. */
-int hook_numbers(struct hooks *k, int ref, enum numbers_of of, const bool *want, int64_t **ret,
-                 struct err *err);
+/* Calls a function of the objective for each host or VM in want[] (NULL: all). *ret has the results
+ * in thousandths, with QUANTITY_UNKNOWN for nil. Does nothing if ref is LUA_NOREF. The caller frees
+ * *ret, even after a failure. */
+int hook_call_for_each(struct hooks *k, int ref, enum numbers_of of, const bool *want,
+                       int64_t **ret, struct err *err);
 
 /* objective.exclude, for each host: ret has n_hosts elements. */
 int hook_exclude(struct hooks *k, int ref, struct planner_verdict *ret, struct err *err);

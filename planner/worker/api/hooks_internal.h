@@ -11,7 +11,7 @@ struct call {
     int view, vm, host, ref;
     bool *marks; /* sources, candidates */
     const bool *want;
-    bool of_vms; /* want and numbers are indexed by VM, not by host */
+    bool of_vms; /* `want` and `numbers` are indexed by VM, not by host */
     int64_t *numbers;
     struct objective *objective;
     const struct planner_result *result;

@@ -386,7 +386,7 @@ void l_add_method(struct api *a, const char *name, lua_CFunction f)
     lua_setfield(a->L, -2, name);
 }
 
-/* Push the object from the cache table of that reference, where it is kept once it was made. */
+/* Pushes the Lua table for an object. The table is created once, and cached in the table `ref`. */
 static void l_push_object(struct api *a, int ref, struct object o)
 {
     lua_State *L = a->L;

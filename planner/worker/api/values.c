@@ -5,7 +5,7 @@
 
 #include "proto/base/texts.h"
 
-/* ---- setting fields of the table on top: an unknown value is nil */
+/* ---- setters for the table on top of the Lua stack; an unknown value becomes nil ---- */
 
 void l_put_milli(lua_State *L, const char *key, milli v)
 {

@@ -7,7 +7,7 @@
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/json_read.h"
 
-#define RULES_NAMED 3 /* in a plan's reason */
+#define RULES_NAMED 3 /* maximum number of rules named in a plan's reason */
 
 /* These pairs, as far as their VMs stay and nothing is said of them yet. */
 static void add_refused(struct evaluation *e, const struct pair *pairs, size_t n)
@@ -171,7 +171,7 @@ void evaluation_add_reasons(struct evaluation *e)
     explain_nothing(e);
 }
 
-/* The policy's reason cannot name the violated rules, because only the planner finds them. */
+/* Adds the names of the repaired rules to the plan's reason, as only the planner knows them. */
 static void name_repaired_rules(json_t *body)
 {
     _cleanup_(buf_done) struct buf names = {0};

@@ -98,7 +98,7 @@ int evaluation_sandbox(const struct worker_request *req, struct sandbox_clock *c
 
 /* Adds the policy's refusals and explanations to the result of a finished evaluation. */
 void evaluation_add_reasons(struct evaluation *e);
-/* The same, and returns the plan's body; a new reference. */
+/* Calls evaluation_add_reasons(), and returns the plan's body as a new reference. */
 int evaluation_body(struct evaluation *e, json_t **ret, struct err *err);
 
 /* What people should know of its snapshot and its scores: [text]; a new reference. */
@@ -110,10 +110,10 @@ json_t *evaluation_warnings(const struct evaluation *e);
 #define EVALUATION_PAIRS_MAX 20000
 json_t *evaluation_pairs(struct evaluation *e, int vm, int host);
 
-/* A new reference to the text as sandbox_clean_text() leaves it. */
+/* Returns a new JSON string with the text, sanitised by sandbox_clean_text(). */
 json_t *clean_json(const char *text);
 
-/* A new reference to {"error": {"code", "message"}}. */
+/* Returns the error as a new JSON object {"error": {"code", "message"}}. */
 json_t *error_answer(const struct err *err);
 
 #endif

@@ -21,8 +21,8 @@ bool evaluation_objective_refuses(struct evaluation *e, int vm, int host,
 void evaluation_place(struct evaluation *e, int vm, int host);
 void evaluation_show(struct evaluation *e, const int *at);
 
-/* fit_compatible() with the disk copies that the policy may plan. */
-bool evaluation_is_compatible(const struct evaluation *e, int vm, int host);
+/* Returns true if the VM is compatible with the host, given the policy's allowed disk copies. */
+bool evaluation_host_suits_vm(const struct evaluation *e, int vm, int host);
 /* What the core is asked, as the policy's objective has it. */
 void evaluation_problem(struct evaluation *e, struct planner_problem *p);
 /* Search, ask the policy about what came of it, forbid what it refuses, and search again, until
@@ -42,17 +42,17 @@ int evaluation_propose_nothing(struct evaluation *e, const char *reason, struct 
 /* An error when the policy's time is over. */
 int evaluation_fail_if_spent(const struct evaluation *e, struct err *err);
 
-/* Wakes the hosts that the policy's job or the N+k reserve needs, even if the policy was not
- * triggered. The wake plan replaces a consolidation plan, but not the migrations of a drain. */
+/* Plans to wake the hosts that a placement, a rolling update or the N+k reserve needs, even if the
+ * policy did not trigger. This replaces a consolidation plan, but not a drain's migrations. */
 int evaluation_wake_hosts(struct evaluation *e, struct err *err);
 
 /* Sets e->result for an objective with `stop` or `start`. A VM that is already in the requested
  * state is skipped without a refusal. */
 int evaluation_plan_vm_power(struct evaluation *e, struct err *err);
 
-/* A waiting plan's moves, from the snapshot's decision_state: {"waiting": [{"policy": NAME,
- * "moves": [{"vm": UUID, "to": HOST}]}]}. How many; 0 where one of them is not possible any more.
- * *ret is to be freed. */
+/* Reads the moves of the policy's waiting plan from the snapshot's decision_state: {"waiting":
+ * [{"policy": NAME, "moves": [{"vm": UUID, "to": HOST}]}]}. Returns their number, or 0 if any of
+ * them is no longer possible. The caller frees *ret. */
 int waiting_moves(const struct evaluation *e, struct planner_move **ret);
 
 /* By the measure of the goal, does the old result do no worse than the new? */

@@ -18,8 +18,8 @@
  * about a third of what Lua can do. Guards count as this many instructions for each pair. */
 #define INSTRUCTIONS_PER_MS 12000
 #define GUARD_INSTRUCTIONS 64
-/* The time of these calls does not count against Lua's limit, because CPU time varies with the
- * machine and its load. As a last resort, the calls end after this multiple of the limit. */
+/* Hook calls during the search do not count against the Lua CPU limit, because their time varies
+ * with the machine's load. As a safeguard, they are stopped after this multiple of the limit. */
 #define SEARCH_LUA_FACTOR 10
 /* Finding the cause of a refusal looks at every VM and undoes every move. */
 #define CAUSE_WORK_PER_MOVE 500
@@ -102,7 +102,7 @@ static bool has_budget(struct evaluation *e)
 
 static void ask_as_shown(struct evaluation *e, int vm, int host, struct planner_verdict *ret)
 {
-    int64_t before = sandbox_used_ns(e->sandbox);
+    int64_t before = sandbox_get_cpu_time_ns(e->sandbox);
     sandbox_count(e->sandbox, true);
     hook_judge(&e->hooks, API_SNAPSHOT, vm, host, JUDGE_SCORE, ret);
     sandbox_count(e->sandbox, false);
@@ -184,7 +184,7 @@ static bool comfort_gives_way_first(const struct evaluation *e)
     return all;
 }
 
-bool evaluation_is_compatible(const struct evaluation *e, int vm, int host)
+bool evaluation_host_suits_vm(const struct evaluation *e, int vm, int host)
 {
     const struct planner_problem p = {.model = e->model,
                                       .mode = e->objective.goal,
@@ -401,7 +401,7 @@ static int accepts_states(struct evaluation *e, struct err *err)
     return refused < 0 ? refused : refused == 0;
 }
 
-/* A waiting plan lists only its moves, so the search explains why the other VMs stay. */
+/* Copies a new search's refusals into the kept plan, for the VMs that the plan does not move. */
 static void take_refusals(const struct model *m, struct planner_result *kept,
                           struct planner_result *found)
 {
@@ -485,7 +485,7 @@ static int moves_left(const struct evaluation *e, struct planner_move *ret)
     return n;
 }
 
-/* One round: searches, and asks the policy about the result. Returns 1 if the policy accepts it. */
+/* Runs one search, and asks the policy about the result. Returns 1 if the policy accepts it. */
 static int search_once(struct evaluation *e, const struct planner_problem *p, struct err *err)
 {
     int rc = run_search(e, p, err);

@@ -32,7 +32,7 @@ enum worker_task {
     WORKER_TEST,     /* run its tests; the snapshot is {NAME: snapshot} of fixtures */
     WORKER_VALIDATE, /* does the policy still allow these moves? See handlers.h */
     WORKER_PLACE,    /* choose hosts for VMs; see handlers.h */
-    WORKER_REQUEST,  /* any planning request (plan/planning.h); WORKER_PLAN is the kind "policy" */
+    WORKER_REQUEST,  /* any planning request (plan/planning.h), not only a policy's plan */
 };
 
 struct fork_server;

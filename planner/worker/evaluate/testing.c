@@ -271,7 +271,7 @@ static int l_run(lua_State *L)
 static int l_fixture(lua_State *L)
 {
     struct testing *t = testing_of(L);
-    l_push_json(L, t, json_object_get(t->fixtures, luaL_checkstring(L, 1))); /* or nil */
+    l_push_json(L, t, json_object_get(t->fixtures, luaL_checkstring(L, 1))); /* nil if unknown */
     return 1;
 }
 

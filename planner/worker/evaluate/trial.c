@@ -1,6 +1,6 @@
-/* trial.c - each hook of a policy asked once about a small fleet of which everything is known, so
- * that `check` finds what only shows when a hook runs: fields that do not exist, answers of a wrong
- * type. */
+/* trial.c - calls each hook of a policy once on a small test fleet with complete data, so that
+ * skein policy check finds errors that appear only at run time, such as unknown fields and results
+ * of the wrong type. */
 #include "planner/worker/evaluate/handlers.h"
 
 #include "planner/core/planner.h"

@@ -1,5 +1,5 @@
-/* validate.c - does a policy still allow the migrations that it planned earlier?
- * The policy's trigger may be false by now: that alone refuses nothing. */
+/* validate.c - checks whether a policy still allows the migrations that it planned earlier. A
+ * trigger that has become false does not by itself refuse a migration. */
 #include "planner/worker/evaluate/handlers.h"
 
 #include <stdio.h>

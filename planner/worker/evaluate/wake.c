@@ -1,10 +1,10 @@
-/* evaluate/wake.c - a policy's plan that wakes hosts for a placement or a rolling update. */
+/* evaluate/wake.c - makes a policy's plan to wake hosts for a placement or a rolling update. */
 #include "planner/core/wake.h"
 #include "planner/core/planner.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/base/texts.h"
 
-/* Returns the needed_for value of the hosts that this policy wakes, or NULL. */
+/* Returns what this policy wakes hosts for ("placement" or "roll"), or NULL if it wakes none. */
 static const char *job_served(const struct policy *p)
 {
     if (p->goal == PLANNER_CONSOLIDATE)

@@ -1,11 +1,11 @@
-/* drain.c - the plan of the drain policy for hosts that are not draining yet. */
+/* drain.c - previews the drain policy's plan for hosts that are not draining yet. */
 #include "planner/core/plan/applied.h"
 #include "planner/core/round.h"
 #include "planner/worker/plan/planning_priv.h"
 
-/* ---- the assumed changes ---- */
+/* ---- simulating the drain command ---- */
 
-/* NULL if the VM has no fallback of its own. */
+/* Returns the fallback that the request sets for this specific VM, or NULL. */
 static const char *own_fallback(const struct plan_request *request, const struct model_vm *vm)
 {
     return text_at(json_find(request->fallbacks, "uuid", vm->id), "fallback");
@@ -31,11 +31,11 @@ static int assume_draining(struct model *m, const struct plan_request *request, 
         m->limits.drain_concurrency = MIN(m->limits.drain_concurrency, request->concurrency);
     }
     if (request->waiting != NULL)
-        round_add_preference(m, request);
+        round_prefer_updated_hosts(m, request);
     return 0;
 }
 
-int drain_evaluate(const struct planning *p, struct drain *ret, struct err *err)
+int drain_evaluate_policy(const struct planning *p, struct drain *ret, struct err *err)
 {
     ret->model = planning_copy_model(p->model);
     if (assume_draining(ret->model, p->request, err) < 0)
@@ -76,7 +76,7 @@ static const struct planner_action *action_of(const struct planner_result *r, in
     return FIND_BY_VALUE(r->actions, r->n_actions, vm, vm);
 }
 
-/* A drain does not stop a VM because of a temporary obstacle. */
+/* Returns the fallback that applies to a VM that cannot migrate, which by default is "wait". */
 static const char *fallback_taken(const struct plan_request *request, const struct model_vm *vm,
                                   bool is_stopped)
 {
@@ -116,7 +116,7 @@ json_t *drain_list_blocked_vms(const struct plan_request *request, const struct 
     for (int v = 0; v < m->n_vms; v++) {
         const struct model_vm *vm = &m->vms[v];
         if (vm->host == MODEL_NONE || vm->in_flight || !vm_takes_resources(vm) ||
-            !json_has_text(request->hosts, m->hosts[vm->host].name))
+            !json_list_contains(request->hosts, m->hosts[vm->host].name))
             continue;
         const struct planner_action *action = action_of(d->e.result, v);
         if (action == NULL || action->type != PLAN_MIGRATE)
@@ -130,7 +130,7 @@ static const char *host_name(const struct model *m, int host)
     return host != MODEL_NONE ? m->hosts[host].name : NULL;
 }
 
-/* The VMs that are already migrating from or to these hosts. */
+/* Lists the VMs that are already migrating from or to these hosts. */
 static json_t *moving_json(const struct model *m, const json_t *hosts)
 {
     json_t *list = json_array();
@@ -138,8 +138,8 @@ static json_t *moving_json(const struct model *m, const json_t *hosts)
         if (!vm->in_flight)
             continue;
         const char *from = host_name(m, vm->host), *to = host_name(m, vm->in_flight_to);
-        bool arrives = json_has_text(hosts, to);
-        if (arrives || json_has_text(hosts, from))
+        bool arrives = json_list_contains(hosts, to);
+        if (arrives || json_list_contains(hosts, from))
             json_array_append_new(list, json_pack("{s:s, s:s?, s:s?, s:b}", "vm", vm_label(vm),
                                                   "from", from, "to", to, "arrives", arrives));
     }
@@ -168,7 +168,7 @@ json_t *drain_list_woken_hosts(const struct drain *d)
     return list;
 }
 
-/* Would the protected VMs still restart after the drain? */
+/* Adds to the outcome the protected VMs that could not restart after the drain. */
 static int add_shortfalls(const struct plan_request *request, const struct drain *d,
                           json_t *outcome, struct err *err)
 {
@@ -193,17 +193,17 @@ static int add_shortfalls(const struct plan_request *request, const struct drain
 int planning_run_drain(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(drain_done) struct drain d = {0};
-    if (drain_evaluate(p, &d, err) < 0)
+    if (drain_evaluate_policy(p, &d, err) < 0)
         return -(int)err->code;
     const struct model *m = d.model;
     const struct planner_result *r = d.e.result;
     const json_t *hosts = p->request->hosts;
-    json_t *shut_off = planning_list_shut_off(m, hosts);
+    json_t *shut_off = planning_list_shut_off_vms(m, hosts);
     if (p->request->shut_off)
-        planning_place_shut_off(m, NULL, &d.e, shut_off);
+        planning_place_shut_off_vms(m, NULL, &d.e, shut_off);
     _cleanup_json_ json_t *outcome = json_pack(
         "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:s}", "policy", d.e.policy.name, "hosts",
-        hosts_json(m, hosts), "moving", moving_json(m, hosts), "moves", planning_moves_json(m, r),
+        hosts_json(m, hosts), "moving", moving_json(m, hosts), "moves", planning_list_moves(m, r),
         "wakes", drain_list_woken_hosts(&d), "blocked", drain_list_blocked_vms(p->request, &d),
         "shut_off", shut_off, "ms", (json_int_t)r->makespan_ms, "stopped_by", r->stopped_by);
     if (p->request->vms != NULL && add_shortfalls(p->request, &d, outcome, err) < 0)

@@ -1,8 +1,7 @@
 /* goal.c - makes a plan for a built-in planner goal, without a policy. */
 #include "planner/worker/plan/planning_priv.h"
 
-/* The snapshot lists the VMs of a failed host as crashed. For the search they are running VMs that
- * have to leave their host. */
+/* Prepares a failed host for the search, by treating its crashed VMs as VMs that must leave. */
 static void assume_restart(struct model *m, struct model_host *h)
 {
     h->state = HOST_MAINTENANCE; /* the planner does not take VMs from an offline host */
@@ -28,7 +27,7 @@ int planning_run_goal(const struct planning *p, json_t **ret, struct err *err)
     const struct planner_problem problem = {
         .model = m,
         .mode = mode,
-        .now = planning_now(p),
+        .now = planning_get_time(p),
         .sources = n > 0 ? sources : NULL,
         .n_sources = n,
         .override_holds = mode == PLANNER_DRAIN || mode == PLANNER_RESTART,
@@ -39,7 +38,7 @@ int planning_run_goal(const struct planning *p, json_t **ret, struct err *err)
         .busiest_first = mode == PLANNER_BALANCE && request->goal->max_moves > 0,
         .deadline_ms = request->goal->deadline,
         .n_plus = request->goal->n_plus,
-        .seed = planning_seed(p)};
+        .seed = planning_get_seed(p)};
     if (planner_run(&problem, &result, err) < 0)
         return -(int)err->code;
     return planning_reply_plan(p, m, result, ret, err);

@@ -1,5 +1,4 @@
-/* moves.c - plans for explicitly named VMs and hosts: a user's request, a restore, a rollback and a
- * wake test. */
+/* moves.c - plans explicit requests: a user's migration, a restore, a rollback or a wake test. */
 #include <stdio.h>
 
 #include "planner/core/wake.h"
@@ -9,7 +8,7 @@
 
 struct named_moves {
     const struct planning *p;
-    struct model *model; /* a copy */
+    struct model *model; /* a private copy that may be modified */
     struct planner_move *moves;
     int n;
     struct migration_choice how;
@@ -23,7 +22,7 @@ static void named_moves_done(struct named_moves *x)
 
 static bool has_class(const struct planning *p, const char *class)
 {
-    return strcmp(planning_class(p), class) == 0;
+    return strcmp(planning_get_class(p), class) == 0;
 }
 
 static int find_move(const struct model *m, const json_t *move, struct planner_move *ret,
@@ -39,8 +38,8 @@ static int find_move(const struct model *m, const json_t *move, struct planner_m
     return 0;
 }
 
-/* A user's move must name a known VM and host. A restore or a rollback skips the VMs that are gone
- * or have returned already. */
+/* Resolves the requested VMs and hosts. An unknown name fails a user's request, whereas a restore
+ * or a rollback skips the VMs that no longer exist or have already returned. */
 static int find_moves(struct named_moves *x, struct err *err)
 {
     const json_t *list = x->p->request->moves;
@@ -62,7 +61,7 @@ static int find_moves(struct named_moves *x, struct err *err)
     return 0;
 }
 
-/* A plan of actions that need no search, with one step for each action. */
+/* Builds a plan from the given actions, without a search. Each action gets its own step. */
 static int fixed_plan(const struct planning *p, const struct model *m,
                       struct planner_action *actions, int n, json_t **ret, struct err *err)
 {
@@ -78,8 +77,8 @@ static int fixed_plan(const struct planning *p, const struct model *m,
 
 /* ---- moving a disk ---- */
 
-/* Why the disk cannot move, or NULL; to be freed. Only the host knows the disk's size, so the host
- * checks the free space. */
+/* Returns why the disk cannot move to another pool, or NULL. The caller frees the text. Free space
+ * is checked later by the host, which alone knows the disk's size. */
 static char *disk_obstacle(const struct named_moves *x)
 {
     const struct model_vm *vm = &x->model->vms[x->moves[0].vm];
@@ -119,7 +118,7 @@ static json_t *refusal_json(const char *code, const struct fit_refusal *why)
                      planning_sanitize_text(why->relax));
 }
 
-/* Takes refused. */
+/* Builds a "no plan" result that lists the refusals. Takes ownership of `refused`. */
 static json_t *refused_answer(const char *why, json_t *refused)
 {
     json_t *answer = planning_reply_no_plan(why);
@@ -127,7 +126,7 @@ static json_t *refused_answer(const char *why, json_t *refused)
     return answer;
 }
 
-/* Only the definition of a shut-off VM moves, so no search is needed. */
+/* Plans an offline migration, which moves only a shut-off VM's definition and needs no search. */
 static int move_offline(const struct named_moves *x, json_t **ret, struct err *err)
 {
     const struct planner_move at = x->moves[0];
@@ -179,13 +178,13 @@ static int move_live(const struct named_moves *x, json_t **ret, struct err *err)
             x->how.storage != MIGRATE_STORAGE_NONE || p->request->copy_storage || copies_back,
         .job_class = is_restore ? "restore" : NULL,
         .deadline_ms = (msec)x->how.deadline_s * 1000,
-        .now = planning_now(p),
+        .now = planning_get_time(p),
         /* A restore leaves held VMs out, because the checker would refuse the whole plan. */
         .override_holds = !is_restore,
         .moves = x->moves,
         .n_moves = x->n,
         .n_plus = QUANTITY_UNKNOWN,
-        .seed = planning_seed(p),
+        .seed = planning_get_seed(p),
     };
     int rc = planner_run(&problem, &result, err);
     if (rc < 0)
@@ -242,7 +241,7 @@ static char *power_obstacle(const struct model_host *h, bool wakes)
                          h->name, SHELL("skein drill %s", h->name));
     if (h->needed_for != NULL)
         return xasprintf("%s cannot enter standby, because a %s needs it; try: skein status",
-                         h->name, wake_job_name(h));
+                         h->name, wake_describe_reason(h));
     return NULL;
 }
 

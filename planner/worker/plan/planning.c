@@ -26,17 +26,17 @@ int planning_run_shipped(const struct plan_request *request, const char *policy,
     return planning_run(&(struct planning){request, &task, &unguarded, NULL}, ret, err);
 }
 
-msec planning_now(const struct planning *p)
+msec planning_get_time(const struct planning *p)
 {
     return p->task->has_at ? p->task->at : p->model->taken_at;
 }
 
-uint64_t planning_seed(const struct planning *p)
+uint64_t planning_get_seed(const struct planning *p)
 {
     return p->task->has_seed ? p->task->seed : p->model->seed;
 }
 
-const char *planning_class(const struct planning *p)
+const char *planning_get_class(const struct planning *p)
 {
     return p->request->class != NULL ? p->request->class : "user";
 }
@@ -63,7 +63,7 @@ json_t *planning_sanitize_text(const char *text)
     return json_string(copy);
 }
 
-json_t *planning_moves_json(const struct model *m, const struct planner_result *r)
+json_t *planning_list_moves(const struct model *m, const struct planner_result *r)
 {
     json_t *list = json_array();
     for (int i = 0; i < r->n_actions; i++) {
@@ -81,7 +81,7 @@ json_t *planning_moves_json(const struct model *m, const struct planner_result *
     return list;
 }
 
-/* Sanitises strings, because rule names and VM names inside messages may contain any character. */
+/* Sanitises all strings in the document, as messages may quote names with arbitrary characters. */
 static void repair_strings(json_t *value)
 {
     if (json_is_string(value)) {
@@ -110,10 +110,10 @@ int planning_reply_plan(const struct planning *p, const struct model *m,
                         const struct planner_result *r, json_t **ret, struct err *err)
 {
     const struct plan_origin origin = {
-        .class = planning_class(p), .reason = p->request->reason, .seed = planning_seed(p)};
+        .class = planning_get_class(p), .reason = p->request->reason, .seed = planning_get_seed(p)};
     json_t *body = NULL;
     if (p->request->preview) {
-        *ret = planning_reply_outcome(json_pack("{s:o}", "moves", planning_moves_json(m, r)));
+        *ret = planning_reply_outcome(json_pack("{s:o}", "moves", planning_list_moves(m, r)));
         return 0;
     }
     int rc = plan_body_new(m, r, &origin, &body, err);

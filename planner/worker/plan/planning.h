@@ -17,19 +17,18 @@ struct plan_goal {
 
 struct planning {
     const struct plan_request *request;
-    /* The policy, the seed, the time and the limits. Its snapshot is not read. */
+    /* Provides the policy, the seed, the time and the limits. task->snapshot is not used. */
     const struct worker_request *task;
-    const struct model *model;   /* is not changed */
+    const struct model *model;   /* read-only */
     struct sandbox_clock *clock; /* NULL outside a worker process */
 };
 
-/* *ret is a new reference to an object with the members of struct worker_result. "body" is the plan
- * if there is one to store. For every kind but "policy", "notes" is the outcome, which
- * planning_priv.h describes. */
+/* Handles the request. *ret is a new object like struct worker_result. "body" is the plan to store,
+ * if any. Except for the kind "policy", "notes" is the outcome (see planning_priv.h). */
 int planning_run(const struct planning *p, json_t **ret, struct err *err);
 
-/* Runs the request in this process, with the shipped policy of this name. The snapshot's guards are
- * not trusted, and are left out. The limits grow with snapshot_len. */
+/* Runs the request in this process, with the named shipped policy. The snapshot's guards are
+ * untrusted code, and are not run. The resource limits are scaled by snapshot_len. */
 int planning_run_shipped(const struct plan_request *request, const char *policy,
                          const struct model *m, size_t snapshot_len, json_t **ret, struct err *err);
 

@@ -1,4 +1,4 @@
-/* policy.c - the plan of a policy. */
+/* policy.c - handles a planning request that asks for a policy's plan. */
 #include "planner/worker/plan/planning_priv.h"
 
 /* Explains the (VM, host) pairs that the task asks about. Leaves *ret unset if there are none. */

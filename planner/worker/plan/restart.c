@@ -6,8 +6,8 @@
 #include "planner/worker/plan/planning_priv.h"
 #include "proto/base/shell.h"
 
-#define HOSTS_PREVIEWED_MAX 64 /* the hosts with the most VM memory to restart are checked */
-/* A host whose VMs do not fit directly is far slower to check. A few suffice for a warning. */
+#define HOSTS_PREVIEWED_MAX 64 /* a preview checks this many hosts, the fullest first */
+/* A preview stops after this many hosts whose VMs do not fit directly, which are slow to check. */
 #define HARD_HOSTS_FOR_WARNING 8
 
 struct check {
@@ -29,7 +29,7 @@ static void check_done(struct check *c)
     json_decref(c->shortfalls);
 }
 
-/* [n_vms] to be freed. */
+/* Returns an array that is true for each VM whose UUID is in the list. The caller frees it. */
 static bool *mark_listed(const struct model *m, const json_t *uuids)
 {
     bool *listed = xcalloc((size_t)m->n_vms + 1, sizeof *listed);
@@ -69,7 +69,7 @@ static void check_init(struct check *c, const struct plan_request *request, stru
 
 /* ---- one host ---- */
 
-/* NULL if no host other than the failed one is out of service until an operator acts. */
+/* Returns another host that is out of service until an operator acts, or NULL if none is. */
 static const struct model_host *find_closed_host(const struct model *m, int failed)
 {
     for (int h = 0; h < m->n_hosts; h++) {
@@ -113,7 +113,7 @@ static json_t *remedy_for(const struct model *m, int failed, const struct fit_re
                         SHELL("skein restore %s", closed->name));
 }
 
-/* {"code", "reason", "remedy"} as a new reference, or NULL if the VM restarts. */
+/* Returns why the VM cannot restart, as a new {"code", "reason", "remedy"}, or NULL if it can. */
 static json_t *explain(const struct check *c, const struct recovery *r, int v)
 {
     const struct model_vm *vm = &c->m->vms[v];
@@ -123,7 +123,7 @@ static json_t *explain(const struct check *c, const struct recovery *r, int v)
         return json_deep_copy(obstacle);
     if (r->to[v] != MODEL_NONE)
         return NULL;
-    recovery_explain(r, v, &why);
+    recovery_explain_refusal(r, v, &why);
     return json_pack("{s:s, s:o, s:o}", "code", fit_code_name(why.code), "reason",
                      planning_sanitize_text(why.message), "remedy",
                      remedy_for(c->m, vm->host, &why));
@@ -171,7 +171,7 @@ static int check_host(struct check *c, int host, struct err *err)
         saved[k] = c->m->vms[h->vms[k]];
         assume_down(c, h->vms[k]);
     }
-    int rc = recovery_run(&problem, &r, err);
+    int rc = recovery_plan_restarts(&problem, &r, err);
     c->hard_hosts += r.n_missing > 0 || r.room != NULL;
     for (int k = 0; k < h->n_vms; k++) {
         int v = h->vms[k];
@@ -206,7 +206,7 @@ int planning_check_restarts(const struct plan_request *request, struct model *m,
     check_init(&c, request, m);
     for (int h = 0; h < m->n_hosts; h++) {
         const struct model_host *host = &c.m->hosts[h];
-        if (hosts != NULL && !json_has_text(hosts, host->name))
+        if (hosts != NULL && !json_list_contains(hosts, host->name))
             continue;
         loads[n] = (struct load){.host = h};
         for (int k = 0; k < host->n_vms; k++)

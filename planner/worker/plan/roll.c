@@ -11,8 +11,8 @@
 
 struct wave {
     json_t *hosts;   /* [NAME] */
-    json_t *blocked; /* why other hosts were passed over */
-    json_t *moves;   /* as planning_moves_json() */
+    json_t *blocked; /* why other hosts were skipped */
+    json_t *moves;   /* the migrations, from planning_list_moves() */
     json_t *stopped; /* VMs that a fallback stops, in the format of drain_list_blocked_vms() */
     json_t *woken;   /* [NAME] */
     int64_t ms;
@@ -37,7 +37,7 @@ static void block_host(json_t *blocked, const char *host, const char *code, cons
                                     "vm", "code", code, "message", message));
 }
 
-/* With one or two voters, losing any voter loses the quorum, so one at a time is allowed anyway. */
+/* Returns true if the quorum survives without these hosts. Of up to two voters, one may be down. */
 static bool voters_remain(const struct model *m, const json_t *hosts)
 {
     int all = 0, gone = 0, there = 0;
@@ -45,7 +45,7 @@ static bool voters_remain(const struct model *m, const json_t *hosts)
         if (h->voter != TRI_YES)
             continue;
         all++;
-        if (json_has_text(hosts, h->name))
+        if (json_list_contains(hosts, h->name))
             gone++;
         else if (h->state != HOST_OFFLINE && h->state != HOST_STANDBY)
             there++;
@@ -93,13 +93,13 @@ static int try_hosts(const struct planning *p, json_t *hosts, struct wave *ret, 
     _cleanup_(drain_done) struct drain d = {0};
     struct planning attempt = *p;
     attempt.request = &request;
-    if (drain_evaluate(&attempt, &d, err) < 0)
+    if (drain_evaluate_policy(&attempt, &d, err) < 0)
         return -(int)err->code;
     json_t *stopped = json_array();
     *ret = (struct wave){.hosts = json_incref(hosts),
                          .stopped = stopped,
                          .blocked = obstacles_of(&request, &d, stopped),
-                         .moves = planning_moves_json(d.model, d.e.result),
+                         .moves = planning_list_moves(d.model, d.e.result),
                          .woken = drain_list_woken_hosts(&d),
                          .ms = MAX(d.e.result->makespan_ms, (int64_t)0)};
     return 0;
@@ -133,7 +133,7 @@ static size_t line_up(const struct model *m, const json_t *waiting, json_t *bloc
     return n;
 }
 
-/* wave->hosts is empty if no host can be drained. Call wave_done() even after a failure. */
+/* Chooses the next hosts; wave->hosts is empty if none can be drained. Always call wave_done(). */
 static int next_wave(const struct planning *p, struct wave *wave, struct err *err)
 {
     const struct model *m = p->model;
@@ -203,7 +203,7 @@ static struct model *after_wave(const struct model *original, const struct model
     struct model *m = applied_new(original, at);
     for (int h = 0; h < m->n_hosts; h++) {
         m->hosts[h].state = before->hosts[h].state;
-        if (json_has_text(wave->woken, m->hosts[h].name))
+        if (json_list_contains(wave->woken, m->hosts[h].name))
             m->hosts[h].state = HOST_UP;
     }
     for (int v = 0; v < m->n_vms; v++) {
@@ -230,7 +230,7 @@ static struct model *after_wave(const struct model *original, const struct model
 static void remove_names(json_t *list, const json_t *names)
 {
     for (size_t i = json_array_size(list); i-- > 0;)
-        if (json_has_text(names, json_string_value(json_array_get(list, i))))
+        if (json_list_contains(names, json_string_value(json_array_get(list, i))))
             json_array_remove(list, i);
 }
 
@@ -238,7 +238,7 @@ static int count_vms(const struct model *m, const json_t *hosts)
 {
     int n = 0;
     for (int h = 0; h < m->n_hosts; h++)
-        if (json_has_text(hosts, m->hosts[h].name))
+        if (json_list_contains(hosts, m->hosts[h].name))
             n += round_count_running_vms(m, h);
     return n;
 }
@@ -254,7 +254,7 @@ static int forecast(const struct planning *p, json_t **ret, struct err *err)
     json_int_t moves = 0, ms = 0;
     _cleanup_(model_freep) struct model *awake = planning_copy_model(p->model);
     for (struct model_host *h = awake->hosts; h < awake->hosts + awake->n_hosts; h++)
-        if (h->state == HOST_STANDBY && json_has_text(waiting, h->name))
+        if (h->state == HOST_STANDBY && json_list_contains(waiting, h->name))
             h->state = HOST_UP; /* a rolling update first wakes its hosts */
     rest.model = awake;
     request.waiting = waiting;
@@ -268,7 +268,7 @@ static int forecast(const struct planning *p, json_t **ret, struct err *err)
         moves += (json_int_t)json_array_size(wave.moves);
         ms += wave.ms;
         json_array_extend(stopped, wave.stopped);
-        struct model *next = after_wave(p->model, rest.model, &wave, planning_now(p));
+        struct model *next = after_wave(p->model, rest.model, &wave, planning_get_time(p));
         model_free(current);
         rest.model = current = next;
         remove_names(waiting, wave.hosts);

@@ -1,13 +1,12 @@
-/* shut_off.c - hosts for the VMs that are shut off. Such a VM takes no capacity, so no search is
- * needed. */
+/* shut_off.c - chooses new hosts for shut-off VMs, which take no capacity and need no search. */
 #include "planner/worker/plan/planning_priv.h"
 
-json_t *planning_list_shut_off(const struct model *m, const json_t *hosts)
+json_t *planning_list_shut_off_vms(const struct model *m, const json_t *hosts)
 {
     json_t *list = json_array();
     for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++) {
         if (vm_takes_resources(vm) || vm->host == MODEL_NONE ||
-            !json_has_text(hosts, m->hosts[vm->host].name))
+            !json_list_contains(hosts, m->hosts[vm->host].name))
             continue;
         json_array_append_new(list, json_pack("{s:s, s:o, s:s, s:b}", "vm", vm_label(vm), "uuid",
                                               planning_sanitize_text(vm->id), "host",
@@ -17,7 +16,7 @@ json_t *planning_list_shut_off(const struct model *m, const json_t *hosts)
     return list;
 }
 
-/* The other rule types concern only VMs that run. */
+/* Checks the must rules run-on and not-on. The other rule types apply only to running VMs. */
 static bool rules_allow(const struct model *m, int vm, int host, struct fit_refusal *why)
 {
     for (const struct model_rule *r = m->rules; r < m->rules + m->n_rules; r++) {
@@ -34,7 +33,7 @@ static bool rules_allow(const struct model *m, int vm, int host, struct fit_refu
     return true;
 }
 
-/* A filter may raise an error for a VM without measurements, which does not count as a refusal. */
+/* Applies the policy's filter. An error, as for a VM without measurements, is not a refusal. */
 static bool policy_allows(struct evaluation *e, int vm, int host, struct fit_refusal *why)
 {
     struct planner_verdict verdict = {0};
@@ -60,8 +59,8 @@ static int64_t *free_memory(const struct model *m)
 }
 
 /* The host with the most free memory is the likeliest to be able to start the VM later. */
-void planning_place_shut_off(const struct model *m, const json_t *destinations,
-                             struct evaluation *e, json_t *list)
+void planning_place_shut_off_vms(const struct model *m, const json_t *destinations,
+                                 struct evaluation *e, json_t *list)
 {
     _cleanup_(freep) int64_t *mib = free_memory(m);
     JSON_EACH (o, list) {
@@ -70,7 +69,7 @@ void planning_place_shut_off(const struct model *m, const json_t *destinations,
         int best = MODEL_NONE;
         for (int h = 0; vm >= 0 && h < m->n_hosts; h++) {
             if (m->hosts[h].state != HOST_UP || (best != MODEL_NONE && mib[h] <= mib[best]) ||
-                (destinations != NULL && !json_has_text(destinations, m->hosts[h].name)))
+                (destinations != NULL && !json_list_contains(destinations, m->hosts[h].name)))
                 continue;
             if (fit_offline(m, vm, h, &why) == FIT_OK && rules_allow(m, vm, h, &why) &&
                 policy_allows(e, vm, h, &why))

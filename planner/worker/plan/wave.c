@@ -1,4 +1,4 @@
-/* wave.c - the next wave of a site drain, and the forecast of all its waves. */
+/* wave.c - plans the next wave of a site drain, or forecasts all of its waves. */
 #include "planner/core/model/site_map.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/site_waves.h"
@@ -151,14 +151,14 @@ static json_t *mappings_json(const struct model *m, const struct model_link *lin
     return list;
 }
 
-/* The shut-off VMs that get a host in the new site are no longer blocked. */
+/* Adds hosts in the new site for shut-off VMs to the forecast, and removes them from "blocked". */
 static void add_shut_off(struct model *m, const json_t *order, json_t *forecast)
 {
-    json_t *list = planning_list_shut_off(m, json_object_get(order, "hosts"));
+    json_t *list = planning_list_shut_off_vms(m, json_object_get(order, "hosts"));
     json_t *blocked = json_object_get(forecast, "blocked");
     for (int v = 0; v < m->n_vms; v++)
         m->vms[v].reach = REACH_ANY_SITE;
-    planning_place_shut_off(m, json_object_get(order, "to_hosts"), NULL, list);
+    planning_place_shut_off_vms(m, json_object_get(order, "to_hosts"), NULL, list);
     JSON_EACH (vm, list) {
         for (size_t k = json_array_size(blocked); json_object_get(vm, "to") != NULL && k-- > 0;) {
             const json_t *other = json_array_get(blocked, k);
@@ -176,7 +176,7 @@ static int forecast(const struct planning *p, struct model *m, struct site_waves
     const json_t *order = p->request->order;
     const char *site = find_site(m, order, "site"), *to_site = find_site(m, order, "to_site");
     _cleanup_json_ json_t *list = json_array();
-    msec start = planning_now(p), end = start;
+    msec start = planning_get_time(p), end = start;
     if (site == NULL || to_site == NULL)
         return err_set(err, ERR_NOT_FOUND, "no host is in site \"%.64s\"; try: skein status",
                        text_by_key(order, site == NULL ? "site" : "to_site"));
@@ -212,11 +212,11 @@ int planning_run_wave(const struct planning *p, json_t **ret, struct err *err)
     msec retry_at;
     if (p->request->preview)
         return forecast(p, m, waves, ret, err);
-    if (site_waves_next(waves, planning_now(p), &wave, &retry_at, err) < 0)
+    if (site_waves_next(waves, planning_get_time(p), &wave, &retry_at, err) < 0)
         return -(int)err->code;
     if (wave != NULL)
         return planning_reply_plan(p, m, wave, ret, err);
-    _cleanup_(freep) char *why = site_waves_explain(waves, planning_now(p), retry_at);
+    _cleanup_(freep) char *why = site_waves_explain(waves, planning_get_time(p), retry_at);
     *ret = planning_reply_no_plan(why);
     return 0;
 }

@@ -419,7 +419,7 @@ int sandbox_call(struct sandbox *sb, int nargs, int nresults, struct err *err)
     return status == LUA_OK ? 0 : error_from_top(sb, status, err);
 }
 
-int sandbox_run(struct sandbox *sb, lua_CFunction f, void *arg, int nresults, struct err *err)
+int sandbox_call_c(struct sandbox *sb, lua_CFunction f, void *arg, int nresults, struct err *err)
 {
     lua_pushcfunction(sb->L, f);
     lua_pushlightuserdata(sb->L, arg);
@@ -440,7 +440,7 @@ int64_t sandbox_counted(const struct sandbox *sb)
     return sb->counted;
 }
 
-int64_t sandbox_used_ns(const struct sandbox *sb)
+int64_t sandbox_get_cpu_time_ns(const struct sandbox *sb)
 {
     return used_ns(sb);
 }

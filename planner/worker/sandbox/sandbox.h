@@ -85,17 +85,17 @@ int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *n
  * pushed. */
 int sandbox_call(struct sandbox *sb, int nargs, int nresults, struct err *err);
 
-/* sandbox_call() of a C function whose only argument is the light userdata arg. */
-int sandbox_run(struct sandbox *sb, lua_CFunction f, void *arg, int nresults, struct err *err);
+/* Calls the C function f through sandbox_call(), with `arg` as light userdata. */
+int sandbox_call_c(struct sandbox *sb, lua_CFunction f, void *arg, int nresults, struct err *err);
 
 /* Count Lua's instructions from now on, or stop counting. Counting slows Lua down. */
 void sandbox_count(struct sandbox *sb, bool on);
 int64_t sandbox_counted(const struct sandbox *sb);
 
-/* The CPU time that counts against Lua's limit so far. */
-int64_t sandbox_used_ns(const struct sandbox *sb);
-/* Subtracts the time used since earlier_ns, a result of sandbox_used_ns(), from the Lua CPU time,
- * and returns that amount. Use this for work that has its own budget. */
+/* Returns the CPU time that has counted against the Lua limit so far. */
+int64_t sandbox_get_cpu_time_ns(const struct sandbox *sb);
+/* Subtracts the time used since earlier_ns, a result of sandbox_get_cpu_time_ns(), from the Lua CPU
+ * time, and returns that amount. Use this for work that has its own budget. */
 int64_t sandbox_refund_cpu_time(struct sandbox *sb, int64_t earlier_ns);
 
 /* The time is over, or the memory was; every further call fails with the same message. */

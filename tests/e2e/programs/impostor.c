@@ -184,7 +184,7 @@ static void ask_for_roll(const char *path)
     CODEC_SET(&ask, works, 1);
     ask.roll = &vote;
     const uint8_t *packed = codec_pack(&ask.base, &len);
-    hostd_roll(packed, len, &(struct roll_task){0}, &findings, &err);
+    hostd_run_roll_task(packed, len, &(struct roll_task){0}, &findings, &err);
 }
 
 int main(int argc, char **argv)

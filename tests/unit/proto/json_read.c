@@ -82,8 +82,8 @@ static void lists_are_searched_and_joined(void **state _unused_)
     assert_ptr_equal(json_find_match(vms, second, "name", "to"), second);
     assert_null(json_find(vms, "none", ""));
     assert_null(json_find(vms, "to", NULL));
-    assert_true(json_has_text(json_at(doc, "texts"), "b"));
-    assert_false(json_has_text(json_at(doc, "texts"), "1"));
+    assert_true(json_list_contains(json_at(doc, "texts"), "b"));
+    assert_false(json_list_contains(json_at(doc, "texts"), "1"));
     _cleanup_(freep) char *some = json_join(json_at(doc, "texts"), ", ");
     _cleanup_(freep) char *none = json_join(NULL, ", ");
     assert_string_equal(some, "a, ?, b");

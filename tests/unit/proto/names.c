@@ -55,10 +55,10 @@ static void a_failure_domain_has_one_form(void **state _unused_)
     for (size_t i = 0; i < ARRAY_SIZE(spellings); i++) {
         _cleanup_(freep) char *path = failure_domain_normalize(spellings[i]);
         assert_string_equal(path, "dc1/rack 1");
-        assert_true(failure_domain_within("dc1/rack 1/u3", spellings[i]));
-        assert_false(failure_domain_within("dc1/rack 10", spellings[i]));
+        assert_true(failure_domain_is_within("dc1/rack 1/u3", spellings[i]));
+        assert_false(failure_domain_is_within("dc1/rack 10", spellings[i]));
     }
-    assert_false(failure_domain_within("dc1", "/"));
+    assert_false(failure_domain_is_within("dc1", "/"));
 }
 
 static void addresses_are_checked(void **state _unused_)

@@ -19,22 +19,22 @@ static void a_seal_needs_the_key_of_libvirt(void **state _unused_)
     _cleanup_(identity_freep) struct identity *libvirt = load_pair(&w, "hv2");
     d.xml = (ProtobufCBinaryData){strlen(xml), (uint8_t *)xml};
     d.console_password = true;
-    assert_err(seal_verify(&d, machines, &w.cluster, NOW, &err), &err, ERR_UNAUTHENTICATED,
-               "no seal");
+    assert_err(seal_verify_definition(&d, machines, &w.cluster, NOW, &err), &err,
+               ERR_UNAUTHENTICATED, "no seal");
 
-    assert_ok(seal_make(&d, agent, NOW, &err), &err);
-    assert_true(seal_verify(&d, machines, &w.cluster, NOW, &err) < 0);
+    assert_ok(seal_sign_definition(&d, agent, NOW, &err), &err);
+    assert_true(seal_verify_definition(&d, machines, &w.cluster, NOW, &err) < 0);
     free(d.seal.data);
 
-    assert_ok(seal_make(&d, libvirt, NOW, &err), &err);
-    assert_ok(seal_verify(&d, machines, &w.cluster, NOW + 90 * DAY, &err), &err);
+    assert_ok(seal_sign_definition(&d, libvirt, NOW, &err), &err);
+    assert_ok(seal_verify_definition(&d, machines, &w.cluster, NOW + 90 * DAY, &err), &err);
     d.console_password = false;
-    assert_err(seal_verify(&d, machines, &w.cluster, NOW, &err), &err, ERR_UNAUTHENTICATED,
-               "another");
+    assert_err(seal_verify_definition(&d, machines, &w.cluster, NOW, &err), &err,
+               ERR_UNAUTHENTICATED, "another");
     d.console_password = true;
     xml[1] = 'D';
-    assert_err(seal_verify(&d, machines, &w.cluster, NOW, &err), &err, ERR_UNAUTHENTICATED,
-               "another");
+    assert_err(seal_verify_definition(&d, machines, &w.cluster, NOW, &err), &err,
+               ERR_UNAUTHENTICATED, "another");
     free(d.seal.data);
     world_done(&w);
 }

@@ -132,7 +132,7 @@ static void add_apart_rules(struct kube_cluster *c, const json_t *vmi, const Ske
         const json_t *spaces = json_at(term, "namespaces");
         if (!has_text(term, "topologyKey", KUBE_HOSTNAME) ||
             !placement_selects(json_at(term, "labelSelector"), vmi) ||
-            (json_array_size(spaces) > 0 && !json_has_text(spaces, vm->owner)))
+            (json_array_size(spaces) > 0 && !json_list_contains(spaces, vm->owner)))
             continue;
         _cleanup_(freep) char *name = xasprintf("pod anti-affinity in %s", vm->owner);
         rule_join(c, rule_number(c, name, "anti-affinity", term), vm->uuid);

@@ -120,7 +120,7 @@ static bool expression_holds(const json_t *expression, const char *value)
     const json_t *values = json_at(expression, "values");
     long long have, bound;
     if (strcmp(how, "In") == 0 || strcmp(how, "NotIn") == 0)
-        return (value != NULL && json_has_text(values, value)) == (how[0] == 'I');
+        return (value != NULL && json_list_contains(values, value)) == (how[0] == 'I');
     if (strcmp(how, "Exists") == 0 || strcmp(how, "DoesNotExist") == 0)
         return (value != NULL) == (how[0] == 'E');
     if (!read_integer(value, &have) ||

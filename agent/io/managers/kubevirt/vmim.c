@@ -19,8 +19,8 @@ static bool is_final(const json_t *migration)
 
 bool vmim_is_open(const json_t *migration)
 {
-    return json_has_text(json_at(migration, "metadata.finalizers"),
-                         "kubevirt.io/migrationJobFinalize") ||
+    return json_list_contains(json_at(migration, "metadata.finalizers"),
+                              "kubevirt.io/migrationJobFinalize") ||
            (json_at(migration, "spec") != NULL && !is_final(migration));
 }
 

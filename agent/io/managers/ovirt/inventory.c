@@ -119,8 +119,8 @@ static void tie(const struct builder *b, const json_t *group, json_t *vms)
     }
 }
 
-/* Under any scheduling policy, oVirt migrates VMs every minute to repair even non-enforcing rules.
- * The warning is put in the rule's name, which a plan shows if it breaks the rule. */
+/* Builds the rule's name. The name of a soft rule includes a warning, because oVirt undoes
+ * violations with its own migrations, and a plan that violates the rule shows the name. */
 static char *rule_name(const json_t *group, const char *prefix, bool must)
 {
     const char *warning = must ? "" : ", which oVirt repairs with its own migrations";

@@ -123,7 +123,7 @@ static bool may_start(struct site *t, int i, msec later)
     const struct start_order_context c = {t->order, &t->step, t->view, t->state, NULL};
     t->step.now.mono += later;
     effects_clear(&t->out);
-    return start_order_check(&c, ha_vm(inventory(t), t->uuids[i]), &t->details[i], &t->why) == 0;
+    return start_order_check_vm(&c, ha_vm(inventory(t), t->uuids[i]), &t->details[i], &t->why) == 0;
 }
 
 static void answer_probe(struct site *t, enum err_code code)
@@ -133,7 +133,7 @@ static void answer_probe(struct site *t, enum err_code code)
     assert_int_equal(job->kind, HV_REACH);
     assert_string_equal(job->definition, t->address);
     const struct hv_result result = {.job = job->id, .kind = HV_REACH, .err.code = code};
-    assert_int_equal(start_order_on_probe(t->order, &t->step, &result), code == ERR_OK);
+    assert_int_equal(start_order_on_probe_result(t->order, &t->step, &result), code == ERR_OK);
 }
 
 static void a_vm_waits_until_the_other_one_runs_and_answers(void **state _unused_)

@@ -113,7 +113,7 @@ static void columns_format_their_values(void **state _unused_)
     _cleanup_(freep) char *text = NULL;
     size_t len;
     FILE *to = open_memstream(&text, &len);
-    table_show(to, columns, ARRAY_SIZE(columns), rows, false);
+    table_print_all(to, columns, ARRAY_SIZE(columns), rows, false);
     fclose(to);
     assert_string_equal(text, "VM   HOSTS  MEMORY\n"
                               "web1 a, b  1.5 GiB\n"

@@ -15,7 +15,7 @@ static void the_newest_and_one_of_each_day_are_kept(void **arg _unused_)
     for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
         bool is_recent = i >= ARRAY_SIZE(names) - 12;
         bool ends_a_day = i % HOURS == HOURS - 1 && i / HOURS >= DAYS - 14;
-        assert_int_equal(backup_is_kept((const char *const *)names, ARRAY_SIZE(names), i),
+        assert_int_equal(backup_should_be_kept((const char *const *)names, ARRAY_SIZE(names), i),
                          is_recent || ends_a_day);
     }
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)

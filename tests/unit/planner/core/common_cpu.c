@@ -24,7 +24,7 @@ static json_t *advice_for(const char *other_cpu)
     for (char *c = strchr(text, '\''); c != NULL; c = strchr(c, '\''))
         *c = '"';
     assert_ok(model_parse(text, strlen(text), &m, &err), &err);
-    return common_cpu_advice(m);
+    return common_cpu_make_advice(m);
 }
 
 static void names_the_newest_common_model_and_its_vms(void **state _unused_)

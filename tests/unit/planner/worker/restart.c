@@ -142,13 +142,13 @@ static bool fail_first_host(uint64_t seed)
     _cleanup_(recovery_done) struct recovery plain = {0}, full = {0}, then = {0};
     _cleanup_(freep) bool *all = memset(xmalloc((size_t)m->n_vms + 1), true, (size_t)m->n_vms + 1);
     struct recovery_problem problem = {.model = m, .sources = &host, .n_sources = 1};
-    assert_ok(recovery_run(&problem, &plain, &err), &err);
+    assert_ok(recovery_plan_restarts(&problem, &plain, &err), &err);
     problem.may_migrate = all;
-    assert_ok(recovery_run(&problem, &full, &err), &err);
-    assert_true(recovery_compare(&full, &plain) >= 0);
+    assert_ok(recovery_plan_restarts(&problem, &full, &err), &err);
+    assert_true(recovery_compare_results(&full, &plain) >= 0);
     if (full.room == NULL)
         return false;
-    assert_true(recovery_compare(&full, &plain) > 0);
+    assert_true(recovery_compare_results(&full, &plain) > 0);
     assert_checker_accepts(text, m, full.room, seed);
 
     _cleanup_(freep) int *at =
@@ -157,8 +157,8 @@ static bool fail_first_host(uint64_t seed)
         at[full.room->actions[i].vm] = full.room->actions[i].to;
     _cleanup_(model_freep) struct model *after = applied_new(m, at);
     problem = (struct recovery_problem){.model = after, .sources = &host, .n_sources = 1};
-    assert_ok(recovery_run(&problem, &then, &err), &err);
-    if (recovery_compare(&then, &full) < 0)
+    assert_ok(recovery_plan_restarts(&problem, &then, &err), &err);
+    if (recovery_compare_results(&then, &full) < 0)
         fail_msg("seed %llu: the migrations did not make the room", (unsigned long long)seed);
     return true;
 }

@@ -62,13 +62,13 @@ const char *leader_restart_waits(const struct leader *d _unused_, const char *uu
     return NULL;
 }
 
-const struct protection *leader_protection(const struct leader *d _unused_,
-                                           const struct state *state _unused_)
+const struct protection *leader_get_restart_check(const struct leader *d _unused_,
+                                                  const struct state *state _unused_)
 {
     return NULL;
 }
 
-const json_t *leader_rule_state(const struct leader *d _unused_, const char *rule _unused_)
+const json_t *leader_get_rule_state(const struct leader *d _unused_, const char *rule _unused_)
 {
     return NULL;
 }
@@ -77,7 +77,7 @@ void leader_add_protected_vms(const struct state *state _unused_, json_t *reques
 {
 }
 
-void leader_keep_new_shortfalls(const struct leader *d _unused_, const json_t *request _unused_,
+void leader_drop_known_ha_risks(const struct leader *d _unused_, const json_t *request _unused_,
                                 json_t *outcome _unused_)
 {
 }
@@ -136,12 +136,12 @@ void leader_wake_for_placement(const struct leader *d _unused_, const struct ste
 {
 }
 
-const char *leader_drain_policy(const struct leader *d _unused_)
+const char *leader_get_drain_policy(const struct leader *d _unused_)
 {
     return ADMIN_DRAIN_POLICY;
 }
 
-bool leader_knows_drain_policy(const struct leader *d _unused_)
+bool leader_has_chosen_drain_policy(const struct leader *d _unused_)
 {
     return true;
 }
@@ -168,7 +168,7 @@ const char *leader_roll_news(const struct leader *d _unused_, const struct step 
     return "";
 }
 
-json_t *leader_roll_drain_options(const struct state *state _unused_)
+json_t *leader_get_roll_drain_options(const struct state *state _unused_)
 {
     return NULL;
 }

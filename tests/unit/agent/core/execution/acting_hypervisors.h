@@ -219,7 +219,8 @@ static inline void hv_handover(struct world *w, int host, int vm, const struct h
         return;
     hv_look(w, &w->doms[move->arrived ? other : host][vm], &source);
     hv_look(w, copy, &destination);
-    enum handover_step step = handover_decide(&source.seen, &destination.seen, move->persistent);
+    enum handover_step step =
+        handover_decide_step(&source.seen, &destination.seen, move->persistent);
     if (step == HANDOVER_DISCARD && move->discards) {
         *copy = (struct dom){0};
     } else if (step == HANDOVER_RESUME && !move->discards) {

@@ -95,8 +95,8 @@ static void the_last_run_counts_and_not_the_last_report(void **state _unused_)
     assert_string_equal(start(&f, "hv2"), "hv2");
     assert_non_null(strstr(start(&f, "hv1"), "starts only on hv2"));
     assert_non_null(strstr(start(&f, "hv3"), "starts only on hv2"));
-    assert_ok(duplicate_vm_check_offline(f.view, f.ha, VM, "hv1", &err), &err);
-    assert_int_equal(duplicate_vm_check_offline(f.view, f.ha, VM, "hv3", &err), -ERR_CONFLICT);
+    assert_ok(duplicate_vm_check_offline_move(f.view, f.ha, VM, "hv1", &err), &err);
+    assert_int_equal(duplicate_vm_check_offline_move(f.view, f.ha, VM, "hv3", &err), -ERR_CONFLICT);
     report(&f, "hv3", STOPPED, 0);
     assert_string_equal(start(&f, NULL), "hv2");
     assert_int_equal(findings(&f), 1);

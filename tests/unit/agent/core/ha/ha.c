@@ -460,7 +460,7 @@ static void a_crashed_vm_restarts_up_to_a_limit(void **arg)
     for (int crash = 0; crash < 8; crash++) { /* only the crashes of one hour count */
         f->now.at += crash == 4 ? 61 * MINUTE : MINUTE;
         report(f, "hv1", HA_PRESENCE(CRASHED));
-        assert_true(ha_is_down_by_crash(db1(f)));
+        assert_true(ha_vm_is_down_after_crash(db1(f)));
         restart_on(f, "hv1");
     }
     report(f, "hv1", HA_PRESENCE(CRASHED));
@@ -537,7 +537,7 @@ static void only_a_panic_is_restarted_and_only_by_setting(void **arg)
     f->fault = HA_FAULT(PANIC);
     report(f, "hv1", HA_PRESENCE(ACTIVE));
     next_entry(f);
-    assert_int_equal(ha_faulty_vms(f->ha, &faulty), 1);
+    assert_int_equal(ha_list_faulty_vms(f->ha, &faulty), 1);
     assert_int_equal(db1(f)->state, HA_RECORD(RUNNING));
     f->rules.restarts_panicked = true;
     f->fault = HA_FAULT(IO_ERROR);
@@ -549,7 +549,7 @@ static void only_a_panic_is_restarted_and_only_by_setting(void **arg)
     f->fault = HA_FAULT(NONE);
     report(f, "hv1", HA_PRESENCE(STOPPED));
     restart_on(f, "hv1");
-    assert_int_equal(ha_faulty_vms(f->ha, &faulty), 0);
+    assert_int_equal(ha_list_faulty_vms(f->ha, &faulty), 0);
 }
 
 static void commands_need_their_role(void **arg)

@@ -214,7 +214,7 @@ static bool is_needed(struct world *w, const char *host, msec after)
     const struct step s = {.now = {.mono = w->now + after, .wall = wall(w) + after}};
     _cleanup_json_ json_t *snapshot =
         json_pack("{s:[{s:s, s:{s:b}}]}", "hosts", "name", host, "power", "can_wake", true);
-    leader_add_power_state(w->voters[w->leader].d, &s, leaders_state(w), snapshot);
+    leader_add_host_power_info(w->voters[w->leader].d, &s, leaders_state(w), snapshot);
     return text_at(json_array_get(json_at(snapshot, "hosts"), 0), "power.needed_for") != NULL;
 }
 

@@ -16,7 +16,7 @@ static void set(struct settings *settings, const char *key, const char *value, u
     const struct trust_command c = {.command = command, .person = "ada", .roles = roles};
     const ProtobufCBinaryData envelope = {1, (uint8_t *)"x"};
     bool is_ignored = roles == TRUST_OPERATOR && strcmp(value, "allow") == 0;
-    assert_int_equal(storage_check_command(&c, &err), is_ignored ? -ERR_DENIED : 0);
+    assert_int_equal(storage_check_tag_permission(&c, &err), is_ignored ? -ERR_DENIED : 0);
     assert_ok(settings_apply(settings, &c, &envelope, 1, &err), &err);
 }
 

@@ -215,10 +215,10 @@ static void a_renewal_waits_for_a_migration(void **state)
 static void an_urgent_renewal_cannot_wait(void **state _unused_)
 {
     struct renew r = {.not_before = NOW, .not_after = NOW + 30 * DAY};
-    assert_true(renew_can_wait(&r, NOW + 24 * DAY));
-    assert_false(renew_can_wait(&r, NOW + 25 * DAY));
+    assert_true(renew_can_be_postponed(&r, NOW + 24 * DAY));
+    assert_false(renew_can_be_postponed(&r, NOW + 25 * DAY));
     r.superseded_at = NOW + DAY;
-    assert_false(renew_can_wait(&r, NOW + DAY));
+    assert_false(renew_can_be_postponed(&r, NOW + DAY));
 }
 
 static void the_folder_is_looked_at(void **state)

@@ -115,7 +115,7 @@ static int run(struct hv_job job, const char *command)
     close(pair[1]);
     err = (struct err){0};
     if (hostd_get_job(&received, &job, &err) == 0) {
-        guard_run(&host.guard, &job, wall, &result);
+        guard_run_job(&host.guard, &job, wall, &result);
         err = result.err;
     }
     hv_job_done(&job);
@@ -188,10 +188,11 @@ static void the_next_action_ends_the_previous_one(void **state _unused_)
 static void interrupted_attempts_are_limited(void **state _unused_)
 {
     char name[LEDGER_NAME_SIZE];
-    ledger_name("digest", "s1-1", false, name);
+    ledger_make_entry_name("digest", "s1-1", false, name);
     for (int i = 0; i < LEDGER_ATTEMPTS; i++)
-        assert_ok(ledger_begin(host.ledger, name, &err), &err);
-    assert_err(ledger_begin(host.ledger, name, &err), &err, ERR_DENIED, "already been used");
+        assert_ok(ledger_begin_attempt(host.ledger, name, &err), &err);
+    assert_err(ledger_begin_attempt(host.ledger, name, &err), &err, ERR_DENIED,
+               "already been used");
 }
 
 static void an_action_is_finished_after_its_approval_has_expired(void **state _unused_)
@@ -300,7 +301,7 @@ static int note_consent(void)
 {
     Skein__Vote vote = SKEIN__VOTE__INIT;
     CODEC_SET(&vote, envelope, signed_by_admin(json_loads(CONSENT, 0, NULL)));
-    int rc = guard_note_consent(&host.guard, &vote, wall, &err);
+    int rc = guard_record_ha_state(&host.guard, &vote, wall, &err);
     free(vote.envelope.data);
     return rc;
 }
@@ -309,14 +310,14 @@ static void a_consent_ends_when_it_is_disabled_or_replaced(void **state _unused_
 {
 #define RESTART_SIGNED_AT(time)                                                                    \
     (signed_at = (time), RUN_SIGNED(CONSENT, .kind = HV_START, .action = restart()))
-    assert_ok(guard_note_consent(&host.guard, NULL, wall, &err), &err);
+    assert_ok(guard_record_ha_state(&host.guard, NULL, wall, &err), &err);
     assert_ok(RESTART_SIGNED_AT(NOW - 2 * MINUTE), &err);
     signed_at = NOW - MINUTE;
     assert_ok(note_consent(), &err);
     refused(RESTART_SIGNED_AT(NOW - 2 * MINUTE), ERR_STALE, "disabled or enabled again");
     assert_err(note_consent(), &err, ERR_STALE, "disabled or enabled again");
     assert_ok(RESTART_SIGNED_AT(NOW - MINUTE), &err);
-    assert_ok(guard_note_consent(&host.guard, NULL, wall, &err), &err);
+    assert_ok(guard_record_ha_state(&host.guard, NULL, wall, &err), &err);
     refused(RESTART_SIGNED_AT(NOW - MINUTE), ERR_STALE, "disabled or enabled again");
     assert_err(note_consent(), &err, ERR_STALE, "disabled or enabled again");
     assert_ok(RESTART_SIGNED_AT(NOW), &err);
@@ -371,7 +372,7 @@ static void commands_allow_only_what_they_name(void **state _unused_)
     refused(RUN_SIGNED(start, .kind = HV_START, .definition = xstrdup("<x/>")), ERR_DENIED, "plan");
     assert_ok(RUN_SIGNED(start, .kind = HV_START), &err);
     refused(RUN_SIGNED(start, .kind = HV_START), ERR_DENIED, "already been used");
-    ledger_defer_start(host.ledger, VM1);
+    ledger_record_deferred_start(host.ledger, VM1);
     assert_ok(RUN(.kind = HV_START), &err);
     refused(RUN(.kind = HV_START), ERR_DENIED, "nor a signed command");
 }
