@@ -287,9 +287,12 @@ local function packing_limit(p)
     }
 end
 
--- Returns the CPU limit for a relief. It is higher if a host is saturated, because waking a host takes minutes.
-local function relief(p)
-    local level = strained:any(is_saturated) and p.wake_above - 1 or relieved(p)
+-- Returns the CPU limit for a relief. If a host is saturated and the whole cluster is busy, the limit is higher,
+-- because waking a host takes minutes.
+local function relief(c)
+    local p = c.params
+    local lacks_room = up(c):sum(function(h) return ahead.room(h, p.cpu_target) or 0 end) < 0
+    local level = lacks_room and strained:any(is_saturated) and p.wake_above - 1 or relieved(p)
     return {
         unit = "cores",
         load = function(vm) -- a nearly idle VM is not worth a move
@@ -320,14 +323,14 @@ function P.objective(c)
         end,
     }
     if phase == "strain" then
-        o.goal, o.resource = "relieve", relief(p)
+        o.goal, o.resource = "relieve", relief(c)
         o.urgent = strained:where(function(h) return is_overloaded(p, h) end)
         table.remove(o.limits, 1) -- drop memory_target, which applies only to packing
         o.make_room = #asleep(c) > 0
         o.host_tier = function(host) return host.cpu.util end
-        -- Shortly before packing, send VMs to the largest hosts, which stay up anyway. On a small host, the VM's
-        -- cooldown would keep that host from being emptied. A VM raises a large host's CPU percentage the least.
-        if #asleep(c) == 0 and night(c) then o.host_cost = { cpu = function(percent) return 1000 * percent end } end
+        -- Prefer large hosts, whose CPU percentage a VM raises the least. A burst is less likely to saturate them.
+        -- On a small host, the VM's cooldown would also keep that host from being emptied.
+        o.host_cost = { cpu = function(percent) return 1000 * percent end }
         return o
     end
     local cpu = phase == "night" and packing_limit(p) or { of = "cpu", max = p.cpu_target }
