@@ -1,5 +1,5 @@
-/* removal.h - skein host remove ends with a "restore" command, which deletes the record of the
- * host's maintenance. The history recognises that command by its reason. */
+/* removal.h - the reason in the "restore" command with which skein host remove deletes a host's
+ * maintenance record. The history uses this reason to tell a removal from an ordinary restore. */
 #ifndef SKEIN_PROTO_REMOVAL_H
 #define SKEIN_PROTO_REMOVAL_H
 

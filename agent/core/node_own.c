@@ -261,7 +261,7 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
 void node_own_observed(struct node *node, struct step *s, const struct hv_result *result)
 {
     node->observing = 0;
-    /* The observation may have missed a change that was reported while it ran. */
+    /* Poll again soon if an event arrived during this poll, which may have missed the change. */
     msec pause = MAX(node->observe_at - s->now.mono, (msec)OBSERVE_PAUSE_MS);
     node->observe_at = s->now.mono + (node->to_seek ? 0 : MIN(pause, s->conf->observe_every));
     bool ok = result->err.code == ERR_OK && result->detail != NULL;
@@ -285,7 +285,7 @@ void node_observe_and_tell(struct node *node, struct step *s)
             job.sought = CODEC_COPY(node->sought);
         node->seeking = node->to_seek;
         node->to_seek = false;
-        node->observe_at = INT64_MAX; /* no further poll until an event asks for one */
+        node->observe_at = INT64_MAX; /* an event during this poll sets an earlier time */
         reporter_observation_begins(node->reporter);
         node->observing = effect_job(s, OWNER_NODE, &job);
     }

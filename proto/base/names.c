@@ -25,7 +25,7 @@ json_t *names_split(const char *text, const char *separators)
 /* ---- ranges ---- */
 
 struct range {
-    int prefix_len;     /* of the text before "[" */
+    int prefix_len;     /* length of the text before "[" */
     const char *suffix; /* the text after "]" */
     long first, last, step;
     int width;    /* of numbers: web[01:12] */

@@ -13,7 +13,7 @@
         return strcmp((*x)access, (*y)access);                                                     \
     }
 
-/* The same for one number, in ascending order. */
+/* Like DEFINE_TEXT_ORDER(), but sorts by a numeric member in ascending order. */
 #define DEFINE_NUMBER_ORDER(name, type, access)                                                    \
     static int name(const void *a, const void *b)                                                  \
     {                                                                                              \

@@ -12,7 +12,7 @@
 
 struct suffix {
     const char *names; /* each name has a space on both sides */
-    double factor;     /* milliseconds, bytes or Mbit/s */
+    double factor;     /* the unit's size in milliseconds, bytes or Mbit/s */
 };
 
 static const struct suffix durations[] = {

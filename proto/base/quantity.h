@@ -8,8 +8,8 @@
 
 enum quantity_unit { UNIT_MILLISECONDS, UNIT_SECONDS, UNIT_DAYS, UNIT_MIB, UNIT_MBPS };
 
-/* Reads a duration ("90min", "1h30m", "1.5 h"), a size ("8G", "512 MiB") or a network speed
- * ("10 Gbit/s"), and converts it to unit. A number without a unit is already in unit. */
+/* Reads a duration ("90min", "1h30m", "1.5 h"), a size ("8G", "512 MiB") or a network speed ("10
+ * Gbit/s"), and converts it to `unit`. A number without a suffix is taken to be in `unit`. */
 int quantity_parse(const char *text, enum quantity_unit unit, double *ret, struct err *err);
 
 /* Like quantity_parse(), but the result must be a whole number from min to max. */

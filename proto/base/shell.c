@@ -8,7 +8,7 @@
 #include "proto/base/tidy.h"
 
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" DIGITS "+,-./:=@_"
-/* Longer VM names are replaced by the UUID, so that a remedy with two names fits in 256 bytes. */
+/* A longer VM name is replaced by its UUID, so that a command with two names fits in 256 bytes. */
 #define QUOTED_NAME_MAX 64
 
 static void add_word(struct buf *line, const char *word, size_t len)

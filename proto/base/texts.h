@@ -99,7 +99,7 @@ static inline void replace_copy(char **field, const char *text)
         index_ < (size_t)(n) ? (array)[index_] : NULL;                                             \
     })
 
-/* Returns the index of the first item equal to text, or n. access is .member, ->member or empty. */
+/* Returns the index of the first item whose `access` (.member, ->member or empty) is text, or n. */
 #define INDEX_BY_TEXT(array, n, access, text)                                                      \
     ({                                                                                             \
         size_t next_ = 0;                                                                          \

@@ -80,7 +80,7 @@ void array_reserve(void **array, size_t *cap, size_t need, size_t item_size);
         index_ < (n);                                                                              \
     })
 
-/* The first of the n structs whose member equals the number or pointer, or NULL. */
+/* Returns a pointer to the first of the n structs whose `member` equals `value`, or NULL. */
 #define FIND_BY_VALUE(array, n, member, value)                                                     \
     ({                                                                                             \
         __typeof__((n) + 0) index_ = 0;                                                            \
@@ -109,7 +109,7 @@ void array_reserve(void **array, size_t *cap, size_t need, size_t item_size);
          *item _unused_,                                                                           \
              *const *item##_end_ = LIST_END(item##_first_, list(__VA_ARGS__, &item##_first_));     \
          item##_end_ != item##_first_ && (item = *--item##_end_, true);)
-/* Returns first + count. `count` is evaluated first because it sets `first`, which may be NULL. */
+/* Returns first + count. Evaluates `count` before reading `first`, because `count` sets it. */
 #define LIST_END(first, count)                                                                     \
     ({                                                                                             \
         first = NULL;                                                                              \

@@ -157,7 +157,7 @@ static int check_start(const struct api_context *c, const char *name, struct err
     return 0;
 }
 
-/* Refuses to move a VM during a backup. Call this first, as disk remedies could harm a backup. */
+/* Refuses to move a VM during a backup. Precedes the disk checks, whose advice may harm backups. */
 static int check_no_backup(const Skein__VmDetail *vm, struct err *err)
 {
     struct blocker b;

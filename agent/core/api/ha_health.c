@@ -114,7 +114,7 @@ static void check_down_on_host(const struct api_context *c, Skein__VmRecord *con
              n == 1 ? "is" : "are", names_text(&names));
     if (crashed > 0)
         buf_addf(&text, "; %zu crashed", crashed);
-    /* Only the leader knows whether a host can take the VMs. */
+    /* Only the leader knows whether the VMs can restart, so other hosts do not promise it. */
     if (restarting > 0 && (c->duty == NULL || !leader_leads(c->duty)))
         buf_addf(&text, "; %zu not restarted yet (see skein ha status)", restarting);
     else if (restarting > 0)

@@ -50,7 +50,7 @@ static void add_holds(const struct api_context *c, const json_t *vm, json_t *lis
         add_row(list, vm, "migration", until, json_string("a user has migrated the VM"));
 }
 
-/* Adds a row if the VM is in the cooldown of `policy`, the policy with the longest cooldown. */
+/* Adds a row if the VM's cooldown has not ended. `policy` is the one with the longest cooldown. */
 static void add_cooldown(const struct api_context *c, const json_t *vm, const json_t *policy,
                          json_t *list)
 {

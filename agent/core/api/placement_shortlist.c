@@ -8,7 +8,7 @@
 #define GROWTH 5    /* of the list, each time the policies object to all of its hosts */
 #define SHARE_MAX 4 /* a list has at most one in this many of the cluster's hosts */
 #define WARM_NEIGHBOUR_CELSIUS 70
-/* Thresholds in percent for a host that is short of memory, below the balance policy's defaults. */
+/* A host is short of memory at these percentages, which are below the balance policy's defaults. */
 #define SHORT_MEMORY_USE 75
 #define SHORT_MEMORY_PRESSURE 5
 

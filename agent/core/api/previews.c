@@ -19,7 +19,7 @@
 #define QUEUE_MAX 64
 #define REQUEST_MAX (512u << 10) /* bytes; a request can list the UUIDs of 13,000 VMs */
 #define PENDING_MARGIN_MS 3000   /* reply "pending" this long before the caller's deadline */
-#define RETURN_MS 10000          /* a preview is kept this long for its caller's next request */
+#define RETURN_MS 10000          /* how long a preview is kept for the caller to ask again */
 /* How long a preview waits for a new leader to receive the VM lists of all hosts. */
 #define REPORTS_WAIT_MS 6000
 
@@ -55,7 +55,7 @@ static bool asks_for_version(const json_t *request)
     return strcmp(text_of(request, "kind"), "version") == 0;
 }
 
-/* Returns the policy version that ran last, which skein policy auto would activate, or NULL. */
+/* Returns the version that skein policy auto would activate (the one that ran last), or NULL. */
 static const Skein__PolicyVersion *current_version(const Skein__PolicyRecord *record)
 {
     if (record == NULL)
@@ -108,7 +108,7 @@ static json_t *complete(const struct api_context *c, const json_t *asked)
     return request;
 }
 
-/* Checks whether the preview may start. Forecasts have their own queue and delay no other kind. */
+/* Returns true if the preview may start. Forecasts and other previews wait in separate queues. */
 static bool may_begin(const struct api_previews *all, const struct preview *p,
                       const struct api_context *c)
 {

@@ -464,7 +464,7 @@ static const Skein__VmDetail *find_backup(const struct view_host *host, struct b
     return NULL;
 }
 
-/* Reports a drain that has missed its deadline or, without a deadline, waits long for a backup. */
+/* Reports an overdue drain. Without a deadline, only a long wait for a backup makes it overdue. */
 static void check_drain(const struct api_context *c, const Skein__HostAdmin *r, json_t *health)
 {
     struct blocker backup;

@@ -90,7 +90,7 @@ static bool matches(const struct filter *f, const Skein__TimelineRecord *r)
 
 static json_t *record_json(const struct view *view, const Skein__TimelineRecord *r)
 {
-    /* A command that sets tags contains only the VM's UUID. */
+    /* Look up the VM's name, because a command that sets tags contains only the UUID. */
     const Skein__VmDetail *vm =
         r->vm == NULL && r->uuid != NULL ? view_vm(view, r->uuid, NULL) : NULL;
     return json_pack(

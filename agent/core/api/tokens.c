@@ -16,7 +16,7 @@ static int open_token(const struct api_context *c, const Skein__Token *token,
                         token->vote->envelope.len, c->step->now.wall, ret, err);
 }
 
-/* Checks that enough admins have approved the token, before a failed join uses the token up. */
+/* Checks the token's admin approvals early, so that a join does not use up the token and fail. */
 static int check_threshold(const struct api_context *c, const Skein__Token *token, struct err *err)
 {
     const struct node_conf *conf = c->step->conf;

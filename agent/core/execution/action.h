@@ -20,7 +20,7 @@
 #define EXEC_STOOD_STILL 1000      /* without a tick */
 #define EXEC_WATCH_EVERY 10000     /* between looks at what an operator must see to */
 #define EXEC_HANDOVER_AGAIN 3000   /* interval between attempts to resume or remove a paused copy */
-#define EXEC_HANDOVER_RECENT 60000 /* a VM cannot fail and migrate again within this time */
+#define EXEC_HANDOVER_RECENT 60000 /* too short for a VM to fail and then migrate again */
 #define EXEC_KEEP (24 * 3600000LL) /* a reported end is remembered: permits live minutes */
 
 /* So long both sides must show the same before "it stayed". */
@@ -231,7 +231,7 @@ Skein__ActionReport action_report(const struct action *a, const struct step *s);
 Skein__StartAction *action_get_authorization(const struct action *a);
 uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind);
 void action_query_vm(struct action *a, struct step *s); /* queries the VM or disk on this host */
-void action_poll_vm(struct action *a, struct step *s);  /* calls the above periodically */
+void action_poll_vm(struct action *a, struct step *s);  /* calls action_query_vm() periodically */
 /* Moves the action to RUNNING. The journal entry is on disk before any job of this step starts. */
 void action_begin(struct exec *e, struct action *a, struct step *s, const char *why);
 /* Nothing was started: forget it, tell who asked; a is freed. */
@@ -317,7 +317,7 @@ int restart_verify(const struct exec *e, const struct step *s, const struct plan
 void restart_take(struct action *a, const Skein__VmDefinition *d, const Skein__StartAction *start);
 /* True once the voters have made this host the VM's holder. A refusal ends the action. */
 bool restart_claim(const struct exec *e, struct action *a, struct step *s);
-/* Prevents undefining a restarted VM that may have run. Call this before handling the result. */
+/* Keeps a restarted VM defined if it may have run. Call this before handling the job's result. */
 void restart_keep_definition(const struct exec *e, struct action *a, const struct step *s,
                              const struct hv_result *result);
 void restart_end_claim(const struct exec *e, struct action *a);

@@ -15,7 +15,7 @@
 #define CHECK_PATIENCE 15000
 /* How long the destination waits for the source to resume a paused copy, and between retries. */
 #define HANDOVER_PATIENCE 2000
-/* A VM cannot migrate from the source to a third host within this time after its arrival here. */
+/* A handover is safe for this long, which is too short for the VM to migrate to a third host. */
 #define HANDOVER_WINDOW 20000
 
 struct reserve *reserve_new(const struct view *view, const struct state *state)
@@ -598,7 +598,7 @@ static bool has_arrived(const struct reserve *r, struct step *s, struct hold *h)
     const Skein__VmDetail *vm = reserve_find_vm(own->vms, own->n_vms, h->record->uuid);
     if (vm == NULL || !vm->has_state ||
         (vm->state != SKEIN__VM_STATE__VM_RUNNING && !vm->paused_by_user)) {
-        /* Extend the handover window only if it is still open; else the copy may be stale. */
+        /* Never reopen an expired handover window, because the paused copy may be stale. */
         if (h->awaited_mono != 0 && own->detail_mono - h->awaited_mono < HANDOVER_WINDOW)
             h->awaited_mono = own->detail_mono;
         return false;

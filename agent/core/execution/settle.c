@@ -532,7 +532,7 @@ static msec patience_for(const struct action *a, enum settled what)
 {
     if (a->carry.done) /* the hosts contradict the manager */
         return EXEC_AGREE_ODD;
-    /* An offline migration cannot be observed. An earlier agent process may have started one. */
+    /* Wait longer if an earlier agent process may have begun an unobservable offline migration. */
     if (what == SETTLED_STAYED)
         return a->move.how.mode == MIGRATE_OFFLINE && a->migrate == 0 ? EXEC_AGREE_ODD : EXEC_AGREE;
     if (what == SETTLED_BROKEN) /* the guest may stand still meanwhile */
@@ -612,7 +612,7 @@ static void conclude(struct action *a, struct step *s)
     case SETTLED_HANDOVER:
         hand_over(a, s);
         break;
-    case SETTLED_ALONE: /* the destination may be using the disks if they have no lock */
+    case SETTLED_ALONE: /* without disk locks, the destination may be using the disks */
         if (a->move.handover) {
             if (has_its_disks(a, s) && sure && is_restored(a, s))
                 stayed_with_paused_copy(a, s);

@@ -11,7 +11,7 @@
 /* Returns the lowest maximum among the reachable hosts, or 0 if any of them announces none. */
 unsigned concurrency_get_cluster_max(const struct view *view, const struct node_conf *conf);
 
-/* Returns the configured `limit` or, if higher, the concurrency planned for this migration. */
+/* Returns the planned concurrency, capped at this host's maximum, but at least `limit`. */
 unsigned concurrency_effective_limit(const struct node_conf *conf, unsigned limit,
                                      const struct migration_choice *how);
 

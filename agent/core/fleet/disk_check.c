@@ -29,7 +29,7 @@ bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice 
            (how->disks[0] == '\0' || list_has_word(how->disks, ',', or_empty(disk->target)));
 }
 
-/* Only files of shared or read-only disks are sent. Other backing files are merged or reused. */
+/* Only shared or read-only disks have files to send. Other backing files are merged or reused. */
 bool disk_copy_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
                           const struct migration_choice *how)
 {
@@ -568,7 +568,7 @@ bool disk_is_in_directory(const char *path, const char *directory)
     return strncmp(path, directory, n) == 0 && path[n] == '/' && strchr(path + n + 1, '/') == NULL;
 }
 
-/* Describes `path` as the destination reports it. The caller frees *ret_user after the result. */
+/* Describes `path` as the destination reports it. The result borrows *ret_user; free that last. */
 static struct disk_target reported_target(const struct disk_move *move, const char *path,
                                           const Skein__HostCapability *to,
                                           Skein__VmDetail *const *vms, size_t n_vms,

@@ -17,7 +17,7 @@
 #define NEIGHBOURS 64       /* newer moves that are looked at for what ran beside one */
 #define LEAST_MS 3000       /* shorter moves are mostly that */
 #define AS_ALLOWED 80       /* per cent of the bandwidth it was given: the link is not to blame */
-/* From this rate per connection on, zstd may be limited by the CPU rather than by the link. */
+/* At or above this rate per connection, the CPU rather than the link may be what limits zstd. */
 #define ZSTD_CPU_BOUND_MBPS 250
 
 /* One move that succeeded and was measured. */

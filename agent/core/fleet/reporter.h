@@ -21,7 +21,7 @@ void reporter_free(struct reporter *r);
 bool reporter_is_synced(const struct reporter *r);
 /* The consent, verified against this host's roster. NULL: disabled, or not synced yet. */
 const struct ha_consent *reporter_consent(const struct reporter *r);
-const Skein__Vote *reporter_get_ha_enable_command(const struct reporter *r); /* as signed */
+const Skein__Vote *reporter_get_ha_enable_command(const struct reporter *r); /* with signature */
 /* Why this host does not accept the consent that the voters have; NULL if it does. */
 const char *reporter_consent_problem(const struct reporter *r);
 /* Returns the cluster shutdown or start in progress, or NULL. Its signature is not verified. */

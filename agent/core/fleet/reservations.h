@@ -67,9 +67,9 @@ json_t *reservations_current(struct reservations *r, const struct view *view, ms
 /* How many of the host's reserved VMs have started since the last pruning. */
 size_t reservations_started(struct reservations *r, const struct view *view, const char *host);
 
-/* Adds the current reservations to a snapshot, so that migrations leave their capacity free. A
- * migration's reservation is left out, because it would block that migration's own plan
- * (leader/planned.c adds those of other plans). */
+/* Adds the current reservations to a snapshot, so that plans do not use the reserved capacity.
+ * Reservations for migrations are omitted, because each would block its own plan. leader/planned.c
+ * adds the reservations for the migrations of other plans. */
 void reservations_put(struct reservations *r, const struct view *view, msec now, json_t *snapshot);
 
 /* The current reservations as GET /v1/reservations lists them; a new reference. */

@@ -261,8 +261,8 @@ static int home_of(const struct search *x, int v)
     return model_find_host(x->m, vm->host);
 }
 
-/* Returns true if the search may reconsider the VM's own host. It may not if it could never choose
- * that host again, for example because the host is cordoned or the VM uses a host device. */
+/* Returns true if the search may place the VM away from `home`. Returns false if the search could
+ * not choose `home` again, for example because of a cordon or the VM's host device. */
 static bool can_release(const struct search *x, int v, int home)
 {
     return fit_may_leave(x->m, v, NULL) == FIT_OK &&
@@ -309,7 +309,7 @@ static bool starts_at_once(const struct attempt *a, int v)
 
 /* ---- the best attempt ---- */
 
-/* Finds the best placement. Prefers restarting a VM elsewhere to migrating running VMs for room. */
+/* Finds the best placement. Restarts a VM elsewhere rather than migrate others to make room. */
 static int find_best(struct search *x, struct attempt *ret, struct err *err)
 {
     _cleanup_(attempt_done) struct attempt other = {0};
@@ -328,8 +328,8 @@ static int find_best(struct search *x, struct attempt *ret, struct err *err)
     return 0;
 }
 
-/* If `enters`, changes the model as if the VMs expected to fail were down and the starting VMs
- * could migrate; otherwise undoes that. Returns true if the change may affect the placement. */
+/* If `enters` is true, assumes that the VMs expected to fail are down and that starting VMs can
+ * migrate. If false, reverts the model. Returns true if the placement may change as a result. */
 static bool look_ahead(struct search *x, const struct attempt *best, bool enters)
 {
     bool differs = false;
@@ -418,8 +418,8 @@ static bool overrule_for_missing(struct search *x, const struct attempt *plain,
     return any;
 }
 
-/* Replaces *best with a placement that follows the policies, if both start the same VMs. Policies
- * are ignored while any VM waits for a host to wake or for migrations. */
+/* Replaces *best with a placement that follows the policies, if the two placements start the same
+ * VMs. Policies are ignored while any VM waits for a host to wake or for migrations. */
 static void follow_policies(struct search *x, struct attempt *best)
 {
     struct err err;

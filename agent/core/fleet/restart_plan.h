@@ -16,9 +16,9 @@
 struct restart_vm {
     const Skein__VmRecord *record;
     Skein__VmDefinition *definition;
-    /* Input: the VM's own host if that host can restart the VM, or NULL. The search chooses another
-     * host only if a higher-priority VM, or more VMs, can then run. Output: the host on which the
-     * VM can start now, or NULL. Owned. */
+    /* On input, the VM's own host if that host can restart the VM, or NULL. The search chooses
+     * another host only if that lets a higher-priority VM, or more VMs, run. On output, the host on
+     * which the VM can start now, or NULL. The struct owns the string. */
     char *host;
     bool must_fit;    /* `host` is only a preference, because that host may be full by now */
     bool planned;     /* an earlier plan already starts the VM on `host` */

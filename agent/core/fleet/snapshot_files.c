@@ -40,7 +40,7 @@ static json_t *add_file(json_t *o, const char *disk, const char *path, const cha
 
 static void add_read_only(const Skein__VmDetail *vm, const Skein__HostCapability *home, json_t *o)
 {
-    /* A migration transfers VM snapshots only if no disk is copied. */
+    /* Send no files for a VM that has snapshots, because a disk copy would not transfer those. */
     if (texts_contain_n(vm->state_items, vm->n_state_items, inventory_name(ITEM_SNAPSHOTS)) &&
         vm->local_disk_mib == 0)
         return;

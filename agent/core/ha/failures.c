@@ -56,7 +56,7 @@ static bool are_within(uint64_t a, uint64_t b, msec period)
 
 /* ---- failures of hosts ---- */
 
-/* Boot IDs and host failures are recorded only by log entries that use the failure rules. */
+/* Only log entries that use the failure rules record a boot ID or a failure, so look for either. */
 bool ha_uses_failure_rules(const struct ha *ha)
 {
     for (size_t i = 0; i < ha->n_hosts; i++)
@@ -84,8 +84,8 @@ static bool was_interrupted_on(const Skein__VmRecord *vm, const char *host)
     return FIND_POINTER_BY_TEXT(vm->interruptions, vm->n_interruptions, host, host) != NULL;
 }
 
-/* Returns true if the VM may have caused this interruption. The VM is not blamed if the quorum was
- * lost then or later, or if an unrelated host failed at the same time. */
+/* Returns true if the VM may have caused this interruption. The VM is not blamed if the cluster
+ * lost its quorum at or after the interruption, or if an unrelated host failed at the same time. */
 static bool counts_against(const struct ha *ha, const Skein__VmRecord *vm,
                            const Skein__VmInterruption *event)
 {
@@ -148,8 +148,8 @@ bool ha_count_crash(Skein__VmRecord *vm, struct ha_time now)
     vm->crashes_ms = xrealloc(vm->crashes_ms, kept + 1, sizeof *vm->crashes_ms);
     vm->crashes_ms[kept] = (uint64_t)now.at;
     vm->n_crashes_ms = kept + 1;
-    /* A VM can be marked as crashed only if it is running and has one holder. Restart any other VM
-     * despite the limit, because it would otherwise appear shut down and raise no alert. */
+    /* Ignore the limit if the VM has several holders or is recorded as stopped. Such a VM cannot be
+     * marked as crashed, so without a restart it would appear shut down and raise no alert. */
     if (vm->n_holders > 1 || vm->state == HA_RECORD(STOPPED))
         return true;
     return vm->n_crashes_ms <= now.rules->crash_restarts + 1;

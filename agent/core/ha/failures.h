@@ -14,7 +14,7 @@
 #define HA_ON_PANIC_DEFAULT "alert"
 
 struct ha_rules {
-    size_t crash_restarts; /* restarts per hour on the same host (0: none); one more is elsewhere */
+    size_t crash_restarts; /* hourly limit on one host, then one try elsewhere; 0: no restarts */
     bool restarts_panicked;
     bool after_outage; /* the quorum has only just returned */
 };
@@ -23,7 +23,7 @@ struct ha_rules {
 bool ha_uses_failure_rules(const struct ha *ha);
 /* Reads the rules from the settings. An invalid setting falls back to its default. */
 struct ha_rules ha_read_failure_rules(const struct settings *settings);
-/* Validates the value of one of the two settings above. */
+/* Validates a value of ha.crash_restarts or ha.on_panic. */
 int ha_check_setting(const char *key, const char *text, struct err *err);
 
 /* Returns true if the VM is down because it crashed on a healthy host. */

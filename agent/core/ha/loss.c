@@ -75,7 +75,7 @@ void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__Pro
     set_interrupted(vm, at);
 }
 
-/* Also handles a VM recorded as stopped, whose start the host may not have reported yet. */
+/* A VM that is recorded as stopped can crash too, as its host may not have reported the start. */
 bool ha_handle_vm_crash(Skein__VmRecord *vm, const char *host, struct ha_time now)
 {
     if (vm->state == HA_RECORD(INTERRUPTED) || ha_is_superseded(vm, host) ||

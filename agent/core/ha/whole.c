@@ -6,7 +6,7 @@
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
 
-/* Added to sequence numbers on a restore; more than a host can have signed since the backup. */
+/* A restore adds this to sequence numbers, to skip all statements signed since the backup. */
 #define SEQUENCE_GAP ((uint64_t)1 << 32)
 
 /* ---- restore ---- */
@@ -21,7 +21,7 @@ static void expect_report(struct ha *ha, const char *host, uint64_t sequence)
 static void adopt_vm(struct ha *ha, const Skein__VmRecord *old)
 {
     Skein__VmRecord record = *old;
-    /* Forget the former hosts, which would destroy a VM that has moved back since the backup. */
+    /* Clear the former hosts. If the VM has moved back to one, that host would destroy the VM. */
     record.n_former_hosts = 0;
     record.n_interruptions = 0;
     HA_SET(&record, parking, HA_PARKING(NONE));

@@ -69,7 +69,7 @@ static bool moved_lately(const struct leader *d, const struct step *s, const str
             if (item->permit == NULL || item->report == NULL ||
                 !leader_lately(s, (msec)item->report->ended_at_ms, cooldown_time(d, body->policy)))
                 continue;
-            /* Allow a wake-up right after a successful action; the minimum uptime limits cycles. */
+            /* A wake-up has no cooldown after a success; the minimum uptime limits cycling. */
             for (size_t j = 0; j < body->n_moves; j++)
                 if (plan_move_same_subject(&body->moves[j], item->move) &&
                     !(body->moves[j].type == PLAN_WAKE &&
@@ -295,8 +295,8 @@ static void hear_nothing(struct leader *d, struct step *s, const struct state *s
 
 #define QUOTED_BYTES 100 /* a plan's reason may quote only the beginning of a refusal */
 
-/* Appends " (VM to HOST: message)" for the first refusal. If the reason already quotes a refusal,
- * appends at most the VM of that refusal, so that the text is about one VM. */
+/* Appends " (VM to HOST: message)" for the first refusal. If the text already quotes a refusal,
+ * appends only the name of that refusal's VM, unless the text contains that name too. */
 static void add_refusal(struct buf *text, const json_t *refusals)
 {
     JSON_EACH (one, refusals) {

@@ -53,7 +53,7 @@ static json_t *list_needed(const struct round *r, Skein__VmRecord *const *vms, s
     return needed;
 }
 
-/* Returns true if any VM is active on a reachable host, even one that was started later. */
+/* Returns true if any VM is active on a reachable host, including VMs started during shutdown. */
 static bool any_vm_runs(const struct round *r)
 {
     FOR_EACH_VIEW_HOST (h, r->view)
@@ -114,7 +114,7 @@ static void plan_start(struct round *r)
         if (vm->parking == HA_PARKING(NONE))
             continue;
         r->step.ends = false;
-        /* If the start has interrupted the shutdown, the guest may still be shutting down. */
+        /* If the cluster start interrupted a cluster shutdown, the guest may still be stopping. */
         bool may_stop = vm->parking == HA_PARKING(STOP) && idle < (msec)r->power->timeout_ms;
         if (vm->n_holders == 0 && vm->parking != HA_PARKING(START)) {
             if (may_start(r, vm))

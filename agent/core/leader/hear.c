@@ -46,8 +46,8 @@ bool leader_may_return(const struct plan *p, const struct plan_item *item)
            plan_report_allowed(plan_item_state(item), PENDING);
 }
 
-/* Converts the times in a report to the leader's clock if the host's clock is evidently wrong, that
- * is, if the action ended before its permit or in the future. */
+/* Converts the times in a report to the leader's clock if the host's clock is clearly wrong. That
+ * is the case if the reported end is before the permit was issued, or is in the future. */
 static void use_own_clock(const struct step *s, const struct plan *p, const struct plan_item *item,
                           Skein__ActionReport *report)
 {

@@ -13,7 +13,7 @@
 #define PROPOSALS_MAX 256
 /* A period without a leader counts as an outage if it lasts this long. Elections take less time. */
 #define OUTAGE_MS 10000
-/* After an outage, hosts get this long to report reboots, and the leader to record lost hosts. */
+/* Time after an outage for the hosts to report reboots and for the leader to record host losses. */
 #define AFTER_OUTAGE_MS (2 * (msec)UNHEARD_HOST_MS)
 
 void leader_track_quorum_loss(struct leader *d, const struct step *s, const char *leader)

@@ -98,7 +98,7 @@ const char *leader_site_drain_obstacle(const struct leader *d, const char *diges
 const char *leader_get_drain_policy(const struct leader *d);
 /* Returns false while the worker is testing a new policy that may become the drain policy. */
 bool leader_has_chosen_drain_policy(const struct leader *d);
-/* Refuses self-approval of a drain by a custom policy. The voters check only maintenance_drain. */
+/* Refuses self-approval of a custom policy's drain; voters check only maintenance_drain plans. */
 int leader_check_drain_approval(const struct leader *d, const struct state *state,
                                 const struct gate_vote *vote, struct err *err);
 

@@ -215,7 +215,7 @@ struct leader_recovery {
     unsigned hurried; /* ... this many extra ticks */
     json_t *waiting;  /* {UUID: why no host can take the VM}; owned, or NULL */
     json_t *waking;   /* {host: monotonic start time of its wake-up}; owned, or NULL */
-    json_t *short_of_room; /* {UUID: true}: VMs awaiting the make-room plan; owned, or NULL */
+    json_t *short_of_room; /* {UUID: true}: VMs that wait for the make-room plan; owned, or NULL */
     msec no_room_until;    /* no make-room plan is proposed before this monotonic time */
 };
 
@@ -296,7 +296,7 @@ bool leader_on_drain_policy_test(struct leader *d, struct step *s, const struct 
                                  uint64_t token, const struct evaluated *answer);
 const struct evaluator *leader_get_drain_evaluator(const struct leader *d); /* never NULL */
 bool leader_is_drain_policy(const struct leader *d, const char *policy);
-/* Returns true if the policy could plan drains but is not selected, and so is not evaluated. */
+/* Returns true for a policy that can plan drains but is skipped, as it is not the drain policy. */
 bool leader_is_unused_drain_policy(const struct leader *d, const struct evaluator *e);
 /* Returns why the plan conflicts with the drain policy, or NULL. The caller frees the text. */
 char *leader_find_drain_conflict(const struct leader *d, const struct state *state,

@@ -12,7 +12,7 @@
 #define FIRST_REPORT_MS 5000
 /* After a failed wake-up, the host is skipped for this long, and other hosts are woken instead. */
 #define FAILED_WAKE_MS (15 * 60000)
-/* The plan that returns a restored host's VMs is made within this time. */
+/* After a host is restored, it stays up this long for the plan that migrates its VMs back. */
 #define RETURN_MS 60000
 
 #define DAY_MS (24 * 3600000)
@@ -76,7 +76,7 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         for (size_t k = 0; is_open(p) && k < p->body->n_moves; k++) {
             const struct plan_move *m = p->items[k].move;
-            /* A policy's pending wake-up leaves the mark as it is, so the policy keeps its plan. */
+            /* Do not mark a host for a policy's own wake-up, or the policy would drop it. */
             bool keeps_mark = m->type == PLAN_WAKE && p->body->policy[0] != '\0';
             if (is_due(&p->items[k]) && !keeps_mark)
                 mark(powers, m->to, "plan");
@@ -105,7 +105,7 @@ static void mark_wakes(const struct step *s, const struct state *state, json_t *
             if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
                 continue;
             json_object_del(failed, item->move->to);
-            if (p->body->moves[0].type == PLAN_STANDBY) { /* a wake test */
+            if (p->body->moves[0].type == PLAN_STANDBY) { /* a wake test does not count */
                 json_object_del(power, "woken_at");
                 continue;
             }
@@ -236,7 +236,7 @@ static bool awaits_woken_host(const struct leader *d, const struct step *s, cons
     return awaits;
 }
 
-/* Returns true if the standing order would now approve its policy's plan to wake these hosts. */
+/* Returns true if the standing order would approve a plan of its policy that wakes these hosts. */
 static bool approves_wake(const struct step *s, const struct state *state,
                           const struct automation *a, const json_t *hosts)
 {

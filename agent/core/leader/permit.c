@@ -257,8 +257,8 @@ static bool start_has_room(const struct drive *v)
     return starting < STARTS_PER_HOST;
 }
 
-/* Returns true if the step may start another migration. Preparing one takes a whole core, so at
- * most one per core is prepared at a time, plus one while the link is busy. */
+/* Returns true if the step may start another migration. Preparing a migration occupies a CPU core,
+ * so the source prepares at most one per core, and one more while another migration sends data. */
 static bool rolling_step_has_room(const struct drive *v, struct places n)
 {
     unsigned slots = v->i->move->how.concurrent;

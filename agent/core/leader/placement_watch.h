@@ -30,7 +30,7 @@ struct host_watch {
 
 void placement_hash(uint64_t *hash, const void *data, size_t len);
 void placement_hash_rule(uint64_t *hash, const Skein__Rule *rule,
-                         msec wall); /* hashes a suspension too */
+                         msec wall); /* the hash includes any suspension of the rule */
 
 /* Examines the host's new reports, or with `again` its current reports. m may be NULL. */
 void host_watch_scan(struct host_watch *w, const struct placement_source *from,

@@ -64,7 +64,7 @@ void leader_reserve_for_plans(const struct leader *d, const struct view *view,
             const Skein__VmDetail *vm = find_vm(view, move);
             const struct view_host *source = view_find(view, move->from);
             if (source != NULL && view_reachable(source) && !leader_has_report(d, source))
-                current = 0; /* update again until the source has reported its VMs */
+                current = 0; /* repeat this update until the source has reported its VMs */
             if (vm != NULL)
                 json_object_set_new(by_uuid, move->uuid,
                                     json_pack("{s:s, s:s, s:o}", "host", move->to, "plan",
@@ -75,7 +75,7 @@ void leader_reserve_for_plans(const struct leader *d, const struct view *view,
 
 /* ---- reservations that apply to other plans ---- */
 
-/* Returns true if p reserves capacity against other plans. An "optimise" plan must be approved. */
+/* Returns true if p reserves capacity against other plans ("optimise" plans only once approved). */
 static bool binds_other_plans(const struct plan *p)
 {
     return !plan_state_ended(p->state) &&

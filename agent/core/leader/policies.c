@@ -75,7 +75,7 @@ static bool proposes(const Skein__PolicyRecord *r)
     return r->active != NULL && r->switched_to == NULL;
 }
 
-/* Returns true if a version of the policy, the shadow or the active one, runs in shadow mode. */
+/* Returns true if the policy's shadow version or its active version runs in shadow mode. */
 static bool runs_in_shadow(const Skein__PolicyRecord *r)
 {
     if (r->shadow != NULL)

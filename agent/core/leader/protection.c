@@ -54,7 +54,7 @@ static bool is_placed(const json_t *request, const Skein__VmRecord *vm)
     return vm->protect && json_find(json_object_get(request, "placed"), "uuid", vm->uuid) != NULL;
 }
 
-/* Describes a restart obstacle: a local medium in the definition, which other hosts may lack. */
+/* Reports that the VM's definition has a local medium, which can block a restart on other hosts. */
 static json_t *medium_obstacle(const Skein__VmRecord *vm, const Skein__VmDefinition *d)
 {
     return json_pack(

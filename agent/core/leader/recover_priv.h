@@ -53,8 +53,8 @@ uint32_t recovery_get_vm_priority(const struct restart_vm *vm);
 
 /* ---- recover_room.c ---- */
 
-/* Each function returns a new reference for a member of struct restart_terms. The first one also
- * updates the leader's list of the hosts that are being woken. */
+/* Both functions return a new reference for a member of struct restart_terms.
+ * recovery_list_unwakeable_hosts() also updates the leader's list of the hosts being woken. */
 json_t *recovery_list_unwakeable_hosts(const struct recovery_round *r);
 json_t *recovery_list_unmovable_vms(const struct recovery_round *r);
 /* While a make-room plan is running, postpones the VMs that are waiting for that capacity. */

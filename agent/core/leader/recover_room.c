@@ -94,7 +94,7 @@ static bool is_under_way(const struct recovery_round *r, const struct plan *p)
     return is && may_migrate(r);
 }
 
-/* The wait keeps a lower-priority VM from taking the capacity that the migrations free. */
+/* Postponing these VMs keeps a lower-priority VM from taking the capacity that is being freed. */
 void recovery_postpone_waiting_vms(struct recovery_round *r)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, r->state) {

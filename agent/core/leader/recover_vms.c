@@ -4,9 +4,9 @@
 
 #define RETURNING_MS 8000    /* a VM waits this long for its own host */
 #define UNREPORTED_MS 10000  /* a host may not have reported a VM that it has just started */
-#define UNRECORDED_MS 30000  /* margin for the delay until a rebooted host's VMs are marked down */
+#define UNRECORDED_MS 30000  /* time that may pass before a rebooted host's VMs are marked down */
 #define EXPECTED_MS 300000   /* how long capacity is kept for the VMs of an unreachable host */
-#define HOME_KEPT_MS 3600000 /* after a VM is down this long, its host may be full */
+#define HOME_KEPT_MS 3600000 /* after a VM is down this long, check that it still fits its host */
 #define PRIORITY_DEFAULT 50  /* as in the planner's model */
 
 static struct restart_vm *add_vm(struct recovery_round *r, const Skein__VmRecord *record)
@@ -49,7 +49,7 @@ static bool home_is_returning(const struct recovery_round *r, const struct resta
            json_object_get(vm->excluded, name) == NULL;
 }
 
-/* Returns {host: wall time at which an HA plan last sent that host a VM from another host}. */
+/* Returns {host: wall time} of the last HA action that placed another host's VM on each host. */
 static json_t *list_filled_hosts(const struct recovery_round *r)
 {
     json_t *hosts = json_object();

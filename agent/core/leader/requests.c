@@ -12,7 +12,7 @@
 #define FAILURES_MAX 3     /* a person waits for the answer */
 #define WAVE_RETRY_MS 5000 /* between two attempts to plan a wave */
 
-/* The subject of the proposal for a user's request. */
+/* Builds the key that identifies the leader's proposal for a user's request. */
 static void leader_request_key(char key[LEADER_KEY_SIZE], const char *nonce)
 {
     snprintf(key, LEADER_KEY_SIZE, "request %s", nonce);
@@ -51,7 +51,7 @@ static const Skein__RequestRecord *next_request(struct leader *d, struct step *s
     return next;
 }
 
-/* The subject of the proposal that returns VMs to a host. */
+/* Builds the key that identifies the leader's proposal to return VMs to a host. */
 static void leader_return_key(char key[LEADER_KEY_SIZE], const char *host)
 {
     snprintf(key, LEADER_KEY_SIZE, "return %.140s", host);

@@ -319,7 +319,7 @@ static void ask_for_wave(const struct rolling *v)
     r->token = effect_evaluate(v->s, OWNER_LEADER, e);
 }
 
-/* Returns the BACKUP entry of a host whose drain is blocked only by backups, or NULL. */
+/* Returns a BACKUP entry of `blocked` for a host whose drain only backups block, or NULL. */
 static const json_t *find_backup(const json_t *blocked)
 {
     _cleanup_json_ json_t *hindered = json_object();

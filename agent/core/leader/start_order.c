@@ -13,7 +13,7 @@
 
 #define TIMEOUT_DEFAULT_S 300
 #define TIMEOUT_MAX_S 86400
-#define ANSWER_VALID_MS 5000 /* a result stays valid this long, enough to plan a restart */
+#define ANSWER_VALID_MS 5000 /* how long a probe result is valid; enough to plan a restart */
 #define PROBE_LOST_MS 30000  /* a probe without a result is repeated after this time */
 #define FORGET_MS 120000     /* an entry that is unused for this long is dropped */
 
@@ -122,7 +122,7 @@ static const Skein__VmDetail *read_detail(const Skein__VmRecord *record,
     return ((const Skein__VmDefinition *)*ret_definition)->vm;
 }
 
-/* Returns true if uuid equals goal, or if the VM uuid depends on goal directly or indirectly. */
+/* Returns true if the VM `uuid` is the VM `goal`, or depends on it directly or indirectly. */
 static bool leads_to(struct start_order *o, const struct state *state, const char *uuid,
                      const char *goal)
 {

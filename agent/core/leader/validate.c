@@ -456,7 +456,7 @@ static int check_definitions(const struct drive *v, struct err *err)
     return duplicate_vm_check_start(v->view, state_ha(v->state), m->uuid, m->to, &only, err);
 }
 
-/* Delays or refuses a standby or wake action that conflicts with another plan; true if so. */
+/* Returns true after delaying or refusing a power action that conflicts with another plan. */
 static bool waits_for_other_plan(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;

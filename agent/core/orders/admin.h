@@ -26,9 +26,8 @@
 #define ADMIN_HOLDS_MAX 1000
 #define ADMIN_FREEZE_MAX_S (30 * 86400)
 #define ADMIN_HOLD_MAX_S (365 * 86400)
-#define ADMIN_RELEASE_MIN_S                                                                        \
-    86400                /* how long a hold release is kept; as long as failed migrations count */
-#define ADMIN_ID_SIZE 13 /* of a freeze */
+#define ADMIN_RELEASE_MIN_S 86400 /* keep a hold release while earlier failed migrations count */
+#define ADMIN_ID_SIZE 13          /* of a freeze */
 #define ADMIN_DRAIN_POLICY                                                                         \
     "maintenance_drain" /* what empties hosts; moves only while they drain                         \
                          */
@@ -106,8 +105,8 @@ void admin_stayed(struct admin *a, const struct plan_move *m);
 
 #define ADMIN_SHUTDOWN "shutdown" /* a why; the others are ids of rolls */
 
-/* Drains an up or cordoned host temporarily. Giving the host back restores its previous state,
- * unless a user has changed that state, and does not return the VMs. fallbacks may be NULL. */
+/* Temporarily drains a host that is up or cordoned. admin_give_back() restores the previous state
+ * unless a user has changed it, and does not migrate the VMs back. fallbacks may be NULL. */
 void admin_take(struct admin *a, const char *host, const Skein__Vote *vote, const char *why,
                 const struct fallbacks *fallbacks, msec at);
 void admin_give_back(struct admin *a, const char *host, const char *why);

@@ -21,7 +21,7 @@ const Skein__Freeze *admin_find_plan_freeze(const struct admin *a, const struct 
     return admin_freeze(a, wall);
 }
 
-/* The shutdown freeze is stored first, so that messages name it. It is exempt from the limit. */
+/* The shutdown freeze comes first, so that messages name it. ADMIN_FREEZES_MAX does not apply. */
 void admin_freeze_for_shutdown(struct admin *a, const Skein__Vote *vote)
 {
     if (a->n_freezes > 0 && a->freezes[0]->shutdown)

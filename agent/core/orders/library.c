@@ -64,7 +64,7 @@ static int read_source(const json_t *command, struct library_command *c, struct 
     return 0;
 }
 
-/* Parses "policy-switch". Only an approver may switch a policy on, as its plans may then run. */
+/* Parses "policy-switch". Switching a policy on needs an approver, as its plans may then run. */
 static int read_switch(const json_t *command, struct library_command *c, struct err *err)
 {
     if (command_text(command, "policy", true, c->policy, sizeof c->policy, err) < 0 ||
@@ -236,8 +236,8 @@ static int check_room(const struct library *l, bool is_new, size_t more, struct 
     return 0;
 }
 
-/* Drops retired versions that exceed the size limit, instead of refusing the command. Older voters
- * keep no retired versions, and all voters must accept the same commands. */
+/* Drops retired versions to stay within the size limit. Refusing the command is not an option,
+ * because older voters keep no retired versions and would accept it. */
 static void drop_retired_beyond_limit(struct library *l)
 {
     size_t bytes = bytes_in_use(l);

@@ -27,7 +27,7 @@ bool start_request_is(const char *parameters);
  * VM, optionally after wake-ups and an offline migration of that VM. */
 bool start_request_of(const struct plan_body *body, char ret[START_PARAMETERS_SIZE]);
 
-/* Returns true if a user's plan that wakes a host may wait for `other`, a wake-up or standby. */
+/* Returns true if `body` is a user's plan that begins with a wake-up and `other` a power action. */
 bool start_request_may_wait_for_wake(const struct plan_body *body, const struct plan_move *other);
 
 /* If the request or the plan starts a VM: does the plan do exactly what was requested? */

@@ -8,8 +8,8 @@
 #include "agent/core/orders/settings.h"
 #include "planner/core/model/storage_rule.h"
 
-/* Refuses a command in which a user other than an admin allows migration without locks by a tag.
- * The voters skip this check, because all versions must apply a command identically. */
+/* Refuses a command that sets the tag storage.unlocked to allow migration, unless an admin signed
+ * it. The voters skip this check, because all versions must apply a command identically. */
 int storage_check_tag_permission(const struct trust_command *c, struct err *err);
 
 /* Returns the VM's tag if set, or else the value of the cluster setting, or else NULL. */

@@ -18,7 +18,7 @@ struct tokens {
 
 /* ---- commands ---- */
 
-/* Not for TOKENS_USE. */
+/* Returns the verb's command type. v must not be TOKENS_USE, which is not a signed command. */
 static const char *tokens_verb_name(enum tokens_verb v)
 {
     return command_get_family_table(FAMILY_TOKENS)[v].type;

@@ -16,7 +16,7 @@
 #define TOKENS_KEEP_MS (7 * 86400 * (msec)1000) /* after their end, while there is room */
 #define TOKENS_NAMES_MAX 16                     /* DNS names, and as many addresses */
 #define TOKENS_NAME_SIZE 65                     /* of a host, as certificates have it */
-#define TOKENS_APPROVALS_MAX 63                 /* the roster can require at most 64 admins */
+#define TOKENS_APPROVALS_MAX 63                 /* 64 admins at most, minus the token's creator */
 #define TOKENS_ID_SIZE 13                       /* the first digits of its hash */
 
 const char *tokens_event(enum tokens_verb v); /* the audit event's name */

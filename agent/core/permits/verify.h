@@ -40,7 +40,7 @@ int verify_orders(const struct step *s, const struct state *state, const struct 
 /* The latest monotonic moment to start under a permit that is valid now: a wall clock that is set
  * back meanwhile cannot prolong it. */
 msec verify_start_by(const struct step *s, const Skein__Permit *permit);
-/* Like verify_start_by(), but also for actions that ignore wall clocks (ha/restart.h). */
+/* Like verify_start_by(), but uses the permit's duration if the action ignores wall clocks. */
 msec verify_get_start_deadline(const struct step *s, const struct plan_body *body,
                                const struct plan_move *move, const Skein__Permit *permit);
 

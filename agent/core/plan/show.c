@@ -339,7 +339,7 @@ json_t *plan_report(const struct plan *p, const struct hv_clock *clock)
         add_up(&totals, &p->items[i], clock);
         json_array_append_new(moves, move_json(p, &p->items[i], clock));
     }
-    /* The plan's predicted duration is longer if the migrations of a step run one after another. */
+    /* Use the planner's longer prediction if the migrations of a step run one after another. */
     totals.step_ms =
         MAX(totals.step_ms, real_ms(p->body->makespan_ms, clock) - totals.predicted_ms);
     json_t *o = json_pack("{s:s, s:s, s:s, s:o, s:s, s:o, s:o}", "digest", p->body->digest, "class",

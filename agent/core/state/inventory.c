@@ -18,7 +18,7 @@ struct ha_time state_ha_time(const struct state *st)
     return (struct ha_time){.index = st->index, .at = st->last.at};
 }
 
-/* Returns the entry's time and HA rules. The rules are stored in *rules, which must outlive it. */
+/* Returns the entry's time and HA rules. The result points to *rules, which must outlive it. */
 static struct ha_time time_with_rules(const struct state *st, const Skein__Entry *entry,
                                       struct ha_rules *rules)
 {

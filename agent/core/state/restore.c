@@ -45,7 +45,7 @@ bool state_order_survives_restore(const Skein__Vote *vote, struct order *ret)
 int state_check_signed_after_restore(const struct state *st, const struct trust_command *c,
                                      struct err *err)
 {
-    /* Exempt a host loss confirmation: it is backdated, and its loss ID prevents a replay. */
+    /* A host loss confirmation is exempt: it is backdated, and its loss ID prevents a replay. */
     if (strcmp(command_type(c), ha_verb_name(HA_CONFIRM)) == 0)
         return 0;
     if (st->cluster == NULL || c->issued_at >= (msec)st->cluster->not_before_ms ||
@@ -56,7 +56,7 @@ int state_check_signed_after_restore(const struct state *st, const struct trust_
                    c->person);
 }
 
-/* Also rejects commands signed earlier, since the list that prevented their replay was lost. */
+/* Commands signed before issued_at are rejected from now on, as the replay records were lost. */
 void state_mark_recovered(struct state *st, msec issued_at)
 {
     state_set_loss_time(st, 0);
@@ -110,8 +110,8 @@ static void digest_record(const Skein__TimelineRecord *r, char ret[HASH_HEX_SIZE
     hash_hex(hash, ret);
 }
 
-/* Returns true if the current state descends from the backup, that is, if the current history
- * contains the backup's last command or event. A full history is assumed to have contained it. */
+/* Returns true if the current state descends from the backup: the current history contains the
+ * backup's last command or event, or is at its size limit and may have dropped that record. */
 static bool continues_backup(const Skein__StateImage *m, const Skein__StateImage *now)
 {
     size_t end = m->n_timeline;

@@ -184,7 +184,7 @@ void state_expire_backup_upload(struct state *st); /* drops an abandoned backup 
 void state_mark_recovered(struct state *st, msec issued_at);
 int state_check_signed_after_restore(const struct state *st, const struct trust_command *c,
                                      struct err *err);
-/* Returns false for the standing order of a rolling update or site drain, which is not restored. */
+/* Returns false for the standing order of a rolling update or site drain; a restore drops those. */
 bool state_order_survives_restore(const Skein__Vote *vote, struct order *ret);
 
 /* ---- state/voters.c ---- */

@@ -404,8 +404,8 @@ static int apply_vote(struct state *st, const struct gate_vote *v,
                       v->person, v->reason[0] != '\0' ? ": " : "", v->reason);
         state_set(st, p, to, reason);
     }
-    /* Forget a rejected return migration only once the HA failure rules are in use. That shows that
-     * no voter runs version 0.3.0, which would apply this entry differently. */
+    /* Voters of version 0.3.0 do not cancel the returns of a rejected "restore" plan. Cancel them
+     * only if the HA failure rules are in use, which proves that no such voter remains. */
     if (to == SKEIN__PLAN_STATE__PLAN_REJECTED && strcmp(p->body->class, "restore") == 0 &&
         ha_uses_failure_rules(st->ha))
         for (size_t i = 0; i < p->body->n_moves; i++)
@@ -553,7 +553,7 @@ static int apply_command(struct state *st, const struct trust_command *c,
     enum command_family family;
     if (command_find(command_type(c), &family) == NULL || apply_functions[family] == NULL)
         return command_set_unsupported_error(command_type(c), err);
-    /* Expire old entries even if the command is refused, as voters of all versions do. */
+    /* Expire old entries before the replay check, because older voters do so in this order. */
     if (family == FAMILY_ADMIN)
         admin_expire(st->admin, st->last.at);
     if (check_unused(st, c, err) < 0) {
