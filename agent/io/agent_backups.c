@@ -17,7 +17,7 @@
 #define BACKUP_EVERY_MS 3600000 /* interval between backups if no command triggers one */
 #define KEEP_NEWEST 12
 #define KEEP_DAYS 14 /* keep the last backup of each day for this many days */
-#define TIME_OF_DAY_LEN sizeof "HHMMSSZ.json" /* includes the "T" before the time */
+#define TIME_OF_DAY_LEN sizeof "HHMMSSZ.json" /* sizeof's extra byte counts the leading "T" */
 
 /* ---- the membership marker ---- */
 
@@ -65,7 +65,7 @@ bool backup_should_be_kept(const char *const *names, size_t n, size_t index)
     return later_days < KEEP_DAYS && !same_day(names[index], names[index + 1]);
 }
 
-/* Deletes expired backups, but never the one just written, even if a slow clock dated it. */
+/* Deletes expired backups. Keeps the file `written`, which looks old if the clock is behind. */
 static void delete_old(const char *prefix, const char *written)
 {
     glob_t found = {0};

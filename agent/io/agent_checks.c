@@ -23,7 +23,7 @@
 #define USERS_FILE "users.json"
 #define USERS_MAX 256 /* in a report */
 #define CONSENT_DISABLED (-1)
-/* The package's upgrade creates this link if the host's configuration may need root. */
+/* This link disables skein-hostd. An upgrade creates it if the agent may still need root. */
 #define SINGLE_PROCESS_LINK "/etc/systemd/system/skein-agent.service.d/00-single-process.conf"
 
 struct agent_checks {
@@ -167,7 +167,7 @@ static void poll_prometheus(const struct agent *a, Skein__HostChecks *checks)
                       strcmp(node_planner(a->node), conf->host) == 0, checks);
 }
 
-/* Sends the current HA authorization to skein-hostd, and reports a finding if it is refused. */
+/* Sends the command that enabled HA to skein-hostd, and reports a finding if it is refused. */
 static void report_consent(struct agent *a, Skein__HostChecks *checks)
 {
     const Skein__Vote *vote;

@@ -194,8 +194,8 @@ static bool is_comment(const char *text)
     return text[0] == '#' || text[0] == ';';
 }
 
-/* Returns true if a trailing comment starts at value[at]. Unquoted values such as "Outlet #3" must
- * keep working, so the marker needs a space after it or, after a secret, two spaces before it. */
+/* Returns true if a trailing comment starts at value[at]. To allow values such as "Outlet #3", the
+ * marker usually needs a space on both sides. After a secret, two spaces must precede it. */
 static bool starts_comment(const char *key, const char *value, size_t at)
 {
     static const char *const single_words[] = {"agent", "ip", "ipaddr", "ipport", NULL};
@@ -378,7 +378,7 @@ static const struct agent_traits {
     const char *agent;
     /* The SNMP values for on and off, for a fence agent that reports any other value as off. */
     const char *known_states;
-    const char *power_timeout; /* the agent's default, if it exceeds 30 s */
+    const char *power_timeout; /* the fence agent's default, if it exceeds 30 s */
 } traits[] = {
     {"fence_aliyun", .power_timeout = "60"},    {"fence_apc_snmp", .known_states = "1,2"},
     {"fence_aws", .power_timeout = "60"},       {"fence_azure_arm", .power_timeout = "150"},
@@ -407,9 +407,9 @@ static msec timeout_of(const struct fence_device *device, const char *action)
 {
     const char *usual = traits_of(device).power_timeout;
     const char *power_timeout = option_or(device, "power_timeout", NULL, usual);
-    if (power_timeout != NULL && strcmp(power_timeout, "0") == 0) /* the agent waits forever */
+    if (power_timeout != NULL && strcmp(power_timeout, "0") == 0) /* 0 disables the timeout */
         return FENCE_AGENT_TIMEOUT_MAX_MS;
-    /* power_timeout counts polls. Each poll takes a query and a sleep. */
+    /* Fence agents treat power_timeout as a number of polls, each a query plus a sleep. */
     msec poll = 1 + number_or(device, "stonith_status_sleep", "1");
     msec round = number_or(device, "power_wait", "0") +
                  number_or(device, "power_timeout", usual != NULL ? usual : "0") * poll;
@@ -446,7 +446,7 @@ struct fence_command fence_command_make(const struct fence_device *device, const
      * 4 s before the first poll would only delay the restart. */
     if (runs_ipmitool(device) && fence_device_get(device, "power_wait") == NULL)
         add_option(&input, "power_wait", "=", "0");
-    /* An agent uses the last value of an option that it receives twice. */
+    /* If an option is given twice, the fence agent uses the last value. */
     if (wrappers != NULL && known_states != NULL && strcmp(action, "status") == 0)
         buf_addf(&input, "snmpget_path=%s/fence-snmpget %s %s\n", wrappers, known_states,
                  option_or(device, "snmpget_path", NULL, "snmpget"));

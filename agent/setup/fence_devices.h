@@ -95,7 +95,7 @@ struct fence_command {
     msec timeout; /* derived from the device's options, such as power_timeout and delay */
 };
 
-/* Builds the call for "status", "off" or "on". wrappers: directory of deploy/fence-*, or NULL. */
+/* Builds the call for "status", "off" or "on". `wrappers` locates deploy/fence-*; may be NULL. */
 struct fence_command fence_command_make(const struct fence_device *device, const char *action,
                                         const char *wrappers);
 void fence_command_done(struct fence_command *command);

@@ -23,7 +23,7 @@ struct checker {
     bool override;    /* the class goes over holds */
     bool asks_n_plus; /* asked for, and kept at the start */
     bool n_plus_with_rules;
-    bool promises_n_plus; /* the plan claims to keep N+k, unlike a wake test or a user's standby */
+    bool promises_n_plus; /* the plan must keep N+k; false for a wake test or a manual standby */
     int step;
     int *to;               /* [vm] where this step takes it, -1: nowhere */
     int *movers, n_movers; /* VMs of this step */

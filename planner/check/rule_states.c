@@ -34,7 +34,7 @@ static bool has_neighbour(const struct world *w, const struct w_rule *r, int i)
     return false;
 }
 
-/* Returns true if the rule's i-th VM violates the rule. For a group rule, every running VM does. */
+/* Returns true if the i-th VM violates the rule. Rules on a whole group blame every running VM. */
 static bool is_at_fault(const struct world *w, const struct w_rule *r, int i)
 {
     int host = host_of(w, r, i);
@@ -82,7 +82,7 @@ static json_t *describe_violation(const struct world *w, const struct w_rule *r)
     return json_string(text.data != NULL ? text.data : "");
 }
 
-/* Returns true if a satisfied must anti-affinity rule has a VM on every host, blocking drains. */
+/* Returns true if a mandatory anti-affinity rule has a VM on every host, which blocks drains. */
 static bool has_no_spare_host(const struct world *w, const struct w_rule *r)
 {
     return r->must && rule_is(r, "anti-affinity") && w->n_hosts > 1 &&

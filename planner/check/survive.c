@@ -123,7 +123,7 @@ static bool place_from(struct loss *x, int n)
     if (n == x->n_vms)
         return true;
     int vm = x->vms[n], n_able = 0;
-    if (is_skipped(x, vm)) /* it stays down */
+    if (is_skipped(x, vm)) /* an excluded VM needs no host */
         return place_from(x, n + 1);
     if (unknown(&x->w->vms[vm]))
         return false;

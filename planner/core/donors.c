@@ -153,8 +153,8 @@ static bool exchange_one(const struct donors *d, int64_t *spare, bool *chosen)
 /* Pairs of donors that exchanges may examine in all. */
 #define EXCHANGE_EFFORT 10000000
 
-/* Returns how much of the scarcest resource must stay free for the N+k reserve. Without empty
- * hosts, the free space on the other hosts must be able to hold the largest VMs. */
+/* Returns how much of the scarcest resource must stay free for the N+k reserve. If no empty host is
+ * kept as a spare, the margin is n_plus + 1 times the demand of the largest VM. */
 static int64_t margin_for_reserve(const struct donors *d)
 {
     const struct instance *in = d->x->s->in;

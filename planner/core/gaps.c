@@ -7,7 +7,7 @@ struct gaps {
     struct survive *survive;
     int64_t *budget;
     int64_t lack;
-    int *vms, n_vms; /* the VMs whose move may help, the largest first */
+    int *vms, n_vms; /* the VMs whose migration may help, largest first */
 };
 
 static int64_t memory_of(const struct state *s, int vm)

@@ -20,7 +20,7 @@
 /* The default budget, in evaluations. */
 #define DEFAULT_EFFORT 5000000
 #define DEFAULT_EFFORT_PER_HOST 2000
-/* Caps the search for a way to restore N+k by migrations if waking a host is an alternative. */
+/* The effort limit for restoring N+k by migrations, if waking a host could also restore it. */
 #define EFFORT_BEFORE_WAKING 100000
 
 const char *planner_mode_name(enum planner_mode mode)
@@ -463,7 +463,7 @@ static void solve_rounds(struct run *run)
         ;
 }
 
-/* Adds the migrations after which the N+k reserve no longer needs an emptied host. */
+/* Adds migrations so that an empty host no longer has to stay up for the N+k reserve. */
 static void free_spare_hosts(struct run *run, const struct planner_result *r)
 {
     _cleanup_(freep) int *reached = copy_at(run->s);

@@ -21,7 +21,7 @@ bool *power_in_vain(const struct solve *x, const struct planner_result *r);
 /* As many hosts go on standby, by fewer moves. */
 bool power_saves_moves(const struct planner_result *r, const struct planner_result *than);
 
-/* Returns true if r saves at least as much power as `than`, by hosts in standby or else in use. */
+/* Returns true if r saves at least as much power as `than`, judged by host counts. */
 bool power_saving_is_at_least(const struct planner_result *r, const struct planner_result *than);
 
 bool power_has_standby(const struct planner_result *r);

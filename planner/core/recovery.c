@@ -6,7 +6,7 @@
 #include "planner/core/plan/applied.h"
 #include "proto/base/util.h"
 
-/* The effort limit of one make-room search, which blocks the leader's main loop. */
+/* The effort limit of one search for migrations that make room. The search blocks the leader. */
 #define ROOM_EFFORT 200000
 
 struct search {
@@ -32,7 +32,7 @@ void recovery_done(struct recovery *r)
     *r = (struct recovery){0};
 }
 
-/* Marks a VM as needing a restart, to which its migration blockers and holds do not apply. */
+/* Marks a VM as needing a restart. Migration blockers and holds do not apply to a restart. */
 static void mark_failed(struct search *x, int v)
 {
     struct model_vm *vm = &x->m->vms[v];
@@ -121,7 +121,7 @@ void recovery_explain_refusal(const struct recovery *r, int vm, struct fit_refus
         fit_refuse(ret, FIT_MEMORY, "VMs with a higher priority need the capacity");
         return;
     }
-    if (whole->n_rules == 1) /* the original message is worded for a migration */
+    if (whole->n_rules == 1) /* the rule's message would refer to a migration */
         whole = nearest;
     *ret = whole->why;
     if (whole->why.code == FIT_NO_HOST)

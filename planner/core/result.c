@@ -84,16 +84,16 @@ void result_measure_before(const struct solve *x, struct planner_result *r)
     forecast(x->l, x->s, r->before);
 }
 
-/* Is a plan worth its moves? Both sides in the search's own cost, for any goal.
+/* These functions estimate whether a plan is worth its migrations, in the search's cost units.
  *
- * What moves take: for each one the weight `move` (it may fail, and its guest feels it), and
- * `move_gib` for each GiB that crosses the link, what is sent again too, or for each ten seconds
- * that it lasts, where those are more: a link of 1 Gbit/s carries about a GiB in that time.
+ * Each migration costs the weight `move`, because it can fail and it slows the guest. It also costs
+ * `move_gib` for each GiB sent, including resent pages, or for each ten seconds of its duration if
+ * that is more. A 1 Gbit/s link carries about one GiB in ten seconds.
  *
- * What they save: by how much the placement itself costs less afterwards, and what the goal is
- * worth where the search does not weigh it: a host that becomes free its own worth, a VM that
- * leaves where it shall not be, and a rule that is kept again, as much as a should rule; room for
- * lost hosts what a host is worth. */
+ * The saving is the reduction in the placement's cost, plus the goals that the search does not
+ * weigh. A freed host adds its own worth. A VM that leaves a host that it must leave, and a
+ * repaired rule, each add the weight of a should rule. Restored N+k capacity adds a host's
+ * worth. */
 
 static int64_t spent(const struct solve *x, const struct planner_result *r)
 {

@@ -7,8 +7,8 @@
 #include "planner/core/planner.h"
 #include "planner/core/solve.h"
 
-/* As the state stands at the beginning, and at the end. The second also sets saved and spent, so r
- * must already contain the actions. */
+/* These functions measure the state before and after the plan. The second also sets r->saved and
+ * r->spent, so r must already contain the actions. */
 void result_measure_before(const struct solve *x, struct planner_result *r);
 void result_measure_after(const struct solve *x, struct planner_result *r);
 

@@ -205,7 +205,7 @@ static void say_why(const struct model_host *h, bool asked, const struct planner
                  r->n_plus);
 }
 
-/* Adds the wake actions to r's first step. A new step is inserted unless that step wakes hosts. */
+/* Adds the wake actions to r's first step if that step wakes hosts, or else to a new first step. */
 static void add_wakes(const struct model *m, const bool *wake, bool asked, struct planner_result *r)
 {
     struct planner_action *all = xcalloc((size_t)(r->n_actions + m->n_hosts) + 1, sizeof *all);
@@ -310,9 +310,9 @@ static int64_t count_stranded_vms(struct lower *l, const struct state *s)
     return stranded;
 }
 
-/* Returns how many host failures short of N+k the plan is, with and without rules, added up. If
- * even N+1 fails, the number of VMs that could not restart breaks ties. One VM that no wake-up can
- * help therefore does not disable the reserve for the other VMs. */
+/* Returns a score that adds up how far the plan falls short of k, once with and once without rules.
+ * If even N+1 fails, the number of VMs that could not restart breaks ties. One VM that no wake-up
+ * can help therefore does not disable the reserve for the other VMs. */
 static int64_t reserve_shortfall(void *ctx, const bool *wake, int64_t accepted _unused_)
 {
     const struct waking *w = ctx;

@@ -44,7 +44,7 @@ const char *wake_describe_reason(const struct model_host *h);
 /* Returns true if the host has woken recently or often, is needed, or has standby=never. */
 bool wake_host_must_stay_up(const struct model *m, int host, msec now);
 
-/* Returns true if a drain still has VMs to move. Any host may then be needed for those or N+k. */
+/* Returns true if a drain still has VMs to move. Any host may be needed for them or for N+k. */
 bool wake_has_unfinished_drain(const struct model *m, msec now);
 
 #endif

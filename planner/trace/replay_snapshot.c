@@ -29,8 +29,8 @@ static json_t *time_of(msec wall)
     return json_string(TIME_TEXT(wall));
 }
 
-/* What operators had set (cordoned, draining) applies to a host that is awake.
- * As in a cluster, a host that is waking stays in standby until it is up. */
+/* A state that an operator set (cordoned, draining) applies only while the host is awake. As in a
+ * real cluster, a host that is waking stays in standby until it is up. */
 static void set_state(const struct replay *r, struct fleet_host *h)
 {
     const char *was = text_at(h->doc, "state"), *state = h->power == FLEET_ON ? "up" : "standby";
@@ -75,7 +75,7 @@ static void set_host(const struct replay *r, struct fleet_host *h)
         int wakes = (r->now - h->woken_at < DAY) + (r->now - h->woken_before < DAY);
         json_object_set_new(part(h->doc, "power"), "woken_at", time_of(h->woken_at));
         json_object_set_new(part(h->doc, "power"), "wakes_24h", json_integer(wakes));
-    } else { /* the recorded count would never expire */
+    } else { /* drop the recorded count, which would never expire in a replay */
         json_object_del(json_object_get(h->doc, "power"), "wakes_24h");
     }
     if (h->has_curve)

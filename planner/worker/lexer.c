@@ -103,7 +103,7 @@ struct token *lexer_read(const char *source)
     return list;
 }
 
-/* The token may be in quotes or not. */
+/* Returns true if the token's text, without any quotes, equals `text`. */
 static bool token_spells(const struct token *t, const char *text)
 {
     return strncmp(t->at, text, (size_t)t->len) == 0 && text[t->len] == '\0';

@@ -116,7 +116,7 @@ static size_t passkey_position(const struct roster *roster, const char *id)
     return LOWER_BOUND(i, roster->n_passkeys, strcmp(roster->passkeys[i].id, id) < 0);
 }
 
-/* NULL if no passkey has this ID. */
+/* Returns the passkey with this ID, or NULL. */
 static const struct passkey *roster_passkey(const struct roster *roster, const char *id)
 {
     return FIND_BY_TEXT(roster->passkeys, roster->n_passkeys, id, id);

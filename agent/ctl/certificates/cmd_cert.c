@@ -24,7 +24,7 @@ struct options {
     const char *passphrase_file, *admin, *admin_passphrase_file, *from, *public_key;
     const char *dns[CLI_MANY_MAX + 1], *addresses[CLI_MANY_MAX + 1];
     bool agent_only, new_keys;
-    const struct cli *cli; /* its operands are certificate files */
+    const struct cli *cli; /* the operands name certificate files */
 };
 
 static size_t count(const char *const *texts)

@@ -23,7 +23,7 @@
 
 struct cli_settings {
     const char *name; /* "plan show" */
-    unsigned formats; /* the formats that -o accepts in addition to the table */
+    unsigned formats; /* the formats that -o accepts besides "table" */
     int min, max;     /* operands */
     bool local;       /* the command contacts no agent; see struct cli */
     int column;       /* column of the options' help texts; 0: after the longest label */

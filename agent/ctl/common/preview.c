@@ -11,7 +11,7 @@
 #define OLD_DRAIN_POLICY "maintenance_drain" /* the only drain policy of an old leader */
 #define REQUEST_BYTES_MAX (256u << 10)       /* safely below the limit of POST /v1/previews */
 
-/* Fetches the snapshot from an old leader, and moves a site drain's refusals into `order`. */
+/* Fetches the snapshot for a local preview, and moves its "site_refusals" into `order`. */
 static int fetch_snapshot(const struct cli *cli, json_t *order, char **ret, size_t *ret_len,
                           struct err *err)
 {
@@ -27,7 +27,7 @@ static int fetch_snapshot(const struct cli *cli, json_t *order, char **ret, size
     return canon_dump(snapshot, ret, ret_len, err);
 }
 
-/* Gives the task the cluster's active drain policy, or else the shipped one (borrowed text). */
+/* Sets the task's policy to the active or else the shipped drain policy, without copying it. */
 static void fetch_drain_policy(const struct cli *cli, json_t **ret_record,
                                struct worker_request *task)
 {

@@ -30,7 +30,7 @@ static size_t match(const char *text)
     return n;
 }
 
-/* The examples of these commands are about several nouns, and would be wrong under one noun. */
+/* The examples of these commands cover several kinds of object, so they are not rewritten. */
 static const char *const general_commands[] = {"why", "history", "doctor", NULL};
 
 char *alias_rewrite_text(const char *text)

@@ -31,7 +31,7 @@ void ha_risk_print_warnings(FILE *to, const json_t *outcome, const char *change)
         fprintf(to, "warning: %s\n", json_string_value(warning));
 }
 
-/* Makes one attempt, with no local fallback, because the result is only used for a warning. */
+/* Does not fall back to a local worker, because the result is only used for a warning. */
 json_t *ha_risk_fetch_preview(const struct cli *cli, const char *member, const json_t *value)
 {
     _cleanup_json_ json_t *request = json_pack("{s:s, s:O}", "kind", "restart", member, value);

@@ -3,7 +3,7 @@
 #include "proto/base/shell.h"
 #include "proto/json_read.h"
 
-/* A blocker that is caused by a VM tag does not match, because the setting would not lift it. */
+/* Returns false for a blocker that a VM tag causes, because the tag overrides the setting. */
 bool storage_is_lock_blocker(const char *blocker)
 {
     return blocker != NULL && strstr(blocker, STORAGE_COMMAND_UNLOCKED) != NULL;

@@ -45,7 +45,7 @@ void why_suggest_command(struct why *w, const char *command)
 /* Suggests the skein command that a remedy's text contains after a colon or in parentheses. */
 static void suggest_from(struct why *w, const char *remedy)
 {
-    /* Match only these commands in parentheses, because others may lack their arguments. */
+    /* In parentheses, match only the listed commands. Others may be quoted without arguments. */
     static const char *const starts[] = {"(skein rule set ", "(skein config set ", "(skein tag ",
                                          "run skein policy auto ", ": skein "};
     const char *command = NULL;
@@ -252,7 +252,7 @@ static const char *name_of_kind(const char *word, const char *prefix)
     return word;
 }
 
-/* Explains a policy, rule or plan. `err` holds the failed host and VM lookup, as a fallback. */
+/* Explains a policy, rule or plan. On entry, `err` holds the error of the host and VM lookup. */
 static int explain_other(struct why *w, const char *word, struct err *err)
 {
     _cleanup_json_ json_t *rules = NULL;

@@ -34,7 +34,7 @@ static void add_lacks(const struct model *m, const struct planner_move *move, js
     _cleanup_json_ json_t *told = json_copy(findings);
     if (from == MODEL_NONE || from == move->to)
         return;
-    /* The hypervisor's check reports local disks, but not read-only files that need a copy. */
+    /* The hypervisor's check already reports local disks, so assume that those are copied. */
     bool copies = fit_has_local_disk(&m->vms[move->vm], &m->hosts[from]);
     for (enum fit_code c; (c = fit_next(m, move->vm, from, move->to, copies, &at, &why)) != FIT_OK;)
         if (strncmp(fit_code_name(c), "UNKNOWN_", 8) != 0 && !is_refused(told, fit_code_name(c)))
@@ -94,7 +94,7 @@ static int add_refusals(const struct cli *cli, const json_t *snapshot, const str
     return 0;
 }
 
-/* Keeps only the findings about running jobs, as other remedies could damage a running backup. */
+/* Keeps only findings about backups and jobs. The remedies of the others could damage a backup. */
 static void keep_only_jobs(json_t *findings)
 {
     for (size_t i = json_array_size(findings); i-- > 0;) {

@@ -8,7 +8,7 @@
 struct subject {
     const json_t *vm;
     const char *name, *uuid;
-    const char *argument;    /* how suggested commands refer to the VM */
+    const char *argument;    /* the VM's name or UUID, for suggested commands */
     const char *destination; /* or NULL */
     const json_t *holds;     /* the holds of all VMs */
 };
@@ -25,7 +25,7 @@ static void say_place(struct why *w, const struct subject *s)
     _cleanup_json_ json_t *started = why_find_last_event(w, "vm", s->uuid, "start");
     const char *state = text_or(s->vm, "availability", text_or(s->vm, "state", "unknown"));
     _cleanup_json_ json_t *hosts = NULL;
-    struct err ignored; /* the load is then shown as unknown */
+    struct err ignored; /* on failure, the load is shown as unknown */
     char load[WHY_LOAD_SIZE];
     cli_call(w->cli, "/v1/hosts", NULL, &hosts, &ignored);
     why_format_load(json_find(json_at(hosts, "hosts"), "name", text_of(s->vm, "host")), load);
@@ -57,12 +57,11 @@ static void say_outage(struct why *w, const struct subject *s)
     why_suggest_command(w, "skein ha status");
 }
 
-/* Returns a new reference to the record of the host that the VM returns to after a drain, or NULL.
- */
+/* Returns a new reference to the record of the drained host that this VM has left, or NULL. */
 static json_t *find_home(const struct why *w, const char *uuid)
 {
     _cleanup_json_ json_t *orders = NULL;
-    struct err ignored; /* on failure, the output omits the return */
+    struct err ignored; /* on failure, the function returns NULL */
     cli_call(w->cli, "/v1/maintenance", NULL, &orders, &ignored);
     JSON_EACH (order, json_at(orders, "hosts"))
         if (json_find(json_at(order, "away"), "uuid", uuid) != NULL)
@@ -94,7 +93,7 @@ static bool say_plan(struct why *w, const struct subject *s)
             if (action == NULL)
                 continue;
             const char *reason = text_or(action, "reason", text_of(plan, "reason"));
-            if (strstr(reason, "is the requested destination") != NULL) /* use the plan's reason */
+            if (strstr(reason, "is the requested destination") != NULL) /* too vague to be useful */
                 reason = text_or(plan, "reason", reason);
             why_add_line(w, "Plan %s (%s) moves it to %s: %s", id, text_of(plan, "state"),
                          text_to(action, "?"), reason);
@@ -133,7 +132,7 @@ static bool is_about_waiting(const json_t *refusal)
     return strcmp(code, "HOLD") == 0 || strcmp(code, "BACK_OFF") == 0;
 }
 
-/* Returns true if storage.local lets policies move the VM, which has a local disk. */
+/* Returns true if storage.local lets policies copy the VM's disks. Otherwise prints why not. */
 static bool say_local_disk(struct why *w, const struct subject *s, bool is_return)
 {
     _cleanup_json_ json_t *snapshot = NULL;

@@ -28,7 +28,7 @@ struct power_args {
 typedef int poll_function(const struct cli *cli, const json_t *vms, json_t *pending,
                           struct err *err);
 
-/* Polls until the wait is over or the deadline passes. Retries errors, as during an election. */
+/* Polls until `poll` returns 1 or the deadline passes. Retries after errors, as in an election. */
 static int wait_for(const struct cli *cli, poll_function *poll, const json_t *vms, const char *what,
                     msec deadline, struct err *err)
 {

@@ -6,7 +6,7 @@
 #include "tls/pki/file.h"
 
 #define FILE_BYTES_MAX (64u << 20) /* the largest backup that the voters accept */
-#define PART_BYTES (96u << 10) /* one upload part; fits a signed command with 1,000 host names */
+#define PART_BYTES (96u << 10) /* upload size; leaves room for 1,000 host names in the command */
 
 static void describe(const json_t *file, FILE *to)
 {

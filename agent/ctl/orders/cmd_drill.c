@@ -12,7 +12,7 @@ struct drill_args {
     struct wait_args wait;
 };
 
-/* Requests a plan for the host. The command never approves the plan of a drill itself. */
+/* Requests a plan for the host. For a wake test, this command never approves the plan. */
 static int request(const struct cli *cli, const char *type, struct drill_args *a, struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;

@@ -88,7 +88,7 @@ static int choose_hosts(const struct cli *cli, const struct start_args *a, const
                          "no hosts match this rolling update; try: skein hosts -o wide");
 }
 
-/* Adds the fallbacks to the command. A named VM may be on any host, as VMs move in an update. */
+/* Adds the fallbacks to the command. VMs move during an update, so their hosts are not checked. */
 static int put_fallbacks(const struct cli *cli, const struct start_args *a, json_t *command,
                          struct err *err)
 {

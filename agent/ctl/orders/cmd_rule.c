@@ -317,7 +317,7 @@ static void replace_members(json_t *rule, json_t *changes)
     json_object_update(rule, changes);
 }
 
-/* Builds the "rule-set" command from the rule's current entry, keeping a suspension by default. */
+/* Builds the "rule-set" command. A suspended rule stays suspended unless an option changes that. */
 static json_t *set_command(const struct rule_args *a, const json_t *current, json_t *changes,
                            int64_t seconds)
 {

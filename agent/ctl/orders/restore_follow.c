@@ -7,7 +7,7 @@
 #include "proto/canon.h"
 
 #define NO_PLAN_MS 30000 /* the leader plans every 5 s, so the remaining VMs cannot return now */
-#define PLANNED_MS 12000 /* wait for a plan, including the leader's delay after a drain */
+#define PLANNED_MS 12000 /* timeout for a return plan; covers the leader's delay after a drain */
 
 /* The end of each hold, by the VM's UUID; a new reference. A held VM does not migrate back. */
 static json_t *find_holds(const struct cli *cli)

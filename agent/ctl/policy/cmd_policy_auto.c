@@ -54,7 +54,7 @@ struct auto_args {
     bool upgrade, reset;
 };
 
-/* Returns which version ran last ("active", "shadow" or "retired"), to be used at switch-on. */
+/* Returns the version that switching the policy on would use: "active", "shadow" or "retired". */
 static const char *last_stage(const json_t *record)
 {
     if (strcmp(text_of(record, "mode"), "shadow") == 0 && text_at(record, "shadow.digest") != NULL)

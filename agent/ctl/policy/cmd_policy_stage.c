@@ -23,7 +23,7 @@ static char *promoter_cell(const json_t *policy)
     return xstrdup(text_or(policy, "active.person", active ? "agent.conf" : "-"));
 }
 
-/* Formats the policy's mode for the table, or its automation level if the leader is older. */
+/* Formats the policy's mode for the table. Older leaders report only the automation level. */
 static char *level_cell(const json_t *policy)
 {
     const char *level = text_or(policy, "automation.level", "?");

@@ -313,7 +313,7 @@ int fleet_setup(struct inventory *hosts, const struct fleet_options *o, struct e
 
 /* ---- undo ---- */
 
-/* Runs the skein binary that the package saved for the undo, as apt remove deletes the original. */
+/* Runs skein setup --undo. If Skein was uninstalled, uses the binary that the package saved. */
 #define UNDO(how)                                                                                  \
     "kept=" HOST_UNDO "/program; if [ ! -e " HOST_UNDO " ]; then echo nothing to undo; "           \
     "elif [ -e $kept/loader ] && ! command -v skein >/dev/null; then "                             \

@@ -31,8 +31,8 @@ struct table_column {
     const char *absent; /* shown for a missing text or an empty list; NULL: "-" */
     const char *prefix; /* precedes each cell, such as "~" */
     int most;           /* maximum bytes of text to show; 0: no limit */
-    /* `other` is a second JSON path. join(), if set, combines the two values; otherwise `other` is
-     * used if `path` has no text. join() and cell() return text that the caller frees. */
+    /* `other` is a second JSON path. If join() is set, it combines both values. Otherwise `other`
+     * is used if `path` has no text. join() and cell() return text that the caller frees. */
     const char *other;
     char *(*join)(const char *value, const char *other);
     char *(*cell)(const json_t *row);

@@ -7,7 +7,7 @@
 
 #include "agent/ctl/survey/survey_policy.h"
 
-/* Sets *ret to a snapshot copy with the missing settings added (caller frees), or NULL if none. */
+/* Copies the snapshot to *ret (caller frees) with the missing settings. NULL if none is missing. */
 int survey_fill_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
                                  struct err *err);
 

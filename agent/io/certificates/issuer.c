@@ -225,7 +225,7 @@ void issuer_join(struct issuer *s, struct moment now, uint64_t from, const char 
         s->conf.answer(s->conf.arg, from, NULL, &err); /* no record: it would be their doing */
         return;
     }
-    /* Check first that this issuer can sign, so that the token is not used up in vain. */
+    /* Test signing first, so that an issuer that cannot sign does not use up the token. */
     if (sign(s, &(struct issuer_order){0}, now.wall, NULL, &err) < 0 ||
         join_request_read(bytes, len, &request, &err) < 0) {
         refuse(s, now.mono, from, NULL, &err);

@@ -41,7 +41,7 @@ struct issuer_conf {
     /* event "certificates.issued" or "certificates.refused"; fields is borrowed. Of what anybody
      * can cause one refusal a minute is told, with the count of those that were not. */
     void (*audit)(void *arg, const char *event, const json_t *fields);
-    /* Has another process sign the request. If NULL, this process holds the key. */
+    /* A callback that signs in another process. NULL if this process holds the key. */
     int (*sign)(const struct issuer_order *order, json_t **ret, struct err *err);
 };
 

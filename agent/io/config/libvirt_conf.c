@@ -55,8 +55,8 @@ static bool is_set(const char *directory, const char *file, const char *key, con
            (to != NULL ? strcmp(value, to) == 0 : value[0] == '/');
 }
 
-/* Returns the lockd setting for the device's lockspace. As in virLockManagerLockDaemonAddResource,
- * the LVM and SCSI ones need a key from lvs or scsi_id, which NVMe and RBD devices lack. */
+/* Returns the lockd setting that names the device's lockspace. libvirt uses the LVM or SCSI
+ * lockspace only if lvs or scsi_id identifies the device, which excludes NVMe and RBD. */
 static const char *lockspace_key(const char *directory, const struct device *device)
 {
     if (device->volume && is_set(directory, LOCKD_CONF, "lvm_lockspace_dir", NULL))

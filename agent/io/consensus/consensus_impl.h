@@ -1,4 +1,4 @@
-/* consensus_impl.h - what consensus.c (the work), consensus_open.c and raft_disk.c share. */
+/* consensus_impl.h - declarations shared by consensus.c, consensus_open.c and raft_disk.c. */
 #ifndef SKEIN_AGENT_IO_CONSENSUS_CONSENSUS_IMPL_H
 #define SKEIN_AGENT_IO_CONSENSUS_CONSENSUS_IMPL_H
 

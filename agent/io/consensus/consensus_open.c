@@ -149,7 +149,7 @@ int consensus_open_over(const struct consensus_conf *conf, const struct consensu
     consensus_enter(c);
     rv = start_raft(c, err);
     if (rv < 0) {
-        if (c->raft_ready) { /* close at once: the disk has nothing under way */
+        if (c->raft_ready) { /* no disk operation is pending, so close at once */
             c->closing = true;
             raft_close(&c->raft, NULL);
             raft_backend_finish_close(c->backend);

@@ -1,5 +1,5 @@
-/* raft_backend.h - what the three files of raft_io.h's backend share: raft_io.c (life), raft_net.c
- * (messages and the guards on them), raft_disk.c (the log). consensus.c reads its state. */
+/* raft_backend.h - the state of the raft_io.h backend, shared by raft_io.c (lifecycle), raft_net.c
+ * (messages and their validation) and raft_disk.c (the log). consensus.c also reads this state. */
 #ifndef SKEIN_AGENT_IO_CONSENSUS_RAFT_BACKEND_H
 #define SKEIN_AGENT_IO_CONSENSUS_RAFT_BACKEND_H
 
@@ -69,7 +69,7 @@ struct raft_backend {
     struct disk_work *stuck; /* the disk failed: answered at close */
     size_t disk_busy, appends_busy;
     bool drain; /* truncated while appends were under way: take no entries until they are done */
-    struct err failure; /* code ERR_OK while the disk works */
+    struct err failure; /* the code is ERR_OK until the disk fails */
     uint64_t refused;
 
     /* This log and that of match_term's leader are alike up to match_index. */

@@ -62,7 +62,7 @@ struct raft_backend_conf {
     struct raft_disk disk;
     struct raft_clock clock;
     struct consensus *consensus; /* entered around libraft's work after a disk operation */
-    void *arg;                   /* of send */
+    void *arg;                   /* passed to send() */
     int (*send)(void *arg, const char *host, const uint8_t *bytes, size_t len);
 };
 

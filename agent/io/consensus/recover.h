@@ -25,8 +25,9 @@ struct recover_conf {
     msec wall;
 };
 
-/* Prints the stored state and the actions taken or planned. ERR_CONFLICT: the agent is running, or
- * the voters are unchanged and out is unset. ERR_NOT_FOUND: no log. ERR_INVALID: bad config. */
+/* Prints the stored state and the actions taken or planned. Returns ERR_CONFLICT if the agent is
+ * running, or if the voters are unchanged and conf->out is NULL. Returns ERR_NOT_FOUND if there is
+ * no Raft log, and ERR_INVALID if the configuration is invalid. */
 int recover_run(const struct recover_conf *conf, FILE *to, struct err *err);
 
 #endif

@@ -83,7 +83,7 @@ static bool is_path_attribute(node_t element, const xmlAttr *attribute, const ch
                                         "template", "evdev",      "tap",     "vhost",
                                         "logFile",  "rendernode", "keyfile", NULL};
     static const char *const elsewhere[] = {"name", "query", "passwd", "value", NULL};
-    if (xml_is(element, "target")) /* a name inside the guest */
+    if (xml_is(element, "target")) /* <target> holds names inside the guest */
         return false;
     if (xml_is(element, "source") && xmlStrEqual(attribute->name, BAD_CAST "dev"))
         return !xml_is(element->parent, "interface") || strchr(value, '/') != NULL;

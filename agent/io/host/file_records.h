@@ -40,8 +40,8 @@ struct file_record {
     msec obsolete_since; /* wall clock; in memory only */
     bool obsolete;       /* the VM is known to have a newer copy, so the file can be deleted */
     char keep[160];      /* why Skein must never delete or overwrite the file; "": no reason */
-    /* OLD_DISK: the path or file name of the VM's new copy. DISK_COPY: the expected checksum of a
-     * read-only file that the source is sending. "" if unknown. */
+    /* For an OLD_DISK, the path or file name of the VM's new copy. For a DISK_COPY, the expected
+     * checksum of a read-only file that the source is sending. "" if unknown. */
     char copy[512];
     msec since; /* wall clock */
 };

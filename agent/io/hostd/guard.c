@@ -24,7 +24,7 @@ void guard_unlock(struct guard *g)
 
 /* ---- shared checks ---- */
 
-/* Accepts the command that enabled HA, unless the ledger shows it revoked. Needs the lock. */
+/* Verifies the command that enabled HA, and refuses a superseded one. The caller holds the lock. */
 static int accept_consent(const struct guard *g, const Skein__Vote *vote, msec wall,
                           struct ha_consent *ret, struct err *err)
 {
@@ -89,7 +89,7 @@ int guard_check_vm_on_peer(const struct check *c, bool must_run, struct err *err
     if (r.err.code != ERR_OK)
         return err_set(err, ERR_CONFLICT, "cannot confirm that %s has VM %s: %s", move->to,
                        move->vm, r.err.msg);
-    /* A copy in post-copy does not count as running, as it still needs this host's memory. */
+    /* A VM in post-copy does not count as running, because it still needs this host's memory. */
     bool runs = (r.seen.state == SKEIN__VM_STATE__VM_RUNNING || hv_paused_by_user(&r.seen)) &&
                 !starts_with(r.seen.reason, HV_REASON_POSTCOPY);
     if (!r.seen.present || (must_run && !runs))
@@ -119,8 +119,8 @@ static int use_once(struct check *c, const struct trust_command *t, const char *
     return guard_count_attempt(c, c->completes, err);
 }
 
-/* Authorizes a job by a signed cluster shutdown or start. A shutdown may be repeated until the
- * command expires. A start never expires, as clocks may be wrong, but works only once per VM. */
+/* Authorizes a job of a signed cluster shutdown or start. A shutdown may be repeated until the
+ * command expires. A start works once per VM, and never expires because clocks may be wrong. */
 static int check_cluster_command(struct check *c, struct err *err)
 {
     _cleanup_(trust_command_done) struct trust_command t = {0};
@@ -164,7 +164,7 @@ static int check_release(const struct check *c, struct err *err)
     return 0;
 }
 
-/* Authorizes fencing. A drill covers one host. The command that enabled HA covers any host. */
+/* Authorizes fencing: a signed drill for its one host, or the HA enable command for any host. */
 static int check_power_off(struct check *c, struct err *err)
 {
     _cleanup_(trust_command_done) struct trust_command t = {0};
@@ -238,7 +238,7 @@ static int check_job(struct check *c, struct err *err)
     case HV_DISK_LOOK:
     case HV_DEFINITION:
     case HV_TELL:
-    case HV_GATE: /* start gate and firewall jobs only add restrictions, so are allowed */
+    case HV_GATE: /* start gate and firewall jobs only add restrictions */
     case HV_OPEN:
     case HV_CLOSE:
         return 0;

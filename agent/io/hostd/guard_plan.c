@@ -114,7 +114,7 @@ static int take_start(const struct check *c, const struct plan_body *body,
     return 0;
 }
 
-/* Returns true for a drain plan. For a shipped policy, the agent's claimed class is ignored. */
+/* Returns true for a drain plan. A shipped policy is identified by name, not by body->class. */
 static bool is_drain(const struct plan_body *body)
 {
     size_t len;
@@ -212,7 +212,7 @@ static int grant_new(struct check *c, struct grant *ret, struct err *err)
     return rc < 0 ? rc : note_leftovers(c, ret, err);
 }
 
-/* Stores the VM's new grant, and marks its previous action as completed. Needs the guard's lock. */
+/* Stores the VM's new grant and marks its previous action completed. The caller holds the lock. */
 static int replace_grant(const struct check *c, const struct grant *grant, struct err *err)
 {
     const char *ledger = c->guard->ledger;

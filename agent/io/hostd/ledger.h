@@ -8,7 +8,7 @@
 
 /* ---- replay protection: how often each signed operation has been attempted ---- */
 
-/* How many attempts that a crash has interrupted are allowed. Matches the leader's retry limit. */
+/* The maximum attempts per operation, for retries after a crash. The leader has the same limit. */
 #define LEDGER_ATTEMPTS 4
 #define LEDGER_NAME_SIZE 80
 
@@ -18,7 +18,7 @@ void ledger_make_entry_name(const char *digest, const char *subject, bool perman
                             char ret[LEDGER_NAME_SIZE]);
 /* Counts an attempt. Returns ERR_DENIED after a success or after too many interrupted attempts. */
 int ledger_begin_attempt(const char *directory, const char *name, struct err *err);
-void ledger_cancel_attempt(const char *directory, const char *name); /* uncounts the attempt */
+void ledger_cancel_attempt(const char *directory, const char *name); /* reverts the count */
 void ledger_mark_succeeded(const char *directory, const char *name);
 
 /* Counts an action (`subject`) against the hourly limit of a signed command. Repeating the same

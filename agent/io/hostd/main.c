@@ -59,7 +59,7 @@ static void tell_changed(void *session)
     send((int)(intptr_t)session, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-/* Accepts the agent's HOSTD_HELLO. Loads the configuration only now, to match the agent's copy. */
+/* Accepts HOSTD_HELLO, then loads the configuration, so both processes read the same version. */
 static int begin_session(int fd, struct err *err)
 {
     _cleanup_(hostd_message_done) struct hostd_message hello = {0}, reply = {.call = HOSTD_DONE};
@@ -103,7 +103,7 @@ static void accept_call(int listener)
     pthread_attr_destroy(&attr);
 }
 
-/* Serves requests until the agent exits. The agent's frequent calls also drive the cleanup. */
+/* Serves requests until the agent exits. Periodic cleanup runs only when a request arrives. */
 static void serve(int listener, int session)
 {
     struct pollfd files[] = {{.fd = session, .events = POLLIN}, {.fd = listener, .events = POLLIN}};

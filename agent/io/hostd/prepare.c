@@ -26,7 +26,7 @@ static int io_error(const char *path, struct err *err)
     return err_set(err, ERR_IO, "%s: %s", path, strerror(errno));
 }
 
-/* Returns true if the file belongs to the agent. A prefix also matches a database's side files. */
+/* Returns true if the file belongs to the agent. Prefixes also match SQLite's auxiliary files. */
 static bool is_agents(const char *name)
 {
     static const char *const prefixes[] = {"skein.db",         "consensus.db", STATE_FILE_WEEK,

@@ -15,8 +15,8 @@
 
 /* The request types. Each comment gives the request's parts and, after "->", the reply's parts. */
 enum hostd_call {
-    /* The layout hash -> the migration ports. This connection stays open until the agent exits. A
-     * byte to the agent signals a VM change, and a byte from it resets the hypervisor. */
+    /* hostd_hash_struct_sizes() -> the migration ports. The connection then stays open. skein-hostd
+     * sends a byte when a VM changes, and the agent sends a byte to reset the hypervisor. */
     HOSTD_HELLO,
     HOSTD_JOB,          /* hostd_put_job() -> hostd_put_result() */
     HOSTD_OPEN,         /* path -> errno, and a descriptor */

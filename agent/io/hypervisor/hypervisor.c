@@ -144,7 +144,7 @@ static int call_power(struct hypervisor *hv, const struct hv_job *job, struct er
         return err_set(err, ERR_UNSUPPORTED, "this host has no power driver");
     if (job->kind == HV_WAKE)
         return power_driver_wake(hv->power, job->move.to, job->mac, err);
-    /* Never power off the machine of a witness or a simulated host, which runs other services. */
+    /* Never shut down the machine under a witness or simulated host: it runs other services. */
     if (job->power_off)
         return power_driver_power_off(hv->power, hv->host,
                                       hv->ops != &hypervisor_none_ops &&
@@ -248,7 +248,7 @@ static int call_admit(struct hypervisor *hv, const struct hv_job *job, struct er
     return hv->ops->admit(hv, &job->move, job->vm, err);
 }
 
-/* Reads a VM's definition and seals it, which an HA restart needs if the VM has host access. */
+/* Reads and seals a VM's definition. An HA restart needs the seal if the VM has host access. */
 static int call_definition(struct hypervisor *hv, const char *uuid, struct hv_result *ret)
 {
     _cleanup_(identity_freep) struct identity *identity = NULL;

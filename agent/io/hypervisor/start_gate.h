@@ -27,7 +27,7 @@
 /* Stores the list of protected UUIDs and installs the hook. uuids NULL: removes both. */
 int start_gate_store(const char *state_dir, const char *uuids, struct err *err);
 
-/* Returns the hook's {"overrides": [AUDIT FIELDS], "deferred": [UUID]}; deletes override files. */
+/* Returns {"overrides": [AUDIT FIELDS], "deferred": [UUID]}, and deletes the override files. */
 json_t *start_gate_take_files(const char *state_dir);
 
 /* Lets the VM with this name or UUID pass the gate once, within ten minutes. */

@@ -33,7 +33,7 @@ struct gate_vm {
 };
 
 /* Returns true if <metadata> has another manager's namespace. The hook has no XML parser, so it
- * relies on libvirt's indentation. Any other layout safely counts as having no manager. */
+ * relies on libvirt's indentation. For any other layout it returns false, the safe answer. */
 static bool has_manager_metadata(const char *xml)
 {
     char prefix[32], declared[32], space[64];
@@ -148,7 +148,7 @@ static int prepare(const struct gate_vm *vm)
 {
     char answer[ERR_MSG_MAX];
     bool incoming = is_incoming(vm), listed = is_listed(vm);
-    /* The list may lack the protected VMs of other hosts. */
+    /* An incoming VM may be protected even if it is not in this host's list. */
     bool needs_grant = listed || (incoming && !vm->has_manager);
     const char *unlisted = vm->has_manager ? "managed" : "unlisted";
     if (use_override(vm, vm->name) || use_override(vm, vm->uuid))

@@ -194,8 +194,8 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
     return rc;
 }
 
-/* Aborts the copy before the pivot if the persistent definition was edited in the meantime, so that
- * libvirt would switch only the running VM and the next start would use the old file. */
+/* Aborts the copy before the pivot if the persistent definition was edited in an unsupported way.
+ * libvirt would switch only the running VM, and the next start would use the old file. */
 static int check_pivot(virDomainPtr dom, const char *target, struct err *err)
 {
     _cleanup_(subject_done) struct subject subject = {0};

@@ -102,8 +102,8 @@ static int record_disk(const Skein__VmDetail *vm, const Skein__DiskImage *disk,
                        keep, copy, err);
 }
 
-/* Sends a read-only file, and records the source's copy for deletion. The file is kept if the
- * destination already had it, if it is a backing file, if another VM uses it, or between sites. */
+/* Sends a read-only file, and records the source's copy for deletion. The source keeps its copy if
+ * nothing was sent, if it is a backing file, if another VM uses it, or if the VM changes sites. */
 static int send_file(struct libvirt *lv, virDomainPtr dom, const struct subject *s,
                      const Skein__DiskLayer *layer, const struct hv_move *move, struct err *err)
 {
@@ -332,7 +332,7 @@ static int plan_copy(virConnectPtr conn, const struct host_pools *pools,
     return check_volume_group(move, copy, err);
 }
 
-/* Plans the empty file that the destination creates for the source to upload a read-only file. */
+/* Plans the empty file on the destination into which the source will upload a read-only file. */
 static int plan_file(virConnectPtr conn, const struct host_pools *pools,
                      const Skein__HostCapability *cap, const struct disk_move *move,
                      const Skein__DiskImage *disk, const Skein__DiskLayer *layer,

@@ -29,7 +29,7 @@ static int resume(virConnectPtr destination, const struct hv_move *move, struct 
     return 0;
 }
 
-/* Destroys and undefines the paused copy, which no lock would prevent from being started again. */
+/* Destroys and undefines the paused copy, because no lock would stop a later start of that copy. */
 static int discard(virConnectPtr destination, const struct hv_move *move, struct err *err)
 {
     _cleanup_dom_ virDomainPtr dom = NULL;

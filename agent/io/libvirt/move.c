@@ -188,7 +188,7 @@ int libvirt_look_remote(struct hypervisor *hv, const struct hv_move *move, struc
                         struct err *err)
 {
     _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
-    const char *key = move->confirms ? move->uuid : move->to; /* per VM, for concurrency */
+    const char *key = move->confirms ? move->uuid : move->to; /* per-VM keys run in parallel */
     if (libvirt_check_name("host", move->to, "", err) < 0 ||
         libvirt_peer_begin((struct libvirt *)hv, move->to, key, LIBVIRT_PEER_LOOK, &peer, err) < 0)
         return -(int)err->code;

@@ -17,7 +17,7 @@
 
 #define EVICT_TIMEOUT_MS 15000     /* for all disks of a VM */
 #define EXAMINE_TIMEOUT_MS 5000    /* for all VMs */
-#define LIST_TIMEOUT_MS 5000       /* total for all disks of a VM; short, as the migration waits */
+#define LIST_TIMEOUT_MS 5000       /* for all disks of a VM; short, as it delays the migration */
 #define BLOCKLIST_SECONDS "604800" /* 7 days; a paused copy may outlast the 1 hour default */
 #define OUTPUT_MAX 16384
 #define ARGUMENTS_MAX 24

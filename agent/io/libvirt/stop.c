@@ -16,7 +16,7 @@ static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err 
                        seen.job           ? "a job is running on the VM"
                        : !seen.persistent ? "it is transient"
                                           : "the VM is not running");
-    /* A stop would break the backup's block commit. */
+    /* Stopping the VM would interrupt the block commit of a running backup. */
     if (backup_check_not_running(call.lv, dom, err) < 0)
         return -(int)err->code;
     if (saves && virDomainManagedSave(dom, VIR_DOMAIN_SAVE_RUNNING) < 0)

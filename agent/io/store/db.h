@@ -1,5 +1,5 @@
-/* db.h - the database behind store.c: schema, statements and transactions.
- * Used by one thread at a time: by the storage thread, once it runs. */
+/* db.h - the database behind store.c: schema, statements and transactions. Only one thread may use
+ * it at a time. Once the storage thread has started, only that thread does. */
 #ifndef SKEIN_AGENT_IO_STORE_DB_H
 #define SKEIN_AGENT_IO_STORE_DB_H
 

@@ -70,7 +70,7 @@ DEFINE_CLEANUP(struct request, store_request_free)
 
 /* Queue and wait; answers of earlier requests stay for the loop. The request stays the caller's. */
 int store_ask(struct store *s, struct request *r, struct err *err);
-/* Its answer function is called from the loop. Takes the request. */
+/* Queues the request and takes ownership of it. The event loop calls its `answer` function. */
 int store_ask_later(struct store *s, struct request *question, struct err *err);
 
 #endif

@@ -83,7 +83,7 @@ bool fit_copy_would_send_file(const struct model_vm *vm, const struct model_file
     return !has_file(h, file->path);
 }
 
-/* Returns true if the migration may send files. Between sites, that requires a local disk. */
+/* Returns true if the migration may send files: within a site, or if the VM has a local disk. */
 static bool may_send(const struct model_vm *vm, const struct model_host *from,
                      const struct model_host *h)
 {

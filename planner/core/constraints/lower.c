@@ -72,8 +72,8 @@ static bool same_storage(const struct model *m, const struct model_vm *a, const 
                   (size_t)a->storage.n * sizeof *a->storage.items) == 0;
 }
 
-/* Records one representative VM for each distinct set of storages and disk directories, which alone
- * determine where a disk copy can go. */
+/* Records the VM in l->disk_kinds unless a VM with the same storages and disk directories is
+ * already listed. Such VMs have the same possible destinations for a disk copy. */
 static void add_disk_kind(struct lower *l, int v)
 {
     const struct model *m = l->m;

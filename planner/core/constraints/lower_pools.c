@@ -56,7 +56,7 @@ void lower_set_pool_demand(const struct lower *l, const struct model_vm *vm, int
     }
 }
 
-/* If the host lacks the pool, a file needs a pre-created image, so other storage is counted. */
+/* If the host lacks the pool, returns the free space of the storage from fit_copy_target(). */
 int64_t lower_get_pool_free_mib(const struct lower *l, const struct model_host *h, int resource)
 {
     const struct model_storage *least = NULL, *other = NULL;

@@ -238,7 +238,7 @@ struct planner_result {
     milli imbalance_before, imbalance_after; /* percent */
     int64_t hosts_used_before, hosts_used_after;
     int64_t cost_before, cost_after; /* of the search's objective, saturated */
-    int64_t saved, spent; /* in cost: what the moves improve, and what they take (result.c) */
+    int64_t saved, spent; /* the benefit and the cost of the moves, in cost units (result.c) */
     bool limited;         /* max_moves left something out */
     int64_t violations_before, violations_after; /* of must rules */
     int64_t n_plus;         /* hosts whose loss was to stay survivable after each step ... */

@@ -24,7 +24,7 @@ enum storage_local {
     STORAGE_LOCAL_ALWAYS, /* every plan may copy disks */
 };
 
-/* Parse the settings' values. text may be NULL. An unknown word counts as "stay" or "refuse". */
+/* Both parsers accept NULL. An unknown word means "stay" (local) or "refuse" (unlocked). */
 enum storage_local storage_local_parse(const char *text);
 bool storage_unlocked_parse(const char *text);                /* true for "allow" */
 const char *storage_local_to_string(enum storage_local rule); /* NULL if the rule is not set */
@@ -33,7 +33,7 @@ bool storage_is_setting(const char *key);
 /* Validates the value of one of the two settings. The error message lists the valid values. */
 int storage_check_setting(const char *key, const char *text, struct err *err);
 
-/* Describes an automatic plan for storage.local. A user's explicit copy request is exempt. */
+/* The facts about a plan that storage.local checks. A user's request to copy is not checked. */
 struct storage_job {
     const char *class; /* of the plan */
     bool is_urgent;    /* the policy regards the VM's host as critical */

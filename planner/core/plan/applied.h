@@ -4,9 +4,9 @@
 
 #include "planner/core/constraints/problem.h"
 
-/* at: [vm] its host then, or -1 where the model's VM takes no part. Huge pages, local storage and
- * NUMA nodes of the hosts are counted on; all else is m's, which must outlive the copy. To be freed
- * with model_free(). If at is NULL, no VM moves. */
+/* Returns a copy of m in which each VM is on host at[vm]; -1 or a NULL `at` leaves it in place. The
+ * hosts' huge pages, local storage and NUMA nodes are updated. All other data is shared with m,
+ * which must outlive the copy. Free the copy with model_free(). */
 struct model *applied_new(const struct model *m, const int *at);
 
 /* Nodes of h's that take vm, the freest first, are given to it; false where they have no room. Both

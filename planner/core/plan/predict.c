@@ -56,7 +56,7 @@ static int64_t link_kib_s(const struct model_host *h)
     return sat_mul(stated_mbps(h), 1000000 / 8 * LINK_EFFICIENCY_PCT / 100) / 1024;
 }
 
-/* Returns the host's measured migration rate, capped by any known link speed, or that speed. */
+/* Returns the host's measured migration rate, capped by the link speed, which is the fallback. */
 static int64_t measured_kib_s(const struct model_host *h, int64_t measured_mbps)
 {
     if (measured_mbps == QUANTITY_UNKNOWN || measured_mbps == 0)
@@ -223,7 +223,7 @@ static void add_storage(const struct model_vm *vm, int64_t kib_s,
                         const struct migration_choice *how, struct planner_estimate *ret)
 {
     int64_t mib = vm->local_disk_mib == QUANTITY_UNKNOWN ? 0 : vm->local_disk_mib;
-    for (int i = 0; i < vm->n_files && vm->local_disk_mib <= 0; i++) /* only read-only files */
+    for (int i = 0; i < vm->n_files && vm->local_disk_mib <= 0; i++) /* if there is no local disk */
         mib = sat_add(mib, vm->files[i].mib);
     ret->mib = sat_add(ret->mib, mib);
     int64_t ms = ms_for(sat_mul(mib, 1024), kib_s);

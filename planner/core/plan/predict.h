@@ -16,7 +16,7 @@ void predict_move(const struct model *m, int vm, int from, int to, bool copy_sto
                   int64_t out_count, int64_t in_count, struct migration_choice *ret_how,
                   struct planner_estimate *ret);
 
-/* Updates the estimate of migration a, one of the step's n actions or a copy, after a change. */
+/* Estimates migration `a` again after a change. `a` is one of the step's n actions, or a copy. */
 void predict_again(const struct model *m, const struct planner_action *step, int n,
                    struct planner_action *a);
 

@@ -7,16 +7,16 @@
 
 /* A drain raises its concurrency only if its migrations take at most this long on average. */
 #define SHORT_MIGRATION_MS 60000
-/* With two slots, one migration copies while the next one is prepared. */
+/* The minimum number of slots: one migration copies data while the next one is prepared. */
 #define FEWEST_SLOTS 2
-/* A higher concurrency is preferred if it takes at most this percentage of the shortest time. */
+/* A higher concurrency is preferred if its duration is at most this percentage of the shortest. */
 #define MORE_SLOTS_PERCENT 110
 /* A link that is neither configured nor measured may be this many times slower than assumed. */
 #define GUESSED_LINK_MARGIN 5
 /* A setting that costs CPU time must cut the predicted duration to at most this percentage. */
 #define WORTHWHILE_PERCENT 97
 #define CLEARLY_FASTER_PERCENT 60 /* like WORTHWHILE_PERCENT, for a hot or overloaded source */
-/* Idle CPU needed for a higher zstd level. Generous, as a host's CPU usage counts only its VMs. */
+/* The idle CPU required for a higher zstd level. It is high because CPU usage counts only VMs. */
 #define HIGHER_LEVEL_IDLE_MILLICORES 4000
 /* xbzrle helps only if pages are resent, and if its single thread can keep up with the link. */
 #define XBZRLE_FROM_PERCENT 150 /* predicted transfer, as a percentage of the VM's memory */
@@ -88,7 +88,7 @@ static bool is_only_source(const struct planner_problem *p, int host)
     return p->n_sources <= 1;
 }
 
-/* The slots count for the whole cluster, so a drain of several hosts needs limits.total of them. */
+/* Slots are shared by the whole cluster, so only a drain of one host may use FEWEST_SLOTS. */
 int64_t tuning_count_slots(const struct planner_problem *p, int vm, int from, int to)
 {
     int64_t total = p->model->limits.total;
@@ -102,7 +102,7 @@ int64_t tuning_count_slots(const struct planner_problem *p, int vm, int from, in
     return 0;
 }
 
-/* Returns true if all migrations converge with this many slots, and are short enough for them. */
+/* Returns true if all migrations converge and, for more slots than limits.total, are also short. */
 static bool allows_slots(const struct planner_problem *p, const struct planner_action *step, int n,
                          int64_t slots)
 {

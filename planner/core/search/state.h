@@ -79,8 +79,8 @@ int64_t state_cost_delta(struct state *s, int vm, int host);
 /* The change of soft rules' cost alone. */
 int64_t state_soft_delta(const struct state *s, int vm, int host);
 
-/* These functions test a swap of two VMs: whether each fits once the other has left, and the change
- * in cost without soft rules. If a rule covers both VMs, make the moves to check it. */
+/* These functions evaluate a swap of two VMs: whether both fit, and how the cost changes without
+ * soft rules. If one rule covers both VMs, the caller must apply the moves to check that rule. */
 bool state_swap_fits(const struct state *s, int v, int w);
 int64_t state_swap_delta(struct state *s, int v, int w);
 

@@ -282,7 +282,7 @@ static int l_migration(lua_State *L)
     lua_pop(L, 1);
     if (lua_getfield(L, -1, "parallel") != LUA_TNIL)
         p.parallel = l_connections(L);
-    if (p.parallel > 1 && !names_compression) /* drop the planner's xbzrle, as multifd is used */
+    if (p.parallel > 1 && !names_compression) /* multifd cannot be combined with xbzrle */
         p.xbzrle = false;
     lua_pop(L, 1);
     l_answers(L, &p);

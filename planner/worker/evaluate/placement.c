@@ -244,8 +244,8 @@ static void take_vetoes(struct consultation *c)
     json_object_set_new(c->terms, "vetoes", vetoes);
 }
 
-/* Returns true if the policy can reject a host or lower its rank. Any objective counts, because it
- * may set limits for the whole cluster even if it sets none for a shortlist. */
+/* Returns true if the policy can reject a host or lower its rank. An objective always counts: it
+ * may set limits for the whole cluster even if it sets none for a subset of the hosts. */
 static bool judges_hosts(const struct evaluation *e)
 {
     return e->policy.shares_rules || e->policy.has[HOOK_FILTER] || e->policy.has[HOOK_RULES] ||

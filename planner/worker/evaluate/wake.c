@@ -4,7 +4,7 @@
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/base/texts.h"
 
-/* Returns what this policy wakes hosts for ("placement" or "roll"), or NULL if it wakes none. */
+/* Returns "placement" or "roll" if this policy wakes hosts for that purpose, or else NULL. */
 static const char *job_served(const struct policy *p)
 {
     if (p->goal == PLANNER_CONSOLIDATE)

@@ -179,7 +179,7 @@ static int move_live(const struct named_moves *x, json_t **ret, struct err *err)
         .job_class = is_restore ? "restore" : NULL,
         .deadline_ms = (msec)x->how.deadline_s * 1000,
         .now = planning_get_time(p),
-        /* A restore leaves held VMs out, because the checker would refuse the whole plan. */
+        /* A restore must respect holds, or the checker would refuse the whole plan. */
         .override_holds = !is_restore,
         .moves = x->moves,
         .n_moves = x->n,

@@ -7,7 +7,7 @@
 #include "proto/base/shell.h"
 
 #define HOSTS_PREVIEWED_MAX 64 /* a preview checks this many hosts, the fullest first */
-/* A preview stops after this many hosts whose VMs do not fit directly, which are slow to check. */
+/* A preview for a warning stops after this many hosts whose VMs need the slow search to fit. */
 #define HARD_HOSTS_FOR_WARNING 8
 
 struct check {
@@ -69,7 +69,7 @@ static void check_init(struct check *c, const struct plan_request *request, stru
 
 /* ---- one host ---- */
 
-/* Returns another host that is out of service until an operator acts, or NULL if none is. */
+/* Returns a host other than `failed` that only an operator can return to service, or NULL. */
 static const struct model_host *find_closed_host(const struct model *m, int failed)
 {
     for (int h = 0; h < m->n_hosts; h++) {
