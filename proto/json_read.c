@@ -160,7 +160,7 @@ json_t *json_find(const json_t *list, const char *path, const char *text)
     return NULL;
 }
 
-json_t *json_find_match(const json_t *list, const json_t *like, const char *a, const char *b)
+json_t *json_find_by_members(const json_t *list, const json_t *like, const char *a, const char *b)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *item = json_array_get(list, i);

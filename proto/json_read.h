@@ -70,7 +70,7 @@ static inline json_t *json_unconst(const json_t *value)
 /* Returns the list's first object that has this string at the path, or NULL. text may be NULL. */
 json_t *json_find(const json_t *list, const char *path, const char *text);
 /* Returns the first object whose members a and b equal those of `like`, or NULL. */
-json_t *json_find_match(const json_t *list, const json_t *like, const char *a, const char *b);
+json_t *json_find_by_members(const json_t *list, const json_t *like, const char *a, const char *b);
 /* Returns true if the list contains the string. text may be NULL. */
 bool json_list_contains(const json_t *list, const char *text);
 /* Joins a list of strings; the caller frees the result. A non-string item appears as "?". */

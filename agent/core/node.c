@@ -249,7 +249,7 @@ static void proposed(struct node *node, struct step *s, const struct event *even
     if (err->code == ERR_OK && leader_is_recovering(node->duty, s, node->state))
         leader_tick(node->duty, s, node->view, node->state);
     else if (err->code == ERR_OK)
-        leader_advance_plan_now(node->duty, s, node->view, node->state);
+        leader_start_next_migration(node->duty, s, node->view, node->state);
 }
 
 static void hypervisor_answered(struct node *node, struct step *s, const struct hv_result *result)
@@ -342,7 +342,7 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
         else
             leader_evaluated(node->duty, s, node->view, node->state, event->token, &event->err,
                              event->evaluated);
-        leader_advance_plan_now(node->duty, s, node->view, node->state);
+        leader_start_next_migration(node->duty, s, node->view, node->state);
         break;
     case EVENT_API:
         if (start_gate_is_token(event->token))

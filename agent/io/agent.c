@@ -152,8 +152,8 @@ static void hypervisor_done(void *arg, struct hv_result *result)
 {
     struct agent *a = arg;
     if (result->kind == HV_OBSERVE) /* a hung mount often makes the observation time out */
-        (hostd_is_used() ? hostd_get_hung_mount : mounts_hung)(0, result->hung_mount,
-                                                               sizeof result->hung_mount);
+        (hostd_is_connected() ? hostd_get_hung_mount : mounts_hung)(0, result->hung_mount,
+                                                                    sizeof result->hung_mount);
     if (!agent_roll_examined(a, result) && !agent_leftovers_result(a, result) &&
         (a->doctor == NULL || !doctor_result(a->doctor, result)))
         agent_step(a, &(struct event){.kind = EVENT_HV, .result = result});
@@ -292,7 +292,7 @@ static int open_jobs(struct agent *a, struct err *err)
     struct hypervisor *hv = NULL;
     struct manager_driver *manager = NULL;
     int rc = config_open_manager(config, &manager, err);
-    if (rc == 0 && hostd_is_used())
+    if (rc == 0 && hostd_is_connected())
         rc = hostd_open_hypervisor(config, manager, &hv, err);
     else if (rc == 0)
         rc = config_open_hypervisor(config, manager, &hv, err);
@@ -397,7 +397,7 @@ static int open_all(struct agent *a, struct err *err)
         return rc;
     if ((rc = check_cluster(a->config, a->trust, err)) < 0)
         return rc;
-    if (hostd_is_used())
+    if (hostd_is_connected())
         trust_set_save_callback(a->trust, hostd_save_roots);
     a->node_conf = node_conf_new(a->config, a->trust, a->incarnation);
     agent_read_member_marker(a);

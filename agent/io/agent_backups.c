@@ -41,7 +41,7 @@ void agent_write_member_marker(struct agent *a)
     const char *uuid = a->node_conf->cluster_uuid;
     struct err err;
     a->backups.is_marked = true;
-    int rc = hostd_is_used()
+    int rc = hostd_is_connected()
                  ? hostd_write_member_marker(&err)
                  : file_write(path, uuid, strlen(uuid), FILE_PUBLIC_MODE, FILE_ANY_GROUP, &err);
     if (rc < 0)
@@ -105,7 +105,7 @@ void agent_rotate_backups(struct agent *a)
     struct err err = {0};
     agent_write_member_marker(a);
     if (!step_votes(a->node_conf, a->config->host) || state_roots(state) == NULL ||
-        state_get_loss_time(state) != 0 || clock_since_power() < a->backups.due)
+        state_get_lost_mark(state) != 0 || clock_since_power() < a->backups.due)
         return;
     bool failed = write_backup(a, &err) < 0;
     if (failed && strcmp(err.msg, a->backups.failure.msg) != 0)

@@ -175,7 +175,7 @@ struct doctor_conf agent_doctor_conf(const struct agent *a)
     conf.jobs = a->jobs;
     conf.http = a->http;
     conf.node = a->node;
-    if (hostd_is_used()) {
+    if (hostd_is_connected()) {
         conf.host_findings = hostd_check_host;
         conf.hung_mount = hostd_get_hung_mount;
     }

@@ -186,7 +186,7 @@ static void report_consent(struct agent *a, Skein__HostChecks *checks)
 /* Creates the host's checks, with the findings that depend on whether skein-hostd is used. */
 static Skein__HostChecks *new_checks(struct agent *a)
 {
-    if (hostd_is_used()) {
+    if (hostd_is_connected()) {
         Skein__HostChecks *checks = hostd_list_unapplied_edits();
         report_consent(a, checks);
         return checks;

@@ -84,7 +84,7 @@ static void do_answer(struct agent *a, struct effect *e)
 
 static void do_job(struct agent *a, struct effect *e)
 {
-    const Skein__Vote *consent = hostd_is_used() ? node_get_ha_enable_command(a->node) : NULL;
+    const Skein__Vote *consent = hostd_is_connected() ? node_get_ha_enable_command(a->node) : NULL;
     bool may_need_consent =
         e->job->action != NULL || e->job->kind == HV_FENCE || e->job->kind == HV_FORGET;
     if (consent != NULL && may_need_consent && e->job->command == NULL)

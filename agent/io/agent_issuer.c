@@ -100,7 +100,7 @@ int agent_open_issuer(struct agent *a, struct err *err)
         .known = known,
         .remembered = remembered,
         .audit = audit,
-        .sign = hostd_is_used() ? hostd_sign_certs : NULL,
+        .sign = hostd_is_connected() ? hostd_sign_certs : NULL,
     };
     return issuer_open(&conf, clock_wall(), &a->issuer, err);
 }

@@ -27,7 +27,7 @@ struct roll_look {
 static void look(void *work)
 {
     struct roll_look *l = work;
-    if (hostd_is_used())
+    if (hostd_is_connected())
         l->answer = hostd_run_roll_task(l->ask, l->ask_len, &l->task, &l->findings, &l->words);
     else
         l->answer = roll_program_look(&l->conf, &l->task, &l->findings, &l->words);

@@ -16,7 +16,7 @@
 #define REFUSAL_EVERY_MS 60000
 #define REFUSALS_AT_ONCE 20
 
-const struct trust_roots *agent_roots_own(const struct agent *a)
+const struct trust_roots *agent_get_roots(const struct agent *a)
 {
     const struct trust *trust = trust_of(a->trust);
     return trust->roots(trust);
@@ -46,7 +46,7 @@ static void revoker_done(void *arg, const struct revoked *revoked, unsigned ende
              "migrations",
              ended, aborted);
     agent_record(a, "revocations.held", "{s:I, s:i}", "revocations",
-                 (json_int_t)agent_roots_own(a)->revocations, "sessions_ended", (int)ended);
+                 (json_int_t)agent_get_roots(a)->revocations, "sessions_ended", (int)ended);
 }
 
 static void open_revoker(struct agent *a)
@@ -58,7 +58,7 @@ static void open_revoker(struct agent *a)
     a->roots.revoker = revoker_open(&(struct revoker_conf){
         .loop = &a->loop,
         .state_dir = config->host_dir,
-        .apply = hostd_is_used() ? hostd_apply_crls : NULL,
+        .apply = hostd_is_connected() ? hostd_apply_crls : NULL,
         .libvirt_crl = config->tls_libvirt_crl,
         .qemu_crl = config->tls_qemu_crl,
         .arg = a,
@@ -69,7 +69,7 @@ static void open_revoker(struct agent *a)
 static void tell_hypervisor(struct agent *a)
 {
     if (a->roots.revoker != NULL)
-        revoker_take(a->roots.revoker, agent_roots_own(a)->machines, agent_roots_own(a)->crl);
+        revoker_take(a->roots.revoker, agent_get_roots(a)->machines, agent_get_roots(a)->crl);
     else
         agent_update_trust(a);
 }
@@ -92,7 +92,7 @@ void agent_roots_tell(struct agent *a, const char *host)
     Skein__Frame frame = SKEIN__FRAME__INIT;
     struct err err;
     frame.kind_case = SKEIN__FRAME__KIND_ROOTS;
-    frame.roots = state_roots_message(agent_roots_own(a));
+    frame.roots = state_roots_message(agent_get_roots(a));
     if (host == NULL)
         agent_audit_tell_all(a->audit, &frame);
     else
@@ -132,8 +132,8 @@ int agent_adopt_roots(struct agent *a, const char *from, const struct trust_root
     struct err why = {0};
     log_info("applied the root CA and roster update from %s: roster version %llu, revocation list "
              "number %llu",
-             from, (unsigned long long)agent_roots_own(a)->roster_version,
-             (unsigned long long)agent_roots_own(a)->revocations);
+             from, (unsigned long long)agent_get_roots(a)->roster_version,
+             (unsigned long long)agent_get_roots(a)->revocations);
     if (reload_users(a, &why) < 0)
         log_err(&why, "roots");
     agent_on_roots_adopted(a);

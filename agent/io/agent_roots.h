@@ -7,7 +7,7 @@
 #include "agent/io/agent_priv.h"
 #include "agent/io/certificates/trust_store.h"
 
-const struct trust_roots *agent_roots_own(const struct agent *a);
+const struct trust_roots *agent_get_roots(const struct agent *a);
 
 void agent_roots_tell(struct agent *a, const char *host); /* NULL: all peers */
 /* What another host holds. */

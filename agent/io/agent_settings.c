@@ -112,7 +112,7 @@ static void changed(struct agent *a)
     s->unsaved.code = ERR_OK;
     if (file_write(path, bytes, len, FILE_KEY_MODE, FILE_ANY_GROUP, &s->unsaved) < 0)
         log_err(&s->unsaved, "cannot store the cluster settings");
-    if (hostd_is_used())
+    if (hostd_is_connected())
         hostd_send_settings(settings_message(s->held));
     if (compute(a)) {
         s->unopened.code = ERR_OK;
@@ -149,7 +149,7 @@ void agent_open_settings(struct agent *a)
     a->node_conf->settings = a->settings->held;
     if (load(a, &err) < 0 && err.code != ERR_NOT_FOUND)
         log_err(&err, "cannot read the stored cluster settings; the voters will send them again");
-    if (hostd_is_used())
+    if (hostd_is_connected())
         hostd_send_settings(settings_message(a->settings->held));
     compute(a);
 }

@@ -46,8 +46,9 @@ static void hang_up(struct gate_caller *c)
 /* Reads the files that libvirt's hook has left, to audit overrides and handle deferred starts. */
 static void take_hook_files(struct agent *a)
 {
-    _cleanup_json_ json_t *files =
-        hostd_is_used() ? hostd_take_gate_files() : start_gate_take_files(a->config->host_dir);
+    _cleanup_json_ json_t *files = hostd_is_connected()
+                                       ? hostd_take_gate_events()
+                                       : start_gate_take_events(a->config->host_dir);
     JSON_EACH (fields, json_object_get(files, "overrides"))
         agent_record(a, "ha.gate_overridden", "O", fields);
     JSON_EACH (uuid, json_object_get(files, "deferred")) {

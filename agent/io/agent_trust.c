@@ -20,7 +20,7 @@ void agent_watch_certificates(struct agent *a)
     msec end = 0;
     struct hostd_certificates found = {0};
     const char *whose;
-    if (hostd_is_used()) {
+    if (hostd_is_connected()) {
         found = hostd_get_certificate_status();
         whose = null_if_empty(found.ending);
         end = found.ends_at;
@@ -59,7 +59,7 @@ void agent_on_roots_adopted(struct agent *a)
 {
     struct effects effects = {0};
     struct step step = {.now = agent_now(), .conf = a->node_conf, .out = &effects};
-    const struct trust_roots *own = agent_roots_own(a);
+    const struct trust_roots *own = agent_get_roots(a);
     const struct roster *roster = trust_roster(a->trust);
     effect_audit(&step, "roots.followed", "{s:I, s:I, s:s}", "roster_version",
                  (json_int_t)own->roster_version, "revocations", (json_int_t)own->revocations,
@@ -83,14 +83,14 @@ void agent_on_roots_adopted(struct agent *a)
 static bool is_superseded(void *arg)
 {
     const struct agent *a = arg;
-    if (hostd_is_used())
+    if (hostd_is_connected())
         return hostd_get_certificate_status().superseded;
-    return cert_has_outdated_root_ca(a->config, agent_roots_own(a)->machines, clock_wall());
+    return cert_has_outdated_root_ca(a->config, agent_get_roots(a)->machines, clock_wall());
 }
 
 void agent_update_trust(struct agent *a)
 {
-    const struct trust_roots *own = agent_roots_own(a);
+    const struct trust_roots *own = agent_get_roots(a);
     a->node_conf->trust_number = own->roster_version + own->revocations;
     a->node_conf->renewed = !is_superseded(a);
 }
@@ -143,7 +143,7 @@ int agent_open_renewer(struct agent *a, struct err *err)
                                 .done = renewed,
                                 .superseded = is_superseded,
                                 .migrating = is_migrating};
-    if (hostd_is_used()) {
+    if (hostd_is_connected()) {
         conf.renew = hostd_renew_certs;
         conf.reload = reloaded_by_hostd;
     }
@@ -183,7 +183,7 @@ bool agent_admits_roots(void *arg, void *session, const char *method, const char
     struct err err;
     return strcmp(method, "POST") == 0 && strcmp(path, "/v1/roots") == 0 &&
            chain_of_peer(session, &chain, &err) == 0 &&
-           anchor_new(agent_roots_own(a)->people, agent_roots_own(a)->crl, &users, &err) == 0 &&
+           anchor_new(agent_get_roots(a)->people, agent_get_roots(a)->crl, &users, &err) == 0 &&
            anchor_verify(users, chain.crts, chain.n, trust_cluster(a->trust)->name, USE_PERSON,
                          clock_wall(), &subject, &err) == 0;
 }
@@ -214,7 +214,7 @@ bool agent_roots_call(struct agent *a, uint64_t token, const Skein__ApiCall *cal
         http_json_err(a->http, token, &err, api_status_of(err.code));
         return true;
     }
-    const struct trust_roots *own = agent_roots_own(a);
+    const struct trust_roots *own = agent_get_roots(a);
     http_json_answer(a->http, token, 200,
                      json_pack("{s:I, s:I}", "roster_version", (json_int_t)own->roster_version,
                                "revocations", (json_int_t)own->revocations));

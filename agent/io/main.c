@@ -189,7 +189,8 @@ static int run(struct args *a)
     int rc = serves && getenv(HOSTD_VARIABLE) != NULL ? hostd_connect(&err) : 0;
     if (rc >= 0)
         rc = config_load(a->path, &config, &err);
-    if (rc >= 0 && hostd_is_used()) /* take the ports from skein-hostd, which can read qemu.conf */
+    if (rc >= 0 &&
+        hostd_is_connected()) /* take the ports from skein-hostd, which can read qemu.conf */
         replace_copy(&config->migration_ports, hostd_get_migration_ports());
     if (rc >= 0 && a->override != NULL) {
         rc = override_gate(config, a->override, &err);

@@ -75,8 +75,8 @@ struct fence_group {
 };
 
 /* Groups the sections into devices, in order of first appearance. Returns the number of devices. */
-size_t fence_group_parts_by_device(const struct fence_devices *devices,
-                                   struct fence_group ret[FENCE_DEVICES_MAX]);
+size_t fence_group_sections(const struct fence_devices *devices,
+                            struct fence_group ret[FENCE_DEVICES_MAX]);
 /* Like fence_device_id(). The ID depends on the set of parts, but not on their order. */
 void fence_group_compute_id(const struct fence_group *group, char *ret, size_t size);
 

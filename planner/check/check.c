@@ -681,7 +681,7 @@ static void find_reserve(struct checker *c)
     c->promises_n_plus = integer_of(reserve, "asked") >= k;
     c->n_plus_with_rules = world_survives(&c->w, k, true);
     if (!c->n_plus_with_rules && c->promises_n_plus && json_is_integer(for_others)) {
-        world_skip_tied_vms(&c->w, k);
+        world_exclude_tied_vms(&c->w, k);
         c->n_plus_with_rules =
             json_integer_value(for_others) >= k && world_survives(&c->w, k, true);
     }

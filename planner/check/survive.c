@@ -408,7 +408,7 @@ static bool is_tied(const struct loss *x, int vm)
     return true;
 }
 
-void world_skip_tied_vms(struct world *w, int64_t k)
+void world_exclude_tied_vms(struct world *w, int64_t k)
 {
     const struct loss plain = {.w = w};
     const struct loss ruled = {.w = w, .limits = restart_limits_new(w, k, false)};

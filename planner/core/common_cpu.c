@@ -37,7 +37,7 @@ static const char *best_model(const struct model *m, const struct model_strings 
     const char *best = NULL;
     int best_rank = 0;
     for (int i = 0; i < candidates->n; i++) {
-        int rank = processor_rank_model_by_age(candidates->items[i]);
+        int rank = processor_rank_generation(candidates->items[i]);
         if (rank > best_rank && is_usable_everywhere(m, candidates->items[i])) {
             best = candidates->items[i];
             best_rank = rank;

@@ -560,7 +560,7 @@ static void offer_wake(struct place_job *job, const struct place_policies *polic
     const struct model *m = job->base;
     struct waking w = {job, policies, MODEL_NONE, MODEL_NONE};
     _cleanup_(freep) bool *wake = xcalloc((size_t)m->n_hosts + 1, sizeof *wake);
-    if (job->kind == PLACE_START && wake_host_is_allowed(m, m->vms[job->existing].host))
+    if (job->kind == PLACE_START && wake_host_is_candidate(m, m->vms[job->existing].host))
         w.home = m->vms[job->existing].host;
     if ((w.home == MODEL_NONE || try_woken(&w, wake, 0) > 0) &&
         wake_choose_hosts(m, 1, try_woken, &w, wake) > 0)

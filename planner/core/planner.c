@@ -468,7 +468,7 @@ static void free_spare_hosts(struct run *run, const struct planner_result *r)
 {
     _cleanup_(freep) int *reached = copy_at(run->s);
     _cleanup_(sequence_done) struct sequence q = {0};
-    if (!power_free_spare_hosts(&run->x, r))
+    if (!power_release_spare_hosts(&run->x, r))
         return;
     _cleanup_(freep) int *target = copy_at(run->s);
     bool is_valid = straight(run, target);
@@ -582,7 +582,7 @@ static int run_with_power(const struct planner_problem *p, struct planner_result
                           struct err *err)
 {
     if (p->wake != NULL)
-        return wake_hosts_then_plan(p, ret, err);
+        return wake_plan_with_hosts(p, ret, err);
     struct verdicts verdicts;
     _cleanup_(freep) bool *awake = NULL;
     verdicts_init(&verdicts, p);
@@ -618,7 +618,7 @@ static int keep_domains_apart(const struct planner_problem *p, struct planner_re
         return rc;
     other->effort = (*r)->effort += other->effort;
     (*r)->stopped_by = other->stopped_by;
-    if (is_done(other) && other->n_actions > 0 && power_saving_is_at_least(other, *r)) {
+    if (is_done(other) && other->n_actions > 0 && power_saves_as_much(other, *r)) {
         other->proven = other->cheapest = false; /* it had fewer choices */
         planner_result_free(*r);
         *r = TAKE_PTR(other);

@@ -36,7 +36,7 @@ bool tiers_splits(const struct lower *l, const struct inst_rule *r, const int *a
     const struct inst_set *set = &l->in.sets[r->set];
     const struct model_rule *origin = &l->m->rules[r->origin];
     return origin->type == RULE_AFFINITY && set->scope == 0 && lower_rule_is_firm(origin) &&
-           lower_set_on_one_host(set, l->in.initial) && !lower_set_on_one_host(set, at);
+           lower_set_is_colocated(set, l->in.initial) && !lower_set_is_colocated(set, at);
 }
 
 static int count_splits(const struct lower *l, const struct sequence *q)

@@ -33,7 +33,7 @@ static bool can_be_woken(const struct model *m, const struct model_host *h)
     return true;
 }
 
-bool wake_host_is_allowed(const struct model *m, int host)
+bool wake_host_is_candidate(const struct model *m, int host)
 {
     return can_be_woken(m, &m->hosts[host]) &&
            !text_is(model_tag(&m->hosts[host].tags, "standby"), "keep");
@@ -42,7 +42,7 @@ bool wake_host_is_allowed(const struct model *m, int host)
 bool wake_has_candidate(const struct model *m)
 {
     for (int h = 0; h < m->n_hosts; h++)
-        if (wake_host_is_allowed(m, h))
+        if (wake_host_is_candidate(m, h))
             return true;
     return false;
 }
@@ -70,7 +70,7 @@ static int wake_order(const struct model *m, int *ret)
 {
     int n = 0;
     for (int h = 0; h < m->n_hosts; h++)
-        if (wake_host_is_allowed(m, h))
+        if (wake_host_is_candidate(m, h))
             ret[n++] = h;
     qsort_r(ret, (size_t)n, sizeof *ret, by_thrift, m->hosts);
     return n;
@@ -368,7 +368,7 @@ int wake_replan_if_needed(const struct planner_problem *p, struct planner_result
     return w.rc;
 }
 
-int wake_hosts_then_plan(const struct planner_problem *p, struct planner_result **r,
+int wake_plan_with_hosts(const struct planner_problem *p, struct planner_result **r,
                          struct err *err)
 {
     _cleanup_(model_freep) struct model *m = with_woken(p->model, NULL, p->wake);
@@ -400,7 +400,7 @@ bool wake_host_must_stay_up(const struct model *m, int host, msec now)
            text_is(model_tag(&h->tags, "standby"), "never");
 }
 
-bool wake_has_unfinished_drain(const struct model *m, msec now)
+bool wake_drain_is_pending(const struct model *m, msec now)
 {
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
         for (int i = 0; i < h->n_vms && h->state == HOST_DRAINING; i++)

@@ -11,7 +11,7 @@
 /* ---- choosing the hosts to wake ---- */
 
 /* Returns true if the host is in standby and may be woken to provide capacity. */
-bool wake_host_is_allowed(const struct model *m, int host);
+bool wake_host_is_candidate(const struct model *m, int host);
 bool wake_has_candidate(const struct model *m); /* true if any host may be woken */
 
 /* A callback that returns how much capacity is still missing if the hosts in `wake` ([n_hosts]) are
@@ -33,7 +33,7 @@ int wake_replan_if_needed(const struct planner_problem *p, struct planner_result
                           struct err *err);
 
 /* Makes a plan that wakes the hosts of p->wake in its first step, and then uses them. */
-int wake_hosts_then_plan(const struct planner_problem *p, struct planner_result **r,
+int wake_plan_with_hosts(const struct planner_problem *p, struct planner_result **r,
                          struct err *err);
 
 /* ---- hosts that must stay up ---- */
@@ -45,6 +45,6 @@ const char *wake_describe_reason(const struct model_host *h);
 bool wake_host_must_stay_up(const struct model *m, int host, msec now);
 
 /* Returns true if a drain still has VMs to move. Any host may be needed for them or for N+k. */
-bool wake_has_unfinished_drain(const struct model *m, msec now);
+bool wake_drain_is_pending(const struct model *m, msec now);
 
 #endif

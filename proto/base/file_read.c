@@ -18,7 +18,7 @@ struct source {
 
 static int (*privileged_opener)(const char *path, int flags);
 
-void file_set_fallback(int (*opener)(const char *path, int flags))
+void file_set_open_fallback(int (*opener)(const char *path, int flags))
 {
     privileged_opener = opener;
 }

@@ -9,10 +9,10 @@
 /* The limit for a snapshot file. A snapshot of 10,000 hosts has about a tenth of this size. */
 #define SNAPSHOT_MAX ((size_t)1 << 30)
 
-/* Like open(2), but if permission is denied, falls back to the callback from file_set_fallback().
- * All the functions below open their files in this way. */
+/* Like open(2), but if permission is denied, falls back to the callback from
+ * file_set_open_fallback(). All the functions below open their files in this way. */
 int file_open(const char *path, int flags);
-void file_set_fallback(int (*opener)(const char *path, int flags)); /* not thread-safe */
+void file_set_open_fallback(int (*opener)(const char *path, int flags)); /* not thread-safe */
 
 /* Returns the content as a NUL-terminated string, to be freed. ret_len may be NULL.
  * Fails with ERR_NOT_FOUND, ERR_IO, or ERR_LIMIT if the file has more than max bytes. */

@@ -72,7 +72,8 @@ int file_read_in_dir(const char *directory, const char *name, size_t max, char *
     return file_read(path, max, ret, NULL, err);
 }
 
-int file_write_public_in(const char *directory, const char *name, const char *text, struct err *err)
+int file_write_public_in_dir(const char *directory, const char *name, const char *text,
+                             struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
     return file_write_public(path, text, err);

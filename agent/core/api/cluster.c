@@ -34,7 +34,7 @@ int api_show_cluster_state(const struct api_context *c, const struct api_request
                            json_t **ret, struct err *err _unused_)
 {
     *ret = json_pack("{s:s, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
-                     canon_time((uint64_t)state_get_loss_time(c->state)), "vms", parked_vms(c));
+                     canon_time((uint64_t)state_get_lost_mark(c->state)), "vms", parked_vms(c));
     return 0;
 }
 
@@ -46,7 +46,7 @@ int api_admit_cluster_command(const struct api_context *c, const struct trust_co
         return -(int)err->code;
     if (command.verb == CLUSTER_BACKUP && api_leads(c)) {
         _cleanup_json_ json_t *hosts = view_list_host_names(c->view);
-        if (state_get_loss_time(c->state) != 0)
+        if (state_get_lost_mark(c->state) != 0)
             return err_set(err, ERR_CONFLICT,
                            "the cluster has lost its state, so a backup would be empty; see: skein "
                            "cluster restore --help");
@@ -76,12 +76,12 @@ void api_check_cluster_state(const struct api_context *c, json_t *health)
 {
     if (state_cluster_is_shut_down(c->state))
         check_shut_down(c, health);
-    if (state_get_loss_time(c->state) != 0) {
+    if (state_get_lost_mark(c->state) != 0) {
         api_add_finding(health, CHECK_STATE_LOST, "",
                         json_sprintf("the voters lost the cluster state and began an empty "
                                      "one at %s, without high availability, rules, tags, "
                                      "policies and standing orders",
-                                     TIME_TEXT(state_get_loss_time(c->state) / 1000 * 1000)));
+                                     TIME_TEXT(state_get_lost_mark(c->state) / 1000 * 1000)));
     }
     FOR_EACH_OF (Skein__HostRecord, h, ha_hosts, state_ha(c->state))
         if (ha_awaits_host_report(h) && ha_is_lost(h))

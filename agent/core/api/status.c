@@ -329,7 +329,7 @@ static bool is_in_running_plan(const struct api_context *c, const char *uuid)
 static void check_definitions(const struct api_context *c, json_t *health)
 {
     _cleanup_(freep) struct defined_twice *items = NULL;
-    size_t total, n = duplicate_vms_find(c->view, state_ha(c->state), NAMED_VMS, &items, &total);
+    size_t total, n = duplicate_vm_list(c->view, state_ha(c->state), NAMED_VMS, &items, &total);
     for (const struct defined_twice *d = items; d < items + n; d++) {
         const char *vm = d->vm->name != NULL ? d->vm->name : d->vm->uuid;
         if (is_in_running_plan(c, d->vm->uuid))
@@ -602,7 +602,7 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
             json_object_set(own, theirs[i], value);
     }
     JSON_EACH (check, json_object_get(planner, "health")) {
-        json_t *same = json_find_match(health, check, "code", "about");
+        json_t *same = json_find_by_members(health, check, "code", "about");
         if (same == NULL)
             json_array_append(health, check);
         else if (json_object_get(check, "vms") != NULL) /* only voters know a host's VMs */

@@ -333,7 +333,7 @@ void action_asked(struct exec *e, struct action *a, struct step *s, const struct
         action_forget(e, s, a, err);
 }
 
-void action_begin(struct exec *e, struct action *a, struct step *s, const char *why)
+void action_set_running(struct exec *e, struct action *a, struct step *s, const char *why)
 {
     a->outcome = (struct err){0};
     CODEC_SET(a->record, started_at_ms, (uint64_t)s->now.wall);

@@ -233,7 +233,7 @@ uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind);
 void action_query_vm(struct action *a, struct step *s); /* queries the VM or disk on this host */
 void action_poll_vm(struct action *a, struct step *s);  /* calls action_query_vm() periodically */
 /* Moves the action to RUNNING. The journal entry is on disk before any job of this step starts. */
-void action_begin(struct exec *e, struct action *a, struct step *s, const char *why);
+void action_set_running(struct exec *e, struct action *a, struct step *s, const char *why);
 /* Nothing was started: forget it, tell who asked; a is freed. */
 void action_forget(struct exec *e, struct step *s, struct action *a, const struct err *err);
 /* The three ends. The report goes out from the next tick on. */
@@ -318,8 +318,8 @@ void restart_take(struct action *a, const Skein__VmDefinition *d, const Skein__S
 /* True once the voters have made this host the VM's holder. A refusal ends the action. */
 bool restart_claim(const struct exec *e, struct action *a, struct step *s);
 /* Keeps a restarted VM defined if it may have run. Call this before handling the job's result. */
-void restart_keep_definition(const struct exec *e, struct action *a, const struct step *s,
-                             const struct hv_result *result);
+void restart_prevent_undefine(const struct exec *e, struct action *a, const struct step *s,
+                              const struct hv_result *result);
 void restart_end_claim(const struct exec *e, struct action *a);
 
 extern const struct action_way vm_way;   /* execution/vm.c: shutdown and suspend */

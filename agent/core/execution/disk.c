@@ -59,7 +59,7 @@ static void begin(struct exec *e, struct action *a, struct step *s, const char *
     r->before = xcalloc(1, sizeof *r->before);
     r->before[r->n_before++] = xstrdup(path);
     a->run_until_mono = a->deadline_mono = sat_add(s->now.mono, s->conf->action_timeout);
-    action_begin(e, a, s, "the disk can be copied");
+    action_set_running(e, a, s, "the disk can be copied");
     a->migrate = action_job(a, s, HV_DISK_COPY);
     a->migrating = true;
     a->round_mono = s->now.mono;

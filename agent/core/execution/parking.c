@@ -12,7 +12,7 @@
 #define POWER_OFF_DELAY_MS 3000
 #define POWER_OFF_DELAY_VOTER_MS 8000
 
-void cluster_power_done(struct parking *p)
+void parking_done(struct parking *p)
 {
     json_decref(p->next_attempt);
 }
@@ -90,7 +90,7 @@ static void power_off(struct parking *p, struct step *s, const Skein__Vote *vote
     p->job = effect_job(s, OWNER_GATE, &job);
 }
 
-void cluster_power_tick(struct parking *p, struct step *s, const struct reporter *reporter)
+void parking_tick(struct parking *p, struct step *s, const struct reporter *reporter)
 {
     const Skein__ClusterPower *power = reporter_get_power_command(reporter);
     if (power == NULL || power->vote == NULL || !takes_part(s, power)) {
@@ -107,7 +107,7 @@ void cluster_power_tick(struct parking *p, struct step *s, const struct reporter
         order_next_vm(p, s, reporter, power);
 }
 
-bool cluster_power_on_result(struct parking *p, struct step *s, const struct hv_result *result)
+bool parking_on_result(struct parking *p, struct step *s, const struct hv_result *result)
 {
     if (result->job != p->job)
         return false;

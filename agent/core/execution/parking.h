@@ -16,9 +16,9 @@ struct parking {
     json_t *next_attempt; /* owned; maps a VM's UUID to the monotonic time of its retry */
 };
 
-void cluster_power_done(struct parking *p);
-void cluster_power_tick(struct parking *p, struct step *s, const struct reporter *reporter);
-bool cluster_power_on_result(struct parking *p, struct step *s,
-                             const struct hv_result *result); /* true if handled */
+void parking_done(struct parking *p);
+void parking_tick(struct parking *p, struct step *s, const struct reporter *reporter);
+bool parking_on_result(struct parking *p, struct step *s,
+                       const struct hv_result *result); /* true if handled */
 
 #endif

@@ -85,7 +85,7 @@ static void begin(struct exec *e, struct action *a, struct step *s, const char *
     a->seen_wall = s->now.wall;
     a->run_until_mono =
         s->now.mono + MAX(s->conf->action_timeout, sat_mul(4, a->estimate_ms)); /* wake */
-    action_begin(e, a, s, why);
+    action_set_running(e, a, s, why);
     order(a, s);
 }
 

@@ -18,7 +18,7 @@ int restart_verify(const struct exec *e, const struct step *s, const struct plan
 {
     char digest[HASH_HEX_SIZE];
     _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
-    if (!plan_class_is_ha_approved(body->class))
+    if (!plan_class_is_ha(body->class))
         return 0;
     if (e->reporter == NULL || reporter_consent(e->reporter) == NULL)
         return err_set(err, ERR_UNAVAILABLE, "%s has no valid consent to high availability",
@@ -66,8 +66,8 @@ bool restart_claim(const struct exec *e, struct action *a, struct step *s)
 
 /* A failed start normally undefines the VM. However, a restarted VM may have run and been recorded
  * on this host, and undefining that VM would delete it from the inventory. */
-void restart_keep_definition(const struct exec *e, struct action *a, const struct step *s,
-                             const struct hv_result *result)
+void restart_prevent_undefine(const struct exec *e, struct action *a, const struct step *s,
+                              const struct hv_result *result)
 {
     if (!a->move.restarts || !action_has_started(a) || e->reporter == NULL)
         return;

@@ -45,7 +45,7 @@ void start_continue(struct exec *e, struct action *a, struct step *s)
         !action_may_begin(e, a, s))
         return;
     a->run_until_mono = s->now.mono + LOCK_TIMEOUT;
-    action_begin(e, a, s, "capacity is reserved");
+    action_set_running(e, a, s, "capacity is reserved");
     action_progress(e, a, s, "starting");
     call_start(a, s);
 }

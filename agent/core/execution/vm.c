@@ -33,7 +33,7 @@ static void begin(struct exec *e, struct action *a, struct step *s)
     msec patience = MAX(s->conf->action_timeout, sat_mul(4, a->estimate_ms));
     a->run_until_mono = sat_add(s->now.mono, patience);
     a->move.timeout_ms = (uint32_t)MIN(patience, (msec)UINT32_MAX);
-    action_begin(e, a, s, "the VM runs on this host");
+    action_set_running(e, a, s, "the VM runs on this host");
     a->migrate = action_job(a, s, is_suspend(a) ? HV_SUSPEND : HV_SHUTDOWN);
     a->migrating = true;
 }

@@ -100,8 +100,8 @@ static void mark_twins(const struct view *view, const struct ha *ha, struct defi
     }
 }
 
-size_t duplicate_vms_find(const struct view *view, const struct ha *ha, size_t max,
-                          struct defined_twice **ret, size_t *ret_total)
+size_t duplicate_vm_list(const struct view *view, const struct ha *ha, size_t max,
+                         struct defined_twice **ret, size_t *ret_total)
 {
     size_t n, found = 0;
     _cleanup_(freep) struct definition *list = list_shut_off(view, ha, &n);

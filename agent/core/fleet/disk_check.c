@@ -68,8 +68,8 @@ static const char *volume_directory(const struct disk_move *move, const char *po
     return pool_directory(to, pool);
 }
 
-Skein__DiskImage disk_describe_copy(const struct disk_move *move, const Skein__DiskImage *disk,
-                                    const Skein__HostCapability *to)
+Skein__DiskImage disk_make_dest_image(const struct disk_move *move, const Skein__DiskImage *disk,
+                                      const Skein__HostCapability *to)
 {
     Skein__DiskImage copy = *disk;
     const char *path = disk->logical_volume != NULL ? disk->logical_volume : or_empty(disk->path);
@@ -607,7 +607,7 @@ static int check_reported(const struct disk_move *move, const Skein__DiskImage *
                           const Skein__HostCapability *to, Skein__VmDetail *const *vms,
                           size_t n_vms, struct err *err)
 {
-    const Skein__DiskImage copy = disk_describe_copy(move, original, to), *disk = &copy;
+    const Skein__DiskImage copy = disk_make_dest_image(move, original, to), *disk = &copy;
     _cleanup_(freep) char *path = copy.path;
     _cleanup_(freep) char *user = NULL;
     struct disk_target target = reported_target(move, path, to, vms, n_vms, &user);

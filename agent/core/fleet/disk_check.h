@@ -43,8 +43,8 @@ bool disk_copy_sends_any_file(const Skein__VmDetail *vm, const struct migration_
 bool disk_is_raw_file(const Skein__DiskImage *disk);
 /* Describes the copy as the destination will have it. The result borrows from disk, except for its
  * path, which the caller frees. */
-Skein__DiskImage disk_describe_copy(const struct disk_move *move, const Skein__DiskImage *disk,
-                                    const Skein__HostCapability *to);
+Skein__DiskImage disk_make_dest_image(const struct disk_move *move, const Skein__DiskImage *disk,
+                                      const Skein__HostCapability *to);
 /* Does the VM have path as a layer of one of its disks? */
 bool disk_uses_path(const Skein__VmDetail *vm, const char *path);
 /* Is the path that of a kept disk's copy? The copy of a disk that was saved under another name is

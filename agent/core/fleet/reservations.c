@@ -86,7 +86,7 @@ void reservations_keep_host_up(struct reservations *r, const char *host, msec un
         json_object_del(r->wanted_hosts, host);
 }
 
-bool reservations_need_host_up(const struct reservations *r, const char *host, msec now)
+bool reservations_is_host_needed(const struct reservations *r, const char *host, msec now)
 {
     return now < json_integer_value(json_object_get(r->wanted_hosts, host));
 }

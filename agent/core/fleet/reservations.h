@@ -82,7 +82,7 @@ int reservations_release(struct reservations *r, const struct view *view, struct
 /* Keeps the host out of standby until the given time, because a refused placement needs the host. A
  * time of 0 cancels this. The entry is not replicated, because the client retries its request. */
 void reservations_keep_host_up(struct reservations *r, const char *host, msec until);
-bool reservations_need_host_up(const struct reservations *r, const char *host, msec now);
+bool reservations_is_host_needed(const struct reservations *r, const char *host, msec now);
 
 /* ---- replication ---- */
 

@@ -510,7 +510,7 @@ static json_t *begin(const struct view *view, const struct state *state, const s
     json_object_set_new(o, "limits", limits_part(view, conf));
     if (state != NULL)
         put_text(o, "storage_local",
-                 storage_local_to_string(storage_get_local_rule(state_settings(state), NULL)));
+                 storage_local_rule_name(storage_get_local_rule(state_settings(state), NULL)));
     return o;
 }
 

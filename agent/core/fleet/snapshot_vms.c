@@ -76,7 +76,7 @@ static void put_blockers(json_t *o, const Skein__VmDetail *vm, const struct stat
     if (!vm->unlocked || storage_allows_unlocked(settings, orders, vm, now->wall))
         return;
     json_array_append_new(json_put_array(o, "blockers"),
-                          json_string(storage_get_no_lock_blocker(settings, vm)));
+                          json_string(storage_get_lock_blocker(settings, vm)));
 }
 
 static void put_load(json_t *o, const Skein__VmDetail *vm)

@@ -57,7 +57,7 @@ static bool are_within(uint64_t a, uint64_t b, msec period)
 /* ---- failures of hosts ---- */
 
 /* Only log entries that use the failure rules record a boot ID or a failure, so look for either. */
-bool ha_uses_failure_rules(const struct ha *ha)
+bool ha_has_failure_history(const struct ha *ha)
 {
     for (size_t i = 0; i < ha->n_hosts; i++)
         if (ha->hosts[i]->boot != 0 || ha->hosts[i]->failure != 0)
@@ -106,7 +106,7 @@ static bool counts_against(const struct ha *ha, const Skein__VmRecord *vm,
 
 /* A VM that was on two hosts when they failed may be the cause. An operator who confirms a loss has
  * already made that decision. */
-int ha_check_failure_count(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
+int ha_check_suspect_vm(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
 {
     const char *first = NULL;
     size_t counted = 0;

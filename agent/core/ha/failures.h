@@ -20,7 +20,7 @@ struct ha_rules {
 };
 
 /* Returns true once a log entry has used these rules. All voters must then support the rules. */
-bool ha_uses_failure_rules(const struct ha *ha);
+bool ha_has_failure_history(const struct ha *ha);
 /* Reads the rules from the settings. An invalid setting falls back to its default. */
 struct ha_rules ha_read_failure_rules(const struct settings *settings);
 /* Validates a value of ha.crash_restarts or ha.on_panic. */

@@ -80,7 +80,7 @@ bool ha_handle_vm_crash(Skein__VmRecord *vm, const char *host, struct ha_time no
 void ha_record_host_failure(Skein__HostRecord *host, struct ha_time now);
 void ha_record_quorum_outage(struct ha *ha, struct ha_time now);
 /* Returns ERR_DENIED if the VM itself may be causing the host failures that interrupted it. */
-int ha_check_failure_count(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
+int ha_check_suspect_vm(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
 /* Counts a crash of the VM. Returns false if the VM must not be restarted again. */
 bool ha_count_crash(Skein__VmRecord *vm, struct ha_time now);
 /* Schedules a restart of a VM that has no holders, as if an operator had requested the restart. */

@@ -133,7 +133,7 @@ void ha_remove_holder(struct ha *ha, const char *uuid, const char *host, Skein__
      * reported the VM as running before the VM left, which would wrongly end the interruption. */
     for (size_t i = 0; i < known->n_holders; i++) {
         const Skein__HostRecord *other = ha_host(ha, known->holders[i]->host);
-        if (other != NULL && other != h && ha_uses_failure_rules(ha))
+        if (other != NULL && other != h && ha_has_failure_history(ha))
             void_statements((Skein__HostRecord *)other, now);
     }
     Skein__VmRecord *vm = ha_edit(ha, uuid, host, now);

@@ -60,7 +60,7 @@ bool ha_awaits_host_report(const Skein__HostRecord *host)
     return host->unheard && !ha_is_proven_lost(host);
 }
 
-int ha_check_cluster_ready(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
+int ha_check_cold_start(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
 {
     if (vm->parking != HA_PARKING(NONE))
         return err_set(err, ERR_CONFLICT,

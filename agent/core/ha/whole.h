@@ -19,7 +19,7 @@ void ha_import_backup(struct ha *ha, const struct ha *backup, const json_t *host
 bool ha_awaits_host_report(const Skein__HostRecord *host);
 
 /* Refuses to start a protected VM that must wait for a host's report or for the cluster start. */
-int ha_check_cluster_ready(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
+int ha_check_cold_start(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
 
 /* Marks the running VMs to be shut down and later restarted. Stopped VMs keep an earlier mark. */
 void ha_mark_vms_for_shutdown(struct ha *ha, struct ha_time now);

@@ -449,8 +449,8 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
     struct evaluator *e = find_evaluator(d, token);
     struct question *q = e != NULL ? &e->q : &d->requests.q;
     if (leader_validation_heard(d, s, state, token, err, answer) ||
-        leader_on_drain_policy_test(d, s, state, token, answer) ||
-        leader_on_roll_result(d, s, view, state, token, err, answer) || token == 0 ||
+        leader_on_drain_test_result(d, s, state, token, answer) ||
+        leader_on_roll_selection(d, s, view, state, token, err, answer) || token == 0 ||
         q->token != token || !d->leads)
         return;
     d->explain_at = 0;

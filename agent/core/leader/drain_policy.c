@@ -101,7 +101,7 @@ void leader_choose_drain_policy(struct leader *d, struct step *s, const struct s
     supersede_others(d, s, state);
 }
 
-bool leader_on_drain_policy_test(struct leader *d, struct step *s, const struct state *state,
+bool leader_on_drain_test_result(struct leader *d, struct step *s, const struct state *state,
                                  uint64_t token, const struct evaluated *answer)
 {
     for (struct evaluator *e = d->evaluators; e < d->evaluators + d->n_evaluators; e++) {

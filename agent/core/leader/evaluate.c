@@ -398,7 +398,7 @@ static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
                         struct question **shared)
 {
     take_version(d, s, e, state);
-    bool drains = anything_drains(state) || leader_roll_needs_wake(s, view, state);
+    bool drains = anything_drains(state) || leader_roll_awaits_wakeup(s, view, state);
     e->resting = (e->implicit && !drains) || leader_is_unused_drain_policy(d, e);
     e->q.next = s->now.mono + (e->resting ? LEADER_RESEND_MS : d->conf->evaluate_every);
     if (drains && leader_is_drain_policy(d, e->policy)) /* people wait for it */

@@ -199,7 +199,7 @@ const struct plan *leader_vms_busy(const struct state *state, const struct plan_
         for (size_t k = 0; k < body->n_moves; k++)
             for (size_t j = 0; j < other->body->n_moves; j++)
                 if (plan_move_same_subject(&body->moves[k], &other->body->moves[j]) &&
-                    !start_request_may_wait_for_wake(body, &other->body->moves[j])) {
+                    !start_request_may_queue(body, &other->body->moves[j])) {
                     *ret_vm = body->moves[k].vm;
                     return other;
                 }
@@ -325,8 +325,8 @@ static void tend_all(struct leader *d, struct step *s, const struct view *view,
         leader_revisit(d, s, view, state, p);
 }
 
-void leader_advance_plan_now(struct leader *d, struct step *s, const struct view *view,
-                             const struct state *state)
+void leader_start_next_migration(struct leader *d, struct step *s, const struct view *view,
+                                 const struct state *state)
 {
     struct plan *const *plans;
     const struct plan *waiting = NULL;

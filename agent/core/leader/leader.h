@@ -133,8 +133,8 @@ int leader_held_back(const struct leader *d, const struct step *s, const struct 
 
 /* Starts a plan's next migration without waiting for the next tick, if the plan has none running.
  * Call this after a log entry is committed or a worker has replied. */
-void leader_advance_plan_now(struct leader *d, struct step *s, const struct view *view,
-                             const struct state *state);
+void leader_start_next_migration(struct leader *d, struct step *s, const struct view *view,
+                                 const struct state *state);
 
 /* True if the next step of a restart should not wait for the next tick. */
 bool leader_is_recovering(struct leader *d, const struct step *s, const struct state *state);

@@ -292,7 +292,7 @@ void leader_on_rule_change(struct leader *d, const char *rule);
 
 void leader_choose_drain_policy(struct leader *d, struct step *s, const struct state *state);
 /* Handles a worker's result. Returns true if the token belongs to a policy version's test run. */
-bool leader_on_drain_policy_test(struct leader *d, struct step *s, const struct state *state,
+bool leader_on_drain_test_result(struct leader *d, struct step *s, const struct state *state,
                                  uint64_t token, const struct evaluated *answer);
 const struct evaluator *leader_get_drain_evaluator(const struct leader *d); /* never NULL */
 bool leader_is_drain_policy(const struct leader *d, const char *policy);
@@ -573,9 +573,9 @@ void leader_told_clear(struct leader *d);
 void leader_roll(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state);
 /* Handles a worker's result. Returns true if it selects the next hosts of the rolling update. */
-bool leader_on_roll_result(struct leader *d, struct step *s, const struct view *view,
-                           const struct state *state, uint64_t token, const struct err *err,
-                           const struct evaluated *answer);
+bool leader_on_roll_selection(struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state, uint64_t token, const struct err *err,
+                              const struct evaluated *answer);
 void leader_roll_clear(struct leader *d);
 /* What the roll asks of a drain enters the snapshot that it is planned from. */
 int leader_roll_prefer(const struct state *state, json_t *snapshot, struct err *err);

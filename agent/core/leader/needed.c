@@ -68,7 +68,7 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
 {
     const Skein__Roll *roll = active_roll(s, state);
     JSON_EACH_MEMBER (host, power, powers) {
-        if (reservations_need_host_up(d->reservations, host, s->now.mono))
+        if (reservations_is_host_needed(d->reservations, host, s->now.mono))
             mark(powers, host, "placement");
         if (awaits_return_plan(s, admin_host(state_admin(state), host)))
             mark(powers, host, "plan");
@@ -200,8 +200,8 @@ static const struct plan *plan_waking(const struct state *state, const char *hos
     return found;
 }
 
-bool leader_roll_needs_wake(const struct step *s, const struct view *view,
-                            const struct state *state)
+bool leader_roll_awaits_wakeup(const struct step *s, const struct view *view,
+                               const struct state *state)
 {
     const Skein__Roll *roll = active_roll(s, state);
     for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++)
@@ -226,10 +226,10 @@ static bool awaits_woken_host(const struct leader *d, const struct step *s, cons
     bool awaits = false;
     for (size_t i = 0; i < view_count(view); i++) {
         const char *host = view_at(view, i)->name;
-        if (!reservations_need_host_up(d->reservations, host, now) ||
+        if (!reservations_is_host_needed(d->reservations, host, now) ||
             leader_host_is_in_standby(s, view, state, host))
             continue;
-        if (reservations_need_host_up(d->reservations, host, now + FIRST_REPORT_MS))
+        if (reservations_is_host_needed(d->reservations, host, now + FIRST_REPORT_MS))
             reservations_keep_host_up(d->reservations, host, now + FIRST_REPORT_MS);
         awaits = true;
     }

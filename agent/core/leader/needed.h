@@ -26,8 +26,8 @@ bool leader_host_is_in_standby(const struct step *s, const struct view *view,
                                const struct state *state, const char *host);
 
 /* Returns true if a rolling update is waiting for a host that is in standby. */
-bool leader_roll_needs_wake(const struct step *s, const struct view *view,
-                            const struct state *state);
+bool leader_roll_awaits_wakeup(const struct step *s, const struct view *view,
+                               const struct state *state);
 
 /* Requests a wake-up of the hosts listed in `wake`, which is part of a placement response. Adds
  * "automatic" to `wake`, and also "plan" and "plan_state" once a plan wakes the hosts. */

@@ -223,7 +223,7 @@ static bool same_moves(const json_t *a, const json_t *b)
     if (json_array_size(a) != json_array_size(b))
         return false;
     JSON_EACH (m, a)
-        if (json_find_match(b, m, "uuid", "to") == NULL)
+        if (json_find_by_members(b, m, "uuid", "to") == NULL)
             return false;
     return true;
 }

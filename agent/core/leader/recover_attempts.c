@@ -70,7 +70,7 @@ static bool counts_as_failure(const struct recovery_round *r, const struct recov
     return a->item->move->down_since == (msec)vm->down_since_ms && (!is_stale || is_of_this_term);
 }
 
-bool recovery_is_recent(const struct recovery_round *r, msec at, msec period)
+bool recovery_time_is_recent(const struct recovery_round *r, msec at, msec period)
 {
     return at <= r->s->now.wall && r->s->now.wall - at < period;
 }
@@ -82,7 +82,8 @@ json_t *recovery_list_hosts_to_avoid(const struct recovery_round *r, const Skein
     /* Avoid the host on which the VM keeps crashing, but only for a limited time. */
     if (ha_vm_is_down_after_crash(vm) &&
         vm->n_crashes_ms > ha_read_failure_rules(state_settings(r->state)).crash_restarts &&
-        recovery_is_recent(r, (msec)vm->down_since_ms, (msec)AVOID_FIRST_MS << AVOID_DOUBLINGS))
+        recovery_time_is_recent(r, (msec)vm->down_since_ms,
+                                (msec)AVOID_FIRST_MS << AVOID_DOUBLINGS))
         json_object_set_new(hosts, vm->host,
                             json_sprintf("the VM has crashed %zu times within an hour, last on %s",
                                          vm->n_crashes_ms, vm->host));
@@ -98,7 +99,8 @@ json_t *recovery_list_hosts_to_avoid(const struct recovery_round *r, const Skein
             before =
                 MAX(before, (json_int_t)AVOID_DOUBLINGS - 1); /* only an operator can fix that */
         json_object_set_new(failures, host, json_integer(before + 1));
-        if (recovery_is_recent(r, a->ended, (msec)AVOID_FIRST_MS << MIN(before, AVOID_DOUBLINGS)))
+        if (recovery_time_is_recent(r, a->ended,
+                                    (msec)AVOID_FIRST_MS << MIN(before, AVOID_DOUBLINGS)))
             json_object_set_new(hosts, host,
                                 json_sprintf("the last start on %s failed: %s", host,
                                              report != NULL && report->message != NULL

@@ -164,6 +164,6 @@ int recovery_make_plan(struct recovery_round *r, struct err *err)
     if (json_array_size(actions) > 0 && propose(r, &q, actions, err) < 0)
         return -(int)err->code;
     if (needs.room != NULL)
-        recovery_propose_migrations(r, &q, needs.room);
+        recovery_propose_make_room(r, &q, needs.room);
     return 0;
 }

@@ -34,7 +34,7 @@ void recovery_collect_attempts(struct recovery_round *r);
 size_t recovery_find_attempts(const struct recovery_round *r, const char *uuid, size_t *ret);
 /* Returns true if `at` is within the last `period`. A time in the future is not recent, because a
  * clock that was ahead would otherwise delay a restart. */
-bool recovery_is_recent(const struct recovery_round *r, msec at, msec period);
+bool recovery_time_is_recent(const struct recovery_round *r, msec at, msec period);
 bool recovery_vm_needs_restart(const struct recovery_round *r, const Skein__VmRecord *vm);
 /* {host: reason} of the hosts on which the VM has recently failed to start. */
 json_t *recovery_list_hosts_to_avoid(const struct recovery_round *r, const Skein__VmRecord *vm);
@@ -60,8 +60,8 @@ json_t *recovery_list_unmovable_vms(const struct recovery_round *r);
 /* While a make-room plan is running, postpones the VMs that are waiting for that capacity. */
 void recovery_postpone_waiting_vms(struct recovery_round *r);
 /* Proposes the make-room plan in doc, unless such a plan already exists. */
-void recovery_propose_migrations(struct recovery_round *r, const struct question *q,
-                                 const json_t *doc);
+void recovery_propose_make_room(struct recovery_round *r, const struct question *q,
+                                const json_t *doc);
 
 /* ---- recover_plan.c ---- */
 

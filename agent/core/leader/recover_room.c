@@ -32,7 +32,7 @@ json_t *recovery_list_unwakeable_hosts(const struct recovery_round *r)
         const struct recovery_attempt *a = &r->attempts[i];
         const char *host = a->item->move->to;
         bool is_given_up = plan_item_state(a->item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
-                           recovery_is_recent(r, a->ended, AVOID_MS);
+                           recovery_time_is_recent(r, a->ended, AVOID_MS);
         if (a->open) {
             const json_t *known = json_object_get(r->d->recovery.waking, host);
             msec since = known != NULL ? json_integer_value(known) : r->s->now.mono;
@@ -70,7 +70,7 @@ json_t *recovery_list_unmovable_vms(const struct recovery_round *r)
     json_t *vms = json_object();
     FOR_EACH_PLAN_NEWEST_FIRST (p, r->state) {
         bool has_ended_lately = makes_room(p) && plan_state_ended(p->state) &&
-                                recovery_is_recent(r, p->changed_at, AVOID_MS);
+                                recovery_time_is_recent(r, p->changed_at, AVOID_MS);
         for (size_t k = 0; k < p->body->n_moves; k++) {
             bool has_moved = plan_item_state(&p->items[k]) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
             if (plan_state_running(p->state) || (has_ended_lately && !has_moved))
@@ -116,8 +116,8 @@ void recovery_postpone_waiting_vms(struct recovery_round *r)
 static const struct plan *find_open_plan(const struct recovery_round *r)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, r->state)
-        if (makes_room(p) &&
-            (!plan_state_ended(p->state) || recovery_is_recent(r, p->changed_at, LEADER_SEEN_MS)))
+        if (makes_room(p) && (!plan_state_ended(p->state) ||
+                              recovery_time_is_recent(r, p->changed_at, LEADER_SEEN_MS)))
             return p;
     return NULL;
 }
@@ -138,8 +138,8 @@ static int propose(const struct recovery_round *r, const struct question *q, con
     return 0;
 }
 
-void recovery_propose_migrations(struct recovery_round *r, const struct question *q,
-                                 const json_t *doc)
+void recovery_propose_make_room(struct recovery_round *r, const struct question *q,
+                                const json_t *doc)
 {
     const struct plan *open = find_open_plan(r);
     struct err obstacle = {0};

@@ -54,7 +54,7 @@ static json_t *list_filled_hosts(const struct recovery_round *r)
 {
     json_t *hosts = json_object();
     FOR_EACH_PLAN (p, r->state) {
-        for (size_t k = 0; plan_class_is_ha_approved(p->body->class) && k < p->body->n_moves; k++) {
+        for (size_t k = 0; plan_class_is_ha(p->body->class) && k < p->body->n_moves; k++) {
             const struct plan_move *m = &p->body->moves[k];
             msec known = json_integer_value(json_object_get(hosts, m->to));
             if (m->type != PLAN_WAKE && !plan_move_restarts_in_place(m))
@@ -71,7 +71,7 @@ static bool must_fit(const struct recovery_round *r, const json_t *filled,
 {
     const json_t *at = json_object_get(filled, vm->host);
     return (at != NULL && json_integer_value(at) + UNRECORDED_MS >= (msec)vm->down_since_ms) ||
-           !recovery_is_recent(r, (msec)vm->down_since_ms, HOME_KEPT_MS);
+           !recovery_time_is_recent(r, (msec)vm->down_since_ms, HOME_KEPT_MS);
 }
 
 void recovery_add_vms_to_restart(struct recovery_round *r)
@@ -104,7 +104,7 @@ void recovery_add_starting_vms(struct recovery_round *r)
         const struct plan_move *m = a->item->move;
         const Skein__VmRecord *record = ha_vm(state_ha(r->state), m->uuid);
         bool is_new = plan_item_state(a->item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
-                      recovery_is_recent(r, a->ended, UNREPORTED_MS) && record != NULL &&
+                      recovery_time_is_recent(r, a->ended, UNREPORTED_MS) && record != NULL &&
                       ha_holder(record, m->to) != NULL;
         struct restart_vm *vm =
             (a->open || is_new) && strcmp(m->uuid, last) != 0 && view_find(r->view, m->to) != NULL

@@ -355,9 +355,9 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
     propose(v, &step, "");
 }
 
-bool leader_on_roll_result(struct leader *d, struct step *s, const struct view *view,
-                           const struct state *state, uint64_t token, const struct err *err,
-                           const struct evaluated *answer)
+bool leader_on_roll_selection(struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state, uint64_t token, const struct err *err,
+                              const struct evaluated *answer)
 {
     struct rolling v = {d, s, view, state, state_roll(state), state_roll_terms(state), {0}};
     if (token == 0 || token != d->roll.token)

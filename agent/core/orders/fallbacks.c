@@ -51,7 +51,7 @@ bool fallbacks_contain(const struct fallbacks *f, const char *what)
     return FIND_BY_TEXT(f->vms, f->n, what, what) != NULL || strcmp(f->all, what) == 0;
 }
 
-void fallbacks_store_in_host(const struct fallbacks *f, Skein__HostAdmin *r)
+void fallbacks_set_host_record(const struct fallbacks *f, Skein__HostAdmin *r)
 {
     codec_free_list(TAKE_PTR(r->fallbacks), r->n_fallbacks);
     free(TAKE_PTR(r->fallback));

@@ -24,6 +24,6 @@ int fallbacks_read(const json_t *command, struct fallbacks *ret, struct err *err
 bool fallbacks_contain(const struct fallbacks *f, const char *what);
 
 /* Replaces the fallbacks of a host's record. f may be NULL, which removes them. */
-void fallbacks_store_in_host(const struct fallbacks *f, Skein__HostAdmin *record);
+void fallbacks_set_host_record(const struct fallbacks *f, Skein__HostAdmin *record);
 
 #endif

@@ -430,7 +430,7 @@ static int judge_rules(const struct gate_rules *rules, const struct gate_facts *
 {
     struct err later;
     /* The consent to high availability approves a recovery plan. Voters and hosts check it. */
-    int rc = plan_class_is_ha_approved(body->class) ? 0 : judge_rule(&everyones, body, b, ret, err);
+    int rc = plan_class_is_ha(body->class) ? 0 : judge_rule(&everyones, body, b, ret, err);
     for (size_t i = 0; rules != NULL && i < rules->n; i++)
         if (gate_rule_concerns(&rules->rules[i], body, facts) &&
             judge_rule(&rules->rules[i], body, b, ret, rc < 0 ? &later : err) < 0)
@@ -502,7 +502,7 @@ int gate_judge(const struct gate_rules *rules, const struct gate_facts *facts,
                const struct plan_body *body, const struct gate_vote *votes, size_t n, msec wall,
                struct gate_verdict *ret, struct err *err)
 {
-    *ret = (struct gate_verdict){.needed = plan_class_is_ha_approved(body->class) ? 0 : 1,
+    *ret = (struct gate_verdict){.needed = plan_class_is_ha(body->class) ? 0 : 1,
                                  .open_until = INT64_MAX};
     const struct gate_vote *no = NULL, *left_out = NULL;
     struct ballots ballots = {.n = 0};

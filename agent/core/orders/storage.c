@@ -6,7 +6,7 @@
 /* Returns true if a user who is not an admin sets the tag that allows migration without locks. */
 static bool exceeds_role(const char *key, const char *value, unsigned roles)
 {
-    return strcmp(key, STORAGE_UNLOCKED_KEY) == 0 && storage_unlocked_parse(value) &&
+    return strcmp(key, STORAGE_UNLOCKED_KEY) == 0 && storage_parse_unlocked(value) &&
            (roles & TRUST_ADMIN) == 0;
 }
 
@@ -48,19 +48,19 @@ const char *storage_get_vm_setting(const struct settings *settings, const Skein_
 enum storage_local storage_get_local_rule(const struct settings *settings,
                                           const Skein__VmDetail *vm)
 {
-    return storage_local_parse(storage_get_vm_setting(settings, vm, STORAGE_LOCAL_KEY));
+    return storage_parse_local_rule(storage_get_vm_setting(settings, vm, STORAGE_LOCAL_KEY));
 }
 
 bool storage_allows_unlocked(const struct settings *settings, const struct admin *orders,
                              const Skein__VmDetail *vm, msec wall)
 {
-    if (storage_unlocked_parse(storage_get_vm_setting(settings, vm, STORAGE_UNLOCKED_KEY)))
+    if (storage_parse_unlocked(storage_get_vm_setting(settings, vm, STORAGE_UNLOCKED_KEY)))
         return true;
     return orders != NULL && vm != NULL && vm->uuid != NULL &&
            admin_excepts(orders, vm->uuid, ADMIN_WITHOUT_DISK_LOCK, wall);
 }
 
-const char *storage_get_no_lock_blocker(const struct settings *settings, const Skein__VmDetail *vm)
+const char *storage_get_lock_blocker(const struct settings *settings, const Skein__VmDetail *vm)
 {
     if (tag_of(settings, vm, STORAGE_UNLOCKED_KEY) != NULL)
         return "NO_DISK_LOCK: no lock guards its disks; change the VM's tag (skein tag "

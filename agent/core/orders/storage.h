@@ -24,6 +24,6 @@ bool storage_allows_unlocked(const struct settings *settings, const struct admin
                              const Skein__VmDetail *vm, msec wall);
 
 /* Returns the blocker text (planner/core/model/blocker.h) for a VM whose disks lack locks. */
-const char *storage_get_no_lock_blocker(const struct settings *settings, const Skein__VmDetail *vm);
+const char *storage_get_lock_blocker(const struct settings *settings, const Skein__VmDetail *vm);
 
 #endif

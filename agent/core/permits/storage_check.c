@@ -25,7 +25,7 @@ int storage_check_move(const struct step *s, const struct admin *orders,
         return err_set_cause(err, ERR_DENIED, "LOCAL_DISK",
                              "LOCAL_DISK: a plan of the class %s may not copy the disks of VM %s, "
                              "because " STORAGE_LOCAL_KEY " is %s",
-                             body->class, move->vm, storage_local_to_string(rule));
+                             body->class, move->vm, storage_local_rule_name(rule));
     if (vm != NULL && vm->unlocked && strcmp(move->to, s->conf->host) == 0 &&
         !storage_allows_unlocked(s->conf->settings, orders, vm, s->now.wall))
         return err_set_cause(err, ERR_DENIED, "NO_DISK_LOCK",

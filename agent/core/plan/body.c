@@ -296,7 +296,7 @@ static bool is_allowed(const struct plan_body *b, const struct plan_move *m)
     bool restarts = m->definition_digest != NULL;
     if (plan_class_is_recovery(b->class))
         return (restarts || m->type == PLAN_WAKE) && m->definition == NULL;
-    if (plan_class_is_ha_approved(b->class))
+    if (plan_class_is_ha(b->class))
         return is_plain_migration(m);
     return !restarts;
 }
@@ -438,7 +438,7 @@ bool plan_class_is_recovery(const char *class)
     return strcmp(class, PLAN_CLASS_RECOVERY) == 0;
 }
 
-bool plan_class_is_ha_approved(const char *class)
+bool plan_class_is_ha(const char *class)
 {
     return plan_class_is_recovery(class) || strcmp(class, PLAN_CLASS_MAKE_ROOM) == 0;
 }

@@ -263,7 +263,7 @@ static int check_item(const struct plan *p, const struct plan_item *i, struct er
 
 static bool has_approval(const struct plan *p)
 {
-    if (plan_class_is_ha_approved(p->body->class))
+    if (plan_class_is_ha(p->body->class))
         return true; /* the consent to high availability */
     for (size_t i = 0; i < p->n_votes; i++)
         if (strcmp(p->votes[i]->verdict, "approve") == 0 ||

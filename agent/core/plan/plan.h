@@ -96,7 +96,7 @@ bool plan_move_permits(const struct plan_move *m, const char *source, const char
 bool plan_body_switches_power(const struct plan_body *b); /* is any action standby or wake? */
 bool plan_body_only_moves(const struct plan_body *b);     /* is every action a migration? */
 bool plan_class_is_recovery(const char *class);
-bool plan_class_is_ha_approved(
+bool plan_class_is_ha(
     const char *class); /* true for recovery and make-room, which enabling HA approves */
 bool plan_move_restarts_in_place(const struct plan_move *m); /* on the host that last ran the VM */
 /* Classes of plans that answer a person's request: user, rollback, drill. */

@@ -68,7 +68,7 @@ static json_t *describe_contents(const struct state *st)
     json_t *orders = json_array();
     for (size_t i = 0; i < st->n_orders; i++) {
         struct order order;
-        if (state_order_survives_restore(st->orders[i], &order))
+        if (state_order_is_restorable(st->orders[i], &order))
             json_array_append_new(orders, json_pack("{s:s, s:s}", "policy", order.policy, "person",
                                                     st->orders[i]->person));
     }

@@ -13,12 +13,12 @@ Skein__ClusterRecord *state_ensure_cluster_record(struct state *st)
     return st->cluster;
 }
 
-msec state_get_loss_time(const struct state *st)
+msec state_get_lost_mark(const struct state *st)
 {
     return st->cluster != NULL ? (msec)st->cluster->lost_at_ms : 0;
 }
 
-void state_set_loss_time(struct state *st, msec at)
+void state_mark_lost(struct state *st, msec at)
 {
     Skein__ClusterRecord *record = state_ensure_cluster_record(st);
     record->lost_at_ms = (uint64_t)at;
@@ -60,7 +60,7 @@ static int apply_power(struct state *st, const struct trust_command *t,
     bool starts = c->verb == CLUSTER_START;
     if (starts && !state_cluster_is_shut_down(st))
         return err_set(err, ERR_CONFLICT, "the cluster is not shut down");
-    if (!starts && state_get_loss_time(st) != 0 && ha_consent(st->ha) == NULL)
+    if (!starts && state_get_lost_mark(st) != 0 && ha_consent(st->ha) == NULL)
         return err_set(err, ERR_CONFLICT,
                        "the cluster has lost its state and does not know its VMs; see: skein "
                        "cluster restore --help");
@@ -93,7 +93,7 @@ static int apply_verb(struct state *st, const struct trust_command *t,
     case CLUSTER_RESTORE:
         return state_apply_restore(st, c, t->issued_at, err);
     case CLUSTER_ACCEPT_LOSS:
-        if (state_get_loss_time(st) == 0)
+        if (state_get_lost_mark(st) == 0)
             return err_set(err, ERR_CONFLICT, "the cluster has not lost its state");
         state_mark_recovered(st, t->issued_at);
         break;

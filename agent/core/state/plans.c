@@ -22,7 +22,7 @@ static int check_vms_free(const struct state *st, const struct plan *p, struct e
         for (size_t k = 0; k < p->body->n_moves; k++)
             for (size_t j = 0; j < o->body->n_moves; j++)
                 if (plan_move_same_subject(&p->body->moves[k], &o->body->moves[j]) &&
-                    !start_request_may_wait_for_wake(p->body, &o->body->moves[j]))
+                    !start_request_may_queue(p->body, &o->body->moves[j]))
                     return err_set(err, ERR_CONFLICT,
                                    "%s %s is already part of plan %s, which is %s",
                                    plan_move_what(&p->body->moves[k]), p->body->moves[k].vm,
@@ -182,7 +182,7 @@ static bool has_interrupted_vm(const struct state *st)
 static int approve_recovery(const struct state *st, struct plan *p, struct err *err)
 {
     struct err closed;
-    if (!plan_class_is_ha_approved(p->body->class))
+    if (!plan_class_is_ha(p->body->class))
         return 0;
     if (!plan_class_is_recovery(p->body->class) && !has_interrupted_vm(st))
         return err_set(err, ERR_DENIED, "plan %s: no VM is waiting for a restart", p->body->id);

@@ -36,14 +36,14 @@ DEFINE_CLEANUP(Skein__StateImage, image_free)
         EXCHANGE(a, b, n_##member);                                                                \
     } while (0)
 
-bool state_order_survives_restore(const Skein__Vote *vote, struct order *ret)
+bool state_order_is_restorable(const Skein__Vote *vote, struct order *ret)
 {
     struct err err;
     return state_read_order(vote, ret, &err) == 0 && ret->rolled[0] == '\0';
 }
 
-int state_check_signed_after_restore(const struct state *st, const struct trust_command *c,
-                                     struct err *err)
+int state_reject_stale_command(const struct state *st, const struct trust_command *c,
+                               struct err *err)
 {
     /* A host loss confirmation is exempt: it is backdated, and its loss ID prevents a replay. */
     if (strcmp(command_type(c), ha_verb_name(HA_CONFIRM)) == 0)
@@ -59,7 +59,7 @@ int state_check_signed_after_restore(const struct state *st, const struct trust_
 /* Commands signed before issued_at are rejected from now on, as the replay records were lost. */
 void state_mark_recovered(struct state *st, msec issued_at)
 {
-    state_set_loss_time(st, 0);
+    state_mark_lost(st, 0);
     CODEC_SET(st->cluster, not_before_ms, (uint64_t)MIN(issued_at, st->last.at));
 }
 
@@ -90,7 +90,7 @@ static void drop_ended_orders(const struct state *st, Skein__StateImage *m)
     for (size_t i = 0; i < m->n_orders; i++) {
         Skein__Vote *vote = m->orders[i];
         struct order order;
-        if (state_order_survives_restore(vote, &order) &&
+        if (state_order_is_restorable(vote, &order) &&
             !settings_is_revoked(st->settings, vote->key))
             m->orders[kept++] = vote;
         else

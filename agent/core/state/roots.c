@@ -57,7 +57,7 @@ int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *e
     if (rc < 0)
         return rc;
     if (is_first && roots->state_lost)
-        state_set_loss_time(st, st->last.at);
+        state_mark_lost(st, st->last.at);
     if (roots->judge)
         open_waiting(st);
     st->last.kind = STATE_ROOTS;

@@ -167,7 +167,7 @@ int state_apply_ha(struct state *st, const struct trust_command *t, const Skein_
 /* ---- state/cluster.c ---- */
 
 Skein__ClusterRecord *state_ensure_cluster_record(struct state *st);
-void state_set_loss_time(struct state *st, msec at);
+void state_mark_lost(struct state *st, msec at);
 int state_apply_cluster_command(struct state *st, const struct trust_command *t,
                                 const Skein__EnvelopePut *put, struct err *err);
 int state_apply_cluster_step(struct state *st, const Skein__ClusterStep *step, struct err *err);
@@ -182,10 +182,10 @@ int state_apply_restore(struct state *st, const struct cluster_command *c, msec 
 void state_expire_backup_upload(struct state *st); /* drops an abandoned backup upload */
 /* Clears the "state lost" condition after an admin has restored a backup or accepted the loss. */
 void state_mark_recovered(struct state *st, msec issued_at);
-int state_check_signed_after_restore(const struct state *st, const struct trust_command *c,
-                                     struct err *err);
+int state_reject_stale_command(const struct state *st, const struct trust_command *c,
+                               struct err *err);
 /* Returns false for the standing order of a rolling update or site drain; a restore drops those. */
-bool state_order_survives_restore(const Skein__Vote *vote, struct order *ret);
+bool state_order_is_restorable(const Skein__Vote *vote, struct order *ret);
 
 /* ---- state/voters.c ---- */
 

@@ -199,7 +199,7 @@ static int check_unused(const struct state *st, const struct trust_command *c, s
         if (strcmp(st->used[i]->digest, c->digest) == 0)
             return err_set(err, ERR_EXISTS, "this signed command from %s was already submitted",
                            c->person);
-    if (state_check_signed_after_restore(st, c, err) < 0)
+    if (state_reject_stale_command(st, c, err) < 0)
         return -(int)err->code;
     if (st->n_used >= STATE_USED_MAX)
         return err_set(
@@ -407,7 +407,7 @@ static int apply_vote(struct state *st, const struct gate_vote *v,
     /* Voters of version 0.3.0 do not cancel the returns of a rejected "restore" plan. Cancel them
      * only if the HA failure rules are in use, which proves that no such voter remains. */
     if (to == SKEIN__PLAN_STATE__PLAN_REJECTED && strcmp(p->body->class, "restore") == 0 &&
-        ha_uses_failure_rules(st->ha))
+        ha_has_failure_history(st->ha))
         for (size_t i = 0; i < p->body->n_moves; i++)
             admin_moved(st->admin, p, &p->body->moves[i]); /* cancel the VM's pending return */
     return 0;

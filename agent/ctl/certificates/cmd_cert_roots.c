@@ -255,7 +255,7 @@ static int sign(const struct args *args, struct authority *a,
                 struct err *err)
 {
     _cleanup_(freep) char *beside = args->key != NULL ? args_certificate(args->key) : NULL;
-    struct admin_request by = user_describe_signer(
+    struct admin_request by = user_make_admin_request(
         args->admin, args->key, args->certificate != NULL ? args->certificate : beside,
         args->passphrase_file);
     user_context_signer(args->cli, a, &by);

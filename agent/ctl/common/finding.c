@@ -62,8 +62,8 @@ static void warn_signed(const struct cli *cli, const char *route, const char *li
             list, user, keys.data, command);
 }
 
-int warn_if_user_enabled_ha(const struct cli *cli, const char *user, bool is_unattended,
-                            struct err *err)
+int finding_warn_of_ha_signer(const struct cli *cli, const char *user, bool is_unattended,
+                              struct err *err)
 {
     _cleanup_json_ json_t *ha = NULL;
     struct err unavailable;

@@ -19,7 +19,7 @@ void finding_warn_signer(const struct cli *cli, const char *user, roles kept);
 /* Warns if the user's key is the one that enabled high availability. Call this before that key
  * loses the admin role. On a terminal, the function also asks for confirmation, and fails if the
  * answer is no. If is_unattended is set, it fails without asking. */
-int warn_if_user_enabled_ha(const struct cli *cli, const char *user, bool is_unattended,
-                            struct err *err);
+int finding_warn_of_ha_signer(const struct cli *cli, const char *user, bool is_unattended,
+                              struct err *err);
 
 #endif

@@ -16,7 +16,7 @@ struct model *standby_fetch_snapshot(const struct cli *cli)
     return m;
 }
 
-char *standby_explain_why_impossible(const struct model *m)
+char *standby_explain_blocker(const struct model *m)
 {
     static const char *const causes[STANDBY_OBSTACLES] = {
         [STANDBY_POSSIBLE] = "needed for the memory and vCPUs of the VMs and for the N+1 reserve",

@@ -9,6 +9,6 @@
 struct model *standby_fetch_snapshot(const struct cli *cli);
 
 /* Returns why no host can enter standby and how to fix that, or else NULL. The caller frees it. */
-char *standby_explain_why_impossible(const struct model *m);
+char *standby_explain_blocker(const struct model *m);
 
 #endif

@@ -140,11 +140,11 @@ static bool say_local_disk(struct why *w, const struct subject *s, bool is_retur
     const char *tag = json_string_value(json_object_get(json_at(s->vm, "tags"), STORAGE_LOCAL_KEY));
     cli_call(w->cli, "/v1/snapshot?fields=storage_local", NULL, &snapshot, &ignored);
     enum storage_local rule =
-        storage_local_parse(tag != NULL ? tag : text_or(snapshot, "storage_local", "stay"));
+        storage_parse_local_rule(tag != NULL ? tag : text_or(snapshot, "storage_local", "stay"));
     if (rule == STORAGE_LOCAL_ALWAYS || (rule == STORAGE_LOCAL_DRAIN && is_return))
         return true;
     why_add_line(w, "It has a local disk, and %s " STORAGE_LOCAL_KEY " is %s, so %s.",
-                 tag != NULL ? "its tag" : "the setting", storage_local_to_string(rule),
+                 tag != NULL ? "its tag" : "the setting", storage_local_rule_name(rule),
                  rule == STORAGE_LOCAL_DRAIN ? "only a drain or a critically hot host moves it"
                                              : "no drain or policy moves it");
     why_add_line(w, "To move it once, run: %s",

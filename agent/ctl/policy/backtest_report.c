@@ -100,7 +100,7 @@ static void warn_if_none_sleeps(const struct backtest *b, const struct model *fi
     bool consolidates = false;
     for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++)
         consolidates = consolidates || has_text(p->manifest, "goal", "consolidate");
-    _cleanup_(freep) char *why = standby_explain_why_impossible(first);
+    _cleanup_(freep) char *why = standby_explain_blocker(first);
     if (consolidates && !b->o->planetlab && why != NULL)
         fprintf(stderr,
                 "warning: the replay takes its hosts from the first snapshot, in which %s\n"

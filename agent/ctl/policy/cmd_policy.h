@@ -36,8 +36,8 @@ int cmd_policy_resume(int argc, char **argv);
 int policy_send_switch_command(const struct cli *cli, const struct signer *signer, const char *name,
                                const char *to, struct err *err);
 /* Switches the policy of the first operand to "off" or "shadow". Returns the exit status. */
-int policy_run_stop_command(const struct cli *cli, const struct sign_args *sign, const char *to,
-                            struct err *err);
+int policy_deactivate(const struct cli *cli, const struct sign_args *sign, const char *to,
+                      struct err *err);
 /* Asks the active policies about the VM (format: explain_vm.h). host may be NULL. */
 int policy_explain_vm(const struct cli *cli, const char *vm, const char *host, json_t **ret,
                       struct err *err);

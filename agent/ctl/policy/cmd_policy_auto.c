@@ -170,7 +170,7 @@ static void warn_if_none_sleeps(const struct cli *cli, const char *policy)
     if (strcmp(policy, "night_consolidation") != 0 && strcmp(policy, "consolidation") != 0)
         return;
     _cleanup_(model_freep) struct model *m = standby_fetch_snapshot(cli);
-    _cleanup_(freep) char *why = m != NULL ? standby_explain_why_impossible(m) : NULL;
+    _cleanup_(freep) char *why = m != NULL ? standby_explain_blocker(m) : NULL;
     if (why != NULL)
         fprintf(stderr, "warning: %s saves no power yet, because %s\n", policy, why);
 }

@@ -48,7 +48,7 @@ static void print_moves(const json_t *moves, const json_t *others, const char *o
                         const char *both)
 {
     JSON_EACH (m, moves) {
-        const char *sign = json_find_match(others, m, "uuid", "to") != NULL ? both : only;
+        const char *sign = json_find_by_members(others, m, "uuid", "to") != NULL ? both : only;
         if (sign != NULL)
             printf("  %s %s: %s -> %s  %s\n", sign, text_or(m, "vm", "?"), text_or(m, "from", "?"),
                    text_or(m, "to", "?"), text_of(m, "reason"));
@@ -417,7 +417,7 @@ CLI_COMMAND(
     if (!file && params.all == NULL && order_limits_record(cli, cli->operands[0], &record, err) < 0)
         return cli_failed(err);
     if (text_at(record, "active.digest") != NULL || text_at(record, "shadow.digest") != NULL)
-        return policy_run_stop_command(cli, &a.sign, "shadow", err);
+        return policy_deactivate(cli, &a.sign, "shadow", err);
     if ((file ? policy_version_of_file(cli->operands[0], &params, &v, err)
               : version_held(cli, cli->operands[0], held_active, &params, &v, &file, err)) < 0 ||
         send_version(cli, &a.sign, "policy-shadow", &v, true, &answer, err) < 0 ||

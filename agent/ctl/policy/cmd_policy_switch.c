@@ -28,8 +28,8 @@ static void note_standby(const struct cli *cli)
                 SHELL("skein host wake %s", text_of(host, "name")));
 }
 
-int policy_run_stop_command(const struct cli *cli, const struct sign_args *sign, const char *to,
-                            struct err *err)
+int policy_deactivate(const struct cli *cli, const struct sign_args *sign, const char *to,
+                      struct err *err)
 {
     _cleanup_(sign_closep) struct signer *signer = NULL;
     const char *name = cli->operands[0];
@@ -60,7 +60,7 @@ CLI_COMMAND(
     size_t len;
     if (record != NULL || shipped_policy(cli->operands[0], &len) == NULL ||
         strcmp(cli->operands[0], "maintenance_drain") == 0)
-        return policy_run_stop_command(cli, &sign, "off", err);
+        return policy_deactivate(cli, &sign, "off", err);
     _cleanup_json_ json_t *result =
         json_pack("{s:s, s:s}", "policy", cli->operands[0], "mode", "off");
     return cli_print_result(cli, result, "%s is off already\n", cli->operands[0]);

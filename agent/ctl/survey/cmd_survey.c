@@ -166,7 +166,7 @@ static int make_advice(const struct options *o, const struct survey_input *given
     _cleanup_(freep) char *text = NULL;
     _cleanup_(model_freep) struct model *assumed = NULL;
     size_t len = 0;
-    if (survey_fill_storage_settings(given, &text, &len, err) < 0 ||
+    if (survey_assume_storage_settings(given, &text, &len, err) < 0 ||
         (text != NULL && model_parse(text, len, &assumed, err) < 0) ||
         evaluate_all(o, text != NULL ? &(struct survey_input){text, len, assumed} : given, ret,
                      err) < 0)

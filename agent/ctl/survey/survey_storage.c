@@ -41,8 +41,8 @@ static void lift_blockers(json_t *vm)
             json_array_remove(blockers, i);
 }
 
-int survey_fill_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
-                                 struct err *err)
+int survey_assume_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
+                                   struct err *err)
 {
     const struct storage_needs needs = missing_settings(in->model);
     _cleanup_json_ json_t *snapshot = NULL;

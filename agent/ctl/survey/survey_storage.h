@@ -8,8 +8,8 @@
 #include "agent/ctl/survey/survey_policy.h"
 
 /* Copies the snapshot to *ret (caller frees) with the missing settings. NULL if none is missing. */
-int survey_fill_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
-                                 struct err *err);
+int survey_assume_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
+                                   struct err *err);
 
 /* Summarises the VMs that depend on the assumed storage settings, leaving out VMs that cannot move
  * anyway. `given` is the original snapshot, and `advice` was computed with the settings. Returns:

@@ -208,7 +208,7 @@ int cpu_xml_parse(const char *text, Skein__HostCapability *cap, struct err *err)
 /* Paths are compared as text: no slash at the end. */
 static char *clean_path(node_t n)
 {
-    char *path = xml_take_or_empty(xml_clean_content(n));
+    char *path = xml_empty_if_null(xml_clean_content(n));
     size_t len = strlen(path);
     while (len > 1 && path[len - 1] == '/')
         path[--len] = '\0';
@@ -225,10 +225,10 @@ int pool_xml_parse(const char *text, struct pool_xml *ret, struct err *err)
     if (name == NULL)
         return err_set(err, ERR_INVALID, "storage pool: its name is missing or invalid");
     ret->name = name;
-    ret->type = xml_take_or_empty(xml_clean_attr(root, "type"));
+    ret->type = xml_empty_if_null(xml_clean_attr(root, "type"));
     ret->path = clean_path(xml_child(xml_child(root, "target"), "path"));
     ret->source =
-        xml_take_or_empty(xml_clean_content(xml_child(xml_child(root, "source"), "name")));
+        xml_empty_if_null(xml_clean_content(xml_child(xml_child(root, "source"), "name")));
     return 0;
 }
 

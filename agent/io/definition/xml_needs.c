@@ -28,7 +28,7 @@ int net_xml_parse(const char *text, struct host_net *ret, struct err *err)
     if (net.name == NULL)
         return err_set(err, ERR_INVALID, "network: its name is missing or invalid");
     net.mtu = mtu_of(root);
-    net.virtualport = xml_take_or_empty(xml_clean_attr(xml_child(root, "virtualport"), "type"));
+    net.virtualport = xml_empty_if_null(xml_clean_attr(xml_child(root, "virtualport"), "type"));
     foreach (group, root, "portgroup")
         xml_add_attr(&net.portgroups, &net.n_portgroups, group, "name");
     *ret = net;
@@ -147,8 +147,8 @@ static void read_disk(struct vm_needs *n, node_t disk)
     if (n->n_disks >= XML_ITEMS_MAX)
         return;
     d.path = xml_clean_attr(source, d.block ? "dev" : "file");
-    d.target = xml_take_or_empty(xml_clean_attr(xml_child(disk, "target"), "dev"));
-    d.cache = xml_take_or_empty(xml_clean_attr(xml_child(disk, "driver"), "cache"));
+    d.target = xml_empty_if_null(xml_clean_attr(xml_child(disk, "target"), "dev"));
+    d.cache = xml_empty_if_null(xml_clean_attr(xml_child(disk, "driver"), "cache"));
     d.readonly = xml_child(disk, "readonly") != NULL;
     n->disks = xrealloc(n->disks, n->n_disks + 1, sizeof *n->disks);
     n->disks[n->n_disks++] = d;
@@ -248,7 +248,7 @@ static void read_addresses(struct vm_needs *n, node_t devices)
     static const char *const ports[] = {"serial",  "parallel", "console",  "channel",
                                         "monitor", "redirdev", "smartcard"};
     foreach (screen, devices, "graphics") {
-        _cleanup_(freep) char *type = xml_take_or_empty(xml_clean_attr(screen, "type"));
+        _cleanup_(freep) char *type = xml_empty_if_null(xml_clean_attr(screen, "type"));
         node_t listen = xml_child(screen, "listen");
         if (xml_attr_is(screen, "autoport", "no")) {
             add_port(n, type, screen, "port");

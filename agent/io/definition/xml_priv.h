@@ -55,7 +55,7 @@ uint32_t xml_hugepages_kib(node_t domain);
 char *xml_clean(const char *text);
 char *xml_clean_attr(node_t n, const char *name);
 char *xml_clean_content(node_t n);
-char *xml_take_or_empty(char *text); /* returns text, or a new "" if text is NULL */
+char *xml_empty_if_null(char *text); /* returns text, or a new "" if text is NULL */
 
 /* A node as text; the caller frees it. */
 char *xml_dump(node_t n);

@@ -200,7 +200,7 @@ char *xml_clean_content(node_t n)
     return xml_clean(text);
 }
 
-char *xml_take_or_empty(char *text)
+char *xml_empty_if_null(char *text)
 {
     return text != NULL ? text : xstrdup("");
 }

@@ -123,7 +123,7 @@ int hostd_connect(struct err *err)
         return -(int)err->code;
     snprintf(session.migration_ports, sizeof session.migration_ports, "%s",
              hostd_get_text(&reply, 0));
-    file_set_fallback(open_file);
+    file_set_open_fallback(open_file);
     int rc = pthread_create(&thread, NULL, watch_session, NULL);
     if (rc != 0)
         return err_set(err, ERR_LIMIT, "cannot start a thread: %s", strerror(rc));
@@ -131,7 +131,7 @@ int hostd_connect(struct err *err)
     return 0;
 }
 
-bool hostd_is_used(void)
+bool hostd_is_connected(void)
 {
     return session.fd >= 0;
 }
@@ -307,7 +307,7 @@ bool hostd_get_hung_mount(size_t index, char *ret, size_t size)
     return true;
 }
 
-json_t *hostd_take_gate_files(void)
+json_t *hostd_take_gate_events(void)
 {
     MESSAGE m = {.call = HOSTD_GATE_FILES};
     return call(&m, NULL, NULL) == 0 ? json_loads(hostd_get_text(&m, 0), 0, NULL) : NULL;

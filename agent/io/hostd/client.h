@@ -18,7 +18,7 @@
 /* Connects to skein-hostd, waiting for it to start. Call this before creating any thread. From then
  * on, file_open() asks skein-hostd to open the files that the agent cannot open itself. */
 int hostd_connect(struct err *err);
-bool hostd_is_used(void);
+bool hostd_is_connected(void);
 const char *hostd_get_migration_ports(void);
 
 /* Opens a hypervisor that forwards jobs to skein-hostd. Takes ownership of `manager`. */
@@ -33,7 +33,7 @@ int hostd_sign_certs(const struct issuer_order *order, json_t **ret,
                      struct err *err); /* issuer_sign_certs */
 void hostd_check_host(const struct doctor_conf *conf, struct hv_findings *ret); /* doctor_host */
 bool hostd_get_hung_mount(size_t index, char *ret, size_t size);                /* mounts_hung */
-json_t *hostd_take_gate_files(void);                 /* start_gate_take_files */
+json_t *hostd_take_gate_events(void);                /* start_gate_take_events */
 Skein__HostChecks *hostd_list_unapplied_edits(void); /* unapplied_edits_report */
 Skein__RollAnswer hostd_run_roll_task(const void *ask, size_t len, const struct roll_task *task,
                                       const struct hv_findings *findings,

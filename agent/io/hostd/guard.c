@@ -183,8 +183,8 @@ static int check_power_off(struct check *c, struct err *err)
     if (consent.n_fencers > 0 &&
         !texts_contain_n(consent.fencers, consent.n_fencers, c->guard->conf.host))
         return err_set(err, ERR_DENIED, "this host is not one of the fencers");
-    if (ledger_charge_hourly(c->guard->ledger, ledger_get_ha_state(c->guard->ledger).digest,
-                             job->move.to, consent.fences_per_hour, c->wall, err) < 0)
+    if (ledger_charge_rate_limit(c->guard->ledger, ledger_get_ha_state(c->guard->ledger).digest,
+                                 job->move.to, consent.fences_per_hour, c->wall, err) < 0)
         return err_wrap(err, "powering off host %s", job->move.to);
     return 0;
 }

@@ -95,7 +95,7 @@ static int take_restart(const struct check *c, const struct plan_move *move, str
     job->move.autostart = d->vm->autostart;
     job->move.console_password = d->console_password;
     job->move.privileged =
-        g->store != NULL && trust_verify_seal(g->store, d, c->wall, &unsealed) == 0;
+        g->store != NULL && trust_verify_vm_seal(g->store, d, c->wall, &unsealed) == 0;
     return 0;
 }
 
@@ -104,7 +104,7 @@ static int take_start(const struct check *c, const struct plan_body *body,
                       struct err *err)
 {
     struct hv_job *job = c->job;
-    if (plan_class_is_ha_approved(body->class))
+    if (plan_class_is_ha(body->class))
         return take_restart(c, move, err);
     free(job->definition);
     job->definition = copy_or_null(move->definition);
@@ -128,7 +128,7 @@ static int check_standing(const struct check *c, const struct plan_body *body,
                           const struct plan_move *move, const struct gate_verdict *verdict,
                           struct err *err)
 {
-    if (plan_class_is_ha_approved(body->class)) /* the parser has restricted the actions */
+    if (plan_class_is_ha(body->class)) /* the parser has restricted the actions */
         return guard_check_ha_enabled(c, NULL, err);
     if (verdict->order[0] != '\0' && plan_move_stops(move) && !is_drain(body) &&
         !plan_move_is_policy_power(body, move))
@@ -161,7 +161,7 @@ static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct 
                        body->id);
     c->order = budget_order_of(&verdict);
     permit_digest(a->permit, ret->permit);
-    if (ret->is_source && !plan_class_is_ha_approved(body->class))
+    if (ret->is_source && !plan_class_is_ha(body->class))
         ledger_make_entry_name(body->digest, move->id, false, ret->use);
     if (move->map != NULL)
         ret->move.map = *move->map;
@@ -263,8 +263,9 @@ static int apply_grant(const struct check *c, const struct grant *grant, struct 
 static int begin_action(struct check *c, const char *use, struct err *err)
 {
     const struct budget_order *order = &c->order;
-    if (order->order[0] != '\0' && ledger_charge_hourly(c->guard->ledger, order->order, use,
-                                                        order->moves_per_hour, c->wall, err) < 0)
+    if (order->order[0] != '\0' &&
+        ledger_charge_rate_limit(c->guard->ledger, order->order, use, order->moves_per_hour,
+                                 c->wall, err) < 0)
         return err_wrap(err, "standing order %s", order->name);
     return guard_count_attempt(c, use, err);
 }

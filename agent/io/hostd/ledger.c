@@ -88,8 +88,8 @@ void ledger_mark_succeeded(const char *directory, const char *name)
 }
 
 /* The file has one line "TIME DIGEST_OF_SUBJECT" for each subject within the window. */
-int ledger_charge_hourly(const char *directory, const char *digest, const char *subject,
-                         unsigned per_hour, msec wall, struct err *err)
+int ledger_charge_rate_limit(const char *directory, const char *digest, const char *subject,
+                             unsigned per_hour, msec wall, struct err *err)
 {
     char name[LEDGER_NAME_SIZE], id[HASH_HEX_SIZE];
     ledger_make_entry_name(digest, "hourly", false, name);

@@ -23,8 +23,8 @@ void ledger_mark_succeeded(const char *directory, const char *name);
 
 /* Counts an action (`subject`) against the hourly limit of a signed command. Repeating the same
  * action does not count again. Returns ERR_LIMIT if the limit is reached. */
-int ledger_charge_hourly(const char *directory, const char *digest, const char *subject,
-                         unsigned per_hour, msec wall, struct err *err);
+int ledger_charge_rate_limit(const char *directory, const char *digest, const char *subject,
+                             unsigned per_hour, msec wall, struct err *err);
 
 /* ---- the newest command to enable high availability that this host has seen ---- */
 

@@ -81,7 +81,7 @@ static int serve_roll(struct hostd *h, struct call *c, struct err *err)
 
 static int serve_gate_files(struct hostd *h, struct call *c, struct err *err _unused_)
 {
-    _cleanup_json_ json_t *files = start_gate_take_files(h->config->host_dir);
+    _cleanup_json_ json_t *files = start_gate_take_events(h->config->host_dir);
     JSON_EACH (uuid, json_object_get(files, "deferred"))
         ledger_record_deferred_start(h->guard.ledger, json_string_value(uuid));
     put_json(c, files);

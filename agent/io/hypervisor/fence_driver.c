@@ -57,7 +57,7 @@ static void list_host(const char *directory, const char *host, Skein__FenceRepor
     if (load(directory, host, &devices, &version, &err) < 0)
         add_device(report, cap, host, version)->message = text_label(err.msg, MESSAGE_MAX);
     struct fence_group groups[FENCE_DEVICES_MAX];
-    for (size_t i = 0, n = fence_group_parts_by_device(&devices, groups); i < n; i++) {
+    for (size_t i = 0, n = fence_group_sections(&devices, groups); i < n; i++) {
         char id[FENCE_ID_SIZE];
         Skein__FenceDevice *device = add_device(report, cap, host, version);
         fence_group_compute_id(&groups[i], id, sizeof id);
@@ -145,7 +145,7 @@ int fence_driver_call(const char *directory, const char *host, const struct fenc
     if (load(directory, host, &devices, &version, err) < 0)
         return -(int)err->code;
     struct fence_group groups[FENCE_DEVICES_MAX];
-    for (size_t i = 0, n = fence_group_parts_by_device(&devices, groups); i < n; i++) {
+    for (size_t i = 0, n = fence_group_sections(&devices, groups); i < n; i++) {
         char id[FENCE_ID_SIZE];
         fence_group_compute_id(&groups[i], id, sizeof id);
         if (strcmp(id, call->device) == 0)

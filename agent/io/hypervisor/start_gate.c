@@ -124,7 +124,7 @@ int start_gate_store(const char *state_dir, const char *uuids, struct err *err)
     return end_boot(state_dir, err) < 0 ? -(int)err->code : install_hook(state_dir, err);
 }
 
-json_t *start_gate_take_files(const char *state_dir)
+json_t *start_gate_take_events(const char *state_dir)
 {
     glob_t found = {0};
     json_t *overrides = json_array(), *deferred = json_array();

@@ -28,7 +28,7 @@
 int start_gate_store(const char *state_dir, const char *uuids, struct err *err);
 
 /* Returns {"overrides": [AUDIT FIELDS], "deferred": [UUID]}, and deletes the override files. */
-json_t *start_gate_take_files(const char *state_dir);
+json_t *start_gate_take_events(const char *state_dir);
 
 /* Lets the VM with this name or UUID pass the gate once, within ten minutes. */
 int start_gate_override(const char *state_dir, const char *vm, const char *user, struct err *err);

@@ -510,8 +510,8 @@ static int plan_disk(virConnectPtr conn, const struct host_pools *pools,
                      const Skein__DiskImage *disk, struct copies *copies, struct err *err)
 {
     if (disk_is_copied(disk, move->how))
-        return plan_copy(conn, pools, move, copies_add(copies, disk_describe_copy(move, disk, cap)),
-                         err);
+        return plan_copy(conn, pools, move,
+                         copies_add(copies, disk_make_dest_image(move, disk, cap)), err);
     for (size_t i = 0; i < disk->n_reads; i++)
         if (disk_copy_sends_file(disk, disk->reads[i], move->how) &&
             plan_file(conn, pools, cap, move, disk, disk->reads[i], copies, err) < 0)

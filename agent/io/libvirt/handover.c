@@ -88,8 +88,8 @@ void handover_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *
     ret->ceph_clients = rbd_list_clients(dom);
 }
 
-int handover_resume_vm(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
-                       struct err *err)
+int handover_resume_dest(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
+                         struct err *err)
 {
     _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
     struct err first;

@@ -17,8 +17,8 @@ struct handover {
 void handover_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
                     struct handover *ret);
 /* After a successful migration: resumes the VM on the destination. */
-int handover_resume_vm(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
-                       struct err *err);
+int handover_resume_dest(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
+                         struct err *err);
 /* After a failed migration, blocklists the destination's Ceph clients if the VM still runs on the
  * source and a copy may remain. The copy then cannot write even if a user resumes it. */
 void handover_blocklist_ceph_clients(const struct handover *h, virDomainPtr dom,

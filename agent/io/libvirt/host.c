@@ -491,7 +491,7 @@ void host_disk_place(const struct host_pools *pools, const struct domain_disk *d
     }
 }
 
-const char *host_describe_disk(const struct domain_disk *disk, char place[CODEC_NAME_MAX + 1])
+const char *host_get_image_name(const struct domain_disk *disk, char place[CODEC_NAME_MAX + 1])
 {
     const char *pool = disk->source != NULL ? disk->source : disk->pool;
     if (disk->path != NULL)

@@ -186,8 +186,8 @@ int libvirt_shutdown(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_suspend(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);
 /* Returns ERR_DENIED if the definition gives access to the host (definition/xml_privileges.h). */
-int libvirt_check_host_access(virConnectPtr conn, const char *vm, const char *definition,
-                              struct err *err);
+int libvirt_reject_host_access(virConnectPtr conn, const char *vm, const char *definition,
+                               struct err *err);
 int libvirt_gate(struct hypervisor *hv, const char *uuids, struct err *err);
 int libvirt_autostart(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_discard(struct hypervisor *hv, const char *uuid, struct err *err);

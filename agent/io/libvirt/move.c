@@ -414,7 +414,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     int rc = site_link_begin(lv, &self, move, err);
     if (rc == 0)
         rc = migrate(lv, dom, move, self.shaped != NULL, err);
-    int resumed = rc == 0 ? handover_resume_vm(lv, &handover, move, err) : 0;
+    int resumed = rc == 0 ? handover_resume_dest(lv, &handover, move, err) : 0;
     msec took = clock_mono() - start;
     move_end(lv, &self, rc == 0);
     site_link_end(&self);

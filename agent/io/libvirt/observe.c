@@ -528,7 +528,7 @@ static void fill_last_run(const struct observer *o, struct known *k, Skein__VmDe
 {
     bool runs = vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->paused_by_user;
     if (runs && !k->run_noted) {
-        last_run_record_now(o->state_dir, k->uuid);
+        last_run_touch(o->state_dir, k->uuid);
         k->run_noted = true;
     } else if (vm->state == SKEIN__VM_STATE__VM_STOPPED) {
         vm->last_run_ms = (uint64_t)last_run_get_time(o->state_dir, k->uuid);

@@ -253,7 +253,7 @@ static void describe_next_disk(const struct host_pools *pools, struct domain_dis
         xml_add_blocker(
             vm, "NEXT_START", NEXT_START_REMEDY,
             "at its next start, the VM needs disk %s (%s), which exists only on its current host",
-            target, host_describe_disk(disk, storage));
+            target, host_get_image_name(disk, storage));
 }
 
 static size_t count_devices(const Skein__VmDetail *vm, const char *type)

@@ -96,7 +96,7 @@ int store_db_audit_append(struct store_db *db, const struct store_op *op, struct
     return rv < 0 ? rv : merkle_append(&db->audit, hash, node_put, db, err);
 }
 
-int store_read_proof(struct store_db *db, struct request *r, struct err *err)
+int store_read_audit_proof(struct store_db *db, struct request *r, struct err *err)
 {
     if (r->size > db->audit.size)
         return err_set(err, ERR_INVALID,

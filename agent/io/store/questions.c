@@ -80,7 +80,7 @@ static void answer_proof(struct request *r, const struct err *err)
 int store_audit_proof(struct store *s, enum store_proof proof, uint64_t from, uint64_t size,
                       store_proof_cb cb, void *arg, struct err *err)
 {
-    struct request *r = store_request_new(store_read_proof, answer_proof, arg);
+    struct request *r = store_request_new(store_read_audit_proof, answer_proof, arg);
     r->proof_kind = proof;
     r->from_seq = from;
     r->size = size;

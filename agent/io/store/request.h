@@ -21,7 +21,7 @@ typedef int store_reader(struct store_db *db, struct request *r, struct err *err
 store_reader store_read_journal, store_read_values; /* fill `pairs`, sorted by key */
 store_reader store_read_value, store_read_snapshot; /* into data */
 store_reader store_read_audit;                      /* into audit */
-store_reader store_read_proof;                      /* into proof */
+store_reader store_read_audit_proof;                /* into proof */
 store_reader store_read_raft;                       /* into raft */
 store_reader store_read_raft_snapshot;              /* into raft.snapshot */
 

@@ -32,7 +32,7 @@ bool copy_rule_allows_disk_copy(const struct planner_problem *p, int v)
         return p->copy_storage;
     const char *tag = model_tag(&vm->tags, STORAGE_LOCAL_KEY);
     return storage_local_allows_copy(
-        tag != NULL ? storage_local_parse(tag) : p->model->storage_local, &job);
+        tag != NULL ? storage_parse_local_rule(tag) : p->model->storage_local, &job);
 }
 
 static void recommend(const struct planner_problem *p, const struct model_vm *vm,

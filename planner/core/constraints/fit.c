@@ -102,7 +102,7 @@ void fit_accept_losses(struct model_vm *vm, inventory_set accepted)
         if (!inventory_lifts(accepted, needs_code(&vm->needs[i])))
             vm->needs[kept++] = vm->needs[i];
     vm->n_needs = kept;
-    fit_files_accept_losses(vm, accepted);
+    fit_files_waive_checks(vm, accepted);
 }
 
 /* What stays comes before what passes. */
@@ -545,8 +545,8 @@ static enum fit_code check_needs(const struct fit_crossing *x, int *item, struct
     do {
         c = fit_sites_are_mapped(x) ? fit_sites_check_needs(x, item, ret)
                                     : needs_check(x->vm, x->to, item, ret);
-        is_sent = c != FIT_OK &&
-                  fit_copy_provides_needed_file(x->vm, &x->vm->needs[*item - 1], x->from, x->to);
+        is_sent =
+            c != FIT_OK && fit_copy_satisfies_need(x->vm, &x->vm->needs[*item - 1], x->from, x->to);
     } while (is_sent && x->copy_storage);
     if (is_sent && (c == FIT_MEDIUM || c == FIT_FILE) && ret != NULL) {
         _cleanup_(freep) char *other = xstrdup(ret->relax);

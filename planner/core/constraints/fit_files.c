@@ -99,8 +99,8 @@ bool fit_vm_needs_file_copy(const struct model_vm *vm, const struct model_host *
     return fit_has_local_disk(vm, from);
 }
 
-bool fit_copy_provides_needed_file(const struct model_vm *vm, const struct model_need *need,
-                                   const struct model_host *from, const struct model_host *h)
+bool fit_copy_satisfies_need(const struct model_vm *vm, const struct model_need *need,
+                             const struct model_host *from, const struct model_host *h)
 {
     for (int i = 0; i < vm->n_files; i++)
         if (is_need_of(need, &vm->files[i]))
@@ -168,7 +168,7 @@ enum fit_code fit_check_file_copies(const struct model_vm *vm, const struct mode
     return code;
 }
 
-void fit_files_accept_losses(struct model_vm *vm, inventory_set accepted)
+void fit_files_waive_checks(struct model_vm *vm, inventory_set accepted)
 {
     if (accepted != 0) /* the request was already checked with these accepted losses */
         vm->copy_refusals.n = 0;

@@ -496,7 +496,7 @@ static void find_blocks(struct lower *l)
         const struct inst_rule *r = &in->rules[i];
         const struct inst_set *set = &in->sets[r->set];
         bool together = l->m->rules[r->origin].must && kind_moves_as_one(in, r) &&
-                        lower_set_on_one_host(set, in->initial);
+                        lower_set_is_colocated(set, in->initial);
         for (int k = 1; together && k < set->n; k++)
             l->block[union_find_root(l->block, set->members[k])] =
                 union_find_root(l->block, set->members[0]);

@@ -23,7 +23,7 @@ static unsigned judge(struct survive *x, int depth, unsigned asked)
 {
     if (depth == 1 && survive_has_margin(x, x->chosen[0]))
         return asked;
-    survive_list_vms_of_lost_hosts(x, x->chosen, depth);
+    survive_collect_lost_vms(x, x->chosen, depth);
     unsigned good = survive_try_packings(x, asked);
     if (good != asked) {
         memcpy(x->worst, x->chosen, (size_t)depth * sizeof *x->worst);
@@ -70,7 +70,7 @@ static bool worst_is_too_much(struct survive *x, unsigned asked)
         return false;
     for (int i = 0; i < x->k; i++)
         x->lost[x->worst[i]] = true;
-    survive_list_vms_of_lost_hosts(x, x->worst, x->k);
+    survive_collect_lost_vms(x, x->worst, x->k);
     bool fails = survive_try_packings(x, asked) != asked;
     for (int i = 0; i < x->k; i++)
         x->lost[x->worst[i]] = false;
@@ -296,7 +296,7 @@ bool survive_excludes_tied_vms(struct lower *l, const struct state *s, int k)
     struct survive *x = survive_look(l, s, k);
     bool any = false;
     for (int v = 0; v < s->in->n_vms && !any; v++)
-        any = s->at[v] >= 0 && survive_vm_is_host_bound(x, v);
+        any = s->at[v] >= 0 && survive_vm_is_excluded(x, v);
     survive_free(x);
     return any;
 }
@@ -356,7 +356,7 @@ bool survive_step(struct survive *x)
            (x->few && !worst_is_too_much(x, x->ways) && lose_from(x, 0, 0, x->ways) == x->ways);
 }
 
-void survive_mark_host_up(struct survive *x, int host, bool is_up)
+void survive_set_host_up(struct survive *x, int host, bool is_up)
 {
     x->up[host] = is_up;
     x->changed[host] = true;
@@ -364,9 +364,9 @@ void survive_mark_host_up(struct survive *x, int host, bool is_up)
 
 bool survive_without(struct survive *x, int host)
 {
-    survive_mark_host_up(x, host, false);
+    survive_set_host_up(x, host, false);
     if (survive_step(x))
         return true;
-    survive_mark_host_up(x, host, true);
+    survive_set_host_up(x, host, true);
     return false;
 }

@@ -62,7 +62,7 @@ bool survive_is_near(const struct survive *x, int host);
 /* Would it still be, were host asleep too? It then is, for what is asked later; else it stays up.
  */
 bool survive_without(struct survive *x, int host);
-void survive_mark_host_up(struct survive *x, int host, bool is_up);
+void survive_set_host_up(struct survive *x, int host, bool is_up);
 
 /* Place the VMs of one lost host in a single pass, the largest first, each on the host with the
  * most free memory. Fills ret with one move per VM (to MODEL_NONE: no host), and returns their

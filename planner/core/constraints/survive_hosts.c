@@ -105,7 +105,7 @@ static bool has_other_host(const struct survive *x, int vm)
     return false;
 }
 
-bool survive_vm_is_host_bound(const struct survive *x, int vm)
+bool survive_vm_is_excluded(const struct survive *x, int vm)
 {
     if (x->tied == NULL || x->l->m->vms[vm].home == MODEL_NONE)
         return false;
@@ -313,12 +313,12 @@ static void list_vms(struct survive *x, const int *lost, int n_lost, bool with_t
     x->n_vms = 0;
     for (int i = 0; i < n_lost; i++)
         for (int v = x->head[lost[i]]; v >= 0; v = x->next[v])
-            if (with_tied || !survive_vm_is_host_bound(x, v))
+            if (with_tied || !survive_vm_is_excluded(x, v))
                 x->vms[x->n_vms++] = v;
     qsort_r(x->vms, (size_t)x->n_vms, sizeof *x->vms, survive_compare_vm_size, x);
 }
 
-void survive_list_vms_of_lost_hosts(struct survive *x, const int *lost, int n_lost)
+void survive_collect_lost_vms(struct survive *x, const int *lost, int n_lost)
 {
     list_vms(x, lost, n_lost, false);
 }
@@ -398,7 +398,7 @@ int64_t survive_get_missing_capacity(struct survive *x, int depth)
 {
     if (depth == 1 && survive_has_margin(x, x->chosen[0]))
         return 0;
-    survive_list_vms_of_lost_hosts(x, x->chosen, depth);
+    survive_collect_lost_vms(x, x->chosen, depth);
     if (x->one_pass)
         return fits_in_sum(x) ? place_in_one_pass(x) : NOWHERE;
     if (survive_try_packings(x, x->ways) == x->ways)

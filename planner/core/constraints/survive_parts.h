@@ -77,7 +77,7 @@ static inline int64_t memory_left(const struct survive *x, int host)
 bool survive_may_run(const struct survive *x, int vm, int host);
 
 /* Returns true if the VM is excluded from the N+k reserve (see survive.h). */
-bool survive_vm_is_host_bound(const struct survive *x, int vm);
+bool survive_vm_is_excluded(const struct survive *x, int vm);
 
 /* With x->lost lost and x->restarted placed, can the VM restart on the host? */
 bool survive_can_take(const struct survive *x, int vm, int host);
@@ -93,7 +93,7 @@ int survive_compare_vm_size(const void *a, const void *b, void *ctx);
 void survive_sort_hosts(struct survive *x);
 
 /* Fills x->vms with the VMs on the lost hosts, except those that the N+k reserve excludes. */
-void survive_list_vms_of_lost_hosts(struct survive *x, const int *lost, int n_lost);
+void survive_collect_lost_vms(struct survive *x, const int *lost, int n_lost);
 /* Tries each packing strategy (enum way) in the bit mask `asked`, and returns the mask of those
  * that place all of x->vms. When checking a plan step, stops at the first strategy that fails. */
 unsigned survive_try_packings(struct survive *x, unsigned asked);

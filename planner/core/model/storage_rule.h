@@ -25,9 +25,9 @@ enum storage_local {
 };
 
 /* Both parsers accept NULL. An unknown word means "stay" (local) or "refuse" (unlocked). */
-enum storage_local storage_local_parse(const char *text);
-bool storage_unlocked_parse(const char *text);                /* true for "allow" */
-const char *storage_local_to_string(enum storage_local rule); /* NULL if the rule is not set */
+enum storage_local storage_parse_local_rule(const char *text);
+bool storage_parse_unlocked(const char *text);                /* true for "allow" */
+const char *storage_local_rule_name(enum storage_local rule); /* NULL if the rule is not set */
 
 bool storage_is_setting(const char *key);
 /* Validates the value of one of the two settings. The error message lists the valid values. */

@@ -46,7 +46,7 @@ static int64_t stated_mbps(const struct model_host *h)
     return states_link(h) ? h->migration_mbps : UNKNOWN_LINK_MBPS;
 }
 
-bool predict_knows_link_speed(const struct model *m, const struct planner_action *a)
+bool predict_link_speed_is_known(const struct model *m, const struct planner_action *a)
 {
     return states_link(&m->hosts[a->from]) || states_link(&m->hosts[a->to]) || a->how.between_sites;
 }
@@ -408,7 +408,7 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
     estimate(vm, r, kib_s, how, ret);
 }
 
-void predict_move_on_shared_link(const struct model *m, int64_t sharing, struct planner_action *a)
+void predict_with_shared_link(const struct model *m, int64_t sharing, struct planner_action *a)
 {
     const struct route r = route_of(m, a->from, a->to, sharing, sharing);
     estimate(&m->vms[a->vm], r, capped(share_kib_s(r), &a->how), &a->how, &a->estimate);

@@ -21,12 +21,12 @@ void predict_again(const struct model *m, const struct planner_action *step, int
                    struct planner_action *a);
 
 /* Like predict_again(), but assumes that `sharing` migrations use each of the action's links. */
-void predict_move_on_shared_link(const struct model *m, int64_t sharing, struct planner_action *a);
+void predict_with_shared_link(const struct model *m, int64_t sharing, struct planner_action *a);
 
 bool predict_supports_zstd(const struct model *m, const struct model_vm *vm, int from, int to);
 bool predict_has_migration_tag(const struct model_vm *vm); /* see model/way.h */
 /* Returns false if the action's bandwidth limit comes only from an assumed link speed. */
-bool predict_knows_link_speed(const struct model *m, const struct planner_action *a);
+bool predict_link_speed_is_known(const struct model *m, const struct planner_action *a);
 
 /* Returns the duration of a step of n > 0 migrations, allowing for migrations that have to queue
  * for a concurrency slot or for a link's bandwidth budget. */

@@ -50,7 +50,7 @@ static struct planner_action predict_sharing(const struct planner_problem *p, in
         return plain;
     struct planner_action compressed = plain;
     compressed.how.zstd_level = 1;
-    predict_move_on_shared_link(m, sharing, &compressed);
+    predict_with_shared_link(m, sharing, &compressed);
     return compressed.estimate.ms < plain.estimate.ms ? compressed : plain;
 }
 
@@ -76,7 +76,8 @@ static bool converges_among(const struct planner_problem *p, int vm, int from, i
 {
     const struct model *m = p->model;
     const struct planner_action shared = predict_sharing(p, vm, from, to, sharing);
-    bool is_guess = !predict_knows_link_speed(m, &shared) && m->hosts[from].measured_out_mbps <= 0;
+    bool is_guess =
+        !predict_link_speed_is_known(m, &shared) && m->hosts[from].measured_out_mbps <= 0;
     return predict_converges(m, &shared, sharing * (is_guess ? GUESSED_LINK_MARGIN : 1));
 }
 
@@ -183,7 +184,7 @@ static int64_t complete_step(const struct planner_problem *p, struct planner_act
     for (struct planner_action *a = step; a < step + n; a++) {
         a->how.concurrent = (uint32_t)slots;
         /* Do not cap a drain's bandwidth at a link speed that is only assumed. */
-        if (is_automatic && !predict_knows_link_speed(m, a) &&
+        if (is_automatic && !predict_link_speed_is_known(m, a) &&
             !predict_has_migration_tag(&m->vms[a->vm]))
             a->how.bandwidth_mib_s = 0;
         if (is_automatic)

@@ -396,5 +396,5 @@ int evaluation_run(struct evaluation *e, struct err *err)
     int rc = evaluation_load(e, err);
     if (rc < 0 || (rc = evaluate(e, err)) < 0)
         return rc;
-    return evaluation_wake_hosts(e, err);
+    return evaluation_plan_wakeups(e, err);
 }

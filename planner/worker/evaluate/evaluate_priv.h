@@ -22,7 +22,7 @@ void evaluation_place(struct evaluation *e, int vm, int host);
 void evaluation_show(struct evaluation *e, const int *at);
 
 /* Returns true if the VM is compatible with the host, given the policy's allowed disk copies. */
-bool evaluation_host_suits_vm(const struct evaluation *e, int vm, int host);
+bool evaluation_is_compatible(const struct evaluation *e, int vm, int host);
 /* What the core is asked, as the policy's objective has it. */
 void evaluation_problem(struct evaluation *e, struct planner_problem *p);
 /* Search, ask the policy about what came of it, forbid what it refuses, and search again, until
@@ -44,7 +44,7 @@ int evaluation_fail_if_spent(const struct evaluation *e, struct err *err);
 
 /* Plans to wake the hosts that a placement, a rolling update or the N+k reserve needs, even if the
  * policy did not trigger. This replaces a consolidation plan, but not a drain's migrations. */
-int evaluation_wake_hosts(struct evaluation *e, struct err *err);
+int evaluation_plan_wakeups(struct evaluation *e, struct err *err);
 
 /* Sets e->result for an objective with `stop` or `start`. A VM that is already in the requested
  * state is skipped without a refusal. */

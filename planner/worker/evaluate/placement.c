@@ -146,7 +146,7 @@ static int consult(struct consultation *c, struct consulted *p, struct err *err)
     int rc = evaluation_load(e, err);
     if (rc < 0)
         return rc;
-    if (e->policy.goal == PLANNER_CONSOLIDATE) /* see evaluation_wake_hosts() */
+    if (e->policy.goal == PLANNER_CONSOLIDATE) /* see evaluation_plan_wakeups() */
         add_term(c, "waking_policies", clean_json(p->name));
     if (c->is_partial)
         api_set_partial(e->api, c->whole_racks);

@@ -184,7 +184,7 @@ static bool comfort_gives_way_first(const struct evaluation *e)
     return all;
 }
 
-bool evaluation_host_suits_vm(const struct evaluation *e, int vm, int host)
+bool evaluation_is_compatible(const struct evaluation *e, int vm, int host)
 {
     const struct planner_problem p = {.model = e->model,
                                       .mode = e->objective.goal,

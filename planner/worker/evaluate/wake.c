@@ -12,7 +12,7 @@ static const char *job_served(const struct policy *p)
     return strcmp(p->class, "drain") == 0 ? "roll" : NULL;
 }
 
-int evaluation_wake_hosts(struct evaluation *e, struct err *err)
+int evaluation_plan_wakeups(struct evaluation *e, struct err *err)
 {
     const struct model *m = e->model;
     const char *job = job_served(&e->policy);

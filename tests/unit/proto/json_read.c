@@ -79,7 +79,7 @@ static void lists_are_searched_and_joined(void **state _unused_)
     _cleanup_json_ json_t *doc = document();
     const json_t *vms = json_at(doc, "vms"), *second = json_array_get(vms, 1);
     assert_ptr_equal(json_find(vms, "to", "hv3"), second);
-    assert_ptr_equal(json_find_match(vms, second, "name", "to"), second);
+    assert_ptr_equal(json_find_by_members(vms, second, "name", "to"), second);
     assert_null(json_find(vms, "none", ""));
     assert_null(json_find(vms, "to", NULL));
     assert_true(json_list_contains(json_at(doc, "texts"), "b"));

@@ -70,7 +70,7 @@ static const char *start(const struct fleet *f, const char *to)
 static size_t findings(const struct fleet *f)
 {
     _cleanup_(freep) struct defined_twice *items = NULL;
-    size_t total, n = duplicate_vms_find(f->view, f->ha, 10, &items, &total);
+    size_t total, n = duplicate_vm_list(f->view, f->ha, 10, &items, &total);
     assert_int_equal(n, total);
     return n;
 }
