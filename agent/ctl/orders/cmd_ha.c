@@ -39,7 +39,7 @@ static int fetch_host(const struct cli *cli, const char *host, json_t **ret, str
         return -(int)err->code;
     if (json_array_size(json_object_get(*ret, "hosts")) == 0)
         return err_set(err, ERR_NOT_FOUND,
-                       "the inventory has no VMs of a host \"%.64s\"; try: skein ha status", host);
+                       "the inventory lists no VMs on host \"%.64s\"; try: skein ha status", host);
     text_tidy_json(ret);
     return 0;
 }

@@ -52,7 +52,7 @@ void month_text(FILE *to, const json_t *o)
               "skein-report-keep.timer\n",
               to);
     } else if (bound > 0 || has_saved) {
-        fprintf(to, "bound     at most %s host hours", MILLI_TEXT(bound));
+        fprintf(to, "bound     at most %s host hours could be saved", MILLI_TEXT(bound));
         fprintf(to, " in the %s hours with readings\n",
                 MILLI_TEXT(milli_at(o, "saved.bound_covers_hours")));
     }
