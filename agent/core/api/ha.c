@@ -49,7 +49,10 @@ static const char *availability_of(const struct api_context *c, const Skein__VmR
         return "down";
     if (vm->state == HA_RECORD(STOPPED))
         return "stopped";
-    if (remembered_host(view_find(c->view, vm->host), c->step->conf))
+    const struct view_host *host = view_find(c->view, vm->host);
+    if (remembered_host(host, c->step->conf) ||
+        (host->summary != NULL && host->summary->has_hypervisor_ok &&
+         !host->summary->hypervisor_ok))
         return "unknown";
     if (ha_get_vm_fault(vm) == HA_FAULT(PANIC))
         return "panicked";

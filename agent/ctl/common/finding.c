@@ -38,6 +38,19 @@ void finding_warn_of_freeze(const json_t *status)
                     text_of(freeze, "until"), text_of(freeze, "person"));
 }
 
+void finding_warn_of_ha_freeze(const struct cli *cli)
+{
+    struct err err;
+    _cleanup_json_ json_t *status = NULL;
+    if (cli_call(cli, "/v1/status", NULL, &status, &err) < 0)
+        return;
+    JSON_EACH (freeze, json_at(status, "freezes"))
+        if (flag_at(freeze, "suspends_ha") && !flag_at(freeze, "shutdown")) {
+            finding_warn(cli, "SKEIN_FROZEN", NULL);
+            return;
+        }
+}
+
 /* Warns if the user has signed an entry of the list that the route returns. */
 static void warn_signed(const struct cli *cli, const char *route, const char *list,
                         const char *user, const char *command)

@@ -11,6 +11,8 @@ void finding_warn(const struct cli *cli, const char *code, const char *about);
 
 /* Warns that a requested plan will wait, if this response of GET /v1/status has a freeze. */
 void finding_warn_of_freeze(const json_t *status);
+/* Warns if a freeze prevents the start of VMs. */
+void finding_warn_of_ha_freeze(const struct cli *cli);
 
 /* Warns about the settings and tags whose signatures a new host cannot verify any more. kept: the
  * roles that the user's signing key still has. */

@@ -7,6 +7,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/rename.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -223,6 +224,7 @@ static CLI_COMMAND(
     if (sign_command(cli, &a.sign, json_pack("{s:s}", "type", "cluster-start"), CLUSTER_ROUTE,
                      &answer, err) < 0)
         return cli_failed(err);
+    finding_warn_of_ha_freeze(cli);
     json_object_set(answer, "vms", (json_t *)vms);
     if (a.no_wait)
         return cli_print_result(cli, answer, "The cluster is starting.\n");

@@ -1,4 +1,6 @@
 /* skein cluster backup and restore: the replicated state in one file (core/state/backup.h). */
+#include <sys/stat.h>
+
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/orders/cmd_cluster.h"
 #include "agent/ctl/show/text.h"
@@ -36,13 +38,17 @@ static void list_host_files(const json_t *file)
         printf("  %-17s %s: %s\n", text_of(f, "path"), text_of(f, "where"), text_of(f, "content"));
 }
 
-static char *default_name(const json_t *file)
+/* The operand is a file, a directory for a file with the default name, or NULL. */
+static char *backup_path(const char *operand, const json_t *file)
 {
-    char *name =
+    struct stat st;
+    if (operand != NULL && (stat(operand, &st) < 0 || !S_ISDIR(st.st_mode)))
+        return xstrdup(operand);
+    _cleanup_(freep) char *name =
         xasprintf("%s-%s.json", text_of(file, "backup.cluster"), text_of(file, "backup.taken_at"));
     for (char *c = name; (c = strpbrk(c, ":/")) != NULL;)
         *c = '-';
-    return name;
+    return operand != NULL ? xasprintf("%s/%s", operand, name) : TAKE_PTR(name);
 }
 
 CLI_COMMAND(
@@ -63,8 +69,7 @@ CLI_COMMAND(
     if (sign_command(cli, &sign, json_pack("{s:s}", "type", "cluster-backup"), CLUSTER_ROUTE, &file,
                      err) < 0)
         return cli_failed(err);
-    _cleanup_(freep) char *path =
-        cli->n_operands > 0 ? xstrdup(cli->operands[0]) : default_name(file);
+    _cleanup_(freep) char *path = backup_path(cli->n_operands > 0 ? cli->operands[0] : NULL, file);
     if (strcmp(path, "-") == 0) {
         cli_print_json(file);
         return 0;

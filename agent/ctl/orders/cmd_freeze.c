@@ -31,13 +31,19 @@ static void print_other_holds(const json_t *response)
     vm_holds_print(others);
 }
 
+static char *reason_cell(const json_t *row)
+{
+    bool keeps_ha = json_is_false(json_at(row, "suspends_ha"));
+    return xasprintf("%s%s", keeps_ha ? "(HA continues) " : "", text_of(row, "reason"));
+}
+
 static int list(const struct cli *cli, const char *path, const char *key, const char *name)
 {
     const struct table_column columns[] = {
         {"FREEZE OR VM", .path = name, .absent = "?"},
         {"BY", .path = "person", .absent = "?"},
         {"UNTIL", .path = "until", .absent = "?"},
-        {"REASON", .path = "reason", .absent = "", .wrap = true},
+        {"REASON", .cell = reason_cell, .wrap = true},
     };
     return listing_print_all(
         cli, &(struct listing){path, key, columns, ARRAY_SIZE(columns), print_other_holds});

@@ -28,7 +28,7 @@ static int submit(const struct cli *cli, const struct sign_args *sign, json_t *c
     if (sign_command(cli, sign, command, "/v1/ha", &answer, &err) < 0)
         return cli_failed(&err);
     cli_print_result(cli, answer, "%s\n", done);
-    finding_warn(cli, "SKEIN_FROZEN", NULL); /* warns if a freeze stops restarts */
+    finding_warn_of_ha_freeze(cli);
     return 0;
 }
 

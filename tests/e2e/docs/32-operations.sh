@@ -112,6 +112,7 @@ guide backup-skein
 check "backup: the cluster has some state" wait_until 20 terminal "skein config set limits.total 7 sites.ams.hosts hv1,hv2
     skein tag web1 'note=two words'; skein tag hv4 gpu=a100; skein rule add --type anti-affinity --vms db1,web1 db-apart"
 check "backup: the state is saved, and the host files are listed" prints /etc/pki/skein step "skein cluster backup"
+check "backup: a directory gets the default name" terminal "mkdir saved; skein cluster backup saved/; ls saved/*.json"
 check "backup: a voter has an automatic backup" wait_until 20 terminal \
     "skein cluster restore --dry-run \$(ls '$cluster'/hosts/hv1/state-backups/*.json | tail -n 1)"
 check "restore: a working cluster is not overwritten" prints "use --replace" \
@@ -146,9 +147,14 @@ check "restore: the cluster is healthy" wait_until 60 healthy
 check "freeze: the command names its effect on HA" prints "suspends high availability" \
     terminal 'skein freeze --for 1h 2>&1; skein unfreeze'
 check "freeze: another freeze leaves HA working" fails prints "suspends" terminal 'skein freeze --for 1h --keep-ha 2>&1; skein status'
+check "freeze: the list says so" prints "(HA continues)" terminal 'skein freeze --list'
 check "freeze: a host fails" sim power hv4 off
-check "freeze: its loss is confirmed" wait_until 60 terminal 'skein ha confirm --yes hv4'
+check "freeze: its loss is confirmed" wait_until 60 terminal 'skein ha confirm --yes hv4 2>confirmed'
+check "freeze: without advice to unfreeze" fails terminal 'grep unfreeze confirmed'
 check "freeze: its VM restarts" wait_until 30 runs db1 db2 web1
+check "return: the host boots" sim power hv4 on
+check "return: its agent is up" wait_until 60 terminal "skein host show hv4 -o json | jq -e .alive"
+check "return: no VM is shown as running there" fails prints " running " terminal 'skein vm list --host hv4'
 check "users: another admin is added" terminal "skein user add --directory '$cluster/pki' --roles admin --out ada ada"
 check "users: revoking the certificate file of the admin who enabled HA warns" prints "admin enabled high availability" \
     terminal "cp -r '$cluster/pki' pki-copy; skein cert revoke --directory pki-copy '$PEOPLE/admin.pem' 2>&1"
