@@ -87,7 +87,7 @@ static void bind_value(sqlite3_stmt *s, int at, const struct store_value *v)
     if (v->type == SQLITE_INTEGER)
         sqlite3_bind_int64(s, at, v->number);
     else if (v->type == SQLITE_TEXT)
-        sqlite3_bind_text64(s, at, v->data, v->len, SQLITE_STATIC, SQLITE_UTF8);
+        sqlite3_bind_text(s, at, v->data, (int)v->len, SQLITE_STATIC);
     else /* Blobs of length 0 are still blobs, not NULL. */
         sqlite3_bind_blob64(s, at, v->len > 0 ? v->data : "", v->len, SQLITE_STATIC);
 }
