@@ -230,6 +230,10 @@ late=$(count "\$7 > (\$3 ~ /dead/ ? ${END_WITHIN_DEAD}000 : ${END_WITHIN}000)")
 check "every action ended within $END_WITHIN s after the fault ($END_WITHIN_DEAD s where it does not end)" test "$late" = 0
 well=$(count '$6 == "yes"')
 check "at least 90 % ended as intended ($well of $moves)" test $((well * 10)) -ge $((moves * 9))
+in_journal='$2 !~ /^(running|ending)$/'
+if (($(count "$in_journal") >= 3)); then
+    check "the hook stopped an agent at a state of its journal" test "$(count "$in_journal && \$8 == \"yes\"")" -gt 0
+fi
 if ((moves >= 4 * ${#STATES[@]})); then # of each state as many moves, and one that came too late proves nothing
     unmet='' least=$((moves >= 20 * ${#STATES[@]} ? 10 : 1))
     for state in "${STATES[@]}"; do
