@@ -254,7 +254,7 @@ static void test_answers_to_others(void **unused _unused_)
     {
         _cleanup_(skein_frame_freep) Skein__Frame *frame = sent(w, "hv2");
         assert_string_equal(frame->reply->code, "NOT_LEADER");
-        assert_non_null(strstr(frame->reply->message, "hv3 does"));
+        assert_non_null(strstr(frame->reply->message, "is not the leader; hv3 is"));
     }
     relayed(w, NULL, NULL, NULL);
     world_free(w);
