@@ -179,7 +179,7 @@ int agent_renew_http(struct agent *a, struct err *err);
 void agent_open_roots(struct agent *a);
 /* Others' files were followed: who reads them has to read them again. */
 void agent_on_roots_adopted(struct agent *a);
-/* What this host believes now, its hypervisor does too. */
+/* Passes this host's current trust settings to its hypervisor. */
 void agent_update_trust(struct agent *a);
 int agent_open_renewer(struct agent *a, struct err *err);
 /* The host says so when one of its certificates ends soon. */

@@ -59,7 +59,7 @@ const struct replay_totals *replay_totals(const struct replay *r);
 /* A host as it is now. */
 struct replay_host {
     const char *name;
-    double celsius; /* of the processor; NAN: not known */
+    double celsius; /* of the CPU; NAN: not known */
     double asked, cores, watts;
     double celsius_per_watt, inlet_celsius; /* NAN: not known */
     int vms;

@@ -290,7 +290,7 @@ static void cancelled_shutdown(struct sim *s)
         expect(s, ha_running_on(s, vm) == vm % s->n_hosts, "each VM runs on its own host");
 }
 
-/* The seed chooses whether the host hangs before or after the restore. Nobody repeats a drill. */
+/* The seed chooses whether the host hangs before or after the restore. No drill is repeated. */
 static void fence_after_restore(struct sim *s)
 {
     bool hangs_first = sim_chance(s, 50000);

@@ -535,7 +535,7 @@ static msec patience_for(const struct action *a, enum settled what)
     /* Wait longer if an earlier agent process may have begun an unobservable offline migration. */
     if (what == SETTLED_STAYED)
         return a->move.how.mode == MIGRATE_OFFLINE && a->migrate == 0 ? EXEC_AGREE_ODD : EXEC_AGREE;
-    if (what == SETTLED_BROKEN) /* the guest may stand still meanwhile */
+    if (what == SETTLED_BROKEN) /* the guest may be paused meanwhile */
         return EXEC_AGREE;
     if (what == SETTLED_ELSEWHERE || (what == SETTLED_GONE && !action_has_started(a)))
         return EXEC_AGREE;

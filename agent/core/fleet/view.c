@@ -201,7 +201,7 @@ static msec sample_age(const struct entry *e, const struct sample *s, struct mom
 
 static void trend_add(struct entry *e, const Skein__HostSummary *s, struct moment now)
 {
-    /* The processor's temperature, which follows the guests; else the inlet's. */
+    /* Use the CPU temperature, which follows the load, or else the inlet temperature. */
     int32_t millicelsius = s->has_cpu_millicelsius ? s->cpu_millicelsius : s->inlet_millicelsius;
     if (!s->has_cpu_millicelsius && !s->has_inlet_millicelsius) {
         e->n_samples = 0; /* a sensor that comes back may be another one */

@@ -147,7 +147,7 @@ static void print_report(const struct cli *cli, const json_t *report)
 
 /* ---- --month and --keep ---- */
 
-/* This host's folders say nothing of a cluster elsewhere. */
+/* The local directories apply only if the command connects to this host's agent. */
 static bool asks_own_agent(const struct cli *cli)
 {
     return cli->url == NULL && strcmp(cli->socket, CLI_SOCKET) == 0;

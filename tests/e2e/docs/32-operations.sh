@@ -152,9 +152,10 @@ check "freeze: a host fails" sim power hv4 off
 check "freeze: its loss is confirmed" wait_until 60 terminal 'skein ha confirm --yes hv4 2>confirmed'
 check "freeze: without advice to unfreeze" fails terminal 'grep unfreeze confirmed'
 check "freeze: its VM restarts" wait_until 30 runs db1 db2 web1
-check "return: the host boots" sim power hv4 on
-check "return: its agent is up" wait_until 60 terminal "skein host show hv4 -o json | jq -e .alive"
-check "return: no VM is shown as running there" fails prints " running " terminal 'skein vm list --host hv4'
+busy=$(terminal "skein vm list -o json | jq -r 'first(.vms[] | select(.state == \"running\")).host'")
+check "libvirt: a host's hypervisor hangs" sim ctl hang "$busy" on
+check "libvirt: the state of its VMs is unknown" wait_until 45 prints " unknown " terminal "skein vm list --host $busy"
+check "libvirt: the hypervisor continues" sim ctl hang "$busy" off
 check "users: another admin is added" terminal "skein user add --directory '$cluster/pki' --roles admin --out ada ada"
 check "users: revoking the certificate file of the admin who enabled HA warns" prints "admin enabled high availability" \
     terminal "cp -r '$cluster/pki' pki-copy; skein cert revoke --directory pki-copy '$PEOPLE/admin.pem' 2>&1"
