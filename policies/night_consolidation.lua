@@ -59,7 +59,7 @@ local SLOT <const> = 1800       -- c:usual() knows half-hours
 local CATCH_UP <const> = 3600   -- seconds after a window in which wake_all still applies
 local NO_RETURN <const> = 21600 -- seconds in which a VM does not return to the host that it left
 local HORIZON <const> = 43200   -- seconds of standby that count towards a plan's saving
-local GROWS <const> = 1.1       -- a load increase below this factor counts as normal variation
+local GROWS <const> = 1.1       -- a load increase by less than this factor counts as normal variation
 local RISES <const> = 1.25      -- the load within one night varies by less than this factor
 local NIGHT <const> = 0.6       -- a week has quiet nights only if its lowest load is below this share of its peak
 local IDLE_SHARE <const> = 0.05 -- share of its vCPUs that an idle VM is assumed to use in a load forecast
@@ -106,7 +106,7 @@ local function rise(c, used, time)
     return math.max(now * factor * scale - used, 0)
 end
 
--- Returns the VM's weight when a forecast rise is divided among the VMs: its load, capped by its idle vCPUs.
+-- Returns the VM's weight for dividing a forecast load increase among VMs: its load, but at most its idle vCPUs.
 local function weight(vm)
     local used = vm.state == "running" and vm.cpu.used
     if not used or not vm.vcpus then return used or 0 end
@@ -121,13 +121,13 @@ end
 
 local function is_saturated(host) return (host.cpu.util or 0) >= 98 end
 
--- Returns the CPU demand of the host's VMs as a multiple of the CPU time that they get; 1 unless saturated.
+-- Returns the ratio of the VMs' CPU demand to the CPU time that they get. It is 1 unless the host is saturated.
 local function wanting(host)
     if not is_saturated(host) then return 1 end
     return 100 / (100 - math.min(host.cpu.psi or 0, 50))
 end
 
--- Returns functions that give the highest demand of a VM and of a host within the time, in cores.
+-- Returns functions that predict the peak CPU demand, in cores, of a VM and of a host within `time` seconds.
 local function forecast(c, time)
     local hosts = up(c)
     local more = rise(c, hosts:sum(function(h) return h.cpu.used or 0 end), time)
@@ -189,7 +189,7 @@ end
 
 local function moved_within(c, vm, time) return vm.last_move ~= nil and c.now - vm.last_move < time end
 
--- Finds the overloaded hosts. Outside the window, it leaves a cluster that was not packed to other policies.
+-- Finds the overloaded hosts. Outside the window, other policies handle them unless the cluster has been packed.
 local function strain(c, sleeping)
     local p, soon = c.params, forecast(c, c.params.wake_before)
     strained = up(c):where(function(h)

@@ -201,7 +201,7 @@ test("replicas stay in separate failure domains", function()
     world:run()
     expect.move("vm11"):to("h5")
     expect.standby("h6")
-    world:with{ hosts = { h5 = { voter = false } }, vms = { vm3 = { memory_mib = 4096 } } }:unchecked():run() -- unless that costs a host
+    world:with{ hosts = { h5 = { voter = false } }, vms = { vm3 = { memory_mib = 4096 } } }:unchecked():run() -- replicas may share a rack if that frees a host
     expect.standby("h5")
     expect.standby("h6")
 end)

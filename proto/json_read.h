@@ -29,7 +29,7 @@ int json_read_objects(const json_t *doc, const char *path, json_t **ret, struct 
 
 /* ---- lenient accessors: a missing or mistyped member gives the default shown ---- */
 
-json_t *json_at(const json_t *doc, const char *path);     /* of any type, or NULL */
+json_t *json_at(const json_t *doc, const char *path);     /* returns a value of any type, or NULL */
 const char *text_at(const json_t *doc, const char *path); /* or NULL */
 const char *text_of(const json_t *doc, const char *path); /* or "" */
 const char *text_or(const json_t *doc, const char *path, const char *fallback);
@@ -69,7 +69,7 @@ static inline json_t *json_unconst(const json_t *value)
 
 /* Returns the list's first object that has this string at the path, or NULL. text may be NULL. */
 json_t *json_find(const json_t *list, const char *path, const char *text);
-/* Returns the first object whose members a and b equal those of `like`, or NULL. */
+/* Returns the list's first object that equals `like` in the members named by a and b, or NULL. */
 json_t *json_find_by_members(const json_t *list, const json_t *like, const char *a, const char *b);
 /* Returns true if the list contains the string. text may be NULL. */
 bool json_list_contains(const json_t *list, const char *text);

@@ -1,5 +1,6 @@
-/* removal.h - the reason in the "restore" command with which skein host remove deletes a host's
- * maintenance record. The history uses this reason to tell a removal from an ordinary restore. */
+/* removal.h - the reason text that marks the removal of a host. skein host remove deletes the
+ * host's maintenance record by sending a "restore" command with this reason. The history uses the
+ * reason to tell a removal from an ordinary restore. */
 #ifndef SKEIN_PROTO_REMOVAL_H
 #define SKEIN_PROTO_REMOVAL_H
 

@@ -540,7 +540,8 @@ static void check_limits(struct checker *c)
     _cleanup_(freep) int64_t *out = xcalloc((size_t)w->n_hosts + 1, sizeof *out);
     _cleanup_(freep) int *group = xcalloc((size_t)w->n_vms + 1, sizeof *group);
     int64_t total = 0;
-    if (c->n_concurrent == c->n_movers) /* queued migrations are limited at run time */
+    /* If all migrations queue for slots, the limits are enforced at run time instead. */
+    if (c->n_concurrent == c->n_movers)
         return;
     find_groups(c, group);
     for (int i = 0; i < c->n_movers; i++) {

@@ -46,7 +46,7 @@ struct recheck_action {
 struct recheck_options {
     int64_t n_plus;       /* host failures that the plan promised to survive */
     int64_t n_plus_asked; /* standby also keeps the capacity that exists for this many */
-    bool skips_tied;      /* the N+k check excludes VMs that no other host can run */
+    bool skips_tied;      /* true if the N+k check skips VMs that no other host can run */
     /* If the fleet has lost that reserve anyway: true refuses every migration, false only protects
      * what is left of the reserve. Standby always needs the full reserve. */
     bool needs_full_reserve;

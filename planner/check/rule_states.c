@@ -34,7 +34,8 @@ static bool has_neighbour(const struct world *w, const struct w_rule *r, int i)
     return false;
 }
 
-/* Returns true if the i-th VM violates the rule. Rules on a whole group blame every running VM. */
+/* Returns true if the i-th VM violates the rule. If the rule concerns the VMs as a group, every
+ * running VM of the group is at fault. */
 static bool is_at_fault(const struct world *w, const struct w_rule *r, int i)
 {
     int host = host_of(w, r, i);

@@ -255,7 +255,7 @@ static int assess_by_plans(struct assessment *a, int host, struct err *err)
     return 0;
 }
 
-/* Adds "loss", "works" and "stuck" to the advice. */
+/* Adds each host's "loss" and "works", and the list "stuck", to the advice (see advice.h). */
 static int assess_hosts(struct model *m, const struct advice_hooks *hooks, json_t *advice,
                         struct err *err)
 {

@@ -34,7 +34,7 @@ static int64_t measure(struct gaps *g)
     return survive_estimate_shortfall(g->survive);
 }
 
-/* Lists the movable VMs of the hosts that nearly have enough room, or whose failure breaks N+k. */
+/* Lists the movable VMs on hosts that almost have enough capacity, or whose failure breaks N+k. */
 static void list_candidates(struct gaps *g)
 {
     struct state *s = g->x->s;
@@ -46,7 +46,8 @@ static void list_candidates(struct gaps *g)
     qsort_r(g->vms, (size_t)g->n_vms, sizeof *g->vms, by_size, s);
 }
 
-/* Makes the first move that reduces the shortfall. Tries only one of several equal VMs. */
+/* Makes the first move that reduces the N+k shortfall. If a host has several VMs of the same size,
+ * each destination is tried for only one of them. */
 static bool improve(struct gaps *g)
 {
     struct state *s = g->x->s;

@@ -445,7 +445,7 @@ static void prepare(struct search *q)
     }
 }
 
-/* Ranks the hosts for the first VM. The VMs of a migration are on no host during the search. */
+/* Ranks the hosts for the first VM. VMs that are to migrate are first taken off their hosts. */
 static void search_begin(struct search *q, bool with_reasons)
 {
     struct placing *x = &q->x;

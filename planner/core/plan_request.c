@@ -31,7 +31,7 @@ static const struct member {
     const char *name;
     enum member_type type;
     size_t offset;
-    const char *keys[2]; /* RECORDS: each record has strings under these keys */
+    const char *keys[2]; /* for type RECORDS, the keys of the strings in each record */
 } members[] = {
     MEMBER(preview, FLAG, NULL),
     MEMBER(hosts, NAMES, NULL),

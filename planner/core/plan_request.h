@@ -59,13 +59,13 @@ struct plan_request {
 
     /* Input for the HA restart check. A drain request with `vms` also runs this check. */
     const json_t *vms;      /* [UUID]: only these VMs restart */
-    const json_t *host_cpu; /* [UUID]: VMs whose CPU model derives from the host starting them */
+    const json_t *host_cpu; /* [UUID]: VMs whose CPU model depends on the host that starts them */
     /* Restart obstacles that a snapshot does not show: {UUID: {"code", "reason", "remedy"}}. */
     const json_t *obstacles;
     bool every_host; /* false: simulate only the hosts with the most VM memory to restart */
     /* Changes that the leader makes to the snapshot before the check. */
     const json_t *rule;   /* a placement rule; replaces any rule with the same name */
-    const json_t *placed; /* [VM as in a snapshot]: each one runs on its "host" */
+    const json_t *placed; /* [VM in snapshot format]: each is assumed to run on its "host" */
 
     /* The options of a drain. The fallbacks also apply to a rolling update. */
     int64_t concurrency;

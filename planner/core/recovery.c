@@ -51,7 +51,8 @@ static void search_init(struct search *x, const struct recovery_problem *p)
     x->failed = xcalloc((size_t)x->m->n_vms + 1, sizeof *x->failed);
     for (int i = 0; i < p->n_sources; i++) {
         struct model_host *host = &x->m->hosts[p->sources[i]];
-        host->state = HOST_MAINTENANCE; /* the planner takes no VMs from an offline host */
+        /* Use the maintenance state, because the planner moves no VMs off an offline host. */
+        host->state = HOST_MAINTENANCE;
         for (int k = 0; k < host->n_vms; k++)
             if (vm_takes_resources(&x->m->vms[host->vms[k]]))
                 mark_failed(x, host->vms[k]);
@@ -121,7 +122,8 @@ void recovery_explain_refusal(const struct recovery *r, int vm, struct fit_refus
         fit_refuse(ret, FIT_MEMORY, "VMs with a higher priority need the capacity");
         return;
     }
-    if (whole->n_rules == 1) /* the rule's message would refer to a migration */
+    /* Use the nearest host's refusal, because the message for a rule would refer to a migration. */
+    if (whole->n_rules == 1)
         whole = nearest;
     *ret = whole->why;
     if (whole->why.code == FIT_NO_HOST)
@@ -218,7 +220,7 @@ static int prefer_running_hosts(struct search *x, const struct recovery *running
 
 /* ---- migrations that make room ---- */
 
-/* Rejects hosts that need a disk copy, which neither a start nor an unapproved migration may do. */
+/* Rejects hosts that would need a disk copy. Restarts and the migrations for them copy no disks. */
 static void judge_without_copies(void *ctx, int vm, int host, struct planner_verdict *ret)
 {
     const struct search *x = ctx;

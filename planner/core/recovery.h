@@ -39,7 +39,8 @@ struct recovery {
 int recovery_plan_restarts(const struct recovery_problem *p, struct recovery *ret, struct err *err);
 void recovery_done(struct recovery *r);
 
-/* Returns > 0 if a leaves fewer or less important VMs down than b, 0 if equal, and else < 0. */
+/* Compares the VMs that two results leave down. Returns > 0 if result a leaves fewer or less
+ * important VMs down than result b, 0 if they are equal, and < 0 otherwise. */
 int recovery_compare_results(const struct recovery *a, const struct recovery *b);
 
 /* Explains why a VM stays down, with the refusal of the host that comes closest to accepting it. */

@@ -12,7 +12,7 @@
 #include "proto/base/util.h"
 
 #define RELIEF_STEPS 400
-/* How many hosts the search for capacity may examine, per VM and in total per source host. */
+/* The search that makes room may examine this many hosts for each VM, and for each source host. */
 #define ROOM_EACH 2000
 #define ROOM_ALL 10000
 

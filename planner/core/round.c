@@ -68,7 +68,7 @@ void round_prefer_updated_hosts(struct model *m, const struct plan_request *requ
     if (rule.n_hosts == 0 || rule.n_vms == 0)
         return;
     struct model_rule *rules = arena_array(&m->arena, (size_t)m->n_rules + 1, sizeof *rules);
-    int at = m->n_rules; /* a running update's snapshot already contains the rule */
+    int at = m->n_rules; /* append the rule, unless the snapshot already has it */
     for (int i = 0; i < m->n_rules; i++) {
         rules[i] = m->rules[i];
         if (strcmp(rules[i].name, RULE_NAME) == 0)

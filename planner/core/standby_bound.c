@@ -34,7 +34,7 @@ static int64_t capacity(const struct model *m, const struct model_host *h, enum 
 {
     int64_t memory = known_or_zero(host_memory_for_vms_mib(h));
     switch (r) {
-    case PACKED_MEMORY: /* never less than what the host's VMs already use */
+    case PACKED_MEMORY: /* the result is at least the memory that the host's VMs already have */
         return MAX(sat_mul(memory, MEMORY_PCT) / 100, allocated_mib(m, h));
     case PACKED_CPU:
         return sat_mul(known_or_zero(h->cores), CPU_PCT) / 100;

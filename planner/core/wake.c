@@ -268,7 +268,8 @@ struct waking {
     int rc;
 };
 
-/* Returns how much of its goal the plan misses. A drain also counts VMs that stay to keep N+k. */
+/* Returns how far the plan falls short of its goal. For a drain, VMs that stay on the host to
+ * preserve N+k count too. */
 static int64_t plan_shortfall(const struct planner_problem *p, const struct planner_result *r)
 {
     int64_t n = p->mode == PLANNER_RELIEVE ? missing_relief(p, r) : missing(r);
@@ -310,9 +311,10 @@ static int64_t count_stranded_vms(struct lower *l, const struct state *s)
     return stranded;
 }
 
-/* Returns a score that adds up how far the plan falls short of k, once with and once without rules.
- * If even N+1 fails, the number of VMs that could not restart breaks ties. One VM that no wake-up
- * can help therefore does not disable the reserve for the other VMs. */
+/* Returns a score for the missing N+k reserve: the number of host failures that the plan cannot
+ * survive with the placement rules, plus that number without the rules. If even N+1 fails, the
+ * score also counts the VMs that could not restart. Hosts are therefore still woken for the other
+ * VMs if no wake-up can help one VM. */
 static int64_t reserve_shortfall(void *ctx, const bool *wake, int64_t accepted _unused_)
 {
     const struct waking *w = ctx;

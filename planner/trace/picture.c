@@ -21,7 +21,7 @@ static const struct panel panels[] = {
 
 static double value_of(const struct panel *p, const struct replay_row *row)
 {
-    /* In the order of the panels. */
+    /* The values are in the same order as the array `panels`. */
     const double values[ARRAY_SIZE(panels)] = {row->active_hosts, row->asked, row->watts,
                                                row->moves};
     return values[p - panels];

@@ -50,7 +50,7 @@ struct replay_totals {
     double overheated_s;                       /* of hosts above their maximum CPU temperature */
     double standby_s;                          /* of hosts */
     long wakes;
-    int most_power_changes; /* most power state changes of any one host in one UTC day */
+    int most_power_changes; /* the most times that one host changed its power state in a UTC day */
     long vms_gone;          /* that CloudSim takes for completed */
 };
 
@@ -59,7 +59,7 @@ const struct replay_totals *replay_totals(const struct replay *r);
 /* A host as it is now. */
 struct replay_host {
     const char *name;
-    double celsius; /* of the CPU; NAN: not known */
+    double celsius; /* CPU temperature, or NAN if it is not known */
     double asked, cores, watts;
     double celsius_per_watt, inlet_celsius; /* NAN: not known */
     int vms;

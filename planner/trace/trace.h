@@ -27,7 +27,8 @@ struct trace {
     /* [n_samples * n_hosts] the state that operators had set, an enum host_state: HOST_UP if none.
      * NULL: the states of the first snapshot hold. Owned. */
     uint8_t *ordered;
-    json_t *external;               /* one item for each sample (recorded.c), or NULL; owned */
+    /* The external values, with one item for each sample (recorded.c), or NULL. Owned. */
+    json_t *external;
     double *first_celsius_per_watt; /* [n_hosts] while recorded snapshots are added; owned */
     bool empty_takes_off;           /* a host without VMs draws nothing and needs no waking */
     bool cloudsim;                  /* replays count as CloudSim does (replay_cloudsim.c) */

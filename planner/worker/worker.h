@@ -32,7 +32,7 @@ struct worker_result {
     json_t *body;     /* WORKER_PLAN: the plan's body; its steps may be empty */
     json_t *health;   /* {errors, hooks: {NAME: {calls, errors, last_error}}, lua_ms_limit, ...} */
     json_t *warnings; /* [text] */
-    json_t *notes;    /* {key: value} that the policy recorded; WORKER_REQUEST: the outcome */
+    json_t *notes;    /* the policy's notes as {key: value}; for WORKER_REQUEST, the outcome */
     json_t *log;      /* [text] that the policy printed */
     json_t *pairs;    /* [{vm, host, by, code, message, relax, score, reason}] of explain_vm */
     json_t *tests;    /* {tests: [{name, ok, message}], failures: [{test, property, message}], runs,

@@ -18,6 +18,6 @@ test("by day nothing is done", function()
 end)
 
 test("no hook fails if the VMs do not fit", function()
-    night(900):unchecked():run() -- the fixture's power ignores VM load
+    night(900):unchecked():run() -- the fixture's power draw does not depend on the VMs' load
     expect.healthy()
 end)

@@ -1,4 +1,4 @@
-local function racks(vms) -- h1 and h2 draw 400 W, the other two racks 360
+local function racks(vms) -- the rack of h1 and h2 draws 400 W, and each other rack draws 360 W
     return given("six-hosts"):params{ high = 385, low = 375 }:with{
         hosts = { h1 = { power = { watts = 220 } } }, vms = vms,
     }

@@ -1,4 +1,4 @@
-/* format.h - the variable arguments of a printf-style function. Pure. */
+/* format.h - formats the variable arguments of a printf-style function into a buffer. Pure. */
 #ifndef SKEIN_PROTO_BASE_FORMAT_H
 #define SKEIN_PROTO_BASE_FORMAT_H
 

@@ -7,7 +7,7 @@
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 
-#define RANGES_MAX 4 /* maximum ranges in one pattern; further ones are literal text */
+#define RANGES_MAX 4 /* a pattern's ranges beyond this number are treated as literal text */
 #define STEP_MAX 200000
 
 json_t *names_split(const char *text, const char *separators)

@@ -99,7 +99,8 @@ static inline void replace_copy(char **field, const char *text)
         index_ < (size_t)(n) ? (array)[index_] : NULL;                                             \
     })
 
-/* Returns the index of the first item whose `access` (.member, ->member or empty) is text, or n. */
+/* Returns the index of the first item whose string equals text, or n. `access` selects the string
+ * in an item: .member, ->member, or nothing if the item is the string. */
 #define INDEX_BY_TEXT(array, n, access, text)                                                      \
     ({                                                                                             \
         size_t next_ = 0;                                                                          \

@@ -41,7 +41,7 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
     struct storage_job job;
     if (!find_job(p, vm, &job))
         return;
-    /* For a read-only file, keep the end of the remedy (", or ..."), which avoids the copy. */
+    /* The remedy for a read-only file ends with an alternative to copying (", or ..."). Keep it. */
     const char *rest = ret->code != FIT_LOCAL_DISK ? strstr(ret->relax, ", or ") : NULL;
     _cleanup_(freep) char *other = xstrdup(rest != NULL ? rest : "");
     bool drain_suffices = storage_local_allows_copy(STORAGE_LOCAL_DRAIN, &job);

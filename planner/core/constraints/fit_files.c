@@ -170,7 +170,8 @@ enum fit_code fit_check_file_copies(const struct model_vm *vm, const struct mode
 
 void fit_files_waive_checks(struct model_vm *vm, inventory_set accepted)
 {
-    if (accepted != 0) /* the request was already checked with these accepted losses */
+    /* The request was already checked with its accepted losses, so drop the agents' refusals. */
+    if (accepted != 0)
         vm->copy_refusals.n = 0;
     for (int i = 0; i < vm->n_files; i++) {
         struct model_file *f = &vm->files[i];

@@ -19,10 +19,11 @@ bool fit_copy_would_send_file(const struct model_vm *vm, const struct model_file
 bool fit_vm_needs_file_copy(const struct model_vm *vm, const struct model_host *from,
                             const struct model_host *h);
 
-/* Refuses a copy within a site if the host lacks a pool for a file, or an agent would refuse. */
+/* Refuses a copy within a site if the host has no pool for a file, or if an agent has reported that
+ * it would refuse the copy. */
 enum fit_code fit_check_file_copies(const struct model_vm *vm, const struct model_host *from,
                                     const struct model_host *h, struct fit_refusal *ret);
-/* Returns true if the need is a read-only file that a disk copy can send to the host. */
+/* Returns true if `need` asks for a read-only file that a disk copy can send to the host. */
 bool fit_copy_satisfies_need(const struct model_vm *vm, const struct model_need *need,
                              const struct model_host *from, const struct model_host *h);
 

@@ -37,7 +37,8 @@ struct lower {
     int deepest; /* components of the longest failure domain */
 
     int64_t page_kib[INSTANCE_RESOURCES_MAX]; /* [resource] size, 0 where it is no page pool */
-    struct lower_pool pools[INSTANCE_RESOURCES_MAX]; /* [resource] from first_pool to first_limit */
+    /* [resource] Only the entries from first_pool up to first_limit are set. */
+    struct lower_pool pools[INSTANCE_RESOURCES_MAX];
     int first_pool;
     int first_limit;           /* the resource of p->limits[0] */
     int64_t *promised;         /* [host * R + r] of the capacity, to moves under way: taken off */

@@ -27,7 +27,7 @@ static inline void add_strings(struct class_key *key, const struct model_strings
     add_pointer(key, NULL);
 }
 
-/* Adds a file to the key that groups equivalent VMs. A read-only file makes the VM unique. */
+/* Adds a file to the key that groups equivalent VMs. A VM with a read-only file is not grouped. */
 static void add_file(struct class_key *key, const struct model_vm *vm,
                      const struct model_file *file)
 {

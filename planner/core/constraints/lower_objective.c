@@ -228,7 +228,8 @@ bool lower_is_return(const struct lower *l, int vm, int host)
     if (l->p->no_return_ms == 0 || v->previous_host != l->m->hosts[host].name /* interned */ ||
         v->last_move == QUANTITY_UNKNOWN || l->p->now - v->last_move >= l->p->no_return_ms)
         return false;
-    if (roll_prefers(l->m, host)) /* on a host not yet updated, the VM would have to move again */
+    /* Allow the return: on a host that still awaits its update, the VM would have to move again. */
+    if (roll_prefers(l->m, host))
         return false;
     return l->p->mode != PLANNER_ENFORCE || !has_must_rule(l->m, vm);
 }

@@ -27,7 +27,7 @@ static int find_resource(const struct lower *l, const struct model_vm *vm,
 void lower_add_pool_resources(struct lower *l)
 {
     int end = l->first_pool = l->in.n_resources;
-    if (l->m->n_links > 0) /* a link between sites may map pools to other pools */
+    if (l->m->n_links > 0) /* no pool resources: a site link may map one pool to another */
         return;
     for (int k = 0; k < l->n_disk_kinds; k++) {
         const struct model_vm *vm = &l->m->vms[l->disk_kinds[k]];

@@ -29,7 +29,8 @@ int64_t survive_most(struct lower *l, const struct state *s, int64_t asked);
 /* The same, counting only losses after which the must rules hold. Users are told this number. */
 int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t asked);
 
-/* Returns true if the N+k reserve may exclude tied VMs. The next function tests if it does. */
+/* The first function returns true if the N+k reserve may exclude tied VMs. The second function
+ * returns true if the reserve does exclude them in state s. */
 bool survive_may_exclude_tied_vms(const struct model *m);
 bool survive_excludes_tied_vms(struct lower *l, const struct state *s, int k);
 

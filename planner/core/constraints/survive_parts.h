@@ -50,8 +50,10 @@ struct survive {
     int64_t turns;
     int *chosen;         /* [k] hosts lost just now */
     int *worst, n_worst; /* [k] whose loss was last found too much: looked at first */
-    uint8_t *tied;       /* [vm] 0: not computed, 1: not tied, 2: tied; NULL: no VM is excluded */
-    uint8_t **by_class;  /* [class][host] used instead of `answers`, or NULL */
+    /* [vm] caches whether the VM is tied (survive.h): 0 if not yet computed, 1 if not, and 2 if it
+     * is. The pointer is NULL if the reserve excludes no VM. */
+    uint8_t *tied;
+    uint8_t **by_class;      /* [class][host] used instead of `answers`, or NULL */
     struct answers *answers; /* [vm]; NULL: too many */
     uint8_t *answer;         /* their memory */
 };

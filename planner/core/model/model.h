@@ -159,7 +159,7 @@ struct model_host {
     msec last_wake_proof;
     msec woken_at;          /* when Skein last woke the host, unless that was a wake test */
     int64_t wakes_24h;      /* number of wake-ups in the last 24 hours, without wake tests */
-    const char *needed_for; /* why the host must stay up: "plan", "roll", "placement", NULL */
+    const char *needed_for; /* the reason to stay up: "plan", "roll", "placement" or NULL */
 
     struct model_storage *storage;
     int n_storage;
@@ -196,7 +196,7 @@ struct model_file {
     int64_t mib;
     enum tri read_only;   /* TRI_YES: the file is copied only if the destination lacks it */
     enum tri deleted;     /* TRI_YES: the source deletes its file after the copy */
-    enum tri needs_holes; /* TRI_YES: refused if the destination's QEMU loses sparseness */
+    enum tri needs_holes; /* TRI_YES: the copy is refused if it would not stay sparse */
 };
 
 /* The sites to which a VM may go. The caller of the planner widens it; a snapshot cannot. */

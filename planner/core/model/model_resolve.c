@@ -448,7 +448,7 @@ static int compare_ignoring_case(const void *a, const void *b)
     return order != 0 ? order : strcmp(x, y);
 }
 
-/* Rules treat "dc1/rack1" and "dc1/Rack1" as two racks, which is rarely intended. */
+/* Warns of domains that differ only in case: rules treat "rack1" and "Rack1" as two racks. */
 static void warn_of_similar_domains(struct parser *p)
 {
     _cleanup_(freep) const char **domains = xcalloc((size_t)p->m->n_hosts + 1, sizeof *domains);

@@ -18,9 +18,9 @@
 
 /* The values of storage.local, which say which plans may copy a VM's local disks. */
 enum storage_local {
-    STORAGE_LOCAL_UNSET,  /* only plans whose policy or request explicitly asks for copies */
+    STORAGE_LOCAL_UNSET,  /* a plan copies disks only if its policy or request asks for that */
     STORAGE_LOCAL_STAY,   /* no plan may copy disks */
-    STORAGE_LOCAL_DRAIN,  /* drains, restores and the relief of a critically hot host */
+    STORAGE_LOCAL_DRAIN,  /* only drains, restores and urgent thermal relief may copy disks */
     STORAGE_LOCAL_ALWAYS, /* every plan may copy disks */
 };
 
@@ -33,7 +33,8 @@ bool storage_is_setting(const char *key);
 /* Validates the value of one of the two settings. The error message lists the valid values. */
 int storage_check_setting(const char *key, const char *text, struct err *err);
 
-/* The facts about a plan that storage.local checks. A user's request to copy is not checked. */
+/* The facts about a plan to which storage.local is applied. The setting does not apply if a user
+ * explicitly requests a copy. */
 struct storage_job {
     const char *class; /* of the plan */
     bool is_urgent;    /* the policy regards the VM's host as critical */

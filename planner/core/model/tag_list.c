@@ -12,7 +12,8 @@ static char *key_of(const char *item)
     return text_trim(xasprintf("%.*s", (int)strcspn(item, ",="), item));
 }
 
-/* Returns the length of the list's first item. A comma ends it only before KEY= or at the end. */
+/* Returns the length of the list's first item. A value can contain commas, so a comma ends the
+ * value only if KEY= or the end of the list follows. */
 static size_t item_length(const char *list)
 {
     _cleanup_(freep) char *key = key_of(list);

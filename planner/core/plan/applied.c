@@ -52,7 +52,8 @@ static void add_pages(struct model_host *h, const struct model_vm *vm, int64_t p
 
 static void take_space(const struct model_storage *pool, int64_t mib)
 {
-    struct model_storage *s = (struct model_storage *)pool; /* safe: this model is a copy */
+    /* The cast is safe, because the pool belongs to a private copy of the model. */
+    struct model_storage *s = (struct model_storage *)pool;
     if (s != NULL && s->free_mib != QUANTITY_UNKNOWN && mib != QUANTITY_UNKNOWN)
         s->free_mib = MAX(s->free_mib - mib, 0);
 }

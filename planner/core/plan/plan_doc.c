@@ -274,7 +274,8 @@ static json_t *predicted_json(const struct model *m, const struct planner_result
         json_t *n_plus = json_object();
         bool skips_tied;
         int64_t kept = rule_changes_n_plus(m, r, &skips_tied);
-        if (skips_tied) { /* "kept" counts tied VMs too, so it must be 0 */
+        /* "kept" is the reserve for all VMs, including tied ones, so it becomes 0. */
+        if (skips_tied) {
             put(n_plus, "kept_without_tied", json_integer(kept));
             kept = 0;
         }

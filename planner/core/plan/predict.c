@@ -21,7 +21,8 @@
  * Measured with one to eight migrations on links of 50 and 200 Mbit/s. */
 #define QUEUED_KIB 1024
 #define MAX_ROUNDS 30
-#define HARDLY_CONVERGES_COPIES 3 /* data sent as a multiple of memory; 1 for an idle VM */
+/* A VM converges slowly if the data sent exceeds this multiple of its memory (1 if idle). */
+#define HARDLY_CONVERGES_COPIES 3
 /* From here one connection does not fill the link (QEMU copies about 1 GiB/s in one thread). */
 #define PARALLEL_FROM_MIB_S 1200
 
@@ -32,9 +33,9 @@
 #define ZSTD_CORE_MIB_S 200
 #define ZSTD_HIGHER_LEVEL_CORE_MIB_S 60
 #define ZSTD_DECOMPRESSION_SPEEDUP 3
-/* The minimum CPU assumed for compression, which QEMU's threads get even on a fully busy host. */
+/* The prediction assumes that compression gets at least this much CPU, even on a busy host. */
 #define SPARE_MILLICORES_LEAST 500
-#define MIGRATION_MILLICORES_LEAST 250 /* minimum CPU for each of many migrations */
+#define MIGRATION_MILLICORES_LEAST 250 /* assumed CPU per migration, however many run */
 
 static bool states_link(const struct model_host *h)
 {
@@ -56,7 +57,8 @@ static int64_t link_kib_s(const struct model_host *h)
     return sat_mul(stated_mbps(h), 1000000 / 8 * LINK_EFFICIENCY_PCT / 100) / 1024;
 }
 
-/* Returns the host's measured migration rate, capped by the link speed, which is the fallback. */
+/* Returns the host's measured migration rate, capped by the link speed. Without a measurement,
+ * returns the link speed. */
 static int64_t measured_kib_s(const struct model_host *h, int64_t measured_mbps)
 {
     if (measured_mbps == QUANTITY_UNKNOWN || measured_mbps == 0)
@@ -223,7 +225,8 @@ static void add_storage(const struct model_vm *vm, int64_t kib_s,
                         const struct migration_choice *how, struct planner_estimate *ret)
 {
     int64_t mib = vm->local_disk_mib == QUANTITY_UNKNOWN ? 0 : vm->local_disk_mib;
-    for (int i = 0; i < vm->n_files && vm->local_disk_mib <= 0; i++) /* if there is no local disk */
+    /* If the VM has no local disk, add up the sizes of the files that are copied. */
+    for (int i = 0; i < vm->n_files && vm->local_disk_mib <= 0; i++)
         mib = sat_add(mib, vm->files[i].mib);
     ret->mib = sat_add(ret->mib, mib);
     int64_t ms = ms_for(sat_mul(mib, 1024), kib_s);

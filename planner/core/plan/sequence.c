@@ -77,7 +77,7 @@ static void fill_step(struct worker *w)
         int b = w->pending[i], to = w->target[block_members(w->l, b)[0]];
         if (step_can_go(&w->step, b, to))
             add_block(w, b, to, false);
-        else /* do not let the step grow, which would delay a more urgent group of moves */
+        else /* keep the step small, so that it does not delay the more urgent moves that wait */
             most = MAX(w->limits->total, concurrency);
     }
 }

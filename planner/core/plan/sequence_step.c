@@ -77,8 +77,8 @@ static bool within_limits(const struct step *t, int from, int to)
            t->outflow[from] < k->outflow_per_host;
 }
 
-/* Returns true if the move may join a step whose migrations queue for slots. VMs that allow
- * different numbers of slots share only a small step, because the lowest number applies to all. */
+/* Returns true if the move may join a step whose migrations queue for slots. A step gets the fewest
+ * slots that any of its VMs allows, so only a small step may mix VMs that differ in this. */
 static bool may_roll(const struct step *t, struct step_move m)
 {
     int64_t slots = tuning_count_slots(t->l->p, m.vm, m.from, m.to);

@@ -9,14 +9,15 @@
 #define SHORT_MIGRATION_MS 60000
 /* The minimum number of slots: one migration copies data while the next one is prepared. */
 #define FEWEST_SLOTS 2
-/* A higher concurrency is preferred if its duration is at most this percentage of the shortest. */
+/* More slots are preferred if the step then takes at most this percentage of the shortest time. */
 #define MORE_SLOTS_PERCENT 110
 /* A link that is neither configured nor measured may be this many times slower than assumed. */
 #define GUESSED_LINK_MARGIN 5
 /* A setting that costs CPU time must cut the predicted duration to at most this percentage. */
 #define WORTHWHILE_PERCENT 97
 #define CLEARLY_FASTER_PERCENT 60 /* like WORTHWHILE_PERCENT, for a hot or overloaded source */
-/* The idle CPU required for a higher zstd level. It is high because CPU usage counts only VMs. */
+/* A higher zstd level requires this much idle CPU. The value is high because the measured CPU usage
+ * includes only the VMs. */
 #define HIGHER_LEVEL_IDLE_MILLICORES 4000
 /* xbzrle helps only if pages are resent, and if its single thread can keep up with the link. */
 #define XBZRLE_FROM_PERCENT 150 /* predicted transfer, as a percentage of the VM's memory */
@@ -89,7 +90,7 @@ static bool is_only_source(const struct planner_problem *p, int host)
     return p->n_sources <= 1;
 }
 
-/* Slots are shared by the whole cluster, so only a drain of one host may use FEWEST_SLOTS. */
+/* The slot limit applies to the whole cluster, so FEWEST_SLOTS is used only if one host drains. */
 int64_t tuning_count_slots(const struct planner_problem *p, int vm, int from, int to)
 {
     int64_t total = p->model->limits.total;
@@ -103,7 +104,8 @@ int64_t tuning_count_slots(const struct planner_problem *p, int vm, int from, in
     return 0;
 }
 
-/* Returns true if all migrations converge and, for more slots than limits.total, are also short. */
+/* Returns true if all migrations converge with this number of slots. If the number exceeds
+ * limits.total, the migrations must also be short on average. */
 static bool allows_slots(const struct planner_problem *p, const struct planner_action *step, int n,
                          int64_t slots)
 {

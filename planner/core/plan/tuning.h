@@ -9,7 +9,7 @@
 
 /* The most migrations that one step may queue. The leader checks each of them at every tick. */
 #define TUNING_STEP_MAX 100
-#define TUNING_MIXED_STEP_MAX 8 /* size limit of a step that mixes busy and quiet VMs */
+#define TUNING_MIXED_STEP_MAX 8 /* size limit of a step whose VMs allow different slot counts */
 
 /* Returns the concurrency to which the model's limits may be raised. The result is 0 unless the
  * problem is a drain without a deadline in a cluster without configured limits. */

@@ -240,7 +240,7 @@ static int ask_accept(struct evaluation *e, struct err *err)
     return evaluation_propose_nothing(e, text, err);
 }
 
-/* If the plan has no migrations, starts its reason with the VMs that a cooldown excluded. */
+/* If the plan has no migrations, prefixes its reason with the VMs that a cooldown excluded. */
 static void name_cooldowns(struct evaluation *e)
 {
     const struct model *m = e->model;

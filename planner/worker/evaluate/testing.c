@@ -23,7 +23,7 @@ struct testing {
     struct sandbox *sandbox;              /* the tests' own */
     json_t *fixtures, *snapshot, *answer; /* of the last run */
     char *params;                         /* of the last run, JSON or NULL */
-    struct worker_request run;            /* req with the options of the last run */
+    struct worker_request run;            /* a copy of `req` with the options of the last run */
     json_t *tests, *failures;             /* what came of them */
     char name[SANDBOX_TEXT_MAX + 1];      /* of the test that runs */
     int64_t runs, checks;

@@ -59,7 +59,7 @@ void drain_done(struct drain *d)
 
 /* ---- the outcome ---- */
 
-/* Returns the VM's refusal or NULL, preferring one that covers all hosts to one for one host. */
+/* Returns the VM's refusal, or NULL. A refusal for all hosts is preferred to a single host's. */
 static const struct planner_refusal *refusal_of(const struct planner_result *r, int vm)
 {
     const struct planner_refusal *found = NULL;

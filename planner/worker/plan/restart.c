@@ -7,7 +7,7 @@
 #include "proto/base/shell.h"
 
 #define HOSTS_PREVIEWED_MAX 64 /* a preview checks this many hosts, the fullest first */
-/* A preview for a warning stops after this many hosts whose VMs need the slow search to fit. */
+/* If the check only serves a warning, it stops once this many hosts have needed the slow search. */
 #define HARD_HOSTS_FOR_WARNING 8
 
 struct check {

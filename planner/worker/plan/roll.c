@@ -37,7 +37,8 @@ static void block_host(json_t *blocked, const char *host, const char *code, cons
                                     "vm", "code", code, "message", message));
 }
 
-/* Returns true if a quorum remains without these hosts. With one or two voters, one may be down. */
+/* Returns true if a quorum remains without these hosts. A cluster with only one or two voters is
+ * allowed to take one voter down. */
 static bool voters_remain(const struct model *m, const json_t *hosts)
 {
     int all = 0, gone = 0, there = 0;

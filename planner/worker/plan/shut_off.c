@@ -33,7 +33,8 @@ static bool rules_allow(const struct model *m, int vm, int host, struct fit_refu
     return true;
 }
 
-/* Applies the policy's filter. An error, as for a VM without measurements, is not a refusal. */
+/* Applies the policy's filter. An error in the filter, for example because the VM has no
+ * measurements, does not count as a refusal. */
 static bool policy_allows(struct evaluation *e, int vm, int host, struct fit_refusal *why)
 {
     struct planner_verdict verdict = {0};

@@ -151,7 +151,8 @@ static json_t *mappings_json(const struct model *m, const struct model_link *lin
     return list;
 }
 
-/* Adds hosts in the new site for shut-off VMs to the forecast, and removes them from "blocked". */
+/* Chooses hosts in the new site for the shut-off VMs, and adds them to the forecast. A VM that gets
+ * a host is removed from "blocked". */
 static void add_shut_off(struct model *m, const json_t *order, json_t *forecast)
 {
     json_t *list = planning_list_shut_off_vms(m, json_object_get(order, "hosts"));
