@@ -17,7 +17,8 @@
 #define BACKUP_EVERY_MS 3600000 /* interval between backups if no command triggers one */
 #define KEEP_NEWEST 12
 #define KEEP_DAYS 14 /* keep the last backup of each day for this many days */
-#define TIME_OF_DAY_LEN sizeof "HHMMSSZ.json" /* sizeof's extra byte counts the leading "T" */
+/* The length of "THHMMSSZ.json" in a file name. The NUL that sizeof counts stands for the "T". */
+#define TIME_OF_DAY_LEN sizeof "HHMMSSZ.json"
 
 /* ---- the membership marker ---- */
 

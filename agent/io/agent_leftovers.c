@@ -32,7 +32,7 @@ static int start(struct agent *a, const Skein__ApiCall *call, struct err *err)
     if (!node_knows_host(a->node, r.runs_on))
         return err_set(err, ERR_NOT_FOUND, "%s does not know the host %s", conf->host, r.runs_on);
     if (!hostd_is_connected() &&
-        !file_record_get(r.path, &file)) /* skein-hostd does its own check */
+        !file_record_get(r.path, &file)) /* skein-hostd, if used, checks the record itself */
         return err_set(err, ERR_NOT_FOUND, "%s has no leftover file %s; try: skein leftovers",
                        conf->host, r.path);
     if (a->release.token != 0)

@@ -194,8 +194,9 @@ static bool is_comment(const char *text)
     return text[0] == '#' || text[0] == ';';
 }
 
-/* Returns true if a trailing comment starts at value[at]. To allow values such as "Outlet #3", the
- * marker usually needs a space on both sides. After a secret, two spaces must precede it. */
+/* Returns true if a trailing comment starts at value[at]. The comment character usually needs a
+ * space on both sides, so that "Outlet #3" is a value. After a secret, two spaces must precede
+ * it. */
 static bool starts_comment(const char *key, const char *value, size_t at)
 {
     static const char *const single_words[] = {"agent", "ip", "ipaddr", "ipport", NULL};

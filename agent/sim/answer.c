@@ -149,7 +149,7 @@ static int start(struct world *w, size_t host, const Skein__SimStart *request, b
     return rc;
 }
 
-/* These requests contain only a VM's UUID, so one pointer in the request's union serves all. */
+/* These requests contain only a VM's UUID, so the same union member is used to read all of them. */
 static const Skein__SimRequest__KindCase uuid_requests[] = {
     SKEIN__SIM_REQUEST__KIND_LOOK,     SKEIN__SIM_REQUEST__KIND_PROGRESS,
     SKEIN__SIM_REQUEST__KIND_ABORT,    SKEIN__SIM_REQUEST__KIND_POSTCOPY,

@@ -13,7 +13,7 @@
 #define BLOWN_BACK_NEIGHBOUR 0.003 /* ... and from each neighbour */
 #define INLET_LAG 3.0              /* air and racks follow slower than the processor */
 
-/* The power of a running host, in watts. */
+/* Returns the power draw of a running host at this CPU load, in watts. */
 static double host_power_at(const struct host *h, double used_cores)
 {
     double load = used_cores / h->cores * (CURVE_POINTS - 1);

@@ -151,7 +151,7 @@ static json_t *freeze(const struct view *view)
         .now = {.mono = clock_mono(), .wall = clock_wall()}, .conf = &conf, .out = &out};
     struct state *state = state_new(&conf);
     json_t *snapshot = snapshot_make(view, state, &s, 1);
-    /* A survey has no agents to report this limit, so use the agents' default. */
+    /* A survey has no agents that report their drain concurrency, so use the agents' default. */
     json_object_set_new(json_object_get(snapshot, "limits"), "drain_concurrency",
                         json_integer(MIGRATION_CONCURRENT_MAX));
     state_free(state);

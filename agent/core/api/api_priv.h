@@ -101,7 +101,8 @@ api_show api_show_status, api_show_hosts, api_show_vms, api_show_snapshot, api_s
     api_show_freezes, api_show_holds, api_show_exceptions, api_show_policies, api_show_policy,
     api_show_rules, api_show_tokens, api_show_roll;
 api_show api_show_leftovers, api_show_timeline, api_show_tags;
-json_t *api_list_all_holds(const struct api_context *c); /* includes cooldowns; a new reference */
+/* Returns a new list of all holds and cooldowns. */
+json_t *api_list_all_holds(const struct api_context *c);
 api_show api_show_fence;
 void api_check_fencing(const struct api_context *c, json_t *health);
 

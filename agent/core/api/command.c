@@ -157,7 +157,8 @@ static int check_start(const struct api_context *c, const char *name, struct err
     return 0;
 }
 
-/* Refuses to move a VM during a backup. Precedes the disk checks, whose advice may harm backups. */
+/* Refuses to move a VM during a backup. Call this before the disk checks, because following their
+ * advice could damage the backup. */
 static int check_no_backup(const Skein__VmDetail *vm, struct err *err)
 {
     struct blocker b;
@@ -291,7 +292,7 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
             return err_set(err, ERR_UNAVAILABLE,
                            "not all voters support a rule with \"%s\" yet: upgrade their agents",
                            later[i].field);
-    /* The existing rule may name hosts or VMs that were removed; that must not block a change. */
+    /* Accept a removed host or VM if the existing rule names it, so the rule can still change. */
     const Skein__Rule *old = rulebook_find(state_rulebook(c->state), rule->name);
     _cleanup_json_ json_t *before =
         old != NULL ? json_loadb((const char *)old->rule.data, old->rule.len, 0, NULL) : NULL;

@@ -8,7 +8,7 @@
 #include "proto/json_read.h"
 #include "proto/local_hold.h"
 
-/* Appends a row to the list and returns the row. Takes ownership of reason. until: 0 if unknown. */
+/* Appends and returns a row, which takes ownership of reason. `until` is 0 if it is unknown. */
 static json_t *add_row(json_t *list, const json_t *vm, const char *source, msec until,
                        json_t *reason)
 {
@@ -50,7 +50,7 @@ static void add_holds(const struct api_context *c, const json_t *vm, json_t *lis
         add_row(list, vm, "migration", until, json_string("a user has migrated the VM"));
 }
 
-/* Adds a row if the VM's cooldown has not ended. `policy` is the one with the longest cooldown. */
+/* Adds a row if the VM's cooldown has not ended. Pass the policy with the longest cooldown. */
 static void add_cooldown(const struct api_context *c, const json_t *vm, const json_t *policy,
                          json_t *list)
 {

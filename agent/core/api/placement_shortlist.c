@@ -8,7 +8,8 @@
 #define GROWTH 5    /* of the list, each time the policies object to all of its hosts */
 #define SHARE_MAX 4 /* a list has at most one in this many of the cluster's hosts */
 #define WARM_NEIGHBOUR_CELSIUS 70
-/* A host is short of memory at these percentages, which are below the balance policy's defaults. */
+/* A host counts as short of memory from this memory use or memory pressure, in percent. Both values
+ * are below the balance policy's default limits. */
 #define SHORT_MEMORY_USE 75
 #define SHORT_MEMORY_PRESSURE 5
 

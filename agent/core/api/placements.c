@@ -236,7 +236,8 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
         seconds = 0;
         json_object_set_new(answer, "plan", json_string(plan));
     }
-    for (size_t i = 0; i < n && seconds > 0; i++) /* the reservation now keeps the host up */
+    /* The reservation now keeps each host up, so cancel any earlier request to keep it up. */
+    for (size_t i = 0; i < n && seconds > 0; i++)
         reservations_keep_host_up(r, json_string_value(json_array_get(hosts, i)), 0);
     json_t *wake = json_object_get(answer, "wake");
     if (json_is_object(wake) && w->may_reserve && job->reserve_s > 0)

@@ -312,7 +312,8 @@ bool action_may_begin(struct exec *e, struct action *a, struct step *s)
 {
     struct err err;
     const Skein__Freeze *freeze = admin_freeze(state_admin(e->state), s->now.wall);
-    if (a->type == PLAN_START || a->type == PLAN_WAKE) /* the voters check the other freezes */
+    /* Starts and wake-ups check only for a freeze that stops HA. The voters check other freezes. */
+    if (a->type == PLAN_START || a->type == PLAN_WAKE)
         freeze = admin_find_ha_freeze(state_admin(e->state), s->now.wall);
     if (freeze == NULL)
         /* else the next tick forgets it, or looks again when the voters have answered */

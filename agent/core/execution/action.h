@@ -12,15 +12,16 @@
 #include "proto/codec.h"
 
 /* All in ms. */
-#define EXEC_RETRY 1000            /* between tries of what may come right by itself */
-#define EXEC_PROGRESS_EVERY 500    /* what people watch */
-#define EXEC_ABORT_GRACE 30000     /* an aborted job has to end: libvirt's keepalive and undo */
-#define EXEC_JOB_PATIENCE 30000    /* for a hypervisor's short answer; later ones count as none */
-#define EXEC_TIDY_PATIENCE 60000   /* to get a definition removed that is only in the way */
-#define EXEC_STOOD_STILL 1000      /* without a tick */
-#define EXEC_WATCH_EVERY 10000     /* between looks at what an operator must see to */
-#define EXEC_HANDOVER_AGAIN 3000   /* interval between attempts to resume or remove a paused copy */
-#define EXEC_HANDOVER_RECENT 60000 /* too short for a VM to fail and then migrate again */
+#define EXEC_RETRY 1000          /* between tries of what may come right by itself */
+#define EXEC_PROGRESS_EVERY 500  /* what people watch */
+#define EXEC_ABORT_GRACE 30000   /* an aborted job has to end: libvirt's keepalive and undo */
+#define EXEC_JOB_PATIENCE 30000  /* for a hypervisor's short answer; later ones count as none */
+#define EXEC_TIDY_PATIENCE 60000 /* to get a definition removed that is only in the way */
+#define EXEC_STOOD_STILL 1000    /* without a tick */
+#define EXEC_WATCH_EVERY 10000   /* between looks at what an operator must see to */
+#define EXEC_HANDOVER_AGAIN 3000 /* interval between attempts to resume or remove a paused copy */
+/* For this long after a migration began, the VM cannot have failed and then migrated again. */
+#define EXEC_HANDOVER_RECENT 60000
 #define EXEC_KEEP (24 * 3600000LL) /* a reported end is remembered: permits live minutes */
 
 /* So long both sides must show the same before "it stayed". */

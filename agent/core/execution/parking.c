@@ -23,7 +23,8 @@ static void verify(struct parking *p, struct step *s, const Skein__ClusterPower 
     struct cluster_command c = {0};
     struct err err;
     bool starts = power->stage == POWER_STAGE(STARTING);
-    /* Only a shutdown command can expire. A start command must work even if the clock is wrong. */
+    /* Verify a start command as of its own timestamp, so that it works even if the clock is wrong.
+     * Only a shutdown command can expire. */
     msec wall = starts ? (msec)power->vote->at_ms : MAX(s->now.wall, (msec)power->vote->at_ms);
     const ProtobufCBinaryData *envelope = &power->vote->envelope;
     int rc = command_open(s->conf->trust, s->conf->cluster_uuid, envelope->data, envelope->len,
@@ -40,7 +41,8 @@ static void verify(struct parking *p, struct step *s, const Skein__ClusterPower 
     p->next_attempt = json_object();
 }
 
-/* Returns true if the command applies to this agent. An agent ignores a shutdown older than it. */
+/* Returns true if the command applies to this agent. A shutdown does not apply to an agent that
+ * started after the command was given. */
 static bool takes_part(const struct step *s, const Skein__ClusterPower *power)
 {
     for (size_t i = 0; i < power->n_agents; i++)

@@ -15,7 +15,8 @@
 #define CHECK_PATIENCE 15000
 /* How long the destination waits for the source to resume a paused copy, and between retries. */
 #define HANDOVER_PATIENCE 2000
-/* A handover is safe for this long, which is too short for the VM to migrate to a third host. */
+/* The destination may resume a paused copy for this long. In so short a time, the VM cannot have
+ * migrated on to a third host. */
 #define HANDOVER_WINDOW 20000
 
 struct reserve *reserve_new(const struct view *view, const struct state *state)

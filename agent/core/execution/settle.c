@@ -532,10 +532,11 @@ static msec patience_for(const struct action *a, enum settled what)
 {
     if (a->carry.done) /* the hosts contradict the manager */
         return EXEC_AGREE_ODD;
-    /* Wait longer if an earlier agent process may have begun an unobservable offline migration. */
+    /* Wait longer for an offline migration that the agent may have begun before it restarted,
+     * because the progress of such a migration cannot be observed. */
     if (what == SETTLED_STAYED)
         return a->move.how.mode == MIGRATE_OFFLINE && a->migrate == 0 ? EXEC_AGREE_ODD : EXEC_AGREE;
-    if (what == SETTLED_BROKEN) /* the guest may be paused meanwhile */
+    if (what == SETTLED_BROKEN) /* do not wait long, because the guest may be paused */
         return EXEC_AGREE;
     if (what == SETTLED_ELSEWHERE || (what == SETTLED_GONE && !action_has_started(a)))
         return EXEC_AGREE;

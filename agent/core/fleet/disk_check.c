@@ -264,7 +264,8 @@ static int check_supported(const struct disk_move *move, const Skein__DiskImage 
         feature = "a network backing store in an incremental copy";
     if (feature == NULL && disk->path == NULL)
         feature = "a source that is not a file or a block device";
-    /* The destination's libvirt looks for the target before it resolves the volume's path. */
+    /* An incremental copy of a volume fails, because the destination's libvirt looks for the target
+     * file before it has resolved the volume's path. */
     if (feature == NULL && disk->pool != NULL && move->how->storage == MIGRATE_STORAGE_INCREMENTAL)
         return refuse(err, FIT_DISK_UNSUPPORTED, move, disk,
                       "libvirt cannot copy a disk with type='volume' incrementally; use "
@@ -568,7 +569,8 @@ bool disk_is_in_directory(const char *path, const char *directory)
     return strncmp(path, directory, n) == 0 && path[n] == '/' && strchr(path + n + 1, '/') == NULL;
 }
 
-/* Describes `path` as the destination reports it. The result borrows *ret_user; free that last. */
+/* Describes `path` as the destination reports it. The result points to the string *ret_user, which
+ * the caller frees after it has used the result. */
 static struct disk_target reported_target(const struct disk_move *move, const char *path,
                                           const Skein__HostCapability *to,
                                           Skein__VmDetail *const *vms, size_t n_vms,

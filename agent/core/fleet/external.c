@@ -140,7 +140,9 @@ json_t *external_match_series(enum external_scope scope, json_t *series, const s
             scope == EXTERNAL_HOST ? label_find_host(index, label) : label_find_vm(index, label);
         if (subject == NULL && strcmp(label, PLACEHOLDER) != 0)
             unknown = label;
-        if (subject == NULL || has_value(series, subject)) /* an exact label takes precedence */
+        /* Skip an unmatched series, and a host or VM that already has a series with its exact
+         * label. */
+        if (subject == NULL || has_value(series, subject))
             continue;
         if (has_value(values, subject)) {
             value = json_null();

@@ -7,7 +7,8 @@
 #include "proto/base/tidy.h"
 #include "proto/base/util.h"
 
-/* The first character of an index key, which is the match type. An ambiguous key maps to null. */
+/* How a name is matched. The value is the first character of the name's key in the index. A key
+ * that matches several hosts or VMs maps to JSON null. */
 enum alias {
     EXACT = '=',
     ANY_CASE = '~',

@@ -124,7 +124,7 @@ static void take_vm(struct reporter *r, const Skein__VmDetail *observed, uint64_
 {
     struct local_vm *vm = find_or_add(r, observed->uuid);
     Skein__VmDetail stable = without_measurements(observed);
-    /* The hash includes VIEW_SPEAKS_SEALS, so that an upgraded host resends unsealed XML. */
+    /* Hash VIEW_SPEAKS_SEALS too, so that a host resends its XML, with a seal, after an upgrade. */
     const uint64_t xml[] = {signer, observed->definition_digest, VIEW_SPEAKS_SEALS};
     uint64_t fingerprint = (digest_of(xml, sizeof xml) & FINGERPRINT_XML) |
                            (reporter_digest(&stable.base) & ~FINGERPRINT_XML) | 1;
@@ -262,7 +262,8 @@ void reporter_hv(struct reporter *r, struct step *s, const struct hv_result *res
 static const char *find_obstacle(const struct reporter *r, const struct local_vm *vm)
 {
     const char *obstacle = ha_obstacle_of(vm->detail);
-    /* A cluster shutdown skips managed VMs, so never report one as merely not selected. */
+    /* Report another manager's VM as managed even if HA does not select it, because a cluster
+     * shutdown must recognise and skip such VMs. */
     if (vm->detail->manager == NULL && r->consent != NULL &&
         !ha_consent_selects(r->consent, vm->detail))
         return HA_OBSTACLE_NOT_SELECTED;

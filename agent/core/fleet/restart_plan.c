@@ -235,7 +235,7 @@ enum reach_of_attempt {
 
 struct attempt {
     struct model *m;
-    struct recovery r; /* r.to also includes the VMs that restart on their own hosts */
+    struct recovery r; /* the placement, including the VMs that restart on their own hosts */
 };
 
 static void attempt_done(struct attempt *a)
@@ -309,7 +309,8 @@ static bool starts_at_once(const struct attempt *a, int v)
 
 /* ---- the best attempt ---- */
 
-/* Finds the best placement. Restarts a VM elsewhere rather than migrate others to make room. */
+/* Finds the best placement. Restarting a VM on another host is preferred to migrating other VMs off
+ * the VM's own host. */
 static int find_best(struct search *x, struct attempt *ret, struct err *err)
 {
     _cleanup_(attempt_done) struct attempt other = {0};
@@ -328,8 +329,9 @@ static int find_best(struct search *x, struct attempt *ret, struct err *err)
     return 0;
 }
 
-/* If `enters` is true, assumes that the VMs expected to fail are down and that starting VMs can
- * migrate. If false, reverts the model. Returns true if the placement may change as a result. */
+/* If `enters` is true, changes the model to a likely future: the `expected` VMs need a restart, and
+ * the VMs now being started can migrate. If `enters` is false, undoes that change. Returns true if
+ * the change can affect the placement. */
 static bool look_ahead(struct search *x, const struct attempt *best, bool enters)
 {
     bool differs = false;

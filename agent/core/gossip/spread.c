@@ -310,7 +310,7 @@ static void compare(struct gossip *g, struct gossip_link *l, const struct gossip
 {
     size_t place = members_find(g, listed->id);
     const struct member *m = place != NO_PLACE ? &g->members[place] : NULL;
-    /* Also request a member that is unreachable from here, as the peer may have a newer state. */
+    /* Also request the record of a member that this host cannot reach, as it may have changed. */
     if (m == NULL || member_version(m) < listed->version || !member_is_told(m))
         ARRAY_APPEND(back->want, back->n_want, back->cap_want, listed->id);
     else if (member_version(m) > listed->version)

@@ -56,7 +56,7 @@ static bool are_within(uint64_t a, uint64_t b, msec period)
 
 /* ---- failures of hosts ---- */
 
-/* Only log entries that use the failure rules record a boot ID or a failure, so look for either. */
+/* Returns true if any host has a boot ID or a failure, which only the failure rules record. */
 bool ha_has_failure_history(const struct ha *ha)
 {
     for (size_t i = 0; i < ha->n_hosts; i++)

@@ -14,7 +14,9 @@
 #define HA_ON_PANIC_DEFAULT "alert"
 
 struct ha_rules {
-    size_t crash_restarts; /* hourly limit on one host, then one try elsewhere; 0: no restarts */
+    /* The number of restarts per hour on the VM's own host, after which one other host is tried. 0
+     * disables restarts after a crash. */
+    size_t crash_restarts;
     bool restarts_panicked;
     bool after_outage; /* the quorum has only just returned */
 };

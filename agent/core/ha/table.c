@@ -280,7 +280,7 @@ void ha_list_protected(const struct ha *ha, struct buf *list)
     for (size_t i = 0; i < ha->vms.n; i++) {
         if (!ha->vms.items[i]->protect)
             continue;
-        buf_adds(list, ha->vms.items[i]->uuid); /* a hot path, so avoid printf */
+        buf_adds(list, ha->vms.items[i]->uuid); /* buf_addf() is too slow for this loop */
         buf_adds(list, "\n");
     }
 }

@@ -21,7 +21,8 @@ static void expect_report(struct ha *ha, const char *host, uint64_t sequence)
 static void adopt_vm(struct ha *ha, const Skein__VmRecord *old)
 {
     Skein__VmRecord record = *old;
-    /* Clear the former hosts. If the VM has moved back to one, that host would destroy the VM. */
+    /* Clear the list of former hosts. A listed host destroys its copy of the VM as obsolete, but
+     * the VM may have moved back to that host since the backup. */
     record.n_former_hosts = 0;
     record.n_interruptions = 0;
     HA_SET(&record, parking, HA_PARKING(NONE));
@@ -92,7 +93,7 @@ void ha_mark_vms_for_shutdown(struct ha *ha, struct ha_time now)
     FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, ha) {
         if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* the VM's manager shuts it down */
             continue;
-        /* Keep the mark of a VM that may still be shutting down, so that a later start waits. */
+        /* Keep the state STOP while the VM may be shutting down, so that a later start waits. */
         if (vm->parking == HA_PARKING(STOP))
             continue;
         if (vm->state == HA_RECORD(RUNNING) || vm->parking == HA_PARKING(START))

@@ -21,7 +21,8 @@ bool ha_awaits_host_report(const Skein__HostRecord *host);
 /* Refuses to start a protected VM that must wait for a host's report or for the cluster start. */
 int ha_check_cold_start(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
 
-/* Marks the running VMs to be shut down and later restarted. Stopped VMs keep an earlier mark. */
+/* Marks the running VMs to be shut down and later started again. A stopped VM that an earlier
+ * shutdown has marked stays marked. */
 void ha_mark_vms_for_shutdown(struct ha *ha, struct ha_time now);
 /* Changes the shutdown mark of a marked VM. For a protected VM, HA_PARKING(START) instead clears
  * the mark and schedules an HA restart. */

@@ -69,7 +69,7 @@ static bool moved_lately(const struct leader *d, const struct step *s, const str
             if (item->permit == NULL || item->report == NULL ||
                 !leader_lately(s, (msec)item->report->ended_at_ms, cooldown_time(d, body->policy)))
                 continue;
-            /* A wake-up has no cooldown after a success; the minimum uptime limits cycling. */
+            /* A successful wake-up has no cooldown, as the minimum uptime limits power cycles. */
             for (size_t j = 0; j < body->n_moves; j++)
                 if (plan_move_same_subject(&body->moves[j], item->move) &&
                     !(body->moves[j].type == PLAN_WAKE &&

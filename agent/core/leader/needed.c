@@ -76,7 +76,8 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         for (size_t k = 0; is_open(p) && k < p->body->n_moves; k++) {
             const struct plan_move *m = p->items[k].move;
-            /* Do not mark a host for a policy's own wake-up, or the policy would drop it. */
+            /* If a policy's plan wakes a host, keep the host's "needed_for" value. Otherwise the
+             * policy would no longer see a reason for the wake-up, and would drop its plan. */
             bool keeps_mark = m->type == PLAN_WAKE && p->body->policy[0] != '\0';
             if (is_due(&p->items[k]) && !keeps_mark)
                 mark(powers, m->to, "plan");
@@ -105,7 +106,8 @@ static void mark_wakes(const struct step *s, const struct state *state, json_t *
             if (plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED)
                 continue;
             json_object_del(failed, item->move->to);
-            if (p->body->moves[0].type == PLAN_STANDBY) { /* a wake test does not count */
+            /* A plan that begins with standby is a wake test, which does not set "woken_at". */
+            if (p->body->moves[0].type == PLAN_STANDBY) {
                 json_object_del(power, "woken_at");
                 continue;
             }

@@ -75,7 +75,8 @@ void leader_reserve_for_plans(const struct leader *d, const struct view *view,
 
 /* ---- reservations that apply to other plans ---- */
 
-/* Returns true if p reserves capacity against other plans ("optimise" plans only once approved). */
+/* Returns true if other plans must respect the capacity that p reserves. That applies to every open
+ * plan, except an "optimise" plan that is still waiting. */
 static bool binds_other_plans(const struct plan *p)
 {
     return !plan_state_ended(p->state) &&

@@ -111,7 +111,8 @@ void leader_add_protected_vms(const struct state *state, json_t *request)
     for (size_t i = 0; consent != NULL && consent->n_tags == 0 && i < json_array_size(placed);
          i++) {
         const json_t *vm = json_array_get(placed, i);
-        if (ha_vm(state_ha(state), text_of(vm, "uuid")) == NULL) /* a new VM counts as protected */
+        /* A VM that is not in the inventory yet is assumed to be protected. */
+        if (ha_vm(state_ha(state), text_of(vm, "uuid")) == NULL)
             json_array_append(json_object_get(request, "vms"), json_object_get(vm, "name"));
     }
 }

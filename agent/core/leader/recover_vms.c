@@ -2,9 +2,10 @@
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/leader/recover_priv.h"
 
-#define RETURNING_MS 8000    /* a VM waits this long for its own host */
-#define UNREPORTED_MS 10000  /* a host may not have reported a VM that it has just started */
-#define UNRECORDED_MS 30000  /* time that may pass before a rebooted host's VMs are marked down */
+#define RETURNING_MS 8000   /* a VM waits this long for its own host */
+#define UNREPORTED_MS 10000 /* a host may not have reported a VM that it has just started */
+/* The inventory may mark the VMs of a rebooted host as down this long after the reboot. */
+#define UNRECORDED_MS 30000
 #define EXPECTED_MS 300000   /* how long capacity is kept for the VMs of an unreachable host */
 #define HOME_KEPT_MS 3600000 /* after a VM is down this long, check that it still fits its host */
 #define PRIORITY_DEFAULT 50  /* as in the planner's model */
@@ -92,7 +93,8 @@ void recovery_add_vms_to_restart(struct recovery_round *r)
         if (!home_is_returning(r, vm))
             continue;
         r->d->recovery.returning_since = since;
-        vm->expected = r->s->now.mono - since < RETURNING_MS; /* a later round starts the VM */
+        /* While the VM's own host is coming back, keep capacity for the VM but do not start it. */
+        vm->expected = r->s->now.mono - since < RETURNING_MS;
     }
 }
 

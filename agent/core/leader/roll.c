@@ -344,7 +344,7 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
             names[step.n_hosts++] = v->roll->hosts[i]->host;
     if (step.n_hosts == 0) {
         const json_t *blocked = json_object_get(wave, "blocked"), *backup = find_backup(blocked);
-        if (backup != NULL) /* a backup ends by itself, so only the update's timeout applies */
+        if (backup != NULL) /* a backup ends by itself, so wait for the update's full timeout */
             be_stuck(v, backup, failure, v->terms->timeout);
         else
             be_stuck(v, json_array_get(blocked, 0), failure, STUCK_MS);

@@ -26,8 +26,10 @@
 #define ADMIN_HOLDS_MAX 1000
 #define ADMIN_FREEZE_MAX_S (30 * 86400)
 #define ADMIN_HOLD_MAX_S (365 * 86400)
-#define ADMIN_RELEASE_MIN_S 86400 /* keep a hold release while earlier failed migrations count */
-#define ADMIN_ID_SIZE 13          /* of a freeze */
+/* The release of a VM's holds is stored for at least this long, so that it outlasts the back-off
+ * from any earlier failed migration. */
+#define ADMIN_RELEASE_MIN_S 86400
+#define ADMIN_ID_SIZE 13 /* of a freeze */
 #define ADMIN_DRAIN_POLICY                                                                         \
     "maintenance_drain" /* what empties hosts; moves only while they drain                         \
                          */

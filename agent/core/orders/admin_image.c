@@ -40,7 +40,7 @@ static int restore_host(struct admin *a, const Skein__HostAdmin *r, struct err *
 static int restore_freeze(struct admin *a, const Skein__Freeze *f, struct err *err)
 {
     if (f->id == NULL || !f->has_since_ms || !f->has_until_ms || !vote_is_whole(f->vote) ||
-        a->n_freezes > ADMIN_FREEZES_MAX) /* ">" leaves room for the shutdown freeze */
+        a->n_freezes > ADMIN_FREEZES_MAX) /* the shutdown freeze may exceed the limit by one */
         return err_set(err, ERR_INVALID, "freezes[%zu]", a->n_freezes);
     ARRAY_APPEND(a->freezes, a->n_freezes, a->cap_freezes, CODEC_COPY(f));
     return 0;

@@ -70,7 +70,8 @@
     X(GATE_WAKE, "wake", "/v1/power", BY_OPERATOR, SINCE_POWER, "host") \
     X(GATE_STANDBY, "standby", "/v1/power", BY_OPERATOR, SINCE_POWER, "host")
 
-/* Adds "site-drain", which has no verb of its own because it is signed as a standing order. */
+/* The commands of GATE_VERBS, plus "site-drain". That command has no verb of its own, because it is
+ * signed as a standing order. */
 #define GATE_COMMANDS(X) \
     GATE_VERBS(X) \
     X(GATE_ORDER, "site-drain", "/v1/orders", BY_ADMIN, SINCE_SITES, \

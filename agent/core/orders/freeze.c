@@ -21,7 +21,8 @@ const Skein__Freeze *admin_find_plan_freeze(const struct admin *a, const struct 
     return admin_freeze(a, wall);
 }
 
-/* The shutdown freeze comes first, so that messages name it. ADMIN_FREEZES_MAX does not apply. */
+/* Puts the shutdown freeze first in the list, so that messages name it rather than another freeze.
+ * The shutdown freeze may exceed the limit ADMIN_FREEZES_MAX. */
 void admin_freeze_for_shutdown(struct admin *a, const Skein__Vote *vote)
 {
     if (a->n_freezes > 0 && a->freezes[0]->shutdown)

@@ -326,7 +326,7 @@ static bool brings_tags(const struct gate_rule *rule, const struct gate_facts *f
         return false;
     if (texts_contain_n(facts->rules, facts->n_rules, rule->name))
         return true;
-    /* Signed tags were checked through facts->rules above. Now match only the local tags. */
+    /* facts->rules covers the signed tags, so only the local tags remain to be matched. */
     return tags_vm_matches(NULL, rule, facts->vm) &&
            tags_host_matches(NULL, rule, NULL, facts->host);
 }

@@ -89,7 +89,7 @@ struct gate_verdict {
     unsigned order_moves_per_hour;
     msec open_until;    /* open: when the approvals that count have expired */
     bool one_person;    /* who asked for it approved it, as the roster allows */
-    bool has_threshold; /* the roster's required number of admins requested or approved it */
+    bool has_threshold; /* enough admins for the roster have requested or approved the plan */
 };
 
 /* What gate rules ask about VMs and hosts, which a body does not say. */

@@ -138,7 +138,7 @@ static void set_version(Skein__PolicyVersion **place_of, Skein__PolicyVersion *v
     *place_of = v;
 }
 
-/* Replaces *place_of with a copy of v, which may be NULL. */
+/* Replaces the stored vote *place_of with a copy of the given vote, which may be NULL. */
 static void set_vote(Skein__Vote **place_of, const Skein__Vote *v)
 {
     skein__vote__free_unpacked(*place_of, NULL);

@@ -34,7 +34,7 @@ static int confirm_check(const struct state *state, uint64_t term, const struct 
     return state_confirm(state, p, s->now.wall, err);
 }
 
-/* Returns true if the reply includes this voter's time. Without it, no clock check is made. */
+/* Returns true if the reply must include this voter's time, for the permit's clock check. */
 static bool needs_time(const struct state *state, const Skein__Permit *permit)
 {
     if (permit == NULL || permit->plan == NULL || permit->action == NULL)

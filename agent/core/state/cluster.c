@@ -73,8 +73,8 @@ static int apply_power(struct state *st, const struct trust_command *t,
     power.index = st->index;
     power.timeout_ms = (uint64_t)c->timeout;
     if (starts && state_get_power_command(st)->stage == POWER_STAGE(STOPPING))
-        power.timeout_ms =
-            state_get_power_command(st)->timeout_ms; /* guests may still be stopping */
+        /* Keep the timeout of the interrupted shutdown, because guests may still be stopping. */
+        power.timeout_ms = state_get_power_command(st)->timeout_ms;
     power.force = c->force;
     set_power(st, &power);
     admin_freeze_for_shutdown(st->admin, starts ? NULL : &vote);

@@ -76,7 +76,7 @@ void state_power_reported(struct state *st, const struct plan_move *m, const Ske
     set_asleep(p, m->type == PLAN_STANDBY, st->last.at);
     if (m->type == PLAN_WAKE)
         CODEC_SET(p, proof_ms, (uint64_t)st->last.at);
-    /* Both times are from the clock of the host that gave the wake command. */
+    /* The duration is reliable, because the host that sent the wake command took both times. */
     if (m->type == PLAN_WAKE && r->started_at_ms != 0 && r->ended_at_ms > r->started_at_ms)
         CODEC_SET(p, wake_ms,
                   (uint32_t)MIN(r->ended_at_ms - r->started_at_ms, (uint64_t)UINT32_MAX));

@@ -49,7 +49,7 @@ int state_reject_stale_command(const struct state *st, const struct trust_comman
     if (strcmp(command_type(c), ha_verb_name(HA_CONFIRM)) == 0)
         return 0;
     if (st->cluster == NULL || c->issued_at >= (msec)st->cluster->not_before_ms ||
-        st->last.at < (msec)st->cluster->not_before_ms) /* clocks have since been set back */
+        st->last.at < (msec)st->cluster->not_before_ms) /* the clocks may have been set back */
         return 0;
     return err_set(err, ERR_EXPIRED,
                    "%s signed this command before the cluster was restored; sign it again",

@@ -63,7 +63,7 @@ enum state_change_kind {
     STATE_FENCE, /* stage: the audit event; who: the fencer; about; digest: the device; reason */
 
     STATE_RESERVATIONS, /* placement reservations were added or have ended */
-    STATE_CLUSTER,      /* sets `stage` (the audit event, or NULL), `about` and `reason` */
+    STATE_CLUSTER, /* a cluster command; sets `stage` (audit event or NULL), `about`, `reason` */
     STATE_REFUSED,
 };
 

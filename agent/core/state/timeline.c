@@ -113,7 +113,7 @@ static void set_cause(Skein__TimelineRecord *r, const struct plan *p, const stru
     } else {
         r->cause = label("request");
         r->person = label(p->put->author);
-        /* One recovery plan can restart the VMs of several hosts, each for its own reason. */
+        /* Prefer the action's own reason, as a recovery plan can cover several failed hosts. */
         bool own = plan_class_is_recovery(p->body->class) && m->reason != NULL;
         why = xstrdup(own ? m->reason : p->body->reason);
     }

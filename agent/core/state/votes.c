@@ -404,8 +404,9 @@ static int apply_vote(struct state *st, const struct gate_vote *v,
                       v->person, v->reason[0] != '\0' ? ": " : "", v->reason);
         state_set(st, p, to, reason);
     }
-    /* Voters of version 0.3.0 do not cancel the returns of a rejected "restore" plan. Cancel them
-     * only if the HA failure rules are in use, which proves that no such voter remains. */
+    /* If a "restore" plan is rejected, cancel the pending returns of its VMs. Voters of version
+     * 0.3.0 do not, so first check that the HA failure rules are in use, which proves that no such
+     * voter remains. */
     if (to == SKEIN__PLAN_STATE__PLAN_REJECTED && strcmp(p->body->class, "restore") == 0 &&
         ha_has_failure_history(st->ha))
         for (size_t i = 0; i < p->body->n_moves; i++)

@@ -13,7 +13,8 @@
 #include "proto/base/texts.h"
 
 #define OPTIONS_MAX 24
-#define OPERANDS_NAMED_MAX 4 /* above this limit, the operands are treated as one list */
+/* If a command accepts more operands than this, the error for too many states only the limit. */
+#define OPERANDS_NAMED_MAX 4
 #define AMOUNT_MAX 1000000000000
 
 /* ---- options ---- */

@@ -44,7 +44,8 @@ static const struct synonym *find_synonym(const struct command *table, size_t n,
 static void print_help(FILE *to, const char *prefix, const struct command *table, size_t n,
                        const char *footer)
 {
-    if (table[0].summary == NULL) { /* no summaries: print the footer or first command's help */
+    /* Without command summaries, print the footer or else the first command's help. */
+    if (table[0].summary == NULL) {
         if (footer != NULL)
             fputs(footer, to);
         else

@@ -27,7 +27,7 @@ char *standby_explain_blocker(const struct model *m)
     };
     int counts[STANDBY_OBSTACLES] = {0};
     const char *first[STANDBY_OBSTACLES] = {NULL};
-    if (standby_compute_max_hosts(m, 0) > 0) /* assumes no CPU load, as at night */
+    if (standby_compute_max_hosts(m, 0) > 0) /* the argument 0 assumes no CPU load, as at night */
         return NULL;
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
         enum standby_obstacle obstacle = standby_find_obstacle(h);

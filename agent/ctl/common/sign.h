@@ -75,7 +75,8 @@ int sign_command(const struct cli *cli, const struct sign_args *args, json_t *co
                  const char *path, json_t **ret, struct err *err);
 
 /* Signs and posts the command {"type": type, key: first operand}. On success, prints the agent's
- * response with -o json, or else "DONE KEY OPERAND." if `done` is set. Returns the exit status. */
+ * response with -o json. Otherwise, if `done` is set, prints `done`, `key` and the operand as one
+ * sentence. Returns the exit status. */
 int sign_by_name(const struct cli *cli, const struct sign_args *args, const char *path,
                  const char *type, const char *key, const char *done);
 

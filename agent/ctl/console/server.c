@@ -126,7 +126,8 @@ struct relay {
 static size_t relay_take(char *data, size_t size, size_t n, void *arg)
 {
     const struct relay *r = arg;
-    return write_all(r->to, data, size * n) == 0 ? size * n : 0; /* 0: the browser has gone */
+    /* Returning 0 aborts the transfer if the browser has closed the connection. */
+    return write_all(r->to, data, size * n) == 0 ? size * n : 0;
 }
 
 static void *relay_run(void *arg)

@@ -45,7 +45,7 @@ void why_suggest_command(struct why *w, const char *command)
 /* Suggests the skein command that a remedy's text contains after a colon or in parentheses. */
 static void suggest_from(struct why *w, const char *remedy)
 {
-    /* In parentheses, match only the listed commands. Others may be quoted without arguments. */
+    /* In parentheses, match only these commands, as other commands may lack their arguments. */
     static const char *const starts[] = {"(skein rule set ", "(skein config set ", "(skein tag ",
                                          "run skein policy auto ", ": skein "};
     const char *command = NULL;

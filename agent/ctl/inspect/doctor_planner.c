@@ -34,7 +34,7 @@ static void add_lacks(const struct model *m, const struct planner_move *move, js
     _cleanup_json_ json_t *told = json_copy(findings);
     if (from == MODEL_NONE || from == move->to)
         return;
-    /* The hypervisor's check already reports local disks, so assume that those are copied. */
+    /* Assume that local disks are copied, because the hypervisor's check already reports them. */
     bool copies = fit_has_local_disk(&m->vms[move->vm], &m->hosts[from]);
     for (enum fit_code c; (c = fit_next(m, move->vm, from, move->to, copies, &at, &why)) != FIT_OK;)
         if (strncmp(fit_code_name(c), "UNKNOWN_", 8) != 0 && !is_refused(told, fit_code_name(c)))

@@ -93,7 +93,8 @@ static bool say_plan(struct why *w, const struct subject *s)
             if (action == NULL)
                 continue;
             const char *reason = text_or(action, "reason", text_of(plan, "reason"));
-            if (strstr(reason, "is the requested destination") != NULL) /* too vague to be useful */
+            /* This reason of an action explains nothing, so show the plan's reason instead. */
+            if (strstr(reason, "is the requested destination") != NULL)
                 reason = text_or(plan, "reason", reason);
             why_add_line(w, "Plan %s (%s) moves it to %s: %s", id, text_of(plan, "state"),
                          text_to(action, "?"), reason);

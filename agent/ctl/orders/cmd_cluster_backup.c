@@ -38,7 +38,8 @@ static void list_host_files(const json_t *file)
         printf("  %-17s %s: %s\n", text_of(f, "path"), text_of(f, "where"), text_of(f, "content"));
 }
 
-/* The operand is a file, a directory for a file with the default name, or NULL. */
+/* Returns the path of the backup file. The operand may be a file name, a directory or NULL. In the
+ * last two cases, the file is named after the cluster and the time of the backup. */
 static char *backup_path(const char *operand, const json_t *file)
 {
     struct stat st;

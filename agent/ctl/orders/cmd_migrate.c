@@ -111,7 +111,7 @@ static int losses_read(const char *list, struct migration_choice *c, struct err 
         return 0;
     _cleanup_json_ json_t *names = names_split(list, NAMES_WORDS);
     if (json_array_size(names) == 0)
-        json_array_append_new(names, json_string("")); /* makes an empty list an error */
+        json_array_append_new(names, json_string("")); /* so that the check below fails */
     JSON_EACH (name, names)
         if (inventory_accept(json_string_value(name), &c->accepted, err) < 0)
             return err_wrap(err, "--accept-loss");
@@ -150,7 +150,8 @@ static int post_request(const struct cli *cli, const struct signer *signer, json
     if (rc == 0 || strstr(err->msg, "RULE_AFFINITY") == NULL || !add_group(cli, group))
         return rc;
     int again = sign_post(cli, signer, TAKE_PTR(group), "/v1/migrations", ret, &second);
-    /* Report the first error, which explains the group limits. Older leaders reject any group. */
+    /* An older leader rejects any group as invalid. Report the first error in that case, because it
+     * explains the limits on groups. */
     if (again == -ERR_INVALID)
         return rc;
     if (again < 0)

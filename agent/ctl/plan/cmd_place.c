@@ -255,7 +255,7 @@ static int ask_until_awake(const struct cli *cli, const json_t *request, json_t 
         const char *state = text_at(*ret, "wake.plan_state");
         if (text_is(state, "ONGOING"))
             patience = GRACE_S;
-        else if (state != NULL || !waits) /* wait for a woken host's first report */
+        else if (state != NULL || !waits) /* a woken host may be about to send its first report */
             patience = MIN(patience, (int)GRACE_S);
         if (patience <= 0)
             return 0;

@@ -157,7 +157,7 @@ static char *accepted_losses(const json_t *action)
     return buf_take(&b);
 }
 
-/* Describes the compression, or returns "". The caller frees it. */
+/* Returns a description of the action's compression, or "". The caller frees the text. */
 static char *transfer_text(const json_t *action)
 {
     struct buf b = {0};

@@ -81,7 +81,8 @@ void plan_warn_of_expiry(const json_t *doc, const struct signer *signer)
     if (text_at(doc, "gate.delay.until") == NULL)
         return;
     msec start = time_at(doc, "gate.delay.until");
-    long long hours = (start - args_now()) / HOUR_MS + 2; /* rounded up, plus 1 h for the plan */
+    /* Round the delay up to whole hours, and add one hour for the plan to run. */
+    long long hours = (start - args_now()) / HOUR_MS + 2;
     JSON_EACH (vote, json_object_get(doc, "approvals"))
         if (time_at(vote, "expires_at") <= start)
             fprintf(stderr,

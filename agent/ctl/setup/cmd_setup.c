@@ -24,7 +24,7 @@
 #define SETTINGS_COMMAND_MAX 65536 /* size limit in bytes, including the certificate */
 
 struct setup_args {
-    struct fleet_options fleet; /* as given; fleet() adds the defaults */
+    struct fleet_options fleet; /* the options as typed; fleet() adds the defaults */
     const char *hosts, *inventory, *limit, *certificates, *peers, *voters, *address, *order,
         *witness;
     bool yes, dry_run, undo, facts, signed_settings;

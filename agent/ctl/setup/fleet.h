@@ -17,7 +17,8 @@ struct fleet_options {
     const char *repository_key;  /* the file with that repository's public key */
     const char *network; /* the beginning of the hosts' addresses; NULL: where ssh arrives */
     const char *witness; /* the name of one of the hosts; may be NULL */
-    const char *storage_local, *storage_unlocked; /* NULL: ask the user if the cluster is new */
+    /* The values for storage.local and storage.unlocked. If NULL, a new cluster's user is asked. */
+    const char *storage_local, *storage_unlocked;
     enum host_consent consent;
     const char *leaving;   /* an issuer that is being removed, and that another host replaces */
     const json_t *staying; /* with leaving: the list of GET /v1/hosts, which ssh must all reach */
@@ -29,7 +30,7 @@ int fleet_setup(struct inventory *hosts, const struct fleet_options *o, struct e
 int fleet_undo(struct inventory *hosts, const char *directory, enum host_consent consent,
                struct err *err);
 
-/* Returns "ADDRESS:PORT", with an IPv6 address in brackets. To be freed. */
+/* Returns "ADDRESS:PORT", with an IPv6 address in brackets. The caller frees the text. */
 char *fleet_with_port(const char *address, const char *port);
 
 /* ---- for skein host remove ---- */

@@ -7,7 +7,8 @@
 
 #include "agent/ctl/survey/survey_policy.h"
 
-/* Copies the snapshot to *ret (caller frees) with the missing settings. NULL if none is missing. */
+/* Sets *ret to a copy of the snapshot with the missing storage settings added, or to NULL if no
+ * setting is missing. The caller frees the copy. */
 int survey_assume_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
                                    struct err *err);
 

@@ -26,7 +26,7 @@ const json_t *survey_stuck(const json_t *advice, const char *host, const char *v
 /* Rounded; QUANTITY_UNKNOWN where one of them is. */
 int64_t survey_percent(milli part, milli whole);
 
-/* Why no host could enter standby, as a sentence. */
+/* Returns a sentence that explains why no host could enter standby. */
 const char *survey_no_standby(const json_t *advice);
 /* Returns a sentence that compares one night's saving with its upper bound. The caller frees it. */
 char *survey_format_night_saving(const json_t *night);

@@ -17,7 +17,7 @@
 #include "proto/codec.h"
 #include "proto/json_read.h"
 
-/* A factor this large probably means that the operator entered a percentage. */
+/* An overcommit factor this large probably means that the operator entered a percentage. */
 #define MEMORY_OVERCOMMIT_UNUSUAL 10
 #define CPU_OVERCOMMIT_UNUSUAL 100
 

@@ -75,7 +75,7 @@ static char *path_of(node_t layer)
 static void read_overlays(node_t disk, uint64_t last_ignored, struct backup_xml *ret)
 {
     _cleanup_(freep) char *target = xml_clean_attr(xml_child(disk, "target"), "dev");
-    /* libvirt itself adds an overlay to a transient disk after QEMU has started. */
+    /* Skip read-only disks, and transient disks, to which libvirt itself adds an overlay. */
     if (target == NULL || xml_child(disk, "readonly") != NULL ||
         xml_child(disk, "transient") != NULL)
         return;

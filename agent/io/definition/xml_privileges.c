@@ -41,7 +41,7 @@ static bool is_harmless(node_t element, const char *attribute, const char *path)
 {
     if (xml_is(element, "loader") && xml_attr_is(element, "type", "pflash") &&
         !xml_attr_is(element, "readonly", "yes"))
-        return false; /* the guest could write to the file */
+        return false; /* the guest could write to this firmware file */
     for (size_t i = 0; i < ARRAY_SIZE(harmless_paths); i++)
         if (xml_is(element, harmless_paths[i].element) &&
             strcmp(attribute, harmless_paths[i].attribute) == 0 &&

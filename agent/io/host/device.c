@@ -366,7 +366,8 @@ char **device_list(const char *sysfs, size_t *ret_n)
 
 uint64_t device_names(const char *sysfs)
 {
-    uint64_t sum = 0; /* a sum, so that the order of the devices does not matter */
+    /* The hashes are added up, so that the order of the devices does not affect the result. */
+    uint64_t sum = 0;
     _cleanup_(freep) char *path = xasprintf("%s/block", sysfs);
     FOR_EACH_DIR_ENTRY (e, dir, path)
         sum += hash_fnv(HASH_FNV_START, e->d_name, strlen(e->d_name));

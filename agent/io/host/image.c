@@ -80,7 +80,7 @@ static bool run_parser(const struct request *r, struct image *ret)
     return answered;
 }
 
-/* ---- result cache: the agent reads every image at each observation ---- */
+/* ---- the cache of parsed headers, needed because each poll examines every image ---- */
 
 struct cached {
     uint8_t key[HASH_SIZE];

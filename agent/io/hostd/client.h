@@ -43,6 +43,7 @@ struct hostd_certificates hostd_get_certificate_status(void);
 int hostd_write_member_marker(struct err *err);
 /* Sends the cluster settings to skein-hostd, which verifies them and stores its own copy. */
 void hostd_send_settings(const Skein__Settings *settings);
-int hostd_record_ha_state(const Skein__Vote *vote, struct err *err); /* records HA on or off */
+/* Makes skein-hostd record the command that enables HA. `vote` is NULL if HA is disabled. */
+int hostd_record_ha_state(const Skein__Vote *vote, struct err *err);
 
 #endif

@@ -114,7 +114,7 @@ static int take_start(const struct check *c, const struct plan_body *body,
     return 0;
 }
 
-/* Returns true for a drain plan. A shipped policy is identified by name, not by body->class. */
+/* Returns true for a drain plan. For a shipped policy, the name decides instead of body->class. */
 static bool is_drain(const struct plan_body *body)
 {
     size_t len;
@@ -128,7 +128,7 @@ static int check_standing(const struct check *c, const struct plan_body *body,
                           const struct plan_move *move, const struct gate_verdict *verdict,
                           struct err *err)
 {
-    if (plan_class_is_ha(body->class)) /* the parser has restricted the actions */
+    if (plan_class_is_ha(body->class)) /* the plan parser allows only HA actions in these classes */
         return guard_check_ha_enabled(c, NULL, err);
     if (verdict->order[0] != '\0' && plan_move_stops(move) && !is_drain(body) &&
         !plan_move_is_policy_power(body, move))
@@ -180,7 +180,7 @@ static int note_leftovers(const struct check *c, struct grant *grant, struct err
     if (grant->type == PLAN_START) {
         hypervisor_call(c->guard->hv, &(struct hv_job){.kind = HV_LOOK, .move = grant->move}, &r);
         grant->defines = !r.seen.persistent;
-        /* The start would fail, but only after it has replaced the VM's definition. */
+        /* Refuse an active VM now, as the start would fail only after replacing the definition. */
         if (c->job->kind == HV_START && r.seen.present &&
             r.seen.state != SKEIN__VM_STATE__VM_STOPPED)
             return err_set(err, ERR_EXISTS, "VM %s is already active", grant->move.vm);

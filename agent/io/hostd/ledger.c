@@ -15,7 +15,7 @@
 #define PERMANENT "kept-"
 #define TEMPORARY "tmp-"
 #define CONSENT PERMANENT "consent"
-/* The window of an hourly limit. It is 5 minutes short, as the agent counts actions earlier. */
+/* An hourly limit covers only 55 minutes, as the agent counts actions earlier than skein-hostd. */
 #define HOURLY_WINDOW_MS (55 * 60000)
 #define HOURLY_FILE_MAX (1 << 20)
 

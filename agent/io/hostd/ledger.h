@@ -34,7 +34,8 @@ struct ledger_consent {
     bool is_disabled;
 };
 
-struct ledger_consent ledger_get_ha_state(const char *directory); /* all zero if there is none */
+/* Returns the stored record, or a zeroed struct if no record is stored. */
+struct ledger_consent ledger_get_ha_state(const char *directory);
 int ledger_put_ha_state(const char *directory, const struct ledger_consent *consent,
                         struct err *err);
 

@@ -59,7 +59,8 @@ static void tell_changed(void *session)
     send((int)(intptr_t)session, "", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-/* Accepts HOSTD_HELLO, then loads the configuration, so both processes read the same version. */
+/* Accepts HOSTD_HELLO and only then loads the configuration, so that skein-hostd reads the same
+ * version of the file as the agent that has just started. */
 static int begin_session(int fd, struct err *err)
 {
     _cleanup_(hostd_message_done) struct hostd_message hello = {0}, reply = {.call = HOSTD_DONE};

@@ -31,8 +31,8 @@ enum hostd_call {
     HOSTD_GATE_FILES,   /* -> JSON */
     HOSTD_DOCTOR,       /* the agent's inflow limit, its limit of open files -> findings */
     HOSTD_CHECKS,       /* -> Skein__HostChecks */
-    HOSTD_HUNG_MOUNT,   /* index -> path, if there is one */
-    HOSTD_CONSENT,      /* Skein__Vote; absent if high availability is disabled */
+    HOSTD_HUNG_MOUNT,   /* an index into the hung mounts -> that mount's path, if any */
+    HOSTD_CONSENT,      /* the Skein__Vote that enables HA; absent if HA is disabled */
     HOSTD_CALLS,
     HOSTD_DONE,  /* the reply to a successful request */
     HOSTD_FAILED /* the reply to a failed request: a struct err */

@@ -144,7 +144,7 @@ static int call_power(struct hypervisor *hv, const struct hv_job *job, struct er
         return err_set(err, ERR_UNSUPPORTED, "this host has no power driver");
     if (job->kind == HV_WAKE)
         return power_driver_wake(hv->power, job->move.to, job->mac, err);
-    /* Never shut down the machine under a witness or simulated host: it runs other services. */
+    /* A witness or a simulated host must not shut down its machine, which runs other services. */
     if (job->power_off)
         return power_driver_power_off(hv->power, hv->host,
                                       hv->ops != &hypervisor_none_ops &&

@@ -10,7 +10,7 @@
 #include "planner/worker/confine.h"
 #include "proto/base/util.h"
 
-#define MEMORY_BYTES (256u << 20) /* an L1 table can take up to 32 MiB */
+#define MEMORY_BYTES (256u << 20) /* the memory limit; a qcow2 L1 table takes up to 32 MiB */
 #define CPU_SECONDS 10
 
 int main(int argc, char **argv)

@@ -44,7 +44,7 @@ void disks_examine(struct subject *s, struct hv_findings *f);
  * file for which the destination has created an empty placeholder. */
 int disks_leaving(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
                   struct err *err);
-/* Source: adds the migration parameters with which QEMU keeps raw images sparse. */
+/* On the source: adds the migration parameters with which QEMU keeps raw images sparse. */
 int disks_add_sparse_params(virDomainPtr dom, const struct hv_move *move,
                             virTypedParameterPtr *params, int *n, int *max, struct err *err);
 /* Source: the migration has failed. Drops those records if the VM still runs here. */

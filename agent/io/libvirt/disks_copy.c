@@ -422,7 +422,7 @@ static char *volume_xml(const Skein__DiskImage *disk, const Skein__DiskLayer *ba
 {
     struct buf b = {0};
     add_escaped(&b, "<volume><name>", strrchr(disk->path, '/') + 1, "</name>");
-    /* If allocation were less than capacity, libvirt would create a sparse snapshot volume. */
+    /* Allocate a logical volume fully, or libvirt would create a sparse snapshot volume. */
     buf_addf(&b, "<capacity>%" PRIu64 "</capacity><allocation>%" PRIu64 "</allocation>",
              initial_capacity(disk), disk->device ? disk->capacity_bytes : 0);
     if (disk->device) {

@@ -98,7 +98,8 @@ int handover_resume_dest(struct libvirt *lv, const struct handover *h, const str
     if (connect_peer(lv, move, LIBVIRT_PEER_ASK, &peer, err) == 0 &&
         resume(peer.conn, move, err) == 0)
         return 0;
-    err->code = ERR_UNAVAILABLE; /* not ERR_CONFLICT, which means that nothing has changed */
+    /* Do not return ERR_CONFLICT, because that code would mean that nothing has changed. */
+    err->code = ERR_UNAVAILABLE;
     return err_wrap(err, "the VM has arrived, but is still paused");
 }
 

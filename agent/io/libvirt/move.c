@@ -170,7 +170,8 @@ void libvirt_peer_end(struct libvirt_peer *peer)
     pthread_mutex_unlock(&lv->lock);
 }
 
-/* Refuses a peer that is this host under another name, so that a VM is not its own second copy. */
+/* Refuses a peer that is this host under another name. Otherwise the local VM could be mistaken for
+ * a copy on the peer. */
 static int check_other_host(virConnectPtr peer, const char *name, struct err *err)
 {
     char own[HV_NAME_MAX] = "";
@@ -188,7 +189,8 @@ int libvirt_look_remote(struct hypervisor *hv, const struct hv_move *move, struc
                         struct err *err)
 {
     _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
-    const char *key = move->confirms ? move->uuid : move->to; /* per-VM keys run in parallel */
+    /* Checks by skein-hostd use the VM's UUID as the key, so that they can run in parallel. */
+    const char *key = move->confirms ? move->uuid : move->to;
     if (libvirt_check_name("host", move->to, "", err) < 0 ||
         libvirt_peer_begin((struct libvirt *)hv, move->to, key, LIBVIRT_PEER_LOOK, &peer, err) < 0)
         return -(int)err->code;
@@ -294,7 +296,7 @@ static unsigned migrate_flags(const struct hv_move *move, const struct libvirt_d
         flags |= VIR_MIGRATE_PAUSED;
     if (move->recover)
         flags |= VIR_MIGRATE_POSTCOPY_RESUME;
-    /* With an empty list, libvirt would copy the shared disks onto themselves. */
+    /* Set the copy flag only if disks are listed, or libvirt would copy shared disks too. */
     if (disks->n > 0)
         flags |= storage_flag(move->how.storage);
     return flags;

@@ -472,7 +472,7 @@ static void measure_dirty(struct observer *o, struct known *k, const virDomainSt
     bool answers =
         virTypedParamsGetInt(r->params, r->nparams, "dirtyrate.calc_status", &status) == 1;
     bool due = k->dirty_at == 0 || now - k->dirty_at >= DIRTY_PERIOD;
-    /* A VM's first measurement skips the DIRTY_APART delay, because a drain needs every rate. */
+    /* A VM's first measurement skips the DIRTY_APART delay, as drains need every VM's rate. */
     bool has_turn = now - o->dirty_at >= DIRTY_APART || (k->dirty_at == 0 && k->cpu.known);
     if (!answers || !due || o->pools.far || state != VIR_DOMAIN_RUNNING || k->leaving ||
         status == VIR_DOMAIN_DIRTYRATE_MEASURING || !has_turn)
@@ -523,7 +523,7 @@ static Skein__VmDetail *detail_unreadable(const struct known *k, virDomainPtr do
     return vm;
 }
 
-/* Records the time once after each VM start. For a stopped VM, reports the recorded time. */
+/* Records the time of each VM start. For a stopped VM, sets last_run_ms from that record. */
 static void fill_last_run(const struct observer *o, struct known *k, Skein__VmDetail *vm)
 {
     bool runs = vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->paused_by_user;

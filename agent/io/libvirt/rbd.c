@@ -15,10 +15,12 @@
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 
-#define EVICT_TIMEOUT_MS 15000     /* for all disks of a VM */
-#define EXAMINE_TIMEOUT_MS 5000    /* for all VMs */
-#define LIST_TIMEOUT_MS 5000       /* for all disks of a VM; short, as it delays the migration */
-#define BLOCKLIST_SECONDS "604800" /* 7 days; a paused copy may outlast the 1 hour default */
+#define EVICT_TIMEOUT_MS 15000  /* for all disks of a VM */
+#define EXAMINE_TIMEOUT_MS 5000 /* for all VMs */
+/* The timeout for listing the clients of all disks of a VM. The listing delays the migration. */
+#define LIST_TIMEOUT_MS 5000
+/* Blocklist a client for 7 days, because a paused copy may outlast Ceph's default of 1 hour. */
+#define BLOCKLIST_SECONDS "604800"
 #define OUTPUT_MAX 16384
 #define ARGUMENTS_MAX 24
 #define DEFAULT_CONFIG "/etc/ceph/ceph.conf"

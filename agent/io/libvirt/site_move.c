@@ -91,7 +91,8 @@ static bool names_backing_files(virDomainPtr dom, unsigned flags,
     _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, flags | VIR_DOMAIN_XML_MIGRATABLE);
     if (text == NULL || disk_chains_parse(text, &sent, &err) < 0)
         return true;
-    /* Check every disk of a persistent definition: its target names may not match `copied`. */
+    /* In a persistent definition, check every disk, as the target names may differ from
+     * `copied`. */
     for (size_t i = 0; i < sent.n; i++)
         if (sent.items[i].n_layers > 1 &&
             (flags != 0 || texts_contain_n(copied->targets, copied->n, sent.items[i].target)))

@@ -124,7 +124,8 @@ static int start(virConnectPtr conn, const struct hv_job *job, struct err *err)
 
 static bool may_forget(enum hv_forget what, const struct hv_seen *seen)
 {
-    if (what == HV_FORGET_PANIC) /* a running job is the on_crash core dump; let it finish */
+    /* If the crashed guest has a job, libvirt is still writing the core dump, so wait. */
+    if (what == HV_FORGET_PANIC)
         return seen->state == SKEIN__VM_STATE__VM_CRASHED && !seen->job;
     if (what == HV_FORGET_MIGRATION)
         return strcmp(seen->reason, HV_REASON_MIGRATING) == 0 ||
