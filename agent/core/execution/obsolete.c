@@ -51,7 +51,10 @@ static enum hv_forget judge(const Skein__VmRecord *record, const Skein__VmDetail
     bool is_alone = record->n_holders == 1 && ha_holder(record, host) != NULL;
     if (record->state != HA_RECORD(INTERRUPTED) || !is_alone || is_whole)
         return HV_FORGET_NOTHING;
-    return vm->state == SKEIN__VM_STATE__VM_CRASHED ? HV_FORGET_PANIC : HV_FORGET_MIGRATION;
+    if (vm->state != SKEIN__VM_STATE__VM_CRASHED)
+        return HV_FORGET_MIGRATION;
+    /* A guest that is destroyed before the voters record its panic would appear shut down. */
+    return ha_holder(record, host)->fault == HA_FAULT(PANIC) ? HV_FORGET_PANIC : HV_FORGET_NOTHING;
 }
 
 static void note_copy(struct obsolete *o, const struct step *s, const Skein__VmRecord *record,
@@ -93,7 +96,7 @@ void obsolete_tick(struct obsolete *o, struct step *s)
             *c = o->copies[--o->n];
             continue;
         }
-        if (c->job == 0 && s->now.mono >= c->due_mono) {
+        if (c->job == 0 && s->now.mono >= c->due_mono && reporter_is_current(o->reporter)) {
             struct hv_job job = {
                 .kind = HV_FORGET, .move = c->move, .begin_by_mono = s->now.mono + DESTROY_DELAY};
             c->job = effect_job(s, OWNER_GATE, &job);

@@ -41,6 +41,11 @@ bool reporter_is_synced(const struct reporter *r)
     return r->synced != NULL;
 }
 
+bool reporter_is_current(const struct reporter *r)
+{
+    return !r->outdated && r->request == 0;
+}
+
 const struct ha_consent *reporter_consent(const struct reporter *r)
 {
     return r->consent;

@@ -19,6 +19,8 @@ void reporter_free(struct reporter *r);
 
 /* False until the leader has answered once since this agent started. */
 bool reporter_is_synced(const struct reporter *r);
+/* False if the records may be outdated, for example because a statement has not been answered. */
+bool reporter_is_current(const struct reporter *r);
 /* The consent, verified against this host's roster. NULL: disabled, or not synced yet. */
 const struct ha_consent *reporter_consent(const struct reporter *r);
 const Skein__Vote *reporter_get_ha_enable_command(const struct reporter *r); /* with signature */

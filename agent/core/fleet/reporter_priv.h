@@ -22,7 +22,8 @@ struct local_vm {
     msec read_again_at;            /* mono; not before */
 
     bool recorded_as_running;
-    uint64_t doubted_in; /* the number of observations that had begun when that was revoked */
+    uint64_t down_since_ms; /* of the last interruption in the VM's record */
+    uint64_t doubted_in;    /* the number of observations that had begun when that was revoked */
 
     msec ungated_since; /* mono: since when it waits for the start gate; 0: it does not */
     msec offered_at;    /* mono: when its definition was last sent */

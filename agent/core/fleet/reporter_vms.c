@@ -398,13 +398,17 @@ static void add_report(Skein__HostStatement *m, const Skein__VmReport *report)
     m->vms[m->n_vms++] = (Skein__VmReport *)codec_copy(&report->base);
 }
 
-/* When the other host of a migration is proven lost, the voters ask again whether the VM runs here.
- * An observation from before that moment cannot answer the question. */
+/* If the VM is interrupted on the other host of a migration, the voters ask again whether the VM
+ * runs here. An observation from before the interruption cannot answer the question. */
 static bool is_in_doubt(const struct reporter *r, const struct step *s, struct local_vm *vm,
                         const Skein__VmRecord *record)
 {
     const Skein__VmHolder *holder = record != NULL ? ha_holder(record, s->conf->host) : NULL;
-    if (vm->recorded_as_running && holder != NULL && !holder->runs)
+    bool is_newly_interrupted = record != NULL && record->state == HA_RECORD(INTERRUPTED) &&
+                                record->down_since_ms != vm->down_since_ms;
+    if (is_newly_interrupted)
+        vm->down_since_ms = record->down_since_ms;
+    if (holder != NULL && !holder->runs && (vm->recorded_as_running || is_newly_interrupted))
         vm->doubted_in = r->begun;
     vm->recorded_as_running = holder != NULL && holder->runs;
     return r->observed <= vm->doubted_in;

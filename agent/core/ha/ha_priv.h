@@ -72,8 +72,8 @@ void ha_drop_holder(Skein__VmRecord *vm, const char *host);
 /* The holder's copy has ended without a shutdown. */
 void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__ProofKind proof,
                   msec at);
-/* Records that the VM crashed on a healthy host. Returns false if the VM will not be restarted. */
-bool ha_handle_vm_crash(Skein__VmRecord *vm, const char *host, struct ha_time now);
+/* Counts a crash on a healthy host, and marks the VM as interrupted if it may be restarted. */
+void ha_handle_vm_crash(struct ha *ha, Skein__VmRecord *vm, const char *host, struct ha_time now);
 
 /* ---- failures.c ---- */
 

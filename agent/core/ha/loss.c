@@ -75,27 +75,39 @@ void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__Pro
     set_interrupted(vm, at);
 }
 
-/* A VM that is recorded as stopped can crash too, as its host may not have reported the start. */
-bool ha_handle_vm_crash(Skein__VmRecord *vm, const char *host, struct ha_time now)
-{
-    if (vm->state == HA_RECORD(INTERRUPTED) || ha_is_superseded(vm, host) ||
-        !ha_count_crash(vm, now))
-        return false;
-    forget_interruptions(vm, INT64_MAX); /* the VM has run since those interruptions */
-    add_former_host(vm, host);
-    add_former_host(vm, vm->host);
-    set_interrupted(vm, now.at);
-    return true;
-}
-
-/* ---- losses ---- */
-
 /* Statements that the host has already signed can no longer be applied. */
 static void void_statements(Skein__HostRecord *h, struct ha_time now)
 {
     HA_SET(h, sequence, h->sequence + 1);
     HA_SET(h, revision, now.index);
 }
+
+/* Invalidates the pending statements of the VM's other holders. A migration's source may have
+ * reported the VM as running before the VM left, which would wrongly end an interruption. */
+static void void_other_holders(const struct ha *ha, const Skein__VmRecord *vm, const char *host,
+                               struct ha_time now)
+{
+    for (size_t i = 0; i < vm->n_holders; i++) {
+        const Skein__HostRecord *other = ha_host(ha, vm->holders[i]->host);
+        if (other != NULL && strcmp(other->host, host) != 0 && ha_has_failure_history(ha))
+            void_statements((Skein__HostRecord *)other, now);
+    }
+}
+
+/* A VM that is recorded as stopped can crash too, as its host may not have reported the start. */
+void ha_handle_vm_crash(struct ha *ha, Skein__VmRecord *vm, const char *host, struct ha_time now)
+{
+    if (vm->state == HA_RECORD(INTERRUPTED) || ha_is_superseded(vm, host) ||
+        !ha_count_crash(vm, now))
+        return;
+    void_other_holders(ha, vm, host, now);
+    forget_interruptions(vm, INT64_MAX); /* the VM has run since those interruptions */
+    add_former_host(vm, host);
+    add_former_host(vm, vm->host);
+    set_interrupted(vm, now.at);
+}
+
+/* ---- losses ---- */
 
 /* Returns a number that identifies a host loss in proofs and confirmations, and must not be reused.
  * The log index alone can repeat after a restore or skein recover, so the number also includes the
@@ -129,13 +141,7 @@ void ha_remove_holder(struct ha *ha, const char *uuid, const char *host, Skein__
     const Skein__HostRecord *h = ha_host(ha, host);
     if (known == NULL || ha_holder(known, host) == NULL)
         return;
-    /* Invalidate the pending statements of the other holders. A migration's source may have
-     * reported the VM as running before the VM left, which would wrongly end the interruption. */
-    for (size_t i = 0; i < known->n_holders; i++) {
-        const Skein__HostRecord *other = ha_host(ha, known->holders[i]->host);
-        if (other != NULL && other != h && ha_has_failure_history(ha))
-            void_statements((Skein__HostRecord *)other, now);
-    }
+    void_other_holders(ha, known, host, now);
     Skein__VmRecord *vm = ha_edit(ha, uuid, host, now);
     bool was_interrupted = vm->state == HA_RECORD(INTERRUPTED);
     ha_interrupt(vm, h, proof, now.at);

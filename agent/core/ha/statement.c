@@ -181,7 +181,7 @@ static void report_active(Skein__VmRecord *vm, const char *host, uint64_t boot, 
 }
 
 /* Records a guest's fault. After a panic, the host remains a holder until it destroys the guest. */
-static void report_fault(Skein__VmRecord *vm, const char *host, Skein__VmFault fault,
+static void report_fault(struct ha *ha, Skein__VmRecord *vm, const char *host, Skein__VmFault fault,
                          struct ha_time now)
 {
     Skein__VmHolder *holder = (Skein__VmHolder *)ha_holder(vm, host);
@@ -189,7 +189,7 @@ static void report_fault(Skein__VmRecord *vm, const char *host, Skein__VmFault f
         return;
     HA_SET(holder, fault, fault);
     if (fault == HA_FAULT(PANIC) && now.rules->restarts_panicked)
-        ha_handle_vm_crash(vm, host, now);
+        ha_handle_vm_crash(ha, vm, host, now);
 }
 
 /* One host of a migration has released the VM, and the other has not reported yet. The record stays
@@ -208,15 +208,15 @@ static void follow_migration(Skein__VmRecord *vm, const char *host, bool defined
     }
 }
 
-static void report_inactive(Skein__VmRecord *vm, const char *host, const Skein__VmReport *r,
-                            struct ha_time now)
+static void report_inactive(struct ha *ha, Skein__VmRecord *vm, const char *host,
+                            const Skein__VmReport *r, struct ha_time now)
 {
     const Skein__VmHolder *holder = ha_holder(vm, host);
     bool is_involved = holder != NULL || strcmp(vm->host, host) == 0;
     bool has_run = holder != NULL && holder->runs, crashed = r->presence == HA_PRESENCE(CRASHED);
     bool defined = (crashed || r->presence == HA_PRESENCE(STOPPED)) && !ha_is_superseded(vm, host);
     if (crashed && holder != NULL)
-        ha_handle_vm_crash(vm, host, now);
+        ha_handle_vm_crash(ha, vm, host, now);
     ha_drop_holder(vm, host);
     if (vm->state != HA_RECORD(RUNNING) || !is_involved)
         return;
@@ -252,10 +252,10 @@ static void apply_report(struct ha *ha, const char *host, uint64_t boot, const S
     Skein__VmRecord *vm = ha_edit(ha, r->uuid, host, now);
     if (runs || r->presence == HA_PRESENCE(ACTIVE)) {
         report_active(vm, host, boot, runs, now.at);
-        report_fault(vm, host, r->fault, now);
+        report_fault(ha, vm, host, r->fault, now);
     } else {
         notice_reboot(ha, vm, host, boot, now.at);
-        report_inactive(vm, host, r, now);
+        report_inactive(ha, vm, host, r, now);
     }
     if (absent && report_absent(vm, host, removed, now.at)) {
         ha_delete(ha, vm, now);

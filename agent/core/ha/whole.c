@@ -96,7 +96,9 @@ void ha_mark_vms_for_shutdown(struct ha *ha, struct ha_time now)
         /* Keep the state STOP while the VM may be shutting down, so that a later start waits. */
         if (vm->parking == HA_PARKING(STOP))
             continue;
-        if (vm->state == HA_RECORD(RUNNING) || vm->parking == HA_PARKING(START))
+        bool is_restarting =
+            vm->state == HA_RECORD(INTERRUPTED) && vm->protect && vm->n_holders > 0;
+        if (vm->state == HA_RECORD(RUNNING) || is_restarting || vm->parking == HA_PARKING(START))
             mark_vm(ha, vm->uuid, HA_PARKING(WAIT), now);
     }
 }

@@ -298,10 +298,9 @@ static const struct plan *settling(const struct leader *d, const struct step *s,
     return NULL;
 }
 
-/* A move that ended a moment ago, and no host tells yet of the VM: it would be left out. NULL:
- * none. */
-static const struct plan_move *unseen(const struct step *s, const struct view *view,
-                                      const struct state *state)
+const struct plan_move *leader_find_unreported_migration(const struct step *s,
+                                                         const struct view *view,
+                                                         const struct state *state)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         for (size_t k = 0; k < p->body->n_moves; k++) {
@@ -309,6 +308,7 @@ static const struct plan_move *unseen(const struct step *s, const struct view *v
             if (plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
                 item->move->type == PLAN_MIGRATE &&
                 sat_sub(s->now.wall, (msec)item->report->ended_at_ms) < LEADER_SEEN_MS &&
+                sat_sub((msec)item->report->ended_at_ms, s->now.wall) < LEADER_SEEN_MS &&
                 view_vm(view, item->move->uuid, NULL) == NULL)
                 return item->move;
         }
@@ -385,7 +385,7 @@ static char *waits_for(const struct leader *d, const struct step *s, const struc
         return xasprintf(plan_state_ended(plan->state) ? "settling after plan %s"
                                                        : "plan %s is running",
                          plan->body->id);
-    const struct plan_move *moved = unseen(s, view, state);
+    const struct plan_move *moved = leader_find_unreported_migration(s, view, state);
     if (moved != NULL)
         return xasprintf("%s has not reported VM %s yet, which has just arrived", moved->to,
                          moved->vm);

@@ -533,6 +533,11 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
 void leader_inventory_audit(struct step *s, const struct state *state,
                             const struct state_change *change);
 
+/* Returns a migration that has just ended and whose VM no host reports yet, or NULL. A snapshot
+ * would omit that VM, and its capacity would appear free. */
+const struct plan_move *leader_find_unreported_migration(const struct step *s,
+                                                         const struct view *view,
+                                                         const struct state *state);
 /* A new leader does not know the VMs of a host until that host has reported to it. */
 bool leader_knows_fleet(const struct leader *d, const struct step *s, const struct view *view);
 

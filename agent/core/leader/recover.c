@@ -68,7 +68,7 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
     if (!is_time && d->recovery.vetoes != NULL)
         return;
     if ((!is_time && d->recovery.index == state_index(state)) || leader_busy(d, RECOVERY_KEY) ||
-        !leader_knows_fleet(d, s, view))
+        !leader_knows_fleet(d, s, view) || leader_find_unreported_migration(s, view, state) != NULL)
         return;
     d->recovery.index = state_index(state);
     recovery_collect_attempts(&r);

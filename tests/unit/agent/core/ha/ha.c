@@ -515,6 +515,21 @@ static void a_crash_of_the_source_of_a_migration_is_restarted(void **arg)
     restart_on(f, "hv1");
 }
 
+/* The source has signed a report that the VM runs, and the VM has left since. */
+static void a_late_report_of_the_source_does_not_hide_a_crash(void **arg)
+{
+    struct fixture *f = *arg;
+    use_rules(f);
+    assert_ok(claim(f, "hv2", HA_CLAIM(INCOMING)), &f->err);
+    Skein__HostStatement late = SKEIN__HOST_STATEMENT__INIT;
+    late.sequence = next_sequence(f, "hv1");
+    report(f, "hv2", HA_PRESENCE(RUNS));
+    report(f, "hv2", HA_PRESENCE(CRASHED));
+    assert_err(state(f, "hv1", &late), &f->err, ERR_STALE, "out of date");
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    restart_on(f, "hv2");
+}
+
 static void a_crash_in_a_migration_is_restarted_beyond_the_limit(void **arg)
 {
     struct fixture *f = *arg;
@@ -754,6 +769,16 @@ static void a_parked_vm_starts_only_with_the_cluster(void **arg)
     assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(STOPPED));
 }
 
+static void a_restarting_vm_stops_with_the_cluster(void **arg)
+{
+    struct fixture *f = *arg;
+    fence(f, "hv1");
+    assert_ok(claim(f, "hv2", HA_CLAIM(RESTART)), &f->err);
+    struct ha_time now = next_entry(f);
+    ha_mark_vms_for_shutdown(f->ha, now);
+    assert_int_equal(db1(f)->parking, HA_PARKING(WAIT));
+}
+
 static void a_vm_of_another_manager_is_not_parked(void **arg)
 {
     struct fixture *f = *arg;
@@ -800,6 +825,8 @@ int main(void)
         TEST(a_report_from_before_the_death_of_the_destination_is_void),
         TEST(a_crash_of_the_source_of_a_migration_is_restarted),
         TEST(a_crash_in_a_migration_is_restarted_beyond_the_limit),
+        TEST(a_late_report_of_the_source_does_not_hide_a_crash),
+        TEST(a_restarting_vm_stops_with_the_cluster),
         TEST(only_a_panic_is_restarted_and_only_by_setting),
         TEST(commands_need_their_role),
         TEST(unprotected_vms_leave_space_for_protected_ones),
