@@ -371,7 +371,7 @@ static void own_unknown(ProtobufCMessage *copy)
             xmemdup(copy->unknown_fields[i].data, copy->unknown_fields[i].len);
 }
 
-void *codec_new(const ProtobufCMessageDescriptor *descriptor)
+void *codec_new_message(const ProtobufCMessageDescriptor *descriptor)
 {
     void *message = xmalloc(descriptor->sizeof_message);
     protobuf_c_message_init(descriptor, message);
@@ -380,13 +380,13 @@ void *codec_new(const ProtobufCMessageDescriptor *descriptor)
 
 Skein__Tag *codec_new_tag(const char *key, const char *value)
 {
-    Skein__Tag *tag = codec_new(&skein__tag__descriptor);
+    Skein__Tag *tag = codec_new_message(&skein__tag__descriptor);
     tag->key = xstrdup(key);
     tag->value = xstrdup(value);
     return tag;
 }
 
-void codec_free_list(void *list, size_t n)
+void codec_free_message_list(void *list, size_t n)
 {
     ProtobufCMessage **messages = list;
     for (size_t i = 0; i < n; i++)

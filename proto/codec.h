@@ -48,11 +48,11 @@ ProtobufCMessage *codec_merge(const ProtobufCMessage *under, const ProtobufCMess
 ProtobufCMessage *codec_copy(const ProtobufCMessage *message);
 #define CODEC_COPY(message) ((__typeof__(((void)0, *(message))) *)codec_copy(&(message)->base))
 /* Allocates an empty message of the given type. Free it with its free_unpacked() function. */
-void *codec_new(const ProtobufCMessageDescriptor *descriptor);
+void *codec_new_message(const ProtobufCMessageDescriptor *descriptor);
 /* Allocates a tag that holds copies of the key and the value. */
 Skein__Tag *codec_new_tag(const char *key, const char *value);
 /* Frees a list of n pointers to messages, and the messages. */
-void codec_free_list(void *list, size_t n);
+void codec_free_message_list(void *list, size_t n);
 /* Do both say the same? Unknown fields are not looked at. */
 bool codec_equal(const ProtobufCMessage *a, const ProtobufCMessage *b);
 

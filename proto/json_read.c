@@ -57,7 +57,7 @@ int json_read_integer(const json_t *doc, const char *path, int64_t *ret, struct 
     return 1;
 }
 
-int json_read_flag(const json_t *doc, const char *path, bool *ret, struct err *err)
+int json_read_boolean(const json_t *doc, const char *path, bool *ret, struct err *err)
 {
     json_t *value;
     int rc = read_value(doc, path, &value, err);
@@ -69,7 +69,7 @@ int json_read_flag(const json_t *doc, const char *path, bool *ret, struct err *e
     return 1;
 }
 
-int json_read_objects(const json_t *doc, const char *path, json_t **ret, struct err *err)
+int json_read_object_array(const json_t *doc, const char *path, json_t **ret, struct err *err)
 {
     json_t *list;
     int rc = read_value(doc, path, &list, err);
@@ -103,7 +103,7 @@ const char *text_of(const json_t *doc, const char *path)
     return text_or(doc, path, "");
 }
 
-const char *text_by_key(const json_t *object, const char *key)
+const char *json_string_by_key(const json_t *object, const char *key)
 {
     return or_empty(json_string_value(json_object_get(object, key)));
 }
@@ -114,17 +114,17 @@ const char *text_or(const json_t *doc, const char *path, const char *fallback)
     return text != NULL ? text : fallback;
 }
 
-bool flag_at(const json_t *doc, const char *path)
+bool json_path_is_true(const json_t *doc, const char *path)
 {
     return json_is_true(json_at(doc, path));
 }
 
-int64_t integer_of(const json_t *doc, const char *path)
+int64_t json_integer_at_path(const json_t *doc, const char *path)
 {
     return json_integer_value(json_at(doc, path));
 }
 
-bool has_text(const json_t *doc, const char *path, const char *text)
+bool json_path_equals(const json_t *doc, const char *path, const char *text)
 {
     return strcmp(text_of(doc, path), text) == 0;
 }
@@ -152,7 +152,7 @@ msec time_at(const json_t *doc, const char *path)
 
 /* ---- lists ---- */
 
-json_t *json_find(const json_t *list, const char *path, const char *text)
+json_t *json_find_object_by_string(const json_t *list, const char *path, const char *text)
 {
     for (size_t i = 0; i < json_array_size(list); i++)
         if (text_is(text_at(json_array_get(list, i), path), text))
@@ -160,7 +160,8 @@ json_t *json_find(const json_t *list, const char *path, const char *text)
     return NULL;
 }
 
-json_t *json_find_by_members(const json_t *list, const json_t *like, const char *a, const char *b)
+json_t *json_find_object_by_two_members(const json_t *list, const json_t *like, const char *a,
+                                        const char *b)
 {
     for (size_t i = 0; i < json_array_size(list); i++) {
         json_t *item = json_array_get(list, i);
@@ -173,7 +174,7 @@ json_t *json_find_by_members(const json_t *list, const json_t *like, const char 
 
 bool json_list_contains(const json_t *list, const char *text)
 {
-    return json_find(list, "", text) != NULL;
+    return json_find_object_by_string(list, "", text) != NULL;
 }
 
 char *json_join(const json_t *list, const char *separator)

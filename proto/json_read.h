@@ -1,8 +1,8 @@
 /* json_read.h - typed access to the members of JSON documents.
  *
  * A path names a member of nested objects, such as "memory.total_mib". A key that comes from data
- * can contain a dot, so look it up with text_by_key() or json_object_get(). Every document may be
- * NULL, and all results are borrowed from the document.
+ * can contain a dot, so look it up with json_string_by_key() or json_object_get(). Every document
+ * may be NULL, and all results are borrowed from the document.
  *
  * The json_read functions distinguish a missing member from a member of the wrong type. Use them
  * whenever a decision depends on the value. The lenient functions treat both cases alike, which
@@ -23,9 +23,9 @@
  * ERR_INVALID, with a message such as: "vms" is not a list. */
 int json_read_text(const json_t *doc, const char *path, const char **ret, struct err *err);
 int json_read_integer(const json_t *doc, const char *path, int64_t *ret, struct err *err);
-int json_read_flag(const json_t *doc, const char *path, bool *ret, struct err *err);
+int json_read_boolean(const json_t *doc, const char *path, bool *ret, struct err *err);
 /* Reads a list, and checks that it contains only objects. */
-int json_read_objects(const json_t *doc, const char *path, json_t **ret, struct err *err);
+int json_read_object_array(const json_t *doc, const char *path, json_t **ret, struct err *err);
 
 /* ---- lenient accessors: a missing or mistyped member gives the default shown ---- */
 
@@ -34,12 +34,12 @@ const char *text_at(const json_t *doc, const char *path); /* or NULL */
 const char *text_of(const json_t *doc, const char *path); /* or "" */
 const char *text_or(const json_t *doc, const char *path, const char *fallback);
 /* Returns the string under exactly this key, which may contain dots, or "" if there is none. */
-const char *text_by_key(const json_t *object, const char *key);
-bool flag_at(const json_t *doc, const char *path); /* or false */
+const char *json_string_by_key(const json_t *object, const char *key);
+bool json_path_is_true(const json_t *doc, const char *path); /* or false */
 
-int64_t integer_of(const json_t *doc, const char *path); /* or 0 */
+int64_t json_integer_at_path(const json_t *doc, const char *path); /* or 0 */
 /* Returns true if the string at the path equals `text`. A missing string counts as "". */
-bool has_text(const json_t *doc, const char *path, const char *text);
+bool json_path_equals(const json_t *doc, const char *path, const char *text);
 
 /* These functions return QUANTITY_UNKNOWN if there is no value. */
 int64_t number_at(const json_t *doc, const char *path); /* truncated to an integer */
@@ -68,9 +68,10 @@ static inline json_t *json_unconst(const json_t *value)
 /* ---- lists ---- */
 
 /* Returns the list's first object that has this string at the path, or NULL. text may be NULL. */
-json_t *json_find(const json_t *list, const char *path, const char *text);
+json_t *json_find_object_by_string(const json_t *list, const char *path, const char *text);
 /* Returns the list's first object that equals `like` in the members named by a and b, or NULL. */
-json_t *json_find_by_members(const json_t *list, const json_t *like, const char *a, const char *b);
+json_t *json_find_object_by_two_members(const json_t *list, const json_t *like, const char *a,
+                                        const char *b);
 /* Returns true if the list contains the string. text may be NULL. */
 bool json_list_contains(const json_t *list, const char *text);
 /* Joins a list of strings; the caller frees the result. A non-string item appears as "?". */

@@ -80,13 +80,13 @@ const Skein__Vote *node_get_ha_enable_command(const struct node *node)
     return reported != NULL ? reported : ha_consent_vote(state_ha(node->state));
 }
 
-bool node_get_reported_ha_command(const struct node *node, const Skein__Vote **ret)
+bool node_get_ha_enable_command_from_leader(const struct node *node, const Skein__Vote **ret)
 {
     *ret = reporter_get_ha_enable_command(node->reporter);
     return reporter_is_synced(node->reporter) && reporter_consent_problem(node->reporter) == NULL;
 }
 
-bool node_has_vm_records(const struct node *node)
+bool node_vm_inventory_is_synced(const struct node *node)
 {
     return reporter_is_synced(node->reporter);
 }

@@ -28,7 +28,8 @@ msec node_deadline(const struct node *node, msec now);
 
 /* Borrowed, until the next step. */
 const struct state *node_state(const struct node *node);
-bool node_has_vm_records(const struct node *node); /* true once the VM records have arrived */
+bool node_vm_inventory_is_synced(
+    const struct node *node); /* true once the VM records have arrived */
 const struct view *node_view(const struct node *node);
 /* As it was last observed, borrowed until the next step; NULL: not yet. */
 const struct view_host *node_own_host(const struct node *node);
@@ -50,7 +51,7 @@ json_t *node_hosts(const struct node *node, struct moment now);
 const Skein__Vote *node_get_ha_enable_command(const struct node *node);
 /* Gets the command that enabled HA, as the leader last reported it. Returns false before the first
  * report, and if this host rejects the signature. */
-bool node_get_reported_ha_command(const struct node *node, const Skein__Vote **ret);
+bool node_get_ha_enable_command_from_leader(const struct node *node, const Skein__Vote **ret);
 /* Returns true if every voter is known to support this agent's protocol version. */
 bool node_voters_are_upgraded(const struct node *node);
 void node_hosts_take(struct node *node, const json_t *hosts);

@@ -138,7 +138,7 @@ static void tidy(uv_timer_t *timer)
     if (week != NULL)
         state_file_write(a->config->state_dir, STATE_FILE_WEEK, week);
     agent_keep_hosts(a);
-    agent_rotate_backups(a);
+    agent_write_and_prune_state_backups(a);
     malloc_trim(0);
 }
 
@@ -180,7 +180,7 @@ void agent_store_failed(void *arg, const struct err *err)
 
 /* ---- the audit beyond this disk ---- */
 
-void agent_propose_entry(void *arg, const uint8_t *entry, size_t len)
+void agent_propose_raft_entry(void *arg, const uint8_t *entry, size_t len)
 {
     struct agent *a = arg;
     struct err err = {0};
@@ -223,7 +223,7 @@ int agent_open_senders(struct agent *a, struct err *err)
                                                             .settings = &c->notices,
                                                             .host = a->node_conf,
                                                             .node = a->node,
-                                                            .propose = agent_propose_entry,
+                                                            .propose = agent_propose_raft_entry,
                                                             .arg = a});
     return a->renewer == NULL ? agent_open_renewer(a, err) : 0;
 }
@@ -259,7 +259,7 @@ static int open_node(struct agent *a, struct err *err)
         node_week_take(a->node, week);
     if (rc >= 0)
         agent_recall_hosts(a);
-    codec_free_list(journal.items, journal.n);
+    codec_free_message_list(journal.items, journal.n);
     return rc;
 }
 
@@ -398,9 +398,9 @@ static int open_all(struct agent *a, struct err *err)
     if ((rc = check_cluster(a->config, a->trust, err)) < 0)
         return rc;
     if (hostd_is_connected())
-        trust_set_save_callback(a->trust, hostd_save_roots);
+        trust_set_save_callback(a->trust, hostd_save_root_cas_and_roster);
     a->node_conf = node_conf_new(a->config, a->trust, a->incarnation);
-    agent_read_member_marker(a);
+    agent_read_cluster_membership_file(a);
     agent_open_settings(a);
     agent_open_checks(a);
     if ((rc = open_stores(a, err)) < 0 || (rc = open_node(a, err)) < 0)

@@ -50,7 +50,7 @@ static void propose_head(struct agent_audit *a, msec wall, const Skein__AuditHea
     entry.kind_case = SKEIN__ENTRY__KIND_HEAD;
     entry.head = (Skein__AuditHead *)(uintptr_t)head;
     _cleanup_(freep) uint8_t *bytes = codec_pack(&entry.base, &len);
-    agent_propose_entry(a->agent, bytes, len);
+    agent_propose_raft_entry(a->agent, bytes, len);
 }
 
 static bool plans(const struct agent_audit *a)

@@ -22,7 +22,7 @@
 
 /* ---- the membership marker ---- */
 
-void agent_read_member_marker(struct agent *a)
+void agent_read_cluster_membership_file(struct agent *a)
 {
     _cleanup_(freep) char *path = xasprintf("%s/" MEMBER_FILE, a->config->tls_directory);
     _cleanup_(freep) char *uuid = NULL;
@@ -33,17 +33,17 @@ void agent_read_member_marker(struct agent *a)
     own->has_was_member = own->was_member = a->backups.is_marked;
 }
 
-void agent_write_member_marker(struct agent *a)
+void agent_write_cluster_membership_file(struct agent *a)
 {
     if (a->backups.is_marked ||
-        (state_roots(node_state(a->node)) == NULL && !node_has_vm_records(a->node)))
+        (state_roots(node_state(a->node)) == NULL && !node_vm_inventory_is_synced(a->node)))
         return;
     _cleanup_(freep) char *path = xasprintf("%s/" MEMBER_FILE, a->config->tls_directory);
     const char *uuid = a->node_conf->cluster_uuid;
     struct err err;
     a->backups.is_marked = true;
     int rc = hostd_is_connected()
-                 ? hostd_write_member_marker(&err)
+                 ? hostd_write_cluster_membership_file(&err)
                  : file_write(path, uuid, strlen(uuid), FILE_PUBLIC_MODE, FILE_ANY_GROUP, &err);
     if (rc < 0)
         log_err(&err, "this host cannot detect a future loss of the cluster state");
@@ -90,7 +90,7 @@ static int write_backup(const struct agent *a, struct err *err)
     _cleanup_(freep) char *path = xasprintf("%s%s.json", prefix, stamp);
     _cleanup_json_ json_t *hosts = view_list_host_names(node_view(a->node)), *file = NULL;
     if (file_make_directory(directory, 0700, err) < 0 ||
-        backup_create(node_state(a->node), hosts, wall, &file, err) < 0)
+        backup_create_from_cluster_state(node_state(a->node), hosts, wall, &file, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *text = json_dumps(file, JSON_INDENT(1));
     if (file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, err) < 0)
@@ -100,13 +100,13 @@ static int write_backup(const struct agent *a, struct err *err)
 }
 
 /* Makes no backup after a state loss, so that an empty state cannot replace the old backups. */
-void agent_rotate_backups(struct agent *a)
+void agent_write_and_prune_state_backups(struct agent *a)
 {
     const struct state *state = node_state(a->node);
     struct err err = {0};
-    agent_write_member_marker(a);
+    agent_write_cluster_membership_file(a);
     if (!step_votes(a->node_conf, a->config->host) || state_roots(state) == NULL ||
-        state_get_lost_mark(state) != 0 || clock_since_power() < a->backups.due)
+        state_get_state_loss_time(state) != 0 || clock_since_power() < a->backups.due)
         return;
     bool failed = write_backup(a, &err) < 0;
     if (failed && strcmp(err.msg, a->backups.failure.msg) != 0)

@@ -9,11 +9,11 @@
 struct agent;
 
 /* Reads the membership marker into the node's configuration. */
-void agent_read_member_marker(struct agent *a);
+void agent_read_cluster_membership_file(struct agent *a);
 /* Writes the membership marker file once this host has received the cluster's state. */
-void agent_write_member_marker(struct agent *a);
+void agent_write_cluster_membership_file(struct agent *a);
 /* Writes a backup if one is due, and deletes old backups. Call it about once a minute. */
-void agent_rotate_backups(struct agent *a);
+void agent_write_and_prune_state_backups(struct agent *a);
 
 /* Returns true if names[index] is to be retained. names is the sorted list of backup file names. */
 bool backup_should_be_kept(const char *const *names, size_t n, size_t index);

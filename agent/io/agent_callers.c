@@ -54,7 +54,7 @@ static void snapshot_got(void *arg, const struct err *err, const void *data, siz
         http_answer(w->agent->http, w->token, 200, data, len);
 }
 
-bool agent_serve_snapshot(struct agent *a, uint64_t token, const Skein__ApiCall *call)
+bool agent_handle_get_snapshot_request(struct agent *a, uint64_t token, const Skein__ApiCall *call)
 {
     static const char prefix[] = "/v1/snapshots/";
     struct err err = {0};
@@ -87,9 +87,10 @@ static void api_called(void *arg, uint64_t token, const Skein__ApiCall *call)
         agent_step(a, &(struct event){.kind = EVENT_API, .token = token, .call = call});
     else if (!api_metrics_call(a->http, a->node, a->mesh, a->config, a->node_conf->settings,
                                agent_now(), token, call) &&
-             !agent_serve_snapshot(a, token, call) && !agent_roots_call(a, token, call) &&
-             !agent_settings_call(a, token, call) && !agent_leftovers_call(a, token, call) &&
-             !doctor_call(a->doctor, token, call) && !places_call(a->places, token, call) &&
+             !agent_handle_get_snapshot_request(a, token, call) &&
+             !agent_roots_call(a, token, call) && !agent_settings_call(a, token, call) &&
+             !agent_leftovers_call(a, token, call) && !doctor_call(a->doctor, token, call) &&
+             !places_call(a->places, token, call) &&
              !history_calls_call(a->history, clock_wall(), token, call) &&
              !agent_audit_call(a->audit, agent_now(), token, call))
         agent_step(a, &(struct event){.kind = EVENT_API, .token = token, .call = call});
@@ -170,13 +171,13 @@ static int start_http(struct agent *a, struct err *err)
 
 struct doctor_conf agent_doctor_conf(const struct agent *a)
 {
-    struct doctor_conf conf = doctor_make_conf(a->config);
+    struct doctor_conf conf = doctor_conf_from_agent_config(a->config);
     conf.inflow = a->node_conf->limit_inflow;
     conf.jobs = a->jobs;
     conf.http = a->http;
     conf.node = a->node;
     if (hostd_is_connected()) {
-        conf.host_findings = hostd_check_host;
+        conf.host_findings = hostd_run_doctor_checks;
         conf.hung_mount = hostd_get_hung_mount;
     }
     return conf;

@@ -57,7 +57,7 @@ static void report_users(const struct agent *a, Skein__HostChecks *checks)
     JSON_EACH_MEMBER (name, life, a->checks->users) {
         if (checks->n_users == USERS_MAX || roster_by_name(trust_roster(a->trust), name) == NULL)
             continue;
-        Skein__UserCertificate *u = codec_new(&skein__user_certificate__descriptor);
+        Skein__UserCertificate *u = codec_new_message(&skein__user_certificate__descriptor);
         u->person = xstrdup(name);
         u->has_since_ms = u->has_expires_at_ms = 1;
         u->since_ms = (uint64_t)json_integer_value(json_array_get(life, 0));
@@ -172,12 +172,12 @@ static void report_consent(struct agent *a, Skein__HostChecks *checks)
 {
     const Skein__Vote *vote;
     struct err err;
-    if (a->node == NULL || !node_get_reported_ha_command(a->node, &vote))
+    if (a->node == NULL || !node_get_ha_enable_command_from_leader(a->node, &vote))
         return;
     msec current = vote != NULL ? (msec)vote->at_ms : CONSENT_DISABLED;
     if (current == a->checks->noted_consent)
         return;
-    if (hostd_record_ha_state(vote, &err) == 0)
+    if (hostd_record_ha_enable_command(vote, &err) == 0)
         a->checks->noted_consent = current;
     else if (vote != NULL)
         health_report(checks, CHECK_HA_INEFFECTIVE, "hostd", "%s", err.msg);
@@ -187,12 +187,12 @@ static void report_consent(struct agent *a, Skein__HostChecks *checks)
 static Skein__HostChecks *new_checks(struct agent *a)
 {
     if (hostd_is_connected()) {
-        Skein__HostChecks *checks = hostd_list_unapplied_edits();
+        Skein__HostChecks *checks = hostd_list_unapplied_vm_xml_edits();
         report_consent(a, checks);
         return checks;
     }
-    Skein__HostChecks *checks = codec_new(&skein__host_checks__descriptor);
-    unapplied_edits_report(a->config->host_dir, checks);
+    Skein__HostChecks *checks = codec_new_message(&skein__host_checks__descriptor);
+    unapplied_edits_add_findings(a->config->host_dir, checks);
     if (access(SINGLE_PROCESS_LINK, F_OK) == 0)
         health_report(checks, CHECK_AGENT_IS_ROOT, "agent",
                       "the agent still runs as root, because its configuration may need that");

@@ -88,7 +88,7 @@ static void do_job(struct agent *a, struct effect *e)
     bool may_need_consent =
         e->job->action != NULL || e->job->kind == HV_FENCE || e->job->kind == HV_FORGET;
     if (consent != NULL && may_need_consent && e->job->command == NULL)
-        hv_job_set_command(e->job, &consent->envelope, (msec)consent->at_ms);
+        hv_job_attach_signed_command(e->job, &consent->envelope, (msec)consent->at_ms);
     jobs_submit(a->jobs, e->job);
 }
 

@@ -53,7 +53,7 @@ bool agent_forwarded_frame(struct agent *a, const char *host, const Skein__Frame
     snprintf(call->host, sizeof call->host, "%s", host);
     if (check_destination(a, request->query, &err) == 0) {
         if (agent_leftovers_call(a, token, request) || doctor_call(a->doctor, token, request) ||
-            agent_serve_snapshot(a, token, request) ||
+            agent_handle_get_snapshot_request(a, token, request) ||
             agent_audit_call(a->audit, agent_now(), token, request))
             return true;
         err_set(&err, ERR_NOT_FOUND, "%s cannot answer this request", a->config->host);

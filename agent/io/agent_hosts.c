@@ -20,7 +20,7 @@ void agent_recall_hosts(struct agent *a)
  * another certificate has spoken since. */
 static bool has_left_for_good(const struct agent *a, const json_t *host)
 {
-    const char *crl = agent_get_roots(a)->crl;
+    const char *crl = agent_get_root_cas(a)->crl;
     if (!json_is_true(json_object_get(host, "gone")) || crl == NULL || crl[0] == '\0')
         return false;
     msec at = revoked_at(crl, USE_AGENT, json_string_value(json_object_get(host, "name")));

@@ -43,7 +43,7 @@ static int start(struct agent *a, const Skein__ApiCall *call, struct err *err)
     if (strcmp(r.runs_on, conf->host) != 0)
         memcpy(job.move.to, r.runs_on, sizeof job.move.to);
     memcpy(job.move.left, r.path, sizeof job.move.left);
-    hv_job_set_command(&job, &call->body, clock_wall());
+    hv_job_attach_signed_command(&job, &call->body, clock_wall());
     a->release.command = r;
     record(a, "leftover.released", NULL);
     jobs_submit(a->jobs, &job);

@@ -114,7 +114,7 @@ int agent_open_council(struct agent *a, struct err *err);
 /* Writes a record to this host's audit log. fmt and its arguments are as for json_pack(). */
 void agent_record(struct agent *a, const char *event, const char *fmt, ...);
 /* Proposes a Raft log entry without waiting for the outcome. arg is the agent. */
-void agent_propose_entry(void *arg, const uint8_t *entry, size_t len);
+void agent_propose_raft_entry(void *arg, const uint8_t *entry, size_t len);
 
 /* Before the doors are opened, where the configuration wants it. */
 int agent_open_issuer(struct agent *a, struct err *err);
@@ -129,7 +129,7 @@ bool agent_forwarded_frame(struct agent *a, const char *host, const Skein__Frame
 void agent_forwarded_answer(void *arg, uint64_t token, unsigned status, const void *body,
                             size_t len);
 /* Handles GET /v1/snapshots/DIGEST and replies later. Returns false for any other call. */
-bool agent_serve_snapshot(struct agent *a, uint64_t token, const Skein__ApiCall *call);
+bool agent_handle_get_snapshot_request(struct agent *a, uint64_t token, const Skein__ApiCall *call);
 struct doctor_conf agent_doctor_conf(const struct agent *a);
 
 /* The performer's hand; and true: the result was for it. */
@@ -178,9 +178,9 @@ int agent_renew_http(struct agent *a, struct err *err);
 
 void agent_open_roots(struct agent *a);
 /* Others' files were followed: who reads them has to read them again. */
-void agent_on_roots_adopted(struct agent *a);
+void agent_reload_after_root_ca_change(struct agent *a);
 /* Passes this host's current trust settings to its hypervisor. */
-void agent_update_trust(struct agent *a);
+void agent_pass_trust_settings_to_hypervisor(struct agent *a);
 int agent_open_renewer(struct agent *a, struct err *err);
 /* The host says so when one of its certificates ends soon. */
 void agent_watch_certificates(struct agent *a);

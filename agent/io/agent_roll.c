@@ -28,7 +28,8 @@ static void look(void *work)
 {
     struct roll_look *l = work;
     if (hostd_is_connected())
-        l->answer = hostd_run_roll_task(l->ask, l->ask_len, &l->task, &l->findings, &l->words);
+        l->answer =
+            hostd_run_rolling_update_task(l->ask, l->ask_len, &l->task, &l->findings, &l->words);
     else
         l->answer = roll_program_look(&l->conf, &l->task, &l->findings, &l->words);
 }
@@ -101,7 +102,7 @@ void agent_roll_asked(struct agent *a, const char *asker, const struct roll_task
     l->ask_len = len;
     memcpy(l->ask, ask, len);
     l->task = *task;
-    l->conf = roll_program_make_conf(a->config);
+    l->conf = roll_program_conf_from_agent_config(a->config);
     snprintf(l->asker, sizeof l->asker, "%s", asker);
     jobs_submit(a->jobs, &(struct hv_job){.id = JOB, .kind = HV_EXAMINE});
 }

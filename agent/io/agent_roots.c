@@ -16,7 +16,7 @@
 #define REFUSAL_EVERY_MS 60000
 #define REFUSALS_AT_ONCE 20
 
-const struct trust_roots *agent_get_roots(const struct agent *a)
+const struct trust_roots *agent_get_root_cas(const struct agent *a)
 {
     const struct trust *trust = trust_of(a->trust);
     return trust->roots(trust);
@@ -34,7 +34,7 @@ static void revoker_done(void *arg, const struct revoked *revoked, unsigned ende
 {
     struct agent *a = arg;
     if (err->code == ERR_OK)
-        agent_update_trust(a);
+        agent_pass_trust_settings_to_hypervisor(a);
     if (err->code != ERR_OK && strcmp(err->msg, a->roots.complaint) != 0)
         log_warn("the hypervisor does not enforce the new revocation list yet: %s", err->msg);
     snprintf(a->roots.complaint, sizeof a->roots.complaint, "%s",
@@ -46,7 +46,7 @@ static void revoker_done(void *arg, const struct revoked *revoked, unsigned ende
              "migrations",
              ended, aborted);
     agent_record(a, "revocations.held", "{s:I, s:i}", "revocations",
-                 (json_int_t)agent_get_roots(a)->revocations, "sessions_ended", (int)ended);
+                 (json_int_t)agent_get_root_cas(a)->revocations, "sessions_ended", (int)ended);
 }
 
 static void open_revoker(struct agent *a)
@@ -69,9 +69,9 @@ static void open_revoker(struct agent *a)
 static void tell_hypervisor(struct agent *a)
 {
     if (a->roots.revoker != NULL)
-        revoker_take(a->roots.revoker, agent_get_roots(a)->machines, agent_get_roots(a)->crl);
+        revoker_take(a->roots.revoker, agent_get_root_cas(a)->machines, agent_get_root_cas(a)->crl);
     else
-        agent_update_trust(a);
+        agent_pass_trust_settings_to_hypervisor(a);
 }
 
 /* ---- life ---- */
@@ -92,7 +92,7 @@ void agent_roots_tell(struct agent *a, const char *host)
     Skein__Frame frame = SKEIN__FRAME__INIT;
     struct err err;
     frame.kind_case = SKEIN__FRAME__KIND_ROOTS;
-    frame.roots = state_roots_message(agent_get_roots(a));
+    frame.roots = state_roots_message(agent_get_root_cas(a));
     if (host == NULL)
         agent_audit_tell_all(a->audit, &frame);
     else
@@ -120,8 +120,8 @@ static void refuse(struct agent *a, const char *from, const struct err *err)
                  "reason", err->msg);
 }
 
-int agent_adopt_roots(struct agent *a, const char *from, const struct trust_roots *told,
-                      struct err *err)
+int agent_install_newer_cas_and_roster(struct agent *a, const char *from,
+                                       const struct trust_roots *told, struct err *err)
 {
     bool changed = false;
     int rc = trust_adopt(a->trust, told, clock_wall(), &changed, err);
@@ -132,11 +132,11 @@ int agent_adopt_roots(struct agent *a, const char *from, const struct trust_root
     struct err why = {0};
     log_info("applied the root CA and roster update from %s: roster version %llu, revocation list "
              "number %llu",
-             from, (unsigned long long)agent_get_roots(a)->roster_version,
-             (unsigned long long)agent_get_roots(a)->revocations);
+             from, (unsigned long long)agent_get_root_cas(a)->roster_version,
+             (unsigned long long)agent_get_root_cas(a)->revocations);
     if (reload_users(a, &why) < 0)
         log_err(&why, "roots");
-    agent_on_roots_adopted(a);
+    agent_reload_after_root_ca_change(a);
     agent_roots_tell(a, NULL);
     return 0;
 }
@@ -152,7 +152,8 @@ void agent_roots_told(struct agent *a, const char *host, const Skein__Roots *roo
                           *people = copy_as_text(&roots->people);
     _cleanup_(freep) char *crl = copy_as_text(&roots->crl), *roster = copy_as_text(&roots->roster);
     struct err err;
-    agent_adopt_roots(a, host, &(struct trust_roots){machines, people, crl, roster, 0, 0, 0}, &err);
+    agent_install_newer_cas_and_roster(
+        a, host, &(struct trust_roots){machines, people, crl, roster, 0, 0, 0}, &err);
 }
 
 int agent_roots_reload(struct agent *a, struct err *err)

@@ -7,14 +7,14 @@
 #include "agent/io/agent_priv.h"
 #include "agent/io/certificates/trust_store.h"
 
-const struct trust_roots *agent_get_roots(const struct agent *a);
+const struct trust_roots *agent_get_root_cas(const struct agent *a);
 
 void agent_roots_tell(struct agent *a, const char *host); /* NULL: all peers */
 /* What another host holds. */
 void agent_roots_told(struct agent *a, const char *host, const Skein__Roots *roots);
 /* Adopts the root CAs and roster if they are newer and valid. `from` names the sender in errors. */
-int agent_adopt_roots(struct agent *a, const char *from, const struct trust_roots *told,
-                      struct err *err);
+int agent_install_newer_cas_and_roster(struct agent *a, const char *from,
+                                       const struct trust_roots *told, struct err *err);
 /* This host's files are new. On error what was in use stays. */
 int agent_roots_reload(struct agent *a, struct err *err);
 

@@ -252,7 +252,7 @@ static json_t *values_after(const struct agent *a, json_t *changes)
 static int check_changes(const struct agent *a, json_t *changes, struct err *err)
 {
     if (effective_check(a->config, changes, err) < 0 ||
-        sites_check_voter_versions(changes, node_view(a->node), a->node_conf, err) < 0)
+        sites_check_voters_support_time_zones(changes, node_view(a->node), a->node_conf, err) < 0)
         return -(int)err->code;
     _cleanup_json_ json_t *values = values_after(a, changes);
     effective_free(effective_new(a->config, values, err));
@@ -330,7 +330,7 @@ bool agent_settings_call(struct agent *a, uint64_t token, const Skein__ApiCall *
     int rc = command_open(a->node_conf->trust, a->node_conf->cluster_uuid, call->body.data,
                           call->body.len, clock_wall(), &c, &err);
     if (!tests && (rc < 0 || settings_check(&c, &err) < 0 ||
-                   (storage_check_tag_permission(&c, &err) == 0 &&
+                   (storage_require_admin_for_unlocked_tag(&c, &err) == 0 &&
                     check_changes(a, settings_command_values(&c), &err) == 0)))
         return false;
     if (!tests || rc < 0 || start_test(a, token, &c, &err) < 0)

@@ -55,7 +55,7 @@ void agent_sites_report(const struct agent *a, const Skein__HostChecks *previous
         const json_t *ms = json_object_get(shortest, name);
         if (ms == NULL)
             continue;
-        Skein__SiteRoundTrip *trip = codec_new(&skein__site_round_trip__descriptor);
+        Skein__SiteRoundTrip *trip = codec_new_message(&skein__site_round_trip__descriptor);
         trip->site = xstrdup(name);
         CODEC_SET(trip, ms, steady_ms(previous, name, json_integer_value(ms)));
         checks->round_trips[checks->n_round_trips++] = trip;

@@ -47,7 +47,7 @@ static void hang_up(struct gate_caller *c)
 static void take_hook_files(struct agent *a)
 {
     _cleanup_json_ json_t *files = hostd_is_connected()
-                                       ? hostd_take_gate_events()
+                                       ? hostd_take_start_gate_events()
                                        : start_gate_take_events(a->config->host_dir);
     JSON_EACH (fields, json_object_get(files, "overrides"))
         agent_record(a, "ha.gate_overridden", "O", fields);

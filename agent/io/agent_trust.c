@@ -55,11 +55,11 @@ void agent_use_changed_files(struct agent *a)
 }
 
 /* Also a reason to sign the audit's head anew, by a certificate that is believed from now on. */
-void agent_on_roots_adopted(struct agent *a)
+void agent_reload_after_root_ca_change(struct agent *a)
 {
     struct effects effects = {0};
     struct step step = {.now = agent_now(), .conf = a->node_conf, .out = &effects};
-    const struct trust_roots *own = agent_get_roots(a);
+    const struct trust_roots *own = agent_get_root_cas(a);
     const struct roster *roster = trust_roster(a->trust);
     effect_audit(&step, "roots.followed", "{s:I, s:I, s:s}", "roster_version",
                  (json_int_t)own->roster_version, "revocations", (json_int_t)own->revocations,
@@ -85,12 +85,12 @@ static bool is_superseded(void *arg)
     const struct agent *a = arg;
     if (hostd_is_connected())
         return hostd_get_certificate_status().superseded;
-    return cert_has_outdated_root_ca(a->config, agent_get_roots(a)->machines, clock_wall());
+    return cert_has_outdated_root_ca(a->config, agent_get_root_cas(a)->machines, clock_wall());
 }
 
-void agent_update_trust(struct agent *a)
+void agent_pass_trust_settings_to_hypervisor(struct agent *a)
 {
-    const struct trust_roots *own = agent_get_roots(a);
+    const struct trust_roots *own = agent_get_root_cas(a);
     a->node_conf->trust_number = own->roster_version + own->revocations;
     a->node_conf->renewed = !is_superseded(a);
 }
@@ -167,7 +167,7 @@ static int take_roots(struct agent *a, const Skein__ApiCall *call, struct err *e
             "the request must contain only the string fields machines, people, crl and roster");
     /* New root CAs restart the HTTPS server, which must not happen inside one of its requests. */
     a->in_roots_request = true;
-    rc = agent_adopt_roots(a, "an API client", &roots, err);
+    rc = agent_install_newer_cas_and_roster(a, "an API client", &roots, err);
     a->in_roots_request = false;
     return rc;
 }
@@ -183,7 +183,8 @@ bool agent_admits_roots(void *arg, void *session, const char *method, const char
     struct err err;
     return strcmp(method, "POST") == 0 && strcmp(path, "/v1/roots") == 0 &&
            chain_of_peer(session, &chain, &err) == 0 &&
-           anchor_new(agent_get_roots(a)->people, agent_get_roots(a)->crl, &users, &err) == 0 &&
+           anchor_new(agent_get_root_cas(a)->people, agent_get_root_cas(a)->crl, &users, &err) ==
+               0 &&
            anchor_verify(users, chain.crts, chain.n, trust_cluster(a->trust)->name, USE_PERSON,
                          clock_wall(), &subject, &err) == 0;
 }
@@ -214,7 +215,7 @@ bool agent_roots_call(struct agent *a, uint64_t token, const Skein__ApiCall *cal
         http_json_err(a->http, token, &err, api_status_of(err.code));
         return true;
     }
-    const struct trust_roots *own = agent_get_roots(a);
+    const struct trust_roots *own = agent_get_root_cas(a);
     http_json_answer(a->http, token, 200,
                      json_pack("{s:I, s:I}", "roster_version", (json_int_t)own->roster_version,
                                "revocations", (json_int_t)own->revocations));

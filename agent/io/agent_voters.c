@@ -18,8 +18,8 @@ static void follow_agreed(struct agent *a)
     const struct trust_roots *agreed = state_roots(node_state(a->node));
     struct err err;
     if (!a->stopping && a->roots.is_open && agreed != NULL)
-        agent_adopt_roots(a, "the voters", agreed, &err);
-    agent_write_member_marker(a);
+        agent_install_newer_cas_and_roster(a, "the voters", agreed, &err);
+    agent_write_cluster_membership_file(a);
 }
 
 static int raft_send(void *arg, const char *host, const uint8_t *bytes, size_t len)

@@ -74,7 +74,7 @@ static char *api_url(const struct config *config)
 
 static Skein__HostCapability *own_capability(const struct config *config, const char *address)
 {
-    Skein__HostCapability *c = codec_new(&skein__host_capability__descriptor);
+    Skein__HostCapability *c = codec_new_message(&skein__host_capability__descriptor);
     c->host = xstrdup(config->host);
     if (config->failure_domain[0] != '\0')
         c->failure_domain = xstrdup(config->failure_domain);
@@ -97,7 +97,7 @@ static Skein__HostCapability *own_capability(const struct config *config, const 
 
 static Skein__HostSummary *own_summary(const struct config *config, uint64_t incarnation)
 {
-    Skein__HostSummary *s = codec_new(&skein__host_summary__descriptor);
+    Skein__HostSummary *s = codec_new_message(&skein__host_summary__descriptor);
     s->host = xstrdup(config->host);
     CODEC_SET(s, incarnation, incarnation);
     CODEC_SET(s, memory_reserved_mib, (uint64_t)config->capacity_reserved_mib);

@@ -68,8 +68,8 @@ static bool is_same_device(const char *section, const char *other)
     return len == strcspn(other, "/") && strncmp(section, other, len) == 0;
 }
 
-size_t fence_group_sections(const struct fence_devices *devices,
-                            struct fence_group ret[FENCE_DEVICES_MAX])
+size_t fence_group_config_sections_by_device(const struct fence_devices *devices,
+                                             struct fence_group ret[FENCE_DEVICES_MAX])
 {
     size_t n = 0;
     for (size_t i = 0; i < devices->n; i++) {
@@ -90,7 +90,7 @@ size_t fence_group_sections(const struct fence_devices *devices,
 static int check_new_section(const struct fence_devices *devices, const char *name, struct err *err)
 {
     struct fence_group groups[FENCE_DEVICES_MAX];
-    size_t n = fence_group_sections(devices, groups), k = 0;
+    size_t n = fence_group_config_sections_by_device(devices, groups), k = 0;
     while (k < n && !is_same_device(groups[k].name, name))
         k++;
     if (k == FENCE_DEVICES_MAX)
@@ -316,7 +316,7 @@ static int compare_ids(const void *a, const void *b)
     return strcmp(a, b);
 }
 
-void fence_group_compute_id(const struct fence_group *group, char *ret, size_t size)
+void fence_group_compute_device_id(const struct fence_group *group, char *ret, size_t size)
 {
     char ids[FENCE_SECTIONS_MAX][HASH_HEX_SIZE] = {0}, hex[HASH_HEX_SIZE];
     if (group->n_parts == 1) {

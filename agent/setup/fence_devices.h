@@ -75,10 +75,10 @@ struct fence_group {
 };
 
 /* Groups the sections into devices, in order of first appearance. Returns the number of devices. */
-size_t fence_group_sections(const struct fence_devices *devices,
-                            struct fence_group ret[FENCE_DEVICES_MAX]);
+size_t fence_group_config_sections_by_device(const struct fence_devices *devices,
+                                             struct fence_group ret[FENCE_DEVICES_MAX]);
 /* Like fence_device_id(). The ID depends on the set of parts, but not on their order. */
-void fence_group_compute_id(const struct fence_group *group, char *ret, size_t size);
+void fence_group_compute_device_id(const struct fence_group *group, char *ret, size_t size);
 
 /* Identifies the outlet that a device switches, in hexadecimal digits. A new password or timeout
  * keeps the ID, and with it the result of the drill. A new address or plug changes the ID. */

@@ -59,7 +59,7 @@ static int expand_all(json_t *groups, struct err *err)
             if (strlen(pattern) > NAME_BYTES_MAX)
                 return err_set(err, ERR_LIMIT, "the host name \"%.20s...\" is longer than %d bytes",
                                pattern, NAME_BYTES_MAX);
-            if (names_expand(pattern, add_name, &x, err) < 0)
+            if (names_expand_range_pattern(pattern, add_name, &x, err) < 0)
                 return -(int)err->code;
         }
         json_object_set(g, "hosts", hosts);

@@ -7,7 +7,7 @@
 
 Skein__SimReply *answer_empty(uint64_t id, const struct err *err)
 {
-    Skein__SimReply *reply = codec_new(&skein__sim_reply__descriptor);
+    Skein__SimReply *reply = codec_new_message(&skein__sim_reply__descriptor);
     CODEC_SET(reply, id, id);
     if (err != NULL && err->code != ERR_OK) {
         reply->code = xstrdup(err_name(err->code));
@@ -20,7 +20,7 @@ Skein__SimReply *answer_empty(uint64_t id, const struct err *err)
 Skein__SimReply *answer_moved(uint64_t id, const struct world_event *event)
 {
     Skein__SimReply *reply = answer_empty(id, &event->err);
-    Skein__SimStats *s = codec_new(&skein__sim_stats__descriptor);
+    Skein__SimStats *s = codec_new_message(&skein__sim_stats__descriptor);
     CODEC_SET(s, downtime_ms, event->stats.downtime_ms);
     CODEC_SET(s, transferred_mib, event->stats.transferred_mib);
     CODEC_SET(s, elapsed_ms, event->stats.elapsed_ms);
@@ -70,7 +70,7 @@ static int read_move(const Skein__SimMove *from, struct hv_move *ret, struct err
 
 static void set_seen(Skein__SimReply *reply, const struct hv_seen *seen)
 {
-    Skein__SimSeen *s = codec_new(&skein__sim_seen__descriptor);
+    Skein__SimSeen *s = codec_new_message(&skein__sim_seen__descriptor);
     CODEC_SET(s, present, seen->present);
     CODEC_SET(s, state, seen->state);
     CODEC_SET(s, persistent, seen->persistent);
@@ -84,7 +84,7 @@ static void set_seen(Skein__SimReply *reply, const struct hv_seen *seen)
 
 static void set_progress(Skein__SimReply *reply, const struct hv_progress *p)
 {
-    Skein__SimProgress *s = codec_new(&skein__sim_progress__descriptor);
+    Skein__SimProgress *s = codec_new_message(&skein__sim_progress__descriptor);
     CODEC_SET(s, postcopy, p->postcopy);
     CODEC_SET(s, running, p->running);
     CODEC_SET(s, total_mib, p->total_mib);
@@ -123,7 +123,7 @@ static int disk(struct world *w, size_t host, const Skein__SimDiskRequest *reque
     if (rc < 0 || request->verb != SKEIN__SIM_DISK_VERB__DISK_LOOK)
         return rc;
     reply->kind_case = SKEIN__SIM_REPLY__KIND_DISK;
-    reply->disk = codec_new(&skein__sim_disk__descriptor);
+    reply->disk = codec_new_message(&skein__sim_disk__descriptor);
     CODEC_SET(reply->disk, running, seen.running);
     CODEC_SET(reply->disk, place, seen.place);
     CODEC_SET(reply->disk, total_mib, seen.total_mib);

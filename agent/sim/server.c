@@ -211,7 +211,7 @@ static void tell_changes(struct server *s)
             continue;
         Skein__SimReply *reply = answer_empty(c->watch_id, NULL);
         reply->kind_case = SKEIN__SIM_REPLY__KIND_CHANGED;
-        reply->changed = codec_new(&skein__sim_nothing__descriptor);
+        reply->changed = codec_new_message(&skein__sim_nothing__descriptor);
         conn_reply(c, reply);
     }
     memset(s->changed, 0, world_hosts(s->world) * sizeof *s->changed);

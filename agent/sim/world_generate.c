@@ -40,7 +40,7 @@ static void set_tag(Skein__Tag ***tags, size_t *n, const char *key, const char *
 
 static void give_storage(Skein__HostCapability *c)
 {
-    Skein__Pool *p = codec_new(&skein__pool__descriptor);
+    Skein__Pool *p = codec_new_message(&skein__pool__descriptor);
     p->name = xstrdup("ceph");
     p->has_shared = p->shared = p->has_free_mib = p->has_total_mib = 1;
     p->free_mib = 60u << 20;

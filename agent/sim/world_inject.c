@@ -205,7 +205,7 @@ static void settings_status(const struct host *h, Skein__SimHostStatus *s)
 
 static Skein__SimHostStatus *host_status(const struct host *h)
 {
-    Skein__SimHostStatus *s = codec_new(&skein__sim_host_status__descriptor);
+    Skein__SimHostStatus *s = codec_new_message(&skein__sim_host_status__descriptor);
     s->name = xstrdup(h->name);
     s->power = xstrdup(power_names[h->power]);
     s->trouble = trouble_text(h);
@@ -226,7 +226,7 @@ static Skein__SimHostStatus *host_status(const struct host *h)
 
 static Skein__SimGuestStatus *guest_status(const struct api_client *g)
 {
-    Skein__SimGuestStatus *s = codec_new(&skein__sim_guest_status__descriptor);
+    Skein__SimGuestStatus *s = codec_new_message(&skein__sim_guest_status__descriptor);
     s->uuid = xstrdup(g->uuid);
     s->name = xstrdup(g->detail->name);
     s->has_running = s->has_starts = s->has_used_millicores = 1;
@@ -253,7 +253,7 @@ static Skein__SimGuestStatus *guest_status(const struct api_client *g)
 Skein__SimStatus *world_status(const struct world *w)
 {
     double joules = 0;
-    Skein__SimStatus *s = codec_new(&skein__sim_status__descriptor);
+    Skein__SimStatus *s = codec_new_message(&skein__sim_status__descriptor);
     CODEC_SET(s, at_ms, (uint64_t)MAX(world_wall(w), 0));
     s->hosts = xcalloc(w->n_hosts, sizeof *s->hosts);
     for (; s->n_hosts < w->n_hosts; s->n_hosts++) {

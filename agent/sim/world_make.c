@@ -53,8 +53,8 @@ struct host *make_host(struct world *w, const char *name)
     ARRAY_RESERVE(w->hosts, w->cap_hosts, w->n_hosts + 1);
     struct host *h = w->hosts[w->n_hosts] = xcalloc(1, sizeof *h);
     h->index = w->n_hosts++;
-    h->capability = codec_new(&skein__host_capability__descriptor);
-    h->settings = codec_new(&skein__host_summary__descriptor);
+    h->capability = codec_new_message(&skein__host_capability__descriptor);
+    h->settings = codec_new_message(&skein__host_summary__descriptor);
     h->name = h->capability->host = xstrdup(name);
     h->fan = 1;
     h->boot_ms = BOOT_MS;
@@ -73,7 +73,7 @@ struct api_client *make_guest(struct world *w, struct host *h, const char *uuid,
     ARRAY_RESERVE(w->guests, w->cap_guests, w->n_guests + 1);
     struct api_client *g = w->guests[w->n_guests++] = xcalloc(1, sizeof *g);
     snprintf(g->uuid, sizeof g->uuid, "%s", uuid);
-    g->detail = codec_new(&skein__vm_detail__descriptor);
+    g->detail = codec_new_message(&skein__vm_detail__descriptor);
     g->detail->uuid = xstrdup(uuid);
     g->detail->name = xstrdup(name);
     g->held = -1;
@@ -176,7 +176,7 @@ static void copy_storage(const struct model_host *from, Skein__HostCapability *t
 {
     to->storage = xcalloc((size_t)from->n_storage, sizeof *to->storage);
     for (int i = 0; i < from->n_storage; i++) {
-        Skein__Pool *p = codec_new(&skein__pool__descriptor);
+        Skein__Pool *p = codec_new_message(&skein__pool__descriptor);
         p->name = xstrdup(from->storage[i].name);
         SET_TRI(p, shared, from->storage[i].shared);
         SET_IF_KNOWN(p, free_mib, from->storage[i].free_mib);
@@ -189,7 +189,7 @@ static void copy_hugepages(const struct model_host *from, Skein__HostCapability 
 {
     to->hugepages = xcalloc((size_t)from->n_hugepages, sizeof *to->hugepages);
     for (int i = 0; i < from->n_hugepages; i++) {
-        Skein__HugePages *p = codec_new(&skein__huge_pages__descriptor);
+        Skein__HugePages *p = codec_new_message(&skein__huge_pages__descriptor);
         const struct model_hugepages *q = &from->hugepages[i];
         SET_IF_KNOWN(p, size_kib, q->size_kib);
         SET_IF_KNOWN(p, total, q->total);
@@ -305,7 +305,8 @@ static void copy_definition(const struct model_vm *from, Skein__VmDetail *to)
     SET_IF_KNOWN(to, hold_until_ms, from->hold_until);
     to->devices = xcalloc((size_t)from->n_devices, sizeof *to->devices);
     for (int i = 0; i < from->n_devices; i++) {
-        Skein__Device *d = to->devices[to->n_devices++] = codec_new(&skein__device__descriptor);
+        Skein__Device *d = to->devices[to->n_devices++] =
+            codec_new_message(&skein__device__descriptor);
         d->type = copy_or_null(from->devices[i].type);
         CODEC_SET(d, migratable, from->devices[i].migratable);
     }

@@ -48,7 +48,7 @@ static uint32_t pressure(double wanted, double had)
 
 static Skein__HostSummary *observe_host(const struct host *h)
 {
-    Skein__HostSummary *s = codec_new(&skein__host_summary__descriptor);
+    Skein__HostSummary *s = codec_new_message(&skein__host_summary__descriptor);
     double used_mib = h->reserved_mib;
     uint32_t vms = 0;
     for (size_t i = 0; i < h->n_domains; i++) {
@@ -94,7 +94,7 @@ static void take_pages(const struct host *h, Skein__HostCapability *c)
 static Skein__HostCapability *observe_capability(const struct host *h)
 {
     Skein__HostCapability *c = CODEC_COPY(h->capability);
-    codec_free_list(TAKE_PTR(c->tags), c->n_tags);
+    codec_free_message_list(TAKE_PTR(c->tags), c->n_tags);
     c->n_tags = 0; /* these, the place and the name are the configuration's */
     free(TAKE_PTR(c->failure_domain));
     free(TAKE_PTR(c->host));
@@ -107,7 +107,7 @@ static Skein__HostCapability *observe_capability(const struct host *h)
 Skein__HostDetail *world_observe(const struct world *w, size_t host)
 {
     const struct host *h = w->hosts[host];
-    Skein__HostDetail *detail = codec_new(&skein__host_detail__descriptor);
+    Skein__HostDetail *detail = codec_new_message(&skein__host_detail__descriptor);
     detail->summary = observe_host(h);
     detail->capability = observe_capability(h);
     detail->vms = xcalloc(h->n_domains, sizeof *detail->vms);

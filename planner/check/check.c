@@ -58,7 +58,7 @@ static int check_digests(struct checker *c, const json_t *plan, const struct che
     if (rc < 0)
         return rc;
     if (c->body != plan) {
-        if (!has_text(plan, "schema", "skein.plan/1"))
+        if (!json_path_equals(plan, "schema", "skein.plan/1"))
             find(c, "", FIT_SCHEMA, "the plan's schema is not skein.plan/1");
         if (strcmp(text_of(plan, "digest"), digest) != 0)
             find(c, "", FIT_DIGEST, "the plan's digest does not match the plan's body");
@@ -80,7 +80,7 @@ static bool held(const struct checker *c, const json_t *vm)
 {
     msec until;
     const char *s = text_of(vm, "hold_until");
-    if (flag_at(vm, "hold_after_move") && has_text(c->body, "class", "thermal"))
+    if (json_path_is_true(vm, "hold_after_move") && json_path_equals(c->body, "class", "thermal"))
         return false;
     return s[0] != '\0' && !c->override && time_parse(s, &until, NULL) == 0 && until > c->now;
 }
@@ -88,7 +88,7 @@ static bool held(const struct checker *c, const json_t *vm)
 static bool has_fixed_device(const json_t *vm)
 {
     JSON_EACH (d, json_object_get(vm, "devices"))
-        if (!flag_at(d, "migratable"))
+        if (!json_path_is_true(d, "migratable"))
             return true;
     return false;
 }
@@ -105,7 +105,8 @@ static const char *why_fixed(const struct checker *c, int v, bool offline)
 {
     const struct w_vm *vm = &c->w.vms[v];
     const char *state = vm->at < 0 ? NULL : c->w.hosts[vm->at].state;
-    bool paused = has_text(vm->json, "state", "paused") && flag_at(vm->json, "paused_by_user");
+    bool paused = json_path_equals(vm->json, "state", "paused") &&
+                  json_path_is_true(vm->json, "paused_by_user");
     if (strcmp(paused ? "running" : text_of(vm->json, "state"), offline ? "stopped" : "running") !=
         0)
         return offline ? "the VM is not shut off" : "the VM is not running";
@@ -164,7 +165,7 @@ static void check_migration(struct checker *c, const char *id, const json_t *a)
     int from = world_host(&c->w, text_of(a, "from")), to = world_host(&c->w, text_of(a, "to"));
     const json_t *parameters = json_object_get(a, "parameters");
     const char *copy = text_of(parameters, "copy_storage");
-    bool offline = has_text(parameters, "mode", "offline");
+    bool offline = json_path_equals(parameters, "mode", "offline");
     if (v < 0 ||
         (uuid != NULL && c->w.vms[v].uuid != NULL && strcmp(uuid, c->w.vms[v].uuid) != 0)) {
         find(c, id, FIT_PLACE, "no such VM: %s", name);
@@ -241,7 +242,7 @@ static void check_start(struct checker *c, const char *id, const json_t *a)
 static bool policy_may_stop(const struct checker *c, const json_t *vm)
 {
     const char *policy = text_of(json_object_get(c->body, "policy"), "name");
-    return has_text(c->body, "class", "safety") && policy[0] != '\0' &&
+    return json_path_equals(c->body, "class", "safety") && policy[0] != '\0' &&
            strcmp(text_of(json_object_get(vm, "tags"), "power_policy"), policy) == 0;
 }
 
@@ -260,7 +261,7 @@ static void check_in_place(struct checker *c, const char *id, const json_t *a, c
     }
     const char *state = c->w.hosts[from].state, *own = text_of(c->w.vms[v].json, "drain_fallback");
     const char *ordered = own[0] != '\0' ? own : text_of(c->w.hosts[from].json, "drain_fallback");
-    if (!has_text(c->w.vms[v].json, "state", "running") || in_flight(c, v))
+    if (!json_path_equals(c->w.vms[v].json, "state", "running") || in_flight(c, v))
         find(c, id, FIT_MOVABLE, "%s is not running, or is being migrated", name);
     if (text_of(c->w.vms[v].json, "manager")[0] != '\0' ||
         text_of(c->w.vms[v].json, "carrier")[0] != '\0')
@@ -269,8 +270,8 @@ static void check_in_place(struct checker *c, const char *id, const json_t *a, c
         find(c, id, FIT_PLACE, "%s is also migrated in the same step", name);
     if (strcmp(type, "shutdown") == 0 && policy_may_stop(c, c->w.vms[v].json))
         return;
-    if (!has_text(c->body, "class", "drain") || state == NULL || strcmp(state, "draining") != 0 ||
-        strcmp(ordered, type) != 0)
+    if (!json_path_equals(c->body, "class", "drain") || state == NULL ||
+        strcmp(state, "draining") != 0 || strcmp(ordered, type) != 0)
         find(c, id, FIT_ORDER, "no drain of %s allows this VM to be stopped",
              c->w.hosts[from].name);
 }
@@ -289,15 +290,15 @@ static void check_copy(struct checker *c, const char *id, const json_t *a)
     }
     bool found = false;
     JSON_EACH (pool, json_object_get(c->w.hosts[at].json, "storage"))
-        found = found || has_text(pool, "name", text_of(parameters, "pool"));
+        found = found || json_path_equals(pool, "name", text_of(parameters, "pool"));
     if (!found)
         find(c, id, FIT_COMPATIBILITY, "%s has no pool \"%s\"", text_of(a, "from"),
              text_of(parameters, "pool"));
-    if (!has_text(c->w.vms[v].json, "state", "running") || in_flight(c, v))
+    if (!json_path_equals(c->w.vms[v].json, "state", "running") || in_flight(c, v))
         find(c, id, FIT_MOVABLE, "%s is not running, or is being migrated", name);
     if (c->to[v] >= 0)
         find(c, id, FIT_PLACE, "%s is also migrated in the same step", name);
-    if (!has_text(c->body, "class", "user"))
+    if (!json_path_equals(c->body, "class", "user"))
         find(c, id, FIT_ORDER, "no user requested that a disk of %s move to another pool", name);
 }
 
@@ -324,7 +325,7 @@ static void check_power(struct checker *c, const char *id, const json_t *a, bool
     } else {
         if (!is_empty(c, h))
             find(c, id, FIT_ORDER, "%s is not empty before this step", c->w.hosts[h].name);
-        if (flag_at(c->w.hosts[h].json, "voter"))
+        if (json_path_is_true(c->w.hosts[h].json, "voter"))
             find(c, id, FIT_ORDER, "%s is a voter", c->w.hosts[h].name);
         c->standby[h] = true;
     }
@@ -417,8 +418,8 @@ static void check_physical(struct checker *c, int h)
 static void check_pages(struct checker *c, int h, const json_t *pool)
 {
     const struct world *w = &c->w;
-    int64_t size = integer_of(pool, "size_kib");
-    int64_t left = integer_of(pool, "free");
+    int64_t size = json_integer_at_path(pool, "size_kib");
+    int64_t left = json_integer_at_path(pool, "free");
     for (int v = 0; v < w->n_vms; v++) {
         const struct w_vm *vm = &w->vms[v];
         if (!vm->counts || vm->page_kib != size)
@@ -677,12 +678,12 @@ static void find_reserve(struct checker *c)
     const json_t *reserve = json_object_get(json_object_get(c->body, "predicted"), "n_plus");
     const json_t *for_others = json_object_get(reserve, "kept_without_tied");
     int64_t k = c->w.n_plus;
-    if (k <= 0 || has_text(c->body, "class", "recovery")) /* restarts may use the reserve */
+    if (k <= 0 || json_path_equals(c->body, "class", "recovery")) /* restarts may use the reserve */
         return;
-    c->promises_n_plus = integer_of(reserve, "asked") >= k;
+    c->promises_n_plus = json_integer_at_path(reserve, "asked") >= k;
     c->n_plus_with_rules = world_survives(&c->w, k, true);
     if (!c->n_plus_with_rules && c->promises_n_plus && json_is_integer(for_others)) {
-        world_exclude_tied_vms(&c->w, k);
+        world_exclude_unmovable_vms_from_n_plus_k(&c->w, k);
         c->n_plus_with_rules =
             json_integer_value(for_others) >= k && world_survives(&c->w, k, true);
     }

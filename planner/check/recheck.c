@@ -333,7 +333,7 @@ int plan_recheck(json_t *snapshot, const struct recheck_options *options,
     for (int v = 0; v < c.w.n_vms; v++)
         c.to[v] = -1;
     if (options->skips_tied)
-        world_exclude_tied_vms(&c.w, MAX(options->n_plus, (int64_t)1));
+        world_exclude_unmovable_vms_from_n_plus_k(&c.w, MAX(options->n_plus, (int64_t)1));
     for (size_t i = 0; i < n; i++)
         take_action(&c, &c.items[i], &actions[i]);
     bool first = true;

@@ -105,7 +105,7 @@ json_t *rule_states_compute(json_t *snapshot)
         /* A rule with "each" has one instance per group, which is named "RULE (KEY=VALUE)". */
         size_t len = r->own_name != NULL ? strcspn(r->name, " ") : strlen(r->name);
         json_t *state = json_object_getn(states, r->name, len);
-        if (state == NULL || flag_at(state, "violated"))
+        if (state == NULL || json_path_is_true(state, "violated"))
             continue;
         if (is_violated(&w, r)) {
             json_object_del(state, "no_spare");

@@ -100,7 +100,8 @@ static json_t *read_pools(const struct crossing *x)
         _cleanup_json_ json_t *name = pool_name(x->from, from);
         const char *pool = json_is_string(name) ? json_string_value(name) : "";
         if (json_is_false(json_object_get(
-                json_find(json_object_get(x->from, "storage"), "name", pool), "shared")))
+                json_find_object_by_string(json_object_get(x->from, "storage"), "name", pool),
+                "shared")))
             json_object_set_new(pools, pool, pool_name(x->to, json_string_value(to)));
     }
     return pools;
@@ -109,7 +110,9 @@ static json_t *read_pools(const struct crossing *x)
 static bool has_replica(const struct crossing *x, const json_t *replicated, const char *name)
 {
     const char *here = strstr(
-        text_of(json_find(json_object_get(x->from, "storage"), "name", name), "mount"), " on /");
+        text_of(json_find_object_by_string(json_object_get(x->from, "storage"), "name", name),
+                "mount"),
+        " on /");
     const json_t *list = json_object_get(x->to, "storage");
     if (here == NULL || json_object_get(replicated, name) == NULL)
         return false;

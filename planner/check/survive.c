@@ -310,8 +310,8 @@ static void find_page_sizes(struct loss *x)
 static int64_t pages_in_snapshot(const struct w_host *host, int64_t kib)
 {
     JSON_EACH (pool, json_object_get(host->json, "hugepages"))
-        if (integer_of(pool, "size_kib") == kib)
-            return integer_of(pool, "free");
+        if (json_integer_at_path(pool, "size_kib") == kib)
+            return json_integer_at_path(pool, "free");
     return 0;
 }
 
@@ -408,7 +408,7 @@ static bool is_tied(const struct loss *x, int vm)
     return true;
 }
 
-void world_exclude_tied_vms(struct world *w, int64_t k)
+void world_exclude_unmovable_vms_from_n_plus_k(struct world *w, int64_t k)
 {
     const struct loss plain = {.w = w};
     const struct loss ruled = {.w = w, .limits = restart_limits_new(w, k, false)};

@@ -75,7 +75,8 @@ static void read_vm(const struct world *w, const json_t *o, struct w_vm *v)
     *v = (struct w_vm){.name = text_at(o, "name"), .uuid = text_at(o, "uuid"), .json = o};
     const char *host = text_at(o, "host");
     v->home = v->at = host == NULL ? -1 : world_host(w, host);
-    v->counts = v->at >= 0 && !has_text(o, "state", "stopped") && !has_text(o, "state", "crashed");
+    v->counts = v->at >= 0 && !json_path_equals(o, "state", "stopped") &&
+                !json_path_equals(o, "state", "crashed");
     v->memory = amount(o, "memory_mib", true);
     v->vcpus = amount(o, "vcpus", true);
     v->page_kib = MAX(amount(o, "hugepages_kib", false), 0);

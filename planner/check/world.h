@@ -29,7 +29,7 @@ struct w_vm {
     bool started;                           /* by the plan: it held nothing at home */
     int64_t memory, vcpus, page_kib, pages; /* pages: then memory is not plain */
     int64_t resident; /* MiB of physical memory outside huge pages; 0 if not known */
-    bool is_tied, is_tied_with_rules; /* see world_exclude_tied_vms() */
+    bool is_tied, is_tied_with_rules; /* see world_exclude_unmovable_vms_from_n_plus_k() */
     const json_t *json;
     const json_t *accepted; /* "accept_loss" of the action that is being checked, or NULL */
 };
@@ -121,7 +121,7 @@ bool world_survives(struct world *w, int64_t k, bool with_rules);
 /* Makes world_survives() exclude the VMs that no other running host could run, even if that host
  * were empty. Call this only for a plan that keeps a reserve for the remaining VMs, because the
  * planner has then excluded exactly the same VMs. */
-void world_exclude_tied_vms(struct world *w, int64_t k);
+void world_exclude_unmovable_vms_from_n_plus_k(struct world *w, int64_t k);
 
 /* Does the VM have a blocker that its accepted losses do not lift? */
 bool world_is_blocked(const struct w_vm *vm);

@@ -57,7 +57,7 @@ static void find(struct solve *x, struct planner_action *a, bool settled, struct
         list[n++] = (struct host_value){h, fits ? delta : INT64_MAX};
         n_fit += fits;
     }
-    qsort(list, (size_t)n, sizeof *list, solve_compare_hosts);
+    qsort(list, (size_t)n, sizeof *list, solve_compare_hosts_by_value);
     a->alternatives = xcalloc(PLANNER_ALTERNATIVES, sizeof *a->alternatives);
     a->n_hosts_fit = n_fit + 1;
     for (int i = 0; i < n_fit && a->n_alternatives < PLANNER_ALTERNATIVES - REFUSED_MAX - 1; i++)

@@ -37,7 +37,7 @@ static const char *best_model(const struct model *m, const struct model_strings 
     const char *best = NULL;
     int best_rank = 0;
     for (int i = 0; i < candidates->n; i++) {
-        int rank = processor_rank_generation(candidates->items[i]);
+        int rank = processor_get_cpu_generation_rank(candidates->items[i]);
         if (rank > best_rank && is_usable_everywhere(m, candidates->items[i])) {
             best = candidates->items[i];
             best_rank = rank;
@@ -57,7 +57,7 @@ static bool is_refused(const struct model *m, const struct model_vm *vm,
     return false;
 }
 
-json_t *common_cpu_make_advice(const struct model *m)
+json_t *common_cpu_recommend_baseline_model(const struct model *m)
 {
     _cleanup_(freep) const struct model_host **hosts =
         xcalloc((size_t)m->n_hosts + 1, sizeof *hosts);
@@ -76,7 +76,7 @@ json_t *common_cpu_make_advice(const struct model *m)
     return json_pack("{s:s, s:o, s:o}", "model", model, "xml", xml, "vms", vms);
 }
 
-char *common_cpu_format_advice(const json_t *advice)
+char *common_cpu_format_recommendation(const json_t *advice)
 {
     const json_t *vms = json_object_get(advice, "vms");
     size_t n = json_array_size(vms);

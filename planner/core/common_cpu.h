@@ -9,9 +9,9 @@
 /* Returns a new {"model", "xml", "vms": [NAME]}: the newest CPU model that is usable on every host
  * that reports models, its <cpu> element, and the running VMs that some host refuses because of
  * their CPU. Returns NULL if no VM is refused, or if the hosts have no model in common. */
-json_t *common_cpu_make_advice(const struct model *m);
+json_t *common_cpu_recommend_baseline_model(const struct model *m);
 
 /* Formats the advice as text that ends with the <cpu> XML. The caller frees the text. */
-char *common_cpu_format_advice(const json_t *advice);
+char *common_cpu_format_recommendation(const json_t *advice);
 
 #endif

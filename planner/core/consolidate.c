@@ -231,7 +231,7 @@ static void prepare(struct packing *p, const bool *chosen, bool reserve)
     }
     for (int h = 0; h < p->in->n_hosts; h++) {
         p->widest = MAX(p->widest, inst_capacity(p->in, h)[p->scarcest]);
-        if (donors_is_destination(p->x, h) && !p->emptied[h] && !(reserve && chosen[h]))
+        if (donors_host_may_receive_vms(p->x, h) && !p->emptied[h] && !(reserve && chosen[h]))
             add_receiver(p, h);
     }
     for (int i = 0; i < p->n_vms; i++)

@@ -19,7 +19,7 @@ static int64_t loss(const struct donors *d, int host, int r)
     return state_use(d->x->s, host)[r] + free_on(d->x->s, host, r);
 }
 
-bool donors_is_destination(const struct solve *x, int host)
+bool donors_host_may_receive_vms(const struct solve *x, int host)
 {
     return x->s->n_on[host] > 0 || (x->p->power && x->p->awake != NULL && x->p->awake[host]);
 }
@@ -30,7 +30,7 @@ static void take_stock(struct donors *d)
     for (int r = 0; r < s->in->n_resources; r++) {
         int64_t used = 0;
         for (int h = 0; h < s->in->n_hosts; h++)
-            if (donors_is_destination(d->x, h)) {
+            if (donors_host_may_receive_vms(d->x, h)) {
                 used = sat_add(used, state_use(s, h)[r]);
                 d->spare[r] = sat_add(d->spare[r], free_on(s, h, r));
             }

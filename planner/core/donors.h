@@ -29,7 +29,7 @@ enum donors_order {
 };
 
 /* Returns true if the host may receive VMs: it is in use, or it must stay up anyway. */
-bool donors_is_destination(const struct solve *x, int host);
+bool donors_host_may_receive_vms(const struct solve *x, int host);
 
 void donors_init(struct donors *d, struct solve *x);
 void donors_done(struct donors *d);

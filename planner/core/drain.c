@@ -106,7 +106,7 @@ static bool suits_a_host(const struct solve *x, int vm)
 {
     for (int h = 0; h < x->l->m->n_hosts; h++)
         if (h != x->s->at[vm] && !x->l->in.closed[h] &&
-            copy_rule_check_host(x->l->p, vm, h, NULL) == FIT_OK)
+            copy_rule_check_host_compatibility(x->l->p, vm, h, NULL) == FIT_OK)
             return true;
     return false;
 }

@@ -31,7 +31,7 @@ static int by_size(const void *a, const void *b, void *state)
 static int64_t measure(struct gaps *g)
 {
     *g->budget -= g->x->s->in->n_vms;
-    return survive_estimate_shortfall(g->survive);
+    return survive_estimate_n_plus_k_shortfall(g->survive);
 }
 
 /* Lists the movable VMs on hosts that almost have enough capacity, or whose failure breaks N+k. */
@@ -73,7 +73,7 @@ static bool improve(struct gaps *g)
     return false;
 }
 
-bool gaps_defragment(struct solve *x, struct survive *survive, int64_t *budget)
+bool gaps_repack_vms_until_n_plus_k_holds(struct solve *x, struct survive *survive, int64_t *budget)
 {
     size_t n = (size_t)x->s->in->n_vms;
     _cleanup_(freep) int *before = xmemdup(x->s->at, MAX(n, (size_t)1) * sizeof *before);

@@ -11,6 +11,7 @@
 
 /* Moves VMs between the hosts in use until the N+k reserve holds. Each attempt subtracts the number
  * of VMs from *budget. If the function returns false, no VM has moved. */
-bool gaps_defragment(struct solve *x, struct survive *survive, int64_t *budget);
+bool gaps_repack_vms_until_n_plus_k_holds(struct solve *x, struct survive *survive,
+                                          int64_t *budget);
 
 #endif

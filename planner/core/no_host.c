@@ -33,7 +33,7 @@ static int64_t distance_of(const struct fit_refusal *r, int vm_specific)
     return r->amount == QUANTITY_UNKNOWN ? INT64_MAX - 1 : r->amount;
 }
 
-int solve_compare_hosts(const void *a, const void *b)
+int solve_compare_hosts_by_value(const void *a, const void *b)
 {
     const struct host_value *x = a, *y = b;
     if (x->value != y->value)
@@ -190,7 +190,7 @@ void solve_explain_vm(struct solve *x, int vm)
         if (c != FIT_OK)
             list[n++] = (struct host_value){h, distance_of(&why, state_only)};
     }
-    qsort(list, (size_t)n, sizeof *list, solve_compare_hosts);
+    qsort(list, (size_t)n, sizeof *list, solve_compare_hosts_by_value);
     for (int i = 0; i < MIN(n, HOSTS_EXPLAINED) && x->n_refusals < REFUSALS_DETAILED; i++) {
         char code[64];
         lower_explain(x->l, x->s, vm, list[i].host, code, &why);
@@ -262,7 +262,7 @@ static bool is_stuck(struct solve *x, int vm, struct fit_refusal *ret)
             return false;
         struct host_value near = {
             h, distance_of(&why, c == FIT_HOST_STATE || c == FIT_NOT_DESTINATION)};
-        if (nearest.host == MODEL_NONE || solve_compare_hosts(&near, &nearest) < 0) {
+        if (nearest.host == MODEL_NONE || solve_compare_hosts_by_value(&near, &nearest) < 0) {
             nearest = near;
             *ret = why;
         }

@@ -403,8 +403,8 @@ static void require_n_plus(struct search *q)
                               json_sprintf("the cluster already lacks its N+%" PRId64
                                            " reserve, so the placement %s",
                                            asked, kept));
-    } else if (x->n_hosts <= SMALL_CLUSTER && survive_may_exclude_tied_vms(x->m) &&
-               survive_excludes_tied_vms(x->l, x->s, (int)q->n_plus)) {
+    } else if (x->n_hosts <= SMALL_CLUSTER && survive_reserve_may_skip_unmovable_vms(x->m) &&
+               survive_reserve_skips_any_unmovable_vm(x->l, x->s, (int)q->n_plus)) {
         json_array_append_new(x->job->warnings,
                               json_sprintf("the N+%" PRId64 " reserve leaves out the VMs that no "
                                            "other host could run",
@@ -560,7 +560,7 @@ static void offer_wake(struct place_job *job, const struct place_policies *polic
     const struct model *m = job->base;
     struct waking w = {job, policies, MODEL_NONE, MODEL_NONE};
     _cleanup_(freep) bool *wake = xcalloc((size_t)m->n_hosts + 1, sizeof *wake);
-    if (job->kind == PLACE_START && wake_host_is_candidate(m, m->vms[job->existing].host))
+    if (job->kind == PLACE_START && wake_host_may_be_woken(m, m->vms[job->existing].host))
         w.home = m->vms[job->existing].host;
     if ((w.home == MODEL_NONE || try_woken(&w, wake, 0) > 0) &&
         wake_choose_hosts(m, 1, try_woken, &w, wake) > 0)

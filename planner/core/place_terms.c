@@ -10,13 +10,14 @@ static void add_rule(struct model *m, const json_t *term)
 {
     const char *tag = text_of(term, "tag"), *value = text_of(term, "value");
     _cleanup_(freep) char *name = xasprintf("%s=%s", tag, value);
-    bool together = has_text(term, "type", rule_type_name(RULE_AFFINITY));
-    json_int_t weight = integer_of(term, "weight");
+    bool together = json_path_equals(term, "type", rule_type_name(RULE_AFFINITY));
+    json_int_t weight = json_integer_at_path(term, "weight");
     struct model_rule *r = &m->rules[m->n_rules++];
     *r = (struct model_rule){.name = arena_copy(&m->arena, name, strlen(name)),
                              .type = together ? RULE_AFFINITY : RULE_ANTI_AFFINITY,
                              .weight = MIN(MAX(weight, (json_int_t)0), (json_int_t)1000000000),
-                             .scope = has_text(term, "scope", "host") ? SCOPE_HOST : SCOPE_DOMAIN,
+                             .scope = json_path_equals(term, "scope", "host") ? SCOPE_HOST
+                                                                              : SCOPE_DOMAIN,
                              .level = QUANTITY_UNKNOWN,
                              .vms = arena_array(&m->arena, (size_t)m->n_vms, sizeof *r->vms),
                              .minimum = QUANTITY_UNKNOWN,
@@ -64,7 +65,7 @@ void place_terms_index(struct placing *x)
             x->term_index[host] = (int)i;
     }
     for (size_t i = json_array_size(list); i-- > 0;) {
-        json_int_t index = integer_of(json_array_get(list, i), "host");
+        json_int_t index = json_integer_at_path(json_array_get(list, i), "host");
         if (index < 0 || index >= x->n_hosts)
             continue;
         x->next_objection[i] = x->first_objection[index];
@@ -78,7 +79,7 @@ bool place_terms_veto(const struct placing *x, int host, struct planner_verdict 
         return false;
     const json_t *list = json_object_get(x->policies->terms, "vetoes");
     JSON_EACH (term, list) {
-        if (integer_of(term, "host") != x->term_index[host])
+        if (json_integer_at_path(term, "host") != x->term_index[host])
             continue;
         struct fit_refusal why = {0};
         snprintf(why.message, sizeof why.message, "%s", text_of(term, "message"));
@@ -98,7 +99,7 @@ static bool exceeds_limit(const struct placing *x, const json_t *term, int vm, i
                           struct planner_verdict *ret)
 {
     const json_t *room = json_array_get(json_object_get(term, "room"), (size_t)x->term_index[host]);
-    bool cpu = has_text(term, "of", "cpu");
+    bool cpu = json_path_equals(term, "of", "cpu");
     int64_t added = cpu ? x->added_cores[host] : sat_mul(x->added_mib[host], 1000);
     int64_t load = cpu ? known_or_zero(x->m->vms[vm].cpu_used_cores)
                        : sat_mul(known_or_zero(x->m->vms[vm].memory_mib), 1000);

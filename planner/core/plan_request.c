@@ -153,7 +153,7 @@ static int read_request(const json_t *doc, struct plan_request *request, struct 
     return 0;
 }
 
-int plan_request_read(const json_t *doc, struct plan_request *ret, struct err *err)
+int plan_request_parse(const json_t *doc, struct plan_request *ret, struct err *err)
 {
     struct plan_request request = {0};
     if (read_request(doc, &request, err) < 0)
@@ -167,7 +167,7 @@ bool plan_request_uses_drain_policy(const struct plan_request *request)
     return request->kind == PLAN_KIND_DRAIN || request->kind == PLAN_KIND_ROLL;
 }
 
-bool plan_request_is_slow(const struct plan_request *request)
+bool plan_request_is_slow_to_preview(const struct plan_request *request)
 {
     return request->kind == PLAN_KIND_ROLL || request->kind == PLAN_KIND_WAVE ||
            request->every_host;

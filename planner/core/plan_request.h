@@ -16,7 +16,7 @@
  * choose differently between equally good hosts. */
 #define PLAN_REQUEST_SEED 1
 
-#define PLAN_REQUEST_LONG_MS 600000 /* the time limit if plan_request_is_slow() */
+#define PLAN_REQUEST_LONG_MS 600000 /* the time limit if plan_request_is_slow_to_preview() */
 
 /* The kinds of request: X(enum suffix, JSON name, allowed members, required member). */
 #define PLAN_KINDS(X)                                                                              \
@@ -88,12 +88,12 @@ struct plan_request {
 };
 
 /* Parses the request and checks the members' types. Names are checked later, against a snapshot. */
-int plan_request_read(const json_t *doc, struct plan_request *ret, struct err *err);
+int plan_request_parse(const json_t *doc, struct plan_request *ret, struct err *err);
 
 /* Returns true if handling the request involves the drain policy. */
 bool plan_request_uses_drain_policy(const struct plan_request *request);
 
 /* Returns true if a preview of this request needs many searches, and can take minutes. */
-bool plan_request_is_slow(const struct plan_request *request);
+bool plan_request_is_slow_to_preview(const struct plan_request *request);
 
 #endif

@@ -468,7 +468,7 @@ static void free_spare_hosts(struct run *run, const struct planner_result *r)
 {
     _cleanup_(freep) int *reached = copy_at(run->s);
     _cleanup_(sequence_done) struct sequence q = {0};
-    if (!power_release_spare_hosts(&run->x, r))
+    if (!power_repack_vms_to_free_spare_hosts(&run->x, r))
         return;
     _cleanup_(freep) int *target = copy_at(run->s);
     bool is_valid = straight(run, target);
@@ -519,7 +519,7 @@ static int64_t effort_of(const struct planner_problem *p)
 {
     if (p->effort > 0)
         return p->effort;
-    if (p->mode == PLANNER_SECURE && p->power && wake_has_candidate(p->model))
+    if (p->mode == PLANNER_SECURE && p->power && wake_any_host_may_be_woken(p->model))
         return EFFORT_BEFORE_WAKING;
     return DEFAULT_EFFORT + (int64_t)DEFAULT_EFFORT_PER_HOST * p->model->n_hosts;
 }
@@ -582,7 +582,7 @@ static int run_with_power(const struct planner_problem *p, struct planner_result
                           struct err *err)
 {
     if (p->wake != NULL)
-        return wake_plan_with_hosts(p, ret, err);
+        return wake_make_plan_that_wakes_hosts(p, ret, err);
     struct verdicts verdicts;
     _cleanup_(freep) bool *awake = NULL;
     verdicts_init(&verdicts, p);
@@ -590,7 +590,7 @@ static int run_with_power(const struct planner_problem *p, struct planner_result
     if (awake != NULL && is_done(r) && !(p->empty_spares && power_has_standby(r)))
         spare_moves(p, &verdicts, awake, &r);
     verdicts_done(&verdicts);
-    int rc = p->power ? wake_replan_if_needed(p, &r, err) : 0;
+    int rc = p->power ? wake_replan_with_woken_hosts_if_better(p, &r, err) : 0;
     if (rc < 0)
         planner_result_free(r);
     else
@@ -604,7 +604,7 @@ static int keep_domains_apart(const struct planner_problem *p, struct planner_re
                               struct err *err)
 {
     struct model firm_model = *p->model;
-    _cleanup_(freep) struct model_rule *rules = tiers_enforce_domain_rules(p->model);
+    _cleanup_(freep) struct model_rule *rules = tiers_copy_rules_enforcing_anti_affinity(p->model);
     _cleanup_(planner_result_freep) struct planner_result *other = NULL;
     if (rules == NULL)
         return 0;
@@ -618,7 +618,7 @@ static int keep_domains_apart(const struct planner_problem *p, struct planner_re
         return rc;
     other->effort = (*r)->effort += other->effort;
     (*r)->stopped_by = other->stopped_by;
-    if (is_done(other) && other->n_actions > 0 && power_saves_as_much(other, *r)) {
+    if (is_done(other) && other->n_actions > 0 && power_plan_saves_at_least_as_much(other, *r)) {
         other->proven = other->cheapest = false; /* it had fewer choices */
         planner_result_free(*r);
         *r = TAKE_PTR(other);
@@ -634,7 +634,7 @@ static uint8_t *count_extra_moves(const struct planner_problem *p)
 
     uint8_t *extra = xcalloc((size_t)p->model->n_vms + 1, sizeof *extra);
     for (int v = 0; v < p->model->n_vms; v++) {
-        if (predict_converges_slowly(p->model, v))
+        if (predict_migration_converges_slowly(p->model, v))
             extra[v] = HARDLY_CONVERGES;
         if (lower_cooldown(p, v) < p->cooldown_ms &&
             fit_movable(p->model, v, p->now, p->cooldown_ms, p->override_holds, NULL) ==

@@ -87,7 +87,7 @@ static struct sleeper *find_sleepers(const struct solve *x, const struct planner
 
 void power_add_standby(const struct solve *x, struct planner_result *r)
 {
-    if (wake_drain_is_pending(x->l->m, x->p->now))
+    if (wake_any_drain_has_vms_to_move(x->l->m, x->p->now))
         return;
     struct survive *survive = r->n_plus > 0 ? survive_new(x->l, x->s, (int)r->n_plus) : NULL;
     int n, step = r->n_steps, spare = spare_hosts(x->l->m, r->n_plus);
@@ -109,10 +109,11 @@ void power_add_standby(const struct solve *x, struct planner_result *r)
     survive_free(survive);
 }
 
-bool power_release_spare_hosts(struct solve *x, const struct planner_result *r)
+bool power_repack_vms_to_free_spare_hosts(struct solve *x, const struct planner_result *r)
 {
     const struct model *m = x->l->m;
-    if (r->n_plus <= 0 || m->n_hosts > GAPS_HOSTS_MAX || wake_drain_is_pending(m, x->p->now))
+    if (r->n_plus <= 0 || m->n_hosts > GAPS_HOSTS_MAX ||
+        wake_any_drain_has_vms_to_move(m, x->p->now))
         return false;
     int n, n_needed = 0, spare = spare_hosts(m, r->n_plus);
     _cleanup_(freep) struct sleeper *sleepers = find_sleepers(x, r, &n);
@@ -126,7 +127,7 @@ bool power_release_spare_hosts(struct solve *x, const struct planner_result *r)
     int freed = 0;
     for (int i = n_needed - 1; i >= 0 && freed < spare; i--) { /* most efficient host first */
         survive_set_host_up(survive, sleepers[i].host, false);
-        if (!gaps_defragment(x, survive, &budget))
+        if (!gaps_repack_vms_until_n_plus_k_holds(x, survive, &budget))
             break;
         freed++;
     }
@@ -170,7 +171,8 @@ bool power_saves_moves(const struct planner_result *r, const struct planner_resu
            count_actions(r, PLAN_MIGRATE) < count_actions(than, PLAN_MIGRATE);
 }
 
-bool power_saves_as_much(const struct planner_result *r, const struct planner_result *than)
+bool power_plan_saves_at_least_as_much(const struct planner_result *r,
+                                       const struct planner_result *than)
 {
     return count_actions(r, PLAN_STANDBY) >= count_actions(than, PLAN_STANDBY) &&
            (power_has_standby(than) || r->hosts_used_after <= than->hosts_used_after);

@@ -10,7 +10,7 @@ void power_add_standby(const struct solve *x, struct planner_result *r);
 
 /* Moves VMs in x->s so that an empty host need not stay up for the N+k reserve (gaps.h). Returns
  * true if any VM has moved. r has the measurements from before the plan. */
-bool power_release_spare_hosts(struct solve *x, const struct planner_result *r);
+bool power_repack_vms_to_free_spare_hosts(struct solve *x, const struct planner_result *r);
 
 /* Does r, with its standbys, empty a host that may sleep and has to stay up all the same? Then the
  * hosts to be left in use by a plan that does without, as problem.awake (owned); else NULL.
@@ -22,7 +22,8 @@ bool *power_in_vain(const struct solve *x, const struct planner_result *r);
 bool power_saves_moves(const struct planner_result *r, const struct planner_result *than);
 
 /* Returns true if r saves at least as much power as `than`, judged by host counts. */
-bool power_saves_as_much(const struct planner_result *r, const struct planner_result *than);
+bool power_plan_saves_at_least_as_much(const struct planner_result *r,
+                                       const struct planner_result *than);
 
 bool power_has_standby(const struct planner_result *r);
 

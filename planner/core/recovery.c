@@ -108,7 +108,7 @@ static void exchange(struct recovery *a, struct recovery *b)
     *b = first;
 }
 
-void recovery_explain_refusal(const struct recovery *r, int vm, struct fit_refusal *ret)
+void recovery_explain_why_vm_stays_down(const struct recovery *r, int vm, struct fit_refusal *ret)
 {
     const struct planner_refusal *nearest = NULL, *whole = NULL;
     for (int i = 0; i < r->explained->n_refusals; i++) {

@@ -44,6 +44,6 @@ void recovery_done(struct recovery *r);
 int recovery_compare_results(const struct recovery *a, const struct recovery *b);
 
 /* Explains why a VM stays down, with the refusal of the host that comes closest to accepting it. */
-void recovery_explain_refusal(const struct recovery *r, int vm, struct fit_refusal *ret);
+void recovery_explain_why_vm_stays_down(const struct recovery *r, int vm, struct fit_refusal *ret);
 
 #endif

@@ -278,7 +278,7 @@ static void relieve_one(struct solve *x, int source, int64_t need)
         keep_to_limit(&r);
     } while (!place_chosen(&r));
     int64_t placed = placed_load(&r);
-    if (placed < need && wake_has_candidate(x->l->m))
+    if (placed < need && wake_any_host_may_be_woken(x->l->m))
         placed = sat_add(placed, place_by_making_room(&r, need - placed));
     if (placed < need)
         say_missing(&r, need - placed);

@@ -273,8 +273,8 @@ void result_add_actions(const struct lower *l, const struct sequence *q, struct 
         }
         count_ends(q, first, out, in, -1);
         struct planner_action *step = &r->actions[first];
-        tuning_choose_params(l->p, step, end - first, q->moves[first].is_rolling);
-        r->makespan_ms = sat_add(r->makespan_ms, predict_step_ms(l->m, step, end - first));
+        tuning_choose_migration_params(l->p, step, end - first, q->moves[first].is_rolling);
+        r->makespan_ms = sat_add(r->makespan_ms, predict_step_duration_ms(l->m, step, end - first));
         if (!q->moves[first].is_rolling) /* queued migrations keep their order of urgency */
             qsort(step, (size_t)(end - first), sizeof *step, by_vm);
     }

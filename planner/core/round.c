@@ -23,8 +23,8 @@ static json_t *member(json_t *o, const char *key, json_t *(*make)(void))
 int round_prefer(json_t *snapshot, const json_t *waiting, unsigned n_plus, struct err *err)
 {
     json_t *all_hosts = NULL, *all_vms = NULL;
-    if (json_read_objects(snapshot, "hosts", &all_hosts, err) < 0 ||
-        json_read_objects(snapshot, "vms", &all_vms, err) < 0)
+    if (json_read_object_array(snapshot, "hosts", &all_hosts, err) < 0 ||
+        json_read_object_array(snapshot, "vms", &all_vms, err) < 0)
         return err_wrap(err, "rolling update");
     _cleanup_json_ json_t *draining = json_array(), *avoided = json_array(), *vms = json_array();
     json_t *limits = member(snapshot, "limits", json_object);

@@ -40,7 +40,7 @@ struct host_value {
     int64_t value;
 };
 
-int solve_compare_hosts(const void *a, const void *b);
+int solve_compare_hosts_by_value(const void *a, const void *b);
 
 /* All VMs that move with vm, as a list within l. */
 const int *solve_block(const struct lower *l, int vm, int *ret_n);

@@ -86,7 +86,7 @@ static int most_asleep(const struct model *m, enum resource r, int64_t demand, i
            LOWER_BOUND(awake, sleepers, capacity_left(shares, n, awake, losses) < demand);
 }
 
-int standby_compute_max_hosts(const struct model *m, milli used_cores)
+int standby_compute_max_standby_hosts(const struct model *m, milli used_cores)
 {
     int64_t memory = 0, vcpus = 0, cores = 0, losses = MAX(m->limits.n_plus, (int64_t)1);
     for (const struct model_vm *vm = m->vms; vm < m->vms + m->n_vms; vm++) {

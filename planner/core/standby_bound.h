@@ -23,6 +23,6 @@ enum standby_obstacle {
 enum standby_obstacle standby_find_obstacle(const struct model_host *h);
 
 /* Returns the bound for a total CPU demand of used_cores (QUANTITY_UNKNOWN: as in the model). */
-int standby_compute_max_hosts(const struct model *m, milli used_cores);
+int standby_compute_max_standby_hosts(const struct model *m, milli used_cores);
 
 #endif

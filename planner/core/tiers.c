@@ -36,7 +36,7 @@ bool tiers_splits(const struct lower *l, const struct inst_rule *r, const int *a
     const struct inst_set *set = &l->in.sets[r->set];
     const struct model_rule *origin = &l->m->rules[r->origin];
     return origin->type == RULE_AFFINITY && set->scope == 0 && lower_rule_is_firm(origin) &&
-           lower_set_is_colocated(set, l->in.initial) && !lower_set_is_colocated(set, at);
+           lower_vm_set_is_on_one_host(set, l->in.initial) && !lower_vm_set_is_on_one_host(set, at);
 }
 
 static int count_splits(const struct lower *l, const struct sequence *q)
@@ -90,7 +90,7 @@ enum planner_should tiers_first_pass(const struct planner_problem *p)
     return PLANNER_SHOULD_WEIGH;
 }
 
-struct model_rule *tiers_enforce_domain_rules(const struct model *m)
+struct model_rule *tiers_copy_rules_enforcing_anti_affinity(const struct model *m)
 {
     struct model_rule *rules = NULL;
     bool has_domains = false;

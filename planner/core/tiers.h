@@ -21,6 +21,6 @@ int64_t tiers_unmet(const struct planner_problem *p, const struct planner_result
 
 /* Returns a copy of the model's rules in which low-weight anti-affinity between failure domains is
  * enforced, or NULL if there is no such rule. The caller frees the copy. */
-struct model_rule *tiers_enforce_domain_rules(const struct model *m);
+struct model_rule *tiers_copy_rules_enforcing_anti_affinity(const struct model *m);
 
 #endif

@@ -33,16 +33,16 @@ static bool can_be_woken(const struct model *m, const struct model_host *h)
     return true;
 }
 
-bool wake_host_is_candidate(const struct model *m, int host)
+bool wake_host_may_be_woken(const struct model *m, int host)
 {
     return can_be_woken(m, &m->hosts[host]) &&
            !text_is(model_tag(&m->hosts[host].tags, "standby"), "keep");
 }
 
-bool wake_has_candidate(const struct model *m)
+bool wake_any_host_may_be_woken(const struct model *m)
 {
     for (int h = 0; h < m->n_hosts; h++)
-        if (wake_host_is_candidate(m, h))
+        if (wake_host_may_be_woken(m, h))
             return true;
     return false;
 }
@@ -70,7 +70,7 @@ static int wake_order(const struct model *m, int *ret)
 {
     int n = 0;
     for (int h = 0; h < m->n_hosts; h++)
-        if (wake_host_is_candidate(m, h))
+        if (wake_host_may_be_woken(m, h))
             ret[n++] = h;
     qsort_r(ret, (size_t)n, sizeof *ret, by_thrift, m->hosts);
     return n;
@@ -194,7 +194,8 @@ static void say_why(const struct model_host *h, bool asked, const struct planner
                     int host, struct planner_action *a)
 {
     if (h->needed_for != NULL && asked)
-        snprintf(a->reason, sizeof a->reason, "a %.20s needs %s", wake_describe_reason(h), h->name);
+        snprintf(a->reason, sizeof a->reason, "a %.20s needs %s",
+                 wake_describe_why_host_is_needed(h), h->name);
     else if (asked)
         snprintf(a->reason, sizeof a->reason, "%s is wanted awake", h->name);
     else if (receives(r, host))
@@ -354,13 +355,13 @@ static void wake_for_reserve(struct waking *w)
     try_plan(w, w->woken, plan_shortfall(w->p, r));
 }
 
-int wake_replan_if_needed(const struct planner_problem *p, struct planner_result **r,
-                          struct err *err)
+int wake_replan_with_woken_hosts_if_better(const struct planner_problem *p,
+                                           struct planner_result **r, struct err *err)
 {
     const struct model *m = p->model;
     _cleanup_(freep) bool *woken = xcalloc((size_t)m->n_hosts + 1, sizeof *woken);
     struct waking w = {p, r, woken, err, 0};
-    if (!wake_has_candidate(m))
+    if (!wake_any_host_may_be_woken(m))
         return 0;
     wake_choose_hosts(m, plan_shortfall(p, *r), try_plan, &w, woken);
     for (int h = 0; h < m->n_hosts && (*r)->n_plus <= 0; h++)
@@ -370,8 +371,8 @@ int wake_replan_if_needed(const struct planner_problem *p, struct planner_result
     return w.rc;
 }
 
-int wake_plan_with_hosts(const struct planner_problem *p, struct planner_result **r,
-                         struct err *err)
+int wake_make_plan_that_wakes_hosts(const struct planner_problem *p, struct planner_result **r,
+                                    struct err *err)
 {
     _cleanup_(model_freep) struct model *m = with_woken(p->model, NULL, p->wake);
     struct planner_problem with = *p;
@@ -388,7 +389,7 @@ int wake_plan_with_hosts(const struct planner_problem *p, struct planner_result 
 
 /* ---- hosts that must stay up ---- */
 
-const char *wake_describe_reason(const struct model_host *h)
+const char *wake_describe_why_host_is_needed(const struct model_host *h)
 {
     return strcmp(h->needed_for, "roll") == 0 ? "rolling update" : h->needed_for;
 }
@@ -402,7 +403,7 @@ bool wake_host_must_stay_up(const struct model *m, int host, msec now)
            text_is(model_tag(&h->tags, "standby"), "never");
 }
 
-bool wake_drain_is_pending(const struct model *m, msec now)
+bool wake_any_drain_has_vms_to_move(const struct model *m, msec now)
 {
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
         for (int i = 0; i < h->n_vms && h->state == HOST_DRAINING; i++)

@@ -11,8 +11,8 @@
 /* ---- choosing the hosts to wake ---- */
 
 /* Returns true if the host is in standby and may be woken to provide capacity. */
-bool wake_host_is_candidate(const struct model *m, int host);
-bool wake_has_candidate(const struct model *m); /* true if any host may be woken */
+bool wake_host_may_be_woken(const struct model *m, int host);
+bool wake_any_host_may_be_woken(const struct model *m); /* true if any host may be woken */
 
 /* A callback that returns how much capacity is still missing if the hosts in `wake` ([n_hosts]) are
  * up. If the result is at most `accepted`, these hosts become the current choice. */
@@ -29,22 +29,22 @@ int64_t wake_choose_hosts(const struct model *m, int64_t shortfall, wake_trial *
 struct planner_action wake_make_action(const struct model *m, int host);
 
 /* Replaces *r by a plan that first wakes hosts, if that places more VMs or restores N+k. */
-int wake_replan_if_needed(const struct planner_problem *p, struct planner_result **r,
-                          struct err *err);
+int wake_replan_with_woken_hosts_if_better(const struct planner_problem *p,
+                                           struct planner_result **r, struct err *err);
 
 /* Makes a plan that wakes the hosts of p->wake in its first step, and then uses them. */
-int wake_plan_with_hosts(const struct planner_problem *p, struct planner_result **r,
-                         struct err *err);
+int wake_make_plan_that_wakes_hosts(const struct planner_problem *p, struct planner_result **r,
+                                    struct err *err);
 
 /* ---- hosts that must stay up ---- */
 
 /* Describes h->needed_for, which must not be NULL, for use in a message. */
-const char *wake_describe_reason(const struct model_host *h);
+const char *wake_describe_why_host_is_needed(const struct model_host *h);
 
 /* Returns true if the host has woken recently or often, is needed, or has standby=never. */
 bool wake_host_must_stay_up(const struct model *m, int host, msec now);
 
 /* Returns true if a drain still has VMs to move. Any host may be needed for them or for N+k. */
-bool wake_drain_is_pending(const struct model *m, msec now);
+bool wake_any_drain_has_vms_to_move(const struct model *m, msec now);
 
 #endif

@@ -28,7 +28,7 @@ static void host_init(struct fleet_host *h, json_t *doc)
     for (size_t i = 0; i < CURVE_POINTS && h->has_curve; i++)
         h->curve[i] = json_number_value(json_array_get(curve, i));
     h->wake_ms = (msec)(1000 * number_in(doc, "power", "wake_seconds", WAKE_SECONDS));
-    h->power = has_text(doc, "state", "standby") ? FLEET_STANDBY : FLEET_ON;
+    h->power = json_path_equals(doc, "state", "standby") ? FLEET_STANDBY : FLEET_ON;
     h->celsius = number_in(doc, "temperature", "cpu_celsius", NAN);
     h->inlet = number_in(doc, "temperature", "inlet_celsius", NAN);
     h->limit = number_in(doc, "temperature", "cpu_max_celsius", NAN);

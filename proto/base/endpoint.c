@@ -53,7 +53,7 @@ bool address_is_ip(const char *text)
     return inet_pton(AF_INET, text, &binary) == 1 || inet_pton(AF_INET6, text, &binary) == 1;
 }
 
-bool address_is_host(const char *text)
+bool address_is_ip_or_dns_name(const char *text)
 {
     size_t n = strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._");
     if (text[strspn(text, "0123456789.")] == '\0' || text[n] != '\0')
@@ -68,7 +68,7 @@ bool address_is_host_port(const char *text)
     if (colon == NULL || text[0] == '[')
         return endpoint_is_valid(text);
     _cleanup_(freep) char *host = xasprintf("%.*s", (int)(colon - text), text);
-    return address_is_host(host) && read_port(colon + 1, &port);
+    return address_is_ip_or_dns_name(host) && read_port(colon + 1, &port);
 }
 
 bool port_range_is_valid(const char *text)

@@ -18,7 +18,7 @@ bool endpoint_is_valid(const char *text);
 /* Returns true for an IPv4 or IPv6 address without brackets or a port. */
 bool address_is_ip(const char *text);
 /* Returns true for an IP address or a DNS name. */
-bool address_is_host(const char *text);
+bool address_is_ip_or_dns_name(const char *text);
 /* Like endpoint_is_valid(), but also accepts "NAME:PORT". */
 bool address_is_host_port(const char *text);
 /* Returns true for a port range such as "49152-49215". */

@@ -85,8 +85,9 @@ static int expand(const char *pattern, int ranges,
     return 0;
 }
 
-int names_expand(const char *pattern, int (*each)(void *arg, const char *name, struct err *err),
-                 void *arg, struct err *err)
+int names_expand_range_pattern(const char *pattern,
+                               int (*each)(void *arg, const char *name, struct err *err), void *arg,
+                               struct err *err)
 {
     return expand(pattern, 0, each, arg, err);
 }
@@ -104,8 +105,8 @@ json_t *host_list_parse(const char *text)
 {
     json_t *patterns = names_split(text, NAMES_WORDS), *hosts = json_array();
     for (size_t i = 0; i < json_array_size(patterns); i++) {
-        if (names_expand(json_string_value(json_array_get(patterns, i)), append_host, hosts,
-                         NULL) == 0)
+        if (names_expand_range_pattern(json_string_value(json_array_get(patterns, i)), append_host,
+                                       hosts, NULL) == 0)
             continue;
         json_decref(hosts);
         return patterns;

@@ -18,8 +18,9 @@ json_t *names_split(const char *text, const char *separators);
 
 /* Calls each() for every name that the pattern stands for, until each() fails. A pattern can
  * contain Ansible's ranges: hv[1:3], hv[01:12], hv[0:8:2] or rack[a:f]. */
-int names_expand(const char *pattern, int (*each)(void *arg, const char *name, struct err *err),
-                 void *arg, struct err *err);
+int names_expand_range_pattern(const char *pattern,
+                               int (*each)(void *arg, const char *name, struct err *err), void *arg,
+                               struct err *err);
 
 /* Reads "hv1, hv2 hv[4:6]" into a new array. text can be NULL. A range that would exceed
  * HOST_LIST_MAX names stays one item, which matches no host. */

@@ -85,7 +85,7 @@ static void add_formatted(struct buf *line, const char *format, va_list *args)
     }
 }
 
-void shell_addf(struct buf *line, const char *format, ...)
+void shell_append_quoted_printf(struct buf *line, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
@@ -118,7 +118,7 @@ static bool is_usable_name(const char *name)
            quoted.len <= QUOTED_NAME_MAX;
 }
 
-const char *shell_vm_arg(const char *name, const char *uuid)
+const char *shell_choose_vm_name_or_uuid(const char *name, const char *uuid)
 {
     if (name == NULL || (uuid != NULL && uuid[0] != '\0' && !is_usable_name(name)))
         return uuid;

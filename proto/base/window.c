@@ -148,7 +148,7 @@ char *window_normalise(const char *text)
 }
 
 /* A comma between two days, or within a zone's rule, does not end a window. */
-size_t window_first_item_length(const char *list)
+size_t window_list_first_entry_length(const char *list)
 {
     bool has_times = false, in_rule = false;
     size_t n = 0;

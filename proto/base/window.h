@@ -31,7 +31,7 @@ int window_parse(const char *text, struct window *ret, struct err *err);
  * Apply this before signing, because agents of all versions parse the signed text. To be freed. */
 char *window_normalise(const char *text);
 /* Returns the length of the first window in a list that commas or semicolons separate. */
-size_t window_first_item_length(const char *list);
+size_t window_list_first_entry_length(const char *list);
 /* Is one of them open? Without any: always. */
 bool window_open(const struct window *windows, size_t n, msec wall);
 bool window_has_zone(const struct window *windows, size_t n); /* true if any has one */

@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)
         if (external_read((enum external_scope)scope, data, &series, &err) < 0)
             continue;
         _cleanup_json_ json_t *values =
-            external_match_series((enum external_scope)scope, series, view, &err);
+            external_map_metrics_to_hosts_or_vms((enum external_scope)scope, series, view, &err);
         json_object_foreach(values, subject, value)
         {
             REQUIRE(json_is_integer(value) || json_is_null(value));

@@ -27,18 +27,18 @@ static void take_job(struct hostd_message *m)
     _cleanup_(hostd_message_done) struct hostd_message reply = {0};
     struct err err;
     resize(m, 0, sizeof job);
-    if (hostd_get_job(m, &job, &err) < 0)
+    if (hostd_message_unpack_job(m, &job, &err) < 0)
         return;
-    guard_run_job(&host.guard, &job, NOW, &result);
-    hostd_put_result(&reply, &result);
+    guard_authorize_and_run_job(&host.guard, &job, NOW, &result);
+    hostd_message_pack_job_result(&reply, &result);
 }
 
 static void take_consent(const struct hostd_message *m)
 {
     _cleanup_(decoded_freep) ProtobufCMessage *vote = NULL;
     struct err err;
-    if (hostd_get_protobuf(m, 0, &skein__vote__descriptor, &vote, &err) == 0)
-        guard_record_ha_state(&host.guard, (const Skein__Vote *)vote, NOW, &err);
+    if (hostd_request_unpack_protobuf(m, 0, &skein__vote__descriptor, &vote, &err) == 0)
+        guard_record_ha_enable_command(&host.guard, (const Skein__Vote *)vote, NOW, &err);
 }
 
 /* The other calls that take a message. Those with certificates have fuzzers of their own. */
@@ -49,14 +49,16 @@ static void take_other(struct hostd_message *m)
     struct roll_task task;
     struct err err;
     bool is_roll = m->call == HOSTD_ROLL;
-    hostd_get_protobuf(m, 0, is_roll ? &skein__roll_ask__descriptor : &skein__settings__descriptor,
-                       &message, &err);
+    hostd_request_unpack_protobuf(
+        m, 0, is_roll ? &skein__roll_ask__descriptor : &skein__settings__descriptor, &message,
+        &err);
     if (message != NULL && is_roll)
-        roll_verify_task(&host_trust, "dc1", "hv1", NOW, (const void *)message, &task, &err);
+        roll_verify_host_update_is_signed(&host_trust, "dc1", "hv1", NOW, (const void *)message,
+                                          &task, &err);
     else if (message != NULL)
         settings_learn(host.settings, (const void *)message, &host_trust, "dc1", NOW, &err);
     resize(m, 1, sizeof findings);
-    hostd_get_findings(m, 1, &findings);
+    hostd_message_unpack_findings(m, 1, &findings);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *bytes, size_t len)

@@ -125,7 +125,7 @@ static inline json_t *signed_sample(const char *type, const struct sample_subjec
 static inline const struct command_row *signed_row(size_t index)
 {
     for (int family = 0; family < FAMILY_COUNT; family++) {
-        for (const struct command_row *row = command_get_family_table((enum command_family)family);
+        for (const struct command_row *row = command_get_verb_table((enum command_family)family);
              row->type != NULL; row++) {
             if (index-- == 0)
                 return row;

@@ -11,7 +11,7 @@ TOKEN = re.compile(r"/\*.*?\*/|\x27(?:\\.|[^\\\x27])\x27|((?:" + LITERAL + r"(?:
 PROGRAMS = "skein|skein-agent|virsh|qemu-img|rbd|kubectl|openstack|chmod|chown|chgrp|restorecon|mv|rm"
 # A program, at most two subcommands, any options, and then a string argument.
 COMMAND = re.compile(r"(?<![\w/.-])(?:" + PROGRAMS + r")(?: [a-z][a-z+-]*){0,2}(?: -[\w-]+(?: [A-Z\d]+)?)* (?:\S*[.=/])?%[.\d*]*s")
-QUOTED = re.compile(r"(?:SHELL\(|shell_format_command\(|shell_addf\([^,]*,|#define \w+)\s*$")
+QUOTED = re.compile(r"(?:SHELL\(|shell_format_command\(|shell_append_quoted_printf\([^,]*,|#define \w+)\s*$")
 NOT_COMMANDS = ("\"skein %s", "see skein %s --help", "; skein %s lists", "try: skein %ss", "skein doctor reports", "inet skein",
                 "skein audit checkpoint host=", "\"skein-agent %s\\n", "\"virsh %s: ")
 

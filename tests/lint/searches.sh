@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Only planning_run() and its two exceptions call the planner's searches (docs/development/architecture.md).
+# Only planning_handle_request() and its two exceptions call the planner's searches (docs/development/architecture.md).
 # Every other caller is listed below with its reason, and an entry that no longer calls a search must go.
 set -eu
 cd "$(dirname "$0")/../.."
 
-# The kinds of planning_run(), and the evaluation of a policy, which only the worker's tasks start.
+# The kinds of planning_handle_request(), and the evaluation of a policy, which only the worker's tasks start.
 function='planner/worker/plan/ planner/worker/evaluate/search.c planner/worker/evaluate/vm_power.c planner/worker/evaluate/trial.c
     planner/worker/evaluate/wake.c'
 # The searches themselves.

@@ -50,7 +50,7 @@ void ha_back_up(struct sim *s)
     struct err err;
     for (int i = 0; i < s->n_hosts; i++)
         json_array_append_new(hosts, json_string(s->hosts[i].name));
-    if (backup_create(s->witness, hosts, SIM_WALL + s->now, &file, &err) < 0) {
+    if (backup_create_from_cluster_state(s->witness, hosts, SIM_WALL + s->now, &file, &err) < 0) {
         sim_fail(s, "no backup is made: %s", err.msg);
         return;
     }

@@ -96,7 +96,7 @@ static bool all_are_protected(struct sim *s, int host _unused_)
 
 static bool set_on_panic(struct sim *s, int host _unused_)
 {
-    if (ha_read_failure_rules(state_settings(s->witness)).restarts_panicked)
+    if (ha_read_vm_failure_settings(state_settings(s->witness)).restarts_panicked)
         return true;
     people_command(
         s, json_pack("{s:s, s:{s:s}}", "type", "config-set", "values", HA_ON_PANIC_KEY, "restart"));

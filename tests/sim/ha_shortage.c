@@ -25,7 +25,8 @@ void ha_shortage_make(struct sim *s)
 void ha_shortage_predicted(struct sim *s, const json_t *shortfalls)
 {
     for (int i = 0; i < s->n_hosts; i++)
-        s->ha->hosts[i].is_at_risk = json_find(shortfalls, "host", s->hosts[i].name) != NULL;
+        s->ha->hosts[i].is_at_risk =
+            json_find_object_by_string(shortfalls, "host", s->hosts[i].name) != NULL;
 }
 
 static void check_priorities(struct sim *s, int down)

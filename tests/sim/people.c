@@ -196,7 +196,8 @@ static void keep(struct sim *s, const char *path, char *text)
 
 static void sign(struct sim *s, const struct signing *g)
 {
-    _cleanup_(freep) char *path = signed_path(command_find(g->verb, NULL)->route, g->plan);
+    _cleanup_(freep) char *path =
+        signed_path(command_find_definition_by_type(g->verb, NULL)->route, g->plan);
     SIM_TRACE(s, "%s%s says %s to %s", g->forged ? "somebody in the name of " : "", g->person->name,
               g->verb,
               g->plan != NULL ? g->plan
@@ -365,7 +366,8 @@ static void send_command(struct sim *s, json_t *command, const struct signing *g
 {
     const char *type = json_string_value(json_object_get(command, "type"));
     const char *plan = json_string_value(json_object_get(command, "plan"));
-    _cleanup_(freep) char *path = signed_path(command_find(type, NULL)->route, plan);
+    _cleanup_(freep) char *path =
+        signed_path(command_find_definition_by_type(type, NULL)->route, plan);
 
     _cleanup_(freep) char *text = envelope(s, g, command);
     call(s, path, text);

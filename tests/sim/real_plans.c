@@ -19,8 +19,8 @@ int real_plan(const struct real_question *q, json_t **ret, struct err *err)
     if (q->policy != NULL)
         task.policy = shipped_policy(q->policy, &task.policy_len);
     worker_limits_default(&task.limits);
-    if ((q->request != NULL && plan_request_read(q->request, &request, err) < 0) ||
+    if ((q->request != NULL && plan_request_parse(q->request, &request, err) < 0) ||
         model_parse(q->snapshot, q->snapshot_len, &model, err) < 0)
         return -(int)err->code;
-    return planning_run(&(struct planning){&request, &task, model, NULL}, ret, err);
+    return planning_handle_request(&(struct planning){&request, &task, model, NULL}, ret, err);
 }

@@ -17,7 +17,7 @@ struct real_question {
     msec at;
 };
 
-/* *ret is the answer of planning_run(), which runs in this process. */
+/* *ret is the answer of planning_handle_request(), which runs in this process. */
 int real_plan(const struct real_question *q, json_t **ret, struct err *err);
 
 #endif

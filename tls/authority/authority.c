@@ -28,7 +28,7 @@ int authority_record(const char *directory, gnutls_x509_crt_t crt, struct err *e
     pki_serial(crt, serial);
     _cleanup_(freep) char *name = xasprintf("issued/%s.pem", serial);
     _cleanup_(freep) char *pem = pki_crt_pem(crt);
-    return file_write_public_in_dir(directory, name, pem, err);
+    return file_write_world_readable_in_dir(directory, name, pem, err);
 }
 
 /* NAME.pem, with what stands behind it, and NAME.key in directory. */
@@ -40,7 +40,7 @@ static int put_person(const char *directory, const char *name, const struct pki_
     int rc = pair->key == NULL ? 0
                                : pki_key_save(directory, key, pair->key, passphrase, FILE_KEY_MODE,
                                               FILE_ANY_GROUP, err);
-    return rc < 0 ? rc : file_write_public_in_dir(directory, crt, both, err);
+    return rc < 0 ? rc : file_write_world_readable_in_dir(directory, crt, both, err);
 }
 
 /* Both roots' lists in one file, as all that read lists take it. */
@@ -55,7 +55,7 @@ static int write_crl(const char *directory, const struct pki_root *machines,
         (rc = pki_crl(people, previous, revoke_person ? revoke : NULL, CRL_DAYS, now, &b, err)) < 0)
         return rc;
     _cleanup_(freep) char *both = xasprintf("%s%s", a, b);
-    return file_write_public_in_dir(directory, "crl.pem", both, err);
+    return file_write_world_readable_in_dir(directory, "crl.pem", both, err);
 }
 
 static char *ask_given(void *user, const char *path _unused_)
@@ -82,7 +82,7 @@ static int first_roster(const char *directory, const struct cluster *cluster, co
     roster.n_people = 1;
     if ((rc = roster_sign(&roster, id, &text, err)) < 0)
         return rc;
-    return file_write_public_in_dir(directory, "roster.json", text, err);
+    return file_write_world_readable_in_dir(directory, "roster.json", text, err);
 }
 
 static int create_admin(const char *directory, const struct cluster *cluster,
@@ -293,7 +293,7 @@ int authority_make_issuer(const struct authority *a, const char *host, int days,
                            err)) < 0)
         return rc;
     _cleanup_(freep) char *own = pki_crt_pem(issuer.crt);
-    if ((rc = file_write_public_in_dir(out, "issuer.pem", own, err)) < 0)
+    if ((rc = file_write_world_readable_in_dir(out, "issuer.pem", own, err)) < 0)
         return rc;
     return authority_record(a->directory, issuer.crt, err);
 }

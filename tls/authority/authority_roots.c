@@ -291,7 +291,7 @@ static int certify_person(const struct people *p, const char *name, gnutls_pubke
     if (rc < 0)
         return rc;
     _cleanup_(freep) char *pem = pki_crt_pem(crt), *both = xasprintf("%s%s", pem, p->behind);
-    rc = file_write_public(path, both, err);
+    rc = file_write_world_readable(path, both, err);
     return rc < 0 ? rc : authority_record(a->directory, crt, err);
 }
 

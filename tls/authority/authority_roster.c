@@ -124,7 +124,7 @@ int authority_put_roster(struct authority *a, const char *text, msec now, struct
     if (rc < 0 && !a->waits)
         return rc;
     *err = (struct err){0};
-    rc = file_write_public(a->waits ? next : current, text, err);
+    rc = file_write_world_readable(a->waits ? next : current, text, err);
     if (rc == 0 && !a->waits && unlink(next) < 0 && errno != ENOENT)
         return err_set(err, ERR_IO, "%s: %s", next, strerror(errno));
     return rc < 0 || a->waits ? rc : authority_settle_roots(a->directory, err);

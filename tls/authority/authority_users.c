@@ -91,7 +91,7 @@ int authority_renew_user(const struct authority *a, const char *name, int days, 
     if ((rc = pki_certify(&a->people, &a->cluster, &request, key, now, &crt, err)) < 0 ||
         (rc = finish(a, crt, name, person->roles, ret, err)) < 0)
         return rc;
-    return file_write_public(path, ret->certificate, err);
+    return file_write_world_readable(path, ret->certificate, err);
 }
 
 /* ---- recovery ---- */
@@ -141,8 +141,9 @@ int authority_revoke_named(struct authority *a, const char *name, bool user, mse
     for (size_t i = 0; rc == 0 && i < json_array_size(list); i++) {
         const json_t *entry = json_array_get(list, i);
         char *crl = NULL;
-        if (!has_text(entry, "name", name) || !has_text(entry, "status", "valid") ||
-            has_text(entry, "use", "root") || has_text(entry, "use", "person") != user)
+        if (!json_path_equals(entry, "name", name) || !json_path_equals(entry, "status", "valid") ||
+            json_path_equals(entry, "use", "root") ||
+            json_path_equals(entry, "use", "person") != user)
             continue;
         rc = authority_revoke(a, json_string_value(json_object_get(entry, "serial")), now, err);
         if (rc < 0 || (rc = file_read_in_dir(a->directory, "crl.pem", CRL_MAX, &crl, err)) < 0)

@@ -198,8 +198,8 @@ static json_t *new_key_json(const uint8_t id[HASH_SIZE])
     return json_pack("{s:s}", "key", hex);
 }
 
-int join_sign_new_key(char **present, gnutls_x509_privkey_t present_key,
-                      gnutls_x509_privkey_t new_key, struct err *err)
+int join_sign_new_key_with_current_key(char **present, gnutls_x509_privkey_t present_key,
+                                       gnutls_x509_privkey_t new_key, struct err *err)
 {
     _cleanup_(chain_done) struct chain chain = {.n = 0};
     _cleanup_(identity_freep) struct identity *signer = NULL;
@@ -219,8 +219,8 @@ int join_sign_new_key(char **present, gnutls_x509_privkey_t present_key,
     return 0;
 }
 
-int join_check_new_key(const struct join_request *r, enum identity_use use,
-                       gnutls_x509_crt_t present, struct err *err)
+int join_verify_new_key_signature(const struct join_request *r, enum identity_use use,
+                                  gnutls_x509_crt_t present, struct err *err)
 {
     uint8_t id[HASH_SIZE], present_id[HASH_SIZE];
     size_t size = HASH_SIZE, present_size = HASH_SIZE;

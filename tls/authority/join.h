@@ -46,10 +46,10 @@ int join_request_write(const char *host, const char *secret,
 /* A certificate is public, so a renewal must prove that the host has the current private key. A
  * host that changes its key therefore signs the new key with the current one. The signature is
  * appended to the certificate chain in *present, where older issuers ignore it. */
-int join_sign_new_key(char **present, gnutls_x509_privkey_t present_key,
-                      gnutls_x509_privkey_t new_key, struct err *err);
-int join_check_new_key(const struct join_request *request, enum identity_use use,
-                       gnutls_x509_crt_t present, struct err *err);
+int join_sign_new_key_with_current_key(char **present, gnutls_x509_privkey_t present_key,
+                                       gnutls_x509_privkey_t new_key, struct err *err);
+int join_verify_new_key_signature(const struct join_request *request, enum identity_use use,
+                                  gnutls_x509_crt_t present, struct err *err);
 
 struct join_answer {
     struct cluster cluster;

@@ -70,7 +70,9 @@ static int make_key(const struct renewal *r, struct held *h, enum identity_use u
         return 0;
     _cleanup_(key_freep) gnutls_x509_privkey_t present = TAKE_PTR(h->keys[use]);
     rc = pki_key_generate(use, &h->keys[use], err);
-    return rc < 0 ? rc : join_sign_new_key(&h->certificates[use], present, h->keys[use], err);
+    return rc < 0 ? rc
+                  : join_sign_new_key_with_current_key(&h->certificates[use], present, h->keys[use],
+                                                       err);
 }
 
 /* libvirt's and QEMU's go together; the agent's is always there. */

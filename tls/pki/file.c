@@ -60,7 +60,7 @@ int file_write(const char *path, const void *data, size_t len, mode_t mode, gid_
     return rc;
 }
 
-int file_write_public(const char *path, const char *text, struct err *err)
+int file_write_world_readable(const char *path, const char *text, struct err *err)
 {
     return file_write(path, text, strlen(text), FILE_PUBLIC_MODE, FILE_ANY_GROUP, err);
 }
@@ -72,11 +72,11 @@ int file_read_in_dir(const char *directory, const char *name, size_t max, char *
     return file_read(path, max, ret, NULL, err);
 }
 
-int file_write_public_in_dir(const char *directory, const char *name, const char *text,
-                             struct err *err)
+int file_write_world_readable_in_dir(const char *directory, const char *name, const char *text,
+                                     struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
-    return file_write_public(path, text, err);
+    return file_write_world_readable(path, text, err);
 }
 
 int file_write_key(const char *path, const char *pem, mode_t mode, gid_t group, struct err *err)

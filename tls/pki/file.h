@@ -20,13 +20,13 @@ int file_write(const char *path, const void *data, size_t len, mode_t mode, gid_
                struct err *err);
 
 /* Writes the text to a file that all users may read. */
-int file_write_public(const char *path, const char *text, struct err *err);
+int file_write_world_readable(const char *path, const char *text, struct err *err);
 
 /* These functions work on DIRECTORY/NAME. */
 int file_read_in_dir(const char *directory, const char *name, size_t max, char **ret,
                      struct err *err);
-int file_write_public_in_dir(const char *directory, const char *name, const char *text,
-                             struct err *err);
+int file_write_world_readable_in_dir(const char *directory, const char *name, const char *text,
+                                     struct err *err);
 
 /* Writes a private key. A different key that is already there is never lost: it is kept as
  * PATH.replaced-N, with the first unused number. */

@@ -69,7 +69,7 @@ static int put_authorities(const struct layout *l, const char *name, const char 
     if (rc < 0 && rc != -ERR_NOT_FOUND)
         return rc;
     rc = beside_authorities(before, authorities, &all, err);
-    return rc < 0 ? rc : file_write_public_in_dir(l->out, name, all, err);
+    return rc < 0 ? rc : file_write_world_readable_in_dir(l->out, name, all, err);
 }
 
 static int put_libvirt_end(const struct layout *l, const char *end, const char *chain,
@@ -80,7 +80,7 @@ static int put_libvirt_end(const struct layout *l, const char *end, const char *
     if (is_others(l->out, certificate, l->cluster->name))
         return 0;
     int rc = pki_key_save(l->out, private, key, NULL, FILE_KEY_MODE, FILE_ANY_GROUP, err);
-    return rc < 0 ? rc : file_write_public_in_dir(l->out, certificate, chain, err);
+    return rc < 0 ? rc : file_write_world_readable_in_dir(l->out, certificate, chain, err);
 }
 
 static int put_libvirt(const struct layout *l, const char *authorities, const char *chain,
@@ -103,7 +103,7 @@ static int put_qemu_end(const struct layout *l, const char *folder, const char *
     _cleanup_(freep) char *private = xasprintf("%s/%s-key.pem", folder, end);
     mode_t mode = l->qemu_group != FILE_ANY_GROUP ? 0640 : FILE_KEY_MODE;
     int rc = pki_key_save(l->out, private, key, NULL, mode, l->qemu_group, err);
-    return rc < 0 ? rc : file_write_public_in_dir(l->out, certificate, chain, err);
+    return rc < 0 ? rc : file_write_world_readable_in_dir(l->out, certificate, chain, err);
 }
 
 /* Writes dh-params.pem unless it exists. Without that file, QEMU 7.2 and 10.0 spend about 0.25 s of
@@ -120,7 +120,7 @@ static int put_dh_parameters(const struct layout *l, const char *directory, stru
         "ssbzSibBsu/6iGtCOGEoXJf//////////wIBAg==\n"
         "-----END DH PARAMETERS-----\n";
     _cleanup_(freep) char *path = xasprintf("%s/%s/dh-params.pem", l->out, directory);
-    return file_exists(path) ? 0 : file_write_public(path, ffdhe2048, err);
+    return file_exists(path) ? 0 : file_write_world_readable(path, ffdhe2048, err);
 }
 
 static int put_qemu(const struct layout *l, const char *authorities, const char *chain,
@@ -152,7 +152,7 @@ static int put_agent(const struct layout *l, const char *chain, gnutls_x509_priv
         (rc = pki_key_save(l->out, "skein/host.key", key, NULL, FILE_KEY_MODE, FILE_ANY_GROUP,
                            err)) < 0)
         return rc;
-    return file_write_public_in_dir(l->out, "skein/host.pem", chain, err);
+    return file_write_world_readable_in_dir(l->out, "skein/host.pem", chain, err);
 }
 
 int layout_put(const struct layout *l, enum identity_use use, const char *certificate,
@@ -179,10 +179,11 @@ int layout_put_rest(const struct layout *l, struct err *err)
     int rc;
     if ((rc = file_make_directory(l->out, 0755, err)) < 0 || /* QEMU's user reads below it */
         (rc = make_directory(l, "skein", 0700, err)) < 0 ||
-        (rc = file_write_public_in_dir(l->out, "skein/machines.pem", l->machines, err)) < 0 ||
-        (rc = file_write_public_in_dir(l->out, "skein/people.pem", l->people, err)) < 0 ||
-        (rc = file_write_public_in_dir(l->out, "skein/crl.pem", l->crl, err)) < 0 ||
-        (rc = file_write_public_in_dir(l->out, "skein/roster.json", l->roster, err)) < 0)
+        (rc = file_write_world_readable_in_dir(l->out, "skein/machines.pem", l->machines, err)) <
+            0 ||
+        (rc = file_write_world_readable_in_dir(l->out, "skein/people.pem", l->people, err)) < 0 ||
+        (rc = file_write_world_readable_in_dir(l->out, "skein/crl.pem", l->crl, err)) < 0 ||
+        (rc = file_write_world_readable_in_dir(l->out, "skein/roster.json", l->roster, err)) < 0)
         return rc;
     return cluster_save(cluster, l->cluster, err);
 }

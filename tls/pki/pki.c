@@ -394,7 +394,7 @@ int pki_root_save(const char *directory, const char *keys, const struct pki_root
     if (rc < 0 ||
         (rc = file_write(key_path, key, strlen(key), FILE_KEY_MODE, FILE_ANY_GROUP, err)) < 0)
         return rc;
-    return file_write_public(path, pem, err);
+    return file_write_world_readable(path, pem, err);
 }
 
 static int add_address(gnutls_x509_crt_t crt, const char *text, struct err *err)

@@ -225,7 +225,7 @@ int checkpoint_cosigned(const char *checkpoint, size_t len, const char *cosignat
     if ((rc = check_cosignature(one, digest, machines, cluster, now, &witness, err)) < 0)
         return err_wrap(err, "cosignature");
     json_t *list = json_object_get(doc, "cosignatures");
-    if (json_find(list, "body.witness", witness.host) != NULL)
+    if (json_find_object_by_string(list, "body.witness", witness.host) != NULL)
         return err_set(err, ERR_EXISTS, "%s has already cosigned the checkpoint", witness.host);
     if (json_array_size(list) >= CHECKPOINT_COSIGNATURES_MAX)
         return err_set(err, ERR_LIMIT, "the checkpoint would have more than %d cosignatures",

@@ -17,8 +17,9 @@ static int check_command(const json_t *command, struct err *err)
 
 static bool is_until_revoked(const json_t *command)
 {
-    return (has_text(command, "type", "order") || has_text(command, "type", "ha-enable")) &&
-           flag_at(command, "until_revoked");
+    return (json_path_equals(command, "type", "order") ||
+            json_path_equals(command, "type", "ha-enable")) &&
+           json_path_is_true(command, "until_revoked");
 }
 
 static int check_lifetime(msec lifetime, struct err *err)

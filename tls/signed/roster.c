@@ -210,7 +210,7 @@ json_t *roster_one_person(const json_t *gates, bool suffices)
 {
     json_t *list = json_array();
     JSON_EACH (rule, gates)
-        if (!has_text(rule, "name", GATES_ONE_PERSON))
+        if (!json_path_equals(rule, "name", GATES_ONE_PERSON))
             json_array_append(list, rule);
     if (suffices)
         json_array_append_new(list,

@@ -45,7 +45,7 @@ static void add_label(Skein__Alert *a, const char *key, const json_t *value)
     if (a->n_labels == STATE_ALERT_LABELS_MAX || !json_is_string(value) ||
         !codec_text_ok(key, CODEC_NAME_MAX) || key[0] == '\0' || json_string_length(value) == 0)
         return;
-    Skein__Tag *tag = codec_new(&skein__tag__descriptor);
+    Skein__Tag *tag = codec_new_message(&skein__tag__descriptor);
     tag->key = xstrdup(key);
     tag->value = name_of(json_string_value(value));
     a->labels[a->n_labels++] = tag;
@@ -54,7 +54,7 @@ static void add_label(Skein__Alert *a, const char *key, const json_t *value)
 static Skein__Alert *alert_new(json_t *labels, const char *host, const char *person, bool resolved)
 {
     _cleanup_(freep) char *text = json_dumps(labels, JSON_COMPACT | JSON_SORT_KEYS);
-    Skein__Alert *a = codec_new(&skein__alert__descriptor);
+    Skein__Alert *a = codec_new_message(&skein__alert__descriptor);
     hash_domain_hex("skein.alert/1", text, strlen(text), a->id = xmalloc(HASH_HEX_SIZE));
     a->host = xstrdup(host);
     a->person = xstrdup(person);
@@ -123,9 +123,9 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
     const json_t *alerts = json_object_get(doc, "alerts");
     json_int_t truncated = json_integer_value(json_object_get(doc, "truncatedAlerts"));
     Skein__Entry entry = SKEIN__ENTRY__INIT;
-    Skein__AlertsPut *put = codec_new(&skein__alerts_put__descriptor);
+    Skein__AlertsPut *put = codec_new_message(&skein__alerts_put__descriptor);
     json_t *ignored = json_array();
-    _cleanup_json_ json_t *hosts = label_index_hosts(c->view);
+    _cleanup_json_ json_t *hosts = label_build_host_index(c->view);
     put->alerts = xcalloc(json_array_size(alerts), sizeof *put->alerts);
     JSON_EACH_AT (i, alert, alerts) {
         const char *why = take(c, hosts, person, alert, put);

@@ -241,8 +241,9 @@ void api_check_guards(const struct api_context *c, json_t *health);
 /* ---- api/cluster.c ---- */
 
 api_show api_show_cluster_state;
-int api_admit_cluster_command(const struct api_context *c, const struct trust_command *t,
-                              struct call *call, struct err *err);
-void api_check_cluster_state(const struct api_context *c, json_t *health);
+int api_precheck_cluster_command_or_back_up(const struct api_context *c,
+                                            const struct trust_command *t, struct call *call,
+                                            struct err *err);
+void api_add_cluster_state_findings(const struct api_context *c, json_t *health);
 
 #endif

@@ -8,8 +8,9 @@
 
 int api_check_until_revoked(const struct api_context *c, struct err *err)
 {
-    return view_require_protocol(c->view, c->step->conf, VIEW_SPEAKS_AUTO, "automation levels",
-                                 "use skein order add until then", err);
+    return view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_AUTO,
+                                           "automation levels", "use skein order add until then",
+                                           err);
 }
 
 /* ---- status ---- */
@@ -63,8 +64,8 @@ static void check_night_policy(const struct library *library, json_t *health)
 {
     const Skein__PolicyRecord *r = library_find(library, "night_consolidation");
     if (r == NULL || r->active == NULL || r->switched_to != NULL ||
-        !shipped_is_old_night_policy(r->name, (const char *)r->active->source.data,
-                                     r->active->source.len))
+        !shipped_is_outdated_night_consolidation(r->name, (const char *)r->active->source.data,
+                                                 r->active->source.len))
         return;
     api_add_finding(
         health, CHECK_POLICY_OUTDATED, r->name,
@@ -80,7 +81,7 @@ void api_check_automation(const struct api_context *c, json_t *health)
     _cleanup_(freep) struct automation *list = NULL;
     _cleanup_json_ json_t *seen = json_object(); /* a code is reported once for each policy */
     const struct library *library = state_library(c->state);
-    const Skein__Vote *pause = library_get_pause_command(library);
+    const Skein__Vote *pause = library_get_policy_pause_command(library);
     if (pause != NULL)
         api_add_finding(health, CHECK_POLICIES_PAUSED, "",
                         json_sprintf("all policies were paused by %s%s%s", pause->person,

@@ -11,7 +11,7 @@ static const char *stage_name(const struct state *state)
     static const char *const names[] = {[POWER_STAGE(STOPPING)] = "stopping",
                                         [POWER_STAGE(DOWN)] = "down",
                                         [POWER_STAGE(STARTING)] = "starting"};
-    const Skein__ClusterPower *power = state_get_power_command(state);
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(state);
     if (power == NULL || (size_t)power->stage >= ARRAY_SIZE(names))
         return "running";
     return names[power->stage];
@@ -21,7 +21,9 @@ static json_t *parked_vms(const struct api_context *c)
 {
     Skein__VmRecord *const *vms;
     json_t *list = json_array();
-    size_t n = state_get_power_command(c->state) != NULL ? ha_vms(state_ha(c->state), &vms) : 0;
+    size_t n = state_get_cluster_shutdown_or_start(c->state) != NULL
+                   ? ha_vms(state_ha(c->state), &vms)
+                   : 0;
     for (size_t i = 0; i < n; i++)
         if (vms[i]->parking != HA_PARKING(NONE))
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "name", vms[i]->name,
@@ -33,24 +35,27 @@ static json_t *parked_vms(const struct api_context *c)
 int api_show_cluster_state(const struct api_context *c, const struct api_request *r _unused_,
                            json_t **ret, struct err *err _unused_)
 {
-    *ret = json_pack("{s:s, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
-                     canon_time((uint64_t)state_get_lost_mark(c->state)), "vms", parked_vms(c));
+    *ret =
+        json_pack("{s:s, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
+                  canon_time((uint64_t)state_get_state_loss_time(c->state)), "vms", parked_vms(c));
     return 0;
 }
 
-int api_admit_cluster_command(const struct api_context *c, const struct trust_command *t,
-                              struct call *call, struct err *err)
+int api_precheck_cluster_command_or_back_up(const struct api_context *c,
+                                            const struct trust_command *t, struct call *call,
+                                            struct err *err)
 {
     struct cluster_command command;
-    if (cluster_command_read(t, &command, err) < 0)
+    if (cluster_command_parse(t, &command, err) < 0)
         return -(int)err->code;
     if (command.verb == CLUSTER_BACKUP && api_leads(c)) {
         _cleanup_json_ json_t *hosts = view_list_host_names(c->view);
-        if (state_get_lost_mark(c->state) != 0)
+        if (state_get_state_loss_time(c->state) != 0)
             return err_set(err, ERR_CONFLICT,
                            "the cluster has lost its state, so a backup would be empty; see: skein "
                            "cluster restore --help");
-        return backup_create(c->state, hosts, c->step->now.wall, &call->answer, err);
+        return backup_create_from_cluster_state(c->state, hosts, c->step->now.wall, &call->answer,
+                                                err);
     }
     call->answer = json_pack("{s:s, s:s}", "order", command_type(t), "person", t->person);
     return 0;
@@ -58,7 +63,7 @@ int api_admit_cluster_command(const struct api_context *c, const struct trust_co
 
 static void check_shut_down(const struct api_context *c, json_t *health)
 {
-    const Skein__ClusterPower *power = state_get_power_command(c->state);
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(c->state);
     const Skein__Vote *vote = power->vote;
     _cleanup_(buf_done) struct buf still_on = {0};
     for (size_t i = 0; power->stage == POWER_STAGE(DOWN) && i < view_count(c->view); i++)
@@ -72,16 +77,16 @@ static void check_shut_down(const struct api_context *c, json_t *health)
                                  still_on.len > 0 ? still_on.data : ""));
 }
 
-void api_check_cluster_state(const struct api_context *c, json_t *health)
+void api_add_cluster_state_findings(const struct api_context *c, json_t *health)
 {
     if (state_cluster_is_shut_down(c->state))
         check_shut_down(c, health);
-    if (state_get_lost_mark(c->state) != 0) {
+    if (state_get_state_loss_time(c->state) != 0) {
         api_add_finding(health, CHECK_STATE_LOST, "",
                         json_sprintf("the voters lost the cluster state and began an empty "
                                      "one at %s, without high availability, rules, tags, "
                                      "policies and standing orders",
-                                     TIME_TEXT(state_get_lost_mark(c->state) / 1000 * 1000)));
+                                     TIME_TEXT(state_get_state_loss_time(c->state) / 1000 * 1000)));
     }
     FOR_EACH_OF (Skein__HostRecord, h, ha_hosts, state_ha(c->state))
         if (ha_awaits_host_report(h) && ha_is_lost(h))

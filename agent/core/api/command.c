@@ -36,8 +36,8 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
     if (h == NULL && state_power(c->state, host) == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", host);
     if (verb != GATE_DRILL &&
-        view_require_protocol(c->view, c->step->conf, VIEW_SPEAKS_POWER_REQUESTS, "this command",
-                              "wake the host with skein drill", err) < 0)
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_POWER_REQUESTS,
+                                        "this command", "wake the host with skein drill", err) < 0)
         return -(int)err->code;
     if (verb == GATE_WAKE)
         return 0;
@@ -101,11 +101,14 @@ static int check_mode(const Skein__VmDetail *vm, const struct migration_choice *
                        vm->name);
     if (how->mode != MIGRATE_OFFLINE && stopped &&
         (vm->local_disk_mib > 0 || how->storage != MIGRATE_STORAGE_NONE))
-        return err_set(err, ERR_CONFLICT,
-                       "VM %s is shut off, and Skein copies a local disk only while its VM is "
-                       "active; on the VM's host, run: %s; then run: %s",
-                       vm->name, SHELL("virsh start --paused %s", shell_vm_arg(vm->name, vm->uuid)),
-                       SHELL("skein migrate --copy-storage %s", shell_vm_arg(vm->name, vm->uuid)));
+        return err_set(
+            err, ERR_CONFLICT,
+            "VM %s is shut off, and Skein copies a local disk only while its VM is "
+            "active; on the VM's host, run: %s; then run: %s",
+            vm->name,
+            SHELL("virsh start --paused %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid)),
+            SHELL("skein migrate --copy-storage %s",
+                  shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
     if (how->mode != MIGRATE_OFFLINE && stopped)
         return err_set(err, ERR_CONFLICT, "VM %s is shut off; try: --mode offline", vm->name);
     if (migrate_is_postcopy(how->mode) && !vm->postcopy_allowed)
@@ -113,7 +116,7 @@ static int check_mode(const Skein__VmDetail *vm, const struct migration_choice *
                        "VM %s does not allow post-copy (postcopy_allowed in its metadata)",
                        vm->name);
     if (how->storage != MIGRATE_STORAGE_NONE && vm->has_local_disk_mib && vm->local_disk_mib == 0 &&
-        !disk_copy_sends_any_file(vm, how))
+        !disk_copy_has_read_only_files(vm, how))
         return err_set(err, ERR_CONFLICT, "VM %s has no local disk; omit --copy-storage", vm->name);
     return 0;
 }
@@ -141,7 +144,7 @@ static int check_disks(const struct api_context *c, const Skein__VmDetail *vm,
 static bool has_just_left(const struct api_context *c, const char *uuid, const char *host)
 {
     _cleanup_json_ json_t *vms = snapshot_vms(c->view, c->state, &c->step->now, host);
-    return json_find(vms, "uuid", uuid) == NULL;
+    return json_find_object_by_string(vms, "uuid", uuid) == NULL;
 }
 
 static int check_start(const struct api_context *c, const char *name, struct err *err)
@@ -176,21 +179,22 @@ static int check_no_backup(const Skein__VmDetail *vm, struct err *err)
 static int check_request(const struct api_context *c, const struct gate_vote *vote, struct err *err)
 {
     const struct view_host *from;
-    if (gate_is_power_verb(vote->verb))
+    if (gate_verb_is_wake_standby_or_wake_test(vote->verb))
         return check_power(c, vote->verb, vote->to, err);
     if (vote->verb == GATE_ORDER)
         return check_standing(c, &vote->order, err);
     if (vote->verb == GATE_APPROVE)
-        return leader_check_drain_approval(c->duty, c->state, vote, err);
+        return leader_reject_drain_self_approval(c->duty, c->state, vote, err);
     if (vote->verb != GATE_MIGRATE)
         return 0;
     if (vote->n_with > 0 &&
-        view_require_protocol(c->view, c->step->conf, VIEW_SPEAKS_GROUP_REQUESTS,
-                              "requests for VMs that a rule keeps together", "drain the host",
-                              err) < 0)
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_GROUP_REQUESTS,
+                                        "requests for VMs that a rule keeps together",
+                                        "drain the host", err) < 0)
         return -(int)err->code;
-    if (vote->privileged && view_require_protocol(c->view, c->step->conf, VIEW_SPEAKS_THRESHOLDS,
-                                                  "privileged VMs", "omit --privileged", err) < 0)
+    if (vote->privileged &&
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_THRESHOLDS,
+                                        "privileged VMs", "omit --privileged", err) < 0)
         return -(int)err->code;
     if (start_request_is(vote->parameters))
         return check_start(c, vote->to, err);
@@ -293,7 +297,7 @@ static int check_rule(const struct api_context *c, const struct rulebook_command
                            "not all voters support a rule with \"%s\" yet: upgrade their agents",
                            later[i].field);
     /* Accept a removed host or VM if the existing rule names it, so the rule can still change. */
-    const Skein__Rule *old = rulebook_find(state_rulebook(c->state), rule->name);
+    const Skein__Rule *old = rulebook_find_rule(state_rulebook(c->state), rule->name);
     _cleanup_json_ json_t *before =
         old != NULL ? json_loadb((const char *)old->rule.data, old->rule.len, 0, NULL) : NULL;
     JSON_EACH (item, json_object_get(doc, "hosts")) {
@@ -474,7 +478,7 @@ static int admit(const struct api_context *c, const struct api_request *r, const
                      err) < 0)
         return -(int)err->code;
 
-    const struct command_row *row = command_find(command_type(t), &family);
+    const struct command_row *row = command_find_definition_by_type(command_type(t), &family);
     if (row == NULL)
         return command_set_unsupported_error(command_type(t), err);
     if (strcmp(row->route, route) != 0 || family == FAMILY_SHELL)

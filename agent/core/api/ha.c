@@ -252,7 +252,7 @@ int api_show_ha(const struct api_context *c, const struct api_request *r, json_t
                      (json_int_t)c->step->conf->n_voters, "old_voters", old_hosts(c, true),
                      "old_hosts", old_hosts(c, false), "inventory", inventory, "hosts", list,
                      "fencing", api_fencing_json(c, only), "vms", vms_json(c, only));
-    api_add_ha_protection(c, *ret);
+    api_add_ha_restart_forecast(c, *ret);
     return 0;
 }
 

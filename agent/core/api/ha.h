@@ -20,9 +20,9 @@ bool api_ha_restart_is_blocked(const struct api_context *c, const Skein__VmRecor
 
 /* ---- api/ha_protection.c ---- */
 
-void api_add_ha_protection(const struct api_context *c, json_t *ha); /* for GET /v1/ha */
+void api_add_ha_restart_forecast(const struct api_context *c, json_t *ha); /* for GET /v1/ha */
 /* Adds "at_risk" to the HA summary of the status, and adds the related findings to health. */
-void api_check_ha_protection(const struct api_context *c, json_t *summary, json_t *health);
+void api_add_ha_risk_findings(const struct api_context *c, json_t *summary, json_t *health);
 void api_write_ha_risk_metrics(const struct api_context *c, struct buf *b);
 
 /* ---- api/ha_health.c ---- */

@@ -237,7 +237,7 @@ void api_put_ha(const struct api_context *c, json_t *status, json_t *health)
         json_pack("{s:b, s:I, s:I, s:I, s:I}", "enabled", ha_consent(ha) != NULL, "on_lost_hosts",
                   (json_int_t)unproven, "protected", (json_int_t)protected_vms, "unprotected",
                   (json_int_t)unprotected.n, "down", (json_int_t)ha_down_vms(ha, &vms)));
-    api_check_ha_protection(c, json_object_get(status, "ha"), health);
+    api_add_ha_risk_findings(c, json_object_get(status, "ha"), health);
 }
 
 void api_ha_metrics(const struct api_context *c, struct buf *b)

@@ -57,13 +57,13 @@ static json_t *capacity_json(const struct api_context *c, const struct protectio
     return json_pack("{s:b, s:b, s:s?, s:I, s:I, s:o}", "sufficient",
                      json_array_size(shortfalls) == 0, "pending", is_pending(c, p), "checked_at",
                      p->outcome != NULL ? TIME_TEXT(p->at) : NULL, "hosts",
-                     integer_of(p->outcome, "hosts"), "hosts_checked",
-                     integer_of(p->outcome, "hosts_checked"), "shortfalls", shortfalls);
+                     json_integer_at_path(p->outcome, "hosts"), "hosts_checked",
+                     json_integer_at_path(p->outcome, "hosts_checked"), "shortfalls", shortfalls);
 }
 
-void api_add_ha_protection(const struct api_context *c, json_t *ha)
+void api_add_ha_restart_forecast(const struct api_context *c, json_t *ha)
 {
-    const struct protection *p = leader_get_restart_check(c->duty, c->state);
+    const struct protection *p = leader_get_ha_restart_forecast(c->duty, c->state);
     JSON_EACH (vm, json_object_get(ha, "vms"))
         put_vm(c, p, vm);
     json_object_set_new(ha, "capacity", p != NULL ? capacity_json(c, p) : json_null());
@@ -122,9 +122,9 @@ static void check_orders(const struct api_context *c, const struct protection *p
     }
 }
 
-void api_check_ha_protection(const struct api_context *c, json_t *summary, json_t *health)
+void api_add_ha_risk_findings(const struct api_context *c, json_t *summary, json_t *health)
 {
-    const struct protection *p = leader_get_restart_check(c->duty, c->state);
+    const struct protection *p = leader_get_ha_restart_forecast(c->duty, c->state);
     _cleanup_json_ json_t *shortfalls = p != NULL ? list_shortfalls(c, p) : NULL;
     json_object_set_new(summary, "at_risk", json_integer((json_int_t)json_array_size(shortfalls)));
     if (p == NULL)
@@ -140,7 +140,7 @@ void api_check_ha_protection(const struct api_context *c, json_t *summary, json_
 
 void api_write_ha_risk_metrics(const struct api_context *c, struct buf *b)
 {
-    const struct protection *p = leader_get_restart_check(c->duty, c->state);
+    const struct protection *p = leader_get_ha_restart_forecast(c->duty, c->state);
     _cleanup_json_ json_t *shortfalls = p != NULL ? list_shortfalls(c, p) : NULL;
     if (api_leads(c))
         metrics_single(b, "skein_ha_at_risk_vms", "gauge",

@@ -13,8 +13,8 @@ static bool is_starting(const struct api_context *c, const Skein__VmRecord *vm,
 
 static int explain_crash(const Skein__VmRecord *vm, struct err *err)
 {
-    const struct shell_line command =
-        shell_format_command("skein ha restart %s", shell_vm_arg(vm->name, vm->uuid));
+    const struct shell_line command = shell_format_command(
+        "skein ha restart %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid));
     if (ha_vm_is_down_after_crash(vm))
         return err_set(err, ERR_DENIED,
                        "VM %s has crashed %zu times within an hour, so Skein no longer restarts "

@@ -33,8 +33,8 @@ static void add_holds(const struct api_context *c, const json_t *vm, json_t *lis
     const Skein__VmDetail *detail = view_vm(c->view, text_of(vm, "uuid"), NULL);
     uint64_t metadata = 0;
     if (detail != NULL)
-        metadata =
-            MIN(admin_get_reported_holds(admin, detail, now->wall).metadata_ms, (uint64_t)TIME_MAX);
+        metadata = MIN(admin_get_vm_hold_expiry_times(admin, detail, now->wall).metadata_ms,
+                       (uint64_t)TIME_MAX);
     if ((msec)metadata > explained) {
         add_row(list, vm, "metadata", (msec)metadata,
                 json_string("hold_until in the VM's libvirt metadata"));

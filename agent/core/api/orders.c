@@ -83,7 +83,8 @@ static void add_blocked(json_t *blocked, const json_t *refused, const json_t *vm
 {
     JSON_EACH (one, refused) {
         const char *name = text_at(one, "vm");
-        if (json_find(vms, "vm", name) != NULL && json_find(blocked, "vm", name) == NULL)
+        if (json_find_object_by_string(vms, "vm", name) != NULL &&
+            json_find_object_by_string(blocked, "vm", name) == NULL)
             json_array_append(blocked, one);
     }
 }
@@ -290,13 +291,14 @@ static json_t *names_of(const struct api_context *c, const json_t *uuids)
 
 static void put_rule_state(const struct api_context *c, const Skein__Rule *r, json_t *o)
 {
-    const char *suspension = rulebook_get_suspension(r, c->step->now.wall), *word = "unknown";
+    const char *suspension = rulebook_get_rule_suspension_mode(r, c->step->now.wall),
+               *word = "unknown";
     const char *mode = suspension != NULL ? suspension : text_or(o, "rule.enforcement", "must");
     const json_t *state = leader_get_rule_state(c->duty, r->name);
     if (strcmp(mode, "off") == 0)
         word = "off";
     else if (state != NULL)
-        word = flag_at(state, "violated") ? "violated" : "holds";
+        word = json_path_is_true(state, "violated") ? "violated" : "holds";
     json_object_update_new(o, json_pack("{s:s, s:o, s:s, s:s?}", "mode", mode, "until",
                                         canon_time(suspension != NULL ? r->suspended_until_ms : 0),
                                         "state", word, "message",

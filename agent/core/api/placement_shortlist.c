@@ -169,11 +169,11 @@ enum shortlist_outcome shortlist_decide(struct shortlist *s, struct place_job *j
 {
     const json_t *terms = json_object_get(notes, "terms");
     const json_t *judged = json_object_get(terms, "hosts");
-    bool guarded = flag_at(notes, "guarded");
+    bool guarded = json_path_is_true(notes, "guarded");
     /* A guard judges each VM of a group with the earlier ones in place. */
     if (!json_is_array(judged) || (guarded && s->n_vms > 1))
         return SHORTLIST_TOO_SHORT;
-    if (flag_at(notes, "needs_racks") && s->racks == NULL)
+    if (json_path_is_true(notes, "needs_racks") && s->racks == NULL)
         return add_racks(s, job) ? SHORTLIST_EXTENDED : SHORTLIST_TOO_SHORT;
     if (!json_is_false(json_object_get(notes, "needs_cluster")))
         return SHORTLIST_TOO_SHORT;

@@ -238,10 +238,10 @@ static void reserve_and_answer(struct api_placements *p, struct api_context *c,
     }
     /* The reservation now keeps each host up, so cancel any earlier request to keep it up. */
     for (size_t i = 0; i < n && seconds > 0; i++)
-        reservations_keep_host_up(r, json_string_value(json_array_get(hosts, i)), 0);
+        reservations_block_host_standby(r, json_string_value(json_array_get(hosts, i)), 0);
     json_t *wake = json_object_get(answer, "wake");
     if (json_is_object(wake) && w->may_reserve && job->reserve_s > 0)
-        leader_wake_for_placement(c->duty, c->step, c->view, c->state, wake);
+        leader_wake_hosts_for_placement(c->duty, c->step, c->view, c->state, wake);
     describe_placed(c, job, n, answer);
     json_object_set_new(answer, "reserved_seconds", json_integer(0));
     if (seconds > 0) {
@@ -274,8 +274,8 @@ static int restrict_start(const struct api_context *c, json_t *request, struct p
                           struct err *err)
 {
     const char *to = json_string_value(json_object_get(request, "host")), *only;
-    if (duplicate_vm_check_start(c->view, state_ha(c->state), job->base->vms[job->existing].id, to,
-                                 &only, err) < 0)
+    if (duplicate_vm_find_allowed_start_host(c->view, state_ha(c->state),
+                                             job->base->vms[job->existing].id, to, &only, err) < 0)
         return -(int)err->code;
     if (only != NULL) {
         job->only_host = model_find_host(job->base, only);
@@ -401,8 +401,9 @@ static bool serve_from_model(struct api_placements *p, struct api_context *c)
     bool consults =
         !job->skip_policies && job->kind != PLACE_EXISTS && json_array_size(policies) > 0;
     /* Use the whole cluster if no shortlist is possible, or if only standby hosts could help. */
-    if (consults && (!shortlist_begin(&w->shortlist, job) ||
-                     (json_array_size(w->shortlist.hosts) == 0 && wake_has_candidate(job->base)))) {
+    if (consults &&
+        (!shortlist_begin(&w->shortlist, job) ||
+         (json_array_size(w->shortlist.hosts) == 0 && wake_any_host_may_be_woken(job->base)))) {
         place_job_done(job);
         w->needs_cluster = true;
     } else if (!consults || json_array_size(w->shortlist.hosts) == 0) {
@@ -538,7 +539,8 @@ static int take_result(struct api_placements *p, struct api_context *c, const js
     if (rc < 0)
         return rc;
     _cleanup_(freep) char *key = terms_key(&job);
-    if (key != NULL && flag_at(result, "reusable") && json_object_size(p->terms) < TERMS_MAX) {
+    if (key != NULL && json_path_is_true(result, "reusable") &&
+        json_object_size(p->terms) < TERMS_MAX) {
         if (json_object_size(p->terms) == 0)
             extend_cache(p, c);
         json_object_set(p->terms, key, json_object_get(result, "terms"));

@@ -28,7 +28,7 @@ static json_t *version_json(const Skein__PolicyVersion *v, bool with_source)
 static const char *health_word(const Skein__PolicyRecord *r, const json_t *run)
 {
     if (r->switched_to != NULL)
-        return library_policy_has_state(r, "off") ? "off" : "shadow only";
+        return library_policy_is_switched_to(r, "off") ? "off" : "shadow only";
     if (r->active == NULL)
         return r->shadow != NULL ? "shadow only" : "retired";
     if (run == NULL)
@@ -37,7 +37,7 @@ static const char *health_word(const Skein__PolicyRecord *r, const json_t *run)
         return "broken";
     if (json_integer_value(json_object_get(run, "failures")) > 0)
         return "fails";
-    return integer_of(run, "health.errors") > 0 ? "errors" : "ok";
+    return json_integer_at_path(run, "health.errors") > 0 ? "errors" : "ok";
 }
 
 static json_t *signer_json(const Skein__Vote *v)
@@ -51,8 +51,8 @@ static json_t *signer_json(const Skein__Vote *v)
 static json_t *record_json(const struct api_context *c, const Skein__PolicyRecord *r,
                            const json_t *duty, bool with_source)
 {
-    const json_t *run = json_find(json_at(duty, "policies"), "name", r->name);
-    const json_t *shadow = json_find(json_at(duty, "shadows"), "name", r->name);
+    const json_t *run = json_find_object_by_string(json_at(duty, "policies"), "name", r->name);
+    const json_t *shadow = json_find_object_by_string(json_at(duty, "shadows"), "name", r->name);
     json_t *o =
         json_pack("{s:s, s:s, s:o, s:o, s:o, s:O?, s:O?, s:o, s:o}", "name", r->name, "state",
                   health_word(r, run), "active", version_json(r->active, with_source), "previous",
@@ -75,7 +75,7 @@ int api_show_policies(const struct api_context *c, const struct api_request *r _
         if (library_find(state_library(c->state), shipped_name(i)) == NULL)
             json_array_append_new(available, json_string(shipped_name(i)));
     *ret = json_pack("{s:o, s:o, s:o}", "policies", list, "available", available, "paused",
-                     signer_json(library_get_pause_command(state_library(c->state))));
+                     signer_json(library_get_policy_pause_command(state_library(c->state))));
     return 0;
 }
 

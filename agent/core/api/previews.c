@@ -61,7 +61,7 @@ static const Skein__PolicyVersion *current_version(const Skein__PolicyRecord *re
     if (record == NULL)
         return NULL;
     if (record->shadow != NULL &&
-        (record->active == NULL || library_policy_has_state(record, "shadow")))
+        (record->active == NULL || library_policy_is_switched_to(record, "shadow")))
         return record->shadow;
     return record->active != NULL ? record->active : record->retired;
 }
@@ -101,10 +101,10 @@ static json_t *complete(const struct api_context *c, const json_t *asked)
     if (site != NULL && to_site != NULL)
         json_object_set_new(order, "refusals",
                             site_refusals(api_settings(c), c->view, site, to_site));
-    _cleanup_json_ json_t *roll = leader_get_roll_drain_options(c->state);
+    _cleanup_json_ json_t *roll = leader_get_rolling_update_drain_options(c->state);
     if (roll != NULL && strcmp(json_string_value(json_object_get(request, "kind")), "drain") == 0)
         json_object_update(request, roll);
-    leader_add_protected_vms(c->state, request);
+    leader_add_protected_vms_to_request(c->state, request);
     return request;
 }
 
@@ -131,7 +131,8 @@ static void begin(struct preview *p, struct api_context *c)
     if (asks_for_version(request))
         rc = version_evaluation(c, p, &e, &p->failure);
     else
-        rc = leader_build_evaluation(c->duty, c->step, c->view, c->state, request, &e, &p->failure);
+        rc = leader_build_planning_job(c->duty, c->step, c->view, c->state, request, &e,
+                                       &p->failure);
     if (rc < 0)
         p->has_ended = true;
     else
@@ -192,7 +193,7 @@ bool api_on_preview_result(struct api *api, struct api_context *c, uint64_t toke
             json_object_set(p->outcome, "source", p->source);
         if (failure->code == ERR_OK && p->outcome == NULL)
             err_set(&p->failure, ERR_INTERNAL, "the worker returned no preview");
-        leader_drop_known_ha_risks(c->duty, p->request, p->outcome);
+        leader_filter_preexisting_ha_risks(c->duty, p->request, p->outcome);
         api_previews_tick(api, c);
         return true;
     }
@@ -217,12 +218,12 @@ static int read_request(const struct api_request *r, json_t **ret, bool *ret_is_
         *ret = TAKE_PTR(doc);
         return 0;
     }
-    if (plan_request_read(doc, &request, err) < 0)
+    if (plan_request_parse(doc, &request, err) < 0)
         return -(int)err->code;
     if (request.kind == PLAN_KIND_POLICY)
         return err_set(err, ERR_INVALID,
                        "the plan of a policy has no preview; try: skein policy eval");
-    *ret_is_forecast = plan_request_is_slow(&request);
+    *ret_is_forecast = plan_request_is_slow_to_preview(&request);
     *ret = TAKE_PTR(doc);
     return 0;
 }

@@ -285,7 +285,8 @@ static json_t *delay_json(const struct api_context *c, const struct plan *plan, 
                           const struct gate_rule *const *rules, size_t n)
 {
     msec now = c->step->now.wall, until = now;
-    const Skein__Freeze *freeze = admin_find_plan_freeze(state_admin(c->state), plan->body, now);
+    const Skein__Freeze *freeze =
+        admin_find_freeze_blocking_plan(state_admin(c->state), plan->body, now);
     const char *reason = NULL;
     if (plan_state_running(plan->state))
         return json_null();

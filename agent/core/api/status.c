@@ -73,7 +73,7 @@ static bool is_alone(const struct api_context *c)
 void api_no_planner(const struct api_context *c, struct err *err)
 {
     size_t n = c->step->conf->n_voters, lost = votes_lost(c);
-    size_t up = quorum_count_reachable(c->view, c->step->conf, c->step->now);
+    size_t up = quorum_count_reachable_voters(c->view, c->step->conf, c->step->now);
     bool enough = up > n / 2;
     if (enough && up - MIN(lost, up) <= n / 2) {
         err_set(err, ERR_UNAVAILABLE,
@@ -329,7 +329,8 @@ static bool is_in_running_plan(const struct api_context *c, const char *uuid)
 static void check_definitions(const struct api_context *c, json_t *health)
 {
     _cleanup_(freep) struct defined_twice *items = NULL;
-    size_t total, n = duplicate_vm_list(c->view, state_ha(c->state), NAMED_VMS, &items, &total);
+    size_t total,
+        n = duplicate_vm_list_defined_twice(c->view, state_ha(c->state), NAMED_VMS, &items, &total);
     for (const struct defined_twice *d = items; d < items + n; d++) {
         const char *vm = d->vm->name != NULL ? d->vm->name : d->vm->uuid;
         if (is_in_running_plan(c, d->vm->uuid))
@@ -395,9 +396,9 @@ static void put_duty(const struct api_context *c, json_t *o, json_t *health)
                 health, CHECK_POLICY_FAILS, about,
                 "policy %s: the active version fails, so the previous version runs instead: %s",
                 name, text_or(policy, "broken.reason", "see the log"));
-        else if (integer_of(policy, "failures") > 0)
+        else if (json_integer_at_path(policy, "failures") > 0)
             add_health(health, CHECK_POLICY_FAILS, about, "policy %s fails: %s", name, outcome);
-        else if (flag_at(policy, "blocked"))
+        else if (json_path_is_true(policy, "blocked"))
             add_health(
                 health, CHECK_POLICY_BLOCKED, about,
                 "policy %s has been triggered for at least 15 minutes, but cannot move any VM: %s",
@@ -486,7 +487,8 @@ static void check_drain(const struct api_context *c, const Skein__HostAdmin *r, 
 
 static void put_orders(const struct api_context *c, json_t *o, json_t *health)
 {
-    const Skein__Freeze *f = admin_find_ha_freeze(state_admin(c->state), c->step->now.wall);
+    const Skein__Freeze *f =
+        admin_find_freeze_blocking_ha(state_admin(c->state), c->step->now.wall);
     if (f == NULL)
         f = admin_freeze(state_admin(c->state), c->step->now.wall);
     json_t *freezes = NULL;
@@ -561,7 +563,7 @@ json_t *api_status(const struct api_context *c)
     put_orders(c, o, health);
     put_roll(c, o, health);
     api_put_sites(c, o, health);
-    api_check_cluster_state(c, health);
+    api_add_cluster_state_findings(c, health);
     api_check_guards(c, health);
     api_check_fencing(c, health);
     api_check_automation(c, health);
@@ -602,7 +604,7 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)
             json_object_set(own, theirs[i], value);
     }
     JSON_EACH (check, json_object_get(planner, "health")) {
-        json_t *same = json_find_by_members(health, check, "code", "about");
+        json_t *same = json_find_object_by_two_members(health, check, "code", "about");
         if (same == NULL)
             json_array_append(health, check);
         else if (json_object_get(check, "vms") != NULL) /* only voters know a host's VMs */

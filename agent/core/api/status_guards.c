@@ -42,7 +42,8 @@ static void check_rule(const struct api_context *c, const Skein__Rule *r, bool c
         return;
     if (idle_placement_rule(rule, c->view, state_settings(c->state), complete, &err) < 0)
         api_add_finding(health, CHECK_PLACEMENT_RULE_UNMATCHED, r->name, api_text(err.msg));
-    if (flag_at(state, "violated") && strcmp(text_or(rule, "enforcement", "must"), "must") == 0)
+    if (json_path_is_true(state, "violated") &&
+        strcmp(text_or(rule, "enforcement", "must"), "must") == 0)
         api_add_finding(health, CHECK_RULE_VIOLATED, r->name,
                         json_sprintf("must rule %s (%s) is violated: %s", r->name,
                                      text_of(rule, "type"), text_of(state, "message")));

@@ -113,7 +113,7 @@ static json_t *warnings_json(const struct api_context *c, json_t *sites, const j
 static int check_signature(const struct api_context *c, const json_t *drain, struct err *err)
 {
     msec wall = c->step->now.wall;
-    if (integer_of(drain, "expires_at_ms") <= wall)
+    if (json_integer_at_path(drain, "expires_at_ms") <= wall)
         return err_set(err, ERR_EXPIRED, "the signature of %s has expired",
                        text_of(drain, "person"));
     FOR_EACH_OF_REVERSED (Skein__Vote, order, state_orders, c->state)
@@ -163,7 +163,7 @@ static json_t *drain_json(const struct api_context *c, const json_t *drain, json
                           text_of(drain, "person"), "forecast", json_object_get(drain, "forecast"));
     json_object_set(o, "wave_size", json_object_get(drain, "wave_size"));
     json_object_set(o, "together", json_object_get(drain, "together"));
-    json_object_set_new(o, "since", canon_time((uint64_t)integer_of(drain, "since_ms")));
+    json_object_set_new(o, "since", canon_time((uint64_t)json_integer_at_path(drain, "since_ms")));
     if (strcmp(state, "running") != 0 || left == 0)
         return o;
     const char *obstacle = leader_site_drain_obstacle(c->duty, text_of(drain, "digest"));

@@ -6,6 +6,6 @@ int api_check_windows(const struct api_context *c, const struct window *windows,
 {
     if (!window_has_zone(windows, n))
         return 0;
-    return view_require_protocol(c->view, c->step->conf, WINDOW_ZONES_SINCE,
-                                 "time zones in windows", "give the windows in UTC", err);
+    return view_check_min_protocol_version(c->view, c->step->conf, WINDOW_ZONES_SINCE,
+                                           "time zones in windows", "give the windows in UTC", err);
 }

@@ -8,8 +8,9 @@ bool handover_source_has_stopped(const struct hv_seen *source, bool persistent)
            strcmp(source->reason, HV_REASON_MIGRATED) == 0;
 }
 
-enum handover_step handover_decide_step(const struct hv_seen *source,
-                                        const struct hv_seen *destination, bool persistent)
+enum handover_step handover_decide_paused_vm_action(const struct hv_seen *source,
+                                                    const struct hv_seen *destination,
+                                                    bool persistent)
 {
     if (!hv_paused_by_user(destination) || destination->job || source->job)
         return HANDOVER_NOTHING;

@@ -23,7 +23,8 @@ enum handover_step {
  * as the VM may move again later. `persistent` is true if the source domain was persistent. */
 bool handover_source_has_stopped(const struct hv_seen *source, bool persistent);
 
-enum handover_step handover_decide_step(const struct hv_seen *source,
-                                        const struct hv_seen *destination, bool persistent);
+enum handover_step handover_decide_paused_vm_action(const struct hv_seen *source,
+                                                    const struct hv_seen *destination,
+                                                    bool persistent);
 
 #endif

@@ -11,7 +11,7 @@ void health_report(Skein__HostChecks *checks, enum check check, const char *abou
     va_start(ap, fmt);
     err_setv(&text, ERR_UNKNOWN, fmt, ap);
     va_end(ap);
-    Skein__HostFinding *f = codec_new(&skein__host_finding__descriptor);
+    Skein__HostFinding *f = codec_new_message(&skein__host_finding__descriptor);
     f->code = xstrdup(health_check(check)->code);
     f->about = text_label(about, CODEC_NAME_MAX);
     f->message = text_label(text.msg, CODEC_TEXT_MAX);

@@ -300,7 +300,7 @@ struct hv_result {
 /* A copy that owns what job owned. */
 struct hv_job hv_job_take(struct hv_job *job);
 /* Attaches a copy of a signed command to the job. */
-void hv_job_set_command(struct hv_job *job, const ProtobufCBinaryData *envelope, msec at);
+void hv_job_attach_signed_command(struct hv_job *job, const ProtobufCBinaryData *envelope, msec at);
 void hv_job_done(struct hv_job *job);
 void hv_result_done(struct hv_result *result);
 

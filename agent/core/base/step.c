@@ -22,7 +22,7 @@ struct hv_job hv_job_take(struct hv_job *job)
     return taken;
 }
 
-void hv_job_set_command(struct hv_job *job, const ProtobufCBinaryData *envelope, msec at)
+void hv_job_attach_signed_command(struct hv_job *job, const ProtobufCBinaryData *envelope, msec at)
 {
     Skein__Vote vote = SKEIN__VOTE__INIT;
     CODEC_SET(&vote, envelope, *envelope);

@@ -160,7 +160,7 @@ void action_audit_what(const struct action *a, struct step *s, const char *what)
     action_audit(a, s, event);
 }
 
-Skein__StartAction *action_get_authorization(const struct action *a)
+Skein__StartAction *action_get_plan_and_permit(const struct action *a)
 {
     Skein__StartAction start = SKEIN__START_ACTION__INIT;
     if (!a->record->has_body)
@@ -189,20 +189,20 @@ uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind)
     if ((kind == HV_DESCRIBE || kind == HV_START) && a->definition != NULL)
         job.definition = xstrdup(a->definition);
     if (!is_query(kind))
-        job.action = action_get_authorization(a);
+        job.action = action_get_plan_and_permit(a);
     return effect_job(s, OWNER_EXEC, &job);
 }
 
-void action_query_vm(struct action *a, struct step *s)
+void action_start_vm_state_query(struct action *a, struct step *s)
 {
     a->look_job = action_job(a, s, a->type == PLAN_COPY_STORAGE ? HV_DISK_LOOK : HV_LOOK);
     a->round_mono = s->now.mono;
 }
 
-void action_poll_vm(struct action *a, struct step *s)
+void action_query_vm_state_if_due(struct action *a, struct step *s)
 {
     if (s->now.mono - a->round_mono >= EXEC_WATCH_EVERY)
-        action_query_vm(a, s);
+        action_start_vm_state_query(a, s);
 }
 
 void action_free(struct action *a)
@@ -314,7 +314,7 @@ bool action_may_begin(struct exec *e, struct action *a, struct step *s)
     const Skein__Freeze *freeze = admin_freeze(state_admin(e->state), s->now.wall);
     /* Starts and wake-ups check only for a freeze that stops HA. The voters check other freezes. */
     if (a->type == PLAN_START || a->type == PLAN_WAKE)
-        freeze = admin_find_ha_freeze(state_admin(e->state), s->now.wall);
+        freeze = admin_find_freeze_blocking_ha(state_admin(e->state), s->now.wall);
     if (freeze == NULL)
         /* else the next tick forgets it, or looks again when the voters have answered */
         return s->now.mono < a->start_by_mono && move_may_begin(e, a, s);

@@ -229,10 +229,12 @@ void action_late(const struct action *a, struct err *err);         /* ... in wor
 /* What is told of it now; borrows from the action. */
 Skein__ActionReport action_report(const struct action *a, const struct step *s);
 /* Returns the action's plan, approvals and permit for hv_job.action, or NULL after it has ended. */
-Skein__StartAction *action_get_authorization(const struct action *a);
+Skein__StartAction *action_get_plan_and_permit(const struct action *a);
 uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind);
-void action_query_vm(struct action *a, struct step *s); /* queries the VM or disk on this host */
-void action_poll_vm(struct action *a, struct step *s);  /* calls action_query_vm() periodically */
+void action_start_vm_state_query(struct action *a,
+                                 struct step *s); /* queries the VM or disk on this host */
+void action_query_vm_state_if_due(
+    struct action *a, struct step *s); /* calls action_start_vm_state_query() periodically */
 /* Moves the action to RUNNING. The journal entry is on disk before any job of this step starts. */
 void action_set_running(struct exec *e, struct action *a, struct step *s, const char *why);
 /* Nothing was started: forget it, tell who asked; a is freed. */
@@ -266,7 +268,8 @@ bool move_may_begin(const struct exec *e, struct action *a, struct step *s);
 bool move_tick(struct exec *e, struct action *a, struct step *s);
 bool move_hv(struct exec *e, struct action *a, struct step *s, const struct hv_result *result);
 /* Asks the destination for a reservation. `sources` are addresses for its firewall, or NULL. */
-void move_send_reserve(struct action *a, struct step *s, Skein__VmDetail *vm, const char *sources);
+void move_request_dest_reservation(struct action *a, struct step *s, Skein__VmDetail *vm,
+                                   const char *sources);
 void move_reserved(struct exec *e, struct action *a, struct step *s, const Skein__Reply *reply);
 /* Journals the reservation of the reply. False: there is none; a refusal may have ended a. */
 bool move_keep_reservation(struct action *a, struct step *s, const Skein__Reply *reply);
@@ -319,8 +322,8 @@ void restart_take(struct action *a, const Skein__VmDefinition *d, const Skein__S
 /* True once the voters have made this host the VM's holder. A refusal ends the action. */
 bool restart_claim(const struct exec *e, struct action *a, struct step *s);
 /* Keeps a restarted VM defined if it may have run. Call this before handling the job's result. */
-void restart_prevent_undefine(const struct exec *e, struct action *a, const struct step *s,
-                              const struct hv_result *result);
+void restart_keep_vm_defined_if_started(const struct exec *e, struct action *a,
+                                        const struct step *s, const struct hv_result *result);
 void restart_end_claim(const struct exec *e, struct action *a);
 
 extern const struct action_way vm_way;   /* execution/vm.c: shutdown and suspend */

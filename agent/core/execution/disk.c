@@ -240,14 +240,14 @@ static void disk_tick(struct exec *e _unused_, struct action *a, struct step *s)
         action_needs_operator(
             a, s, "the hypervisor is not responding, so the location of the disk is unknown");
     } else if (since >= (a->look_job != 0 ? EXEC_JOB_PATIENCE : LOOK_EVERY)) {
-        action_query_vm(a, s);
+        action_start_vm_state_query(a, s);
     }
 }
 
 static void disk_watch(struct action *a, struct step *s)
 {
     name_copy(a); /* an earlier life may have given it up */
-    action_poll_vm(a, s);
+    action_query_vm_state_if_due(a, s);
 }
 
 static void disk_adopt(struct action *a, struct step *s)

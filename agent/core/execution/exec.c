@@ -438,7 +438,7 @@ void exec_hv(struct exec *e, struct step *s, const struct hv_result *result)
 {
     for (size_t i = 0; i < e->n; i++) {
         struct action *a = e->actions[i];
-        restart_prevent_undefine(e, a, s, result);
+        restart_keep_vm_defined_if_started(e, a, s, result);
         bool known = a->way != NULL ? a->way->hv(e, a, s, result)
                                     : settle_hv(a, s, result) || transfer_hv(a, s, result) ||
                                           move_hv(e, a, s, result);

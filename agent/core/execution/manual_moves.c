@@ -19,7 +19,7 @@ void manual_moves_free(struct manual_moves *h)
 {
     if (h == NULL)
         return;
-    codec_free_list(h->records, h->n);
+    codec_free_message_list(h->records, h->n);
     free(h);
 }
 

@@ -114,7 +114,7 @@ static int choose_lock_handling(const struct exec *e, struct action *a, const st
     bool by_exception =
         admin_excepts(state_admin(e->state), r->uuid, ADMIN_WITHOUT_DISK_LOCK, s->now.wall);
     bool by_rule = vm != NULL && vm->unlocked &&
-                   storage_allows_unlocked(s->conf->settings, NULL, vm, s->now.wall);
+                   storage_allows_migration_without_locks(s->conf->settings, NULL, vm, s->now.wall);
     if (by_rule && postcopy && !by_exception)
         return err_set_cause(err, ERR_INCOMPATIBLE, "NO_DISK_LOCK",
                              "NO_DISK_LOCK: %s has no disk locks, so it cannot use post-copy "
@@ -220,7 +220,8 @@ static bool prechecked(struct exec *e, struct action *a, struct step *s, const s
 
 /* ---- RESERVE ---- */
 
-void move_send_reserve(struct action *a, struct step *s, Skein__VmDetail *vm, const char *sources)
+void move_request_dest_reservation(struct action *a, struct step *s, Skein__VmDetail *vm,
+                                   const char *sources)
 {
     Skein__Reserve reserve = SKEIN__RESERVE__INIT;
     CODEC_SET(&reserve, body, a->record->body);
@@ -257,7 +258,7 @@ static void ask_reserve(struct exec *e, struct action *a, struct step *s)
     fresh.persistent = a->move.persistent;
     fresh.autostart = a->autostart;
     fresh.home = (Skein__HostCapability *)view_find(e->view, s->conf->host)->capability;
-    move_send_reserve(a, s, &fresh, s->conf->source_addresses);
+    move_request_dest_reservation(a, s, &fresh, s->conf->source_addresses);
 }
 
 static bool sends_shaped_data(const struct action *a)

@@ -30,7 +30,7 @@ static void verify(struct parking *p, struct step *s, const Skein__ClusterPower 
     int rc = command_open(s->conf->trust, s->conf->cluster_uuid, envelope->data, envelope->len,
                           wall, &t, &err);
     if (rc == 0)
-        rc = cluster_command_read(&t, &c, &err);
+        rc = cluster_command_parse(&t, &c, &err);
     if (rc < 0)
         effect_notice(s, "this host refuses the cluster shutdown or start command: %s", err.msg);
     p->index = power->index;
@@ -73,7 +73,7 @@ static void order_next_vm(struct parking *p, struct step *s, const struct report
         snprintf(p->vm.uuid, sizeof p->vm.uuid, "%s", vms[i]->uuid);
         snprintf(p->vm.vm, sizeof p->vm.vm, "%s", vms[i]->name);
         struct hv_job job = {.kind = starts ? HV_START : HV_SHUTDOWN, .move = p->vm};
-        hv_job_set_command(&job, &power->vote->envelope, (msec)power->vote->at_ms);
+        hv_job_attach_signed_command(&job, &power->vote->envelope, (msec)power->vote->at_ms);
         p->job = effect_job(s, OWNER_GATE, &job);
     }
 }
@@ -88,13 +88,14 @@ static void power_off(struct parking *p, struct step *s, const Skein__Vote *vote
         return;
     p->powers_off = false;
     effect_audit(s, "cluster.power_off", "{s:s}", "about", s->conf->host);
-    hv_job_set_command(&job, &vote->envelope, (msec)vote->at_ms);
+    hv_job_attach_signed_command(&job, &vote->envelope, (msec)vote->at_ms);
     p->job = effect_job(s, OWNER_GATE, &job);
 }
 
-void parking_tick(struct parking *p, struct step *s, const struct reporter *reporter)
+void parking_advance_cluster_shutdown(struct parking *p, struct step *s,
+                                      const struct reporter *reporter)
 {
-    const Skein__ClusterPower *power = reporter_get_power_command(reporter);
+    const Skein__ClusterPower *power = reporter_get_cluster_shutdown_or_start(reporter);
     if (power == NULL || power->vote == NULL || !takes_part(s, power)) {
         p->index = 0;
         return;
@@ -109,7 +110,8 @@ void parking_tick(struct parking *p, struct step *s, const struct reporter *repo
         order_next_vm(p, s, reporter, power);
 }
 
-bool parking_on_result(struct parking *p, struct step *s, const struct hv_result *result)
+bool parking_on_shutdown_job_result(struct parking *p, struct step *s,
+                                    const struct hv_result *result)
 {
     if (result->job != p->job)
         return false;

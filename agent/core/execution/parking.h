@@ -17,8 +17,9 @@ struct parking {
 };
 
 void parking_done(struct parking *p);
-void parking_tick(struct parking *p, struct step *s, const struct reporter *reporter);
-bool parking_on_result(struct parking *p, struct step *s,
-                       const struct hv_result *result); /* true if handled */
+void parking_advance_cluster_shutdown(struct parking *p, struct step *s,
+                                      const struct reporter *reporter);
+bool parking_on_shutdown_job_result(struct parking *p, struct step *s,
+                                    const struct hv_result *result); /* true if handled */
 
 #endif

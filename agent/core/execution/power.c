@@ -69,7 +69,7 @@ int power_check(const struct exec *e, const struct step *s, const struct plan_mo
 static void order(struct action *a, struct step *s)
 {
     struct hv_job job = {.kind = a->type == PLAN_WAKE ? HV_WAKE : HV_STANDBY, .move = a->move};
-    job.action = action_get_authorization(a);
+    job.action = action_get_plan_and_permit(a);
     snprintf(job.mac, sizeof job.mac, "%s", a->mac);
     if (job.kind == HV_STANDBY) /* as for a move */
         job.begin_by_mono = s->now.mono + EXEC_ORDER_SOON;

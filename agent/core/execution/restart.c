@@ -66,8 +66,8 @@ bool restart_claim(const struct exec *e, struct action *a, struct step *s)
 
 /* A failed start normally undefines the VM. However, a restarted VM may have run and been recorded
  * on this host, and undefining that VM would delete it from the inventory. */
-void restart_prevent_undefine(const struct exec *e, struct action *a, const struct step *s,
-                              const struct hv_result *result)
+void restart_keep_vm_defined_if_started(const struct exec *e, struct action *a,
+                                        const struct step *s, const struct hv_result *result)
 {
     if (!a->move.restarts || !action_has_started(a) || e->reporter == NULL)
         return;

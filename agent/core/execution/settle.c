@@ -45,7 +45,7 @@ static void round_begin(struct action *a, struct step *s)
     a->here = a->there = (struct glance){0};
     a->round = true;
     a->remote_job = 0;
-    action_query_vm(a, s);
+    action_start_vm_state_query(a, s);
     a->look_request = settle_ask_there(a, s);
 }
 
@@ -73,7 +73,7 @@ static void round_tick(struct action *a, struct step *s)
 void settle_look_here(struct action *a, struct step *s)
 {
     if (a->look_job == 0 && !a->here.done && s->now.mono >= a->next_round_mono)
-        action_query_vm(a, s);
+        action_start_vm_state_query(a, s);
     if (a->look_job != 0 && s->now.mono - a->round_mono >= EXEC_JOB_PATIENCE) {
         a->look_job = 0;
         glance_fail(&a->here, "the hypervisor is not responding");
@@ -172,7 +172,7 @@ static enum handover_step handover_step_of(const struct action *a)
         !a->there.known)
         return HANDOVER_NOTHING;
     enum handover_step step =
-        handover_decide_step(&a->here.seen, &a->there.seen, a->record->persistent);
+        handover_decide_paused_vm_action(&a->here.seen, &a->there.seen, a->record->persistent);
     return step == HANDOVER_RESUME && a->source_end != SOURCE_END_PROVEN ? HANDOVER_UNCLEAR : step;
 }
 

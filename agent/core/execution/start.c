@@ -91,7 +91,7 @@ static void described(struct exec *e, struct action *a, struct step *s,
     if (move_ask_hooks(e, a, s))
         return;
     if (a->record->reservation == NULL)
-        move_send_reserve(a, s, result->vm, NULL);
+        move_request_dest_reservation(a, s, result->vm, NULL);
     else
         start_continue(e, a, s);
 }
@@ -113,7 +113,7 @@ static void settle(struct action *a, struct step *s, const char *why)
 {
     action_goto(a, s, EXEC_SETTLE, why);
     a->deadline_mono = s->now.mono + START_TIMEOUT;
-    action_query_vm(a, s);
+    action_start_vm_state_query(a, s);
 }
 
 static void start_returned(const struct exec *e, struct action *a, struct step *s,
@@ -175,7 +175,7 @@ static void start_tick(struct exec *e, struct action *a, struct step *s)
         if (a->cancelled)
             settle(a, s, "the plan was cancelled");
         else if (s->now.mono >= a->retry_mono &&
-                 admin_find_ha_freeze(state_admin(e->state), s->now.wall) == NULL)
+                 admin_find_freeze_blocking_ha(state_admin(e->state), s->now.wall) == NULL)
             call_start(a, s);
     } else if (a->state == EXEC_RUNNING && s->now.mono >= a->deadline_mono) {
         settle(a, s, "the hypervisor did not respond to the start call");
@@ -183,7 +183,7 @@ static void start_tick(struct exec *e, struct action *a, struct step *s)
         action_needs_operator(a, s, "the VM is neither running nor shut off after the start");
     } else if (a->state == EXEC_SETTLE &&
                since >= (a->look_job != 0 ? EXEC_JOB_PATIENCE : LOOK_EVERY)) {
-        action_query_vm(a, s);
+        action_start_vm_state_query(a, s);
     }
 }
 
@@ -221,5 +221,5 @@ static bool start_hv(struct exec *e, struct action *a, struct step *s,
 const struct action_way start_way = {.look = HV_DESCRIBE,
                                      .adopt = start_adopt,
                                      .tick = start_tick,
-                                     .watch = action_poll_vm,
+                                     .watch = action_query_vm_state_if_due,
                                      .hv = start_hv};

@@ -183,7 +183,7 @@ void start_gate_tick(struct start_gate *g, struct step *s)
             g->requests[i] = g->requests[--g->n];
     keep_list_stored(g, s);
     obsolete_tick(g->obsolete, s);
-    parking_tick(&g->parking, s, g->reporter);
+    parking_advance_cluster_shutdown(&g->parking, s, g->reporter);
     if (reporter_is_synced(g->reporter))
         boot_starts_tick(&g->boot, s, g->reporter);
 }
@@ -192,7 +192,8 @@ void start_gate_hv(struct start_gate *g, struct step *s, const struct hv_result 
 {
     if (result->job == g->job)
         list_stored(g, s, &result->err);
-    else if (!boot_starts_hv(&g->boot, s, result) && !parking_on_result(&g->parking, s, result))
+    else if (!boot_starts_hv(&g->boot, s, result) &&
+             !parking_on_shutdown_job_result(&g->parking, s, result))
         obsolete_hv(g->obsolete, s, result);
 }
 

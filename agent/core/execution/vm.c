@@ -64,7 +64,7 @@ static void settle(struct action *a, struct step *s, const char *why)
 {
     action_goto(a, s, EXEC_SETTLE, why);
     a->deadline_mono = s->now.mono + EXEC_JOB_PATIENCE;
-    action_query_vm(a, s);
+    action_start_vm_state_query(a, s);
 }
 
 /* It runs on: because it was not asked, or because it does not listen. */
@@ -124,7 +124,7 @@ static void vm_tick(struct exec *e _unused_, struct action *a, struct step *s)
         a->migrating = false;
         settle(a, s, "the hypervisor did not respond to the request to stop the VM");
     } else if (a->look_job == 0 && since >= LOOK_EVERY) {
-        action_query_vm(a, s);
+        action_start_vm_state_query(a, s);
     }
 }
 
@@ -164,5 +164,8 @@ static bool vm_hv(struct exec *e, struct action *a, struct step *s, const struct
     return true;
 }
 
-const struct action_way vm_way = {
-    .look = HV_LOOK, .adopt = vm_adopt, .tick = vm_tick, .watch = action_poll_vm, .hv = vm_hv};
+const struct action_way vm_way = {.look = HV_LOOK,
+                                  .adopt = vm_adopt,
+                                  .tick = vm_tick,
+                                  .watch = action_query_vm_state_if_due,
+                                  .hv = vm_hv};

@@ -56,8 +56,8 @@ static void run(struct fence_drill *d, struct step *s, enum stage stage, enum fe
 {
     struct fence_call call = {.op = op};
     memcpy(call.device, d->id, sizeof call.device);
-    struct hv_job job = fence_make_job(s, host_of(d), &call);
-    hv_job_set_command(&job, &d->envelope, s->now.wall);
+    struct hv_job job = fence_build_fence_agent_job(s, host_of(d), &call);
+    hv_job_attach_signed_command(&job, &d->envelope, s->now.wall);
     enter(d, s, stage);
     d->job = effect_job(s, OWNER_FENCE, &job);
     if (op != FENCE_OP_STATUS)

@@ -45,7 +45,8 @@ void fence_ping(struct step *s, const char *host)
     FENCE_SEND(s, host, PING, ping, &ping);
 }
 
-struct hv_job fence_make_job(const struct step *s, const char *host, const struct fence_call *call)
+struct hv_job fence_build_fence_agent_job(const struct step *s, const char *host,
+                                          const struct fence_call *call)
 {
     struct hv_job job = {.kind = HV_FENCE, .fence = xmemdup(call, sizeof *call)};
     snprintf(job.move.to, sizeof job.move.to, "%s", host);
@@ -56,7 +57,7 @@ struct hv_job fence_make_job(const struct step *s, const char *host, const struc
 
 uint64_t fence_job(struct step *s, const char *host, const struct fence_call *call)
 {
-    struct hv_job job = fence_make_job(s, host, call);
+    struct hv_job job = fence_build_fence_agent_job(s, host, call);
     return effect_job(s, OWNER_FENCE, &job);
 }
 

@@ -26,7 +26,8 @@
 void fence_send(struct step *s, const char *to, const Skein__FenceFrame *frame);
 void fence_ping(struct step *s, const char *host);
 /* Starts HV_FENCE. A power-off that waits in the queue for too long is not started. */
-struct hv_job fence_make_job(const struct step *s, const char *host, const struct fence_call *call);
+struct hv_job fence_build_fence_agent_job(const struct step *s, const char *host,
+                                          const struct fence_call *call);
 uint64_t fence_job(struct step *s, const char *host, const struct fence_call *call);
 uint64_t fence_device_job(struct step *s, const char *host, enum fence_op op, const char *id);
 void fence_text(char ret[FENCE_MESSAGE_SIZE], const char *fmt, ...)

@@ -222,7 +222,7 @@ static void answer_drill(const struct fence_context *c, Skein__FenceAnswer *a,
     if (!a->open)
         return;
     a->device = drill->device;
-    if (admin_find_ha_freeze(state_admin(c->state), c->step->now.wall) != NULL)
+    if (admin_find_freeze_blocking_ha(state_admin(c->state), c->step->now.wall) != NULL)
         err_set(&parts->reason, ERR_DENIED, "the cluster is frozen");
 }
 

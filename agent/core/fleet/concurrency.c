@@ -7,7 +7,7 @@ static unsigned own_bound(const struct node_conf *conf)
     return conf->own->capability->drain_concurrency;
 }
 
-unsigned concurrency_get_cluster_max(const struct view *view, const struct node_conf *conf)
+unsigned concurrency_get_lowest_host_max(const struct view *view, const struct node_conf *conf)
 {
     unsigned lowest = own_bound(conf);
     for (size_t i = 0; lowest > 0 && i < view_count(view); i++) {

@@ -9,7 +9,7 @@
 #include "agent/core/fleet/view.h"
 
 /* Returns the lowest maximum among the reachable hosts, or 0 if any of them announces none. */
-unsigned concurrency_get_cluster_max(const struct view *view, const struct node_conf *conf);
+unsigned concurrency_get_lowest_host_max(const struct view *view, const struct node_conf *conf);
 
 /* Returns the planned concurrency, capped at this host's maximum, but at least `limit`. */
 unsigned concurrency_effective_limit(const struct node_conf *conf, unsigned limit,

@@ -100,8 +100,8 @@ static void mark_twins(const struct view *view, const struct ha *ha, struct defi
     }
 }
 
-size_t duplicate_vm_list(const struct view *view, const struct ha *ha, size_t max,
-                         struct defined_twice **ret, size_t *ret_total)
+size_t duplicate_vm_list_defined_twice(const struct view *view, const struct ha *ha, size_t max,
+                                       struct defined_twice **ret, size_t *ret_total)
 {
     size_t n, found = 0;
     _cleanup_(freep) struct definition *list = list_shut_off(view, ha, &n);
@@ -136,11 +136,12 @@ static int check_unreachable_home(const struct view *view, const struct ha *ha, 
                    "VM %s is defined on %s, but is recorded on %s, which is unreachable; bring %s "
                    "back, or, if the definition and disks on %s are current, run there: %s",
                    label_of(vm), host->name, home->name, home->name, host->name,
-                   SHELL("virsh start %s", shell_vm_arg(vm->name, uuid)));
+                   SHELL("virsh start %s", shell_choose_vm_name_or_uuid(vm->name, uuid)));
 }
 
-int duplicate_vm_check_start(const struct view *view, const struct ha *ha, const char *uuid,
-                             const char *to, const char **ret, struct err *err)
+int duplicate_vm_find_allowed_start_host(const struct view *view, const struct ha *ha,
+                                         const char *uuid, const char *to, const char **ret,
+                                         struct err *err)
 {
     struct defined_twice d;
     if (check_unreachable_home(view, ha, uuid, err) < 0)
@@ -149,8 +150,9 @@ int duplicate_vm_check_start(const struct view *view, const struct ha *ha, const
         *ret = NULL;
         return 0;
     }
-    const struct shell_line undefine = shell_format_command(
-        "virsh undefine --keep-nvram --keep-tpm %s", shell_vm_arg(d.vm->name, uuid));
+    const struct shell_line undefine =
+        shell_format_command("virsh undefine --keep-nvram --keep-tpm %s",
+                             shell_choose_vm_name_or_uuid(d.vm->name, uuid));
     if (!d.is_certain)
         return err_set(err, ERR_CONFLICT,
                        "VM %s is defined on both %s and %s, and it is not known where the VM last "

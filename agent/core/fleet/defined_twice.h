@@ -18,13 +18,14 @@ struct defined_twice {
 
 /* Returns up to max VMs with several definitions, sorted by UUID; *ret_total is the full count. The
  * caller frees the array. Unreachable hosts and the VMs of other managers are ignored. */
-size_t duplicate_vm_list(const struct view *view, const struct ha *ha, size_t max,
-                         struct defined_twice **ret, size_t *ret_total);
+size_t duplicate_vm_list_defined_twice(const struct view *view, const struct ha *ha, size_t max,
+                                       struct defined_twice **ret, size_t *ret_total);
 
 /* Sets *ret to the only host that may start the shut-off VM, or to NULL if any host may. Returns
  * ERR_CONFLICT if no host may start the VM, or if `to` (optional) is not the allowed host. */
-int duplicate_vm_check_start(const struct view *view, const struct ha *ha, const char *uuid,
-                             const char *to, const char **ret, struct err *err);
+int duplicate_vm_find_allowed_start_host(const struct view *view, const struct ha *ha,
+                                         const char *uuid, const char *to, const char **ret,
+                                         struct err *err);
 
 /* Returns ERR_CONFLICT if an offline migration would leave a stale definition on a third host.
  * After the migration, that stale definition would be mistaken for the current one. */

@@ -30,19 +30,19 @@ bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice 
 }
 
 /* Only shared or read-only disks have files to send. Other backing files are merged or reused. */
-bool disk_copy_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
-                          const struct migration_choice *how)
+bool disk_copy_includes_read_only_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
+                                       const struct migration_choice *how)
 {
     return how->storage != MIGRATE_STORAGE_NONE && (disk->shared || disk->read_only) &&
            !layer->shared && or_empty(layer->path)[0] == '/' && layer->size_bytes > 0 &&
            layer->size_bytes <= DISK_SENT_FILE_MAX;
 }
 
-bool disk_copy_sends_any_file(const Skein__VmDetail *vm, const struct migration_choice *how)
+bool disk_copy_has_read_only_files(const Skein__VmDetail *vm, const struct migration_choice *how)
 {
     for (size_t i = 0; i < vm->n_disks; i++)
         for (size_t k = 0; k < vm->disks[i]->n_reads; k++)
-            if (disk_copy_sends_file(vm->disks[i], vm->disks[i]->reads[k], how))
+            if (disk_copy_includes_read_only_file(vm->disks[i], vm->disks[i]->reads[k], how))
                 return true;
     return false;
 }
@@ -68,8 +68,9 @@ static const char *volume_directory(const struct disk_move *move, const char *po
     return pool_directory(to, pool);
 }
 
-Skein__DiskImage disk_make_dest_image(const struct disk_move *move, const Skein__DiskImage *disk,
-                                      const Skein__HostCapability *to)
+Skein__DiskImage disk_describe_dest_image(const struct disk_move *move,
+                                          const Skein__DiskImage *disk,
+                                          const Skein__HostCapability *to)
 {
     Skein__DiskImage copy = *disk;
     const char *path = disk->logical_volume != NULL ? disk->logical_volume : or_empty(disk->path);
@@ -78,7 +79,7 @@ Skein__DiskImage disk_make_dest_image(const struct disk_move *move, const Skein_
         copy.path = xasprintf("%s%s", directory, strrchr(path, '/'));
     else
         copy.path = site_map_path(move->map, path);
-    if (!disk->discards && migration_qemu_fills_holes(to->qemu))
+    if (!disk->discards && migration_qemu_allocates_sparse_holes(to->qemu))
         copy.fills_holes = 1;
     return copy;
 }
@@ -488,10 +489,10 @@ static bool is_absent(const Skein__HostCapability *host, const char *path)
 
 /* If the destination can neither create the file nor verify its checksum, this check passes. The
  * general compatibility check then decides whether the VM can run without the file. */
-int disk_check_sent_file(const struct disk_move *move, const Skein__DiskImage *disk,
-                         const Skein__DiskLayer *layer, const struct disk_target *target,
-                         const Skein__HostCapability *to, enum disk_preparation *ret,
-                         struct err *err)
+int disk_check_read_only_file_copy(const struct disk_move *move, const Skein__DiskImage *disk,
+                                   const Skein__DiskLayer *layer, const struct disk_target *target,
+                                   const Skein__HostCapability *to, enum disk_preparation *ret,
+                                   struct err *err)
 {
     const Skein__DiskFile *file = target->file;
     const char *directory = layer->pool != NULL ? pool_directory(to, layer->pool) : NULL;
@@ -596,10 +597,10 @@ static int check_reported_files(const struct disk_move *move, const Skein__DiskI
         const Skein__DiskLayer *layer = disk->reads[i];
         _cleanup_(freep) char *user = NULL;
         enum disk_preparation preparation;
-        if (!disk_copy_sends_file(disk, layer, move->how))
+        if (!disk_copy_includes_read_only_file(disk, layer, move->how))
             continue;
         const struct disk_target target = reported_target(move, layer->path, to, vms, n_vms, &user);
-        if (disk_check_sent_file(move, disk, layer, &target, to, &preparation, err) < 0)
+        if (disk_check_read_only_file_copy(move, disk, layer, &target, to, &preparation, err) < 0)
             return -(int)err->code;
     }
     return 0;
@@ -609,7 +610,7 @@ static int check_reported(const struct disk_move *move, const Skein__DiskImage *
                           const Skein__HostCapability *to, Skein__VmDetail *const *vms,
                           size_t n_vms, struct err *err)
 {
-    const Skein__DiskImage copy = disk_make_dest_image(move, original, to), *disk = &copy;
+    const Skein__DiskImage copy = disk_describe_dest_image(move, original, to), *disk = &copy;
     _cleanup_(freep) char *path = copy.path;
     _cleanup_(freep) char *user = NULL;
     struct disk_target target = reported_target(move, path, to, vms, n_vms, &user);

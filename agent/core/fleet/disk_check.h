@@ -36,15 +36,16 @@ enum disk_preparation { DISK_CREATE, DISK_REPLACE, DISK_REUSE };
 /* Does the migration copy this disk, to another host or to another pool? */
 bool disk_is_copied(const Skein__DiskImage *disk, const struct migration_choice *how);
 /* Returns true if the migration sends this read-only file to a destination that lacks the file. */
-bool disk_copy_sends_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
-                          const struct migration_choice *how);
-bool disk_copy_sends_any_file(const Skein__VmDetail *vm, const struct migration_choice *how);
+bool disk_copy_includes_read_only_file(const Skein__DiskImage *disk, const Skein__DiskLayer *layer,
+                                       const struct migration_choice *how);
+bool disk_copy_has_read_only_files(const Skein__VmDetail *vm, const struct migration_choice *how);
 /* Returns true if the disk is an unencrypted raw image in a file. */
 bool disk_is_raw_file(const Skein__DiskImage *disk);
 /* Describes the copy as the destination will have it. The result borrows from disk, except for its
  * path, which the caller frees. */
-Skein__DiskImage disk_make_dest_image(const struct disk_move *move, const Skein__DiskImage *disk,
-                                      const Skein__HostCapability *to);
+Skein__DiskImage disk_describe_dest_image(const struct disk_move *move,
+                                          const Skein__DiskImage *disk,
+                                          const Skein__HostCapability *to);
 /* Does the VM have path as a layer of one of its disks? */
 bool disk_uses_path(const Skein__VmDetail *vm, const char *path);
 /* Is the path that of a kept disk's copy? The copy of a disk that was saved under another name is
@@ -72,10 +73,10 @@ int disk_check_target(const struct disk_move *move, const Skein__DiskImage *disk
                       struct err *err);
 /* Checks whether a read-only file can be sent to the host `to`, or is already on that host with the
  * same checksum. *ret is DISK_REUSE if the destination has nothing to prepare. */
-int disk_check_sent_file(const struct disk_move *move, const Skein__DiskImage *disk,
-                         const Skein__DiskLayer *layer, const struct disk_target *target,
-                         const Skein__HostCapability *to, enum disk_preparation *ret,
-                         struct err *err);
+int disk_check_read_only_file_copy(const struct disk_move *move, const Skein__DiskImage *disk,
+                                   const Skein__DiskLayer *layer, const struct disk_target *target,
+                                   const Skein__HostCapability *to, enum disk_preparation *ret,
+                                   struct err *err);
 /* Must the file be saved under another name before the copy replaces it? */
 bool disk_must_be_saved(const struct disk_move *move, const Skein__DiskFile *file);
 /* ERR_UNAVAILABLE while the destination saves such a file. to may be NULL. */

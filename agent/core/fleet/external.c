@@ -125,8 +125,8 @@ static const char *find_without_value(enum external_scope scope, const json_t *v
     return NULL;
 }
 
-json_t *external_match_series(enum external_scope scope, json_t *series, const struct view *view,
-                              struct err *problem)
+json_t *external_map_metrics_to_hosts_or_vms(enum external_scope scope, json_t *series,
+                                             const struct view *view, struct err *problem)
 {
     json_t *values = json_copy(series);
     const char *unknown = NULL;
@@ -134,7 +134,7 @@ json_t *external_match_series(enum external_scope scope, json_t *series, const s
     if (scope == EXTERNAL_CLUSTER)
         return values;
     _cleanup_json_ json_t *index =
-        scope == EXTERNAL_HOST ? label_index_hosts(view) : label_index_vms(view);
+        scope == EXTERNAL_HOST ? label_build_host_index(view) : label_build_vm_index(view);
     JSON_EACH_MEMBER (label, value, series) {
         const char *subject =
             scope == EXTERNAL_HOST ? label_find_host(index, label) : label_find_vm(index, label);
@@ -192,7 +192,7 @@ void external_put(json_t *snapshot, json_t *results, msec mono)
         enum external_scope scope = EXTERNAL_CLUSTER;
         const char *name = external_name(key, &scope);
         const json_t *values = json_object_get(result, "values");
-        if (name == NULL || mono >= integer_of(result, "expires"))
+        if (name == NULL || mono >= json_integer_at_path(result, "expires"))
             continue;
         if (scope == EXTERNAL_CLUSTER)
             put_value(snapshot, name, json_object_get(values, ""));

@@ -28,8 +28,8 @@ struct view;
  * or VM UUID. Sets *problem if a series matches nothing while a host or VM has no value. Other
  * unmatched series are ignored, because Prometheus may monitor other machines too. The text of
  * *problem is meant to follow the query's name. */
-json_t *external_match_series(enum external_scope scope, json_t *series, const struct view *view,
-                              struct err *problem);
+json_t *external_map_metrics_to_hosts_or_vms(enum external_scope scope, json_t *series,
+                                             const struct view *view, struct err *problem);
 
 /* Adds the results that have not expired to the snapshot, its hosts and its VMs. */
 void external_put(json_t *snapshot, json_t *results, msec mono);

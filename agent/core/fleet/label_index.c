@@ -47,7 +47,7 @@ static char *without_domain(const char *name)
     return xasprintf("%.*s", (int)strcspn(name, "."), name);
 }
 
-json_t *label_index_hosts(const struct view *view)
+json_t *label_build_host_index(const struct view *view)
 {
     json_t *index = json_object();
     FOR_EACH_VIEW_HOST (h, view) {
@@ -64,7 +64,7 @@ json_t *label_index_hosts(const struct view *view)
     return index;
 }
 
-json_t *label_index_vms(const struct view *view)
+json_t *label_build_vm_index(const struct view *view)
 {
     json_t *index = json_object();
     FOR_EACH_VIEW_HOST (h, view) {

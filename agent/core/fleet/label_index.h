@@ -7,8 +7,8 @@
 #include "agent/core/fleet/view.h"
 
 /* Each function builds an index for the lookups below, and returns a new reference. */
-json_t *label_index_hosts(const struct view *view);
-json_t *label_index_vms(const struct view *view);
+json_t *label_build_host_index(const struct view *view);
+json_t *label_build_vm_index(const struct view *view);
 
 /* Returns the name of the host that the label denotes, or NULL if no host or several hosts match.
  * The name is borrowed from the index. The label may be a host name (in any case, with or without

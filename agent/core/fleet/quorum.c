@@ -12,8 +12,8 @@ bool quorum_reaches(const struct view *view, const struct node_conf *conf, const
            (view_linked(h) || view_silence(h, now) <= conf->stale_after);
 }
 
-size_t quorum_count_reachable(const struct view *view, const struct node_conf *conf,
-                              struct moment now)
+size_t quorum_count_reachable_voters(const struct view *view, const struct node_conf *conf,
+                                     struct moment now)
 {
     size_t up = 0;
     for (size_t i = 0; i < conf->n_voters; i++)
@@ -25,7 +25,7 @@ bool quorum_is_lost(const struct view *view, const struct node_conf *conf, const
                     struct moment now)
 {
     return !quorum_reaches(view, conf, leader, now) &&
-           quorum_count_reachable(view, conf, now) <= conf->n_voters / 2;
+           quorum_count_reachable_voters(view, conf, now) <= conf->n_voters / 2;
 }
 
 bool quorum_reports_loss(const struct view *view, const struct node_conf *conf, const char *leader,

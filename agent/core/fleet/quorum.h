@@ -9,8 +9,8 @@
 bool quorum_reaches(const struct view *view, const struct node_conf *conf, const char *host,
                     struct moment now);
 /* Returns the number of voters that this host can reach. */
-size_t quorum_count_reachable(const struct view *view, const struct node_conf *conf,
-                              struct moment now);
+size_t quorum_count_reachable_voters(const struct view *view, const struct node_conf *conf,
+                                     struct moment now);
 
 /* leader: the last one that this host knows, or "". True if the leader and at least half of the
  * voters are unreachable. */

@@ -62,7 +62,7 @@ const char *reporter_consent_problem(const struct reporter *r)
     return refused ? r->consent_problem.msg : NULL;
 }
 
-const Skein__ClusterPower *reporter_get_power_command(const struct reporter *r)
+const Skein__ClusterPower *reporter_get_cluster_shutdown_or_start(const struct reporter *r)
 {
     return r->synced != NULL ? r->synced->power : NULL;
 }

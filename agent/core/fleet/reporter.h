@@ -27,7 +27,7 @@ const Skein__Vote *reporter_get_ha_enable_command(const struct reporter *r); /* 
 /* Why this host does not accept the consent that the voters have; NULL if it does. */
 const char *reporter_consent_problem(const struct reporter *r);
 /* Returns the cluster shutdown or start in progress, or NULL. Its signature is not verified. */
-const Skein__ClusterPower *reporter_get_power_command(const struct reporter *r);
+const Skein__ClusterPower *reporter_get_cluster_shutdown_or_start(const struct reporter *r);
 /* The records, as of the leader's last reply, of the VMs that are defined on this host or that name
  * this host. They have no definitions. Borrowed until the next event. */
 const Skein__VmRecord *reporter_record(const struct reporter *r, const char *uuid); /* or NULL */

@@ -76,7 +76,7 @@ void reservations_free(struct reservations *r)
     free(r);
 }
 
-void reservations_keep_host_up(struct reservations *r, const char *host, msec until)
+void reservations_block_host_standby(struct reservations *r, const char *host, msec until)
 {
     if (r->wanted_hosts == NULL)
         r->wanted_hosts = json_object();
@@ -86,7 +86,7 @@ void reservations_keep_host_up(struct reservations *r, const char *host, msec un
         json_object_del(r->wanted_hosts, host);
 }
 
-bool reservations_is_host_needed(const struct reservations *r, const char *host, msec now)
+bool reservations_host_standby_is_blocked(const struct reservations *r, const char *host, msec now)
 {
     return now < json_integer_value(json_object_get(r->wanted_hosts, host));
 }
@@ -105,8 +105,8 @@ static bool is_running(const Skein__VmDetail *vm)
 
 static bool has_same_size(const struct reservation *x, const Skein__VmDetail *vm)
 {
-    return (json_int_t)vm->vcpus == integer_of(x->vm, "vcpus") &&
-           (json_int_t)vm->memory_mib == integer_of(x->vm, "memory_mib");
+    return (json_int_t)vm->vcpus == json_integer_at_path(x->vm, "vcpus") &&
+           (json_int_t)vm->memory_mib == json_integer_at_path(x->vm, "memory_mib");
 }
 
 static bool is_named(const struct reservation *x)
@@ -246,7 +246,7 @@ void reservations_set_planned_moves(struct reservations *r, json_t *by_uuid, uin
     r->planned_version = version;
 }
 
-uint64_t reservations_get_moves_version(const struct reservations *r)
+uint64_t reservations_get_planned_moves_version(const struct reservations *r)
 {
     return r->planned_version;
 }
@@ -319,10 +319,11 @@ void reservations_put(struct reservations *r, const struct view *view, msec now,
     for (size_t i = 0; i < r->n; i++) {
         const struct reservation *x = &r->items[i];
         if (is_current(x, now) && !place_vm_migrates(x->vm) && view_find(view, x->host) != NULL)
-            json_array_append_new(list, json_pack("{s:s, s:I, s:I, s:O*}", "host", x->host, "vcpus",
-                                                  integer_of(x->vm, "vcpus"), "memory_mib",
-                                                  integer_of(x->vm, "memory_mib"), "vm",
-                                                  json_object_get(x->vm, "uuid")));
+            json_array_append_new(list,
+                                  json_pack("{s:s, s:I, s:I, s:O*}", "host", x->host, "vcpus",
+                                            json_integer_at_path(x->vm, "vcpus"), "memory_mib",
+                                            json_integer_at_path(x->vm, "memory_mib"), "vm",
+                                            json_object_get(x->vm, "uuid")));
     }
     if (json_array_size(list) > 0)
         json_object_set(snapshot, "reservations", list);
@@ -335,10 +336,10 @@ static json_t *describe(const struct reservation *x, struct moment now)
 {
     char id[RESERVATION_ID_SIZE];
     reservations_id_text((uint32_t)(x->key >> 32), id);
-    json_t *row =
-        json_pack("{s:s, s:s, s:O*, s:O*, s:I, s:I}", "id", id, "host", x->host, "name",
-                  json_object_get(x->vm, "name"), "uuid", json_object_get(x->vm, "uuid"), "vcpus",
-                  integer_of(x->vm, "vcpus"), "memory_mib", integer_of(x->vm, "memory_mib"));
+    json_t *row = json_pack("{s:s, s:s, s:O*, s:O*, s:I, s:I}", "id", id, "host", x->host, "name",
+                            json_object_get(x->vm, "name"), "uuid", json_object_get(x->vm, "uuid"),
+                            "vcpus", json_integer_at_path(x->vm, "vcpus"), "memory_mib",
+                            json_integer_at_path(x->vm, "memory_mib"));
     if (x->plan[0] != '\0')
         json_object_set_new(row, "plan", json_string(x->plan));
     else
@@ -460,7 +461,7 @@ void reservations_load(struct reservations *r, uint64_t term, Skein__Reservation
 
 static Skein__Reservation *record_of(const struct reservation *x, struct moment now)
 {
-    Skein__Reservation *record = codec_new(&skein__reservation__descriptor);
+    Skein__Reservation *record = codec_new_message(&skein__reservation__descriptor);
     char *vm = json_dumps(x->vm, JSON_COMPACT | JSON_SORT_KEYS);
     record->has_key = record->has_vm = record->has_expires_at_ms = 1;
     record->key = x->key;

@@ -54,7 +54,7 @@ const char *reservations_holder(const struct reservations *r, const json_t *vm);
  * by_uuid. Each migration is listed as a reservation unless its VM already has one. The caller uses
  * `version` (initially 0) to detect changes. */
 void reservations_set_planned_moves(struct reservations *r, json_t *by_uuid, uint64_t version);
-uint64_t reservations_get_moves_version(const struct reservations *r);
+uint64_t reservations_get_planned_moves_version(const struct reservations *r);
 size_t reservations_count(const struct reservations *r);
 
 /* Drops the reservations that have ended. Call this only when a new snapshot is taken for
@@ -81,8 +81,8 @@ int reservations_release(struct reservations *r, const struct view *view, struct
 
 /* Keeps the host out of standby until the given time, because a refused placement needs the host. A
  * time of 0 cancels this. The entry is not replicated, because the client retries its request. */
-void reservations_keep_host_up(struct reservations *r, const char *host, msec until);
-bool reservations_is_host_needed(const struct reservations *r, const char *host, msec now);
+void reservations_block_host_standby(struct reservations *r, const char *host, msec until);
+bool reservations_host_standby_is_blocked(const struct reservations *r, const char *host, msec now);
 
 /* ---- replication ---- */
 

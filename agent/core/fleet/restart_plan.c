@@ -23,7 +23,7 @@
  * the other hosts. */
 static json_t *stand_in_for(const json_t *hosts, const char *name)
 {
-    const json_t *known = json_find(hosts, "name", name);
+    const json_t *known = json_find_object_by_string(hosts, "name", name);
     json_t *host = known != NULL ? json_deep_copy(known) : json_object();
     for (size_t i = 0; i < json_array_size(hosts) && json_object_get(host, "storage") == NULL; i++)
         json_object_set(host, "storage", json_object_get(json_array_get(hosts, i), "storage"));
@@ -43,10 +43,10 @@ static const char *waiting_place(json_t *hosts, json_t *stand_ins, const char *l
         json_array_append_new(hosts, host);
         json_object_set_new(stand_ins, last_host, name);
     }
-    return text_by_key(stand_ins, last_host);
+    return json_string_by_key(stand_ins, last_host);
 }
 
-bool restart_uses_host_cpu(const Skein__VmDefinition *d)
+bool restart_vm_uses_host_cpu_model(const Skein__VmDefinition *d)
 {
     static const char mode[] = "<cpu mode='host-";
     return processor_is_hosts(d->vm->cpu_model) ||
@@ -71,7 +71,7 @@ static json_t *vm_object(const struct restart_vm *r, const char *host)
     put_milli(o, "cpu_used_cores", true, vm->cpu_used_millicores);
     snapshot_put_needs(o, vm, NULL);
     json_object_del(o, "managed_save");
-    if (restart_uses_host_cpu(r->definition)) {
+    if (restart_vm_uses_host_cpu_model(r->definition)) {
         json_object_del(o, "cpu_model");
         json_object_del(o, "cpu_features");
         json_object_del(o, "cpu_without");
@@ -215,9 +215,9 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
         return;
     if (r->host != NULL && strcmp(r->host, name) == 0)
         ret->score = HOME_SCORE;
-    const char *why = text_by_key(r->excluded, name);
+    const char *why = json_string_by_key(r->excluded, name);
     if (why[0] == '\0' && x->asks_policies && !x->overruled[vm])
-        why = text_by_key(r->unwanted, name);
+        why = json_string_by_key(r->unwanted, name);
     if (why[0] == '\0')
         return;
     ret->reject = true;
@@ -454,7 +454,7 @@ static void take_host(const struct search *x, const struct attempt *best, int v)
     if (x->m->vms[v].state != VM_RUNNING)
         return;
     if (best->r.to[v] == MODEL_NONE) {
-        recovery_explain_refusal(&best->r, v, &why);
+        recovery_explain_why_vm_stays_down(&best->r, v, &why);
         err_set(&vm->why, ERR_CAPACITY, "%s", why.message);
         return;
     }

@@ -55,7 +55,7 @@ int restart_plan_place(const char *snapshot, size_t len, struct restart_vm *vms,
                        struct err *err);
 
 /* Returns true if the VM's CPU model is derived from the host that starts the VM. */
-bool restart_uses_host_cpu(const Skein__VmDefinition *d);
+bool restart_vm_uses_host_cpu_model(const Skein__VmDefinition *d);
 
 /* Runs the plan checker on the chosen hosts. A VM whose start is rejected loses its host, and gets
  * the reason. digest: of the snapshot. */

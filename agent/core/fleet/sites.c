@@ -114,8 +114,8 @@ int sites_check_setting(const char *key, const char *value, struct err *err)
     return read_setting(key, value, &parsed, err);
 }
 
-int sites_check_voter_versions(json_t *changes, const struct view *view,
-                               const struct node_conf *conf, struct err *err)
+int sites_check_voters_support_time_zones(json_t *changes, const struct view *view,
+                                          const struct node_conf *conf, struct err *err)
 {
     JSON_EACH_MEMBER (key, value, changes) {
         struct site_key k;
@@ -247,7 +247,7 @@ json_t *sites_links(const struct settings *settings)
         }
         enum site_map_kind kind;
         _cleanup_(freep) char *list = NULL;
-        bool swap = !has_text(link, "a", k.site);
+        bool swap = !json_path_equals(link, "a", k.site);
         if (strcmp(k.field, "mbps") == 0)
             json_put_integer(link, "mbps", parse_mbps(json_string_value(value), &err));
         else if (find_map_kind(k.field, &kind) &&
@@ -320,7 +320,7 @@ json_t *sites_drains(const struct state *state, msec wall)
             continue;
         _cleanup_json_ json_t *o =
             json_loadb((const char *)v->command.data, v->command.len, 0, NULL);
-        if (!has_text(o, "type", SITE_DRAIN_TYPE))
+        if (!json_path_equals(o, "type", SITE_DRAIN_TYPE))
             continue;
         json_put_string(o, "digest", v->key);
         json_put_string(o, "person", v->person);

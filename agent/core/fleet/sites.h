@@ -23,8 +23,8 @@ bool sites_is_setting(const char *key);
 int sites_check_setting(const char *key, const char *value, struct err *err);
 
 /* Refuses link windows with a time zone if a voter is too old to enforce them. */
-int sites_check_voter_versions(json_t *changes, const struct view *view,
-                               const struct node_conf *conf, struct err *err);
+int sites_check_voters_support_time_zones(json_t *changes, const struct view *view,
+                                          const struct node_conf *conf, struct err *err);
 
 /* {NAME: {"hosts", "domains", "failover"}} with the valid settings; a new reference. */
 json_t *sites_read(const struct settings *settings);

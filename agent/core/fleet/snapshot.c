@@ -320,7 +320,8 @@ static json_t *in_flight_list(const struct state *state, const json_t *hosts, co
                 item->move->type != PLAN_MIGRATE)
                 continue;
             const struct plan_move *m = item->move;
-            if (json_find(vms, "uuid", m->uuid) == NULL || json_find(hosts, "name", m->to) == NULL)
+            if (json_find_object_by_string(vms, "uuid", m->uuid) == NULL ||
+                json_find_object_by_string(hosts, "name", m->to) == NULL)
                 continue;
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:s, s:s}", "vm", m->uuid,
                                                   "from", m->from, "to", m->to, "plan", p->body->id,
@@ -434,7 +435,7 @@ static json_t *limits_part(const struct view *view, const struct node_conf *conf
     json_t *o = json_pack("{s:i, s:i, s:i, s:i}", "total", (int)conf->limit_total,
                           "inflow_per_host", (int)conf->limit_inflow, "outflow_per_host",
                           (int)conf->limit_outflow, "n_plus", 0);
-    unsigned concurrency = concurrency_get_cluster_max(view, conf);
+    unsigned concurrency = concurrency_get_lowest_host_max(view, conf);
     put_number(o, "drain_concurrency", concurrency > 0, concurrency);
     put_number(o, "moves_per_hour", conf->limit_per_hour > 0, conf->limit_per_hour);
     put_milli(o, "min_gain", conf->limit_gain > 0, conf->limit_gain);
@@ -510,7 +511,8 @@ static json_t *begin(const struct view *view, const struct state *state, const s
     json_object_set_new(o, "limits", limits_part(view, conf));
     if (state != NULL)
         put_text(o, "storage_local",
-                 storage_local_rule_name(storage_get_local_rule(state_settings(state), NULL)));
+                 storage_local_disk_rule_to_string(
+                     storage_get_local_disk_rule(state_settings(state), NULL)));
     return o;
 }
 
@@ -526,8 +528,8 @@ json_t *snapshot_begin_for_text(const struct view *view, const struct state *sta
     return begin(view, state, s, seed, true);
 }
 
-json_t *snapshot_build_for_rules(const struct view *view, const struct state *state,
-                                 const struct step *s)
+json_t *snapshot_build_for_placement_rules(const struct view *view, const struct state *state,
+                                           const struct step *s)
 {
     json_t *rules = json_array();
     add_rules(rules, state, s->now.wall);

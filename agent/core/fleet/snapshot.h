@@ -26,8 +26,8 @@ json_t *snapshot_make(const struct view *view, const struct state *state, const 
                       uint64_t seed);
 
 /* Returns a new snapshot with only the hosts, the VMs and the active user-defined rules. */
-json_t *snapshot_build_for_rules(const struct view *view, const struct state *state,
-                                 const struct step *s);
+json_t *snapshot_build_for_placement_rules(const struct view *view, const struct state *state,
+                                           const struct step *s);
 
 /* Does this action count among the hour's moves: has it moved a VM in the last one, or is it to? */
 bool snapshot_counts_move(const struct plan *p, const struct plan_item *item,

@@ -21,7 +21,8 @@ void snapshot_put_alerts(json_t *snapshot, const struct state *state, const char
         if (!state_alert_fires(alert, now->wall) ||
             !state_admits_alerts(state, alert->person, alert->host, policy, now->wall))
             continue;
-        json_t *host = json_find(json_object_get(snapshot, "hosts"), "name", alert->host);
+        json_t *host =
+            json_find_object_by_string(json_object_get(snapshot, "hosts"), "name", alert->host);
         if (host != NULL)
             json_array_append_new(json_put_array(host, "alerts"), snapshot_alert(alert, now));
     }

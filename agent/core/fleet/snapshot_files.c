@@ -48,7 +48,7 @@ static void add_read_only(const Skein__VmDetail *vm, const Skein__HostCapability
         const Skein__DiskImage *disk = vm->disks[i];
         for (size_t k = 0; k < disk->n_reads; k++) {
             const Skein__DiskLayer *layer = disk->reads[k];
-            if (!disk_copy_sends_file(disk, layer, &full_copy))
+            if (!disk_copy_includes_read_only_file(disk, layer, &full_copy))
                 continue;
             json_t *file = add_file(o, disk->target, layer->path, layer->pool,
                                     (layer->size_bytes + 0xfffff) >> 20,
@@ -214,14 +214,14 @@ static void add_refusals(struct snapshot_files *f, const Skein__VmDetail *vm,
         if (disk_is_copied(disk, &full_copy))
             check_namesakes(f, &s, path_of(disk));
         for (size_t k = 0; k < disk->n_reads; k++)
-            if (disk_copy_sends_file(disk, disk->reads[k], &full_copy))
+            if (disk_copy_includes_read_only_file(disk, disk->reads[k], &full_copy))
                 check_other_contents(f, &s, disk->reads[k]);
     }
 }
 
 static bool may_have_files(const json_t *o)
 {
-    return integer_of(o, "local_disk_mib") > 0 || json_object_get(o, "needs") != NULL;
+    return json_integer_at_path(o, "local_disk_mib") > 0 || json_object_get(o, "needs") != NULL;
 }
 
 void snapshot_add_vm_files(struct snapshot_files *files, json_t *vms)

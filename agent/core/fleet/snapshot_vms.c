@@ -73,10 +73,10 @@ static void put_blockers(json_t *o, const Skein__VmDetail *vm, const struct stat
     if (vm->unlocked && vm->postcopy_allowed &&
         (orders == NULL || !admin_excepts(orders, vm->uuid, ADMIN_WITHOUT_DISK_LOCK, now->wall)))
         json_object_set_new(o, "postcopy_allowed", json_false()); /* a handover needs pre-copy */
-    if (!vm->unlocked || storage_allows_unlocked(settings, orders, vm, now->wall))
+    if (!vm->unlocked || storage_allows_migration_without_locks(settings, orders, vm, now->wall))
         return;
     json_array_append_new(json_put_array(o, "blockers"),
-                          json_string(storage_get_lock_blocker(settings, vm)));
+                          json_string(storage_describe_missing_disk_locks(settings, vm)));
 }
 
 static void put_load(json_t *o, const Skein__VmDetail *vm)
@@ -172,7 +172,7 @@ static void put_hold(json_t *o, const char *host, uint64_t released, const Skein
     const struct admin *admin = state != NULL ? state_admin(state) : NULL;
     const Skein__Hold *hold =
         admin != NULL && vm->uuid != NULL ? admin_hold(admin, vm->uuid, now->wall) : NULL;
-    struct reported_holds reported = admin_get_reported_holds(admin, vm, now->wall);
+    struct reported_holds reported = admin_get_vm_hold_expiry_times(admin, vm, now->wall);
     uint64_t own = reported.metadata_ms, until = MAX(own, reported.moved_ms);
     if (hold != NULL)
         until = MAX(until, in_world(now, hold->until_ms));
@@ -336,7 +336,7 @@ struct recalled {
 
 static void recalled_done(struct recalled *r)
 {
-    codec_free_list(r->items, r->n);
+    codec_free_message_list(r->items, r->n);
 }
 
 /* True if the inventory knows more about this copy than the host's last detail does. */

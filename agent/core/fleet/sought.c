@@ -31,7 +31,7 @@ static void take(Skein__Sought *sought, const Skein__VmDetail *vm, bool optional
 
 Skein__Sought *sought_gather(const struct view *view)
 {
-    Skein__Sought *sought = codec_new(&skein__sought__descriptor);
+    Skein__Sought *sought = codec_new_message(&skein__sought__descriptor);
     sought->paths = xcalloc(SOUGHT_MAX, sizeof *sought->paths);
     for (int pass = 0; pass < 2; pass++)
         FOR_EACH_VIEW_HOST (host, view)

@@ -29,7 +29,7 @@ void stopped_by_add_to_list(const struct state *state, json_t *vms)
     for (size_t i = 0; json_object_size(last) > 0 && i < json_array_size(vms); i++) {
         json_t *vm = json_array_get(vms, i);
         const char *uuid = json_string_value(json_object_get(vm, "uuid"));
-        if (uuid == NULL || !has_text(vm, "state", "stopped"))
+        if (uuid == NULL || !json_path_equals(vm, "state", "stopped"))
             continue;
         json_t *policy = json_object_get(json_object_get(last, uuid), "policy");
         if (policy != NULL)

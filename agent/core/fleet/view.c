@@ -452,7 +452,7 @@ static unsigned last_speaks(const struct view *view, const char *host)
     size_t at = entry_place(view, host, &found);
     if (found && view->entries[at]->capability != NULL)
         return view->entries[at]->capability->speaks;
-    const json_t *o = json_find(view->recalled, "name", host);
+    const json_t *o = json_find_object_by_string(view->recalled, "name", host);
     if (o != NULL)
         return (unsigned)json_integer_value(json_object_get(o, "speaks"));
     return found ? view->entries[at]->recalled_speaks : 0;
@@ -629,8 +629,9 @@ bool view_voters_speak(const struct view *view, const struct node_conf *conf, un
     return true;
 }
 
-int view_require_protocol(const struct view *view, const struct node_conf *conf, unsigned version,
-                          const char *feature, const char *alternative, struct err *err)
+int view_check_min_protocol_version(const struct view *view, const struct node_conf *conf,
+                                    unsigned version, const char *feature, const char *alternative,
+                                    struct err *err)
 {
     FOR_EACH_VIEW_HOST (h, view)
         if (view_reachable(h) && h->capability != NULL && h->capability->speaks < version)

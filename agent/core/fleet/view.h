@@ -120,8 +120,9 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);
 /* Returns an error unless all voters and all reachable hosts support the protocol version. The
  * error message names `feature` and suggests `alternative`. */
-int view_require_protocol(const struct view *view, const struct node_conf *conf, unsigned version,
-                          const char *feature, const char *alternative, struct err *err);
+int view_check_min_protocol_version(const struct view *view, const struct node_conf *conf,
+                                    unsigned version, const char *feature, const char *alternative,
+                                    struct err *err);
 
 /* Is it a copy that counts at all; and does copy a count rather than copy b of the same VM? */
 bool view_counts(const Skein__VmDetail *vm);

@@ -10,7 +10,7 @@
 
 const char *ha_verb_name(enum ha_verb verb)
 {
-    return command_get_family_table(FAMILY_HA)[verb].type;
+    return command_get_verb_table(FAMILY_HA)[verb].type;
 }
 
 /* Copies a list of strings into an array of max items of item_size bytes. */
@@ -72,7 +72,7 @@ int ha_command_read(const struct trust_command *c, struct ha_command *ret, struc
     memset(ret, 0, sizeof *ret);
     int verb = command_validate(c, FAMILY_HA, ret->reason, err);
     if (verb == -ERR_DENIED) {
-        const struct command_row *row = command_find(command_type(c), NULL);
+        const struct command_row *row = command_find_definition_by_type(command_type(c), NULL);
         return err_set(err, ERR_DENIED, "%s may not sign \"%s\": it requires the role %s",
                        c->person, row->type,
                        row->roles == BY_ADMIN ? "admin" : "operator or admin");

@@ -29,12 +29,12 @@ static int read_setting(const char *key, const char *text, struct ha_rules *rule
     return 0;
 }
 
-int ha_check_setting(const char *key, const char *text, struct err *err)
+int ha_validate_failure_setting(const char *key, const char *text, struct err *err)
 {
     return read_setting(key, text, &(struct ha_rules){0}, err);
 }
 
-struct ha_rules ha_read_failure_rules(const struct settings *settings)
+struct ha_rules ha_read_vm_failure_settings(const struct settings *settings)
 {
     static const char *const defaults[][2] = {{HA_CRASH_RESTARTS_KEY, HA_CRASH_RESTARTS_DEFAULT},
                                               {HA_ON_PANIC_KEY, HA_ON_PANIC_DEFAULT}};
@@ -57,7 +57,7 @@ static bool are_within(uint64_t a, uint64_t b, msec period)
 /* ---- failures of hosts ---- */
 
 /* Returns true if any host has a boot ID or a failure, which only the failure rules record. */
-bool ha_has_failure_history(const struct ha *ha)
+bool ha_failure_rules_were_used(const struct ha *ha)
 {
     for (size_t i = 0; i < ha->n_hosts; i++)
         if (ha->hosts[i]->boot != 0 || ha->hosts[i]->failure != 0)
@@ -106,7 +106,8 @@ static bool counts_against(const struct ha *ha, const Skein__VmRecord *vm,
 
 /* A VM that was on two hosts when they failed may be the cause. An operator who confirms a loss has
  * already made that decision. */
-int ha_check_suspect_vm(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
+int ha_reject_vm_causing_host_failures(const struct ha *ha, const Skein__VmRecord *vm,
+                                       struct err *err)
 {
     const char *first = NULL;
     size_t counted = 0;
@@ -118,25 +119,27 @@ int ha_check_suspect_vm(const struct ha *ha, const Skein__VmRecord *vm, struct e
             continue;
         counted++;
         if (first != NULL && strcmp(first, event->host) != 0)
-            return err_set(err, ERR_DENIED,
-                           "VM %s was running on both %s and %s when they failed within an hour, "
-                           "so it may be the cause; to restart it, run: %s",
-                           vm->name, first, event->host,
-                           SHELL("skein ha restart %s", shell_vm_arg(vm->name, vm->uuid)));
+            return err_set(
+                err, ERR_DENIED,
+                "VM %s was running on both %s and %s when they failed within an hour, "
+                "so it may be the cause; to restart it, run: %s",
+                vm->name, first, event->host,
+                SHELL("skein ha restart %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
         if (event->proof != HA_PROOF(REQUEST))
             first = event->host;
     }
     if (counted >= HA_INTERRUPTIONS_MAX)
-        return err_set(err, ERR_DENIED,
-                       "VM %s was interrupted %zu times within an hour; to restart it, run: %s",
-                       vm->name, counted,
-                       SHELL("skein ha restart %s", shell_vm_arg(vm->name, vm->uuid)));
+        return err_set(
+            err, ERR_DENIED,
+            "VM %s was interrupted %zu times within an hour; to restart it, run: %s", vm->name,
+            counted,
+            SHELL("skein ha restart %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
     return 0;
 }
 
 /* ---- crashes of VMs ---- */
 
-bool ha_count_crash(Skein__VmRecord *vm, struct ha_time now)
+bool ha_count_crash_and_check_limit(Skein__VmRecord *vm, struct ha_time now)
 {
     size_t kept = 0;
     if (now.rules == NULL || now.rules->crash_restarts == 0 || !vm->protect)

@@ -22,11 +22,11 @@ struct ha_rules {
 };
 
 /* Returns true once a log entry has used these rules. All voters must then support the rules. */
-bool ha_has_failure_history(const struct ha *ha);
+bool ha_failure_rules_were_used(const struct ha *ha);
 /* Reads the rules from the settings. An invalid setting falls back to its default. */
-struct ha_rules ha_read_failure_rules(const struct settings *settings);
+struct ha_rules ha_read_vm_failure_settings(const struct settings *settings);
 /* Validates a value of ha.crash_restarts or ha.on_panic. */
-int ha_check_setting(const char *key, const char *text, struct err *err);
+int ha_validate_failure_setting(const char *key, const char *text, struct err *err);
 
 /* Returns true if the VM is down because it crashed on a healthy host. */
 bool ha_vm_is_down_after_crash(const Skein__VmRecord *vm);

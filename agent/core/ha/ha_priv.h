@@ -80,9 +80,10 @@ void ha_handle_vm_crash(struct ha *ha, Skein__VmRecord *vm, const char *host, st
 void ha_record_host_failure(Skein__HostRecord *host, struct ha_time now);
 void ha_record_quorum_outage(struct ha *ha, struct ha_time now);
 /* Returns ERR_DENIED if the VM itself may be causing the host failures that interrupted it. */
-int ha_check_suspect_vm(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
+int ha_reject_vm_causing_host_failures(const struct ha *ha, const Skein__VmRecord *vm,
+                                       struct err *err);
 /* Counts a crash of the VM. Returns false if the VM must not be restarted again. */
-bool ha_count_crash(Skein__VmRecord *vm, struct ha_time now);
+bool ha_count_crash_and_check_limit(Skein__VmRecord *vm, struct ha_time now);
 /* Schedules a restart of a VM that has no holders, as if an operator had requested the restart. */
 void ha_request_restart(struct ha *ha, const char *uuid, struct ha_time now);
 

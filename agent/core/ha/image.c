@@ -25,7 +25,7 @@ static Skein__VmRecord *copy_without_dictionary(const Skein__VmRecord *vm)
 static Skein__InventoryImage *save_vms(const struct ha *ha)
 {
     const struct dictionaries *all = &ha->dictionaries;
-    Skein__InventoryImage *m = codec_new(&skein__inventory_image__descriptor);
+    Skein__InventoryImage *m = codec_new_message(&skein__inventory_image__descriptor);
     m->n_dictionaries = all->n;
     m->dictionaries = xcalloc(all->n + 1, sizeof *m->dictionaries);
     for (size_t i = 0; i < all->n; i++) {

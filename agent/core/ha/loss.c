@@ -89,7 +89,7 @@ static void void_other_holders(const struct ha *ha, const Skein__VmRecord *vm, c
 {
     for (size_t i = 0; i < vm->n_holders; i++) {
         const Skein__HostRecord *other = ha_host(ha, vm->holders[i]->host);
-        if (other != NULL && strcmp(other->host, host) != 0 && ha_has_failure_history(ha))
+        if (other != NULL && strcmp(other->host, host) != 0 && ha_failure_rules_were_used(ha))
             void_statements((Skein__HostRecord *)other, now);
     }
 }
@@ -98,7 +98,7 @@ static void void_other_holders(const struct ha *ha, const Skein__VmRecord *vm, c
 void ha_handle_vm_crash(struct ha *ha, Skein__VmRecord *vm, const char *host, struct ha_time now)
 {
     if (vm->state == HA_RECORD(INTERRUPTED) || ha_is_superseded(vm, host) ||
-        !ha_count_crash(vm, now))
+        !ha_count_crash_and_check_limit(vm, now))
         return;
     void_other_holders(ha, vm, host, now);
     forget_interruptions(vm, INT64_MAX); /* the VM has run since those interruptions */
@@ -257,11 +257,12 @@ static int check_vms(const struct ha *ha, const struct ha_command *c, struct err
             return err_set(err, ERR_NOT_FOUND, "VM %s is not in the inventory; try: skein vms",
                            c->uuids[i]);
         if (c->verb == HA_RESTART && !vm->protect)
-            return err_set(err, ERR_CONFLICT,
-                           "VM %s is not protected, so Skein does not start it; to define it on "
-                           "another host yourself, run: %s",
-                           vm->name,
-                           SHELL("skein ha definition %s", shell_vm_arg(vm->name, vm->uuid)));
+            return err_set(
+                err, ERR_CONFLICT,
+                "VM %s is not protected, so Skein does not start it; to define it on "
+                "another host yourself, run: %s",
+                vm->name,
+                SHELL("skein ha definition %s", shell_choose_vm_name_or_uuid(vm->name, vm->uuid)));
         /* A panicked VM may be restarted, because its host then destroys the old domain. */
         if (c->verb == HA_RESTART && vm->n_holders == 1 && ha_get_vm_fault(vm) == HA_FAULT(PANIC))
             continue;

@@ -122,7 +122,8 @@ int host_signed_make_with(const struct trust *trust, const char *host,
     _cleanup_(buf_done) struct buf text = {0};
     if (len > HOST_SIGNED_PAYLOAD_MAX)
         return err_set(err, ERR_LIMIT, "a message of %zu bytes is too large to sign", len);
-    _cleanup_(host_signed_freep) Skein__HostSigned *m = codec_new(&skein__host_signed__descriptor);
+    _cleanup_(host_signed_freep) Skein__HostSigned *m =
+        codec_new_message(&skein__host_signed__descriptor);
     m->host = xstrdup(host);
     m->has_payload = m->has_signature = 1;
     m->has_dictionary = dictionary.len > 0;

@@ -15,9 +15,9 @@ static int check_restartable(const struct ha *ha, const Skein__VmRecord *vm, str
     if (vm->state != HA_RECORD(INTERRUPTED))
         return err_set(err, ERR_CONFLICT, "VM %s is recorded as %s on %s", vm->name,
                        ha_state_name(vm->state), vm->host);
-    if (ha_check_cold_start(ha, vm, err) < 0)
+    if (ha_check_start_after_shutdown_or_restore(ha, vm, err) < 0)
         return -(int)err->code;
-    return ha_check_suspect_vm(ha, vm, err);
+    return ha_reject_vm_causing_host_failures(ha, vm, err);
 }
 
 int ha_check_restart(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
@@ -65,7 +65,8 @@ int ha_check_claim(const struct ha *ha, const char *host, const Skein__VmClaim *
                        vm->name, vm->host, vm->host);
     if (claim->kind == HA_CLAIM(INCOMING))
         return 0;
-    if (check_no_other_holder(vm, host, err) < 0 || ha_check_cold_start(ha, vm, err) < 0)
+    if (check_no_other_holder(vm, host, err) < 0 ||
+        ha_check_start_after_shutdown_or_restore(ha, vm, err) < 0)
         return -(int)err->code;
     if (claim->kind != HA_CLAIM(RESTART) && ha_is_superseded(vm, host))
         return err_set(err, ERR_CONFLICT,
@@ -83,7 +84,7 @@ static Skein__VmHolder *add_holder(Skein__VmRecord *vm, const char *host, uint64
     if (holder == NULL && vm->n_holders >= HA_HOLDERS_MAX)
         return NULL;
     if (holder == NULL) {
-        holder = codec_new(&skein__vm_holder__descriptor);
+        holder = codec_new_message(&skein__vm_holder__descriptor);
         holder->host = xstrdup(host);
         vm->holders = xrealloc(vm->holders, vm->n_holders + 1, sizeof(Skein__VmHolder *));
         vm->holders[vm->n_holders++] = holder;

@@ -182,7 +182,7 @@ Skein__VmRecord *ha_edit(struct ha *ha, const char *uuid, const char *host, stru
         index_vm(ha, vm, false, now.index);
         return vm;
     }
-    vm = codec_new(&skein__vm_record__descriptor);
+    vm = codec_new_message(&skein__vm_record__descriptor);
     vm->uuid = xstrdup(uuid);
     vm->name = xstrdup(uuid);
     vm->host = xstrdup(host);

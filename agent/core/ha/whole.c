@@ -61,7 +61,8 @@ bool ha_awaits_host_report(const Skein__HostRecord *host)
     return host->unheard && !ha_is_proven_lost(host);
 }
 
-int ha_check_cold_start(const struct ha *ha, const Skein__VmRecord *vm, struct err *err)
+int ha_check_start_after_shutdown_or_restore(const struct ha *ha, const Skein__VmRecord *vm,
+                                             struct err *err)
 {
     if (vm->parking != HA_PARKING(NONE))
         return err_set(err, ERR_CONFLICT,
@@ -88,7 +89,7 @@ static void mark_vm(struct ha *ha, const char *uuid, Skein__Parking mark, struct
     ha_commit(ha, vm, now);
 }
 
-void ha_mark_vms_for_shutdown(struct ha *ha, struct ha_time now)
+void ha_mark_vms_for_cluster_shutdown(struct ha *ha, struct ha_time now)
 {
     FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, ha) {
         if (text_is(vm->obstacle, HA_OBSTACLE_MANAGED)) /* the VM's manager shuts it down */
@@ -103,7 +104,8 @@ void ha_mark_vms_for_shutdown(struct ha *ha, struct ha_time now)
     }
 }
 
-void ha_set_shutdown_mark(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now)
+void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__Parking mark,
+                                      struct ha_time now)
 {
     const Skein__VmRecord *vm = ha_vm(ha, uuid);
     if (vm == NULL || vm->parking == HA_PARKING(NONE))

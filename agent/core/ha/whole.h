@@ -19,14 +19,16 @@ void ha_import_backup(struct ha *ha, const struct ha *backup, const json_t *host
 bool ha_awaits_host_report(const Skein__HostRecord *host);
 
 /* Refuses to start a protected VM that must wait for a host's report or for the cluster start. */
-int ha_check_cold_start(const struct ha *ha, const Skein__VmRecord *vm, struct err *err);
+int ha_check_start_after_shutdown_or_restore(const struct ha *ha, const Skein__VmRecord *vm,
+                                             struct err *err);
 
 /* Marks the running VMs to be shut down and later started again. A stopped VM that an earlier
  * shutdown has marked stays marked. */
-void ha_mark_vms_for_shutdown(struct ha *ha, struct ha_time now);
+void ha_mark_vms_for_cluster_shutdown(struct ha *ha, struct ha_time now);
 /* Changes the shutdown mark of a marked VM. For a protected VM, HA_PARKING(START) instead clears
  * the mark and schedules an HA restart. */
-void ha_set_shutdown_mark(struct ha *ha, const char *uuid, Skein__Parking mark, struct ha_time now);
+void ha_set_vm_cluster_shutdown_state(struct ha *ha, const char *uuid, Skein__Parking mark,
+                                      struct ha_time now);
 /* Makes every host fetch its VM records from the leader again. */
 void ha_force_host_resync(struct ha *ha, struct ha_time now);
 

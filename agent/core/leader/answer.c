@@ -254,7 +254,7 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
     leader_wanted(e, s);
     if (busy != NULL) {
         text = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
-    } else if ((text = leader_find_drain_conflict(d, state, body)) != NULL ||
+    } else if ((text = leader_explain_drain_policy_conflict(d, state, body)) != NULL ||
                (text = leader_gives_way(state, body, NULL)) != NULL) {
         e->disagreed = 0; /* what waits of it gives way as well, or not */
     } else if (find_for_later(state, body, s->now.wall, &later) != NULL) {
@@ -330,7 +330,7 @@ static char *read_nothing(struct question *q, const struct evaluated *answer)
     buf_adds(&text, text_or(body, "reason", "nothing to do"));
     add_refusal(&text, json_object_get(body, "refused"));
     JSON_EACH (one, json_object_get(body, "refused")) {
-        if (json_find(q->refused, "vm", text_at(one, "vm")) == NULL &&
+        if (json_find_object_by_string(q->refused, "vm", text_at(one, "vm")) == NULL &&
             json_array_size(q->refused) < REFUSED_MAX) {
             q->refused = q->refused != NULL ? q->refused : json_array();
             json_array_append(q->refused, (json_t *)one);
@@ -449,9 +449,9 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
     struct evaluator *e = find_evaluator(d, token);
     struct question *q = e != NULL ? &e->q : &d->requests.q;
     if (leader_validation_heard(d, s, state, token, err, answer) ||
-        leader_on_drain_test_result(d, s, state, token, answer) ||
-        leader_on_roll_selection(d, s, view, state, token, err, answer) || token == 0 ||
-        q->token != token || !d->leads)
+        leader_on_drain_policy_test_result(d, s, state, token, answer) ||
+        leader_on_rolling_update_hosts_chosen(d, s, view, state, token, err, answer) ||
+        token == 0 || q->token != token || !d->leads)
         return;
     d->explain_at = 0;
     json_decref(TAKE_PTR(q->refused));

@@ -20,7 +20,7 @@ static bool is_blocked(const json_t *body)
 
 static msec delay_of(const json_t *body)
 {
-    if (json_find(json_at(body, "refused"), "code", "COOLDOWN") != NULL)
+    if (json_find_object_by_string(json_at(body, "refused"), "code", "COOLDOWN") != NULL)
         return BLOCKED_COOLDOWN_MS;
     return BLOCKED_MS;
 }

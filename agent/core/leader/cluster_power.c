@@ -103,7 +103,8 @@ static bool may_start(const struct round *r, const Skein__VmRecord *vm)
                                           state_vm_starts_with_cluster};
     const Skein__VmDetail *detail = view_vm_on(r->view, vm->host, vm->uuid);
     struct err why;
-    return vm->protect || detail == NULL || start_order_check_vm(&c, vm, detail, &why) == 0;
+    return vm->protect || detail == NULL ||
+           start_order_check_dependencies_ready(&c, vm, detail, &why) == 0;
 }
 
 static void plan_start(struct round *r)
@@ -125,10 +126,10 @@ static void plan_start(struct round *r)
     }
 }
 
-void leader_tick_cluster_power(struct leader *d, struct step *s, const struct view *view,
-                               const struct state *state)
+void leader_advance_cluster_shutdown_or_start(struct leader *d, struct step *s,
+                                              const struct view *view, const struct state *state)
 {
-    const Skein__ClusterPower *power = state_get_power_command(state);
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(state);
     if (power == NULL || power->stage == POWER_STAGE(DOWN) ||
         s->now.mono < d->cluster_power.look_at || leader_busy(d, KEY) ||
         !leader_knows_fleet(d, s, view))

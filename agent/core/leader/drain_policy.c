@@ -80,7 +80,7 @@ static void supersede_others(struct leader *d, struct step *s, const struct stat
     FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
         if (!plan_state_waits(p->state))
             continue;
-        _cleanup_(freep) char *why = leader_find_drain_conflict(d, state, p->body);
+        _cleanup_(freep) char *why = leader_explain_drain_policy_conflict(d, state, p->body);
         if (why != NULL)
             leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, why);
     }
@@ -101,8 +101,8 @@ void leader_choose_drain_policy(struct leader *d, struct step *s, const struct s
     supersede_others(d, s, state);
 }
 
-bool leader_on_drain_test_result(struct leader *d, struct step *s, const struct state *state,
-                                 uint64_t token, const struct evaluated *answer)
+bool leader_on_drain_policy_test_result(struct leader *d, struct step *s, const struct state *state,
+                                        uint64_t token, const struct evaluated *answer)
 {
     for (struct evaluator *e = d->evaluators; e < d->evaluators + d->n_evaluators; e++) {
         if (token == 0 || e->trial.token != token)
@@ -111,7 +111,7 @@ bool leader_on_drain_test_result(struct leader *d, struct step *s, const struct 
             answer != NULL && answer->outcome != NULL ? json_loads(answer->outcome, 0, NULL) : NULL;
         e->trial.token = 0;
         e->trial.has_drain_class = strcmp(text_or(manifest, "class", ""), "drain") == 0;
-        e->trial.empties_draining_hosts = flag_at(manifest, "empties_draining_hosts");
+        e->trial.empties_draining_hosts = json_path_is_true(manifest, "empties_draining_hosts");
         if (d->leads)
             leader_choose_drain_policy(d, s, state);
         return true;
@@ -127,7 +127,7 @@ bool leader_has_chosen_drain_policy(const struct leader *d)
     return true;
 }
 
-const struct evaluator *leader_get_drain_evaluator(const struct leader *d)
+const struct evaluator *leader_get_drain_policy_evaluator(const struct leader *d)
 {
     const struct evaluator *found = NULL;
     for (const struct evaluator *e = d->evaluators; e < d->evaluators + d->n_evaluators; e++)
@@ -139,7 +139,7 @@ const struct evaluator *leader_get_drain_evaluator(const struct leader *d)
 
 const char *leader_get_drain_policy(const struct leader *d)
 {
-    return leader_get_drain_evaluator(d)->policy;
+    return leader_get_drain_policy_evaluator(d)->policy;
 }
 
 bool leader_is_drain_policy(const struct leader *d, const char *policy)
@@ -153,8 +153,8 @@ bool leader_is_unused_drain_policy(const struct leader *d, const struct evaluato
            !leader_is_drain_policy(d, e->policy);
 }
 
-char *leader_find_drain_conflict(const struct leader *d, const struct state *state,
-                                 const struct plan_body *body)
+char *leader_explain_drain_policy_conflict(const struct leader *d, const struct state *state,
+                                           const struct plan_body *body)
 {
     if (body->policy[0] == '\0' || strcmp(body->class, "drain") != 0 ||
         leader_is_drain_policy(d, body->policy))
@@ -169,8 +169,8 @@ char *leader_find_drain_conflict(const struct leader *d, const struct state *sta
     return NULL;
 }
 
-int leader_check_drain_approval(const struct leader *d, const struct state *state,
-                                const struct gate_vote *vote, struct err *err)
+int leader_reject_drain_self_approval(const struct leader *d, const struct state *state,
+                                      const struct gate_vote *vote, struct err *err)
 {
     const struct plan *p = state_plan(state, vote->plan);
     if (p == NULL || !leader_is_drain_policy(d, p->body->policy) ||

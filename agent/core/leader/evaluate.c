@@ -112,7 +112,7 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
                                            : snapshot_begin_for_text(view, state, s, e->seed);
     leader_guards(d, state, doc);
     reservations_put(d->reservations, view, s->now.mono, doc);
-    leader_add_reservations(view, state, purpose, doc);
+    leader_add_reservations_to_snapshot(view, state, purpose, doc);
     leader_add_host_power_info(d, s, state, doc);
     if (purpose->request != NULL)
         leader_apply_what_if_changes(doc, purpose->request);
@@ -182,14 +182,14 @@ static bool is_asked_by_name(const struct plan_request *request)
            (request->class == NULL || strcmp(request->class, "restore") != 0);
 }
 
-int leader_build_evaluation(const struct leader *d, struct step *s, const struct view *view,
-                            const struct state *state, json_t *doc, struct evaluation **ret,
-                            struct err *err)
+int leader_build_planning_job(const struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state, json_t *doc, struct evaluation **ret,
+                              struct err *err)
 {
     struct plan_request request;
-    if (plan_request_read(doc, &request, err) < 0)
+    if (plan_request_parse(doc, &request, err) < 0)
         return -(int)err->code;
-    const struct evaluator *drainer = leader_get_drain_evaluator(d);
+    const struct evaluator *drainer = leader_get_drain_policy_evaluator(d);
     bool drains = plan_request_uses_drain_policy(&request);
     const struct purpose purpose = {.policy = drains ? drainer->policy : NULL,
                                     .request = &request,
@@ -246,7 +246,7 @@ static void ask(const struct leader *d, struct evaluator *e, struct step *s,
 {
     bool shares = !leader_is_drain_policy(d, e->policy) &&
                   !sees_alerts(state, e->policy, s->now.wall) &&
-                  !leader_policy_has_reservation(state, e->policy);
+                  !leader_policy_plan_reserves_capacity(state, e->policy);
     struct evaluation *question =
         shares && *shared != NULL
             ? copy_question(*shared, s)
@@ -377,7 +377,7 @@ static void ask_shadow(struct leader *d, struct step *s, struct evaluator *activ
 static char *waits_for(const struct leader *d, const struct step *s, const struct evaluator *e,
                        const struct view *view, const struct state *state)
 {
-    const Skein__Vote *pause = library_get_pause_command(state_library(state));
+    const Skein__Vote *pause = library_get_policy_pause_command(state_library(state));
     if (pause != NULL && !leader_is_drain_policy(d, e->policy))
         return xasprintf("paused by %s", pause->person);
     const struct plan *plan = settling(d, s, state, e->policy);
@@ -398,7 +398,7 @@ static void tick_policy(struct leader *d, struct step *s, struct evaluator *e,
                         struct question **shared)
 {
     take_version(d, s, e, state);
-    bool drains = anything_drains(state) || leader_roll_awaits_wakeup(s, view, state);
+    bool drains = anything_drains(state) || leader_rolling_update_awaits_wakeup(s, view, state);
     e->resting = (e->implicit && !drains) || leader_is_unused_drain_policy(d, e);
     e->q.next = s->now.mono + (e->resting ? LEADER_RESEND_MS : d->conf->evaluate_every);
     if (drains && leader_is_drain_policy(d, e->policy)) /* people wait for it */

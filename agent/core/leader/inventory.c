@@ -29,7 +29,7 @@ static Skein__Entry entry_with_rules(const struct leader *d, const struct step *
                                      const struct view *view, const struct state *state)
 {
     Skein__Entry entry = SKEIN__ENTRY__INIT;
-    if (!ha_has_failure_history(state_ha(state)) &&
+    if (!ha_failure_rules_were_used(state_ha(state)) &&
         !view_voters_speak(view, d->conf, VIEW_SPEAKS_HA_RULES))
         return entry;
     entry.has_with_ha_rules = entry.with_ha_rules = 1;
@@ -43,7 +43,7 @@ static void reply_synced(struct step *s, const struct state *state, const char *
     Skein__Reply reply = SKEIN__REPLY__INIT;
     reply.kind_case = SKEIN__REPLY__KIND_INVENTORY;
     reply.inventory = ha_synced(state_ha(state), host, sync);
-    reply.inventory->power = (Skein__ClusterPower *)state_get_power_command(state);
+    reply.inventory->power = (Skein__ClusterPower *)state_get_cluster_shutdown_or_start(state);
     effect_reply(s, host, id, &reply, NULL);
     reply.inventory->power = NULL;
     skein__inventory_synced__free_unpacked(reply.inventory, NULL);
@@ -61,7 +61,7 @@ static int check_can_sync(const struct leader *d, const struct view *view,
     if (d->conf->trust->follow != NULL && state_roots(state) == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the voters have not agreed on a roster yet");
     /* With an empty inventory, the start gates would let any host start any VM. */
-    if (state_get_lost_mark(state) != 0 && ha_consent(state_ha(state)) == NULL)
+    if (state_get_state_loss_time(state) != 0 && ha_consent(state_ha(state)) == NULL)
         return err_set(err, ERR_UNAVAILABLE, "the cluster has lost its state");
     return 0;
 }

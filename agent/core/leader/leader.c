@@ -27,7 +27,7 @@ static void forget_term(struct leader *d)
     leader_validations_forget(d, NULL);
     leader_told_clear(d); /* a new planner does not know what another one told */
     leader_roll_clear(d);
-    leader_clear_restart_check(d);
+    leader_free_ha_restart_forecast(d);
     json_decref(TAKE_PTR(d->vm_hosts));
     json_decref(TAKE_PTR(d->rule_states));
 }
@@ -199,7 +199,7 @@ const struct plan *leader_vms_busy(const struct state *state, const struct plan_
         for (size_t k = 0; k < body->n_moves; k++)
             for (size_t j = 0; j < other->body->n_moves; j++)
                 if (plan_move_same_subject(&body->moves[k], &other->body->moves[j]) &&
-                    !start_request_may_queue(body, &other->body->moves[j])) {
+                    !start_request_may_await_power_action(body, &other->body->moves[j])) {
                     *ret_vm = body->moves[k].vm;
                     return other;
                 }
@@ -286,7 +286,7 @@ static void tend_approved(struct leader *d, struct step *s, const struct view *v
     else if (leader_hooks_vetoed(d, p, &err) < 0)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, err.msg);
     else if (leader_hooks_told(d, s, view, state, p) &&
-             admin_find_plan_freeze(state_admin(state), p->body, s->now.wall) == NULL &&
+             admin_find_freeze_blocking_plan(state_admin(state), p->body, s->now.wall) == NULL &&
              state_gate_when(state, p, s->now.wall, &err) == 0 &&
              leader_hour_allows(d, s, view, state, p, &err) == 0 &&
              leader_vms_busy(state, p->body, p, &vm) == NULL)
@@ -298,8 +298,8 @@ static void tend(struct leader *d, struct step *s, const struct view *view,
 {
     struct err stopped;
     if (!plan_state_running(p->state) &&
-        library_check_plan_allowed(state_library(state), p->body->policy, p->body->class,
-                                   &stopped) < 0)
+        library_check_policy_may_run_plan(state_library(state), p->body->policy, p->body->class,
+                                          &stopped) < 0)
         leader_change(d, s, p, SKEIN__PLAN_STATE__PLAN_SUPERSEDED, stopped.msg);
     else if (plan_state_waits(p->state))
         tend_waiting(d, s, state, p);
@@ -409,11 +409,11 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_policies(d, s, state);
     leader_roll(d, s, view, state);
     leader_shutdowns(d, s, view, state);
-    leader_tick_cluster_power(d, s, view, state);
+    leader_advance_cluster_shutdown_or_start(d, s, view, state);
     leader_manual_moves(d, s, view, state);
     leader_update_rule_states(d, s, view, state);
     leader_evaluate(d, s, view, state);
-    leader_check_ha_restarts(d, s, view, state);
+    leader_update_ha_restart_forecast(d, s, view, state);
     leader_tell_others(d, s, view, state);
     leader_yield(d, s, view, state);
     leader_voters(d, s, view, state);

@@ -84,7 +84,7 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
 void leader_roll_said(struct leader *d, struct step *s, const struct state *state, const char *host,
                       const Skein__RollSaid *said);
 /* Returns the JSON options that the running rolling update adds to a drain request, or NULL. */
-json_t *leader_get_roll_drain_options(const struct state *state);
+json_t *leader_get_rolling_update_drain_options(const struct state *state);
 /* What a host of the roll waits for, or (NULL) the roll as a whole; "": nothing is to be said. */
 const char *leader_roll_news(const struct leader *d, const struct step *s,
                              const struct state *state, const char *host);
@@ -99,14 +99,14 @@ const char *leader_get_drain_policy(const struct leader *d);
 /* Returns false while the worker is testing a new policy that may become the drain policy. */
 bool leader_has_chosen_drain_policy(const struct leader *d);
 /* Refuses self-approval of a custom policy's drain; voters check only maintenance_drain plans. */
-int leader_check_drain_approval(const struct leader *d, const struct state *state,
-                                const struct gate_vote *vote, struct err *err);
+int leader_reject_drain_self_approval(const struct leader *d, const struct state *state,
+                                      const struct gate_vote *vote, struct err *err);
 
 /* Builds the worker's job for a planning request (planner/core/plan_request.h) on the current
  * snapshot. Both plans and previews use this function. request is borrowed. */
-int leader_build_evaluation(const struct leader *d, struct step *s, const struct view *view,
-                            const struct state *state, json_t *request, struct evaluation **ret,
-                            struct err *err);
+int leader_build_planning_job(const struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state, json_t *request, struct evaluation **ret,
+                              struct err *err);
 
 /* Returns the rule's state (planner/check/rule_states.h), or NULL if it is off or not checked. */
 const json_t *leader_get_rule_state(const struct leader *d, const char *rule);

@@ -292,26 +292,26 @@ void leader_on_rule_change(struct leader *d, const char *rule);
 
 void leader_choose_drain_policy(struct leader *d, struct step *s, const struct state *state);
 /* Handles a worker's result. Returns true if the token belongs to a policy version's test run. */
-bool leader_on_drain_test_result(struct leader *d, struct step *s, const struct state *state,
-                                 uint64_t token, const struct evaluated *answer);
-const struct evaluator *leader_get_drain_evaluator(const struct leader *d); /* never NULL */
+bool leader_on_drain_policy_test_result(struct leader *d, struct step *s, const struct state *state,
+                                        uint64_t token, const struct evaluated *answer);
+const struct evaluator *leader_get_drain_policy_evaluator(const struct leader *d); /* never NULL */
 bool leader_is_drain_policy(const struct leader *d, const char *policy);
 /* Returns true for a policy that can plan drains but is skipped, as it is not the drain policy. */
 bool leader_is_unused_drain_policy(const struct leader *d, const struct evaluator *e);
 /* Returns why the plan conflicts with the drain policy, or NULL. The caller frees the text. */
-char *leader_find_drain_conflict(const struct leader *d, const struct state *state,
-                                 const struct plan_body *body);
+char *leader_explain_drain_policy_conflict(const struct leader *d, const struct state *state,
+                                           const struct plan_body *body);
 
 /* ---- leader/planned.c ---- */
 
 /* Updates the capacity that is reserved for the migrations of open plans, for use by placements. */
-void leader_reserve_for_plans(const struct leader *d, const struct view *view,
-                              const struct state *state);
+void leader_reserve_capacity_for_plans(const struct leader *d, const struct view *view,
+                                       const struct state *state);
 /* Adds the capacity that other plans reserve to the snapshot for a new plan. */
-void leader_add_reservations(const struct view *view, const struct state *state,
-                             const struct purpose *purpose, json_t *snapshot);
+void leader_add_reservations_to_snapshot(const struct view *view, const struct state *state,
+                                         const struct purpose *purpose, json_t *snapshot);
 /* Returns true if an open plan of this policy reserves capacity against other plans. */
-bool leader_policy_has_reservation(const struct state *state, const char *policy);
+bool leader_policy_plan_reserves_capacity(const struct state *state, const char *policy);
 
 /* ---- leader/leader.c ---- */
 
@@ -558,14 +558,14 @@ bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evalua
 
 /* ---- leader/protection.c ---- */
 
-void leader_check_ha_restarts(struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state);
+void leader_update_ha_restart_forecast(struct leader *d, struct step *s, const struct view *view,
+                                       const struct state *state);
 /* Handles a worker's result. Returns true if the token belongs to the HA restart check. */
-bool leader_on_restart_check_result(struct leader *d, const struct step *s, uint64_t token,
-                                    const struct err *err, const struct evaluated *answer);
+bool leader_on_ha_restart_forecast_result(struct leader *d, const struct step *s, uint64_t token,
+                                          const struct err *err, const struct evaluated *answer);
 /* Applies the request's hypothetical changes, "rule" and "placed", to the snapshot. */
 void leader_apply_what_if_changes(json_t *snapshot, const struct plan_request *request);
-void leader_clear_restart_check(struct leader *d);
+void leader_free_ha_restart_forecast(struct leader *d);
 
 /* ---- leader/tell.c ---- */
 
@@ -578,14 +578,15 @@ void leader_told_clear(struct leader *d);
 void leader_roll(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state);
 /* Handles a worker's result. Returns true if it selects the next hosts of the rolling update. */
-bool leader_on_roll_selection(struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state, uint64_t token, const struct err *err,
-                              const struct evaluated *answer);
+bool leader_on_rolling_update_hosts_chosen(struct leader *d, struct step *s,
+                                           const struct view *view, const struct state *state,
+                                           uint64_t token, const struct err *err,
+                                           const struct evaluated *answer);
 void leader_roll_clear(struct leader *d);
 /* What the roll asks of a drain enters the snapshot that it is planned from. */
 int leader_roll_prefer(const struct state *state, json_t *snapshot, struct err *err);
-void leader_tick_cluster_power(struct leader *d, struct step *s, const struct view *view,
-                               const struct state *state);
+void leader_advance_cluster_shutdown_or_start(struct leader *d, struct step *s,
+                                              const struct view *view, const struct state *state);
 void leader_shutdowns(struct leader *d, struct step *s, const struct view *view,
                       const struct state *state);
 

@@ -68,7 +68,7 @@ static void mark_needs(const struct leader *d, const struct step *s, const struc
 {
     const Skein__Roll *roll = active_roll(s, state);
     JSON_EACH_MEMBER (host, power, powers) {
-        if (reservations_is_host_needed(d->reservations, host, s->now.mono))
+        if (reservations_host_standby_is_blocked(d->reservations, host, s->now.mono))
             mark(powers, host, "placement");
         if (awaits_return_plan(s, admin_host(state_admin(state), host)))
             mark(powers, host, "plan");
@@ -114,7 +114,7 @@ static void mark_wakes(const struct step *s, const struct state *state, json_t *
             json_object_set(power, "woken_at", json_object_get(power, "last_wake_proof"));
             if (moment_world(&s->now) - hv_clock_at(&s->now.clock, p->changed_at) < DAY_MS)
                 json_object_set_new(power, "wakes_24h",
-                                    json_integer(integer_of(power, "wakes_24h") + 1));
+                                    json_integer(json_integer_at_path(power, "wakes_24h") + 1));
         }
 }
 
@@ -202,8 +202,8 @@ static const struct plan *plan_waking(const struct state *state, const char *hos
     return found;
 }
 
-bool leader_roll_awaits_wakeup(const struct step *s, const struct view *view,
-                               const struct state *state)
+bool leader_rolling_update_awaits_wakeup(const struct step *s, const struct view *view,
+                                         const struct state *state)
 {
     const Skein__Roll *roll = active_roll(s, state);
     for (size_t i = 0; roll != NULL && i < roll->n_hosts; i++)
@@ -228,11 +228,11 @@ static bool awaits_woken_host(const struct leader *d, const struct step *s, cons
     bool awaits = false;
     for (size_t i = 0; i < view_count(view); i++) {
         const char *host = view_at(view, i)->name;
-        if (!reservations_is_host_needed(d->reservations, host, now) ||
+        if (!reservations_host_standby_is_blocked(d->reservations, host, now) ||
             leader_host_is_in_standby(s, view, state, host))
             continue;
-        if (reservations_is_host_needed(d->reservations, host, now + FIRST_REPORT_MS))
-            reservations_keep_host_up(d->reservations, host, now + FIRST_REPORT_MS);
+        if (reservations_host_standby_is_blocked(d->reservations, host, now + FIRST_REPORT_MS))
+            reservations_block_host_standby(d->reservations, host, now + FIRST_REPORT_MS);
         awaits = true;
     }
     return awaits;
@@ -245,7 +245,8 @@ static bool approves_wake(const struct step *s, const struct state *state,
     struct order o;
     struct err ignored;
     if (a->state < AUTOMATION_EXPIRING || a->moves_per_hour == 0 ||
-        library_check_plan_allowed(state_library(state), a->policy, "optimise", &ignored) < 0 ||
+        library_check_policy_may_run_plan(state_library(state), a->policy, "optimise", &ignored) <
+            0 ||
         state_read_order(a->vote, &o, &ignored) < 0)
         return false;
     for (size_t i = 0; i < json_array_size(hosts); i++)
@@ -267,8 +268,9 @@ static bool wakes_automatically(const struct step *s, const struct state *state,
     return false;
 }
 
-void leader_wake_for_placement(const struct leader *d, const struct step *s,
-                               const struct view *view, const struct state *state, json_t *wake)
+void leader_wake_hosts_for_placement(const struct leader *d, const struct step *s,
+                                     const struct view *view, const struct state *state,
+                                     json_t *wake)
 {
     bool awaits = awaits_woken_host(d, s, view, state);
     const json_t *hosts = json_object_get(wake, "hosts");
@@ -277,7 +279,7 @@ void leader_wake_for_placement(const struct leader *d, const struct step *s,
         if (host == NULL || state_power(state, host) == NULL) /* the worker is not trusted */
             continue;
         if (!awaits)
-            reservations_keep_host_up(d->reservations, host, s->now.mono + PLACEMENT_MS);
+            reservations_block_host_standby(d->reservations, host, s->now.mono + PLACEMENT_MS);
         const struct plan *p = plan_waking(state, host);
         if (p != NULL)
             json_object_update_new(wake, json_pack("{s:s, s:s}", "plan", p->body->id, "plan_state",

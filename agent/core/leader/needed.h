@@ -26,12 +26,13 @@ bool leader_host_is_in_standby(const struct step *s, const struct view *view,
                                const struct state *state, const char *host);
 
 /* Returns true if a rolling update is waiting for a host that is in standby. */
-bool leader_roll_awaits_wakeup(const struct step *s, const struct view *view,
-                               const struct state *state);
+bool leader_rolling_update_awaits_wakeup(const struct step *s, const struct view *view,
+                                         const struct state *state);
 
 /* Requests a wake-up of the hosts listed in `wake`, which is part of a placement response. Adds
  * "automatic" to `wake`, and also "plan" and "plan_state" once a plan wakes the hosts. */
-void leader_wake_for_placement(const struct leader *d, const struct step *s,
-                               const struct view *view, const struct state *state, json_t *wake);
+void leader_wake_hosts_for_placement(const struct leader *d, const struct step *s,
+                                     const struct view *view, const struct state *state,
+                                     json_t *wake);
 
 #endif

@@ -17,7 +17,7 @@ static Skein__PlanOrigin *origin_new(const struct state *state, const Skein__Hos
 {
     const struct admin *admin = state_admin(state);
     const Skein__Roll *roll = state_roll(state);
-    Skein__PlanOrigin *o = codec_new(&skein__plan_origin__descriptor);
+    Skein__PlanOrigin *o = codec_new_message(&skein__plan_origin__descriptor);
     o->host = xstrdup(order->host);
     if (admin_is_taken(admin, order->host, ADMIN_SHUTDOWN)) {
         o->cause = xstrdup("shutdown");
@@ -51,7 +51,7 @@ void leader_origins(const struct state *state, const struct plan_body *body, Ske
 
 void leader_origins_free(Skein__PlanPut *put)
 {
-    codec_free_list(TAKE_PTR(put->origins), put->n_origins);
+    codec_free_message_list(TAKE_PTR(put->origins), put->n_origins);
     put->n_origins = 0;
 }
 

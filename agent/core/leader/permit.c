@@ -375,14 +375,15 @@ static bool is_forbidden(const struct drive *v, struct err *err)
 {
     return admin_check_move(state_admin(v->state), v->p->body, v->i->move, v->p->made_at,
                             v->s->now.wall, err) < 0 ||
-           library_check_plan_allowed(state_library(v->state), v->p->body->policy,
-                                      v->p->body->class, err) < 0;
+           library_check_policy_may_run_plan(state_library(v->state), v->p->body->policy,
+                                             v->p->body->class, err) < 0;
 }
 
 static bool is_frozen(const struct drive *v)
 {
     struct err err;
-    return admin_find_plan_freeze(state_admin(v->state), v->p->body, v->s->now.wall) != NULL ||
+    return admin_find_freeze_blocking_plan(state_admin(v->state), v->p->body, v->s->now.wall) !=
+               NULL ||
            breaker_check(v->state, v->p->body->class, v->s->now.wall, &err) < 0;
 }
 

@@ -61,7 +61,7 @@ void leader_tend_reservations(const struct leader *d, struct step *s, const stru
                               const struct state *state)
 {
     leader_load_reservations(d, s, state);
-    leader_reserve_for_plans(d, view, state);
+    leader_reserve_capacity_for_plans(d, view, state);
     leader_replicate_reservations(d, s, view, OWNER_LEADER);
 }
 
@@ -73,7 +73,7 @@ bool leader_has_report(const struct leader *d, const struct view_host *host)
 static void hide_unreported(const struct leader *d, const struct view *view, json_t *snapshot)
 {
     JSON_EACH (host, json_object_get(snapshot, "hosts"))
-        if (has_text(host, "state", "up") &&
+        if (json_path_equals(host, "state", "up") &&
             !leader_has_report(d, view_find(view, text_at(host, "name"))))
             json_object_del(host, "state");
 }

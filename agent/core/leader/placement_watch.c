@@ -15,7 +15,7 @@ void placement_hash(uint64_t *hash, const void *data, size_t len)
 
 void placement_hash_rule(uint64_t *hash, const Skein__Rule *rule, msec wall)
 {
-    const char *suspension = rulebook_get_suspension(rule, wall);
+    const char *suspension = rulebook_get_rule_suspension_mode(rule, wall);
     placement_hash(hash, rule->rule.data, rule->rule.len);
     if (suspension != NULL)
         placement_hash(hash, suspension, strlen(suspension));
@@ -101,9 +101,9 @@ static uint64_t detail_hash(const struct placement_source *from, const struct vi
 #undef X
         vm.local_disk_mib = 0;
         vm.n_disks = vm.n_block_disks = 0;
-        vm.unlocked = vm.unlocked &&
-                      !storage_allows_unlocked(state_settings(from->state),
-                                               state_admin(from->state), &vm, from->step->now.wall);
+        vm.unlocked = vm.unlocked && !storage_allows_migration_without_locks(
+                                         state_settings(from->state), state_admin(from->state), &vm,
+                                         from->step->now.wall);
         hash += message_hash(&vm.base);
     }
     return hash;

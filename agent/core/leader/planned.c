@@ -49,11 +49,11 @@ static uint64_t fingerprint(const struct state *state)
 }
 
 /* If several plans migrate the same VM, the newest plan gets the reservation. */
-void leader_reserve_for_plans(const struct leader *d, const struct view *view,
-                              const struct state *state)
+void leader_reserve_capacity_for_plans(const struct leader *d, const struct view *view,
+                                       const struct state *state)
 {
     uint64_t current = fingerprint(state);
-    if (current == reservations_get_moves_version(d->reservations))
+    if (current == reservations_get_planned_moves_version(d->reservations))
         return;
     json_t *by_uuid = json_object();
     FOR_EACH_PLAN (p, state)
@@ -83,7 +83,7 @@ static bool binds_other_plans(const struct plan *p)
            (!plan_state_waits(p->state) || strcmp(p->body->class, "optimise") != 0);
 }
 
-bool leader_policy_has_reservation(const struct state *state, const char *policy)
+bool leader_policy_plan_reserves_capacity(const struct state *state, const char *policy)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         if (binds_other_plans(p) && strcmp(p->body->policy, policy) == 0)
@@ -100,14 +100,14 @@ static bool is_subject(const struct state *state, const struct purpose *purpose,
         return true;
     if (request == NULL)
         return false;
-    if (json_find(request->moves, "vm", move->uuid) != NULL)
+    if (json_find_object_by_string(request->moves, "vm", move->uuid) != NULL)
         return true;
     return json_list_contains(request->hosts, move->from) ||
            json_list_contains(json_object_get(request->order, "hosts"), move->from);
 }
 
-void leader_add_reservations(const struct view *view, const struct state *state,
-                             const struct purpose *purpose, json_t *snapshot)
+void leader_add_reservations_to_snapshot(const struct view *view, const struct state *state,
+                                         const struct purpose *purpose, json_t *snapshot)
 {
     _cleanup_json_ json_t *list = json_array();
     if (purpose->request != NULL && purpose->request->kind == PLAN_KIND_RESTART)

@@ -79,8 +79,8 @@ static bool proposes(const Skein__PolicyRecord *r)
 static bool runs_in_shadow(const Skein__PolicyRecord *r)
 {
     if (r->shadow != NULL)
-        return !library_policy_has_state(r, "off");
-    return r->active != NULL && library_policy_has_state(r, "shadow");
+        return !library_policy_is_switched_to(r, "off");
+    return r->active != NULL && library_policy_is_switched_to(r, "shadow");
 }
 
 static bool wanted(const struct leader *d, const struct evaluator *e, const struct library *l)
@@ -223,7 +223,7 @@ static bool same_moves(const json_t *a, const json_t *b)
     if (json_array_size(a) != json_array_size(b))
         return false;
     JSON_EACH (m, a)
-        if (json_find_by_members(b, m, "uuid", "to") == NULL)
+        if (json_find_object_by_two_members(b, m, "uuid", "to") == NULL)
             return false;
     return true;
 }

@@ -27,7 +27,7 @@ struct leader_protection {
     unsigned failures;    /* in a row */
 };
 
-void leader_clear_restart_check(struct leader *d)
+void leader_free_ha_restart_forecast(struct leader *d)
 {
     struct leader_protection *p = TAKE_PTR(d->protection);
     if (p == NULL)
@@ -39,7 +39,8 @@ void leader_clear_restart_check(struct leader *d)
     free(p);
 }
 
-const struct protection *leader_get_restart_check(const struct leader *d, const struct state *state)
+const struct protection *leader_get_ha_restart_forecast(const struct leader *d,
+                                                        const struct state *state)
 {
     static const struct protection unchecked;
     if (d == NULL || !d->leads || ha_consent(state_ha(state)) == NULL)
@@ -51,7 +52,8 @@ const struct protection *leader_get_restart_check(const struct leader *d, const 
 
 static bool is_placed(const json_t *request, const Skein__VmRecord *vm)
 {
-    return vm->protect && json_find(json_object_get(request, "placed"), "uuid", vm->uuid) != NULL;
+    return vm->protect &&
+           json_find_object_by_string(json_object_get(request, "placed"), "uuid", vm->uuid) != NULL;
 }
 
 /* Reports that the VM's definition has a local medium, which can block a restart on other hosts. */
@@ -65,7 +67,8 @@ static json_t *medium_obstacle(const Skein__VmRecord *vm, const Skein__VmDefinit
         "remedy",
         json_sprintf("remove the medium from the definition: %s",
                      SHELL("virsh change-media %s %s --eject --config",
-                           shell_vm_arg(vm->name, vm->uuid), d->local_medium_drive)));
+                           shell_choose_vm_name_or_uuid(vm->name, vm->uuid),
+                           d->local_medium_drive)));
 }
 
 /* Adds the protected VMs to the request and, if `order` is set, their start orders to `orders`. */
@@ -87,7 +90,7 @@ static void add_vms(const struct state *state, json_t *request, struct start_ord
         if (!protection_covers(vm) && !is_placed(request, vm))
             continue;
         json_array_append_new(uuids, json_string(vm->uuid));
-        if (restart_uses_host_cpu(d))
+        if (restart_vm_uses_host_cpu_model(d))
             json_array_append_new(host_cpu, json_string(vm->uuid));
         if (d->local_medium != NULL && d->local_medium_drive != NULL)
             json_object_set_new(obstacles, vm->uuid, medium_obstacle(vm, d));
@@ -97,7 +100,7 @@ static void add_vms(const struct state *state, json_t *request, struct start_ord
     json_object_set_new(request, "host_cpu", host_cpu);
 }
 
-void leader_add_protected_vms(const struct state *state, json_t *request)
+void leader_add_protected_vms_to_request(const struct state *state, json_t *request)
 {
     const struct ha_consent *consent = ha_consent(state_ha(state));
     const char *kind = text_of(request, "kind");
@@ -117,12 +120,13 @@ void leader_add_protected_vms(const struct state *state, json_t *request)
     }
 }
 
-void leader_drop_known_ha_risks(const struct leader *d, const json_t *request, json_t *outcome)
+void leader_filter_preexisting_ha_risks(const struct leader *d, const json_t *request,
+                                        json_t *outcome)
 {
     json_t *shortfalls = json_object_get(outcome, "shortfalls");
     bool assumes_change = json_object_get(request, "placed") != NULL ||
                           json_object_get(request, "rule") != NULL ||
-                          has_text(request, "kind", "drain");
+                          json_path_equals(request, "kind", "drain");
     if (d == NULL || d->protection == NULL || !assumes_change)
         return;
     for (size_t i = json_array_size(shortfalls); i-- > 0;) {
@@ -136,7 +140,7 @@ static void assume_rule(json_t *snapshot, const json_t *rule)
 {
     json_t *rules = json_put_array(snapshot, "rules");
     for (size_t i = json_array_size(rules); i-- > 0;)
-        if (has_text(json_array_get(rules, i), "name", text_of(rule, "name")))
+        if (json_path_equals(json_array_get(rules, i), "name", text_of(rule, "name")))
             json_array_remove(rules, i);
     json_array_append_new(rules, json_deep_copy(rule));
 }
@@ -144,7 +148,7 @@ static void assume_rule(json_t *snapshot, const json_t *rule)
 static void assume_placed(json_t *snapshot, const json_t *placed)
 {
     json_t *vms = json_object_get(snapshot, "vms");
-    json_t *vm = json_find(vms, "uuid", text_at(placed, "uuid"));
+    json_t *vm = json_find_object_by_string(vms, "uuid", text_at(placed, "uuid"));
     if (vm == NULL)
         json_array_append_new(vms, vm = json_deep_copy(placed));
     json_object_set(vm, "host", json_object_get(placed, "host"));
@@ -190,18 +194,18 @@ static void begin_check(struct leader *d, struct step *s, const struct view *vie
     add_vms(state, request, d->start_order, p->last.orders);
     json_decref(p->asked);
     p->asked = json_incref(json_object_get(request, "vms"));
-    if (leader_build_evaluation(d, s, view, state, request, &e, &err) < 0)
+    if (leader_build_planning_job(d, s, view, state, request, &e, &err) < 0)
         note_failure(p, &err);
     else
         p->token = effect_evaluate(s, OWNER_LEADER, e);
 }
 
-void leader_check_ha_restarts(struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state)
+void leader_update_ha_restart_forecast(struct leader *d, struct step *s, const struct view *view,
+                                       const struct state *state)
 {
     msec now = s->now.mono;
     if (ha_consent(state_ha(state)) == NULL) {
-        leader_clear_restart_check(d);
+        leader_free_ha_restart_forecast(d);
         return;
     }
     if (d->protection == NULL)
@@ -238,8 +242,8 @@ static void take_outcome(struct leader_protection *p, const struct step *s, json
     p->failures = 0;
 }
 
-bool leader_on_restart_check_result(struct leader *d, const struct step *s, uint64_t token,
-                                    const struct err *err, const struct evaluated *answer)
+bool leader_on_ha_restart_forecast_result(struct leader *d, const struct step *s, uint64_t token,
+                                          const struct err *err, const struct evaluated *answer)
 {
     struct leader_protection *p = d->protection;
     if (p == NULL || token == 0 || p->token != token)

@@ -9,7 +9,7 @@
 
 /* The result of the last check. The leader owns all members, which are NULL before any check. */
 struct protection {
-    json_t *outcome;    /* the result of planning_run_restart() */
+    json_t *outcome;    /* the result of planning_handle_ha_simulation_request() */
     json_t *vms;        /* {UUID: why the VM could not restart, or null} for each checked VM */
     json_t *orders;     /* {UUID: start_order_describe()} of the VMs that have a start order */
     msec at;            /* wall */
@@ -18,8 +18,8 @@ struct protection {
 };
 
 /* Returns the last result, or NULL if this agent is not the leader or HA is off. d may be NULL. */
-const struct protection *leader_get_restart_check(const struct leader *d,
-                                                  const struct state *state);
+const struct protection *leader_get_ha_restart_forecast(const struct leader *d,
+                                                        const struct state *state);
 
 /* Returns true if the restart check includes this VM. */
 static inline bool protection_covers(const Skein__VmRecord *vm)
@@ -28,8 +28,9 @@ static inline bool protection_covers(const Skein__VmRecord *vm)
 }
 
 /* Adds the protected VMs to a preview request, so the preview can predict failed HA restarts. */
-void leader_add_protected_vms(const struct state *state, json_t *request);
+void leader_add_protected_vms_to_request(const struct state *state, json_t *request);
 /* Removes the predicted restart failures that would also occur without the previewed change. */
-void leader_drop_known_ha_risks(const struct leader *d, const json_t *request, json_t *outcome);
+void leader_filter_preexisting_ha_risks(const struct leader *d, const json_t *request,
+                                        json_t *outcome);
 
 #endif

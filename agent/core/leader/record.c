@@ -202,7 +202,7 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         break;
     case STATE_ROOTS:
         effect_audit(s, "roots.agreed", "{s:s}", "roots", change->about);
-        if (state_get_lost_mark(state) == change->at)
+        if (state_get_state_loss_time(state) == change->at)
             effect_audit(s, "cluster.state_lost", "{}");
         break;
     case STATE_POLICY:

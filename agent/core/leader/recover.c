@@ -71,7 +71,7 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
         !leader_knows_fleet(d, s, view) || leader_find_unreported_migration(s, view, state) != NULL)
         return;
     d->recovery.index = state_index(state);
-    recovery_collect_attempts(&r);
+    recovery_collect_restart_attempts(&r);
     if (!is_time && !has_news(&r))
         return;
     d->recovery.next = s->now.mono + REPLAN_MS + (msec)view_count(view) * REPLAN_MS_PER_HOST;
@@ -80,13 +80,14 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
     if (r.n_vms > 0 && state_cluster_is_shut_down(state)) {
         err_set(&err, ERR_DENIED,
                 "the cluster is shut down; to start it, run: skein cluster start");
-    } else if (r.n_vms > 0 && admin_find_ha_freeze(state_admin(state), s->now.wall) != NULL) {
+    } else if (r.n_vms > 0 &&
+               admin_find_freeze_blocking_ha(state_admin(state), s->now.wall) != NULL) {
         err_set(&err, ERR_DENIED,
                 "the cluster is frozen; to restart the VM, an admin or the "
                 "author of the freeze must run: skein unfreeze");
     } else if (r.n_vms > 0) {
-        recovery_add_starting_vms(&r);
-        recovery_make_plan(&r, &err);
+        recovery_account_for_starting_vms(&r);
+        recovery_propose_restart_plan(&r, &err);
     }
     note_waiting(&r, &err);
 }

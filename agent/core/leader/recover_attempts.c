@@ -23,7 +23,7 @@ static msec end_of(const struct recovery_round *r, const struct plan *p,
     return reported >= p->made_at && reported <= latest ? reported : p->changed_at;
 }
 
-void recovery_collect_attempts(struct recovery_round *r)
+void recovery_collect_restart_attempts(struct recovery_round *r)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, r->state) {
         for (size_t k = 0; plan_class_is_recovery(p->body->class) && k < p->body->n_moves; k++) {
@@ -38,7 +38,8 @@ void recovery_collect_attempts(struct recovery_round *r)
     ARRAY_SORT(r->attempts, r->n_attempts, by_uuid_and_time);
 }
 
-size_t recovery_find_attempts(const struct recovery_round *r, const char *uuid, size_t *ret)
+size_t recovery_find_vm_restart_attempts(const struct recovery_round *r, const char *uuid,
+                                         size_t *ret)
 {
     size_t low = LOWER_BOUND(i, r->n_attempts, strcmp(r->attempts[i].item->move->uuid, uuid) < 0);
     size_t high = low;
@@ -53,7 +54,7 @@ bool recovery_vm_needs_restart(const struct recovery_round *r, const Skein__VmRe
     struct err err;
     if (vm->definition == NULL || ha_check_restart(state_ha(r->state), vm, &err) < 0)
         return false;
-    for (size_t i, end = recovery_find_attempts(r, vm->uuid, &i); i < end; i++)
+    for (size_t i, end = recovery_find_vm_restart_attempts(r, vm->uuid, &i); i < end; i++)
         if (r->attempts[i].open)
             return false;
     return true;
@@ -81,13 +82,13 @@ json_t *recovery_list_hosts_to_avoid(const struct recovery_round *r, const Skein
     _cleanup_json_ json_t *failures = json_object();
     /* Avoid the host on which the VM keeps crashing, but only for a limited time. */
     if (ha_vm_is_down_after_crash(vm) &&
-        vm->n_crashes_ms > ha_read_failure_rules(state_settings(r->state)).crash_restarts &&
+        vm->n_crashes_ms > ha_read_vm_failure_settings(state_settings(r->state)).crash_restarts &&
         recovery_time_is_recent(r, (msec)vm->down_since_ms,
                                 (msec)AVOID_FIRST_MS << AVOID_DOUBLINGS))
         json_object_set_new(hosts, vm->host,
                             json_sprintf("the VM has crashed %zu times within an hour, last on %s",
                                          vm->n_crashes_ms, vm->host));
-    for (size_t i, end = recovery_find_attempts(r, vm->uuid, &i); i < end; i++) {
+    for (size_t i, end = recovery_find_vm_restart_attempts(r, vm->uuid, &i); i < end; i++) {
         const struct recovery_attempt *a = &r->attempts[i];
         const Skein__ActionReport *report = a->item->report;
         const char *host = a->item->move->to;

@@ -108,7 +108,8 @@ static void apply_start_order(struct recovery_round *r)
                                           .is_coming = state_vm_starts_with_cluster};
     for (struct restart_vm *vm = r->vms; vm < r->vms + r->n_vms; vm++) {
         struct err why;
-        if (vm->planned || start_order_check_vm(&c, vm->record, vm->definition->vm, &why) == 0 ||
+        if (vm->planned ||
+            start_order_check_dependencies_ready(&c, vm->record, vm->definition->vm, &why) == 0 ||
             vm->host == NULL)
             continue;
         free(TAKE_PTR(vm->host));
@@ -137,7 +138,7 @@ static int choose_hosts(struct recovery_round *r, struct question *q, struct res
     return restart_plan_place(q->snapshot, q->snapshot_len, r->vms, r->n_vms, &terms, ret, err);
 }
 
-int recovery_make_plan(struct recovery_round *r, struct err *err)
+int recovery_propose_restart_plan(struct recovery_round *r, struct err *err)
 {
     _cleanup_(leader_question_done) struct question q = {.seed = step_random(r->s) % UINT32_MAX};
     _cleanup_(restart_needs_done) struct restart_needs needs = {0};
@@ -148,8 +149,8 @@ int recovery_make_plan(struct recovery_round *r, struct err *err)
         drop_expected(r);
         return 0;
     }
-    recovery_postpone_waiting_vms(r);
-    recovery_add_likely_down_vms(r);
+    recovery_postpone_vms_awaiting_capacity(r);
+    recovery_add_vms_of_just_failed_hosts(r);
     qsort(r->vms, r->n_vms, sizeof *r->vms, by_priority);
     int rc = choose_hosts(r, &q, &needs, err);
     drop_expected(r);
@@ -164,6 +165,6 @@ int recovery_make_plan(struct recovery_round *r, struct err *err)
     if (json_array_size(actions) > 0 && propose(r, &q, actions, err) < 0)
         return -(int)err->code;
     if (needs.room != NULL)
-        recovery_propose_make_room(r, &q, needs.room);
+        recovery_propose_plan_to_free_capacity(r, &q, needs.room);
     return 0;
 }

@@ -29,9 +29,10 @@ struct recovery_round {
 
 /* ---- recover_attempts.c ---- */
 
-void recovery_collect_attempts(struct recovery_round *r);
+void recovery_collect_restart_attempts(struct recovery_round *r);
 /* The attempts with this UUID are those from *ret to the returned index. */
-size_t recovery_find_attempts(const struct recovery_round *r, const char *uuid, size_t *ret);
+size_t recovery_find_vm_restart_attempts(const struct recovery_round *r, const char *uuid,
+                                         size_t *ret);
 /* Returns true if `at` is within the last `period`. A time in the future is not recent, because a
  * clock that was ahead would otherwise delay a restart. */
 bool recovery_time_is_recent(const struct recovery_round *r, msec at, msec period);
@@ -45,10 +46,10 @@ json_t *recovery_format_restart_reason(const struct recovery_round *r, const Ske
 
 void recovery_add_vms_to_restart(struct recovery_round *r);
 /* The VMs that earlier plans are starting take capacity, and count for the rules. */
-void recovery_add_starting_vms(struct recovery_round *r);
+void recovery_account_for_starting_vms(struct recovery_round *r);
 
 /* Adds the higher-priority VMs of hosts that have just failed or rebooted. Call this last. */
-void recovery_add_likely_down_vms(struct recovery_round *r);
+void recovery_add_vms_of_just_failed_hosts(struct recovery_round *r);
 uint32_t recovery_get_vm_priority(const struct restart_vm *vm);
 
 /* ---- recover_room.c ---- */
@@ -58,14 +59,14 @@ uint32_t recovery_get_vm_priority(const struct restart_vm *vm);
 json_t *recovery_list_unwakeable_hosts(const struct recovery_round *r);
 json_t *recovery_list_unmovable_vms(const struct recovery_round *r);
 /* While a make-room plan is running, postpones the VMs that are waiting for that capacity. */
-void recovery_postpone_waiting_vms(struct recovery_round *r);
+void recovery_postpone_vms_awaiting_capacity(struct recovery_round *r);
 /* Proposes the make-room plan in doc, unless such a plan already exists. */
-void recovery_propose_make_room(struct recovery_round *r, const struct question *q,
-                                const json_t *doc);
+void recovery_propose_plan_to_free_capacity(struct recovery_round *r, const struct question *q,
+                                            const json_t *doc);
 
 /* ---- recover_plan.c ---- */
 
 /* Chooses hosts for r->vms, and proposes the plan. */
-int recovery_make_plan(struct recovery_round *r, struct err *err);
+int recovery_propose_restart_plan(struct recovery_round *r, struct err *err);
 
 #endif

@@ -28,7 +28,7 @@ static msec wake_timeout(const struct recovery_round *r, const char *host)
 json_t *recovery_list_unwakeable_hosts(const struct recovery_round *r)
 {
     json_t *hosts = json_object(), *waking = json_object();
-    for (size_t i, end = recovery_find_attempts(r, "", &i); i < end; i++) {
+    for (size_t i, end = recovery_find_vm_restart_attempts(r, "", &i); i < end; i++) {
         const struct recovery_attempt *a = &r->attempts[i];
         const char *host = a->item->move->to;
         bool is_given_up = plan_item_state(a->item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
@@ -95,7 +95,7 @@ static bool is_under_way(const struct recovery_round *r, const struct plan *p)
 }
 
 /* Postponing these VMs keeps a lower-priority VM from taking the capacity that is being freed. */
-void recovery_postpone_waiting_vms(struct recovery_round *r)
+void recovery_postpone_vms_awaiting_capacity(struct recovery_round *r)
 {
     FOR_EACH_PLAN_NEWEST_FIRST (p, r->state) {
         if (!makes_room(p) || !is_under_way(r, p))
@@ -138,8 +138,8 @@ static int propose(const struct recovery_round *r, const struct question *q, con
     return 0;
 }
 
-void recovery_propose_make_room(struct recovery_round *r, const struct question *q,
-                                const json_t *doc)
+void recovery_propose_plan_to_free_capacity(struct recovery_round *r, const struct question *q,
+                                            const json_t *doc)
 {
     const struct plan *open = find_open_plan(r);
     struct err obstacle = {0};

@@ -98,7 +98,7 @@ void recovery_add_vms_to_restart(struct recovery_round *r)
     }
 }
 
-void recovery_add_starting_vms(struct recovery_round *r)
+void recovery_account_for_starting_vms(struct recovery_round *r)
 {
     const char *last = "";
     for (size_t i = 0; i < r->n_attempts; i++) {
@@ -148,7 +148,7 @@ static void add_expected_of_host(struct recovery_round *r, const char *host, uin
         if (!record->protect || record->state != HA_RECORD(RUNNING) || record->n_holders != 1 ||
             strcmp(record->host, host) != 0 || !may_be_down(r, record))
             continue;
-        size_t first, end = recovery_find_attempts(r, record->uuid, &first);
+        size_t first, end = recovery_find_vm_restart_attempts(r, record->uuid, &first);
         bool is_listed = false; /* the VM is already listed as being started */
         for (size_t k = 0; first < end && k < r->n_vms; k++)
             is_listed = is_listed || r->vms[k].record == record;
@@ -163,7 +163,7 @@ static void add_expected_of_host(struct recovery_round *r, const char *host, uin
     }
 }
 
-void recovery_add_likely_down_vms(struct recovery_round *r)
+void recovery_add_vms_of_just_failed_hosts(struct recovery_round *r)
 {
     uint32_t lowest = UINT32_MAX;
     for (size_t i = 0; i < r->n_vms; i++)

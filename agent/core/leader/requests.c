@@ -170,7 +170,7 @@ static struct evaluation *evaluation_for(struct leader *d, struct step *s, const
 {
     struct evaluation *e = NULL;
     struct err err;
-    if (leader_build_evaluation(d, s, view, state, request, &e, &err) < 0) {
+    if (leader_build_planning_job(d, s, view, state, request, &e, &err) < 0) {
         leader_outcome(&d->requests.q, s, err.msg);
         d->requests.q.failures++;
     }
@@ -280,7 +280,7 @@ static int check_group(const struct state *state, const Skein__RequestRecord *re
         return 0;
     for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++)
         if (m->type == PLAN_MIGRATE && strcmp(m->uuid, request->uuid) != 0 &&
-            !state_request_covers_vm_group(state, request, body, wall))
+            !state_plan_matches_vm_group_request(state, request, body, wall))
             return err_set(err, ERR_CONFLICT,
                            "RULE_AFFINITY: a must rule keeps %s together with %s, but the request "
                            "does not include that VM; a request can migrate up to %d VMs, without "

@@ -254,7 +254,7 @@ static json_t *waiting_names(const Skein__Roll *roll)
     return names;
 }
 
-json_t *leader_get_roll_drain_options(const struct state *state)
+json_t *leader_get_rolling_update_drain_options(const struct state *state)
 {
     const Skein__Roll *roll = state_roll(state);
     if (roll_count(roll, ROLL_STAGE(DRAINS)) + roll_count(roll, ROLL_STAGE(WORKS)) == 0)
@@ -265,7 +265,7 @@ json_t *leader_get_roll_drain_options(const struct state *state)
 
 int leader_roll_prefer(const struct state *state, json_t *snapshot, struct err *err)
 {
-    _cleanup_json_ json_t *terms = leader_get_roll_drain_options(state);
+    _cleanup_json_ json_t *terms = leader_get_rolling_update_drain_options(state);
     if (terms == NULL)
         return 0;
     return round_prefer(snapshot, json_object_get(terms, "waiting"),
@@ -311,7 +311,7 @@ static void ask_for_wave(const struct rolling *v)
         "{s:s, s:o, s:I, s:I}", "kind", "roll", "waiting", waiting_names(v->roll), "parallel",
         (json_int_t)v->terms->parallel, "n_plus", (json_int_t)v->terms->n_plus);
     add_fallbacks(request, &v->terms->fallbacks);
-    if (leader_build_evaluation(v->d, v->s, v->view, v->state, request, &e, &err) < 0) {
+    if (leader_build_planning_job(v->d, v->s, v->view, v->state, request, &e, &err) < 0) {
         be_stuck(v, NULL, err.msg, STUCK_MS);
         return;
     }
@@ -355,9 +355,10 @@ static void begin_wave(const struct rolling *v, const json_t *wave, const char *
     propose(v, &step, "");
 }
 
-bool leader_on_roll_selection(struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state, uint64_t token, const struct err *err,
-                              const struct evaluated *answer)
+bool leader_on_rolling_update_hosts_chosen(struct leader *d, struct step *s,
+                                           const struct view *view, const struct state *state,
+                                           uint64_t token, const struct err *err,
+                                           const struct evaluated *answer)
 {
     struct rolling v = {d, s, view, state, state_roll(state), state_roll_terms(state), {0}};
     if (token == 0 || token != d->roll.token)

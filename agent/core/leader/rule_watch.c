@@ -26,7 +26,7 @@ void leader_update_rule_states(struct leader *d, struct step *s, const struct vi
     if (s->now.mono < d->rules_at || rulebook_rules(state_rulebook(state), &rules) == 0 ||
         !leader_data_fresh(d, s, view, state, &n_fresh, &n_all))
         return;
-    _cleanup_json_ json_t *snapshot = snapshot_build_for_rules(view, state, s);
+    _cleanup_json_ json_t *snapshot = snapshot_build_for_placement_rules(view, state, s);
     msec n_vms = (msec)json_array_size(json_object_get(snapshot, "vms"));
     json_decref(d->rule_states);
     d->rule_states = rule_states_compute(snapshot);

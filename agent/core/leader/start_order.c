@@ -239,8 +239,9 @@ static int check_ready(const struct start_order_context *c, const Skein__VmRecor
     return check_answers(c, record, e, err);
 }
 
-int start_order_check_vm(const struct start_order_context *c, const Skein__VmRecord *record,
-                         const Skein__VmDetail *vm, struct err *err)
+int start_order_check_dependencies_ready(const struct start_order_context *c,
+                                         const Skein__VmRecord *record, const Skein__VmDetail *vm,
+                                         struct err *err)
 {
     _cleanup_json_ json_t *awaited = list_awaited(c->order, c->state, vm, NULL);
     msec now = MAX(c->step->now.mono, (msec)1);

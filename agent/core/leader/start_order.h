@@ -23,7 +23,7 @@ void start_order_free(struct start_order *o); /* NULL is fine */
 json_t *start_order_describe(struct start_order *o, const struct state *state,
                              const Skein__VmDetail *vm);
 
-/* The inputs of start_order_check_vm(). */
+/* The inputs of start_order_check_dependencies_ready(). */
 struct start_order_context {
     struct start_order *order;
     struct step *step;
@@ -35,8 +35,9 @@ struct start_order_context {
 
 /* Returns 0 if the VM may start, or ERR_UNAVAILABLE naming the dependency that is not ready. The
  * first call starts the VM's timeout. Call this every few seconds, as it also starts the probes. */
-int start_order_check_vm(const struct start_order_context *c, const Skein__VmRecord *record,
-                         const Skein__VmDetail *vm, struct err *err);
+int start_order_check_dependencies_ready(const struct start_order_context *c,
+                                         const Skein__VmRecord *record, const Skein__VmDetail *vm,
+                                         struct err *err);
 
 /* Handles a job's result, and ignores other jobs than probes. Returns true if a probe succeeded. */
 bool start_order_on_probe_result(struct start_order *o, const struct step *s,

@@ -162,9 +162,9 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
         (rc = check_host(d, s, view, text, len, placement, request->uuid, request->to, &vm, &wake,
                          err)) < 0)
         return rc;
-    if (wake != NULL && (rc = view_require_protocol(view, d->conf, VIEW_SPEAKS_POWER_REQUESTS,
-                                                    "waking a host for a start",
-                                                    "wake the host with skein drill", err)) < 0)
+    if (wake != NULL && (rc = view_check_min_protocol_version(
+                             view, d->conf, VIEW_SPEAKS_POWER_REQUESTS, "waking a host for a start",
+                             "wake the host with skein drill", err)) < 0)
         return rc;
     if (placement != NULL)
         add_shut_off(doc, vm, request->to);
@@ -173,7 +173,7 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
         (rc = make_body(m, request, e, signed_request.command, wake, ret, err)) < 0)
         return rc;
     JSON_EACH (item, wake) /* the start plan wakes these hosts itself */
-        reservations_keep_host_up(d->reservations, json_string_value(item), 0);
+        reservations_block_host_standby(d->reservations, json_string_value(item), 0);
     q->seed = e->seed;
     memcpy(q->snapshot_digest, m->digest, sizeof q->snapshot_digest);
     struct reservation_terms terms = {.id = (uint32_t)step_random(s)};

@@ -244,7 +244,7 @@ bool leader_validation_heard(struct leader *d, const struct step *s, const struc
                              uint64_t token, const struct err *err, const struct evaluated *answer)
 {
     if (leader_recovery_heard(d, token, answer) ||
-        leader_on_restart_check_result(d, s, token, err, answer))
+        leader_on_ha_restart_forecast_result(d, s, token, err, answer))
         return true;
     for (struct validation *x = d->validations; x < d->validations + d->n_validations; x++) {
         if (token == 0 || x->q.token != token)
@@ -453,7 +453,8 @@ static int check_definitions(const struct drive *v, struct err *err)
     const char *only;
     if (m->definition_digest != NULL)
         return 0;
-    return duplicate_vm_check_start(v->view, state_ha(v->state), m->uuid, m->to, &only, err);
+    return duplicate_vm_find_allowed_start_host(v->view, state_ha(v->state), m->uuid, m->to, &only,
+                                                err);
 }
 
 /* Returns true after delaying or refusing a power action that conflicts with another plan. */

@@ -58,8 +58,9 @@ static struct voters_host describe(struct leader *d, const struct step *s,
             h->summary->state == SKEIN__HOST_STATE__HOST_UP;
     if (v.fit && !votes &&
         ha_is_in_use(state_ha(state))) /* an old voter would lose the inventory */
-        v.fit = h->capability->speaks >=
-                (ha_has_failure_history(state_ha(state)) ? VIEW_SPEAKS_HA_RULES : VIEW_SPEAKS_HA);
+        v.fit =
+            h->capability->speaks >=
+            (ha_failure_rules_were_used(state_ha(state)) ? VIEW_SPEAKS_HA_RULES : VIEW_SPEAKS_HA);
     if (h->summary != NULL && h->summary->has_incarnation)
         v.settled = MAX(s->now.wall - (msec)h->summary->incarnation, (msec)0);
     return v;

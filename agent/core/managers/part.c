@@ -94,7 +94,7 @@ Skein__ManagerFacts *part_cut(const struct node_manager *conf, const Skein__Mana
                               const char *host)
 {
     const Skein__ManagerHost *theirs = part_host(conf, all, host);
-    Skein__ManagerFacts *part = codec_new(&skein__manager_facts__descriptor);
+    Skein__ManagerFacts *part = codec_new_message(&skein__manager_facts__descriptor);
     if (theirs == NULL)
         return part;
     part->hosts = xcalloc(1, sizeof *part->hosts);

@@ -18,7 +18,7 @@ struct ledger {
 /* keys: an object's. */
 static Skein__Told *told_new(const char *receiver, uint64_t number, json_t *keys)
 {
-    Skein__Told *t = codec_new(&skein__told__descriptor);
+    Skein__Told *t = codec_new_message(&skein__told__descriptor);
     t->receiver = xstrdup(receiver);
     CODEC_SET(t, number, number);
     t->keys = xcalloc(json_object_size(keys), sizeof *t->keys);

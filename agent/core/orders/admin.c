@@ -25,11 +25,11 @@ static bool knows(const struct admin *a, const char *host)
 
 void admin_clear(struct admin *a)
 {
-    codec_free_list(a->hosts, a->n_hosts);
-    codec_free_list(a->freezes, a->n_freezes);
-    codec_free_list(a->holds.items, a->holds.n);
-    codec_free_list(a->exceptions.items, a->exceptions.n);
-    codec_free_list(a->releases.items, a->releases.n);
+    codec_free_message_list(a->hosts, a->n_hosts);
+    codec_free_message_list(a->freezes, a->n_freezes);
+    codec_free_message_list(a->holds.items, a->holds.n);
+    codec_free_message_list(a->exceptions.items, a->exceptions.n);
+    codec_free_message_list(a->releases.items, a->releases.n);
     *a = (struct admin){.only = a->only};
 }
 
@@ -152,8 +152,8 @@ const Skein__Hold *admin_find_last_hold_release(const struct admin *a, const cha
     return h != NULL && (msec)h->until_ms > wall ? h : NULL;
 }
 
-struct reported_holds admin_get_reported_holds(const struct admin *a, const Skein__VmDetail *vm,
-                                               msec wall)
+struct reported_holds admin_get_vm_hold_expiry_times(const struct admin *a,
+                                                     const Skein__VmDetail *vm, msec wall)
 {
     struct reported_holds holds = {.metadata_ms = vm->has_hold_until_ms ? vm->hold_until_ms : 0};
     if (vm->has_own_hold_until_ms) {
@@ -213,7 +213,7 @@ static int check_stop(const struct admin *a, const struct plan_move *m, struct e
 int admin_check_move(const struct admin *a, const struct plan_body *body, const struct plan_move *m,
                      msec made_at, msec wall, struct err *err)
 {
-    const Skein__Freeze *f = admin_find_plan_freeze(a, body, wall);
+    const Skein__Freeze *f = admin_find_freeze_blocking_plan(a, body, wall);
     const Skein__HostAdmin *to = admin_find_host(a, m->to);
     if (f != NULL)
         return err_set(err, ERR_CANCELLED, "frozen by %s%s%s", f->vote->person,

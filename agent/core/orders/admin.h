@@ -144,8 +144,8 @@ struct reported_holds {
     uint64_t moved_ms;    /* the hold that follows a migration made outside Skein */
 };
 
-struct reported_holds admin_get_reported_holds(const struct admin *a, const Skein__VmDetail *vm,
-                                               msec wall);
+struct reported_holds admin_get_vm_hold_expiry_times(const struct admin *a,
+                                                     const Skein__VmDetail *vm, msec wall);
 size_t admin_exceptions(const struct admin *a, Skein__Hold *const **ret); /* sorted by UUID */
 /* Has an admin excepted the VM from that, and does it last? */
 bool admin_excepts(const struct admin *a, const char *uuid, enum admin_without what, msec wall);

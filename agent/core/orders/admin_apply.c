@@ -68,7 +68,7 @@ void admin_set_drain(Skein__HostAdmin *r, const struct admin_command *c)
 {
     bool drain = c->verb == ADMIN_DRAIN;
     replace_copy(&r->drain, drain ? c->nonce : NULL);
-    fallbacks_set_host_record(drain ? &c->fallbacks : NULL, r);
+    drain_fallbacks_store_in_host_record(drain ? &c->fallbacks : NULL, r);
     r->has_concurrency = drain && c->concurrency > 0;
     r->concurrency = c->concurrency;
     r->has_deadline_ms = drain && c->deadline > 0;

@@ -7,7 +7,7 @@
 
 const char *admin_verb_name(enum admin_verb v)
 {
-    return command_get_family_table(FAMILY_ADMIN)[v].type;
+    return command_get_verb_table(FAMILY_ADMIN)[v].type;
 }
 
 bool admin_is_host_name(const char *name)
@@ -38,7 +38,7 @@ static int read_drain(const json_t *command, struct admin_command *c, struct err
     int64_t concurrency, seconds;
     if (command_number(command, "concurrency", 1000, &concurrency, err) < 0 ||
         command_number(command, "deadline_seconds", ADMIN_FREEZE_MAX_S, &seconds, err) < 0 ||
-        fallbacks_read(command, &c->fallbacks, err) < 0)
+        drain_fallbacks_parse(command, &c->fallbacks, err) < 0)
         return -(int)err->code;
     c->concurrency = (unsigned)concurrency;
     c->deadline = seconds > 0 ? c->issued_at + seconds * 1000 : 0;

@@ -81,7 +81,7 @@ int admin_restore(struct admin *a, const Skein__StateImage *m, struct err *err)
 
 Skein__Bulletin *admin_bulletin(const struct admin *a, const char *host, uint64_t index)
 {
-    Skein__Bulletin *b = codec_new(&skein__bulletin__descriptor);
+    Skein__Bulletin *b = codec_new_message(&skein__bulletin__descriptor);
     CODEC_SET(b, index, index);
     size_t at = admin_host_place(a, host);
     b->hosts = messages_copy(a->hosts + at, admin_find_host(a, host) != NULL, &b->n_hosts);
@@ -91,7 +91,7 @@ Skein__Bulletin *admin_bulletin(const struct admin *a, const char *host, uint64_
     b->releases = messages_copy(a->releases.items, a->releases.n, &b->n_releases);
     /* Who left is the planner's business, and may be long. */
     for (size_t i = 0; i < b->n_hosts; i++) {
-        codec_free_list(TAKE_PTR(b->hosts[i]->departures), b->hosts[i]->n_departures);
+        codec_free_message_list(TAKE_PTR(b->hosts[i]->departures), b->hosts[i]->n_departures);
         b->hosts[i]->n_departures = 0;
     }
     return b;
@@ -134,7 +134,8 @@ static void learn_taken(struct admin *a, const Skein__HostAdmin *r, const struct
     else if (roll_verify(r->vote, trust, cluster_uuid, wall, c, &err) == 0 &&
              c->verb == ROLL_START && roll_names(c->terms.hosts, r->host) &&
              strcmp(c->person, r->vote->person) == 0)
-        admin_take(a, r->host, r->vote, c->id, roll_get_fallbacks(&c->terms), (msec)r->since_ms);
+        admin_take(a, r->host, r->vote, c->id, roll_get_drain_fallbacks(&c->terms),
+                   (msec)r->since_ms);
 }
 
 void admin_learn(struct admin *a, const Skein__Bulletin *b, const struct trust *trust,

@@ -21,7 +21,7 @@ void admin_take(struct admin *a, const char *host, const Skein__Vote *vote, cons
     admin_drop_host(a, host);
     r = admin_add_host(a, host);
     r->cordon = cordon;
-    fallbacks_set_host_record(fallbacks, r);
+    drain_fallbacks_store_in_host_record(fallbacks, r);
     set_order(r, DRAINING, CODEC_COPY(vote), why, at);
 }
 

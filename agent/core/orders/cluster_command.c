@@ -38,8 +38,8 @@ static int read_shutdown(const json_t *command, struct cluster_command *c, struc
     return 0;
 }
 
-int cluster_command_read(const struct trust_command *t, struct cluster_command *ret,
-                         struct err *err)
+int cluster_command_parse(const struct trust_command *t, struct cluster_command *ret,
+                          struct err *err)
 {
     *ret = (struct cluster_command){0};
     int verb = command_validate(t, FAMILY_CLUSTER, ret->reason, err);
@@ -53,7 +53,7 @@ int cluster_command_read(const struct trust_command *t, struct cluster_command *
     return 0;
 }
 
-bool cluster_command_is_last_part(const struct cluster_command *c)
+bool cluster_command_is_last_restore_chunk(const struct cluster_command *c)
 {
     return c->verb != CLUSTER_RESTORE || c->offset + strlen(c->part) == c->size;
 }

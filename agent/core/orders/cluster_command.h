@@ -23,9 +23,9 @@ struct cluster_command {
     bool power_off, force;
 };
 
-int cluster_command_read(const struct trust_command *t, struct cluster_command *ret,
-                         struct err *err);
+int cluster_command_parse(const struct trust_command *t, struct cluster_command *ret,
+                          struct err *err);
 /* Returns false if the command is a part of a restore and more parts will follow. */
-bool cluster_command_is_last_part(const struct cluster_command *c);
+bool cluster_command_is_last_restore_chunk(const struct cluster_command *c);
 
 #endif

@@ -40,13 +40,14 @@ const char *command_type(const struct trust_command *c)
 /* The table of each command family. A row with a NULL type ends each table. */
 static const struct command_row *const families[] = {COMMAND_FAMILIES(FAMILY)};
 
-const struct command_row *command_get_family_table(enum command_family family)
+const struct command_row *command_get_verb_table(enum command_family family)
 {
     REQUIRE((size_t)family < ARRAY_SIZE(families));
     return families[family];
 }
 
-const struct command_row *command_find(const char *type, enum command_family *ret_family)
+const struct command_row *command_find_definition_by_type(const char *type,
+                                                          enum command_family *ret_family)
 {
     for (size_t family = 0; type != NULL && family < ARRAY_SIZE(families); family++) {
         for (const struct command_row *row = families[family]; row->type != NULL; row++) {
@@ -69,7 +70,7 @@ int command_validate(const struct trust_command *c, enum command_family family,
                      char ret_reason[COMMAND_REASON_MAX], struct err *err)
 {
     enum command_family actual;
-    const struct command_row *row = command_find(command_type(c), &actual);
+    const struct command_row *row = command_find_definition_by_type(command_type(c), &actual);
     if (row == NULL || actual != family)
         return command_set_unsupported_error(command_type(c), err);
     if ((c->roles & row->roles) == 0)
@@ -97,7 +98,7 @@ static int check_members(const json_t *object, const char *name, const char *com
 
 int command_members(const json_t *command, const char *type, struct err *err)
 {
-    const struct command_row *row = command_find(type, NULL);
+    const struct command_row *row = command_find_definition_by_type(type, NULL);
     REQUIRE(row != NULL);
     return check_members(command, type, "type cluster reason", row->members, err);
 }
@@ -145,7 +146,7 @@ int command_number(const json_t *command, const char *key, int64_t max, int64_t 
 int command_flag(const json_t *command, const char *key, bool *ret, struct err *err)
 {
     *ret = false;
-    return json_read_flag(command, key, ret, err) < 0 ? err_wrap(err, "command") : 0;
+    return json_read_boolean(command, key, ret, err) < 0 ? err_wrap(err, "command") : 0;
 }
 
 Skein__Vote command_vote(const char *verdict, const struct command_by *by,

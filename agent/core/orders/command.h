@@ -32,9 +32,10 @@ struct command_row {
 };
 
 /* Returns the family's table, which is indexed by verb and ends with a row whose type is NULL. */
-const struct command_row *command_get_family_table(enum command_family family);
+const struct command_row *command_get_verb_table(enum command_family family);
 /* Returns the row for the command type, or NULL if there is none. ret_family may be NULL. */
-const struct command_row *command_find(const char *type, enum command_family *ret_family);
+const struct command_row *command_find_definition_by_type(const char *type,
+                                                          enum command_family *ret_family);
 
 /* Every command parser calls this first. Checks the command against its row in the family's table,
  * and copies the reason. Returns the verb, or ERR_DENIED if the signer lacks the role. */

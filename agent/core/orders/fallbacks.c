@@ -20,7 +20,7 @@ static int read_fallback(const json_t *o, char *ret, size_t size, struct err *er
                    ret);
 }
 
-int fallbacks_read(const json_t *command, struct fallbacks *ret, struct err *err)
+int drain_fallbacks_parse(const json_t *command, struct fallbacks *ret, struct err *err)
 {
     const json_t *list = json_object_get(command, "fallbacks");
     if (read_fallback(command, ret->all, sizeof ret->all, err) < 0)
@@ -46,14 +46,14 @@ int fallbacks_read(const json_t *command, struct fallbacks *ret, struct err *err
     return 0;
 }
 
-bool fallbacks_contain(const struct fallbacks *f, const char *what)
+bool drain_fallbacks_contain(const struct fallbacks *f, const char *what)
 {
     return FIND_BY_TEXT(f->vms, f->n, what, what) != NULL || strcmp(f->all, what) == 0;
 }
 
-void fallbacks_set_host_record(const struct fallbacks *f, Skein__HostAdmin *r)
+void drain_fallbacks_store_in_host_record(const struct fallbacks *f, Skein__HostAdmin *r)
 {
-    codec_free_list(TAKE_PTR(r->fallbacks), r->n_fallbacks);
+    codec_free_message_list(TAKE_PTR(r->fallbacks), r->n_fallbacks);
     free(TAKE_PTR(r->fallback));
     r->n_fallbacks = 0;
     if (f == NULL)

@@ -18,12 +18,12 @@ struct fallbacks {
 };
 
 /* Reads the members "fallback" and "fallbacks" of a command. *ret must be zeroed. */
-int fallbacks_read(const json_t *command, struct fallbacks *ret, struct err *err);
+int drain_fallbacks_parse(const json_t *command, struct fallbacks *ret, struct err *err);
 
 /* Returns true if `what` is the default fallback or the fallback of any VM. */
-bool fallbacks_contain(const struct fallbacks *f, const char *what);
+bool drain_fallbacks_contain(const struct fallbacks *f, const char *what);
 
 /* Replaces the fallbacks of a host's record. f may be NULL, which removes them. */
-void fallbacks_set_host_record(const struct fallbacks *f, Skein__HostAdmin *record);
+void drain_fallbacks_store_in_host_record(const struct fallbacks *f, Skein__HostAdmin *record);
 
 #endif

@@ -5,7 +5,7 @@
 
 #define SHUTDOWN_FREEZE_MS ((msec)100 * 365 * 86400 * 1000) /* 100 years: never expires */
 
-const Skein__Freeze *admin_find_ha_freeze(const struct admin *a, msec wall)
+const Skein__Freeze *admin_find_freeze_blocking_ha(const struct admin *a, msec wall)
 {
     for (size_t i = 0; i < a->n_freezes; i++)
         if ((msec)a->freezes[i]->until_ms > wall && !a->freezes[i]->keeps_ha)
@@ -13,17 +13,17 @@ const Skein__Freeze *admin_find_ha_freeze(const struct admin *a, msec wall)
     return NULL;
 }
 
-const Skein__Freeze *admin_find_plan_freeze(const struct admin *a, const struct plan_body *body,
-                                            msec wall)
+const Skein__Freeze *admin_find_freeze_blocking_plan(const struct admin *a,
+                                                     const struct plan_body *body, msec wall)
 {
     if (plan_class_is_recovery(body->class))
-        return admin_find_ha_freeze(a, wall);
+        return admin_find_freeze_blocking_ha(a, wall);
     return admin_freeze(a, wall);
 }
 
 /* Puts the shutdown freeze first in the list, so that messages name it rather than another freeze.
  * The shutdown freeze may exceed the limit ADMIN_FREEZES_MAX. */
-void admin_freeze_for_shutdown(struct admin *a, const Skein__Vote *vote)
+void admin_set_cluster_shutdown_freeze(struct admin *a, const Skein__Vote *vote)
 {
     if (a->n_freezes > 0 && a->freezes[0]->shutdown)
         messages_remove(a->freezes, &a->n_freezes, 0);

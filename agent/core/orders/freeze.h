@@ -5,12 +5,12 @@
 #include "agent/core/orders/admin.h"
 
 /* Returns the active freeze that stops fencing and restarts, or NULL. */
-const Skein__Freeze *admin_find_ha_freeze(const struct admin *a, msec wall);
+const Skein__Freeze *admin_find_freeze_blocking_ha(const struct admin *a, msec wall);
 /* Returns the active freeze that stops this plan, or NULL. */
-const Skein__Freeze *admin_find_plan_freeze(const struct admin *a, const struct plan_body *body,
-                                            msec wall);
+const Skein__Freeze *admin_find_freeze_blocking_plan(const struct admin *a,
+                                                     const struct plan_body *body, msec wall);
 /* Starts the freeze for a cluster shutdown, or ends that freeze if vote is NULL. The freeze does
  * not expire, and skein unfreeze does not end it. */
-void admin_freeze_for_shutdown(struct admin *a, const Skein__Vote *vote);
+void admin_set_cluster_shutdown_freeze(struct admin *a, const Skein__Vote *vote);
 
 #endif

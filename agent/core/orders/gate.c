@@ -9,12 +9,12 @@
 
 const char *gate_verb_name(enum gate_verb v)
 {
-    return command_get_family_table(FAMILY_GATE)[v].type;
+    return command_get_verb_table(FAMILY_GATE)[v].type;
 }
 
 static bool has_role(const struct gate_vote *v)
 {
-    return (v->roles & command_get_family_table(FAMILY_GATE)[v->verb].roles) != 0;
+    return (v->roles & command_get_verb_table(FAMILY_GATE)[v->verb].roles) != 0;
 }
 
 static int read_verb(const struct trust_command *c, struct gate_vote *v, struct err *err)
@@ -107,7 +107,7 @@ static int read_command(const json_t *command, struct gate_vote *v, struct err *
         return order_read(command, &v->order, err);
     if (v->verb == GATE_MIGRATE)
         return read_request(command, v, err);
-    if (gate_is_power_verb(v->verb))
+    if (gate_verb_is_wake_standby_or_wake_test(v->verb))
         return command_text(command, "host", true, v->to, sizeof v->to, err);
     if (v->verb == GATE_ORDER_REMOVE)
         return command_text(command, "order", true, v->digest, sizeof v->digest, err);
@@ -173,16 +173,17 @@ bool gate_same_how(const char *parameters, const struct migration_choice *how)
     return migration_keeps_to(how, &asked);
 }
 
-const char *gate_get_power_plan_class(const char *verb)
+const char *gate_plan_class_for_power_command(const char *verb)
 {
     return strcmp(verb, gate_verb_name(GATE_DRILL)) == 0 ? "drill" : "user";
 }
 
-bool gate_is_power_plan(const char *verb, const struct plan_body *body, const char *host)
+bool gate_plan_matches_power_command(const char *verb, const struct plan_body *body,
+                                     const char *host)
 {
     bool is_test = strcmp(verb, gate_verb_name(GATE_DRILL)) == 0;
     bool ends_asleep = strcmp(verb, gate_verb_name(GATE_STANDBY)) == 0;
-    bool only = strcmp(body->class, gate_get_power_plan_class(verb)) == 0 &&
+    bool only = strcmp(body->class, gate_plan_class_for_power_command(verb)) == 0 &&
                 (is_test || body->n_moves == 1);
     for (size_t i = 0; i < body->n_moves; i++)
         only = only && plan_move_is_power(&body->moves[i]) && strcmp(body->moves[i].to, host) == 0;
@@ -197,7 +198,8 @@ static size_t count_moves_of(const struct plan_body *body, const char *uuid)
     return n;
 }
 
-bool gate_request_covers_plan(const struct gate_vote *request, const struct plan_body *body)
+bool gate_plan_matches_migration_request(const struct gate_vote *request,
+                                         const struct plan_body *body)
 {
     for (const struct plan_move *m = body->moves; m < body->moves + body->n_moves; m++) {
         bool named = strcmp(m->uuid, request->uuid) == 0;
@@ -217,25 +219,26 @@ static bool counts(const struct gate_vote *v, const struct plan_body *body, msec
     if (v->verb == GATE_MIGRATE && start_request_concerns(v->parameters, body))
         return start_request_matches(v->parameters, v->uuid, v->to, body);
     if (v->verb == GATE_MIGRATE)
-        return gate_request_covers_plan(v, body);
+        return gate_plan_matches_migration_request(v, body);
     struct err why;
     if (v->verb == GATE_ORDER)
         return order_covers(&v->order, body, wall, &why) == 0;
-    if (gate_is_power_verb(v->verb))
-        return gate_is_power_plan(gate_verb_name(v->verb), body, v->to);
+    if (gate_verb_is_wake_standby_or_wake_test(v->verb))
+        return gate_plan_matches_power_command(gate_verb_name(v->verb), body, v->to);
     if (v->verb == GATE_ROLLBACK) /* that it names the moves is seen to elsewhere */
         return strcmp(body->class, "rollback") == 0;
     return strcmp(v->digest, body->digest) == 0 && strcmp(v->plan, body->id) == 0;
 }
 
-bool gate_is_power_verb(enum gate_verb verb)
+bool gate_verb_is_wake_standby_or_wake_test(enum gate_verb verb)
 {
     return verb == GATE_DRILL || verb == GATE_WAKE || verb == GATE_STANDBY;
 }
 
 bool gate_asks_for_plan(enum gate_verb verb)
 {
-    return verb == GATE_MIGRATE || verb == GATE_ROLLBACK || gate_is_power_verb(verb);
+    return verb == GATE_MIGRATE || verb == GATE_ROLLBACK ||
+           gate_verb_is_wake_standby_or_wake_test(verb);
 }
 
 /* Who asked for a plan of class "user", "rollback" or "drill"; NULL when nobody did. */

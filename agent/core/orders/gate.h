@@ -36,8 +36,9 @@
 #define GATE_PARAMETERS_MAX 512
 
 const char *gate_verb_name(enum gate_verb v); /* "approve" */
-bool gate_is_power_verb(enum gate_verb v);    /* true for drill, wake and standby */
-bool gate_asks_for_plan(enum gate_verb v);    /* a request, not a word about a plan that there is */
+bool gate_verb_is_wake_standby_or_wake_test(
+    enum gate_verb v);                     /* true for drill, wake and standby */
+bool gate_asks_for_plan(enum gate_verb v); /* a request, not a word about a plan that there is */
 
 #define GATE_GROUP_MAX 31 /* maximum number of additional VMs in one migration request */
 
@@ -62,7 +63,8 @@ struct gate_vote {
 
 /* Returns true if the plan migrates the requested VM and no VM outside the request. Each VM must
  * migrate once, to the requested host and with the requested parameters. */
-bool gate_request_covers_plan(const struct gate_vote *request, const struct plan_body *body);
+bool gate_plan_matches_migration_request(const struct gate_vote *request,
+                                         const struct plan_body *body);
 
 /* Reads a command that was verified: known type, all fields well formed, a role that may give it.
  */
@@ -126,8 +128,10 @@ int gate_judge(const struct gate_rules *rules, const struct gate_facts *facts,
                struct gate_verdict *ret, struct err *err);
 
 /* Returns true if the plan does only what a "drill", "wake" or "standby" command requests. */
-bool gate_is_power_plan(const char *verb, const struct plan_body *body, const char *host);
-const char *gate_get_power_plan_class(const char *verb); /* the plan class for a power command */
+bool gate_plan_matches_power_command(const char *verb, const struct plan_body *body,
+                                     const char *host);
+const char *
+gate_plan_class_for_power_command(const char *verb); /* the plan class for a power command */
 
 /* May moves of this plan begin at wall, by the rules' windows? begun: the plan has (whoever acts
  * cannot tell, and says yes). 0, or ERR_UNAVAILABLE, which passes with time. */

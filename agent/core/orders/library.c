@@ -16,7 +16,7 @@ struct library {
 
 static const char *library_verb_name(enum library_verb v)
 {
-    return command_get_family_table(FAMILY_LIBRARY)[v].type;
+    return command_get_verb_table(FAMILY_LIBRARY)[v].type;
 }
 
 /* A letter, then letters, digits, "_" and "-". */
@@ -187,18 +187,18 @@ const Skein__PolicyRecord *library_find(const struct library *l, const char *nam
     return find(l, name);
 }
 
-const Skein__Vote *library_get_pause_command(const struct library *l)
+const Skein__Vote *library_get_policy_pause_command(const struct library *l)
 {
     return l->pause;
 }
 
-bool library_policy_has_state(const Skein__PolicyRecord *r, const char *to)
+bool library_policy_is_switched_to(const Skein__PolicyRecord *r, const char *to)
 {
     return r != NULL && r->switched_to != NULL && strcmp(r->switched_to, to) == 0;
 }
 
-int library_check_plan_allowed(const struct library *l, const char *policy, const char *class,
-                               struct err *err)
+int library_check_policy_may_run_plan(const struct library *l, const char *policy,
+                                      const char *class, struct err *err)
 {
     const Skein__PolicyRecord *r = find(l, policy);
     if (r != NULL && r->switched_to != NULL)
@@ -254,7 +254,7 @@ static Skein__PolicyRecord *need(struct library *l, const char *name)
     if (r != NULL)
         return r;
     size_t at = LOWER_BOUND(i, l->n, strcmp(l->items[i]->name, name) < 0);
-    r = codec_new(&skein__policy_record__descriptor);
+    r = codec_new_message(&skein__policy_record__descriptor);
     r->name = xstrdup(name);
     return *ARRAY_INSERT(l->items, l->n, l->cap, at, r);
 }

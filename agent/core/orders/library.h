@@ -57,12 +57,12 @@ void library_free(struct library *l);
 size_t library_records(const struct library *l, Skein__PolicyRecord *const **ret);
 const Skein__PolicyRecord *library_find(const struct library *l, const char *name);
 /* Returns the signed command that paused the policies, or NULL. */
-const Skein__Vote *library_get_pause_command(const struct library *l);
+const Skein__Vote *library_get_policy_pause_command(const struct library *l);
 /* Returns true if the policy was switched to `to`, which is "off" or "shadow". r may be NULL. */
-bool library_policy_has_state(const Skein__PolicyRecord *r, const char *to);
+bool library_policy_is_switched_to(const Skein__PolicyRecord *r, const char *to);
 /* Returns 0 if a plan of this policy and class may run. Pausing policies does not stop drains. */
-int library_check_plan_allowed(const struct library *l, const char *policy, const char *class,
-                               struct err *err);
+int library_check_policy_may_run_plan(const struct library *l, const char *policy,
+                                      const char *class, struct err *err);
 /* Changes with every change; for those who keep something about it. */
 unsigned library_generation(const struct library *l);
 

@@ -53,8 +53,8 @@ static int read_roll(const json_t *command, struct order *ret, struct err *err)
         return -(int)err->code;
     *ret = (struct order){
         .name = ROLL_TYPE, .policy = ADMIN_DRAIN_POLICY, .moves_per_hour = ORDER_MOVES_MAX};
-    ret->shuts_down = fallbacks_contain(&terms.fallbacks, "shutdown");
-    ret->suspends = fallbacks_contain(&terms.fallbacks, "suspend");
+    ret->shuts_down = drain_fallbacks_contain(&terms.fallbacks, "shutdown");
+    ret->suspends = drain_fallbacks_contain(&terms.fallbacks, "suspend");
     memcpy(ret->rolled, terms.hosts, sizeof ret->rolled);
     return 0;
 }

@@ -10,7 +10,7 @@
 
 const char *roll_verb_name(enum roll_verb v)
 {
-    return command_get_family_table(FAMILY_ROLL)[v].type;
+    return command_get_verb_table(FAMILY_ROLL)[v].type;
 }
 
 bool roll_names(const char *hosts, const char *host)
@@ -74,16 +74,16 @@ static int read_fallbacks(const json_t *command, struct roll_terms *t, struct er
 {
     t->has_fallbacks = json_object_get(command, "fallback") != NULL ||
                        json_object_get(command, "fallbacks") != NULL;
-    if (fallbacks_read(command, &t->fallbacks, err) < 0)
+    if (drain_fallbacks_parse(command, &t->fallbacks, err) < 0)
         return -(int)err->code;
-    if (fallbacks_contain(&t->fallbacks, "skip"))
+    if (drain_fallbacks_contain(&t->fallbacks, "skip"))
         return err_set(err, ERR_INVALID,
                        "roll: the fallback skip is not possible, because the program runs only on "
                        "an empty host");
     return 0;
 }
 
-const struct fallbacks *roll_get_fallbacks(const struct roll_terms *t)
+const struct fallbacks *roll_get_drain_fallbacks(const struct roll_terms *t)
 {
     return t->has_fallbacks ? &t->fallbacks : NULL;
 }

@@ -59,7 +59,8 @@ int roll_read_terms(const json_t *command, struct roll_terms *ret, struct err *e
 /* Verifies a recorded command as of when it was applied, which is not after wall. */
 int roll_verify(const Skein__Vote *v, const struct trust *trust, const char *cluster_uuid,
                 msec wall, struct roll_command *ret, struct err *err);
-const struct fallbacks *roll_get_fallbacks(const struct roll_terms *t); /* NULL if none are set */
+const struct fallbacks *
+roll_get_drain_fallbacks(const struct roll_terms *t); /* NULL if none are set */
 bool roll_names(const char *hosts, const char *host); /* hosts: as in roll_terms */
 
 const char *roll_state_name(Skein__RollState s);                       /* "running" */

@@ -14,8 +14,9 @@ static void check_time(const struct roll_command *roll, msec wall, struct err *e
                 "the current time is outside the rolling update's time windows");
 }
 
-int roll_verify_task(const struct trust *trust, const char *cluster_uuid, const char *host,
-                     msec wall, const Skein__RollAsk *ask, struct roll_task *ret, struct err *err)
+int roll_verify_host_update_is_signed(const struct trust *trust, const char *cluster_uuid,
+                                      const char *host, msec wall, const Skein__RollAsk *ask,
+                                      struct roll_task *ret, struct err *err)
 {
     _cleanup_(freep) struct roll_command *c = xmalloc(sizeof *c);
     struct roll_task task = {.works = ask->works, .since_ms = ask->since_ms};

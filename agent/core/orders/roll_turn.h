@@ -6,7 +6,8 @@
 
 /* Fails unless an admin has signed a rolling update of this host. Sets ret->not_now if the
  * signature has expired, or if wall is outside the update's time windows. */
-int roll_verify_task(const struct trust *trust, const char *cluster_uuid, const char *host,
-                     msec wall, const Skein__RollAsk *ask, struct roll_task *ret, struct err *err);
+int roll_verify_host_update_is_signed(const struct trust *trust, const char *cluster_uuid,
+                                      const char *host, msec wall, const Skein__RollAsk *ask,
+                                      struct roll_task *ret, struct err *err);
 
 #endif

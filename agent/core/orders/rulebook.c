@@ -16,7 +16,7 @@ struct rulebook {
 
 static const char *rulebook_verb_name(enum rulebook_verb v)
 {
-    return command_get_family_table(FAMILY_RULEBOOK)[v].type;
+    return command_get_verb_table(FAMILY_RULEBOOK)[v].type;
 }
 
 /* Never like those of the planner's own rules ("back-off: ..."). */
@@ -124,7 +124,7 @@ void rulebook_free(struct rulebook *b)
 {
     if (b == NULL)
         return;
-    codec_free_list(b->items, b->n);
+    codec_free_message_list(b->items, b->n);
     free(b);
 }
 
@@ -142,14 +142,14 @@ static size_t place(const struct rulebook *b, const char *name, bool *ret_found)
     return at;
 }
 
-const Skein__Rule *rulebook_find(const struct rulebook *b, const char *name)
+const Skein__Rule *rulebook_find_rule(const struct rulebook *b, const char *name)
 {
     bool found;
     size_t i = place(b, name, &found);
     return found ? b->items[i] : NULL;
 }
 
-const char *rulebook_get_suspension(const Skein__Rule *r, msec wall)
+const char *rulebook_get_rule_suspension_mode(const Skein__Rule *r, msec wall)
 {
     if (r->has_suspended_until_ms && (msec)r->suspended_until_ms <= wall)
         return NULL;
@@ -158,7 +158,7 @@ const char *rulebook_get_suspension(const Skein__Rule *r, msec wall)
 
 json_t *rulebook_get_effective_rule(const Skein__Rule *r, msec wall)
 {
-    const char *suspension = rulebook_get_suspension(r, wall);
+    const char *suspension = rulebook_get_rule_suspension_mode(r, wall);
     if (suspension != NULL && strcmp(suspension, "off") == 0)
         return NULL;
     json_t *rule = json_loadb((const char *)r->rule.data, r->rule.len, 0, NULL);

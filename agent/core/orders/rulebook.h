@@ -46,9 +46,9 @@ void rulebook_free(struct rulebook *b);
 /* All rules, sorted by name; borrowed until the next change. */
 size_t rulebook_rules(const struct rulebook *b, Skein__Rule *const **ret);
 
-const Skein__Rule *rulebook_find(const struct rulebook *b, const char *name); /* or NULL */
+const Skein__Rule *rulebook_find_rule(const struct rulebook *b, const char *name); /* or NULL */
 /* Returns "off" or "should" while the rule is suspended, and otherwise NULL. */
-const char *rulebook_get_suspension(const Skein__Rule *r, msec wall);
+const char *rulebook_get_rule_suspension_mode(const Skein__Rule *r, msec wall);
 /* Returns the rule with any suspension applied (a new reference), or NULL if the rule is off. */
 json_t *rulebook_get_effective_rule(const Skein__Rule *r, msec wall);
 

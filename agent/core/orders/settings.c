@@ -11,7 +11,7 @@ struct settings {
 
 static Skein__Settings *message_new(uint64_t changed_ms)
 {
-    Skein__Settings *m = codec_new(&skein__settings__descriptor);
+    Skein__Settings *m = codec_new_message(&skein__settings__descriptor);
     CODEC_SET(m, changed_ms, changed_ms);
     return m;
 }
@@ -76,7 +76,7 @@ const Skein__Settings *settings_message(const struct settings *s)
 static Skein__SettingsCommand *add_command(struct settings *s, const Skein__Vote *vote)
 {
     Skein__Settings *m = s->message;
-    Skein__SettingsCommand *c = codec_new(&skein__settings_command__descriptor);
+    Skein__SettingsCommand *c = codec_new_message(&skein__settings_command__descriptor);
     c->vote = CODEC_COPY(vote);
     m->commands = xrealloc(m->commands, m->n_commands + 1, sizeof(Skein__SettingsCommand *));
     m->commands[m->n_commands++] = c;
@@ -86,7 +86,7 @@ static Skein__SettingsCommand *add_command(struct settings *s, const Skein__Vote
 static void add_value(struct settings *s, Skein__SettingsCommand *c, const char *key,
                       const char *text)
 {
-    Skein__Setting *v = codec_new(&skein__setting__descriptor);
+    Skein__Setting *v = codec_new_message(&skein__setting__descriptor);
     v->key = xstrdup(key);
     v->setting = xstrdup(text);
     c->values = xrealloc(c->values, c->n_values + 1, sizeof(Skein__Setting *));

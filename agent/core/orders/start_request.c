@@ -61,7 +61,8 @@ bool start_request_of(const struct plan_body *body, char ret[START_PARAMETERS_SI
     return true;
 }
 
-bool start_request_may_queue(const struct plan_body *body, const struct plan_move *other)
+bool start_request_may_await_power_action(const struct plan_body *body,
+                                          const struct plan_move *other)
 {
     return strcmp(body->class, "user") == 0 && body->moves[0].type == PLAN_WAKE &&
            plan_move_is_power(other);

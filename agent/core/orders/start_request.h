@@ -28,7 +28,8 @@ bool start_request_is(const char *parameters);
 bool start_request_of(const struct plan_body *body, char ret[START_PARAMETERS_SIZE]);
 
 /* Returns true if `body` is a user's plan that begins with a wake-up and `other` a power action. */
-bool start_request_may_queue(const struct plan_body *body, const struct plan_move *other);
+bool start_request_may_await_power_action(const struct plan_body *body,
+                                          const struct plan_move *other);
 
 /* If the request or the plan starts a VM: does the plan do exactly what was requested? */
 bool start_request_concerns(const char *parameters, const struct plan_body *body);

@@ -6,11 +6,11 @@
 /* Returns true if a user who is not an admin sets the tag that allows migration without locks. */
 static bool exceeds_role(const char *key, const char *value, unsigned roles)
 {
-    return strcmp(key, STORAGE_UNLOCKED_KEY) == 0 && storage_parse_unlocked(value) &&
+    return strcmp(key, STORAGE_UNLOCKED_KEY) == 0 && storage_unlocked_setting_is_allow(value) &&
            (roles & TRUST_ADMIN) == 0;
 }
 
-int storage_check_tag_permission(const struct trust_command *c, struct err *err)
+int storage_require_admin_for_unlocked_tag(const struct trust_command *c, struct err *err)
 {
     JSON_EACH_MEMBER (setting, value, settings_command_values(c)) {
         struct tag_key tag;
@@ -45,22 +45,25 @@ const char *storage_get_vm_setting(const struct settings *settings, const Skein_
     return tag != NULL ? tag : settings_get(settings, key);
 }
 
-enum storage_local storage_get_local_rule(const struct settings *settings,
-                                          const Skein__VmDetail *vm)
+enum storage_local storage_get_local_disk_rule(const struct settings *settings,
+                                               const Skein__VmDetail *vm)
 {
-    return storage_parse_local_rule(storage_get_vm_setting(settings, vm, STORAGE_LOCAL_KEY));
+    return storage_parse_local_disk_rule(storage_get_vm_setting(settings, vm, STORAGE_LOCAL_KEY));
 }
 
-bool storage_allows_unlocked(const struct settings *settings, const struct admin *orders,
-                             const Skein__VmDetail *vm, msec wall)
+bool storage_allows_migration_without_locks(const struct settings *settings,
+                                            const struct admin *orders, const Skein__VmDetail *vm,
+                                            msec wall)
 {
-    if (storage_parse_unlocked(storage_get_vm_setting(settings, vm, STORAGE_UNLOCKED_KEY)))
+    if (storage_unlocked_setting_is_allow(
+            storage_get_vm_setting(settings, vm, STORAGE_UNLOCKED_KEY)))
         return true;
     return orders != NULL && vm != NULL && vm->uuid != NULL &&
            admin_excepts(orders, vm->uuid, ADMIN_WITHOUT_DISK_LOCK, wall);
 }
 
-const char *storage_get_lock_blocker(const struct settings *settings, const Skein__VmDetail *vm)
+const char *storage_describe_missing_disk_locks(const struct settings *settings,
+                                                const Skein__VmDetail *vm)
 {
     if (tag_of(settings, vm, STORAGE_UNLOCKED_KEY) != NULL)
         return "NO_DISK_LOCK: no lock guards its disks; change the VM's tag (skein tag "

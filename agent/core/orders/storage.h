@@ -10,20 +10,22 @@
 
 /* Refuses a command that sets the tag storage.unlocked to allow migration, unless an admin signed
  * it. The voters skip this check, because all versions must apply a command identically. */
-int storage_check_tag_permission(const struct trust_command *c, struct err *err);
+int storage_require_admin_for_unlocked_tag(const struct trust_command *c, struct err *err);
 
 /* Returns the VM's tag if set, or else the value of the cluster setting, or else NULL. */
 const char *storage_get_vm_setting(const struct settings *settings, const Skein__VmDetail *vm,
                                    const char *key);
 
-enum storage_local storage_get_local_rule(const struct settings *settings,
-                                          const Skein__VmDetail *vm);
+enum storage_local storage_get_local_disk_rule(const struct settings *settings,
+                                               const Skein__VmDetail *vm);
 
 /* Returns true if storage.unlocked or an admin's exception lets the VM migrate without locks. */
-bool storage_allows_unlocked(const struct settings *settings, const struct admin *orders,
-                             const Skein__VmDetail *vm, msec wall);
+bool storage_allows_migration_without_locks(const struct settings *settings,
+                                            const struct admin *orders, const Skein__VmDetail *vm,
+                                            msec wall);
 
 /* Returns the blocker text (planner/core/model/blocker.h) for a VM whose disks lack locks. */
-const char *storage_get_lock_blocker(const struct settings *settings, const Skein__VmDetail *vm);
+const char *storage_describe_missing_disk_locks(const struct settings *settings,
+                                                const Skein__VmDetail *vm);
 
 #endif

@@ -44,7 +44,7 @@ static void set_tag(Skein__VmDetail *vm, const char *key, const char *value)
         i++;
     if (i == vm->n_tags) {
         vm->tags = xrealloc(vm->tags, ++vm->n_tags, sizeof(Skein__Tag *));
-        vm->tags[i] = codec_new(&skein__tag__descriptor);
+        vm->tags[i] = codec_new_message(&skein__tag__descriptor);
         vm->tags[i]->key = xstrdup(key);
     }
     replace_copy(&vm->tags[i]->value, value);

@@ -21,7 +21,7 @@ struct tokens {
 /* Returns the verb's command type. v must not be TOKENS_USE, which is not a signed command. */
 static const char *tokens_verb_name(enum tokens_verb v)
 {
-    return command_get_family_table(FAMILY_TOKENS)[v].type;
+    return command_get_verb_table(FAMILY_TOKENS)[v].type;
 }
 
 const char *tokens_event(enum tokens_verb v)
@@ -189,7 +189,7 @@ void tokens_free(struct tokens *t)
 {
     if (t == NULL)
         return;
-    codec_free_list(t->items, t->n);
+    codec_free_message_list(t->items, t->n);
     free(t);
 }
 
@@ -298,7 +298,7 @@ static int create(struct tokens *t, const struct tokens_command *c, const Skein_
         return err_set(err, ERR_EXISTS, "token %s already exists", c->id);
     if (t->n >= TOKENS_MAX && !forget_one(t, at))
         return err_set(err, ERR_LIMIT, "the limit of %d unexpired tokens is reached", TOKENS_MAX);
-    Skein__Token *token = codec_new(&skein__token__descriptor);
+    Skein__Token *token = codec_new_message(&skein__token__descriptor);
     token->hash = xstrdup(c->hash);
     token->host = xstrdup(c->host);
     token->role = xstrdup(c->role);

@@ -15,7 +15,7 @@ struct budget *budget_new(const char *side)
 {
     struct budget *b = xcalloc(1, sizeof *b);
     b->side = side;
-    b->record = codec_new(&skein__journal_record__descriptor);
+    b->record = codec_new_message(&skein__journal_record__descriptor);
     b->record->budget = xstrdup(side);
     return b;
 }

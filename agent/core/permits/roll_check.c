@@ -26,8 +26,8 @@ int roll_check(const struct step *s, const struct view *view, const struct state
                size_t moves, const Skein__RollAsk *ask, struct roll_task *ret, struct err *err)
 {
     const struct node_conf *conf = s->conf;
-    int rc =
-        roll_verify_task(conf->trust, conf->cluster_uuid, conf->host, s->now.wall, ask, ret, err);
+    int rc = roll_verify_host_update_is_signed(conf->trust, conf->cluster_uuid, conf->host,
+                                               s->now.wall, ask, ret, err);
     if (rc < 0 || ret->not_now.code != ERR_OK)
         return rc;
     if (admin_freeze(state_admin(state), s->now.wall) != NULL)

@@ -102,7 +102,7 @@ static int check_hold(const struct step *s, const struct admin *orders,
     if (vm == NULL || !vm->has_hold_until_ms || plan_class_goes_over_holds(body->class))
         return 0;
     /* A manual migration does not keep a VM on a hot host. */
-    struct reported_holds holds = admin_get_reported_holds(orders, vm, s->now.wall);
+    struct reported_holds holds = admin_get_vm_hold_expiry_times(orders, vm, s->now.wall);
     uint64_t ends = holds.metadata_ms;
     if (strcmp(body->class, "thermal") != 0)
         ends = MAX(ends, holds.moved_ms);
@@ -171,7 +171,8 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
         return rc;
     if (!known->signatures_only &&
         ((rc = check_hold(s, known->orders, parsed, facts.vm, err)) < 0 ||
-         (rc = storage_check_move(s, known->orders, parsed, move, facts.vm, err)) < 0))
+         (rc = storage_check_settings_allow_migration(s, known->orders, parsed, move, facts.vm,
+                                                      err)) < 0))
         return rc;
     *ret_move = move;
     *ret_body = TAKE_PTR(parsed);

@@ -335,11 +335,11 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
     /* Not strict: voters of all versions must accept the same bodies. */
     const json_t *predicted = json_object_get(json, "predicted");
     const json_t *reserve = json_object_get(predicted, "n_plus");
-    b->makespan_ms = MIN(MAX(integer_of(predicted, "makespan_ms"), 0), MS_MAX);
+    b->makespan_ms = MIN(MAX(json_integer_at_path(predicted, "makespan_ms"), 0), MS_MAX);
     b->skips_tied = json_is_integer(json_object_get(reserve, "kept_without_tied"));
-    int64_t kept = integer_of(reserve, b->skips_tied ? "kept_without_tied" : "kept");
+    int64_t kept = json_integer_at_path(reserve, b->skips_tied ? "kept_without_tied" : "kept");
     b->n_plus = MIN(MAX(kept, 0), N_PLUS_MAX);
-    b->n_plus_asked = MIN(MAX(integer_of(reserve, "asked"), 0), N_PLUS_MAX);
+    b->n_plus_asked = MIN(MAX(json_integer_at_path(reserve, "asked"), 0), N_PLUS_MAX);
     b->urgent = json_is_true(json_object_get(json, "urgent"));
     b->vm_power = json_is_true(json_object_get(json, "vm_power"));
     if (b->n_moves > 0) /* voters keep hundreds of ended plans, most of them of one move */

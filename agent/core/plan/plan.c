@@ -150,7 +150,7 @@ void plan_free(struct plan *p)
         skein__permit__free_unpacked(p->items[i].permit, NULL);
         skein__action_report__free_unpacked(p->items[i].report, NULL);
     }
-    codec_free_list(p->votes, p->n_votes);
+    codec_free_message_list(p->votes, p->n_votes);
     free(p->items);
     free(p->reason);
     skein__plan_put__free_unpacked(p->put, NULL);

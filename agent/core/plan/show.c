@@ -175,7 +175,7 @@ static void add_how(struct buf *b, const struct migration_choice *how)
         buf_adds(b, how->storage == MIGRATE_STORAGE_ALL ? " --copy-storage-all"
                                                         : " --copy-storage-inc");
     if (how->disks[0] != '\0')
-        shell_addf(b, " --migrate-disks %s", how->disks);
+        shell_append_quoted_printf(b, " --migrate-disks %s", how->disks);
 }
 
 /* Appends the virsh migrate arguments. virsh's --bandwidth is in MiB/s. */
@@ -192,8 +192,8 @@ static void add_migration(struct buf *b, const struct plan_move *m)
         buf_addf(b, " --bandwidth %u", m->how.bandwidth_mib_s);
     if (m->how.bandwidth_mib_s > 0 && migrate_is_postcopy(m->how.mode))
         buf_addf(b, " --postcopy-bandwidth %u", m->how.bandwidth_mib_s);
-    shell_addf(b, " %s", shell_vm_arg(m->vm, m->uuid));
-    shell_addf(b, " %s", to);
+    shell_append_quoted_printf(b, " %s", shell_choose_vm_name_or_uuid(m->vm, m->uuid));
+    shell_append_quoted_printf(b, " %s", to);
 }
 
 /* Adds the equivalent virsh command to an action that does not move the VM to another host. */
@@ -205,9 +205,10 @@ static void add_action_in_place(struct buf *b, const struct plan_move *m)
         buf_adds(b, " managedsave --running");
     else
         buf_adds(b, m->type == PLAN_START ? " start" : " shutdown");
-    shell_addf(b, " %s", shell_vm_arg(m->vm, m->uuid));
+    shell_append_quoted_printf(b, " %s", shell_choose_vm_name_or_uuid(m->vm, m->uuid));
     if (m->type == PLAN_COPY_STORAGE)
-        shell_addf(b, " %s --dest \"$FILE_IN_POOL\" --transient-job --wait --pivot", m->how.disks);
+        shell_append_quoted_printf(b, " %s --dest \"$FILE_IN_POOL\" --transient-job --wait --pivot",
+                                   m->how.disks);
 }
 
 /* Returns the virsh command that would perform the same action. */
@@ -215,7 +216,7 @@ static json_t *virsh_json(const struct plan_move *m)
 {
     _cleanup_(buf_done) struct buf b = {0};
     _cleanup_(freep) char *from = xasprintf("qemu+tls://%s/system", m->from);
-    shell_addf(&b, "virsh -c %s", from);
+    shell_append_quoted_printf(&b, "virsh -c %s", from);
     if (plan_move_is_in_place(m))
         add_action_in_place(&b, m);
     else

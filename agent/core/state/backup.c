@@ -68,7 +68,7 @@ static json_t *describe_contents(const struct state *st)
     json_t *orders = json_array();
     for (size_t i = 0; i < st->n_orders; i++) {
         struct order order;
-        if (state_order_is_restorable(st->orders[i], &order))
+        if (state_standing_order_is_restorable(st->orders[i], &order))
             json_array_append_new(orders, json_pack("{s:s, s:s}", "policy", order.policy, "person",
                                                     st->orders[i]->person));
     }
@@ -79,8 +79,8 @@ static json_t *describe_contents(const struct state *st)
                      (int)json_object_size(settings_values(st->settings)), "orders", orders);
 }
 
-int backup_create(const struct state *st, const json_t *hosts, msec wall, json_t **ret,
-                  struct err *err)
+int backup_create_from_cluster_state(const struct state *st, const json_t *hosts, msec wall,
+                                     json_t **ret, struct err *err)
 {
     const struct node_conf *conf = st->conf;
     _cleanup_(freep) char *state = encode_state(st), *signature = NULL;
@@ -137,8 +137,8 @@ static int verify(const json_t *file, const struct trust *trust, struct err *err
                    why.msg, host);
 }
 
-int backup_open(const json_t *file, const char *cluster_uuid, const struct trust *trust,
-                Skein__StateImage **ret, struct err *err)
+int backup_verify_and_unpack(const json_t *file, const char *cluster_uuid,
+                             const struct trust *trust, Skein__StateImage **ret, struct err *err)
 {
     char digest[HASH_HEX_SIZE];
     if (strcmp(text_of(file, "schema"), BACKUP_SCHEMA) != 0)

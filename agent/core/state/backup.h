@@ -11,12 +11,12 @@
 #define BACKUP_SCHEMA "skein.backup/1"
 
 /* Creates a signed backup of the state. `hosts` is a JSON list of the names of all hosts. */
-int backup_create(const struct state *st, const json_t *hosts, msec wall, json_t **ret,
-                  struct err *err);
+int backup_create_from_cluster_state(const struct state *st, const json_t *hosts, msec wall,
+                                     json_t **ret, struct err *err);
 
 /* Checks that the file is intact and belongs to this cluster. Verifies the signature unless trust
  * is NULL. The caller frees *ret with skein__state_image__free_unpacked(). */
-int backup_open(const json_t *file, const char *cluster_uuid, const struct trust *trust,
-                Skein__StateImage **ret, struct err *err);
+int backup_verify_and_unpack(const json_t *file, const char *cluster_uuid,
+                             const struct trust *trust, Skein__StateImage **ret, struct err *err);
 
 #endif

@@ -9,30 +9,30 @@
 Skein__ClusterRecord *state_ensure_cluster_record(struct state *st)
 {
     if (st->cluster == NULL)
-        st->cluster = codec_new(&skein__cluster_record__descriptor);
+        st->cluster = codec_new_message(&skein__cluster_record__descriptor);
     return st->cluster;
 }
 
-msec state_get_lost_mark(const struct state *st)
+msec state_get_state_loss_time(const struct state *st)
 {
     return st->cluster != NULL ? (msec)st->cluster->lost_at_ms : 0;
 }
 
-void state_mark_lost(struct state *st, msec at)
+void state_set_state_loss_time(struct state *st, msec at)
 {
     Skein__ClusterRecord *record = state_ensure_cluster_record(st);
     record->lost_at_ms = (uint64_t)at;
     record->has_lost_at_ms = at != 0;
 }
 
-const Skein__ClusterPower *state_get_power_command(const struct state *st)
+const Skein__ClusterPower *state_get_cluster_shutdown_or_start(const struct state *st)
 {
     return st->cluster != NULL ? st->cluster->power : NULL;
 }
 
 bool state_cluster_is_shut_down(const struct state *st)
 {
-    const Skein__ClusterPower *power = state_get_power_command(st);
+    const Skein__ClusterPower *power = state_get_cluster_shutdown_or_start(st);
     return power != NULL && power->stage != POWER_STAGE(STARTING);
 }
 
@@ -60,7 +60,7 @@ static int apply_power(struct state *st, const struct trust_command *t,
     bool starts = c->verb == CLUSTER_START;
     if (starts && !state_cluster_is_shut_down(st))
         return err_set(err, ERR_CONFLICT, "the cluster is not shut down");
-    if (!starts && state_get_lost_mark(st) != 0 && ha_consent(st->ha) == NULL)
+    if (!starts && state_get_state_loss_time(st) != 0 && ha_consent(st->ha) == NULL)
         return err_set(err, ERR_CONFLICT,
                        "the cluster has lost its state and does not know its VMs; see: skein "
                        "cluster restore --help");
@@ -72,14 +72,14 @@ static int apply_power(struct state *st, const struct trust_command *t,
     power.stage = starts ? POWER_STAGE(STARTING) : POWER_STAGE(STOPPING);
     power.index = st->index;
     power.timeout_ms = (uint64_t)c->timeout;
-    if (starts && state_get_power_command(st)->stage == POWER_STAGE(STOPPING))
+    if (starts && state_get_cluster_shutdown_or_start(st)->stage == POWER_STAGE(STOPPING))
         /* Keep the timeout of the interrupted shutdown, because guests may still be stopping. */
-        power.timeout_ms = state_get_power_command(st)->timeout_ms;
+        power.timeout_ms = state_get_cluster_shutdown_or_start(st)->timeout_ms;
     power.force = c->force;
     set_power(st, &power);
-    admin_freeze_for_shutdown(st->admin, starts ? NULL : &vote);
+    admin_set_cluster_shutdown_freeze(st->admin, starts ? NULL : &vote);
     if (!starts)
-        ha_mark_vms_for_shutdown(st->ha, state_ha_time(st));
+        ha_mark_vms_for_cluster_shutdown(st->ha, state_ha_time(st));
     return 0;
 }
 
@@ -91,11 +91,11 @@ static int apply_verb(struct state *st, const struct trust_command *t,
     case CLUSTER_BACKUP: /* the leader answers with the backup once the command is recorded */
         break;
     case CLUSTER_RESTORE:
-        return state_apply_restore(st, c, t->issued_at, err);
+        return state_apply_backup_restore_chunk(st, c, t->issued_at, err);
     case CLUSTER_ACCEPT_LOSS:
-        if (state_get_lost_mark(st) == 0)
+        if (state_get_state_loss_time(st) == 0)
             return err_set(err, ERR_CONFLICT, "the cluster has not lost its state");
-        state_mark_recovered(st, t->issued_at);
+        state_clear_state_loss(st, t->issued_at);
         break;
     case CLUSTER_SHUTDOWN:
     case CLUSTER_START:
@@ -113,19 +113,20 @@ int state_apply_cluster_command(struct state *st, const struct trust_command *t,
                                          [CLUSTER_SHUTDOWN] = "cluster.shutdown",
                                          [CLUSTER_START] = "cluster.start"};
     struct cluster_command c;
-    if (cluster_command_read(t, &c, err) < 0 || apply_verb(st, t, &c, &put->envelope, err) < 0)
+    if (cluster_command_parse(t, &c, err) < 0 || apply_verb(st, t, &c, &put->envelope, err) < 0)
         return -(int)err->code;
     st->last.kind = STATE_CLUSTER;
-    st->last.stage = cluster_command_is_last_part(&c) ? events[c.verb] : NULL;
+    st->last.stage = cluster_command_is_last_restore_chunk(&c) ? events[c.verb] : NULL;
     set_text(st->last.reason, sizeof st->last.reason, c.reason);
     return 0;
 }
 
 /* ---- progress entries that the leader proposes ---- */
 
-int state_apply_cluster_step(struct state *st, const Skein__ClusterStep *step, struct err *err)
+int state_apply_shutdown_or_start_progress(struct state *st, const Skein__ClusterStep *step,
+                                           struct err *err)
 {
-    const Skein__ClusterPower *current = state_get_power_command(st);
+    const Skein__ClusterPower *current = state_get_cluster_shutdown_or_start(st);
     if (current == NULL || current->index != step->index || current->stage == POWER_STAGE(DOWN))
         return err_set(err, ERR_STALE, "the step belongs to an earlier shutdown or start");
     bool starts = current->stage == POWER_STAGE(STARTING);
@@ -137,10 +138,10 @@ int state_apply_cluster_step(struct state *st, const Skein__ClusterStep *step, s
         ha_force_host_resync(st->ha, now);
     }
     for (size_t i = 0; i < step->n_due; i++)
-        ha_set_shutdown_mark(st->ha, step->due[i], starts ? HA_PARKING(START) : HA_PARKING(STOP),
-                             now);
+        ha_set_vm_cluster_shutdown_state(st->ha, step->due[i],
+                                         starts ? HA_PARKING(START) : HA_PARKING(STOP), now);
     for (size_t i = 0; i < step->n_done; i++)
-        ha_set_shutdown_mark(st->ha, step->done[i], HA_PARKING(NONE), now);
+        ha_set_vm_cluster_shutdown_state(st->ha, step->done[i], HA_PARKING(NONE), now);
     st->last.kind = STATE_CLUSTER;
     if (!step->ends)
         return 0;

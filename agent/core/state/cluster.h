@@ -13,10 +13,10 @@
 
 /* Returns the time at which the voters lost their state and began with an empty one. Returns 0 if
  * nothing was lost, or if an admin has since restored a backup or accepted the loss. */
-msec state_get_lost_mark(const struct state *st);
+msec state_get_state_loss_time(const struct state *st);
 
 /* Returns the cluster shutdown or start that is in progress, or NULL. */
-const Skein__ClusterPower *state_get_power_command(const struct state *st);
+const Skein__ClusterPower *state_get_cluster_shutdown_or_start(const struct state *st);
 /* Returns true between a cluster shutdown command and the next start command. */
 bool state_cluster_is_shut_down(const struct state *st);
 /* Returns true if skein cluster start will start this VM. */

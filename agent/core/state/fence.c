@@ -16,7 +16,7 @@ static const Skein__FenceState *fence_of(const struct state *st)
 static Skein__FenceState *writable(struct state *st)
 {
     if (st->fence == NULL)
-        st->fence = codec_new(&skein__fence_state__descriptor);
+        st->fence = codec_new_message(&skein__fence_state__descriptor);
     return st->fence;
 }
 
@@ -148,7 +148,7 @@ int state_fence_check(const struct state *st, const char *host, uint64_t loss, m
         return err_set(err, ERR_STALE, "the loss is closed");
     if (!holds_protected_vm(st->ha, host))
         return err_set(err, ERR_DENIED, "it runs no protected VM");
-    if (admin_find_ha_freeze(st->admin, wall) != NULL)
+    if (admin_find_freeze_blocking_ha(st->admin, wall) != NULL)
         return err_set(err, ERR_DENIED, "the cluster is frozen");
     return state_fence_granted(st, host, loss)
                ? 0

@@ -3,7 +3,7 @@
 
 static Skein__PlanRecord *plan_record(const struct plan *p)
 {
-    Skein__PlanRecord *r = codec_new(&skein__plan_record__descriptor);
+    Skein__PlanRecord *r = codec_new_message(&skein__plan_record__descriptor);
     r->put = CODEC_COPY(p->put);
     CODEC_SET(r, state, p->state);
     r->reason = xstrdup(p->reason);
@@ -25,7 +25,7 @@ static Skein__PlanRecord *plan_record(const struct plan *p)
 
 Skein__StateImage *state_image(const struct state *st)
 {
-    Skein__StateImage *m = codec_new(&skein__state_image__descriptor);
+    Skein__StateImage *m = codec_new_message(&skein__state_image__descriptor);
     CODEC_SET(m, index, st->index);
     CODEC_SET(m, term, st->term);
     m->plans = xcalloc(st->n_plans, sizeof(Skein__PlanRecord *));
@@ -128,7 +128,7 @@ static int restore_rest(struct state *st, const Skein__StateImage *m, struct err
             return err_set(err, ERR_INVALID, "orders[%zu]", i);
         ARRAY_APPEND(st->orders, st->n_orders, st->cap_orders, CODEC_COPY(m->orders[i]));
     }
-    if (m->roots != NULL && state_adopt_roots(st, m->roots, INT64_MAX / 2, err) < 0)
+    if (m->roots != NULL && state_verify_and_replace_root_cas(st, m->roots, INT64_MAX / 2, err) < 0)
         return -(int)err->code;
     for (size_t i = 0; i < m->n_heads; i++)
         if (state_apply_head(st, m->heads[i], err) < 0)

@@ -23,7 +23,7 @@ static struct ha_time time_with_rules(const struct state *st, const Skein__Entry
                                       struct ha_rules *rules)
 {
     struct ha_time now = state_ha_time(st);
-    *rules = ha_read_failure_rules(st->settings);
+    *rules = ha_read_vm_failure_settings(st->settings);
     rules->after_outage = entry->after_outage;
     now.rules = entry->with_ha_rules ? rules : NULL;
     return now;

@@ -221,7 +221,7 @@ static int check_use(const struct state *st, const struct plan *p, const Skein__
     if (uses(p, vote->key))
         return err_set(err, ERR_EXISTS, "plan %s is already covered by this standing order",
                        p->body->id);
-    if (library_check_plan_allowed(st->library, p->body->policy, p->body->class, err) < 0 ||
+    if (library_check_policy_may_run_plan(st->library, p->body->policy, p->body->class, err) < 0 ||
         state_read_order(vote, &o, err) < 0 || order_covers(&o, p->body, at, err) < 0 ||
         (o.rolled[0] != '\0' && o.to_hosts[0] == '\0' && check_roll(st, p, vote, err) < 0))
         return -(int)err->code;

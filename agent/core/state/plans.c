@@ -22,7 +22,7 @@ static int check_vms_free(const struct state *st, const struct plan *p, struct e
         for (size_t k = 0; k < p->body->n_moves; k++)
             for (size_t j = 0; j < o->body->n_moves; j++)
                 if (plan_move_same_subject(&p->body->moves[k], &o->body->moves[j]) &&
-                    !start_request_may_queue(p->body, &o->body->moves[j]))
+                    !start_request_may_await_power_action(p->body, &o->body->moves[j]))
                     return err_set(err, ERR_CONFLICT,
                                    "%s %s is already part of plan %s, which is %s",
                                    plan_move_what(&p->body->moves[k]), p->body->moves[k].vm,
@@ -94,14 +94,14 @@ static int attach_rollback(struct state *st, struct plan *p, const Skein__Reques
     return 0;
 }
 
-bool state_request_covers_vm_group(const struct state *st, const Skein__RequestRecord *r,
-                                   const struct plan_body *body, msec wall)
+bool state_plan_matches_vm_group_request(const struct state *st, const Skein__RequestRecord *r,
+                                         const struct plan_body *body, msec wall)
 {
     _cleanup_(freep) struct gate_vote *vote = xcalloc(1, sizeof *vote);
     struct err ignored;
     return gate_read(st->conf->trust, st->conf->cluster_uuid, r->vote->envelope.data,
                      r->vote->envelope.len, wall, vote, &ignored) == 0 &&
-           vote->n_with > 0 && gate_request_covers_plan(vote, body);
+           vote->n_with > 0 && gate_plan_matches_migration_request(vote, body);
 }
 
 static int check_asked(const struct state *st, const struct plan *p, const Skein__RequestRecord *r,
@@ -114,11 +114,11 @@ static int check_asked(const struct state *st, const struct plan *p, const Skein
         return err_set(err, ERR_EXPIRED, "the request of %s has expired", r->vote->person);
     if (r->rolls_back != NULL)
         return 0;
-    if (r->drill && gate_is_power_plan(r->vote->verdict, p->body, r->to))
+    if (r->drill && gate_plan_matches_power_command(r->vote->verdict, p->body, r->to))
         return 0;
     if (start_request_matches(r->parameters, r->uuid, r->to, p->body))
         return 0;
-    if (p->body->n_moves > 1 && state_request_covers_vm_group(st, r, p->body, st->last.at))
+    if (p->body->n_moves > 1 && state_plan_matches_vm_group_request(st, r, p->body, st->last.at))
         return 0;
     if (r->drill || start_request_concerns(r->parameters, p->body) || p->body->n_moves != 1 ||
         strcmp(p->body->moves[0].uuid, r->uuid) != 0 || strcmp(p->body->moves[0].to, r->to) != 0)
@@ -137,7 +137,7 @@ static const char *class_for(const Skein__RequestRecord *r)
 {
     if (r->rolls_back != NULL)
         return "rollback";
-    return r->drill ? gate_get_power_plan_class(r->vote->verdict) : "user";
+    return r->drill ? gate_plan_class_for_power_command(r->vote->verdict) : "user";
 }
 
 /* Such a class and a person's request belong together. */

@@ -36,7 +36,7 @@ DEFINE_CLEANUP(Skein__StateImage, image_free)
         EXCHANGE(a, b, n_##member);                                                                \
     } while (0)
 
-bool state_order_is_restorable(const Skein__Vote *vote, struct order *ret)
+bool state_standing_order_is_restorable(const Skein__Vote *vote, struct order *ret)
 {
     struct err err;
     return state_read_order(vote, ret, &err) == 0 && ret->rolled[0] == '\0';
@@ -57,9 +57,9 @@ int state_reject_stale_command(const struct state *st, const struct trust_comman
 }
 
 /* Commands signed before issued_at are rejected from now on, as the replay records were lost. */
-void state_mark_recovered(struct state *st, msec issued_at)
+void state_clear_state_loss(struct state *st, msec issued_at)
 {
-    state_mark_lost(st, 0);
+    state_set_state_loss_time(st, 0);
     CODEC_SET(st->cluster, not_before_ms, (uint64_t)MIN(issued_at, st->last.at));
 }
 
@@ -90,7 +90,7 @@ static void drop_ended_orders(const struct state *st, Skein__StateImage *m)
     for (size_t i = 0; i < m->n_orders; i++) {
         Skein__Vote *vote = m->orders[i];
         struct order order;
-        if (state_order_is_restorable(vote, &order) &&
+        if (state_standing_order_is_restorable(vote, &order) &&
             !settings_is_revoked(st->settings, vote->key))
             m->orders[kept++] = vote;
         else
@@ -220,7 +220,7 @@ static void renew_settings(const struct state *st, Skein__StateImage *m)
 {
     const Skein__Settings *current = settings_message(st->settings);
     if (m->settings == NULL)
-        m->settings = codec_new(&skein__settings__descriptor);
+        m->settings = codec_new_message(&skein__settings__descriptor);
     Skein__Settings *next = m->settings;
     next->has_changed_ms = 1;
     next->changed_ms = (uint64_t)MAX(st->last.at, settings_changed_at(st->settings) + 1);
@@ -258,7 +258,8 @@ static int restore_file(struct state *st, const json_t *file, const struct clust
     _cleanup_(image_freep) Skein__StateImage *image = NULL;
     _cleanup_(state_freep) struct state *backup = state_new(st->conf);
     if (state_trust(st, &trust, err) < 0 ||
-        backup_open(file, st->conf->cluster_uuid, c->unverified ? NULL : trust, &image, err) < 0)
+        backup_verify_and_unpack(file, st->conf->cluster_uuid, c->unverified ? NULL : trust, &image,
+                                 err) < 0)
         return -(int)err->code;
     skein__roots__free_unpacked(TAKE_PTR(image->roots), NULL);
     if (state_restore(backup, image, err) < 0) /* also validates the image for the steps below */
@@ -309,8 +310,8 @@ void state_expire_backup_upload(struct state *st)
 }
 
 /* Stores one part of the uploaded backup, and restores the backup after the last part. */
-int state_apply_restore(struct state *st, const struct cluster_command *c, msec issued_at,
-                        struct err *err)
+int state_apply_backup_restore_chunk(struct state *st, const struct cluster_command *c,
+                                     msec issued_at, struct err *err)
 {
     _cleanup_(buf_done) struct buf text = {0};
     _cleanup_json_ json_t *file = NULL;
@@ -326,7 +327,7 @@ int state_apply_restore(struct state *st, const struct cluster_command *c, msec 
     drop_upload(st);
     if (check_can_restore(st, c->replace, err) < 0)
         return -(int)err->code;
-    if (!cluster_command_is_last_part(c)) {
+    if (!cluster_command_is_last_restore_chunk(c)) {
         Skein__ClusterRecord *record = state_ensure_cluster_record(st);
         record->has_upload = 1;
         record->upload.len = text.len;
@@ -337,6 +338,6 @@ int state_apply_restore(struct state *st, const struct cluster_command *c, msec 
                     &file, err) < 0 ||
         restore_file(st, file, c, err) < 0)
         return -(int)err->code;
-    state_mark_recovered(st, issued_at);
+    state_clear_state_loss(st, issued_at);
     return 0;
 }

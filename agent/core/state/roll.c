@@ -46,7 +46,7 @@ static void set_stage(struct state *st, Skein__RollHost *h, Skein__RollStage to,
 {
     if (is_drained(to) && !is_drained(h->stage))
         admin_take(st->admin, h->host, st->roll->vote, st->roll->id,
-                   roll_get_fallbacks(&st->roll_terms), st->last.at);
+                   roll_get_drain_fallbacks(&st->roll_terms), st->last.at);
     /* What a program has left half done takes no VMs before a person has looked at it. */
     bool unwell = h->stage == ROLL_STAGE(WORKS) && to == ROLL_STAGE(LEFT);
     if (is_drained(h->stage) && !is_drained(to) && !unwell)

@@ -11,7 +11,8 @@ static char *copy_as_text(const ProtobufCBinaryData *bytes)
     return text;
 }
 
-int state_adopt_roots(struct state *st, const Skein__Roots *roots, msec at, struct err *err)
+int state_verify_and_replace_root_cas(struct state *st, const Skein__Roots *roots, msec at,
+                                      struct err *err)
 {
     const struct trust *trust = st->conf->trust;
     if (trust->follow == NULL)
@@ -53,11 +54,11 @@ static void open_waiting(struct state *st)
 int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *err)
 {
     bool is_first = st->agreed == NULL;
-    int rc = state_adopt_roots(st, roots, st->last.at, err);
+    int rc = state_verify_and_replace_root_cas(st, roots, st->last.at, err);
     if (rc < 0)
         return rc;
     if (is_first && roots->state_lost)
-        state_mark_lost(st, st->last.at);
+        state_set_state_loss_time(st, st->last.at);
     if (roots->judge)
         open_waiting(st);
     st->last.kind = STATE_ROOTS;

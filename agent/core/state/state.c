@@ -26,14 +26,14 @@ void state_free(struct state *st)
     for (size_t i = 0; i < st->n_plans; i++)
         plan_free(st->plans[i]);
     free(st->plans);
-    codec_free_list(st->requests, st->n_requests);
-    codec_free_list(st->used, st->n_used);
-    codec_free_list(st->heads, st->n_heads);
-    codec_free_list(st->orders, st->n_orders);
-    codec_free_list(st->power, st->n_power);
-    codec_free_list(st->told, st->n_told);
-    codec_free_list(st->alerts, st->n_alerts);
-    codec_free_list(st->reservations, st->n_reservations);
+    codec_free_message_list(st->requests, st->n_requests);
+    codec_free_message_list(st->used, st->n_used);
+    codec_free_message_list(st->heads, st->n_heads);
+    codec_free_message_list(st->orders, st->n_orders);
+    codec_free_message_list(st->power, st->n_power);
+    codec_free_message_list(st->told, st->n_told);
+    codec_free_message_list(st->alerts, st->n_alerts);
+    codec_free_message_list(st->reservations, st->n_reservations);
     json_decref(st->signer_checks);
     state_drop_roots(st);
     skein__fence_state__free_unpacked(st->fence, NULL);
@@ -271,7 +271,7 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
     case SKEIN__ENTRY__KIND_LOST:
         return state_apply_lost(st, entry, err);
     case SKEIN__ENTRY__KIND_CLUSTER_STEP:
-        return state_apply_cluster_step(st, entry->cluster_step, err);
+        return state_apply_shutdown_or_start_progress(st, entry->cluster_step, err);
     case SKEIN__ENTRY__KIND__NOT_SET:
     case _SKEIN__ENTRY__KIND__CASE_IS_INT_SIZE:
         break;

@@ -146,8 +146,8 @@ size_t state_requests(const struct state *st, Skein__RequestRecord *const **ret)
 const Skein__RequestRecord *state_request(const struct state *st, const char *nonce);
 bool state_request_open(const Skein__RequestRecord *r); /* it has neither a plan nor a refusal */
 /* Returns true if the signed request names a group of VMs and covers all the plan's migrations. */
-bool state_request_covers_vm_group(const struct state *st, const Skein__RequestRecord *r,
-                                   const struct plan_body *body, msec wall);
+bool state_plan_matches_vm_group_request(const struct state *st, const Skein__RequestRecord *r,
+                                         const struct plan_body *body, msec wall);
 
 /* Standing orders in force (some may have expired), oldest first; key is the order's digest. */
 size_t state_orders(const struct state *st, Skein__Vote *const **ret);

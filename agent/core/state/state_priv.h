@@ -115,7 +115,8 @@ void state_note_change(struct state *st); /* records st->last, if the timeline s
 
 int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *err);
 /* Replaces the replicated root CAs, after verifying the new ones against any current ones. */
-int state_adopt_roots(struct state *st, const Skein__Roots *roots, msec at, struct err *err);
+int state_verify_and_replace_root_cas(struct state *st, const Skein__Roots *roots, msec at,
+                                      struct err *err);
 void state_drop_roots(struct state *st);
 /* By what commands are judged when they are applied. */
 int state_trust(const struct state *st, const struct trust **ret, struct err *err);
@@ -167,25 +168,26 @@ int state_apply_ha(struct state *st, const struct trust_command *t, const Skein_
 /* ---- state/cluster.c ---- */
 
 Skein__ClusterRecord *state_ensure_cluster_record(struct state *st);
-void state_mark_lost(struct state *st, msec at);
+void state_set_state_loss_time(struct state *st, msec at);
 int state_apply_cluster_command(struct state *st, const struct trust_command *t,
                                 const Skein__EnvelopePut *put, struct err *err);
-int state_apply_cluster_step(struct state *st, const Skein__ClusterStep *step, struct err *err);
+int state_apply_shutdown_or_start_progress(struct state *st, const Skein__ClusterStep *step,
+                                           struct err *err);
 int state_load_cluster_record(struct state *st, const Skein__ClusterRecord *record,
                               struct err *err);
 
 /* ---- state/restore.c ---- */
 
 struct cluster_command;
-int state_apply_restore(struct state *st, const struct cluster_command *c, msec issued_at,
-                        struct err *err);
+int state_apply_backup_restore_chunk(struct state *st, const struct cluster_command *c,
+                                     msec issued_at, struct err *err);
 void state_expire_backup_upload(struct state *st); /* drops an abandoned backup upload */
 /* Clears the "state lost" condition after an admin has restored a backup or accepted the loss. */
-void state_mark_recovered(struct state *st, msec issued_at);
+void state_clear_state_loss(struct state *st, msec issued_at);
 int state_reject_stale_command(const struct state *st, const struct trust_command *c,
                                struct err *err);
 /* Returns false for the standing order of a rolling update or site drain; a restore drops those. */
-bool state_order_is_restorable(const Skein__Vote *vote, struct order *ret);
+bool state_standing_order_is_restorable(const Skein__Vote *vote, struct order *ret);
 
 /* ---- state/voters.c ---- */
 

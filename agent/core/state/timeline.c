@@ -30,7 +30,7 @@ void timeline_free(struct timeline *t)
 {
     if (t == NULL)
         return;
-    codec_free_list(t->records, t->n);
+    codec_free_message_list(t->records, t->n);
     json_decref(t->manual);
     free(t);
 }
@@ -86,7 +86,7 @@ static char *label(const char *text)
 
 static Skein__TimelineRecord *record_new(const char *event, msec at, const char *person)
 {
-    Skein__TimelineRecord *r = codec_new(&skein__timeline_record__descriptor);
+    Skein__TimelineRecord *r = codec_new_message(&skein__timeline_record__descriptor);
     CODEC_SET(r, at_ms, (uint64_t)at);
     r->event = label(event);
     r->person = label(person);
@@ -212,7 +212,7 @@ static void describe_order(const struct state *st, const json_t *command, struct
     const struct timeline *t = st->timeline;
     if (st->last.verb == GATE_ORDER) {
         buf_addf(text, "standing order %s", st->last.about);
-        if (flag_at(command, "until_revoked"))
+        if (json_path_is_true(command, "until_revoked"))
             buf_adds(text, " makes the policy automatic");
         return;
     }

@@ -267,7 +267,7 @@ static int apply_request(struct state *st, const struct gate_vote *v,
     r.to = (char *)v->to;
     r.parameters = v->parameters[0] != '\0' ? (char *)v->parameters : NULL;
     r.rolls_back = v->verb == GATE_ROLLBACK ? (char *)v->plan : NULL;
-    r.has_drill = r.drill = gate_is_power_verb(v->verb);
+    r.has_drill = r.drill = gate_verb_is_wake_standby_or_wake_test(v->verb);
     ARRAY_APPEND(st->requests, st->n_requests, st->cap_requests, CODEC_COPY(&r));
     skein__vote__free_unpacked(r.vote, NULL);
     state_pause_site_drains(st, r.rolls_back);
@@ -408,7 +408,7 @@ static int apply_vote(struct state *st, const struct gate_vote *v,
      * 0.3.0 do not, so first check that the HA failure rules are in use, which proves that no such
      * voter remains. */
     if (to == SKEIN__PLAN_STATE__PLAN_REJECTED && strcmp(p->body->class, "restore") == 0 &&
-        ha_has_failure_history(st->ha))
+        ha_failure_rules_were_used(st->ha))
         for (size_t i = 0; i < p->body->n_moves; i++)
             admin_moved(st->admin, p, &p->body->moves[i]); /* cancel the VM's pending return */
     return 0;
@@ -552,7 +552,8 @@ static int apply_command(struct state *st, const struct trust_command *c,
                          const Skein__EnvelopePut *put, struct err *err)
 {
     enum command_family family;
-    if (command_find(command_type(c), &family) == NULL || apply_functions[family] == NULL)
+    if (command_find_definition_by_type(command_type(c), &family) == NULL ||
+        apply_functions[family] == NULL)
         return command_set_unsupported_error(command_type(c), err);
     /* Expire old entries before the replay check, because older voters do so in this order. */
     if (family == FAMILY_ADMIN)

@@ -53,7 +53,7 @@ bool group_has(const struct voter_group *g, const char *host, uint64_t store, bo
 
 Skein__VoterGroup *group_message(const struct voter_group *g)
 {
-    Skein__VoterGroup *m = codec_new(&skein__voter_group__descriptor);
+    Skein__VoterGroup *m = codec_new_message(&skein__voter_group__descriptor);
     CODEC_SET(m, number, g->number);
     if (g->number > 1) {
         m->has_previous = 1;
@@ -63,7 +63,7 @@ Skein__VoterGroup *group_message(const struct voter_group *g)
     m->voters = xcalloc(g->n, sizeof *m->voters);
     m->n_voters = g->n;
     for (size_t i = 0; i < g->n; i++) {
-        m->voters[i] = codec_new(&skein__voter__descriptor);
+        m->voters[i] = codec_new_message(&skein__voter__descriptor);
         m->voters[i]->host = xstrdup(g->voters[i].host);
         m->voters[i]->has_store = g->voters[i].store != 0;
         m->voters[i]->store = g->voters[i].store;

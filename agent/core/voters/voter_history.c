@@ -11,7 +11,7 @@
 
 Skein__VoterGroups *voter_history_new(const struct voter_group *g)
 {
-    Skein__VoterGroups *lineage = codec_new(&skein__voter_groups__descriptor);
+    Skein__VoterGroups *lineage = codec_new_message(&skein__voter_groups__descriptor);
     voter_history_add(lineage, g);
     return lineage;
 }
@@ -160,7 +160,7 @@ bool voter_history_vouch(Skein__VoterGroups *lineage, const char *host, const ui
     Skein__VoterGroup *g = lineage->groups[lineage->n_groups - 1];
     if (voucher_of(g, host) != NULL || g->n_vouchers == VOUCHERS_MAX)
         return false;
-    Skein__Voucher *v = codec_new(&skein__voucher__descriptor);
+    Skein__Voucher *v = codec_new_message(&skein__voucher__descriptor);
     v->host = xstrdup(host);
     CODEC_SET(v, document, (ProtobufCBinaryData){len, xmemdup(document, len)});
     g->vouchers = xrealloc(g->vouchers, g->n_vouchers + 1, sizeof *g->vouchers);

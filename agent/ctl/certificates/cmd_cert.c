@@ -64,7 +64,7 @@ static int issue_person(struct authority *a, const struct options *o, int days, 
     struct person_request request = {
         .name = o->person,
         .days = days,
-        .by = user_make_admin_request(o->admin, NULL, NULL, o->admin_passphrase_file)};
+        .by = user_make_admin_signer_args(o->admin, NULL, NULL, o->admin_passphrase_file)};
     user_context_signer(o->cli, a, &request.by);
     int rc;
     if ((rc = roles_parse(o->roles, &request.roles, err)) < 0 ||
@@ -194,7 +194,7 @@ static int revoke_named(struct authority *a, const struct options *o, struct err
                        "%s signed the current roster, which would become invalid; another admin "
                        "must first run: %s",
                        name, SHELL("skein user remove %s", name));
-    if (o->person != NULL && finding_warn_of_ha_signer(o->cli, name, false, err) < 0)
+    if (o->person != NULL && finding_warn_if_user_enabled_ha(o->cli, name, false, err) < 0)
         return -(int)err->code;
     int rc = authority_revoke_named(a, name, o->person != NULL, args_now(), &n, err);
     if (rc < 0)
@@ -216,7 +216,7 @@ static int check_ha_signer_of(const struct cli *cli, const char *path, struct er
     if (name == NULL)
         return 0;
     name[strcspn(name, ",")] = '\0';
-    return finding_warn_of_ha_signer(cli, name + strlen("CN="), false, err);
+    return finding_warn_if_user_enabled_ha(cli, name + strlen("CN="), false, err);
 }
 
 /* One that is on the list already does not hold the others up. */

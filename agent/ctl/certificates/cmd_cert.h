@@ -27,8 +27,9 @@ int cert_publish(const struct cli *cli, const char *directory, const char *witho
 int user_list(const struct cli *cli, const char *directory, struct err *err);
 /* Runs skein user add, set or remove on behalf of the console. `request` is {"verb", "name",
  * "roles"}, and *ret is the document that the command prints with -o json. */
-int user_apply_change(const struct cli *cli, const struct sign_args *sign, const char *directory,
-                      const json_t *request, json_t **ret, struct err *err);
+int user_add_set_or_remove(const struct cli *cli, const struct sign_args *sign,
+                           const char *directory, const json_t *request, json_t **ret,
+                           struct err *err);
 
 int cmd_init(int argc, char **argv);
 int cmd_cert(int argc, char **argv);

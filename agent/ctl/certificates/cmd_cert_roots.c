@@ -36,11 +36,11 @@ static bool is_out(const struct args *a, const char *host)
 {
     bool revoked = false;
     JSON_EACH (one, a->issued) {
-        if (!has_text(one, "name", host) || !has_text(one, "use", "agent"))
+        if (!json_path_equals(one, "name", host) || !json_path_equals(one, "use", "agent"))
             continue;
-        if (has_text(one, "status", "valid"))
+        if (json_path_equals(one, "status", "valid"))
             return false;
-        revoked = revoked || has_text(one, "status", "revoked");
+        revoked = revoked || json_path_equals(one, "status", "revoked");
     }
     return revoked;
 }
@@ -102,13 +102,13 @@ static int look(const struct cli *cli, const struct args *args, int64_t number, 
     text_tidy_json(&doc);
     JSON_EACH (host, json_object_get(doc, "hosts")) {
         const char *name = text_or(host, "name", "?");
-        bool alive = flag_at(host, "alive");
+        bool alive = json_path_is_true(host, "alive");
         const char *why = alive ? "" : " (unreachable)";
         if (texts_contain(args->without, name) ||
             (!alive && (args->reachable_only || is_out(args, name))))
             continue;
         bool holds = number_at(host, "trust.number") >= number;
-        bool renewed = holds && flag_at(host, "trust.renewed");
+        bool renewed = holds && json_path_is_true(host, "trust.renewed");
         s->hosts++;
         s->hold += holds;
         s->renewed += renewed;
@@ -190,9 +190,9 @@ static int check_orders(const struct signers *s, struct err *err)
 static int check_plan(const struct signers *s, const char *id, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    int rc = cli_fetch(s->cli, &doc, err, "/v1/plans/%s", id);
+    int rc = cli_http_get_json(s->cli, &doc, err, "/v1/plans/%s", id);
     JSON_EACH (vote, json_object_get(doc, "approvals"))
-        if (has_text(vote, "verdict", "approve"))
+        if (json_path_equals(vote, "verdict", "approve"))
             check_signer(s, vote, id, " (plan)");
     return rc;
 }
@@ -255,7 +255,7 @@ static int sign(const struct args *args, struct authority *a,
                 struct err *err)
 {
     _cleanup_(freep) char *beside = args->key != NULL ? args_certificate(args->key) : NULL;
-    struct admin_request by = user_make_admin_request(
+    struct admin_request by = user_make_admin_signer_args(
         args->admin, args->key, args->certificate != NULL ? args->certificate : beside,
         args->passphrase_file);
     user_context_signer(args->cli, a, &by);
@@ -370,7 +370,7 @@ static bool lists_same_keys(const json_t *users, const struct roster *roster)
 {
     bool same = json_array_size(users) == roster->n_people;
     for (size_t i = 0; same && i < roster->n_people; i++)
-        same = has_text(json_array_get(users, i), "key", roster->people[i].key);
+        same = json_path_equals(json_array_get(users, i), "key", roster->people[i].key);
     return same;
 }
 
@@ -382,7 +382,7 @@ int cert_check_directory(const struct cli *cli, const struct authority *a, bool 
     int rc = cli_call(cli, "/v1/status", NULL, &status, required ? err : &ignored);
     if (rc < 0)
         return required ? rc : 0;
-    if (!has_text(status, "cluster_uuid", a->cluster.uuid))
+    if (!json_path_equals(status, "cluster_uuid", a->cluster.uuid))
         return required ? err_set(err, ERR_CONFLICT,
                                   "%s is the identity directory of cluster %s, but this command is "
                                   "connected to another cluster; try: skein context list",

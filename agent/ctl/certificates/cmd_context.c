@@ -43,7 +43,7 @@ static json_t *summary(const char *name, const char *current)
 
 static char *current_cell(const json_t *context)
 {
-    return xstrdup(flag_at(context, "current") ? "*" : "");
+    return xstrdup(json_path_is_true(context, "current") ? "*" : "");
 }
 
 static char *hosts_cell(const json_t *context)

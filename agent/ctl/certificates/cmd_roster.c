@@ -224,13 +224,13 @@ static CLI_COMMAND(
                                    "--remove-passkey or --one-person");
     _cleanup_(freep) char *beside =
         o.key != NULL && o.certificate == NULL ? args_certificate(o.key) : NULL;
-    struct admin_request by = user_make_admin_request(
+    struct admin_request by = user_make_admin_signer_args(
         o.admin, o.key, beside != NULL ? beside : o.certificate, o.passphrase_file);
     if (args_check_passphrase(o.passphrase_file, err) < 0 ||
         authority_open(o.directory, NULL, args_now(), &a, err) < 0)
         return cli_failed(err);
     user_context_signer(cli, &a, &by);
-    if (o.remove != NULL && finding_warn_of_ha_signer(cli, o.remove, false, err) < 0)
+    if (o.remove != NULL && finding_warn_if_user_enabled_ha(cli, o.remove, false, err) < 0)
         return cli_failed(err);
     return verb->run(&a, &o, &by, err) < 0 ? cli_failed(err) : 0;
 }

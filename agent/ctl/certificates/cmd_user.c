@@ -162,7 +162,7 @@ static int run_set(struct job *j, struct err *err)
     person.roles = j->roles;
     if (((j->roles & ROLE_ADMIN) == 0 &&
          ((rc = check_not_own_role(j, old, err)) < 0 ||
-          (rc = finding_warn_of_ha_signer(&j->cli, j->name, j->unattended, err)) < 0)) ||
+          (rc = finding_warn_if_user_enabled_ha(&j->cli, j->name, j->unattended, err)) < 0)) ||
         (rc = authority_roster_change(&j->a, &(struct roster_change){.person = &person}, &j->by,
                                       args_now(), err)) < 0 ||
         (rc = publish(j, "changed the roles of", err)) < 0)
@@ -179,7 +179,7 @@ static int run_remove(struct job *j, struct err *err)
     if (p == NULL)
         return -(int)err->code;
     if ((rc = check_not_own_role(j, p, err)) < 0 ||
-        (rc = finding_warn_of_ha_signer(&j->cli, j->name, j->unattended, err)) < 0 ||
+        (rc = finding_warn_if_user_enabled_ha(&j->cli, j->name, j->unattended, err)) < 0 ||
         (rc = authority_roster_change(&j->a, &(struct roster_change){.remove = j->name}, &j->by,
                                       args_now(), err)) < 0 ||
         (rc = publish(j, "removed user", err)) < 0)
@@ -292,10 +292,10 @@ static int run_recover(struct job *j, struct err *err)
         return rc;
     fprintf(j->to, "saved the new key of %s in context %s\n", j->name, c->name);
     const struct admin_request by =
-        user_make_admin_request(NULL, c->key, c->certificate, j->new_passphrase_file);
+        user_make_admin_signer_args(NULL, c->key, c->certificate, j->new_passphrase_file);
     if ((rc = authority_recover_admin(&j->a, &user.person, &by, args_now(), err)) < 0 ||
         (rc = user_context_link_key(c, &j->a, err)) < 0 ||
-        (rc = file_write_public(path, user.certificate, err)) < 0)
+        (rc = file_write_world_readable(path, user.certificate, err)) < 0)
         return rc;
     connect_as(j, c);
     if ((rc = publish(j, "replaced the key of", err)) < 0)
@@ -373,9 +373,9 @@ static int change(struct job *j, const struct verb *verb, struct err *err)
         keys.ask = NULL;
     sign_defaults(&j->cli, &j->sign);
     _cleanup_(freep) char *beside = j->sign.key != NULL ? args_certificate(j->sign.key) : NULL;
-    j->by = user_make_admin_request(NULL, j->sign.key,
-                                    j->sign.certificate != NULL ? j->sign.certificate : beside,
-                                    j->sign.passphrase_file);
+    j->by = user_make_admin_signer_args(NULL, j->sign.key,
+                                        j->sign.certificate != NULL ? j->sign.certificate : beside,
+                                        j->sign.passphrase_file);
     if ((rc = authority_open(j->directory, verb->root_keys ? &keys : NULL, args_now(), &j->a,
                              err)) < 0 ||
         (rc = choose_user(j, err)) < 0 ||
@@ -385,8 +385,9 @@ static int change(struct job *j, const struct verb *verb, struct err *err)
     return verb->run(j, err);
 }
 
-int user_apply_change(const struct cli *cli, const struct sign_args *sign, const char *directory,
-                      const json_t *request, json_t **ret, struct err *err)
+int user_add_set_or_remove(const struct cli *cli, const struct sign_args *sign,
+                           const char *directory, const json_t *request, json_t **ret,
+                           struct err *err)
 {
     const char *verb = text_of(request, "verb");
     struct job j = {.cli = *cli,

@@ -16,8 +16,9 @@ static bool is_of(const struct context *c, const struct authority *a)
     return c != NULL && strcmp(context_text(c, "cluster_uuid"), a->cluster.uuid) == 0;
 }
 
-struct admin_request user_make_admin_request(const char *name, const char *key,
-                                             const char *certificate, const char *passphrase_file)
+struct admin_request user_make_admin_signer_args(const char *name, const char *key,
+                                                 const char *certificate,
+                                                 const char *passphrase_file)
 {
     return (struct admin_request){.name = name,
                                   .key = key,

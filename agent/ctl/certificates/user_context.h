@@ -6,8 +6,9 @@
 #include "tls/authority/authority.h"
 
 /* Describes the admin who signs the roster. Without passphrase_file, the user is prompted. */
-struct admin_request user_make_admin_request(const char *name, const char *key,
-                                             const char *certificate, const char *passphrase_file);
+struct admin_request user_make_admin_signer_args(const char *name, const char *key,
+                                                 const char *certificate,
+                                                 const char *passphrase_file);
 
 /* Lets the context's key sign the roster, if by names no signer and the context's user is an admin
  * of this cluster. */

@@ -10,8 +10,9 @@ static void add_expiry(json_t *user, const json_t *issued)
     const char *latest = NULL;
     JSON_EACH (crt, issued) {
         const char *end = text_of(crt, "not_after");
-        if (has_text(crt, "key", text_or(user, "key", "?")) &&
-            !has_text(crt, "status", "revoked") && (latest == NULL || strcmp(end, latest) > 0))
+        if (json_path_equals(crt, "key", text_or(user, "key", "?")) &&
+            !json_path_equals(crt, "status", "revoked") &&
+            (latest == NULL || strcmp(end, latest) > 0))
             latest = end;
     }
     if (latest != NULL)
@@ -47,7 +48,8 @@ int user_list(const struct cli *cli, const char *directory, struct err *err)
         if (cli->format == CLI_NAME)
             puts(text_or(user, "name", "?"));
     }
-    const json_t *one = cli->n_operands > 0 ? json_find(users, "name", cli->operands[0]) : NULL;
+    const json_t *one =
+        cli->n_operands > 0 ? json_find_object_by_string(users, "name", cli->operands[0]) : NULL;
     if (cli->n_operands > 0 && one == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no user \"%.64s\"; try: skein user list",
                        cli->operands[0]);

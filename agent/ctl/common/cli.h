@@ -97,7 +97,7 @@ int cli_call(const struct cli *cli, const char *path, const char *body, json_t *
 int cli_get(const struct cli *cli, const char *path, json_t **ret, struct err *err);
 
 /* Sends a GET request to the agent. The path is formatted as by printf(). */
-int cli_fetch(const struct cli *cli, json_t **ret, struct err *err, const char *fmt, ...)
+int cli_http_get_json(const struct cli *cli, json_t **ret, struct err *err, const char *fmt, ...)
     __attribute__((format(printf, 4, 5)));
 
 /* The agent's answer as it is, for who hands it on: any status and type. */

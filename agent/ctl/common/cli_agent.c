@@ -334,7 +334,7 @@ int cli_call(const struct cli *cli, const char *path, const char *body, json_t *
     return 0;
 }
 
-int cli_fetch(const struct cli *cli, json_t **ret, struct err *err, const char *fmt, ...)
+int cli_http_get_json(const struct cli *cli, json_t **ret, struct err *err, const char *fmt, ...)
 {
     _cleanup_(freep) char *path = NULL;
     va_list ap;

@@ -89,7 +89,8 @@ static void store_servers(const struct context *c)
     if (context_read(c->directory, &stored, &err) < 0)
         return;
     json_object_set(stored->doc, "servers", json_object_get(c->doc, "servers"));
-    json_object_set_new(stored->doc, "learned_ms", json_integer(integer_of(c->doc, "learned_ms")));
+    json_object_set_new(stored->doc, "learned_ms",
+                        json_integer(json_integer_at_path(c->doc, "learned_ms")));
     context_save(stored, NULL, NULL, NULL, &err);
 }
 

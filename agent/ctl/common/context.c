@@ -260,10 +260,10 @@ void context_set_path(struct context *c, const char *member, const char *path)
 void context_add_server(struct context *c, const char *host, const char *url)
 {
     json_t *servers = json_object_get(c->doc, "servers");
-    json_t *same = (json_t *)(uintptr_t)json_find(servers, "url", url);
+    json_t *same = (json_t *)(uintptr_t)json_find_object_by_string(servers, "url", url);
     if (same != NULL && host != NULL)
         json_object_set_new(same, "host", json_string(host));
-    if (same == NULL && json_find(servers, "host", host) == NULL &&
+    if (same == NULL && json_find_object_by_string(servers, "host", host) == NULL &&
         json_array_size(servers) < CONTEXT_SERVERS_MAX)
         json_array_append_new(servers, json_pack("{s:s*, s:s}", "host", host, "url", url));
 }
@@ -292,7 +292,7 @@ void context_learn(struct context *c, const json_t *hosts)
     while (n-- > 1) { /* the first server has just answered */
         const json_t *server = json_array_get(servers, n);
         const char *name = text_at(server, "host");
-        const json_t *host = json_find(hosts, "name", name);
+        const json_t *host = json_find_object_by_string(hosts, "name", name);
         const char *url = text_at(host, "api_url");
         bool moved = url != NULL && strcmp(url, text_or(server, "url", "")) != 0;
         if (name != NULL && (host == NULL || moved))

@@ -40,7 +40,7 @@ static char *make_help(const struct cli_settings *settings, const struct cli_row
         else if (row->help != NULL)
             buf_adds(&help, row->help);
     }
-    return alias_rewrite_text(help.data);
+    return alias_use_typed_name_in_text(help.data);
 }
 
 /* ---- parsing ---- */
@@ -94,8 +94,8 @@ static int read_numbers(const struct cli *cli, const struct parser *p)
     return CLI_GO;
 }
 
-int cli_parse_command(struct cli *cli, const struct cli_settings *settings,
-                      const struct cli_row *rows, int argc, char **argv)
+int cli_parse_arguments(struct cli *cli, const struct cli_settings *settings,
+                        const struct cli_row *rows, int argc, char **argv)
 {
     struct parser p = {0};
     struct sign_args *signer = NULL;
@@ -107,7 +107,7 @@ int cli_parse_command(struct cli *cli, const struct cli_settings *settings,
     }
 
     _cleanup_(freep) char *help = make_help(settings, rows);
-    *cli = (struct cli){.command = alias_rewrite_command_name(settings->name),
+    *cli = (struct cli){.command = alias_get_typed_command_name(settings->name),
                         .help = help,
                         .formats = settings->formats,
                         .local = settings->local};

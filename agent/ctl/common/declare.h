@@ -85,7 +85,7 @@ struct cli_row {
         const struct cli_row rows[] = {HELP_TEXT(usage), __VA_ARGS__, {0}}; \
         struct cli cli; \
         struct err err = {0}; \
-        int rc = cli_parse_command(&cli, &declared, rows, argc, argv); \
+        int rc = cli_parse_arguments(&cli, &declared, rows, argc, argv); \
         return rc == CLI_GO ? function##_body(&cli, args, &err) : rc; \
     } \
     static int function##_body(struct cli *cli _unused_, type args _unused_, \
@@ -96,7 +96,7 @@ struct cli_row {
 // clang-format on
 
 /* Parses argv into cli and the rows' variables. Returns CLI_GO, or else the exit status. */
-int cli_parse_command(struct cli *cli, const struct cli_settings *settings,
-                      const struct cli_row *rows, int argc, char **argv);
+int cli_parse_arguments(struct cli *cli, const struct cli_settings *settings,
+                        const struct cli_row *rows, int argc, char **argv);
 
 #endif

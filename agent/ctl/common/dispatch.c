@@ -112,7 +112,7 @@ static const char *word_first(int argc, char **argv)
 int commands_run(const char *declared_prefix, const struct command *table, size_t n,
                  const char *footer, int argc, char **argv)
 {
-    _cleanup_(freep) char *prefix = alias_rewrite_text(declared_prefix);
+    _cleanup_(freep) char *prefix = alias_use_typed_name_in_text(declared_prefix);
     const char *word = word_first(argc, argv);
     if (word[0] == '\0')
         return no_word(prefix, table, n);

@@ -65,8 +65,8 @@ static int read_start(const char *text, msec now, msec *ret, struct err *err)
     return 1;
 }
 
-int duration_parse_since(const char *what, const char *text, msec now, int64_t max, int64_t *ret,
-                         struct err *err)
+int duration_parse_since_option(const char *what, const char *text, msec now, int64_t max,
+                                int64_t *ret, struct err *err)
 {
     _cleanup_(freep) char *clean = text_trim(xstrdup(text));
     msec start = 0;

@@ -14,7 +14,7 @@ int duration_parse(const char *what, const char *text, int64_t max, int64_t *ret
  * time, a time of day, or a date with an optional time and zone. A time of day alone means its most
  * recent occurrence. The default zone is the local zone, as in journalctl. *ret is the length of
  * the period in seconds, from 1 to max. */
-int duration_parse_since(const char *what, const char *text, msec now, int64_t max, int64_t *ret,
-                         struct err *err);
+int duration_parse_since_option(const char *what, const char *text, msec now, int64_t max,
+                                int64_t *ret, struct err *err);
 
 #endif

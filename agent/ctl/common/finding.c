@@ -27,7 +27,7 @@ void finding_warn_of_freeze(const json_t *status)
 {
     _cleanup_json_ json_t *freezes = text_sanitize_json_copy(json_at(status, "freezes"));
     JSON_EACH (freeze, freezes)
-        if (flag_at(freeze, "shutdown"))
+        if (json_path_is_true(freeze, "shutdown"))
             fputs("warning: no plan starts, because the cluster is shut down; to start it, run: "
                   "skein cluster start\n",
                   stderr);
@@ -38,14 +38,14 @@ void finding_warn_of_freeze(const json_t *status)
                     text_of(freeze, "until"), text_of(freeze, "person"));
 }
 
-void finding_warn_of_ha_freeze(const struct cli *cli)
+void finding_warn_if_freeze_blocks_ha(const struct cli *cli)
 {
     struct err err;
     _cleanup_json_ json_t *status = NULL;
     if (cli_call(cli, "/v1/status", NULL, &status, &err) < 0)
         return;
     JSON_EACH (freeze, json_at(status, "freezes"))
-        if (flag_at(freeze, "suspends_ha") && !flag_at(freeze, "shutdown")) {
+        if (json_path_is_true(freeze, "suspends_ha") && !json_path_is_true(freeze, "shutdown")) {
             finding_warn(cli, "SKEIN_FROZEN", NULL);
             return;
         }
@@ -75,8 +75,8 @@ static void warn_signed(const struct cli *cli, const char *route, const char *li
             list, user, keys.data, command);
 }
 
-int finding_warn_of_ha_signer(const struct cli *cli, const char *user, bool is_unattended,
-                              struct err *err)
+int finding_warn_if_user_enabled_ha(const struct cli *cli, const char *user, bool is_unattended,
+                                    struct err *err)
 {
     _cleanup_json_ json_t *ha = NULL;
     struct err unavailable;
@@ -92,7 +92,7 @@ int finding_warn_of_ha_signer(const struct cli *cli, const char *user, bool is_u
     fprintf(stderr, "warning: %s\n", err->msg);
     /* Prompt only on a terminal, so a script that revokes a stolen key is never blocked. */
     bool asks = isatty(STDIN_FILENO) && isatty(STDERR_FILENO);
-    if (asks && sign_confirm(cli, &(struct sign_args){0}, "Continue?") != 0)
+    if (asks && sign_prompt_for_confirmation(cli, &(struct sign_args){0}, "Continue?") != 0)
         return err_set(err, ERR_CANCELLED, "first run skein ha enable as another admin");
     *err = (struct err){0};
     return 0;

@@ -12,7 +12,7 @@ void finding_warn(const struct cli *cli, const char *code, const char *about);
 /* Warns that a requested plan will wait, if this response of GET /v1/status has a freeze. */
 void finding_warn_of_freeze(const json_t *status);
 /* Warns if a freeze prevents the start of VMs. */
-void finding_warn_of_ha_freeze(const struct cli *cli);
+void finding_warn_if_freeze_blocks_ha(const struct cli *cli);
 
 /* Warns about the settings and tags whose signatures a new host cannot verify any more. kept: the
  * roles that the user's signing key still has. */
@@ -21,7 +21,7 @@ void finding_warn_signer(const struct cli *cli, const char *user, roles kept);
 /* Warns if the user's key is the one that enabled high availability. Call this before that key
  * loses the admin role. On a terminal, the function also asks for confirmation, and fails if the
  * answer is no. If is_unattended is set, it fails without asking. */
-int finding_warn_of_ha_signer(const struct cli *cli, const char *user, bool is_unattended,
-                              struct err *err);
+int finding_warn_if_user_enabled_ha(const struct cli *cli, const char *user, bool is_unattended,
+                                    struct err *err);
 
 #endif

@@ -16,7 +16,7 @@ int listing_print_all(const struct cli *cli, const struct listing *listing)
         return 0;
     }
     /* Report a response that cannot be parsed, instead of printing an empty list. */
-    if (json_read_objects(response, listing->member, &rows, &err) < 0) {
+    if (json_read_object_array(response, listing->member, &rows, &err) < 0) {
         err_wrap(&err, "cannot read the agent's response");
         return cli_failed(&err);
     }
@@ -37,7 +37,8 @@ int listing_print_one(const struct cli *cli, const struct listing *listing, cons
     struct err err = {0};
     if (cli_get(cli, listing->route, &response, &err) < 0)
         return cli_failed(&err);
-    const json_t *row = json_find(json_at(response, listing->member), "name", cli->operands[0]);
+    const json_t *row =
+        json_find_object_by_string(json_at(response, listing->member), "name", cli->operands[0]);
     if (row == NULL) {
         err_set(&err, ERR_NOT_FOUND, "there is no %s \"%.64s\"; try: %s", noun, cli->operands[0],
                 SHELL("skein %s list", noun));

@@ -81,7 +81,7 @@ static int take_numbers(struct plan_args *a, const struct plan_texts *t)
                         &a->deadline_s);
 }
 
-int plan_args_read(struct plan_args *a, const struct cli *cli)
+int plan_args_validate_and_convert(struct plan_args *a, const struct cli *cli)
 {
     a->cli = *cli;
     a->json = cli->format == CLI_JSON;

@@ -23,7 +23,7 @@ struct plan_names {
     int n;
 };
 
-/* The options that plan_args_read() converts, as they were typed. */
+/* The options that plan_args_validate_and_convert() converts, as they were typed. */
 struct plan_texts {
     const char *seed, *at, *lua_ms, *n_plus, *max_moves, *deadline, *vcpus, *memory, *most;
     const char *params[CLI_MANY_MAX + 1], *drain[CLI_MANY_MAX + 1], *domains[CLI_MANY_MAX + 1];
@@ -45,7 +45,7 @@ struct plan_args {
 };
 
 /* Converts and validates the parsed options. Returns 0 or the exit status. */
-int plan_args_read(struct plan_args *a, const struct cli *cli);
+int plan_args_validate_and_convert(struct plan_args *a, const struct cli *cli);
 void plan_args_done(struct plan_args *a);
 
 /* Where --policy did not name it, the first operand does. */

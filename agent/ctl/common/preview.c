@@ -58,7 +58,7 @@ static int plan_locally(const struct cli *cli, const json_t *known, json_t *doc,
                                   .power = true,
                                   .limits.run_ms = PLAN_REQUEST_LONG_MS};
     json_object_set_new(doc, "preview", json_true());
-    if (plan_request_read(doc, &request, err) < 0)
+    if (plan_request_parse(doc, &request, err) < 0)
         return -(int)err->code;
     int rc = known != NULL ? canon_dump(known, &snapshot, &task.snapshot_len, err)
                            : fetch_snapshot(cli, json_object_get(doc, "order"), &snapshot,
@@ -75,13 +75,13 @@ static int plan_locally(const struct cli *cli, const json_t *known, json_t *doc,
     return 0;
 }
 
-int preview_fetch(const struct cli *cli, json_t *request, json_t **ret, struct err *err)
+int preview_fetch_plan(const struct cli *cli, json_t *request, json_t **ret, struct err *err)
 {
-    return preview_fetch_with_snapshot(cli, NULL, request, ret, err);
+    return preview_plan_from_snapshot(cli, NULL, request, ret, err);
 }
 
-int preview_fetch_with_snapshot(const struct cli *cli, const json_t *snapshot, json_t *request,
-                                json_t **ret, struct err *err)
+int preview_plan_from_snapshot(const struct cli *cli, const json_t *snapshot, json_t *request,
+                               json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *doc = request;
     if (doc == NULL)

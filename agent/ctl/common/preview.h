@@ -10,11 +10,11 @@
  *
  * If the agent is version 0.3.0 or older, or the request is too large for the API, a local worker
  * computes the preview from the cluster's snapshot and drain policy. */
-int preview_fetch(const struct cli *cli, json_t *request, json_t **ret, struct err *err);
+int preview_fetch_plan(const struct cli *cli, json_t *request, json_t **ret, struct err *err);
 
-/* Like preview_fetch(), but a local worker uses the given snapshot. If cli is NULL, no agent is
- * contacted and the shipped drain policy is used. */
-int preview_fetch_with_snapshot(const struct cli *cli, const json_t *snapshot, json_t *request,
-                                json_t **ret, struct err *err);
+/* Like preview_fetch_plan(), but a local worker uses the given snapshot. If cli is NULL, no agent
+ * is contacted and the shipped drain policy is used. */
+int preview_plan_from_snapshot(const struct cli *cli, const json_t *snapshot, json_t *request,
+                               json_t **ret, struct err *err);
 
 #endif

@@ -11,8 +11,8 @@ static struct {
     const char *declared, *typed; /* NULL: the command runs under its declared name */
 } current;
 
-int alias_run_command(const char *declared, const char *typed, int (*run)(int argc, char **argv),
-                      int argc, char **argv)
+int alias_run_command_as_typed(const char *declared, const char *typed,
+                               int (*run)(int argc, char **argv), int argc, char **argv)
 {
     current.declared = declared;
     current.typed = typed;
@@ -33,7 +33,7 @@ static size_t match(const char *text)
 /* The examples of these commands cover several kinds of object, so they are not rewritten. */
 static const char *const general_commands[] = {"why", "history", "doctor", NULL};
 
-char *alias_rewrite_text(const char *text)
+char *alias_use_typed_name_in_text(const char *text)
 {
     struct buf out = {0};
     bool is_general = current.typed != NULL && strchr(current.typed, ' ') != NULL &&
@@ -49,7 +49,7 @@ char *alias_rewrite_text(const char *text)
     return buf_take(&out);
 }
 
-const char *alias_rewrite_command_name(const char *name)
+const char *alias_get_typed_command_name(const char *name)
 {
     static char renamed[64];
     size_t n = match(name);

@@ -3,7 +3,7 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
-struct model *standby_fetch_snapshot(const struct cli *cli)
+struct model *standby_fetch_cluster_snapshot(const struct cli *cli)
 {
     _cleanup_json_ json_t *snapshot = NULL;
     _cleanup_(freep) char *text = NULL;
@@ -16,7 +16,7 @@ struct model *standby_fetch_snapshot(const struct cli *cli)
     return m;
 }
 
-char *standby_explain_blocker(const struct model *m)
+char *standby_explain_why_no_host_qualifies(const struct model *m)
 {
     static const char *const causes[STANDBY_OBSTACLES] = {
         [STANDBY_POSSIBLE] = "needed for the memory and vCPUs of the VMs and for the N+1 reserve",
@@ -27,7 +27,8 @@ char *standby_explain_blocker(const struct model *m)
     };
     int counts[STANDBY_OBSTACLES] = {0};
     const char *first[STANDBY_OBSTACLES] = {NULL};
-    if (standby_compute_max_hosts(m, 0) > 0) /* the argument 0 assumes no CPU load, as at night */
+    if (standby_compute_max_standby_hosts(m, 0) >
+        0) /* the argument 0 assumes no CPU load, as at night */
         return NULL;
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
         enum standby_obstacle obstacle = standby_find_obstacle(h);

@@ -6,9 +6,9 @@
 #include "planner/core/standby_bound.h"
 
 /* Returns the cluster's current snapshot, or NULL if the agent does not provide one. */
-struct model *standby_fetch_snapshot(const struct cli *cli);
+struct model *standby_fetch_cluster_snapshot(const struct cli *cli);
 
 /* Returns why no host can enter standby and how to fix that, or else NULL. The caller frees it. */
-char *standby_explain_blocker(const struct model *m);
+char *standby_explain_why_no_host_qualifies(const struct model *m);
 
 #endif

@@ -159,8 +159,8 @@ int sign_open(const struct cli *cli, const struct sign_args *args, struct signer
     return open_signer(cli, NULL, args, ret, err);
 }
 
-int sign_open_offline(const struct cluster *cluster, const struct sign_args *args,
-                      struct signer **ret, struct err *err)
+int sign_load_signer_without_agent(const struct cluster *cluster, const struct sign_args *args,
+                                   struct signer **ret, struct err *err)
 {
     return open_signer(NULL, cluster, args, ret, err);
 }
@@ -178,7 +178,7 @@ const char *sign_name(const struct signer *signer)
     return signer->name;
 }
 
-msec sign_get_lifetime(const struct signer *signer)
+msec sign_get_certificate_lifetime(const struct signer *signer)
 {
     return signer->lifetime;
 }
@@ -202,8 +202,8 @@ int sign_seal(const struct signer *signer, json_t *command, char **ret, struct e
                          signer->backdate + signer->lifetime, nonce, ret, err);
 }
 
-int sign_send_command(const struct cli *cli, const char *path, const char *envelope, json_t **ret,
-                      struct err *err)
+int sign_post_signed_command(const struct cli *cli, const char *path, const char *envelope,
+                             json_t **ret, struct err *err)
 {
     msec give_up_at = clock_mono() + LEADER_CHANGE_MS;
     int rc;
@@ -218,7 +218,7 @@ int sign_post(const struct cli *cli, const struct signer *signer, json_t *comman
 {
     _cleanup_(freep) char *envelope = NULL;
     int rc = sign_seal(signer, command, &envelope, err);
-    return rc < 0 ? rc : sign_send_command(cli, path, envelope, ret, err);
+    return rc < 0 ? rc : sign_post_signed_command(cli, path, envelope, ret, err);
 }
 
 int sign_command(const struct cli *cli, const struct sign_args *args, json_t *command,
@@ -266,7 +266,8 @@ bool confirm(const char *format, ...)
     return strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0;
 }
 
-int sign_confirm(const struct cli *cli, const struct sign_args *sign, const char *question)
+int sign_prompt_for_confirmation(const struct cli *cli, const struct sign_args *sign,
+                                 const char *question)
 {
     if (sign->yes)
         return 0;

@@ -41,7 +41,8 @@ int sign_check(const struct cli *cli, struct sign_args *args);
 int sign_check_values(const struct cli *cli, const struct sign_args *args);
 
 /* Asks for confirmation, unless --yes was given. Returns 0 to continue, or the exit status. */
-int sign_confirm(const struct cli *cli, const struct sign_args *sign, const char *question);
+int sign_prompt_for_confirmation(const struct cli *cli, const struct sign_args *sign,
+                                 const char *question);
 /* Prints the question and reads the answer from the terminal. */
 bool confirm(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
@@ -52,21 +53,22 @@ struct signer; /* opaque: an opened key, and the cluster it signs for */
 int sign_open(const struct cli *cli, const struct sign_args *args, struct signer **ret,
               struct err *err);
 /* Like sign_open(), but for the given cluster, without contacting an agent. */
-int sign_open_offline(const struct cluster *cluster, const struct sign_args *args,
-                      struct signer **ret, struct err *err);
+int sign_load_signer_without_agent(const struct cluster *cluster, const struct sign_args *args,
+                                   struct signer **ret, struct err *err);
 void sign_close(struct signer *signer);
 DEFINE_CLEANUP(struct signer, sign_close)
-const char *sign_name(const struct signer *signer);    /* as the certificate says it */
-msec sign_get_lifetime(const struct signer *signer);   /* how long its signatures are valid */
+const char *sign_name(const struct signer *signer); /* as the certificate says it */
+msec sign_get_certificate_lifetime(
+    const struct signer *signer);                      /* how long its signatures are valid */
 const char *sign_cluster(const struct signer *signer); /* the name of the cluster it signs for */
 
 /* Adds the reason to command (a type with its fields; taken) and signs it: the envelope, to be
  * freed. */
 int sign_seal(const struct signer *signer, json_t *command, char **ret, struct err *err);
 /* Posts a signed command. Retries after NOT_LEADER, which means that the command had no effect. */
-int sign_send_command(const struct cli *cli, const char *path, const char *envelope, json_t **ret,
-                      struct err *err);
-/* Signs the command with sign_seal(), and posts it with sign_send_command(). */
+int sign_post_signed_command(const struct cli *cli, const char *path, const char *envelope,
+                             json_t **ret, struct err *err);
+/* Signs the command with sign_seal(), and posts it with sign_post_signed_command(). */
 int sign_post(const struct cli *cli, const struct signer *signer, json_t *command, const char *path,
               json_t **ret, struct err *err);
 

@@ -104,7 +104,7 @@ static char *with_word(const char *before, const char *text)
 {
     struct buf to = {0};
     buf_adds(&to, before);
-    shell_addf(&to, " %s", text);
+    shell_append_quoted_printf(&to, " %s", text);
     return buf_take(&to);
 }
 

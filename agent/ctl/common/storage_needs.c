@@ -4,12 +4,12 @@
 #include "proto/json_read.h"
 
 /* Returns false for a blocker that a VM tag causes, because the tag overrides the setting. */
-bool storage_is_lock_blocker(const char *blocker)
+bool storage_blocker_is_missing_disk_lock(const char *blocker)
 {
     return blocker != NULL && strstr(blocker, STORAGE_COMMAND_UNLOCKED) != NULL;
 }
 
-struct storage_needs storage_count_affected_vms(const json_t *vms)
+struct storage_needs storage_count_vms_needing_settings(const json_t *vms)
 {
     struct storage_needs needs = {0};
     JSON_EACH (vm, vms) {
@@ -17,7 +17,7 @@ struct storage_needs storage_count_affected_vms(const json_t *vms)
             continue;
         needs.local += json_number_value(json_object_get(vm, "local_disk_mib")) > 0;
         JSON_EACH (blocker, json_object_get(vm, "blockers"))
-            needs.unlocked += storage_is_lock_blocker(json_string_value(blocker));
+            needs.unlocked += storage_blocker_is_missing_disk_lock(json_string_value(blocker));
     }
     return needs;
 }
@@ -39,6 +39,6 @@ char *storage_format_config_command(json_t *values)
         return NULL;
     buf_adds(&line, "skein config set");
     JSON_EACH_MEMBER (key, value, values)
-        shell_addf(&line, " %s %s", key, json_string_value(value));
+        shell_append_quoted_printf(&line, " %s %s", key, json_string_value(value));
     return buf_take(&line);
 }

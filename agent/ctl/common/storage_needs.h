@@ -13,10 +13,10 @@ struct storage_needs {
 };
 
 /* Returns true if setting storage.unlocked would remove this blocker. blocker may be NULL. */
-bool storage_is_lock_blocker(const char *blocker);
+bool storage_blocker_is_missing_disk_lock(const char *blocker);
 
 /* Counts the VMs of a snapshot that need each setting, ignoring VMs of other managers. */
-struct storage_needs storage_count_affected_vms(const json_t *vms);
+struct storage_needs storage_count_vms_needing_settings(const json_t *vms);
 
 /* Returns the required settings as a new {key: value} object, which may be empty. */
 json_t *storage_propose_settings(const struct storage_needs *needs);

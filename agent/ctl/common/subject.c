@@ -33,7 +33,7 @@ int subject_find(const struct cli *cli, const char *word, struct subject_ref *re
     if ((!only_vm && cli_call(cli, "/v1/hosts?fields=name,tags", NULL, &hosts, err) < 0) ||
         (!only_host && cli_call(cli, "/v1/vms?fields=name,uuid,tags", NULL, &vms, err) < 0))
         return -(int)err->code;
-    const json_t *host = json_find(json_object_get(hosts, "hosts"), "name", word);
+    const json_t *host = json_find_object_by_string(json_object_get(hosts, "hosts"), "name", word);
     int rc = vm_find_in(vms, word, &vm, err);
     if (host != NULL && (rc == 0 || rc == -ERR_CONFLICT))
         return err_set(err, ERR_CONFLICT,
@@ -57,7 +57,7 @@ static bool has_order(const struct cli *cli, const char *name)
     struct err ignored;
     if (cli_call(cli, "/v1/maintenance", NULL, &doc, &ignored) < 0)
         return false;
-    return json_find(json_at(doc, "hosts"), "host", name) != NULL;
+    return json_find_object_by_string(json_at(doc, "hosts"), "host", name) != NULL;
 }
 
 int subject_check_host_exists(const struct cli *cli, const char *name, struct err *err)
@@ -65,7 +65,7 @@ int subject_check_host_exists(const struct cli *cli, const char *name, struct er
     _cleanup_json_ json_t *doc = NULL;
     if (cli_get(cli, "/v1/hosts", &doc, err) < 0)
         return -(int)err->code;
-    if (json_find(json_at(doc, "hosts"), "name", name) == NULL)
+    if (json_find_object_by_string(json_at(doc, "hosts"), "name", name) == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", name);
     return 0;
 }
@@ -82,7 +82,8 @@ int subject_check_hosts(const struct cli *cli, const json_t *names, struct err *
     }
     JSON_EACH (item, names) {
         const char *name = json_string_value(item);
-        if (json_find(json_object_get(doc, "hosts"), "name", name) == NULL && !has_order(cli, name))
+        if (json_find_object_by_string(json_object_get(doc, "hosts"), "name", name) == NULL &&
+            !has_order(cli, name))
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts",
                            name);
     }

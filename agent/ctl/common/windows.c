@@ -89,7 +89,7 @@ int windows_resolve(json_t *list, struct err *err)
 static int split(const char *text, json_t *list, struct err *err)
 {
     while (*text != '\0') {
-        size_t len = window_first_item_length(text);
+        size_t len = window_list_first_entry_length(text);
         if (len > strspn(text, " ") && json_array_append_new(list, json_stringn(text, len)) < 0)
             return err_set(err, ERR_INVALID, "the windows are not UTF-8");
         text += len + (text[len] != '\0');

@@ -218,7 +218,8 @@ static enum MHD_Result change_user(struct console_server *s, struct MHD_Connecti
     if (canon_parse(body->data, body->len, "request", &request, &err) < 0)
         return answer_err(c, 400, &err);
     pthread_mutex_lock(&s->roster_lock);
-    int rc = user_apply_change(s->cli, s->user.sign, s->user.directory, request, &result, &err);
+    int rc =
+        user_add_set_or_remove(s->cli, s->user.sign, s->user.directory, request, &result, &err);
     pthread_mutex_unlock(&s->roster_lock);
     if (rc < 0)
         return answer_err(c, 400, &err);

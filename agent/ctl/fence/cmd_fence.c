@@ -28,7 +28,8 @@ static json_t *without_own_devices(const json_t *devices)
 {
     json_t *list = json_array();
     JSON_EACH (device, devices)
-        if (text_at(device, "id") == NULL || !has_text(device, "host", text_of(device, "fencer")))
+        if (text_at(device, "id") == NULL ||
+            !json_path_equals(device, "host", text_of(device, "fencer")))
             json_array_append(list, device);
     return list;
 }
@@ -57,7 +58,7 @@ static void warn_of_few_fencers(const json_t *devices)
 
 static char *drill_cell(const json_t *device)
 {
-    return xstrdup(flag_at(device, "verified") ? "passed" : "needed");
+    return xstrdup(json_path_is_true(device, "verified") ? "passed" : "needed");
 }
 
 static const struct table_column columns[] = {
@@ -110,7 +111,7 @@ static void print_list(const json_t *answer)
     printf("Fencers:");
     JSON_EACH_AT (i, item, json_at(answer, "fencers"))
         printf("%s %s%s", i > 0 ? "," : "", text_or(item, "host", "?"),
-               flag_at(item, "reachable") ? "" : " (unreachable)");
+               json_path_is_true(item, "reachable") ? "" : " (unreachable)");
     printf("\n\n");
     if (json_array_size(devices) == 0)
         printf("The fencers have no fence devices. To add one, see: skein fence add --help\n");
@@ -150,7 +151,7 @@ static CLI_PLAIN_COMMAND(
 static int check_fencers(const json_t *answer, const char *host, struct err *err)
 {
     JSON_EACH (fencer, json_at(answer, "fencers"))
-        if (flag_at(fencer, "reachable") && !has_text(fencer, "host", host))
+        if (json_path_is_true(fencer, "reachable") && !json_path_equals(fencer, "host", host))
             return 0;
     return err_set(err, ERR_UNAVAILABLE,
                    "no fencer other than %s is reachable; try: skein fence list", host);
@@ -187,9 +188,9 @@ static int follow(const struct cli *cli, const char *host, int64_t before, json_
         const char *message = text_of(drill, "message");
         if (number_at(drill, "number") == before)
             continue;
-        if (!has_text(drill, "host", host))
+        if (!json_path_equals(drill, "host", host))
             return err_set(err, ERR_CONFLICT, "another drill has replaced the drill of %s", host);
-        if (!has_text(drill, "state", "running")) {
+        if (!json_path_equals(drill, "state", "running")) {
             *ret = json_incref(drill);
             return 0;
         }
@@ -232,7 +233,7 @@ static CLI_COMMAND(
         return cli_failed(err);
     if (cli->format == CLI_JSON)
         cli_print_json(result);
-    if (!has_text(result, "state", "passed")) {
+    if (!json_path_equals(result, "state", "passed")) {
         err_set(err, ERR_CONFLICT, "the drill of %s failed: %s", cli->operands[0],
                 text_or(result, "message", "no reason is known"));
         return cli_failed(err);

@@ -168,16 +168,16 @@ static int change_here(const struct change *c, const char **ret_power, struct er
 static char *remote_command(const struct change *c)
 {
     struct buf command = {0};
-    shell_addf(&command, "skein fence %s -o json --directory",
-               c->device != NULL ? "add" : "remove");
-    shell_addf(&command, " %s", c->directory);
+    shell_append_quoted_printf(&command, "skein fence %s -o json --directory",
+                               c->device != NULL ? "add" : "remove");
+    shell_append_quoted_printf(&command, " %s", c->directory);
     if (c->device != NULL) {
         buf_addf(&command, "%s --options-file - --name", c->no_check ? " --no-check" : "");
-        shell_addf(&command, " %s", c->name);
+        shell_append_quoted_printf(&command, " %s", c->name);
     }
-    shell_addf(&command, " %s", c->host);
+    shell_append_quoted_printf(&command, " %s", c->host);
     if (c->device != NULL || c->name != NULL)
-        shell_addf(&command, " %s", c->device != NULL ? c->device->agent : c->name);
+        shell_append_quoted_printf(&command, " %s", c->device != NULL ? c->device->agent : c->name);
     return buf_take(&command);
 }
 
@@ -252,10 +252,10 @@ static void warn_of_unusable_device(const struct cli *cli, const char *host)
     if (cli_call(cli, "/v1/status", NULL, &status, &err) < 0 ||
         cli_call(cli, "/v1/hosts", NULL, &answer, &err) < 0)
         return;
-    if (has_text(status, "host", host))
+    if (json_path_equals(status, "host", host))
         fprintf(stderr, "warning: %s never fences itself; add the device on two other fencers\n",
                 host);
-    if (json_find(json_object_get(answer, "hosts"), "name", host) != NULL)
+    if (json_find_object_by_string(json_object_get(answer, "hosts"), "name", host) != NULL)
         return;
     fprintf(stderr, "warning: the cluster has no host %s; if the name is wrong, run: %s\n", host,
             SHELL("skein fence remove %s", host));

@@ -618,7 +618,8 @@ static int check_absent(struct check *k, struct err *err)
 {
     _cleanup_(buf_done) struct buf names = {0};
     for (size_t i = 0; i < k->n_known && json_array_size(k->logs) > 0; i++)
-        if (k->known[i].c.size > 0 && json_find(k->logs, "host", k->known[i].c.host) == NULL &&
+        if (k->known[i].c.size > 0 &&
+            json_find_object_by_string(k->logs, "host", k->known[i].c.host) == NULL &&
             !named_before(k, i))
             buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", k->known[i].c.host);
     if (names.len == 0)

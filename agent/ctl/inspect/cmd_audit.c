@@ -269,7 +269,7 @@ static CLI_PLAIN_COMMAND(
 static int print_proof(const struct cli *cli, const char *what, int64_t number, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    int rc = cli_fetch(cli, &doc, err, "/v1/audit/%s%lld", what, (long long)number);
+    int rc = cli_http_get_json(cli, &doc, err, "/v1/audit/%s%lld", what, (long long)number);
     if (rc < 0)
         return rc;
     json_dumpf(doc, stdout, JSON_COMPACT | JSON_SORT_KEYS);

@@ -49,20 +49,20 @@ static void add_common_cpu(const struct cli *cli, json_t *answer)
         return;
     _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
     if (text != NULL && model_parse(text, strlen(text), &m, &ignored) == 0)
-        json_object_update_new(answer,
-                               json_pack("{s:o*}", "common_cpu", common_cpu_make_advice(m)));
+        json_object_update_new(
+            answer, json_pack("{s:o*}", "common_cpu", common_cpu_recommend_baseline_model(m)));
 }
 
 static bool has_cpu_finding(const json_t *answer)
 {
     const json_t *findings = json_at(answer, "findings");
-    return json_find(findings, "code", "CPU_MODEL") != NULL ||
-           json_find(findings, "code", "CPU_FEATURE") != NULL;
+    return json_find_object_by_string(findings, "code", "CPU_MODEL") != NULL ||
+           json_find_object_by_string(findings, "code", "CPU_FEATURE") != NULL;
 }
 
 static char *remedy_cell(const json_t *finding)
 {
-    return xasprintf("%s%s", flag_at(finding, "advice") ? "(advice) " : "",
+    return xasprintf("%s%s", json_path_is_true(finding, "advice") ? "(advice) " : "",
                      text_of(finding, "remedy"));
 }
 
@@ -79,7 +79,8 @@ static void print_findings(const json_t *answer, const char *none)
         puts(none);
     table_print_all(stdout, columns, ARRAY_SIZE(columns), findings, false);
     if (json_at(answer, "common_cpu") != NULL) {
-        _cleanup_(freep) char *advice = common_cpu_format_advice(json_at(answer, "common_cpu"));
+        _cleanup_(freep) char *advice =
+            common_cpu_format_recommendation(json_at(answer, "common_cpu"));
         text_tidy(advice);
         printf("\n%s\n", advice);
     }

@@ -34,7 +34,7 @@ static int came(void *arg, const char *data, struct err *err)
 static int show_recent(const struct cli *cli, int limit, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    int rc = cli_fetch(cli, &doc, err, "/v1/events/recent?limit=%d", limit);
+    int rc = cli_http_get_json(cli, &doc, err, "/v1/events/recent?limit=%d", limit);
     JSON_EACH (event, json_object_get(doc, "events"))
         print_event(cli, event);
     return rc;

@@ -145,8 +145,8 @@ CLI_COMMAND(
     _cleanup_json_ json_t *doc = NULL;
     _cleanup_(buf_done) struct buf path = {0};
     int64_t seconds = 0;
-    if (a.since != NULL && duration_parse_since("--since", a.since, (msec)time(NULL) * 1000,
-                                                SINCE_MAX_S, &seconds, err) < 0)
+    if (a.since != NULL && duration_parse_since_option("--since", a.since, (msec)time(NULL) * 1000,
+                                                       SINCE_MAX_S, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     if (a.since != NULL && a.since[strspn(a.since, "0123456789")] == '\0')
         fprintf(stderr, "note: --since %s means seconds; for days, write --since %sd\n", a.since,

@@ -12,7 +12,7 @@ static void warn_of_stale(const json_t *list)
 {
     size_t n = 0;
     JSON_EACH (item, list)
-        n += flag_at(item, "stale");
+        n += json_path_is_true(item, "stale");
     if (n > 0)
         fprintf(stderr, "warning: the versions and tags of %zu host%s may be out of date\n", n,
                 n == 1 ? "" : "s");
@@ -45,7 +45,7 @@ static int show_list(const struct cli *cli, const char *key, const struct fleet_
 {
     const char *host = a->host;
     _cleanup_json_ json_t *tags = json_object();
-    if (a->select != NULL && tag_list_parse_values(a->select, tags, err) < 0)
+    if (a->select != NULL && tag_list_parse_into_object(a->select, tags, err) < 0)
         return cli_usage(cli, "--select: %s", err->msg);
     _cleanup_(freep) char *path = xasprintf("/v1/%s", key);
     _cleanup_json_ json_t *doc = NULL;
@@ -113,8 +113,9 @@ static int find_item(const struct cli *cli, bool is_host, json_t **ret, struct e
     if (subject_find(cli, word, &subject, err) < 0 ||
         cli_get(cli, is_host ? "/v1/hosts" : "/v1/vms", &doc, err) < 0)
         return -(int)err->code;
-    *ret = json_incref(is_host ? json_find(json_at(doc, "hosts"), "name", subject.id)
-                               : json_find(json_at(doc, "vms"), "uuid", subject.id));
+    *ret =
+        json_incref(is_host ? json_find_object_by_string(json_at(doc, "hosts"), "name", subject.id)
+                            : json_find_object_by_string(json_at(doc, "vms"), "uuid", subject.id));
     return *ret != NULL ? 0 : err_set(err, ERR_NOT_FOUND, "%s has just disappeared", word);
 }
 

@@ -37,8 +37,8 @@ static int check_name(const struct cli *cli, const char *route, const char *list
     if (cli_call(cli, route, NULL, &doc, err) < 0)
         return -(int)err->code;
     const json_t *items = json_object_get(doc, list);
-    if (name[0] != '\0' &&
-        (json_find(items, "name", name) != NULL || json_find(items, "uuid", name) != NULL))
+    if (name[0] != '\0' && (json_find_object_by_string(items, "name", name) != NULL ||
+                            json_find_object_by_string(items, "uuid", name) != NULL))
         return 0;
     return err_set(err, ERR_NOT_FOUND, "there is no %s \"%.64s\"; skein %s lists the %ss", noun,
                    name, route + strlen("/v1/"), noun);

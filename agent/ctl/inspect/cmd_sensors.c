@@ -94,7 +94,7 @@ static char *reading_cell(const json_t *sensor)
 
 static char *role_cell(const json_t *sensor)
 {
-    return xstrdup(flag_at(sensor, "counts") ? text_or(sensor, "of", "-") : "-");
+    return xstrdup(json_path_is_true(sensor, "counts") ? text_or(sensor, "of", "-") : "-");
 }
 
 static void print_sensors(const json_t *sensors)

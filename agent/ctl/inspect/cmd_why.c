@@ -24,7 +24,7 @@ void why_add_line(struct why *w, const char *format, ...)
         json_array_append_new(w->lines, json_string(line));
 }
 
-void why_format_load(const json_t *host, char ret[WHY_LOAD_SIZE])
+void why_format_host_load(const json_t *host, char ret[WHY_LOAD_SIZE])
 {
     milli temperature = milli_at(host, "temperature.cpu_celsius");
     int n = snprintf(ret, WHY_LOAD_SIZE, "%s of %s cores in use, %s of %s memory allocated",
@@ -63,10 +63,11 @@ void why_add_findings(struct why *w, const char *about)
     size_t n = 0;
     /* Prefer the remedy of SKEIN_HOST_LOST, which is the only one that restarts the VMs. */
     JSON_EACH (finding, json_at(w->status, "health"))
-        if (has_text(finding, "about", about) && has_text(finding, "code", "SKEIN_HOST_LOST"))
+        if (json_path_equals(finding, "about", about) &&
+            json_path_equals(finding, "code", "SKEIN_HOST_LOST"))
             suggest_from(w, text_of(finding, "remedy"));
     JSON_EACH (finding, json_at(w->status, "health")) {
-        if (!has_text(finding, "about", about) || n++ >= DETAILS_MAX)
+        if (!json_path_equals(finding, "about", about) || n++ >= DETAILS_MAX)
             continue;
         why_add_line(w, "%s: %s", text_of(finding, "severity"), text_of(finding, "message"));
         suggest_from(w, text_of(finding, "remedy"));
@@ -91,7 +92,7 @@ static void say_refusals(struct why *w, const json_t *refusals)
     }
 }
 
-bool why_add_freeze_or_pause(struct why *w)
+bool why_add_line_if_frozen_or_paused(struct why *w)
 {
     const json_t *freeze = json_array_get(json_at(w->status, "freezes"), 0);
     const char *paused = text_at(w->policies, "paused.person");
@@ -117,11 +118,13 @@ json_t *why_find_last_event(const struct why *w, const char *key, const char *id
 {
     _cleanup_json_ json_t *doc = NULL;
     struct err ignored; /* on failure, the output omits this line */
-    if (cli_fetch(w->cli, &doc, &ignored, "/v1/timeline?limit=%d&%s=%s", RECORDS_MAX, key, id) < 0)
+    if (cli_http_get_json(w->cli, &doc, &ignored, "/v1/timeline?limit=%d&%s=%s", RECORDS_MAX, key,
+                          id) < 0)
         return NULL;
     for (size_t i = json_array_size(json_at(doc, "records")); i-- > 0;) {
         json_t *record = json_array_get(json_at(doc, "records"), i);
-        if (has_text(record, "event", event) && has_text(record, "state", "SUCCEEDED"))
+        if (json_path_equals(record, "event", event) &&
+            json_path_equals(record, "state", "SUCCEEDED"))
             return json_incref(record);
     }
     return NULL;
@@ -133,8 +136,8 @@ static void say_results(struct why *w, const json_t *plan)
 {
     size_t n = 0;
     JSON_EACH (result, json_at(plan, "results"))
-        if (!has_text(result, "state", "SUCCEEDED") && text_of(result, "message")[0] != '\0' &&
-            n++ < DETAILS_MAX)
+        if (!json_path_equals(result, "state", "SUCCEEDED") &&
+            text_of(result, "message")[0] != '\0' && n++ < DETAILS_MAX)
             why_add_line(w, "Action %s is %s: %s", text_of(result, "action"),
                          text_of(result, "state"), text_of(result, "message"));
 }
@@ -145,7 +148,7 @@ static int why_plan(struct why *w, const char *word, struct err *err)
     if (word[0] == '\0' || word[strspn(word, "0123456789abcdef")] != '\0' || strlen(word) > 64)
         return err_set(err, ERR_NOT_FOUND, "there is no plan \"%.64s\"; try: skein plan list",
                        word);
-    if (cli_fetch(w->cli, &plan, err, "/v1/plans/%s", word) < 0)
+    if (cli_http_get_json(w->cli, &plan, err, "/v1/plans/%s", word) < 0)
         return -(int)err->code;
     const char *id = text_of(plan, "id"), *policy = text_of(plan, "body.policy.name");
     _cleanup_(freep) char *state = text_state_of(plan);
@@ -154,11 +157,12 @@ static int why_plan(struct why *w, const char *word, struct err *err)
                  policy[0] != '\0' ? policy : text_or(plan, "author", "The leader"),
                  text_of(plan, "body.reason"));
     if (json_at(plan, "gate") != NULL && json_array_size(json_at(w->status, "freezes")) > 0)
-        why_add_freeze_or_pause(w);
+        why_add_line_if_frozen_or_paused(w);
     else if (text_at(plan, "gate.delay.until") != NULL)
         why_add_line(w, "It cannot start before %.19sZ, because %s.",
                      text_at(plan, "gate.delay.until"), text_of(plan, "gate.delay.reason"));
-    const json_t *breaker = json_find(json_at(w->status, "health"), "code", "SKEIN_BREAKER_OPEN");
+    const json_t *breaker =
+        json_find_object_by_string(json_at(w->status, "health"), "code", "SKEIN_BREAKER_OPEN");
     if (breaker != NULL && policy[0] != '\0' && !plan_has_ended(text_of(plan, "state")))
         why_add_line(w, "Policies and drains start no migration, because %s.",
                      text_of(breaker, "message"));
@@ -169,9 +173,9 @@ static int why_plan(struct why *w, const char *word, struct err *err)
                      json_string_value(json_array_get(json_at(plan, "differs"), 0)));
         why_suggest_command(w, SHELL("skein plan show %s", id));
     }
-    if (has_text(plan, "state", "PENDING_APPROVAL"))
+    if (json_path_equals(plan, "state", "PENDING_APPROVAL"))
         why_suggest_command(w, SHELL("skein plan approve %s", id));
-    if (has_text(plan, "state", "PAUSED"))
+    if (json_path_equals(plan, "state", "PAUSED"))
         why_suggest_command(w, SHELL("skein plan resume %s", id));
     say_results(w, plan);
     say_refusals(w, json_at(plan, "body.refused"));
@@ -182,7 +186,8 @@ static int why_plan(struct why *w, const char *word, struct err *err)
 /* Prints the policy's plan that awaits approval, and returns false if there is none. */
 static bool say_waiting_plan(struct why *w, const char *policy)
 {
-    const json_t *plan = json_find(json_at(w->status, "waiting"), "policy", policy);
+    const json_t *plan =
+        json_find_object_by_string(json_at(w->status, "waiting"), "policy", policy);
     if (plan == NULL)
         return false;
     why_add_line(w, "Plan %s waits for approval: %s", text_of(plan, "id"), text_of(plan, "reason"));
@@ -203,11 +208,11 @@ static void why_policy(struct why *w, const json_t *policy)
         why_add_line(w, "Policy %s is %s.", name, mode);
     if (strcmp(mode, "off") == 0 || strcmp(mode, "shadow") == 0)
         why_suggest_command(w, SHELL("skein policy manual %s", name));
-    why_add_freeze_or_pause(w);
+    why_add_line_if_frozen_or_paused(w);
     why_add_findings(w, name);
     if (!say_waiting_plan(w, name) && (strcmp(mode, "off") != 0 || text_at(run, "outcome") != NULL))
         why_add_line(w, "Last evaluation: %s", text_or(run, "outcome", "none yet"));
-    if (has_text(policy, "state", "resting"))
+    if (json_path_equals(policy, "state", "resting"))
         why_add_line(w, "It is evaluated only while it is needed, for example by a drain.");
     say_refusals(w, json_at(run, "refused"));
     why_suggest_command(w, SHELL("skein policy show %s", name));
@@ -216,7 +221,8 @@ static void why_policy(struct why *w, const json_t *policy)
 static void why_rule(struct why *w, const json_t *rule)
 {
     const char *name = text_of(rule, "name"), *state = text_or(rule, "state", "unknown");
-    const json_t *repair = json_find(json_at(w->policies, "policies"), "name", "enforce_rules");
+    const json_t *repair =
+        json_find_object_by_string(json_at(w->policies, "policies"), "name", "enforce_rules");
     if (strcmp(state, "off") == 0) {
         why_add_line(w, "Rule %s was switched off by %s until %s.", name, text_of(rule, "person"),
                      text_or(rule, "until", "further notice"));
@@ -226,7 +232,7 @@ static void why_rule(struct why *w, const json_t *rule)
     why_add_line(w, "Rule %s (%s, %s): %s%s%s", name, text_of(rule, "mode"),
                  text_of(rule, "rule.type"), state, text_at(rule, "message") != NULL ? ": " : "",
                  text_of(rule, "message"));
-    if (strcmp(state, "violated") == 0 && !why_add_freeze_or_pause(w) &&
+    if (strcmp(state, "violated") == 0 && !why_add_line_if_frozen_or_paused(w) &&
         !say_waiting_plan(w, "enforce_rules")) {
         if (why_policy_is_on(repair)) {
             why_add_line(w, "Policy enforce_rules: %s",
@@ -261,8 +267,8 @@ static int explain_other(struct why *w, const char *word, struct err *err)
     const json_t *found;
     size_t len;
     const struct err unknown = *err;
-    if (policy != NULL &&
-        (found = json_find(json_at(w->policies, "policies"), "name", policy)) != NULL) {
+    if (policy != NULL && (found = json_find_object_by_string(json_at(w->policies, "policies"),
+                                                              "name", policy)) != NULL) {
         why_policy(w, found);
         return 0;
     }
@@ -274,7 +280,8 @@ static int explain_other(struct why *w, const char *word, struct err *err)
     }
     if (rule != NULL && cli_call(w->cli, "/v1/rules", NULL, &rules, err) < 0)
         return -(int)err->code;
-    if (rule != NULL && (found = json_find(json_at(rules, "rules"), "name", rule)) != NULL) {
+    if (rule != NULL &&
+        (found = json_find_object_by_string(json_at(rules, "rules"), "name", rule)) != NULL) {
         why_rule(w, found);
         return 0;
     }

@@ -12,7 +12,7 @@
 static bool is_refused(const json_t *findings, const char *code)
 {
     JSON_EACH (f, findings)
-        if (has_text(f, "code", code) && !flag_at(f, "advice"))
+        if (json_path_equals(f, "code", code) && !json_path_is_true(f, "advice"))
             return true;
     return false;
 }
@@ -60,7 +60,7 @@ static json_t *without_back_off(const json_t *snapshot, const char *uuid, const 
 
 static void add_rest(const char *why, json_t *findings)
 {
-    if (why != NULL && json_find(findings, "code", "BACK_OFF") == NULL)
+    if (why != NULL && json_find_object_by_string(findings, "code", "BACK_OFF") == NULL)
         json_array_append_new(
             findings,
             json_pack("{s:s, s:s, s:s, s:b}", "code", "BACK_OFF", "evidence", why, "remedy",
@@ -79,7 +79,7 @@ static int add_refusals(const struct cli *cli, const json_t *snapshot, const str
                                 vm->id, "to", to, "copy_storage", true);
     if (vm->state == VM_STOPPED)
         json_object_set_new(request, "parameters", json_pack("{s:s}", "mode", "offline"));
-    if (preview_fetch_with_snapshot(cli, snapshot, request, &preview, err) < 0)
+    if (preview_plan_from_snapshot(cli, snapshot, request, &preview, err) < 0)
         return -(int)err->code;
     JSON_EACH (one, json_object_get(preview, "refused")) {
         struct fit_refusal why = {0};

@@ -8,7 +8,7 @@
 
 /* Adds the planner's refusals to findings (code, evidence, remedy, advice): rules, capacity,
  * operator commands and shared storage, according to the snapshot. Refusals due to unknown data and
- * duplicate codes are skipped. cli is as in preview_fetch_with_snapshot(). */
+ * duplicate codes are skipped. cli is as in preview_plan_from_snapshot(). */
 int doctor_add_planners(const struct cli *cli, const json_t *snapshot, const char *uuid,
                         const char *to, json_t *findings, struct err *err);
 

@@ -25,12 +25,13 @@ static char *of_total(const char *used, const char *total)
 
 static char *name_cell(const json_t *host)
 {
-    return xasprintf("%s%s", text_or(host, "name", "?"), flag_at(host, "planner") ? " *" : "");
+    return xasprintf("%s%s", text_or(host, "name", "?"),
+                     json_path_is_true(host, "planner") ? " *" : "");
 }
 
 static char *votes_cell(const json_t *host)
 {
-    return xstrdup(flag_at(host, "voter") ? "yes" : "-");
+    return xstrdup(json_path_is_true(host, "voter") ? "yes" : "-");
 }
 
 static char *seen_cell(const json_t *host)

@@ -30,7 +30,7 @@ static void print_voters(FILE *to, const json_t *status)
     const json_t *voters = json_object_get(status, "voters");
     _cleanup_(buf_done) struct buf names = {0};
     JSON_EACH (voter, voters) {
-        bool is_up = flag_at(voter, "up");
+        bool is_up = json_path_is_true(voter, "up");
         up += is_up;
         buf_addf(&names, " %s%s", text_or(voter, "host", "?"), is_up ? "" : "(down)");
     }
@@ -59,17 +59,19 @@ static void print_head(FILE *to, const json_t *status)
     _cleanup_(freep) char *plans = counts_text(json_object_get(status, "plans"));
     fprintf(to, "cluster  %s, seen from %s;  health %s\n", text_or(status, "cluster", "?"),
             text_or(status, "host", "?"),
-            json_find(json_at(status, "health"), "severity", "error") != NULL     ? "ERROR"
-            : json_find(json_at(status, "health"), "severity", "warning") != NULL ? "WARNING"
-                                                                                  : "OK");
+            json_find_object_by_string(json_at(status, "health"), "severity", "error") != NULL
+                ? "ERROR"
+            : json_find_object_by_string(json_at(status, "health"), "severity", "warning") != NULL
+                ? "WARNING"
+                : "OK");
     print_world(to, status);
     print_voters(to, status);
     fprintf(to, "hosts    %s;  VMs %lld\n", hosts, (long long)number_at(status, "vms"));
     if (number_at(status, "hosts.draining") > 0)
         fputs("         to see the drain progress, run: skein drain --list\n", to);
     fprintf(to, "plans    %s%s\n", plans,
-            flag_at(status, "one_person") ? ";  users may approve their own plans" : "");
-    if (flag_at(status, "stale"))
+            json_path_is_true(status, "one_person") ? ";  users may approve their own plans" : "");
+    if (json_path_is_true(status, "stale"))
         fputs("         without a leader, the plans and migrations shown may be out of date\n", to);
 }
 
@@ -110,7 +112,8 @@ static void print_sites(FILE *to, const json_t *status)
         fprintf(to, "%s%s: hosts %lld, voters %lld%s\n", i == 0 ? "sites    " : "         ",
                 text_or(o, "name", "(no site)"), (long long)number_at(o, "hosts"),
                 (long long)number_at(o, "voters"),
-                flag_at(o, "holds_quorum") ? ";  losing this site would cost the quorum" : "");
+                json_path_is_true(o, "holds_quorum") ? ";  losing this site would cost the quorum"
+                                                     : "");
     JSON_EACH (o, json_object_get(status, "site_links"))
         print_link(to, o);
     JSON_EACH (o, json_object_get(status, "site_warnings"))
@@ -125,12 +128,12 @@ static void print_sites(FILE *to, const json_t *status)
                     text_at(o, "next_window_at"));
         if (text_at(o, "obstacle") != NULL)
             fprintf(to, "         %s\n", text_at(o, "obstacle"));
-        if (has_text(o, "state", "paused"))
+        if (json_path_equals(o, "state", "paused"))
             fprintf(to, "         %s;  to resume: %s " SITE_DRAIN_OPTIONS_HINT "\n",
                     text_or(o, "reason", "the drain is paused"),
                     SHELL("skein drain --site %s --to-site %s", text_or(o, "site", "?"),
                           text_or(o, "to_site", "?")));
-        if (has_text(o, "state", "done"))
+        if (json_path_equals(o, "state", "done"))
             fprintf(to, "         the site takes no new VMs until you end the drain: %s\n",
                     SHELL("skein drain --site %s --pause", text_or(o, "site", "?")));
     }
@@ -150,7 +153,7 @@ static void print_health(FILE *to, const json_t *status)
             fprintf(to, "  %-7s  %s: %s\n", text_or(check, "severity", "?"),
                     text_or(check, "code", "?"), text_or(check, "message", "?"));
         if (i < HEALTH_LINES && text_at(check, "remedy") != NULL &&
-            has_text(check, "severity", "error"))
+            json_path_equals(check, "severity", "error"))
             fprintf(to, "           to fix it: %s\n", text_at(check, "remedy"));
     }
     print_more(to, json_array_size(health), HEALTH_LINES);
@@ -245,7 +248,7 @@ static void print_ha(FILE *to, const json_t *status)
     if (number_at(status, "ha.at_risk") > 0)
         snprintf(at_risk, sizeof at_risk, " (%lld at risk)",
                  (long long)number_at(status, "ha.at_risk"));
-    if (flag_at(status, "ha.enabled"))
+    if (json_path_is_true(status, "ha.enabled"))
         fprintf(
             to,
             "high availability: %lld VM%s protected%s, %lld unprotected, %lld down, %lld on lost "

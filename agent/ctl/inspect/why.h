@@ -19,7 +19,7 @@ struct why {
 /* Adds a line to the output, unless the line limit has been reached. */
 void why_add_line(struct why *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Formats the measured load of a host, which is an item of GET /v1/hosts. */
-void why_format_load(const json_t *host, char ret[WHY_LOAD_SIZE]);
+void why_format_host_load(const json_t *host, char ret[WHY_LOAD_SIZE]);
 /* Suggests a command. Only the first suggestion is kept, because it matches the main reason. */
 void why_suggest_command(struct why *w, const char *command);
 /* Adds the health findings about this name, and suggests the command of the first remedy. */
@@ -27,7 +27,7 @@ void why_add_findings(struct why *w, const char *about);
 /* Adds a line with the refusal and its remedy, and suggests the command that lifts the refusal. */
 void why_add_refusal(struct why *w, const char *subject, const json_t *refusal);
 /* Adds a line if the cluster is frozen or the policies are paused, and returns true if so. */
-bool why_add_freeze_or_pause(struct why *w);
+bool why_add_line_if_frozen_or_paused(struct why *w);
 /* Returns true if the policy, an item of w->policies, is being evaluated. */
 bool why_policy_is_on(const json_t *policy);
 /* Returns a new reference to the newest successful history record of this event, or NULL. */

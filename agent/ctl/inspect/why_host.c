@@ -33,7 +33,8 @@ static void say_away(struct why *w, const json_t *order)
     why_add_line(w, "%s has restored it. Drained VMs that are due to return: %zu, such as %s.",
                  text_of(order, "person"), json_array_size(away), text_of(first, "vm"));
     why_suggest_command(
-        w, SHELL("skein why %s", shell_vm_arg(text_at(first, "vm"), text_at(first, "uuid"))));
+        w, SHELL("skein why %s",
+                 shell_choose_vm_name_or_uuid(text_at(first, "vm"), text_at(first, "uuid"))));
 }
 
 /* Prints the outcome of each active consolidation policy, and returns their number. */
@@ -45,7 +46,8 @@ static int say_power_policies(struct why *w, const char *name)
     JSON_EACH (policy, policies) {
         if (!why_policy_is_on(policy) || strcmp(text_of(policy, "goal"), "consolidate") != 0)
             continue;
-        const json_t *refusal = json_find(json_at(policy, "run.refused"), "host", name);
+        const json_t *refusal =
+            json_find_object_by_string(json_at(policy, "run.refused"), "host", name);
         n++;
         why_add_line(w, "Policy %s (%s): %s", text_of(policy, "name"), text_of(policy, "mode"),
                      text_or(policy, "run.outcome", "not evaluated yet"));
@@ -83,7 +85,7 @@ static bool say_obstacle(struct why *w, const struct model_host *host)
 
 static void say_awake(struct why *w, const char *name)
 {
-    _cleanup_(model_freep) struct model *m = standby_fetch_snapshot(w->cli);
+    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(w->cli);
     int host = m != NULL ? model_find_host(m, name) : MODEL_NONE, asleep = 0;
     if (host == MODEL_NONE || say_obstacle(w, &m->hosts[host]))
         return;
@@ -91,14 +93,14 @@ static void say_awake(struct why *w, const char *name)
     if (woken != NULL)
         why_add_line(w, "It was woken at %.19sZ: %s", text_of(woken, "at"),
                      text_of(woken, "reason"));
-    if (!why_add_freeze_or_pause(w) && say_power_policies(w, name) == 0) {
+    if (!why_add_line_if_frozen_or_paused(w) && say_power_policies(w, name) == 0) {
         why_add_line(w, "It is awake because no policy that saves power is on.");
         why_suggest_command(w, "skein policy auto night_consolidation");
     }
     for (int h = 0; h < m->n_hosts; h++)
         asleep += m->hosts[h].state == HOST_STANDBY;
     why_add_line(w, "The present load allows at most %d of the %d hosts in standby, and %d %s.",
-                 standby_compute_max_hosts(m, QUANTITY_UNKNOWN), m->n_hosts, asleep,
+                 standby_compute_max_standby_hosts(m, QUANTITY_UNKNOWN), m->n_hosts, asleep,
                  asleep == 1 ? "is" : "are");
     if (m->hosts[host].n_vms == 0)
         why_suggest_command(w, SHELL("skein host standby %s", name));
@@ -111,8 +113,8 @@ int why_explain_host(struct why *w, const char *name, struct err *err)
     if (cli_call(w->cli, "/v1/hosts", NULL, &hosts, err) < 0 ||
         cli_call(w->cli, "/v1/maintenance", NULL, &orders, err) < 0)
         return -(int)err->code;
-    const json_t *host = json_find(json_at(hosts, "hosts"), "name", name);
-    const json_t *order = json_find(json_at(orders, "hosts"), "host", name);
+    const json_t *host = json_find_object_by_string(json_at(hosts, "hosts"), "name", name);
+    const json_t *order = json_find_object_by_string(json_at(orders, "hosts"), "host", name);
     const char *state = text_or(host, "state", "unknown");
     if (strcmp(state, "standby") == 0) {
         _cleanup_json_ json_t *slept = why_find_last_event(w, "host", name, "standby");
@@ -125,14 +127,14 @@ int why_explain_host(struct why *w, const char *name, struct err *err)
     }
 
     int64_t vms = MAX(number_at(host, "vms"), (int64_t)0);
-    why_format_load(host, load);
+    why_format_host_load(host, load);
     if (strcmp(state, "offline") == 0)
         why_add_line(w, "%s is offline.", name);
     else
         why_add_line(w, "%s (%s) runs %lld VM%s: %s.", name, state, (long long)vms,
                      vms == 1 ? "" : "s", load);
     why_add_findings(w, name);
-    if (has_text(order, "state", "up"))
+    if (json_path_equals(order, "state", "up"))
         say_away(w, order);
     if (order != NULL && strcmp(text_of(order, "state"), "up") != 0)
         say_order(w, name, order);

@@ -16,7 +16,7 @@ struct subject {
 /* Returns true if the leader requested this start, after a failure or a cluster shutdown. */
 static bool is_restart(const json_t *start)
 {
-    return has_text(start, "person", "planner");
+    return json_path_equals(start, "person", "planner");
 }
 
 static void say_place(struct why *w, const struct subject *s)
@@ -28,7 +28,8 @@ static void say_place(struct why *w, const struct subject *s)
     struct err ignored; /* on failure, the load is shown as unknown */
     char load[WHY_LOAD_SIZE];
     cli_call(w->cli, "/v1/hosts", NULL, &hosts, &ignored);
-    why_format_load(json_find(json_at(hosts, "hosts"), "name", text_of(s->vm, "host")), load);
+    why_format_host_load(
+        json_find_object_by_string(json_at(hosts, "hosts"), "name", text_of(s->vm, "host")), load);
     why_add_line(w, "%s (%s) is on %s, which has %s.", s->name, state, text_or(s->vm, "host", "?"),
                  load);
     bool moved_last = strcmp(text_of(moved, "at"), text_of(started, "at")) > 0;
@@ -47,7 +48,7 @@ static void say_outage(struct why *w, const struct subject *s)
     _cleanup_json_ json_t *ha = NULL;
     struct err ignored; /* on failure, only the findings are shown */
     cli_call(w->cli, "/v1/ha", NULL, &ha, &ignored);
-    const json_t *vm = json_find(json_at(ha, "vms"), "uuid", s->uuid);
+    const json_t *vm = json_find_object_by_string(json_at(ha, "vms"), "uuid", s->uuid);
     if (text_at(vm, "waiting") != NULL)
         why_add_line(w, "Its restart waits: %s", text_at(vm, "waiting"));
     else if (text_at(vm, "obstacle.reason") != NULL)
@@ -64,7 +65,7 @@ static json_t *find_home(const struct why *w, const char *uuid)
     struct err ignored; /* on failure, the function returns NULL */
     cli_call(w->cli, "/v1/maintenance", NULL, &orders, &ignored);
     JSON_EACH (order, json_at(orders, "hosts"))
-        if (json_find(json_at(order, "away"), "uuid", uuid) != NULL)
+        if (json_find_object_by_string(json_at(order, "away"), "uuid", uuid) != NULL)
             return json_incref(order);
     return NULL;
 }
@@ -75,10 +76,11 @@ static json_t *action_in(const struct why *w, const char *id, const char *uuid)
     _cleanup_json_ json_t *plan = NULL;
     struct err ignored;
     json_t *action = NULL;
-    cli_fetch(w->cli, &plan, &ignored, "/v1/plans/%s", id);
+    cli_http_get_json(w->cli, &plan, &ignored, "/v1/plans/%s", id);
     const json_t *steps = json_at(plan, "body.steps");
     for (size_t i = 0; action == NULL && i < json_array_size(steps); i++)
-        action = json_find(json_at(json_array_get(steps, i), "actions"), "uuid", uuid);
+        action =
+            json_find_object_by_string(json_at(json_array_get(steps, i), "actions"), "uuid", uuid);
     return json_incref(action);
 }
 
@@ -99,7 +101,7 @@ static bool say_plan(struct why *w, const struct subject *s)
             why_add_line(w, "Plan %s (%s) moves it to %s: %s", id, text_of(plan, "state"),
                          text_to(action, "?"), reason);
             if (json_array_size(json_at(w->status, "freezes")) > 0)
-                why_add_freeze_or_pause(w);
+                why_add_line_if_frozen_or_paused(w);
             if (strcmp(lists[k], "waiting") == 0)
                 why_suggest_command(w, SHELL("skein plan approve %s", id));
             why_suggest_command(w, SHELL("skein why %s", id));
@@ -140,12 +142,12 @@ static bool say_local_disk(struct why *w, const struct subject *s, bool is_retur
     struct err ignored; /* on failure, the default setting is assumed */
     const char *tag = json_string_value(json_object_get(json_at(s->vm, "tags"), STORAGE_LOCAL_KEY));
     cli_call(w->cli, "/v1/snapshot?fields=storage_local", NULL, &snapshot, &ignored);
-    enum storage_local rule =
-        storage_parse_local_rule(tag != NULL ? tag : text_or(snapshot, "storage_local", "stay"));
+    enum storage_local rule = storage_parse_local_disk_rule(
+        tag != NULL ? tag : text_or(snapshot, "storage_local", "stay"));
     if (rule == STORAGE_LOCAL_ALWAYS || (rule == STORAGE_LOCAL_DRAIN && is_return))
         return true;
     why_add_line(w, "It has a local disk, and %s " STORAGE_LOCAL_KEY " is %s, so %s.",
-                 tag != NULL ? "its tag" : "the setting", storage_local_rule_name(rule),
+                 tag != NULL ? "its tag" : "the setting", storage_local_disk_rule_to_string(rule),
                  rule == STORAGE_LOCAL_DRAIN ? "only a drain or a critically hot host moves it"
                                              : "no drain or policy moves it");
     why_add_line(w, "To move it once, run: %s",
@@ -158,7 +160,7 @@ static bool say_local_disk(struct why *w, const struct subject *s, bool is_retur
 static void say_refusal(struct why *w, const struct subject *s, const json_t *place)
 {
     _cleanup_(freep) char *subject = xasprintf("Not to %s", text_of(place, "host"));
-    if (has_text(place, "code", "NO_DISK_LOCK"))
+    if (json_path_equals(place, "code", "NO_DISK_LOCK"))
         why_suggest_command(w,
                             SHELL("skein vm tag %s " STORAGE_UNLOCKED_KEY "=allow", s->argument));
     why_add_refusal(w, subject, place);
@@ -170,7 +172,7 @@ static int say_hosts(struct why *w, const struct subject *s, bool is_return, str
 {
     _cleanup_json_ json_t *doc = NULL, *refusals = json_array();
     int possible = 0, asked = 0, need_copy = 0;
-    if (cli_fetch(w->cli, &doc, err, "/v1/vms/%s/places", s->uuid) < 0)
+    if (cli_http_get_json(w->cli, &doc, err, "/v1/vms/%s/places", s->uuid) < 0)
         return -(int)err->code;
     JSON_EACH (place, json_at(doc, "places")) {
         if (s->destination != NULL && strcmp(text_of(place, "host"), s->destination) != 0)
@@ -178,9 +180,9 @@ static int say_hosts(struct why *w, const struct subject *s, bool is_return, str
         asked++;
         if (text_at(place, "code") == NULL || is_about_waiting(place))
             possible++;
-        else if (has_text(place, "code", "LOCAL_DISK"))
+        else if (json_path_equals(place, "code", "LOCAL_DISK"))
             need_copy++;
-        else if (json_find(refusals, "code", text_at(place, "code")) == NULL)
+        else if (json_find_object_by_string(refusals, "code", text_at(place, "code")) == NULL)
             json_array_append(refusals, place);
     }
     if (asked == 0 && s->destination != NULL)
@@ -227,7 +229,8 @@ static bool is_idle(const char *outcome)
 static void say_cooldown(struct why *w, const struct subject *s)
 {
     JSON_EACH (hold, s->holds) {
-        if (!has_text(hold, "uuid", s->uuid) || !has_text(hold, "source", "cooldown"))
+        if (!json_path_equals(hold, "uuid", s->uuid) ||
+            !json_path_equals(hold, "source", "cooldown"))
             continue;
         why_add_line(w, "Its own cooldown ends by %.19sZ.", text_of(hold, "until"));
         why_suggest_command(w, SHELL("skein vm release %s", s->argument));
@@ -277,10 +280,11 @@ int why_explain_vm(struct why *w, const char *uuid, const char *destination, str
     if (cli_call(w->cli, "/v1/vms", NULL, &vms, err) < 0 ||
         cli_call(w->cli, "/v1/holds", NULL, &holds, err) < 0)
         return -(int)err->code;
-    const json_t *vm = json_find(json_at(vms, "vms"), "uuid", uuid);
+    const json_t *vm = json_find_object_by_string(json_at(vms, "vms"), "uuid", uuid);
     const char *name = text_or(vm, "name", uuid);
-    const struct subject s = {
-        vm, name, uuid, shell_vm_arg(name, uuid), destination, json_at(holds, "all")};
+    const struct subject s = {vm,          name,
+                              uuid,        shell_choose_vm_name_or_uuid(name, uuid),
+                              destination, json_at(holds, "all")};
     say_place(w, &s);
     if (say_plan(w, &s))
         return 0;
@@ -303,9 +307,9 @@ int why_explain_vm(struct why *w, const char *uuid, const char *destination, str
 
     _cleanup_json_ json_t *home = find_home(w, uuid);
     const char *home_name = text_at(home, "host");
-    bool is_away = home != NULL && !has_text(vm, "host", home_name) &&
+    bool is_away = home != NULL && !json_path_equals(vm, "host", home_name) &&
                    (destination == NULL || strcmp(destination, home_name) == 0);
-    if (is_away && has_text(home, "state", "up"))
+    if (is_away && json_path_equals(home, "state", "up"))
         return say_return(w, s, home, err);
     if (is_away)
         why_add_line(w, "It returns to %s when you restore that host, which %s has set to %s.",
@@ -317,7 +321,7 @@ int why_explain_vm(struct why *w, const char *uuid, const char *destination, str
     bool stopped = say_holds(w, &s);
     if (is_away)
         why_suggest_command(w, SHELL("skein restore %s", home_name));
-    stopped = why_add_freeze_or_pause(w) || stopped;
+    stopped = why_add_line_if_frozen_or_paused(w) || stopped;
     if (possible > 0 && !stopped && say_policies(w, &s, err) < 0)
         return -(int)err->code;
     if (destination != NULL)

@@ -95,8 +95,8 @@ static int poll_hosts(const struct cli *cli, const json_t *vms, json_t *pending,
         return -(int)err->code;
     for (size_t i = 0; i < json_array_size(vms); i++) {
         const char *name = text_of(json_array_get(vms, i), "host");
-        const json_t *host = json_find(json_at(doc, "hosts"), "name", name);
-        bool is_up = flag_at(host, "hypervisor_ok") && flag_at(host, "alive");
+        const json_t *host = json_find_object_by_string(json_at(doc, "hosts"), "name", name);
+        bool is_up = json_path_is_true(host, "hypervisor_ok") && json_path_is_true(host, "alive");
         if (!is_up && !json_list_contains(pending, name))
             json_array_append_new(pending, json_string(name));
     }
@@ -147,9 +147,10 @@ static CLI_COMMAND(
     int64_t seconds;
     if (duration_parse("--timeout", a.timeout, TIMEOUT_MAX_S, &seconds, err) < 0)
         return cli_usage(cli, "%s", err->msg);
-    int rc = sign_confirm(cli, &a.sign,
-                          a.keeps_hosts ? "Shut down all VMs of the cluster?"
-                                        : "Shut down all VMs and hosts of the cluster?");
+    int rc =
+        sign_prompt_for_confirmation(cli, &a.sign,
+                                     a.keeps_hosts ? "Shut down all VMs of the cluster?"
+                                                   : "Shut down all VMs and hosts of the cluster?");
     if (rc != 0)
         return rc;
     json_t *command =
@@ -224,7 +225,7 @@ static CLI_COMMAND(
     if (sign_command(cli, &a.sign, json_pack("{s:s}", "type", "cluster-start"), CLUSTER_ROUTE,
                      &answer, err) < 0)
         return cli_failed(err);
-    finding_warn_of_ha_freeze(cli);
+    finding_warn_if_freeze_blocks_ha(cli);
     json_object_set(answer, "vms", (json_t *)vms);
     if (a.no_wait)
         return cli_print_result(cli, answer, "The cluster is starting.\n");

@@ -17,7 +17,7 @@ static void describe(const json_t *file, FILE *to)
     fprintf(to, "Cluster:            %s\nTaken:              %s on %s\n",
             text_of(header, "cluster"), text_of(header, "taken_at"), text_of(header, "host"));
     fprintf(to, "High availability:  %s\n",
-            flag_at(contents, "ha_enabled") ? "enabled" : "disabled");
+            json_path_is_true(contents, "ha_enabled") ? "enabled" : "disabled");
     fprintf(to,
             "Contents:           VMs %lld, tested fence devices %lld, rules %lld, settings and "
             "tags %lld\n",
@@ -140,7 +140,7 @@ static int upload(const struct cli *cli, const struct restore_args *a, const jso
 static int accept_loss(const struct cli *cli, const struct sign_args *sign, struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
-    int rc = sign_confirm(cli, sign, "Continue without the lost state?");
+    int rc = sign_prompt_for_confirmation(cli, sign, "Continue without the lost state?");
     if (rc != 0)
         return rc;
     if (sign_command(cli, sign, json_pack("{s:s}", "type", "cluster-accept-loss"), CLUSTER_ROUTE,
@@ -187,7 +187,7 @@ CLI_COMMAND(
     describe(file, cli->format == CLI_JSON ? stderr : stdout);
     if (a.dry_run)
         return cli_print_result(cli, json_at(file, "backup"), "Nothing was restored.\n");
-    if ((rc = sign_confirm(cli, &a.sign, "Restore this backup?")) != 0)
+    if ((rc = sign_prompt_for_confirmation(cli, &a.sign, "Restore this backup?")) != 0)
         return rc;
     if (upload(cli, &a, file, &answer, err) < 0)
         return cli_failed(err);

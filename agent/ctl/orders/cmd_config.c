@@ -227,15 +227,15 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
         return err_set(err, ERR_UNAVAILABLE,
                        "nothing was changed, because the test notification failed; correct the "
                        "receiver, or store it anyway with --no-test");
-    if ((rc = sign_send_command(cli, "/v1/config", envelope, &answer, err)) < 0)
+    if ((rc = sign_post_signed_command(cli, "/v1/config", envelope, &answer, err)) < 0)
         return rc;
     if (cli->format == CLI_JSON) {
         json_object_set(answer, "receivers", json_object_get(tested, "receivers"));
         cli_print_json(answer);
     } else if (cli_get(cli, "/v1/config", &after, err) == 0) {
         JSON_EACH_MEMBER (key, value, values)
-            print_change(key, json_find(json_at(before, "settings"), "key", key),
-                         json_find(json_at(after, "settings"), "key", key));
+            print_change(key, json_find_object_by_string(json_at(before, "settings"), "key", key),
+                         json_find_object_by_string(json_at(after, "settings"), "key", key));
     }
     return 0;
 }

@@ -69,7 +69,8 @@ static bool is_ha_enabled(const struct cli *cli)
 {
     _cleanup_json_ json_t *status = NULL;
     struct err err;
-    return cli_call(cli, "/v1/status", NULL, &status, &err) < 0 || flag_at(status, "ha.enabled");
+    return cli_call(cli, "/v1/status", NULL, &status, &err) < 0 ||
+           json_path_is_true(status, "ha.enabled");
 }
 
 struct timed_args {
@@ -175,7 +176,7 @@ static int hold_locally(const struct cli *cli, int64_t seconds, const char *reas
     if (seconds == 0)
         rc = local_hold_release(vm, &err);
     else if (ignores_overlays)
-        rc = local_hold_ignore_overlays(vm, until, &err);
+        rc = local_hold_ignore_backup_overlays(vm, until, &err);
     else
         rc = local_hold_set(vm, until, reason, &err);
     if (rc < 0)

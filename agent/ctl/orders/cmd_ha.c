@@ -28,7 +28,7 @@ static int submit(const struct cli *cli, const struct sign_args *sign, json_t *c
     if (sign_command(cli, sign, command, "/v1/ha", &answer, &err) < 0)
         return cli_failed(&err);
     cli_print_result(cli, answer, "%s\n", done);
-    finding_warn_of_ha_freeze(cli);
+    finding_warn_if_freeze_blocks_ha(cli);
     return 0;
 }
 
@@ -49,7 +49,8 @@ static char *names_of(const json_t *ha, bool is_protected)
 {
     struct buf names = {0};
     JSON_EACH (vm, json_object_get(ha, "vms"))
-        if (flag_at(vm, "protected") == is_protected && !has_text(vm, "availability", "stopped"))
+        if (json_path_is_true(vm, "protected") == is_protected &&
+            !json_path_equals(vm, "availability", "stopped"))
             buf_addf(&names, "%s%s", names.len > 0 ? ", " : "", text_or(vm, "name", "?"));
     return names.len > 0 ? buf_take(&names) : xstrdup("none");
 }
@@ -151,7 +152,7 @@ static CLI_COMMAND(
         fprintf(stderr, "warning: this command replaces all current options: %s\n", previous);
     }
     warn_of_unused_tags(cli, json_object_get(command, "tags"));
-    if ((rc = sign_confirm(cli, &a.sign, enable_warning)) != 0)
+    if ((rc = sign_prompt_for_confirmation(cli, &a.sign, enable_warning)) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf(
         "High availability is enabled for %s. To see which VMs are protected, run: skein ha status",
@@ -239,7 +240,7 @@ static CLI_COMMAND(
                       ? ", when its agent was stopped. The host itself may still be running"
                       : "",
                   restarted, left, host, host);
-    if ((rc = sign_confirm(cli, &sign, question)) != 0)
+    if ((rc = sign_prompt_for_confirmation(cli, &sign, question)) != 0)
         return rc;
     _cleanup_(freep) char *done = xasprintf("Host %s is confirmed to be off. VMs to restart: %s\n"
                                             "To follow the restarts, run: skein ha status",
@@ -266,7 +267,7 @@ static CLI_COMMAND(
     _cleanup_(freep) char *question =
         xasprintf("Delete the records and definitions of the %zu VMs of host %s?",
                   json_array_size(json_object_get(ha, "vms")), cli->operands[0]);
-    if ((rc = sign_confirm(cli, &sign, question)) != 0)
+    if ((rc = sign_prompt_for_confirmation(cli, &sign, question)) != 0)
         return rc;
     return submit(cli, &sign,
                   json_pack("{s:s, s:s}", "type", "ha-acknowledge", "host", cli->operands[0]),
@@ -386,7 +387,7 @@ static CLI_PLAIN_COMMAND(
     const json_t *vm;
     if (ha_fetch(cli, NULL, &ha, err) < 0 ||
         vm_find(json_object_get(ha, "vms"), cli->operands[0], &vm, err) < 0 ||
-        cli_fetch(cli, &doc, err, "/v1/vms/%s/definition", text_or(vm, "uuid", "?")) < 0)
+        cli_http_get_json(cli, &doc, err, "/v1/vms/%s/definition", text_or(vm, "uuid", "?")) < 0)
         return cli_failed(err);
     if (cli->format == CLI_JSON) {
         cli_print_json(doc);

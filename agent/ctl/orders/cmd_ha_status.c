@@ -21,7 +21,8 @@ int ha_fetch(const struct cli *cli, const char *host, json_t **ret, struct err *
 {
     if (host != NULL && !consists_of(host, LETTERS DIGITS "-._", SIZE_MAX))
         return err_set(err, ERR_INVALID, "\"%.64s\" is not a host name; try: skein hosts", host);
-    int rc = cli_fetch(cli, ret, err, "/v1/ha%s%s", host != NULL ? "?host=" : "", or_empty(host));
+    int rc = cli_http_get_json(cli, ret, err, "/v1/ha%s%s", host != NULL ? "?host=" : "",
+                               or_empty(host));
     if (rc == -ERR_NOT_FOUND)
         return err_set(err, ERR_UNAVAILABLE,
                        "high availability needs Skein 0.3.0 or later on all voters, but the leader "
@@ -49,7 +50,7 @@ char *ha_options_text(const json_t *ha)
     buf_addf(&text, "--fence-timeout %llds --fences-per-hour %lld%s",
              (long long)number_at(ha, "consent.fence_timeout_s"),
              (long long)number_at(ha, "consent.fences_per_hour"),
-             flag_at(ha, "consent.power_on") ? " --power-on" : "");
+             json_path_is_true(ha, "consent.power_on") ? " --power-on" : "");
     add_option(&text, json_at(ha, "consent.fencers"), " --fencers ", ",");
     add_option(&text, json_at(ha, "consent.tags"), " --tag ", " --tag ");
     return buf_take(&text);
@@ -58,7 +59,7 @@ char *ha_options_text(const json_t *ha)
 static void print_consent(const json_t *ha)
 {
     const json_t *tags = json_at(ha, "consent.tags");
-    if (!flag_at(ha, "enabled")) {
+    if (!json_path_is_true(ha, "enabled")) {
         puts("High availability is disabled. To enable it, run: skein ha enable");
         return;
     }
@@ -99,7 +100,7 @@ static void print_cluster(const json_t *ha)
 static bool holds_protected_vms(const json_t *ha, const char *host)
 {
     JSON_EACH (vm, json_object_get(ha, "vms"))
-        if (flag_at(vm, "protected") && has_text(vm, "host", host))
+        if (json_path_is_true(vm, "protected") && json_path_equals(vm, "host", host))
             return true;
     return false;
 }
@@ -114,7 +115,7 @@ char *ha_lost_since_text(const json_t *host)
 static void print_fencing(const json_t *ha)
 {
     _cleanup_json_ json_t *automatic = json_array(), *manual = json_array();
-    if (!flag_at(ha, "enabled"))
+    if (!json_path_is_true(ha, "enabled"))
         return;
     JSON_EACH (h, json_object_get(ha, "fencing"))
         json_array_append(json_array_size(json_object_get(h, "fencers")) > 0 ? automatic : manual,
@@ -137,9 +138,10 @@ static void print_losses(const json_t *ha)
             continue;
         _cleanup_(freep) char *since = ha_lost_since_text(h);
         printf("Host %s has been lost since %s. ", host, since);
-        if (flag_at(h, "proven"))
+        if (json_path_is_true(h, "proven"))
             printf("It is proven to be off (%s by %s).\n",
-                   has_text(h, "last_proof.kind", "fence") ? "fence device queried" : "confirmed",
+                   json_path_equals(h, "last_proof.kind", "fence") ? "fence device queried"
+                                                                   : "confirmed",
                    text_or(h, "last_proof.by", "?"));
         else if (holds_protected_vms(ha, host))
             printf("If it is powered off, run: %s\n", SHELL("skein ha confirm %s", host));
@@ -206,7 +208,7 @@ static void add_vm(struct table *t, const json_t *vm, json_t *notes)
         buf_adds(&detail, "can be protected");
     else if (code[0] != '\0')
         buf_addf(&detail, "%s: %s", code, text_or(vm, "obstacle.reason", "?"));
-    else if (has_text(vm, "availability", "down"))
+    else if (json_path_equals(vm, "availability", "down"))
         buf_adds(&detail, text_or(vm, "waiting", "being restarted"));
     else if (text_at(vm, "shortfall.code") != NULL)
         buf_addf(&detail, "%s: no other host can take the VM", text_at(vm, "shortfall.code"));
@@ -214,7 +216,7 @@ static void add_vm(struct table *t, const json_t *vm, json_t *notes)
         add_start_order(&detail, json_object_get(vm, "start_after"));
     if (code[0] != '\0' && !eligible)
         json_put_string(notes, code, text_or(vm, "obstacle.remedy", "?"));
-    if (code[0] != '\0' && has_text(vm, "availability", "down"))
+    if (code[0] != '\0' && json_path_equals(vm, "availability", "down"))
         json_put_string(notes, "down",
                         "to accept that a VM stays down, run: skein ha "
                         "acknowledge VM");
@@ -261,7 +263,7 @@ static int fetch_checked(const struct cli *cli, const char *host, json_t **ret, 
 {
     for (int polls = 0;; polls++) {
         int rc = ha_fetch(cli, host, ret, err);
-        if (rc < 0 || !flag_at(*ret, "capacity.pending") || polls == PENDING_POLLS)
+        if (rc < 0 || !json_path_is_true(*ret, "capacity.pending") || polls == PENDING_POLLS)
             return rc;
         json_decref(TAKE_PTR(*ret));
         usleep(PENDING_POLL_US);
@@ -273,14 +275,14 @@ static int add_capacity(const struct cli *cli, json_t *ha, struct err *err)
 {
     const json_t *vms = json_object_get(ha, "vms");
     json_t *capacity = NULL;
-    if (!flag_at(ha, "enabled") || json_object_get(ha, "capacity") != NULL)
+    if (!json_path_is_true(ha, "enabled") || json_object_get(ha, "capacity") != NULL)
         return 0;
     json_t *uuids = json_array();
     JSON_EACH (vm, vms)
-        if (flag_at(vm, "protected") && !has_text(vm, "availability", "stopped"))
+        if (json_path_is_true(vm, "protected") && !json_path_equals(vm, "availability", "stopped"))
             json_array_append(uuids, json_object_get(vm, "uuid"));
-    if (preview_fetch(cli, json_pack("{s:s, s:o}", "kind", "restart", "vms", uuids), &capacity,
-                      err) < 0)
+    if (preview_fetch_plan(cli, json_pack("{s:s, s:o}", "kind", "restart", "vms", uuids), &capacity,
+                           err) < 0)
         return -(int)err->code;
     json_object_set_new(ha, "capacity", capacity);
     return 0;

@@ -82,7 +82,8 @@ static bool are_only_cordoned(const struct cli *cli, const struct drain_hosts *h
     size_t n = 0;
     cli_call(cli, "/v1/maintenance", NULL, &doc, &(struct err){0});
     JSON_EACH (host, json_at(doc, "hosts"))
-        n += drain_names(hosts, text_at(host, "host")) && has_text(host, "state", "cordoned") &&
+        n += drain_names(hosts, text_at(host, "host")) &&
+             json_path_equals(host, "state", "cordoned") &&
              json_array_size(json_at(host, "away")) == 0;
     return n == hosts->n;
 }
@@ -101,7 +102,7 @@ static int restore_and_return(const struct cli *cli, const struct sign_args *sig
         sign_post(cli, signer, json_incref(command), "/v1/maintenance", &answer, err) < 0)
         return -(int)err->code;
     bool follows = approval.enabled || wait->given;
-    _cleanup_json_ json_t *plans = follows ? NULL : restore_find_return_plans(cli, &hosts);
+    _cleanup_json_ json_t *plans = follows ? NULL : restore_wait_for_move_back_plans(cli, &hosts);
     json_object_set(answer, "plans", plans);
     say_done(cli, &orders[3], answer);
     if (was_drained && !approval.enabled && cli->format != CLI_JSON) {

@@ -126,7 +126,7 @@ static bool add_group(const struct cli *cli, json_t *command)
     json_t *request =
         json_pack("{s:s, s:[{s:s, s:s}], s:O*}", "kind", "moves", "moves", "vm", uuid, "to",
                   text_of(command, "to"), "parameters", json_at(command, "parameters"));
-    if (preview_fetch(cli, request, &preview, &(struct err){0}) < 0)
+    if (preview_fetch_plan(cli, request, &preview, &(struct err){0}) < 0)
         return false;
     JSON_EACH (move, json_at(preview, "moves")) {
         if (strcmp(text_or(move, "uuid", uuid), uuid) == 0)
@@ -166,7 +166,7 @@ static void warn_of_holds(const struct cli *cli, const json_t *vm)
     cli_get(cli, "/v1/holds", &holds, &(struct err){0});
     _cleanup_json_ json_t *rows = vm_holds_filter_by_uuid(holds, text_of(vm, "uuid"));
     JSON_EACH (row, rows)
-        if (has_text(row, "source", "user") || has_text(row, "source", "metadata"))
+        if (json_path_equals(row, "source", "user") || json_path_equals(row, "source", "metadata"))
             fprintf(
                 stderr, "warning: %s is held by %s until %.19sZ; your request overrides the hold\n",
                 text_of(row, "vm"), text_or(row, "person", "its metadata"), text_of(row, "until"));

@@ -13,8 +13,8 @@
 
 static char *until_cell(const json_t *order)
 {
-    return xstrdup(flag_at(order, "until_revoked") ? "no expiry"
-                                                   : text_or(order, "expires_at", "?"));
+    return xstrdup(json_path_is_true(order, "until_revoked") ? "no expiry"
+                                                             : text_or(order, "expires_at", "?"));
 }
 
 static const struct table_column columns[] = {

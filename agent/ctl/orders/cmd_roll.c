@@ -63,7 +63,7 @@ static int choose_hosts(const struct cli *cli, const struct start_args *a, const
 {
     json_t *known = json_object_get(snapshot, "hosts");
     for (int k = 0; k < cli->n_operands; k++)
-        if (json_find(known, "name", cli->operands[k]) == NULL)
+        if (json_find_object_by_string(known, "name", cli->operands[k]) == NULL)
             return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts",
                            cli->operands[k]);
     JSON_EACH (host, known) {
@@ -131,7 +131,7 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
     int rc;
     if ((rc = cli_call(cli, "/v1/snapshot", NULL, &snapshot, err)) < 0 ||
         (rc = choose_hosts(cli, a, snapshot, hosts, err)) < 0 ||
-        (rc = preview_fetch(cli, forecast_request(command, hosts), &doc, err)) < 0)
+        (rc = preview_fetch_plan(cli, forecast_request(command, hosts), &doc, err)) < 0)
         return rc;
     json_object_set(command, "hosts", hosts);
     text_tidy_json(&doc);

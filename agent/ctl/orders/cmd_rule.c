@@ -110,7 +110,7 @@ static void warn_of_state(const struct cli *cli, const char *name)
         struct err ignored;
         if (cli_get(cli, "/v1/rules", &doc, &ignored) < 0)
             return;
-        const json_t *one = json_find(json_at(doc, "rules"), "name", name);
+        const json_t *one = json_find_object_by_string(json_at(doc, "rules"), "name", name);
         if (strcmp(text_of(one, "state"), "violated") == 0)
             fprintf(stderr, "warning: rule %s is violated now: %s; try: %s\n", name,
                     text_of(one, "message"), SHELL("skein why rule/%s", name));
@@ -158,7 +158,7 @@ static int set_tags(json_t *rule, const char *field, const char *option, const c
     if (text == NULL)
         return 0;
     _cleanup_json_ json_t *tags = json_object();
-    if (tag_list_parse_values(text, tags, err) < 0)
+    if (tag_list_parse_into_object(text, tags, err) < 0)
         return err_wrap(err, "%s", option);
     JSON_EACH_MEMBER (key, value, tags) {
         const char *comma = strchr(json_string_value(value), ',');
@@ -347,7 +347,7 @@ static int set_rule(const struct cli *cli, const struct rule_args *a, json_t *ch
     const char *name = cli->operands[0];
     if (cli_call(cli, "/v1/rules", NULL, &doc, err) < 0)
         return -(int)err->code;
-    const json_t *current = json_find(json_at(doc, "rules"), "name", name);
+    const json_t *current = json_find_object_by_string(json_at(doc, "rules"), "name", name);
     if (current == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no rule \"%.64s\"; try: skein rule list",
                        name);
@@ -406,7 +406,7 @@ static CLI_COMMAND(
         return 2;
     if (set_rule(cli, &args, changes, seconds, &doc, err) < 0)
         return cli_failed(err);
-    const json_t *now = json_find(json_at(doc, "rules"), "name", cli->operands[0]);
+    const json_t *now = json_find_object_by_string(json_at(doc, "rules"), "name", cli->operands[0]);
     _cleanup_(freep) char *mode = mode_cell(now);
     cli_print_result(cli, now, "Changed rule %s, which is now %s.\n", cli->operands[0], mode);
     fflush(stdout);

@@ -89,7 +89,8 @@ static int read_present_tags(const struct cli *cli, const char *uuid, json_t *ta
     JSON_EACH_MEMBER (key, value, tags)
         json_object_set_new(ret, key, json_null());
     JSON_EACH (item, json_at(doc, "tags")) {
-        if (has_text(item, "id", uuid) && json_object_get(ret, text_of(item, "key")) != NULL)
+        if (json_path_equals(item, "id", uuid) &&
+            json_object_get(ret, text_of(item, "key")) != NULL)
             json_object_set(ret, text_of(item, "key"), json_at(item, "value"));
     }
     return 0;
@@ -151,14 +152,14 @@ CLI_COMMAND(
     if (a.tags[0] != NULL && a.file == NULL)
         return cli_usage(cli, "--tag is for a new VM; tag a defined VM with skein vm tag");
     _cleanup_json_ json_t *given = json_object();
-    if (placement_add_tags(given, a.tags, err) < 0)
+    if (placement_add_tags_to_request(given, a.tags, err) < 0)
         return cli_usage(cli, "%s", err->msg);
     if (a.privileged && a.file == NULL)
         return cli_usage(cli, "--privileged requires --xml");
     if ((rc = wait_check(cli, &a.wait)) != 0 || (rc = sign_check(cli, &a.sign)) != 0)
         return rc;
     if ((a.file != NULL && placement_read_xml(a.file, &xml, err) < 0) ||
-        placement_add_tags(json_at(xml, "request"), a.tags, err) < 0 ||
+        placement_add_tags_to_request(json_at(xml, "request"), a.tags, err) < 0 ||
         sign_open(cli, &a.sign, &signer, err) < 0 ||
         make_command(cli, xml, a.host, &command, &placed, err) < 0 ||
         (a.privileged && json_object_set_new(command, "privileged", json_true()) < 0) ||

@@ -50,7 +50,7 @@ static int fetch_tags(const struct cli *cli, json_t *rows, struct err *err)
         return -(int)err->code;
     const json_t *list = json_object_get(doc, "tags");
     JSON_EACH (tag, list) {
-        enum tag_kind kind = has_text(tag, "kind", "vm") ? TAG_VM : TAG_HOST;
+        enum tag_kind kind = json_path_equals(tag, "kind", "vm") ? TAG_VM : TAG_HOST;
         _cleanup_(freep) char *setting = tag_setting(kind, text_of(tag, "id"), text_of(tag, "key"));
         const char *name = text_at(json_object_get(rows, setting), "name");
         json_object_set_new(tag, "name", json_string(name != NULL ? name : text_or(tag, "id", "")));
@@ -98,8 +98,9 @@ static int list_tags(const struct cli *cli, const char *kind, const json_t *subj
     _cleanup_(freep) json_t **sorted = xcalloc(json_object_size(rows) + 1, sizeof(json_t *));
     size_t n = 0;
     JSON_EACH_MEMBER (setting, row, rows) {
-        if (is_of_kind(row, kind) && (json_array_size(subjects) == 0 ||
-                                      json_find(subjects, "id", text_at(row, "id")) != NULL))
+        if (is_of_kind(row, kind) &&
+            (json_array_size(subjects) == 0 ||
+             json_find_object_by_string(subjects, "id", text_at(row, "id")) != NULL))
             sorted[n++] = row;
     }
     qsort(sorted, n, sizeof(json_t *), compare_rows);
@@ -138,7 +139,7 @@ static int read_changes(const struct cli *cli, const char *const *removals, json
             return err_set(err, ERR_INVALID, "a tag is not valid UTF-8");
     for (int i = 0; i < cli->n_operands; i++)
         if (strchr(cli->operands[i], '=') != NULL &&
-            tag_list_parse_values(cli->operands[i], changes, err) < 0)
+            tag_list_parse_into_object(cli->operands[i], changes, err) < 0)
             return -(int)err->code;
     JSON_EACH_MEMBER (key, value, changes) {
         if (json_is_string(value) && check_assignment(key, json_string_value(value), err) < 0)
@@ -189,10 +190,10 @@ static int check_removal(const json_t *row, const json_t *subject, const char *k
         return err_set(err, ERR_NOT_FOUND, "%.64s has no tag \"%.64s\"; try: skein tag", name, key);
     if (text_at(row, "person") != NULL)
         return 0;
-    return err_set(err, ERR_CONFLICT, "the tag %.64s of %.64s is set in %s; remove it there", key,
-                   name,
-                   flag_at(subject, "is_host") ? "the host's agent.conf"
-                                               : "the VM's libvirt metadata (virsh metadata)");
+    return err_set(
+        err, ERR_CONFLICT, "the tag %.64s of %.64s is set in %s; remove it there", key, name,
+        json_path_is_true(subject, "is_host") ? "the host's agent.conf"
+                                              : "the VM's libvirt metadata (virsh metadata)");
 }
 
 static int change_tags(const struct cli *cli, const struct sign_args *sign, const json_t *rows,

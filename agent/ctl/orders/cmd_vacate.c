@@ -55,7 +55,7 @@ static int find(const struct cli *cli, const char *path, const char *member, con
 {
     _cleanup_json_ json_t *doc = NULL;
     int rc = cli_get(cli, path, &doc, err);
-    *ret = json_incref(json_find(json_object_get(doc, "hosts"), member, value));
+    *ret = json_incref(json_find_object_by_string(json_object_get(doc, "hosts"), member, value));
     return rc;
 }
 
@@ -66,7 +66,7 @@ static bool nobody_approves(const struct cli *cli, const char *policy)
     struct err err;
     int rc = cli_get(cli, "/v1/orders", &doc, &err);
     JSON_EACH (order, json_object_get(doc, "orders"))
-        if (has_text(order, "policy", policy) && text_at(order, "policy_digest") != NULL &&
+        if (json_path_equals(order, "policy", policy) && text_at(order, "policy_digest") != NULL &&
             number_at(order, "moves_per_hour") > 0 && text_at(order, "problem") == NULL)
             return false;
     return rc == 0;
@@ -76,9 +76,9 @@ static bool nobody_approves(const struct cli *cli, const char *policy)
 static msec patience(const json_t *record)
 {
     const json_t *blocked = json_object_get(record, "blocked");
-    if (json_find(blocked, "code", fit_code_name(FIT_BACK_OFF)) != NULL)
+    if (json_find_object_by_string(blocked, "code", fit_code_name(FIT_BACK_OFF)) != NULL)
         return INT64_MAX; /* its move has failed, and will be tried again */
-    if (json_find(blocked, "code", fit_code_name(FIT_BACKUP)) != NULL)
+    if (json_find_object_by_string(blocked, "code", fit_code_name(FIT_BACKUP)) != NULL)
         return INT64_MAX; /* wait for the backup until the timeout */
     size_t vms = json_array_size(json_object_get(record, "vms"));
     return json_array_size(blocked) >= vms ? BLOCKED_MS : IDLE_MS;
@@ -93,7 +93,7 @@ static int follow(const struct cli *cli, const char *host, msec limit, struct er
         size_t left = json_array_size(json_object_get(record, "vms")) +
                       (size_t)MAX(number_at(record, "unlisted"), 0);
         msec now = args_now();
-        if (record == NULL || has_text(record, "state", "cordoned")) {
+        if (record == NULL || json_path_equals(record, "state", "cordoned")) {
             if (now - heard < SILENT_MS)
                 continue;
             return rc < 0 ? rc
@@ -130,7 +130,8 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
         return err_set(err, ERR_UNSUPPORTED,
                        "the running agent is too old for skein vacate; restart it to load the "
                        "installed version");
-    if (json_find(json_at(status, "health"), "code", "SKEIN_CLUSTER_SHUT_DOWN") != NULL) {
+    if (json_find_object_by_string(json_at(status, "health"), "code", "SKEIN_CLUSTER_SHUT_DOWN") !=
+        NULL) {
         printf("%s: the whole cluster is shut down, so no VM is migrated\n", host);
         return 0;
     }

@@ -34,7 +34,7 @@ void drain_fallbacks_done(struct drain_fallbacks *f);
 /* The VM's own in such a list; NULL: it has none. */
 const char *drain_fallback_of(const json_t *vms, const char *uuid);
 
-/* Previews the drain policy's plan, and returns the result of planning_run_drain()
+/* Previews the drain policy's plan, and returns the result of planning_handle_drain_request()
  * (planner/worker/plan/planning_priv.h). If include_shut_off is set, shut-off VMs also get
  * destinations. Names are not escaped for a terminal. */
 int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsigned concurrency,

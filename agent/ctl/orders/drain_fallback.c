@@ -64,7 +64,7 @@ int drain_fallbacks_find(const struct cli *cli, const struct drain_hosts *hosts,
 
 const char *drain_fallback_of(const json_t *vms, const char *uuid)
 {
-    const json_t *vm = json_find(vms, "uuid", uuid);
+    const json_t *vm = json_find_object_by_string(vms, "uuid", uuid);
     return vm != NULL ? text_or(vm, "fallback", "wait") : NULL;
 }
 

@@ -61,7 +61,7 @@ static void add_record(struct seen *s, json_t *record)
     JSON_EACH (vm, json_object_get(record, "vms"))
         s->bound += !may_stay(record, vm);
     JSON_EACH (vm, json_object_get(record, "blocked"))
-        if (has_text(vm, "code", "BACKUP"))
+        if (json_path_equals(vm, "code", "BACKUP"))
             s->backup = text_or(vm, "message", "a VM is being backed up");
     s->taken_back =
         s->taken_back || (strcmp(state, "draining") != 0 && strcmp(state, "maintenance") != 0);
@@ -113,7 +113,7 @@ static void show_plan(struct watch *w, const char *id)
         w->follower = plan_follower_new(w->to);
         snprintf(w->plan, sizeof w->plan, "%s", id);
     }
-    if (cli_fetch(w->cli, &doc, &err, "/v1/plans/%s", id) < 0)
+    if (cli_http_get_json(w->cli, &doc, &err, "/v1/plans/%s", id) < 0)
         return;
     text_tidy_json(&doc);
     plan_follower_show(w->follower, doc);
@@ -297,14 +297,15 @@ void drain_print_report(const struct cli *cli, const json_t *plans, FILE *to)
     JSON_EACH (plan, plans) {
         struct err err;
         _cleanup_json_ json_t *report = NULL;
-        if (cli_fetch(cli, &report, &err, "/v1/plans/%s/report", json_string_value(plan)) < 0 ||
-            has_text(report, "state", "SUPERSEDED"))
+        if (cli_http_get_json(cli, &report, &err, "/v1/plans/%s/report", json_string_value(plan)) <
+                0 ||
+            json_path_equals(report, "state", "SUPERSEDED"))
             continue;
         n++;
         text_tidy_json(&report);
         JSON_EACH (move, json_object_get(report, "moves")) {
             all++;
-            moved += has_text(move, "state", "SUCCEEDED");
+            moved += json_path_equals(move, "state", "SUCCEEDED");
             table_add_row(t, move);
         }
     }

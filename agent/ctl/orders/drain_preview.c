@@ -24,7 +24,7 @@ int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsign
     for (size_t i = 0; request != NULL && i < hosts->n; i++)
         if (json_array_append_new(names, json_string(hosts->names[i])) < 0)
             json_decref(TAKE_PTR(request));
-    return preview_fetch(cli, request, ret, err);
+    return preview_fetch_plan(cli, request, ret, err);
 }
 
 /* ---- for people ---- */
@@ -43,7 +43,7 @@ static void print_moving(FILE *to, const json_t *preview)
     JSON_EACH (vm, json_object_get(preview, "moving"))
         fprintf(to, "  %s is migrating from %s to %s%s\n", text_or(vm, "vm", "?"),
                 text_or(vm, "from", "?"), text_or(vm, "to", "?"),
-                flag_at(vm, "arrives") ? ", and will then be migrated away again" : "");
+                json_path_is_true(vm, "arrives") ? ", and will then be migrated away again" : "");
 }
 
 /* Counts the migrations off the drained hosts. The plan may also move VMs of other hosts. */
@@ -51,7 +51,8 @@ static size_t count_own_moves(const json_t *preview)
 {
     size_t n = 0;
     JSON_EACH (move, json_object_get(preview, "moves"))
-        n += json_find(json_object_get(preview, "hosts"), "host", text_at(move, "from")) != NULL;
+        n += json_find_object_by_string(json_object_get(preview, "hosts"), "host",
+                                        text_at(move, "from")) != NULL;
     return n;
 }
 
@@ -86,7 +87,7 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
     print_moving(to, preview);
     if (full)
         table_print_all(to, columns, ARRAY_SIZE(columns), moves, false);
-    plan_print_search_limit(to, preview, "");
+    plan_print_note_if_search_cut_short(to, preview, "");
     print_sum(to, preview);
     JSON_EACH (one, blocked)
         fprintf(to, "  %s on %s: %s: %s%s%s; fallback: %s\n", text_or(one, "vm", "?"),

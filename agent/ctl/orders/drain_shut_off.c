@@ -22,7 +22,7 @@ json_t *shut_off_of_vms(const json_t *vms, const struct drain_hosts *hosts)
             json_array_append_new(list,
                                   json_pack("{s:s, s:s, s:s, s:b}", "vm", text_or(vm, "name", uuid),
                                             "uuid", uuid, "host", text_at(vm, "host"), "autostart",
-                                            flag_at(vm, "autostart")));
+                                            json_path_is_true(vm, "autostart")));
     }
     return list;
 }
@@ -53,7 +53,8 @@ void shut_off_print(FILE *to, const json_t *list)
         }
         unplanned += message == NULL;
         fprintf(to, "  %s stays on %s%s%s%s\n", vm, host,
-                flag_at(o, "autostart") ? " (autostart: it starts when the host boots)" : "",
+                json_path_is_true(o, "autostart") ? " (autostart: it starts when the host boots)"
+                                                  : "",
                 message != NULL ? ": " : "", message != NULL ? message : "");
     }
     if (unplanned > 0)
@@ -115,7 +116,7 @@ static int wait_for_one(const struct cli *cli, const char *plan, msec until, str
 {
     for (msec answered = clock_mono();; follow_pause()) {
         _cleanup_json_ json_t *doc = NULL;
-        int rc = cli_fetch(cli, &doc, err, "/v1/plans/%s", plan);
+        int rc = cli_http_get_json(cli, &doc, err, "/v1/plans/%s", plan);
         if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
             return rc;
         if (rc == 0 && plan_has_ended(text_of(doc, "state")))

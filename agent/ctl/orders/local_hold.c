@@ -117,7 +117,7 @@ static unsigned long last_image_index(const char *definition)
     return last;
 }
 
-int local_hold_ignore_overlays(const char *vm, msec until, struct err *err)
+int local_hold_ignore_backup_overlays(const char *vm, msec until, struct err *err)
 {
     _cleanup_(freep) char *definition = NULL;
     if (read_definition(vm, &definition, err) < 0)

@@ -16,6 +16,6 @@ int local_hold_set(const char *vm, msec until, const char *reason, struct err *e
 int local_hold_release(const char *vm, struct err *err);
 
 /* Until the given time, the running VM's current overlays are not treated as a sign of a backup. */
-int local_hold_ignore_overlays(const char *vm, msec until, struct err *err);
+int local_hold_ignore_backup_overlays(const char *vm, msec until, struct err *err);
 
 #endif

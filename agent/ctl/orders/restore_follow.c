@@ -61,8 +61,8 @@ static int list_away(const struct cli *cli, const struct drain_hosts *hosts, con
                          "%s does not return to %s now, because it is held until %.19sZ; to let "
                          "it return, run: %s\n",
                          text_or(vm, "vm", "?"), host, until,
-                         SHELL("skein vm release %s",
-                               shell_vm_arg(text_at(vm, "vm"), text_at(vm, "uuid"))));
+                         SHELL("skein vm release %s", shell_choose_vm_name_or_uuid(
+                                                          text_at(vm, "vm"), text_at(vm, "uuid"))));
         }
     }
     return ret->n;
@@ -129,7 +129,7 @@ static bool is_planned(const struct cli *cli, const char *host, const json_t *ho
     return true;
 }
 
-json_t *restore_find_return_plans(const struct cli *cli, const struct drain_hosts *hosts)
+json_t *restore_wait_for_move_back_plans(const struct cli *cli, const struct drain_hosts *hosts)
 {
     _cleanup_json_ json_t *holds = find_holds(cli);
     json_t *plans = json_array();

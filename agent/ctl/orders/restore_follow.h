@@ -14,6 +14,6 @@ int restore_follow(struct self_approval *approval, const struct drain_hosts *hos
                    const struct wait_args *wait, struct err *err);
 
 /* Waits briefly for the plans that return the VMs. Returns a new list of their IDs. */
-json_t *restore_find_return_plans(const struct cli *cli, const struct drain_hosts *hosts);
+json_t *restore_wait_for_move_back_plans(const struct cli *cli, const struct drain_hosts *hosts);
 
 #endif

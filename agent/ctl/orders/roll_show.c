@@ -34,14 +34,14 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
             hosts, (long long)number_at(forecast, "vms"), (long long)number_at(forecast, "moves"),
             MS_TEXT(number_at(forecast, "ms")), json_array_size(waves));
     JSON_EACH (one, json_object_get(forecast, "stopped")) {
-        bool is_saved = has_text(one, "fallback", "suspend");
+        bool is_saved = json_path_equals(one, "fallback", "suspend");
         fprintf(to, "VM %s will be %s on %s, and is not started again: %s\n",
                 text_or(one, "vm", "?"), is_saved ? "saved" : "shut down",
                 text_or(one, "host", "?"), text_or(one, "message", "?"));
     }
     JSON_EACH (one, json_object_get(forecast, "blocked")) {
         const char *vm = text_at(one, "vm");
-        bool waits = has_text(one, "code", "BACKUP");
+        bool waits = json_path_equals(one, "code", "BACKUP");
         fprintf(to, "%s %s: %s%s%s%s: %s\n", text_or(one, "host", "?"),
                 waits ? "is updated after a backup" : "cannot be drained", vm != NULL ? "VM " : "",
                 vm != NULL ? vm : "", vm != NULL ? ": " : "", text_or(one, "code", "?"),
@@ -54,7 +54,7 @@ void roll_print_forecast(FILE *to, const json_t *forecast)
 
 static const char *stage_of(const json_t *host)
 {
-    return flag_at(host, "failed") ? "failed" : text_or(host, "stage", "?");
+    return json_path_is_true(host, "failed") ? "failed" : text_or(host, "stage", "?");
 }
 
 /* A message stands behind the host's name and its stage, which need not be said twice. */
@@ -109,7 +109,7 @@ void roll_print(FILE *to, const json_t *roll)
             text_or(roll, "expires_at", "?"), windows[0] != '\0' ? ", within " : "", windows,
             (long long)number_at(roll, "moves"));
     table_print_all(to, host_columns, ARRAY_SIZE(host_columns), json_at(roll, "hosts"), false);
-    if (has_text(roll, "state", "stopped"))
+    if (json_path_equals(roll, "state", "stopped"))
         fputs("to retry: skein roll resume; to skip the host: skein roll resume --skip; to give "
               "up: skein roll cancel\n",
               to);
@@ -140,7 +140,7 @@ static int outcome(const struct cli *cli, const json_t *doc, struct err *err)
     const json_t *roll = json_object_get(doc, "roll");
     if (cli->format == CLI_JSON)
         cli_print_json(doc);
-    if (!has_text(roll, "state", "done"))
+    if (!json_path_equals(roll, "state", "done"))
         return err_set(err, ERR_CONFLICT, "the roll is %s: %s; try: skein roll show",
                        text_or(roll, "state", "?"), text_of(roll, "message"));
     if (cli->format != CLI_JSON)
@@ -166,7 +166,7 @@ int roll_follow(const struct cli *cli, msec limit, struct err *err)
             return err_set(err, ERR_NOT_FOUND,
                            "no rolling update has been started; try: skein roll start --help");
         print_news(cli->format == CLI_JSON ? stderr : stdout, before, roll);
-        if (flag_at(roll, "over") || has_text(roll, "state", "stopped"))
+        if (json_path_is_true(roll, "over") || json_path_equals(roll, "state", "stopped"))
             return outcome(cli, doc, err);
         json_decref(before);
         before = json_incref(roll);

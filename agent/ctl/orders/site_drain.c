@@ -33,7 +33,7 @@ static int put_hosts(const json_t *snapshot, const char *site, json_t *order, co
     const json_t *hosts = json_object_get(snapshot, "hosts");
     _cleanup_json_ json_t *names = json_array();
     JSON_EACH (host, hosts)
-        if (has_text(host, "site", site))
+        if (json_path_equals(host, "site", site))
             json_array_append(names, json_object_get(host, "name"));
     if (site[0] == '\0' || json_array_size(names) == 0)
         return err_set(err, ERR_NOT_FOUND,
@@ -126,9 +126,10 @@ static int report(const struct cli *cli, const struct site_drain_args *a, struct
     _cleanup_json_ json_t *status = NULL, *rest = NULL;
     if (cli_call(cli, "/v1/status", NULL, &status, err) < 0)
         return -(int)err->code;
-    const json_t *drain = json_find(json_at(status, "site_drains"), "site", a->site);
+    const json_t *drain =
+        json_find_object_by_string(json_at(status, "site_drains"), "site", a->site);
     _cleanup_json_ json_t *named = json_pack("{s:s, s:s}", "site", a->site, "to_site", a->to_site);
-    if (named != NULL && !has_text(drain, "to_site", a->to_site))
+    if (named != NULL && !json_path_equals(drain, "to_site", a->to_site))
         drain = named;
     if (drain == NULL)
         return err_set(err, ERR_NOT_FOUND,
@@ -137,7 +138,7 @@ static int report(const struct cli *cli, const struct site_drain_args *a, struct
                        a->site);
     if (forecast_rest(cli, drain, &rest, err) < 0)
         return -(int)err->code;
-    if (has_text(drain, "state", "stopped")) {
+    if (json_path_equals(drain, "state", "stopped")) {
         _cleanup_(freep) char *reason = text_escape(text_or(drain, "reason", "?"));
         fprintf(progress_stream(cli), "The drain has stopped: %s\n", reason);
     }
@@ -149,7 +150,7 @@ static int report(const struct cli *cli, const struct site_drain_args *a, struct
 static bool can_progress(const json_t *rest)
 {
     JSON_EACH (item, json_object_get(rest, "blocked"))
-        if (flag_at(item, "temporary"))
+        if (json_path_is_true(item, "temporary"))
             return true;
     return json_array_size(json_object_get(rest, "waves")) > 0;
 }
@@ -193,18 +194,19 @@ static int look(const struct cli *cli, const char *site, struct follower *f, str
     json_decref(TAKE_PTR(f->status));
     if (cli_call(cli, "/v1/status", NULL, &f->status, err) < 0)
         return -(int)err->code;
-    if (flag_at(f->status, "stale"))
+    if (json_path_is_true(f->status, "stale"))
         return 0; /* an election, or an outage of the link */
-    const json_t *drain = json_find(json_at(f->status, "site_drains"), "site", site);
+    const json_t *drain =
+        json_find_object_by_string(json_at(f->status, "site_drains"), "site", site);
     if (drain == NULL)
         return not_drained(site, err);
-    if (has_text(drain, "state", "paused"))
+    if (json_path_equals(drain, "state", "paused"))
         return err_set(
             err, ERR_NOT_FOUND,
             "the drain is paused%s%s; to resume, run: %s " SITE_DRAIN_OPTIONS_HINT,
             text_at(drain, "reason") != NULL ? ", because " : "", text_of(drain, "reason"),
             SHELL("skein drain --site %s --to-site %s", site, text_or(drain, "to_site", "SITE")));
-    bool is_running = has_text(drain, "state", "running");
+    bool is_running = json_path_equals(drain, "state", "running");
     bool is_idle = text_at(drain, "reason") == NULL && clock_mono() >= f->forecast_at;
     if (!is_running || is_idle) {
         json_decref(TAKE_PTR(f->rest));
@@ -236,10 +238,11 @@ static int follow(const struct cli *cli, const struct site_drain_args *a, msec l
             return err_set(err, ERR_TIMEOUT, "the drain has not ended yet, and continues; try: %s",
                            SHELL("skein drain --site %s --follow", a->site));
     }
-    const json_t *drain = json_find(json_at(f.status, "site_drains"), "site", a->site);
+    const json_t *drain =
+        json_find_object_by_string(json_at(f.status, "site_drains"), "site", a->site);
     if (show_report(cli, a, drain, f.rest, err) < 0)
         return -(int)err->code;
-    if (has_text(drain, "state", "stopped"))
+    if (json_path_equals(drain, "state", "stopped"))
         return err_set(err, ERR_CONFLICT, "the drain has stopped: %s",
                        text_or(drain, "reason", "?"));
     if (json_array_size(json_object_get(f.rest, "blocked")) > 0)
@@ -361,7 +364,9 @@ static int pause_drain(const struct cli *cli, const struct site_drain_args *a,
     _cleanup_(freep) char *resume = site_drain_command(newest);
     if (cli->format == CLI_JSON)
         cli_print_json(result);
-    else if (has_text(json_find(json_at(status, "site_drains"), "site", a->site), "state", "done"))
+    else if (json_path_equals(
+                 json_find_object_by_string(json_at(status, "site_drains"), "site", a->site),
+                 "state", "done"))
         printf("The drain of %s has ended, and the site accepts new VMs again.\n", a->site);
     else
         printf("The drain of %s is paused; a running migration finishes. To resume, run: %s\n",

@@ -38,7 +38,7 @@ int site_forecast(const struct cli *cli, json_t *order, bool with_shut_off, json
 {
     json_t *request = json_pack("{s:s, s:o, s:b}", "kind", "wave", "order", json_copy(order),
                                 "shut_off", with_shut_off);
-    if (preview_fetch(cli, request, ret, err) < 0)
+    if (preview_fetch_plan(cli, request, ret, err) < 0)
         return -(int)err->code;
     put_totals(*ret, "predicted");
     return 0;
@@ -55,7 +55,7 @@ static json_t *reported_figures(const json_t *o)
 static int add_reported_wave(const struct cli *cli, const char *id, json_t *waves, struct err *err)
 {
     _cleanup_json_ json_t *report = NULL;
-    if (cli_fetch(cli, &report, err, "/v1/plans/%s/report", id) < 0)
+    if (cli_http_get_json(cli, &report, err, "/v1/plans/%s/report", id) < 0)
         return -(int)err->code;
     const json_t *reported = json_object_get(report, "moves");
     json_t *moves = json_array();
@@ -100,7 +100,7 @@ static int mark_rolled_back(const struct cli *cli, const json_t *plan, json_t *w
         _cleanup_json_ json_t *report = NULL, *returned = json_object();
         if (!json_equal(json_object_get(plan, "rolls_back"), json_object_get(wave, "plan")))
             continue;
-        if (cli_fetch(cli, &report, err, "/v1/plans/%s/report", text_of(plan, "id")) < 0)
+        if (cli_http_get_json(cli, &report, err, "/v1/plans/%s/report", text_of(plan, "id")) < 0)
             return -(int)err->code;
         add_moved_vms(json_object_get(report, "moves"), returned);
         JSON_EACH (move, moves)

@@ -23,7 +23,7 @@ static const struct table_column blocked_columns[] = {{.name = "VM"},
 
 static bool is_report(const json_t *doc)
 {
-    return has_text(doc, "kind", "report");
+    return json_path_equals(doc, "kind", "report");
 }
 
 /* ---- the content, which both forms share ---- */
@@ -47,7 +47,7 @@ static json_t *move_rows(const json_t *doc)
     JSON_EACH_AT (i, wave, waves) {
         JSON_EACH (m, json_object_get(wave, "moves")) {
             bool is_undone = text_at(m, "rolled_back_by") != NULL;
-            bool succeeded = has_text(m, "state", "SUCCEEDED");
+            bool succeeded = json_path_equals(m, "state", "SUCCEEDED");
             const char *message = succeeded ? "" : text_of(m, "message");
             json_t *result =
                 json_sprintf("%s%s%s%s", text_of(m, "state"), is_undone ? ", rolled back" : "",
@@ -67,7 +67,7 @@ static json_t *blocked_rows(const json_t *doc)
     const json_t *blocked = json_object_get(doc, "blocked");
     json_t *rows = json_array();
     JSON_EACH (b, blocked) {
-        if (is_report(doc) && has_text(b, "code", "IN_FLIGHT"))
+        if (is_report(doc) && json_path_equals(b, "code", "IN_FLIGHT"))
             continue; /* its wave lists it */
         json_array_append_new(rows, json_pack("[s, s, s, s, s]", text_or(b, "vm", "?"),
                                               text_or(b, "host", "?"), text_or(b, "code", "?"),
@@ -119,7 +119,7 @@ static void add_exceptions(const json_t *doc, json_t *sentences)
     JSON_EACH (wave, waves) {
         JSON_EACH (m, json_object_get(wave, "moves")) {
             undone += text_at(m, "rolled_back_by") != NULL;
-            unmeasured += has_text(m, "state", "SUCCEEDED") &&
+            unmeasured += json_path_equals(m, "state", "SUCCEEDED") &&
                           number_at(m, "measured.mib") == QUANTITY_UNKNOWN;
         }
     }

@@ -57,12 +57,13 @@ CLI_PLAIN_COMMAND(
 /* Builds the "release-all" command, which lasts until the longest cooldown would have ended. */
 static json_t *release_command(const json_t *vm, const json_t *rows)
 {
-    const json_t *cooldown = json_find(rows, "source", "cooldown");
+    const json_t *cooldown = json_find_object_by_string(rows, "source", "cooldown");
     msec left = cooldown != NULL ? sat_sub(time_at(cooldown, "until"), args_now()) : 0;
     return json_pack("{s:s, s:O*, s:O, s:I, s:s*}", "type", "release-all", "vm",
                      json_at(vm, "name"), "uuid", json_at(vm, "uuid"), "seconds",
                      (json_int_t)MIN(MAX(left, (msec)0) / 1000 + 1, (msec)RELEASE_MAX_S),
-                     "metadata_until", text_at(json_find(rows, "source", "metadata"), "until"));
+                     "metadata_until",
+                     text_at(json_find_object_by_string(rows, "source", "metadata"), "until"));
 }
 
 int vm_holds_release(const struct cli *cli, const struct sign_args *sign, struct err *err)
@@ -75,7 +76,7 @@ int vm_holds_release(const struct cli *cli, const struct sign_args *sign, struct
         cli_get(cli, "/v1/holds", &holds, err) < 0)
         return cli_failed(err);
     _cleanup_json_ json_t *rows = vm_holds_filter_by_uuid(holds, text_of(vm, "uuid"));
-    const json_t *backup = json_find(rows, "source", "backup");
+    const json_t *backup = json_find_object_by_string(rows, "source", "backup");
     JSON_EACH (row, rows)
         if (strcmp(text_of(row, "source"), "backup") != 0)
             buf_addf(&ended, "%s%s", ended.len > 0 ? ", " : "", text_of(row, "source"));
@@ -98,6 +99,6 @@ int vm_holds_release(const struct cli *cli, const struct sign_args *sign, struct
                 "VM %s stays held, because %s; if no backup is running, run on %s: %s",
                 cli->operands[0], text_of(backup, "reason"), text_of(backup, "host"),
                 SHELL("skein vm release --local %s",
-                      shell_vm_arg(text_at(vm, "name"), text_at(vm, "uuid"))));
+                      shell_choose_vm_name_or_uuid(text_at(vm, "name"), text_at(vm, "uuid"))));
     return answer != NULL && backup == NULL ? 0 : cli_failed(err);
 }

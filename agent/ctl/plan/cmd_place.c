@@ -82,8 +82,8 @@ static int put_options(const struct place_args *a, const char *vm, json_t *r, st
         put_number(r, "n_plus", "--n-plus", a->n_plus, 0, 4, err) < 0 ||
         put_text(r, "vm", vm, err) < 0 || put_text(r, "like", a->like, err) < 0 ||
         put_text(r, "name", a->name, err) < 0 || put_text(r, "owner", owner, err) < 0 ||
-        placement_add_tags(r, a->tags, err) < 0 || put_list(r, "networks", a->networks, err) < 0 ||
-        put_list(r, "storage", a->pools, err) < 0)
+        placement_add_tags_to_request(r, a->tags, err) < 0 ||
+        put_list(r, "networks", a->networks, err) < 0 || put_list(r, "storage", a->pools, err) < 0)
         return -(int)err->code;
     return 0;
 }

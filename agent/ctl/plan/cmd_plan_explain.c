@@ -148,7 +148,7 @@ CLI_COMMAND(
         printf("there is nothing to do\n");
     JSON_EACH_AT (i, step, json_at(doc, "body.steps"))
         JSON_EACH (action, json_object_get(step, "actions"))
-            if (vm == NULL || has_text(action, "vm", vm))
+            if (vm == NULL || json_path_equals(action, "vm", vm))
                 explain_action(action, i + 1);
     plan_view_refusals(stdout, doc, vm);
     return 0;

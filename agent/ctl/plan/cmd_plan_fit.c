@@ -139,7 +139,7 @@ CLI_COMMAND(
              "  skein plan fit --snapshot now.json --like web1 --add-host hv9.json -o json\n"))
 {
     _cleanup_(plan_args_done) struct plan_args a = given;
-    int rc = plan_args_read(&a, cli);
+    int rc = plan_args_validate_and_convert(&a, cli);
     if (rc != 0)
         return rc;
     if (a.cli.n_operands > 0)

@@ -40,7 +40,7 @@ static void print_n_plus(const json_t *body)
     const json_t *n_plus = json_object_get(json_object_get(body, "predicted"), "n_plus");
     long long asked = json_integer_value(json_object_get(n_plus, "asked"));
     long long kept = json_integer_value(json_object_get(n_plus, "kept"));
-    if (asked > 0 && integer_of(n_plus, "kept_without_tied") == asked)
+    if (asked > 0 && json_integer_at_path(n_plus, "kept_without_tied") == asked)
         fprintf(stderr,
                 "warning: the plan keeps N+%lld, except for the VMs that no other host could run\n",
                 asked);
@@ -192,7 +192,8 @@ static int make_for_goal(const struct plan_args *a, enum planner_mode mode, cons
         rc = find_sources(m, &a->fail, &(struct plan_names){0}, sources, err);
     }
     write_reason(a, lead, reason);
-    if (rc < 0 || planning_run(&(struct planning){&request, &task, m, NULL}, &answer, err) < 0)
+    if (rc < 0 ||
+        planning_handle_request(&(struct planning){&request, &task, m, NULL}, &answer, err) < 0)
         return -(int)err->code;
     for (int i = 0; i < m->n_warnings; i++)
         json_array_append_new(warnings, json_string(m->warnings[i]));
@@ -285,7 +286,7 @@ CLI_COMMAND(
     _cleanup_(freep) char *snapshot = NULL;
     enum planner_mode mode = PLANNER_BALANCE;
     size_t len;
-    int rc = plan_args_read(&a, cli);
+    int rc = plan_args_validate_and_convert(&a, cli);
     if (rc != 0)
         return rc;
     if ((rc = check_usage(&a, &mode)) != 0)

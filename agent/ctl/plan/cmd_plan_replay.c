@@ -37,7 +37,7 @@ static int fetch_snapshot(struct run *r, struct err *err)
     const char *digest = text_or(r->plan, "body.snapshot_digest", "");
     if (strlen(digest) != HASH_HEX_SIZE - 1 || digest[strspn(digest, "0123456789abcdef")] != '\0')
         return err_set(err, ERR_INVALID, "the plan has no valid snapshot digest");
-    if (cli_fetch(r->cli, &doc, err, "/v1/snapshots/%s", digest) < 0)
+    if (cli_http_get_json(r->cli, &doc, err, "/v1/snapshots/%s", digest) < 0)
         return err_wrap(err,
                         "cannot fetch snapshot %.12s, which only the leader and the voters keep, "
                         "for a limited time",
@@ -64,7 +64,7 @@ static int fetch_policy(struct run *r, struct err *err)
     _cleanup_json_ json_t *record = NULL;
     if (name[0] == '\0' || name[strspn(name, POLICY_NAME_CHARS)] != '\0')
         return err_set(err, ERR_INVALID, "the plan's policy name is invalid");
-    int rc = cli_fetch(r->cli, &record, err, "/v1/policies/%s", name);
+    int rc = cli_http_get_json(r->cli, &record, err, "/v1/policies/%s", name);
     if (rc < 0 && err->code != ERR_NOT_FOUND)
         return rc;
     r->policy = policy_held(record, digest, &r->policy_len);

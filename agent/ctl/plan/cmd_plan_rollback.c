@@ -21,7 +21,8 @@ struct rollback_args {
 
 static bool has_succeeded(const json_t *doc, const char *action)
 {
-    return has_text(json_find(json_at(doc, "results"), "action", action), "state", "SUCCEEDED");
+    return json_path_equals(json_find_object_by_string(json_at(doc, "results"), "action", action),
+                            "state", "SUCCEEDED");
 }
 
 /* [{"uuid", "to"}]: each VM to where its first move took it from. Lines for people on `to`. */
@@ -32,7 +33,7 @@ static int moves_back(const json_t *doc, FILE *to, json_t **ret, struct err *err
         JSON_EACH (action, json_object_get(step, "actions")) {
             const char *uuid = text_of(action, "uuid"), *from = text_of(action, "from");
             if (!text_is_move(action) || !has_succeeded(doc, text_of(action, "id")) ||
-                json_find(moves, "uuid", uuid) != NULL)
+                json_find_object_by_string(moves, "uuid", uuid) != NULL)
                 continue;
             json_array_append_new(moves, json_pack("{s:s, s:s}", "uuid", uuid, "to", from));
             fprintf(to, "  %s  back to %s\n", text_or(action, "vm", "?"), from);
@@ -88,7 +89,7 @@ static bool warn_of_site_drain(const struct cli *cli, const json_t *doc)
 /* Is a VM or a leftover file on the destination of its VM's move? */
 static bool is_at_destination(const json_t *item, const json_t *moves)
 {
-    const json_t *move = json_find(moves, "uuid", text_at(item, "uuid"));
+    const json_t *move = json_find_object_by_string(moves, "uuid", text_at(item, "uuid"));
     return json_equal(json_object_get(item, "host"), json_object_get(move, "to"));
 }
 
@@ -101,7 +102,7 @@ static void warn_of_closed_hosts(const struct cli *cli, const json_t *moves)
     text_tidy_json(&answer);
     JSON_EACH (record, json_at(answer, "hosts")) {
         const char *host = text_of(record, "host"), *state = text_of(record, "state");
-        if (json_find(moves, "to", host) != NULL && strcmp(state, "up") != 0)
+        if (json_find_object_by_string(moves, "to", host) != NULL && strcmp(state, "up") != 0)
             fprintf(stderr, "warning: %s accepts no VMs (%s); before the rollback, run: %s\n", host,
                     state, SHELL("skein restore --no-return %s", host));
     }
@@ -123,7 +124,7 @@ static int check_obstacles(const struct cli *cli, const json_t *moves, struct er
     if (cli_get(cli, "/v1/leftovers", &leftovers, &ignored) < 0)
         return 0;
     JSON_EACH (file, json_object_get(leftovers, "leftovers"))
-        if (flag_at(file, "modified") && is_at_destination(file, moves))
+        if (json_path_is_true(file, "modified") && is_at_destination(file, moves))
             return err_set(err, ERR_CONFLICT,
                            "%s on %s was modified after the migration, and a rollback does not "
                            "overwrite that file; move the file away",
@@ -135,7 +136,7 @@ static int check_obstacles(const struct cli *cli, const json_t *moves, struct er
 static int read_plan(const struct cli *cli, json_t **ret, char digest[HASH_HEX_SIZE],
                      struct err *err)
 {
-    int rc = cli_fetch(cli, ret, err, "/v1/plans/%s", cli->operands[0]);
+    int rc = cli_http_get_json(cli, ret, err, "/v1/plans/%s", cli->operands[0]);
     if (rc < 0)
         return rc;
     if ((rc = plan_body_digest(json_object_get(*ret, "body"), digest, err)) < 0)

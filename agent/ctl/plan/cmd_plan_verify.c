@@ -97,7 +97,7 @@ CLI_COMMAND(
         "  skein plan verify --snapshot now.json --fail hv3 plan.json\n"))
 {
     _cleanup_(plan_args_done) struct plan_args a = given;
-    int rc = plan_args_read(&a, cli);
+    int rc = plan_args_validate_and_convert(&a, cli);
     if (rc != 0)
         return rc;
     if (a.cli.n_operands != 1)

@@ -50,13 +50,14 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
     int rc = plan_fetch_verified(cli, cli->operands[0], &doc, ret_digest, err);
     if (rc < 0)
         return rc;
-    *ret_drain = has_text(doc, "body.class", "drain"); /* a drain proposes its next plan itself */
+    *ret_drain =
+        json_path_equals(doc, "body.class", "drain"); /* a drain proposes its next plan itself */
     plan_view(cli->format == CLI_JSON ? stderr : stdout, doc, true);
     fflush(stdout);
     if ((rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
     if (strcmp(verb->type, "approve") == 0)
-        plan_warn_of_expiry(doc, signer);
+        plan_warn_if_signature_expires_first(doc, signer);
     if (!args->sign.yes &&
         !confirm("%s plan %.12s as %s?", verb->type, ret_digest, sign_name(signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");

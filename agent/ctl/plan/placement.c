@@ -185,7 +185,7 @@ static char *refusal_text(const json_t *answer)
         separator = ", ";
     }
     buf_adds(&text, json_object_size(counts) > 0 ? ")" : "");
-    const char *copy = text_at(json_find(rejected, "code", "LOCAL_DISK"), "relax");
+    const char *copy = text_at(json_find_object_by_string(rejected, "code", "LOCAL_DISK"), "relax");
     if (copy != NULL)
         buf_addf(&text, "; possible if you %s", copy);
     const char *sleeper = json_string_value(json_array_get(json_at(answer, "wake.hosts"), 0));
@@ -294,7 +294,7 @@ static bool is_warm(const struct cli *cli, const char *name)
     struct err err;
     if (cli_call(cli, "/v1/hosts?fields=name,temperature", NULL, &answer, &err) < 0)
         return false;
-    const json_t *host = json_find(json_at(answer, "hosts"), "name", name);
+    const json_t *host = json_find_object_by_string(json_at(answer, "hosts"), "name", name);
     const json_t *inlet_max = json_at(host, "temperature.inlet_max_celsius");
     return json_number_value(json_at(host, "temperature.cpu_celsius")) >= PLACE_WARM_CELSIUS ||
            (json_is_number(inlet_max) &&

@@ -8,7 +8,7 @@
 int placement_read_xml(const char *path, json_t **ret, struct err *err);
 
 /* Adds the NULL-terminated list of --tag values to the "tags" of a placement request. */
-int placement_add_tags(json_t *request, const char *const *lists, struct err *err);
+int placement_add_tags_to_request(json_t *request, const char *const *lists, struct err *err);
 
 /* POST /v1/placements. The response's "host" is null if nothing fits. */
 int placement_ask(const struct cli *cli, const json_t *request, json_t **ret, struct err *err);

@@ -153,7 +153,7 @@ int plan_follow(const struct cli *cli, const char *id, FILE *to, msec limit, jso
     msec begin = clock_mono(), answered = begin;
     for (;;) {
         _cleanup_json_ json_t *doc = NULL;
-        int rc = cli_fetch(cli, &doc, err, "/v1/plans/%s", id);
+        int rc = cli_http_get_json(cli, &doc, err, "/v1/plans/%s", id);
         if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
             return rc;
         if (rc < 0) {

@@ -92,7 +92,7 @@ void plan_print_rules(FILE *to, const json_t *body, const char *indent)
     }
 }
 
-void plan_print_search_limit(FILE *to, const json_t *body, const char *indent)
+void plan_print_note_if_search_cut_short(FILE *to, const json_t *body, const char *indent)
 {
     static const char *const limits[][2] = {
         {"effort", "its limit of operations, so a better plan may exist"},
@@ -119,7 +119,7 @@ void plan_print(FILE *to, const struct plan_doc *plan)
         print_action(to, plan->body, &plan->actions[i], (size_t)(i - first));
     }
     plan_print_rules(to, plan->body, "  ");
-    plan_print_search_limit(to, plan->body, "  ");
+    plan_print_note_if_search_cut_short(to, plan->body, "  ");
     const json_t *refused = json_object_get(plan->body, "refused");
     if (json_array_size(refused) > 0)
         fprintf(to, "  refused\n");

@@ -20,7 +20,7 @@ char *plan_asks_of(const json_t *body, const char *action)
     struct buf b = {0};
     JSON_EACH (one, json_object_get(body, "approvals_required")) {
         const char *why = text_of(one, "reason");
-        if (has_text(one, "action", action))
+        if (json_path_equals(one, "action", action))
             buf_addf(&b, "needs the approval of %s%s%s", text_or(one, "approvers", "?"),
                      why[0] != '\0' ? ": " : "", why);
     }
@@ -34,12 +34,12 @@ char *plan_describe_file_transfers(const json_t *action)
     _cleanup_(buf_done) struct buf deleted = {0};
     JSON_EACH (file, files) {
         mib = sat_add(mib, MAX(number_at(file, "mib"), 0));
-        if (flag_at(file, "deleted"))
+        if (json_path_is_true(file, "deleted"))
             buf_addf(&deleted, "%s%s", deleted.len > 0 ? ", " : "", text_or(file, "path", "?"));
     }
     if (json_array_size(files) == 0)
         return xstrdup("");
-    bool is_incremental = has_text(action, "parameters.copy_storage", "incremental");
+    bool is_incremental = json_path_equals(action, "parameters.copy_storage", "incremental");
     return xasprintf("copies %s%s of disk data, then deletes %s on %s",
                      is_incremental ? "up to " : "", MIB_TEXT(mib),
                      deleted.len > 0 ? deleted.data : "no file", text_or(action, "from", "?"));
@@ -87,7 +87,7 @@ const char *plan_action_text(const json_t *doc, const json_t *action,
                              char ret[PLAN_ACTION_TEXT_SIZE])
 {
     const char *id = text_of(action, "id");
-    const json_t *result = json_find(json_at(doc, "results"), "action", id);
+    const json_t *result = json_find_object_by_string(json_at(doc, "results"), "action", id);
     const json_t *progress = json_object_get(json_object_get(doc, "progress"), id);
     _cleanup_(buf_done) struct buf b = {0};
     buf_adds(&b, text_of(result, "state"));
@@ -263,7 +263,7 @@ static bool is_of_whole(const json_t *refusal)
 
 bool plan_view_concerns(const json_t *refusal, const char *vm)
 {
-    return vm == NULL || is_of_whole(refusal) || has_text(refusal, "vm", vm);
+    return vm == NULL || is_of_whole(refusal) || json_path_equals(refusal, "vm", vm);
 }
 
 static void add_refusal(struct table *t, const json_t *refusal)
@@ -348,7 +348,7 @@ static void view_approvals(FILE *to, const json_t *doc)
     if (gate != NULL && (json_array_size(json_at(doc, "gate.rules")) > 0 ||
                          json_array_size(json_at(doc, "body.approvals_required")) > 0))
         fprintf(to, "gate: %s\n", gate);
-    else if (gate != NULL && flag_at(doc, "gate.open"))
+    else if (gate != NULL && json_path_is_true(doc, "gate.open"))
         fprintf(to, "waiting: %s\n", gate);
     if (text_at(doc, "gate.delay.until") != NULL)
         fprintf(to, "cannot start before %.19sZ, because %s\n", text_at(doc, "gate.delay.until"),
@@ -405,7 +405,7 @@ void plan_view(FILE *to, const json_t *doc, bool full)
     view_head(to, doc);
     view_steps(to, doc, full);
     plan_print_rules(to, json_object_get(doc, "body"), "");
-    plan_print_search_limit(to, json_object_get(doc, "body"), "");
+    plan_print_note_if_search_cut_short(to, json_object_get(doc, "body"), "");
     view_hosts(to, doc);
     size_t refused = view_some_refusals(to, doc, NULL, full ? SIZE_MAX : REFUSALS_SHOWN);
     if (!full && refused > REFUSALS_SHOWN)

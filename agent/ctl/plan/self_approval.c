@@ -19,8 +19,8 @@ struct self_approval self_approval_open(const struct cli *cli, const struct sign
     _cleanup_json_ json_t *status = NULL;
     struct err ignored;
     bool terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) && cli->format != CLI_JSON;
-    bool possible =
-        cli_call(cli, "/v1/status", NULL, &status, &ignored) == 0 && flag_at(status, "one_person");
+    bool possible = cli_call(cli, "/v1/status", NULL, &status, &ignored) == 0 &&
+                    json_path_is_true(status, "one_person");
     finding_warn_of_freeze(status);
     return (struct self_approval){.cli = cli,
                                   .signer = signer,
@@ -39,7 +39,7 @@ int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
                         char ret_digest[HASH_HEX_SIZE], struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    int rc = cli_fetch(cli, &doc, err, "/v1/plans/%s", id);
+    int rc = cli_http_get_json(cli, &doc, err, "/v1/plans/%s", id);
     if (rc < 0)
         return rc;
     json_t *body = json_object_get(doc, "body");
@@ -71,12 +71,12 @@ static bool plan_awaits_approval(const json_t *doc)
 static bool plan_approved_by(const json_t *doc, const char *user)
 {
     JSON_EACH (vote, json_object_get(doc, "approvals"))
-        if (has_text(vote, "verdict", "approve") && has_text(vote, "person", user))
+        if (json_path_equals(vote, "verdict", "approve") && json_path_equals(vote, "person", user))
             return true;
     return false;
 }
 
-void plan_warn_of_expiry(const json_t *doc, const struct signer *signer)
+void plan_warn_if_signature_expires_first(const json_t *doc, const struct signer *signer)
 {
     if (text_at(doc, "gate.delay.until") == NULL)
         return;
@@ -90,11 +90,11 @@ void plan_warn_of_expiry(const json_t *doc, const struct signer *signer)
                     "must sign a new plan with --lifetime %lldh\n",
                     text_of(vote, "person"), text_of(vote, "expires_at"), text_of(vote, "person"),
                     hours);
-    if (args_now() + sign_get_lifetime(signer) <= start)
+    if (args_now() + sign_get_certificate_lifetime(signer) <= start)
         fprintf(stderr,
                 "warning: your approval expires at %.19sZ, before the plan can start, and the plan "
                 "then expires too; to avoid that, use --lifetime %lldh\n",
-                TIME_TEXT(args_now() + sign_get_lifetime(signer)), hours);
+                TIME_TEXT(args_now() + sign_get_certificate_lifetime(signer)), hours);
 }
 
 static FILE *output(const struct self_approval *a)
@@ -148,7 +148,7 @@ static enum coverage coverage_of(const json_t *doc, const char *side, const char
         JSON_EACH (action, json_object_get(step, "actions")) {
             if (texts_contain_n(hosts, n_hosts, text_or(action, side, text_of(action, "host"))))
                 continue;
-            if (!text_is_move(action) && !has_text(action, "type", "wake"))
+            if (!text_is_move(action) && !json_path_equals(action, "type", "wake"))
                 return OTHER_ACTIONS;
             coverage = OTHER_MIGRATIONS;
         }
@@ -171,7 +171,7 @@ bool self_approve_for_hosts(struct self_approval *a, const char *id, const char 
         enum coverage coverage = coverage_of(doc, side, hosts, n_hosts);
         plan_view(output(a), doc, false);
         fflush(output(a));
-        plan_warn_of_expiry(doc, a->signer);
+        plan_warn_if_signature_expires_first(doc, a->signer);
         if (coverage == OTHER_ACTIONS)
             rc = err_set(&err, ERR_DENIED, "the plan has actions that you did not request");
         else if (coverage == OTHER_MIGRATIONS && a->ask &&
@@ -210,7 +210,7 @@ int self_approve_request(struct self_approval *a, const json_t *answer,
         puts(id); /* scripts read the ID from the first line */
     plan_view(output(a), doc, true);
     fflush(stdout);
-    plan_warn_of_expiry(doc, a->signer);
+    plan_warn_if_signature_expires_first(doc, a->signer);
     if (a->ask && !confirm("Run plan %s as %s?", id, sign_name(a->signer))) {
         if (post_vote(a, digest, false, &err) == 0)
             err_set(&err, ERR_CANCELLED, "plan %s was cancelled, and nothing was changed", id);

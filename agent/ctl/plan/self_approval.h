@@ -30,7 +30,7 @@ struct self_approval self_approval_open(const struct cli *cli, const struct sign
 int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
                         char ret_digest[HASH_HEX_SIZE], struct err *err);
 /* Warns if a signature expires before the plan can start. Call this before an approval. */
-void plan_warn_of_expiry(const json_t *doc, const struct signer *signer);
+void plan_warn_if_signature_expires_first(const json_t *doc, const struct signer *signer);
 
 /* Shows and approves a waiting plan of a drain or restore that the user has confirmed. The
  * confirmation covers the actions whose member `side` ("from" or "to") is one of the hosts; a plan

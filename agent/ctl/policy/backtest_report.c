@@ -99,8 +99,8 @@ static void warn_if_none_sleeps(const struct backtest *b, const struct model *fi
 {
     bool consolidates = false;
     for (const struct backtest_policy *p = b->policies; p < b->policies + b->n_policies; p++)
-        consolidates = consolidates || has_text(p->manifest, "goal", "consolidate");
-    _cleanup_(freep) char *why = standby_explain_blocker(first);
+        consolidates = consolidates || json_path_equals(p->manifest, "goal", "consolidate");
+    _cleanup_(freep) char *why = standby_explain_why_no_host_qualifies(first);
     if (consolidates && !b->o->planetlab && why != NULL)
         fprintf(stderr,
                 "warning: the replay takes its hosts from the first snapshot, in which %s\n"
@@ -124,8 +124,8 @@ static int add_standby_bound(const struct backtest *b, const struct trace *t,
         return -(int)err->code;
     for (int i = 0; i < n; i++) {
         msec lasts = i + 1 < n ? rows[i + 1].at - rows[i].at : t->last;
-        hours +=
-            standby_compute_max_hosts(m, (milli)(1000 * rows[i].asked)) * (double)lasts / 3600000;
+        hours += standby_compute_max_standby_hosts(m, (milli)(1000 * rows[i].asked)) *
+                 (double)lasts / 3600000;
     }
     json_object_set_new(results, "standby_bound_host_hours", json_real(hours));
     warn_if_none_sleeps(b, m);

@@ -33,8 +33,8 @@ int cmd_policy_off(int argc, char **argv);
 int cmd_policy_pause(int argc, char **argv);
 int cmd_policy_resume(int argc, char **argv);
 /* Signs and sends the command that switches the policy to "on", "off" or "shadow". */
-int policy_send_switch_command(const struct cli *cli, const struct signer *signer, const char *name,
-                               const char *to, struct err *err);
+int policy_send_automation_level_command(const struct cli *cli, const struct signer *signer,
+                                         const char *name, const char *to, struct err *err);
 /* Switches the policy of the first operand to "off" or "shadow". Returns the exit status. */
 int policy_deactivate(const struct cli *cli, const struct sign_args *sign, const char *to,
                       struct err *err);

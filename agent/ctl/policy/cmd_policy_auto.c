@@ -41,7 +41,7 @@ void policy_print_automation(const json_t *policy)
 /* A rolling update is listed as an order too, but names no version. */
 static bool is_order_of(const json_t *order, const char *policy)
 {
-    return has_text(order, "policy", policy) && text_at(order, "policy_digest") != NULL;
+    return json_path_equals(order, "policy", policy) && text_at(order, "policy_digest") != NULL;
 }
 
 /* ---- auto ---- */
@@ -94,7 +94,7 @@ static const json_t *current_order(const json_t *orders, const char *policy)
     const json_t *best = NULL;
     int best_rank = 0;
     JSON_EACH (o, orders) {
-        int rank = flag_at(o, "until_revoked") ? 2 : number_at(o, "moves_per_hour") > 0;
+        int rank = json_path_is_true(o, "until_revoked") ? 2 : number_at(o, "moves_per_hour") > 0;
         if (is_order_of(o, policy) && rank >= best_rank) {
             best = o;
             best_rank = rank;
@@ -157,7 +157,7 @@ static void print_level(const json_t *command, const json_t *orders)
         printf("; alerts from %s", text_at(command, "alerts_from"));
     printf("\n");
     JSON_EACH (o, orders) {
-        if (!flag_at(o, "until_revoked") && number_at(o, "moves_per_hour") > 0 &&
+        if (!json_path_is_true(o, "until_revoked") && number_at(o, "moves_per_hour") > 0 &&
             json_equal(json_object_get(o, "policy_digest"),
                        json_object_get(command, "policy_digest")))
             printf("standing order %s also approves plans, within its own limits, until %s\n",
@@ -169,8 +169,8 @@ static void warn_if_none_sleeps(const struct cli *cli, const char *policy)
 {
     if (strcmp(policy, "night_consolidation") != 0 && strcmp(policy, "consolidation") != 0)
         return;
-    _cleanup_(model_freep) struct model *m = standby_fetch_snapshot(cli);
-    _cleanup_(freep) char *why = m != NULL ? standby_explain_blocker(m) : NULL;
+    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(cli);
+    _cleanup_(freep) char *why = m != NULL ? standby_explain_why_no_host_qualifies(m) : NULL;
     if (why != NULL)
         fprintf(stderr, "warning: %s saves no power yet, because %s\n", policy, why);
 }
@@ -196,7 +196,7 @@ static int switch_on(const struct cli *cli, const struct signer *signer, const j
                   "/v1/policies", &answer, err) < 0)
         return -(int)err->code;
     if (text_at(record, "switched.person") != NULL &&
-        policy_send_switch_command(cli, signer, text_of(record, "name"), "on", err) < 0)
+        policy_send_automation_level_command(cli, signer, text_of(record, "name"), "on", err) < 0)
         return -(int)err->code;
     if (cli_get(cli, "/v1/policies", &all, &ignored) == 0 && text_at(all, "paused.person") != NULL)
         fputs("warning: all policies are paused; to end that, run: skein policy resume\n", stderr);
@@ -236,7 +236,7 @@ static int make_automatic(const struct cli *cli, const struct auto_args *args, s
                        "agents, or use skein order add until then");
     if (rc < 0)
         return rc;
-    if (!has_text(record, "active.digest", v.digest) && promote(cli, signer, &v, err) < 0)
+    if (!json_path_equals(record, "active.digest", v.digest) && promote(cli, signer, &v, err) < 0)
         return err_wrap(err,
                         "cannot activate version %.12s, so the automation of %s is suspended; "
                         "run this command again",

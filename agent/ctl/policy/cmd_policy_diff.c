@@ -41,7 +41,8 @@ static bool has_move(const json_t *moves, const json_t *m)
 {
     JSON_EACH (x, moves)
         if (json_equal(json_object_get(x, "uuid"), json_object_get(m, "uuid")) &&
-            has_text(x, "vm", text_of(m, "vm")) && has_text(x, "to", text_of(m, "to")))
+            json_path_equals(x, "vm", text_of(m, "vm")) &&
+            json_path_equals(x, "to", text_of(m, "to")))
             return true;
     return false;
 }
@@ -98,7 +99,7 @@ CLI_COMMAND(
              "  skein policy diff --snapshot now.json --param threshold=5 balance.lua mine.lua\n"))
 {
     _cleanup_(plan_args_done) struct plan_args a = given;
-    int status = plan_args_read(&a, cli);
+    int status = plan_args_validate_and_convert(&a, cli);
     if (status != 0)
         return status;
     if (a.cli.n_operands != 2 || a.policy != NULL)

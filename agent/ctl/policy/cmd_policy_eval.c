@@ -116,7 +116,7 @@ CLI_COMMAND(
         "  skein policy eval --snapshot now.json --at 2026-11-23T02:00:00Z -o json mine.lua\n"))
 {
     _cleanup_(plan_args_done) struct plan_args a = given;
-    int status = plan_args_read(&a, cli);
+    int status = plan_args_validate_and_convert(&a, cli);
     if (status != 0)
         return status;
     plan_args_take_policy(&a);

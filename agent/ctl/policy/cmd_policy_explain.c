@@ -57,7 +57,7 @@ static int add_held(const struct cli *cli, struct explain_vm *x, const char *nam
 {
     size_t len;
     _cleanup_json_ json_t *record = NULL;
-    int rc = cli_fetch(cli, &record, err, "/v1/policies/%s", name);
+    int rc = cli_http_get_json(cli, &record, err, "/v1/policies/%s", name);
     if (rc < 0)
         return rc;
     const char *digest = text_or(record, "run.digest", text_of(record, "active.digest"));
@@ -75,7 +75,7 @@ static int add_active(const struct cli *cli, struct explain_vm *x, const json_t 
     JSON_EACH (p, policies) {
         const char *name = text_of(p, "name");
         if (!json_is_object(json_object_get(p, "active")) ||
-            text_at(p, "switched.person") != NULL || has_text(p, "state", "resting") ||
+            text_at(p, "switched.person") != NULL || json_path_equals(p, "state", "resting") ||
             name[strspn(name, POLICY_NAME_CHARS)] != '\0')
             continue;
         int rc = add_held(cli, x, name, err);
@@ -119,7 +119,7 @@ static bool brought(const json_t *plan, const json_t *doc)
                 continue;
             JSON_EACH (result, json_object_get(plan, "results"))
                 if (json_equal(json_object_get(result, "action"), json_object_get(action, "id")) &&
-                    has_text(result, "state", "SUCCEEDED"))
+                    json_path_equals(result, "state", "SUCCEEDED"))
                     return json_equal(json_object_get(action, "to"), json_object_get(doc, "host"));
         }
     }
@@ -139,7 +139,7 @@ static void add_plan(const struct cli *cli, json_t *doc)
         if (number_at(p, "succeeded") <= 0)
             continue;
         if (looked_at++ == PLANS_LOOKED_AT ||
-            cli_fetch(cli, &plan, &err, "/v1/plans/%s", text_of(p, "id")) < 0)
+            cli_http_get_json(cli, &plan, &err, "/v1/plans/%s", text_of(p, "id")) < 0)
             return;
         if (!brought(plan, doc))
             continue;

@@ -48,7 +48,8 @@ static void print_moves(const json_t *moves, const json_t *others, const char *o
                         const char *both)
 {
     JSON_EACH (m, moves) {
-        const char *sign = json_find_by_members(others, m, "uuid", "to") != NULL ? both : only;
+        const char *sign =
+            json_find_object_by_two_members(others, m, "uuid", "to") != NULL ? both : only;
         if (sign != NULL)
             printf("  %s %s: %s -> %s  %s\n", sign, text_or(m, "vm", "?"), text_or(m, "from", "?"),
                    text_or(m, "to", "?"), text_of(m, "reason"));
@@ -75,7 +76,7 @@ static void print_params(const json_t *policy, const char *stage)
 static void print_shadow(const json_t *p)
 {
     const json_t *run = json_object_get(p, "shadow_run");
-    if (!json_is_object(json_object_get(p, "shadow")) || has_text(p, "mode", "off"))
+    if (!json_is_object(json_object_get(p, "shadow")) || json_path_equals(p, "mode", "off"))
         return;
     printf("\n%s, version %.12s in shadow since %s by %s", text_or(p, "name", "?"),
            text_or(p, "shadow.digest", "?"), text_or(p, "shadow.since", "?"),
@@ -214,7 +215,7 @@ static int check_version(const char *what, struct policy_version *v, struct err 
         return rc;
     v->name = xstrdup(text_of(r.manifest, "name"));
     snprintf(v->class, sizeof v->class, "%s", text_of(r.manifest, "class"));
-    v->empties_draining_hosts = flag_at(r.manifest, "empties_draining_hosts");
+    v->empties_draining_hosts = json_path_is_true(r.manifest, "empties_draining_hosts");
     settings_digest(v->source, v->len, v->digest);
     return 0;
 }
@@ -289,7 +290,7 @@ static int version_held(const struct cli *cli, const char *name, const char *con
     _cleanup_json_ json_t *doc = NULL;
     const json_t *source = NULL;
     size_t len;
-    int rc = cli_fetch(cli, &doc, err, "/v1/policies/%s", name);
+    int rc = cli_http_get_json(cli, &doc, err, "/v1/policies/%s", name);
     if (rc == -ERR_NOT_FOUND && shipped_policy(name, &len) != NULL) {
         *ret_is_new = true;
         return policy_version_of_file(name, p, ret, err);
@@ -379,10 +380,10 @@ static int shadow_if_off(const struct cli *cli, const struct sign_args *sign, co
     _cleanup_(sign_closep) struct signer *signer = NULL;
     _cleanup_json_ json_t *record = NULL;
     int rc = order_limits_record(cli, name, &record, err);
-    if (rc < 0 || !has_text(record, "state", "off") ||
+    if (rc < 0 || !json_path_equals(record, "state", "off") ||
         (rc = sign_open(cli, sign, &signer, err)) < 0)
         return rc;
-    return policy_send_switch_command(cli, signer, name, "shadow", err);
+    return policy_send_automation_level_command(cli, signer, name, "shadow", err);
 }
 
 struct version_args {
@@ -437,7 +438,8 @@ static void warn_of_orders(const struct cli *cli, const struct policy_version *v
     if (cli_get(cli, "/v1/orders", &doc, &err) < 0)
         return;
     JSON_EACH (o, json_object_get(doc, "orders"))
-        if (has_text(o, "policy", v->name) && !has_text(o, "policy_digest", v->digest))
+        if (json_path_equals(o, "policy", v->name) &&
+            !json_path_equals(o, "policy_digest", v->digest))
             printf("standing order %.12s is for version %.12s: plans of version %.12s wait for "
                    "approval until you add a standing order for it, or run: %s\n",
                    text_or(o, "id", "?"), text_or(o, "policy_digest", "?"), v->digest,
@@ -529,7 +531,7 @@ static int revert_command(const struct cli *cli, bool shadow, json_t **ret, char
 {
     _cleanup_json_ json_t *doc = NULL;
     const char *name = cli->operands[0], *stage = shadow ? "in shadow" : "active";
-    int rc = cli_fetch(cli, &doc, err, "/v1/policies/%s", name);
+    int rc = cli_http_get_json(cli, &doc, err, "/v1/policies/%s", name);
     if (rc < 0)
         return rc;
     const char *digest = text_at(doc, shadow ? "shadow.digest" : "active.digest");

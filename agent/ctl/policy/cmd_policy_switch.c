@@ -6,8 +6,8 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
-int policy_send_switch_command(const struct cli *cli, const struct signer *signer, const char *name,
-                               const char *to, struct err *err)
+int policy_send_automation_level_command(const struct cli *cli, const struct signer *signer,
+                                         const char *name, const char *to, struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
     json_t *command =
@@ -22,7 +22,7 @@ static void note_standby(const struct cli *cli)
     struct err ignored;
     if (cli_get(cli, "/v1/hosts?fields=name,state", &doc, &ignored) < 0)
         return;
-    const json_t *host = json_find(json_at(doc, "hosts"), "state", "standby");
+    const json_t *host = json_find_object_by_string(json_at(doc, "hosts"), "state", "standby");
     if (host != NULL)
         fprintf(stderr, "note: hosts in standby stay there; to wake one, run: %s\n",
                 SHELL("skein host wake %s", text_of(host, "name")));
@@ -34,7 +34,7 @@ int policy_deactivate(const struct cli *cli, const struct sign_args *sign, const
     _cleanup_(sign_closep) struct signer *signer = NULL;
     const char *name = cli->operands[0];
     if (sign_open(cli, sign, &signer, err) < 0 ||
-        policy_send_switch_command(cli, signer, name, to, err) < 0)
+        policy_send_automation_level_command(cli, signer, name, to, err) < 0)
         return cli_failed(err);
     _cleanup_json_ json_t *result = json_pack("{s:s, s:s}", "policy", name, "mode", to);
     cli_print_result(cli, result,

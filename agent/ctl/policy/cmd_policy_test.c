@@ -152,7 +152,8 @@ static void print_lines(const json_t *lines)
 
 static void print_coverage(const json_t *c)
 {
-    long long lines = (long long)integer_of(c, "lines"), run = (long long)integer_of(c, "run");
+    long long lines = (long long)json_integer_at_path(c, "lines"),
+              run = (long long)json_integer_at_path(c, "run");
     if (lines == 0)
         return;
     printf(", coverage %lld %%", run * 100 / lines);
@@ -183,8 +184,8 @@ static void print_report(const char *policy, const json_t *r)
         printf("FAILED %s: not %s: %s\n", text_of(t, "test"), text_of(t, "property"),
                text_of(t, "message"));
     printf("%s: %zu tests, %lld runs, %lld built-in checks, %d failed", policy,
-           json_array_size(json_object_get(r, "tests")), (long long)integer_of(r, "runs"),
-           (long long)integer_of(r, "checks"), count_failed(r));
+           json_array_size(json_object_get(r, "tests")), (long long)json_integer_at_path(r, "runs"),
+           (long long)json_integer_at_path(r, "checks"), count_failed(r));
     print_coverage(json_object_get(r, "coverage"));
     printf("\n");
 }

@@ -46,7 +46,7 @@ int order_limits_record(const struct cli *cli, const char *name, json_t **ret, s
     if (name[0] == '\0' || strspn(name, POLICY_NAME_CHARS) != strlen(name))
         return err_set(err, ERR_INVALID, "\"%.64s\" is not a policy name; try: skein policy list",
                        name);
-    int rc = cli_fetch(cli, ret, err, "/v1/policies/%s", name);
+    int rc = cli_http_get_json(cli, ret, err, "/v1/policies/%s", name);
     return rc == -ERR_NOT_FOUND ? 0 : rc;
 }
 

@@ -66,7 +66,8 @@ int policy_spelling(const char *name, const char *source, const char *roster, js
         roster = POLICY_HOST_ROSTER;
     JSON_EACH (one, asked) {
         const char *who = text_of(one, "name");
-        _cleanup_(freep) char *place = xasprintf("%s:%d", name, (int)integer_of(one, "line"));
+        _cleanup_(freep) char *place =
+            xasprintf("%s:%d", name, (int)json_integer_at_path(one, "line"));
         if (rc != 0 || strcmp(who, ANYBODY) == 0)
             continue;
         if (roster != NULL)

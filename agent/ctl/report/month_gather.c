@@ -29,13 +29,13 @@ static int ask_plans(const struct cli *cli, json_t **ret, struct err *err)
         *ret = TAKE_PTR(some);
         return 0;
     }
-    return cli_fetch(cli, ret, err, "/v1/plans?limit=%lld", (long long)total);
+    return cli_http_get_json(cli, ret, err, "/v1/plans?limit=%lld", (long long)total);
 }
 
 /* *ret stays NULL where the plan was forgotten since it was listed. */
 static int ask_report(const struct cli *cli, const json_t *plan, json_t **ret, struct err *err)
 {
-    int rc = cli_fetch(cli, ret, err, "/v1/plans/%s/report", text_at(plan, "id"));
+    int rc = cli_http_get_json(cli, ret, err, "/v1/plans/%s/report", text_at(plan, "id"));
     return rc == -ERR_NOT_FOUND ? 0 : rc;
 }
 
@@ -131,7 +131,7 @@ static void take_kept_readings(struct gathering *g, const char *path)
         _cleanup_json_ json_t *reading = json_loads(line, 0, NULL);
         int64_t bound = number_at(reading, "standby_bound");
         if (bound >= 0 && bound <= INT32_MAX)
-            month_record_standby_limit(g->hosts, time_at(reading, "at"), (int)bound);
+            month_record_max_standby_hosts(g->hosts, time_at(reading, "at"), (int)bound);
         if (time_at(reading, "at") >= 0)
             month_hosts_reading(g->hosts, time_at(reading, "at"), json_at(reading, "hosts"));
         else
@@ -169,8 +169,8 @@ static void take_recorded(struct gathering *g, const char *path)
         month_hosts_reading(g->hosts, r.at, json_object_get(snapshot, "hosts"));
         _cleanup_(model_freep) struct model *m = NULL;
         if (model_parse(r.text, r.text_len, &m, &(struct err){0}) == 0)
-            month_record_standby_limit(g->hosts, r.at,
-                                       standby_compute_max_hosts(m, QUANTITY_UNKNOWN));
+            month_record_max_standby_hosts(g->hosts, r.at,
+                                           standby_compute_max_standby_hosts(m, QUANTITY_UNKNOWN));
         due = r.at + RECORDED_EVERY;
     }
     if (rc < 0)
@@ -220,10 +220,10 @@ static int keep_reading(const struct cli *cli, const char *folder, msec now, str
         return -(int)err->code;
     reading = json_pack("{s:o, s:o}", "at", canon_time((uint64_t)now), "hosts",
                         month_hosts_essence(json_object_get(present, "hosts")));
-    _cleanup_(model_freep) struct model *m = standby_fetch_snapshot(cli);
+    _cleanup_(model_freep) struct model *m = standby_fetch_cluster_snapshot(cli);
     if (m != NULL)
         json_object_set_new(reading, "standby_bound",
-                            json_integer(standby_compute_max_hosts(m, QUANTITY_UNKNOWN)));
+                            json_integer(standby_compute_max_standby_hosts(m, QUANTITY_UNKNOWN)));
     _cleanup_(freep) char *text = json_dumps(reading, JSON_COMPACT | JSON_REAL_PRECISION(9));
     FILE *f = fopen(path, "a+e");
     if (f == NULL)

@@ -134,7 +134,7 @@ void month_hosts_reading(struct month_hosts *m, msec at, const json_t *hosts)
     }
 }
 
-void month_record_standby_limit(struct month_hosts *m, msec at, int hosts)
+void month_record_max_standby_hosts(struct month_hosts *m, msec at, int hosts)
 {
     if (!month_has(&m->month, at))
         return;

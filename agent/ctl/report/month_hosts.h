@@ -22,7 +22,7 @@ DEFINE_CLEANUP(struct month_hosts, month_hosts_free)
 void month_hosts_reading(struct month_hosts *m, msec at, const json_t *hosts);
 /* Records the maximum number of hosts that could be in standby at that time (standby_bound.h). The
  * value applies until the next sample, but only for a limited time. */
-void month_record_standby_limit(struct month_hosts *m, msec at, int hosts);
+void month_record_max_standby_hosts(struct month_hosts *m, msec at, int hosts);
 void month_hosts_plan(struct month_hosts *m, const json_t *report);
 /* All that month_hosts_reading looks at, to be kept. A new reference. */
 json_t *month_hosts_essence(const json_t *hosts);

@@ -175,7 +175,7 @@ static void put_plot(FILE *to, const json_t *actions)
     for (size_t i = json_array_size(actions), n = 0; i-- > 0 && n < PLOT_MOVES;) {
         const json_t *a = json_array_get(actions, i);
         msec is = number_at(a, "duration_ms"), said = number_at(a, "predicted.duration_ms");
-        if (!text_is_move(a) || !has_text(a, "state", "SUCCEEDED") || is < 0 || said <= 0)
+        if (!text_is_move(a) || !json_path_equals(a, "state", "SUCCEEDED") || is < 0 || said <= 0)
             continue;
         fprintf(to, "<circle r=\"3\" cx=\"%.1f\" cy=\"%.1f\"><title>", PLOT_LEFT + along(said),
                 PLOT_TOP + PLOT - along(is));
@@ -296,7 +296,8 @@ static double begin_day(FILE *to, const struct sensor *s, const json_t *day)
     double celsius = (double)milli_at(day, s->key) / 1000;
     double heat = MIN(MAX((celsius - s->cool) / (s->hot - s->cool), 0), 1);
     fprintf(to, "<td%s style=\"background: hsl(%.0f 90%% %.0f%%)\">",
-            flag_at(day, "at_limit") ? " class=\"limit\"" : "", 55 - 50 * heat, 90 - 30 * heat);
+            json_path_is_true(day, "at_limit") ? " class=\"limit\"" : "", 55 - 50 * heat,
+            90 - 30 * heat);
     return celsius;
 }
 

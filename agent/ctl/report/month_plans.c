@@ -47,8 +47,10 @@ struct totals {
 /* Returns true if the action has ended, including one that the leader cancelled as invalid. */
 static bool has_ended(const json_t *move)
 {
-    return has_text(move, "state", "SUCCEEDED") || has_text(move, "state", "FAILED") ||
-           has_text(move, "state", "NEEDS_OPERATOR") || text_at(move, "failure.kind") != NULL;
+    return json_path_equals(move, "state", "SUCCEEDED") ||
+           json_path_equals(move, "state", "FAILED") ||
+           json_path_equals(move, "state", "NEEDS_OPERATOR") ||
+           text_at(move, "failure.kind") != NULL;
 }
 
 static void add_error(struct figures *errors, int64_t measured, int64_t predicted)
@@ -62,7 +64,7 @@ static void add_move(struct totals *m, const json_t *move)
     const char *state = text_or(move, "state", "?");
     int64_t ms = number_at(move, "duration_ms"),
             predicted = number_at(move, "predicted.duration_ms");
-    bool succeeded = has_text(move, "state", "SUCCEEDED");
+    bool succeeded = json_path_equals(move, "state", "SUCCEEDED");
     m->moves++;
     m->ended += has_ended(move);
     m->succeeded += succeeded;
@@ -132,7 +134,8 @@ static json_t *actions_of(const json_t *reports)
             json_object_update_missing(action, move);
             json_object_del(action, "virsh");
             /* The plan has ended, for example as REJECTED, without starting this action. */
-            if (has_text(action, "state", "PENDING") && plan_has_ended(text_of(report, "state")))
+            if (json_path_equals(action, "state", "PENDING") &&
+                plan_has_ended(text_of(report, "state")))
                 json_object_set(action, "state", json_object_get(report, "state"));
             json_array_append_new(list, action);
         }
@@ -162,7 +165,7 @@ static json_t *reasons_of(const json_t *actions)
                                  text_at(a, "policy"), "succeeded", 0);
         json_t *reason = entry_like(list, like, "class", "policy");
         json_count_up(reason, "moves");
-        if (has_text(a, "state", "SUCCEEDED"))
+        if (json_path_equals(a, "state", "SUCCEEDED"))
             json_count_up(reason, "succeeded");
     }
     sort(list, most_first);
@@ -189,7 +192,7 @@ static json_t *prediction_of(const json_t *actions, const char *key)
     struct figures predicted = {0}, measured = {0}, errors = {0};
     JSON_EACH (a, actions) {
         int64_t is = number_at(a, key), said = number_at(json_object_get(a, "predicted"), key);
-        if (!text_is_move(a) || !has_text(a, "state", "SUCCEEDED") || is < 0 || said <= 0)
+        if (!text_is_move(a) || !json_path_equals(a, "state", "SUCCEEDED") || is < 0 || said <= 0)
             continue;
         add(&predicted, said);
         add(&measured, is);

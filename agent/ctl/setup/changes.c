@@ -63,7 +63,7 @@ static const char **texts_of(const json_t *o, const char *key, size_t *ret_n)
 static char *own_roots(const json_t *order)
 {
     _cleanup_(freep) char *here = NULL;
-    const char *given = text_by_key(json_object_get(order, "files"), "skein/machines.pem");
+    const char *given = json_string_by_key(json_object_get(order, "files"), "skein/machines.pem");
     char *roots = NULL;
     struct err err;
     if (given[0] != '\0' || read_file(HOST_PKI "/skein/machines.pem", &here, &err) == 0)
@@ -141,7 +141,7 @@ static int find_libvirt(const json_t *order, enum libvirt_kind kind, struct chan
             err, ERR_UNSUPPORTED,
             "libvirt's lock manager is missing; install the package libvirt-daemon-plugin-lockd");
     if (settings_lacks_lock_manager(qemu))
-        return selinux_check_lockd("", err);
+        return selinux_check_virtlockd_module_installed("", err);
     return 0;
 }
 

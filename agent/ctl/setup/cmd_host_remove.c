@@ -52,14 +52,15 @@ static int look_at_vms(struct removal *r, struct err *err)
     const json_t *vms = json_object_get(doc, "vms");
     r->active.len = r->shut_off.len = 0;
     JSON_EACH (vm, vms) {
-        bool active = has_text(vm, "state", "running") || has_text(vm, "state", "paused") ||
-                      has_text(vm, "state", "unknown");
+        bool active = json_path_equals(vm, "state", "running") ||
+                      json_path_equals(vm, "state", "paused") ||
+                      json_path_equals(vm, "state", "unknown");
         struct buf *to = active ? &r->active : &r->shut_off;
-        if (has_text(vm, "host", r->host))
+        if (json_path_equals(vm, "host", r->host))
             buf_addf(to, "%s%s", to->len > 0 ? ", " : "", text_or(vm, "name", "?"));
     }
-    int64_t counted =
-        number_at(json_find(json_object_get(r->hosts, "hosts"), "name", r->host), "vms");
+    int64_t counted = number_at(
+        json_find_object_by_string(json_object_get(r->hosts, "hosts"), "name", r->host), "vms");
     if (!r->alive && r->active.len + r->shut_off.len == 0 && counted > 0 &&
         counted != QUANTITY_UNKNOWN)
         buf_addf(&r->active, "%lld with unknown names", (long long)counted);
@@ -73,17 +74,21 @@ static int look_at_cluster(struct removal *r, struct err *err)
     if ((rc = cli_get(&r->cli, "/v1/status", &status, err)) < 0 ||
         (rc = cli_get(&r->cli, "/v1/hosts", &r->hosts, err)) < 0)
         return rc;
-    const json_t *own = json_find(json_object_get(r->hosts, "hosts"), "name", r->host);
+    const json_t *own =
+        json_find_object_by_string(json_object_get(r->hosts, "hosts"), "name", r->host);
     const json_t *hosts = json_object_get(r->hosts, "hosts");
     r->listed = own != NULL;
     r->alive = json_is_true(json_object_get(own, "alive"));
-    r->votes = json_find(json_object_get(status, "voters"), "host", r->host) != NULL;
+    r->votes =
+        json_find_object_by_string(json_object_get(status, "voters"), "host", r->host) != NULL;
     r->voters = json_array_size(json_object_get(status, "voters"));
     JSON_EACH (h, hosts)
-        if (h != own && json_is_true(json_object_get(h, "alive")) && has_text(h, "state", "up") &&
-            json_find(json_object_get(status, "voters"), "host", text_or(h, "name", "")) == NULL)
+        if (h != own && json_is_true(json_object_get(h, "alive")) &&
+            json_path_equals(h, "state", "up") &&
+            json_find_object_by_string(json_object_get(status, "voters"), "host",
+                                       text_or(h, "name", "")) == NULL)
             r->replaceable = true;
-    if (has_text(status, "host", r->host) && json_array_size(hosts) > 1) {
+    if (json_path_equals(status, "host", r->host) && json_array_size(hosts) > 1) {
         return err_set(err, ERR_CONFLICT,
                        "this command is connected to %s itself; run it on a workstation, or "
                        "connect to another host with --url",
@@ -109,9 +114,9 @@ static int look_at_certificates(struct removal *r, struct err *err)
     int rc = authority_list(&r->a, args_now(), &issued, err);
     r->issuers = json_object();
     JSON_EACH (crt, issued) {
-        bool own = has_text(crt, "name", r->host);
-        known = known || (own && has_text(crt, "use", "agent"));
-        if (!has_text(crt, "use", "issuer") || !has_text(crt, "status", "valid"))
+        bool own = json_path_equals(crt, "name", r->host);
+        known = known || (own && json_path_equals(crt, "use", "agent"));
+        if (!json_path_equals(crt, "use", "issuer") || !json_path_equals(crt, "status", "valid"))
             continue;
         if (own)
             r->issues = true;
@@ -233,8 +238,9 @@ static int unset_issuer_setting(const struct removal *r, struct err *err)
     _cleanup_json_ json_t *doc = NULL, *answer = NULL;
     struct err ignored;
     if (cli_call(&r->cli, "/v1/config", NULL, &doc, &ignored) < 0 ||
-        !has_text(json_find(json_object_get(doc, "settings"), "key", "issuer.from"), "source",
-                  "cluster"))
+        !json_path_equals(
+            json_find_object_by_string(json_object_get(doc, "settings"), "key", "issuer.from"),
+            "source", "cluster"))
         return 0;
     puts("removing the cluster setting issuer.from, so that the hosts use the new issuer");
     json_t *command = json_pack("{s:s, s:{s:n}}", "type", "config-set", "values", "issuer.from");
@@ -280,7 +286,7 @@ static bool wait_until_gone(const struct removal *r, const char *path, const cha
         _cleanup_json_ json_t *doc = NULL;
         struct err err;
         if (cli_call(&r->cli, path, NULL, &doc, &err) == 0 &&
-            json_find(json_object_get(doc, list), member, r->host) == NULL)
+            json_find_object_by_string(json_object_get(doc, list), member, r->host) == NULL)
             return true;
         sleep(1);
     }

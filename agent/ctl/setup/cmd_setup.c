@@ -41,7 +41,7 @@ static int own_certificate(const json_t *files, gnutls_x509_crt_t *ret, struct e
 {
     if (files == NULL)
         return crt_load(HOST_PKI "/skein/host.pem", ret, err);
-    gnutls_datum_t in = datum_text(text_by_key(files, "skein/host.pem"));
+    gnutls_datum_t in = datum_text(json_string_by_key(files, "skein/host.pem"));
     int rc = gnutls_x509_crt_init(ret);
     if (rc == 0)
         rc = gnutls_x509_crt_import(*ret, &in, GNUTLS_X509_FMT_PEM);
@@ -120,7 +120,7 @@ static int own_order(const struct setup_args *a, json_t **ret, struct err *err)
 static int given_order(const char *path, json_t **ret, struct err *err)
 {
     *ret = strcmp(path, "-") == 0 ? json_loadf(stdin, 0, NULL) : json_load_file(path, 0, NULL);
-    if (has_text(*ret, "schema", "skein.setup/1"))
+    if (json_path_equals(*ret, "schema", "skein.setup/1"))
         return 0;
     return err_set(err, ERR_INVALID,
                    "--order %s: the input was not written by this version of skein setup", path);
@@ -213,10 +213,10 @@ static int check_storage_options(const struct fleet_options *o, bool sets_up_fle
                        "--storage-local and --storage-unlocked apply only when you set up hosts "
                        "from a workstation; use skein config set instead");
     if (o->storage_local != NULL &&
-        storage_check_setting(STORAGE_LOCAL_KEY, o->storage_local, err) < 0)
+        storage_validate_setting_value(STORAGE_LOCAL_KEY, o->storage_local, err) < 0)
         return -(int)err->code;
     if (o->storage_unlocked != NULL)
-        return storage_check_setting(STORAGE_UNLOCKED_KEY, o->storage_unlocked, err);
+        return storage_validate_setting_value(STORAGE_UNLOCKED_KEY, o->storage_unlocked, err);
     return 0;
 }
 

@@ -197,7 +197,7 @@ static int check_all_reached(const struct fleet *f, struct err *err)
         for (size_t i = 0; i < f->n; i++) {
             const json_t *facts = f->hosts[i].facts;
             reached = reached || (json_object_get(facts, "certificate") != NULL &&
-                                  has_text(json_object_get(facts, "member"), "host", name));
+                                  json_path_equals(json_object_get(facts, "member"), "host", name));
         }
         if (!reached)
             return err_set(err, ERR_UNAVAILABLE,

@@ -7,7 +7,7 @@
 #include "agent/ctl/setup/fleet_priv.h"
 #include "proto/base/shell.h"
 
-const char *fleet_find_admin_with_key(const struct fleet *f)
+const char *fleet_find_admin_with_private_key(const struct fleet *f)
 {
     const struct roster *roster = f->authority.roster;
     const char *found = NULL;
@@ -73,7 +73,7 @@ void fleet_write_context(const struct fleet *f)
             fprintf(stderr, "warning: cannot update context %s: %s\n", c->name, err.msg);
         return;
     }
-    const char *admin = f->options->leaving == NULL ? fleet_find_admin_with_key(f) : NULL;
+    const char *admin = f->options->leaving == NULL ? fleet_find_admin_with_private_key(f) : NULL;
     if (admin == NULL || (context_home() != NULL && create(f, admin, &err) == 0))
         return;
     if (err.code != ERR_OK)

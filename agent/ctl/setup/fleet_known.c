@@ -94,7 +94,7 @@ void fleet_forget_host(json_t *notes, const char *name)
 {
     json_t *known = json_object_get(notes, "hosts");
     if (strcmp(name, text_of(notes, "issuer")) == 0 && json_object_get(known, name) != NULL)
-        fleet_retire_issuer(notes, name, text_by_key(known, name));
+        fleet_retire_issuer(notes, name, json_string_by_key(known, name));
     json_object_del(known, name);
 }
 
@@ -112,7 +112,7 @@ void fleet_forget(json_t *notes, const struct inventory *hosts)
             const char *said = hosts->hosts[i].name;
             gone =
                 gone || strcmp(said, text_of(way, "name")) == 0 ||
-                strcmp(said, text_by_key(known, name)) == 0 ||
+                strcmp(said, json_string_by_key(known, name)) == 0 ||
                 (strcspn(said, ".") == strlen(name) && strncasecmp(said, name, strlen(name)) == 0);
         }
         if (gone)

@@ -22,13 +22,14 @@ static int name_of(const struct fleet *f, struct fleet_host *h, struct err *err)
 {
     const json_t *member = json_object_get(h->facts, "member");
     const char *own = text_of(h->facts, "name");
-    if (json_is_object(member) && !has_text(member, "cluster", f->authority.cluster.uuid))
+    if (json_is_object(member) && !json_path_equals(member, "cluster", f->authority.cluster.uuid))
         return err_set(
             err, ERR_CONFLICT,
             "%s belongs to another cluster, %s. Specify that cluster's identity directory with "
             "--directory, or remove the host from that cluster with --undo",
             h->to->name, text_of(member, "name"));
-    h->member = json_is_object(member) && integer_of(member, "until") > args_now() + LASTS_MS;
+    h->member =
+        json_is_object(member) && json_integer_at_path(member, "until") > args_now() + LASTS_MS;
     h->name =
         json_is_object(member) ? xstrdup(text_of(member, "host")) : strndup(own, strcspn(own, "."));
     if (strcmp(h->name, "localhost") == 0 || h->name[0] == '\0')
@@ -74,7 +75,7 @@ static const char *like_the_others(const struct fleet *f, const json_t *facts)
 static int address_of(const struct fleet *f, struct fleet_host *h, struct err *err)
 {
     const char *network = f->options->network;
-    const char *known = text_by_key(json_object_get(f->notes, "hosts"), h->name);
+    const char *known = json_string_by_key(json_object_get(f->notes, "hosts"), h->name);
     const char *address = network != NULL    ? address_in(h->facts, network)
                           : known[0] != '\0' ? known
                                              : reached(h->facts);
@@ -105,7 +106,8 @@ static int check_unknown(const struct fleet *f, struct err *err)
         return -(int)err->code;
     JSON_EACH (one, issued) {
         const char *name = text_of(one, "name");
-        if (has_text(one, "use", use_name(USE_AGENT)) && has_text(one, "status", "valid") &&
+        if (json_path_equals(one, "use", use_name(USE_AGENT)) &&
+            json_path_equals(one, "status", "valid") &&
             FIND_BY_TEXT(f->hosts, f->n, name, name) == NULL)
             return err_set(err, ERR_CONFLICT,
                            "cluster %s already has hosts, and the new hosts need their addresses; "
@@ -152,7 +154,7 @@ int fleet_meet(struct fleet *f, struct err *err)
 {
     for (size_t i = 0; i < f->n; i++) {
         struct fleet_host *h = &f->hosts[i];
-        if (!flag_at(h->facts, "libvirt") && !fleet_is_witness(f, h))
+        if (!json_path_is_true(h->facts, "libvirt") && !fleet_is_witness(f, h))
             return err_set(err, ERR_UNSUPPORTED,
                            "libvirt is not installed on %s; install libvirt, exclude the host with "
                            "--limit, or make the host a witness with --witness",
@@ -178,7 +180,7 @@ char *fleet_with_port(const char *address, const char *port)
 
 static bool issues(const struct fleet *f, const struct fleet_host *h)
 {
-    return has_text(f->notes, "issuer", h->name);
+    return json_path_equals(f->notes, "issuer", h->name);
 }
 
 static int issue(const struct fleet *f, const struct fleet_host *h, const char *folder,
@@ -235,7 +237,7 @@ int fleet_order(const struct fleet *f, const struct fleet_host *h, bool certific
                 struct err *err)
 {
     const json_t *hosts = json_object_get(f->notes, "hosts");
-    const char *issuer = text_by_key(hosts, text_of(f->notes, "issuer"));
+    const char *issuer = json_string_by_key(hosts, text_of(f->notes, "issuer"));
     json_t *seeds = json_array(), *files = NULL;
     JSON_EACH_MEMBER (name, address, hosts) {
         _cleanup_(freep) char *seed =

@@ -47,7 +47,7 @@ void fleet_retire_issuer(json_t *notes, const char *name, const char *address);
 void fleet_write_context(const struct fleet *f);
 
 /* Returns an admin whose key is in the identity directory, preferably that of --admin, or NULL. */
-const char *fleet_find_admin_with_key(const struct fleet *f);
+const char *fleet_find_admin_with_private_key(const struct fleet *f);
 
 /* ---- fleet_storage.c ---- */
 

@@ -85,8 +85,9 @@ static void show_findings(const struct fleet *f, const struct ssh_task *tasks)
             _cleanup_(freep) char *line =
                 xasprintf("%s\n  %s\n  to do: %s", text_of(finding, "code"),
                           text_of(finding, "evidence"), text_of(finding, "remedy"));
-            json_object_set_new(found, line,
-                                json_sprintf("%s %s", text_by_key(found, line), f->hosts[i].name));
+            json_object_set_new(
+                found, line,
+                json_sprintf("%s %s", json_string_by_key(found, line), f->hosts[i].name));
         }
     }
     JSON_EACH_MEMBER (text, hosts, found)

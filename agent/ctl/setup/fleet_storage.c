@@ -37,7 +37,7 @@ static json_t *list_vms(const struct ssh *ssh, const struct fleet *f)
 static struct storage_needs detect(const struct ssh *ssh, const struct fleet *f)
 {
     _cleanup_json_ json_t *vms = list_vms(ssh, f);
-    struct storage_needs needs = storage_count_affected_vms(vms);
+    struct storage_needs needs = storage_count_vms_needing_settings(vms);
     if (f->options->storage_local != NULL)
         needs.local = 0;
     if (f->options->storage_unlocked != NULL)
@@ -66,7 +66,7 @@ static bool user_agrees(const struct fleet *f, const struct storage_needs *needs
 static int sign_values(const struct fleet *f, json_t *values, char **ret, struct err *err)
 {
     const struct fleet_options *o = f->options;
-    const char *admin = fleet_find_admin_with_key(f);
+    const char *admin = fleet_find_admin_with_private_key(f);
     _cleanup_(sign_closep) struct signer *signer = NULL;
     if (admin == NULL)
         return err_set(err, ERR_NOT_FOUND, "%s contains no admin's key", o->directory);
@@ -76,7 +76,7 @@ static int sign_values(const struct fleet *f, json_t *values, char **ret, struct
     if (args.passphrase_file == NULL)
         args.passphrase_file =
             cli_passphrase_file(&(struct cli){.context = own}, own != NULL ? own->key : NULL);
-    if (sign_open_offline(&f->authority.cluster, &args, &signer, err) < 0)
+    if (sign_load_signer_without_agent(&f->authority.cluster, &args, &signer, err) < 0)
         return -(int)err->code;
     return sign_seal(signer, json_pack("{s:s, s:O}", "type", "config-set", "values", values), ret,
                      err);

@@ -58,7 +58,7 @@ static json_t *migration_ports(void)
 static json_t *cluster_ports(const json_t *order)
 {
     json_t *ports = json_pack("[s]", SETTINGS_MESH_PORT);
-    if (flag_at(order, "issues"))
+    if (json_path_is_true(order, "issues"))
         json_array_append_new(ports, json_string(SETTINGS_ISSUER_PORT));
     if (!witness_is_ordered(order)) {
         json_array_append_new(ports, json_string(LIBVIRT_TLS_PORT));
@@ -117,7 +117,7 @@ void open_ports_show(const json_t *changes, const char *verb)
     JSON_EACH (change, changes) {
         const json_t *ports = json_object_get(change, "ports");
         printf("firewalld zone %s (%s): %s TCP ports", text_at(change, "zone"),
-               flag_at(change, "permanent") ? "permanent" : "runtime", verb);
+               json_path_is_true(change, "permanent") ? "permanent" : "runtime", verb);
         JSON_EACH_AT (k, port, ports)
             printf("%s %s", k > 0 ? "," : "", json_string_value(port));
         putchar('\n');
@@ -129,12 +129,12 @@ static int change_ports(const json_t *change, const char *option, struct err *er
 {
     const json_t *ports = json_object_get(change, "ports");
     bool running = file_exists(FIREWALLD_RUNNING);
-    if (!running && !flag_at(change, "permanent"))
+    if (!running && !json_path_is_true(change, "permanent"))
         return 0;
     _cleanup_json_ json_t *words =
         json_pack("[s, s, O]", running ? "firewall-cmd" : "firewall-offline-cmd", "--zone",
                   json_object_get(change, "zone"));
-    if (running && flag_at(change, "permanent"))
+    if (running && json_path_is_true(change, "permanent"))
         json_array_append_new(words, json_string("--permanent"));
     JSON_EACH (port, ports)
         json_array_append_new(words, json_sprintf("%s=%s/tcp", option, json_string_value(port)));

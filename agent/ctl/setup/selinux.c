@@ -23,7 +23,7 @@ static bool is_module_in(const char *root, const char *directory)
     return exists;
 }
 
-int selinux_check_lockd(const char *root, struct err *err)
+int selinux_check_virtlockd_module_installed(const char *root, struct err *err)
 {
     if (!is_enforcing(root) || (is_module_in(root, "[0-9]*") && !is_module_in(root, "disabled")))
         return 0;

@@ -6,6 +6,6 @@
 
 /* Returns ERR_UNSUPPORTED if SELinux is enforcing and none of the modules in deploy/selinux is
  * installed. `root` is prefixed to all paths, and is normally "". */
-int selinux_check_lockd(const char *root, struct err *err);
+int selinux_check_virtlockd_module_installed(const char *root, struct err *err);
 
 #endif

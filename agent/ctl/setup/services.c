@@ -218,11 +218,12 @@ int services_restore(const struct undo *undo, struct err *err)
     JSON_EACH_MEMBER (unit, state, json_object_get(undo->doc, "units")) {
         bool enabled =
             run_succeeds((const char *const[]){"systemctl", "--quiet", "is-enabled", unit, NULL});
-        if (rc == 0 && enabled && !flag_at(state, "enabled"))
+        if (rc == 0 && enabled && !json_path_is_true(state, "enabled"))
             rc = disable(unit, err);
-        if (rc == 0 && is_active(unit) && !flag_at(state, "runs") && !serves_guests(unit, modular))
+        if (rc == 0 && is_active(unit) && !json_path_is_true(state, "runs") &&
+            !serves_guests(unit, modular))
             rc = systemctl("stop", unit, NULL, err);
-        if (rc == 0 && strcmp(unit, AGENT) == 0 && flag_at(state, "runs") &&
+        if (rc == 0 && strcmp(unit, AGENT) == 0 && json_path_is_true(state, "runs") &&
             services_has_unit(unit))
             rc = systemctl("start", unit, NULL, err);
     }

@@ -24,7 +24,7 @@ bool witness_is_configured(void)
 
 bool witness_is_ordered(const json_t *order)
 {
-    return flag_at(order, "witness") || witness_is_configured();
+    return json_path_is_true(order, "witness") || witness_is_configured();
 }
 
 int witness_check(const json_t *order, struct err *err)
@@ -39,7 +39,8 @@ int witness_check(const json_t *order, struct err *err)
 bool fleet_is_witness(const struct fleet *f, const struct fleet_host *h)
 {
     const char *named = f->options->witness;
-    return flag_at(h->facts, "witness") || (named != NULL && strcmp(h->to->name, named) == 0);
+    return json_path_is_true(h->facts, "witness") ||
+           (named != NULL && strcmp(h->to->name, named) == 0);
 }
 
 void fleet_warn_without_witness(const struct fleet *f)

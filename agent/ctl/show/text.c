@@ -35,7 +35,7 @@ char *text_route(const char *from, const char *to)
 
 char *text_action(const json_t *action, int width)
 {
-    if (has_text(action, "type", "standby") || has_text(action, "type", "wake"))
+    if (json_path_equals(action, "type", "standby") || json_path_equals(action, "type", "wake"))
         return xasprintf("%s %s", text_or(action, "type", "?"), text_or(action, "host", "?"));
     _cleanup_(freep) char *route = text_route(text_or(action, "from", "?"), text_to(action, "?"));
     return xasprintf("%-*s  %s", width, text_or(action, "vm", "?"), route);

@@ -127,9 +127,9 @@ static char *hosts_as_typed(const struct cli *cli, const struct options *o)
         {"--inventory", o->inventory}, {"--hosts", o->hosts}, {"--limit", o->limit}};
     for (size_t i = 0; i < ARRAY_SIZE(named); i++)
         for (size_t k = 0; k < 2 && named[i][1] != NULL; k++)
-            shell_addf(&all, " %s", named[i][k]);
+            shell_append_quoted_printf(&all, " %s", named[i][k]);
     for (int i = 0; i < cli->n_operands; i++)
-        shell_addf(&all, " %s", cli->operands[i]);
+        shell_append_quoted_printf(&all, " %s", cli->operands[i]);
     if (all.len == 0)
         return xstrdup("HOST...");
     text_tidy(all.data);
@@ -166,14 +166,15 @@ static int make_advice(const struct options *o, const struct survey_input *given
     _cleanup_(freep) char *text = NULL;
     _cleanup_(model_freep) struct model *assumed = NULL;
     size_t len = 0;
-    if (survey_assume_storage_settings(given, &text, &len, err) < 0 ||
+    if (survey_add_missing_storage_settings(given, &text, &len, err) < 0 ||
         (text != NULL && model_parse(text, len, &assumed, err) < 0) ||
         evaluate_all(o, text != NULL ? &(struct survey_input){text, len, assumed} : given, ret,
                      err) < 0)
         return -(int)err->code;
-    json_object_set_new(*ret, "storage", survey_summarize_storage(given->model, *ret));
-    json_object_update_new(*ret,
-                           json_pack("{s:o*}", "common_cpu", common_cpu_make_advice(given->model)));
+    json_object_set_new(*ret, "storage",
+                        survey_summarize_storage_setting_needs(given->model, *ret));
+    json_object_update_new(
+        *ret, json_pack("{s:o*}", "common_cpu", common_cpu_recommend_baseline_model(given->model)));
     return 0;
 }
 

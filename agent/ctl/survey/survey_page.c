@@ -107,7 +107,7 @@ static void put_night(FILE *to, const struct survey *s)
             (long long)watts, MILLI_TEXT(watts * SURVEY_NIGHT_HOURS), SURVEY_NIGHT_HOURS);
     if (json_is_true(json_at(night, "assumed")))
         fprintf(to, " (%d&nbsp;W if not measured)", SURVEY_IDLE_WATTS);
-    _cleanup_(freep) char *hours = survey_format_night_saving(night);
+    _cleanup_(freep) char *hours = survey_format_nightly_power_saving(night);
     fprintf(to, ". %s</p>\n", hours);
     put_moves(to, s, night);
 }

@@ -29,7 +29,7 @@ static int run_shipped(const char *name, const struct survey_input *in, json_t *
     _cleanup_json_ json_t *answer = NULL;
     if (in->model->guards_json != NULL)
         return run_in_worker(name, in, ret_body, err);
-    if (planning_run_shipped(&request, name, in->model, in->len, &answer, err) < 0)
+    if (planning_handle_with_builtin_policy(&request, name, in->model, in->len, &answer, err) < 0)
         return -(int)err->code;
     *ret_body = json_incref(json_object_get(answer, "body"));
     return 0;
@@ -46,7 +46,8 @@ int survey_make_drain_plan(const struct model *m, const struct plan_request *req
     for (int h = 0; h < m->n_hosts; h++) /* drains that are under way are not part of it */
         if (hosts[h].state == HOST_DRAINING || hosts[h].state == HOST_MAINTENANCE)
             hosts[h].state = HOST_CORDONED;
-    if (planning_run_shipped(request, "maintenance_drain", &only, 0, &answer, err) < 0)
+    if (planning_handle_with_builtin_policy(request, "maintenance_drain", &only, 0, &answer, err) <
+        0)
         return -(int)err->code;
     *ret = json_incref(json_object_get(answer, "notes"));
     return 0;
@@ -173,8 +174,9 @@ int survey_night(const struct survey_input *in, json_t **ret, struct err *err)
         return rc;
     add_savings(in->model, body, night);
     json_object_set_new(night, "voters", json_integer(voters));
-    json_object_set_new(night, "bound",
-                        json_integer(standby_compute_max_hosts(in->model, QUANTITY_UNKNOWN)));
+    json_object_set_new(
+        night, "bound",
+        json_integer(standby_compute_max_standby_hosts(in->model, QUANTITY_UNKNOWN)));
     if (json_array_size(json_object_get(night, "hosts")) ==
         0) /* its moves relieve overloaded hosts */
         json_object_update_new(night, json_pack("{s:[], s:i, s:o}", "moves", "ms", 0, "after",

@@ -17,7 +17,7 @@ static bool needs_copy(const struct model *m, const struct model_vm *vm)
 static bool needs_unlocked(const struct model_vm *vm)
 {
     for (int i = 0; runs(vm) && i < vm->blockers.n; i++)
-        if (storage_is_lock_blocker(vm->blockers.items[i]))
+        if (storage_blocker_is_missing_disk_lock(vm->blockers.items[i]))
             return true;
     return false;
 }
@@ -37,12 +37,12 @@ static void lift_blockers(json_t *vm)
 {
     json_t *blockers = json_object_get(vm, "blockers");
     for (size_t i = json_array_size(blockers); i-- > 0;)
-        if (storage_is_lock_blocker(json_string_value(json_array_get(blockers, i))))
+        if (storage_blocker_is_missing_disk_lock(json_string_value(json_array_get(blockers, i))))
             json_array_remove(blockers, i);
 }
 
-int survey_assume_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
-                                   struct err *err)
+int survey_add_missing_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
+                                        struct err *err)
 {
     const struct storage_needs needs = missing_settings(in->model);
     _cleanup_json_ json_t *snapshot = NULL;
@@ -83,7 +83,7 @@ static int64_t copy_ms(const struct model *m, int vm)
     return estimate.ms;
 }
 
-json_t *survey_summarize_storage(const struct model *given, const json_t *advice)
+json_t *survey_summarize_storage_setting_needs(const struct model *given, const json_t *advice)
 {
     _cleanup_json_ json_t *stuck = stuck_set(advice);
     json_int_t copies = 0, unlocked = 0, mib = 0, ms = 0;

@@ -9,14 +9,14 @@
 
 /* Sets *ret to a copy of the snapshot with the missing storage settings added, or to NULL if no
  * setting is missing. The caller frees the copy. */
-int survey_assume_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
-                                   struct err *err);
+int survey_add_missing_storage_settings(const struct survey_input *in, char **ret, size_t *ret_len,
+                                        struct err *err);
 
 /* Summarises the VMs that depend on the assumed storage settings, leaving out VMs that cannot move
  * anyway. `given` is the original snapshot, and `advice` was computed with the settings. Returns:
  *   {"copies": {"vms", "mib", "ms"},  VMs that move with a disk copy, one after the other
  *    "unlocked": {"vms"},             VMs that need storage.unlocked
  *    "command"}                       applies the assumed settings; null if there are none */
-json_t *survey_summarize_storage(const struct model *given, const json_t *advice);
+json_t *survey_summarize_storage_setting_needs(const struct model *given, const json_t *advice);
 
 #endif

@@ -39,7 +39,7 @@ static void add_uri(struct buf *out, const json_t *uris, const char *host)
 {
     const char *known = json_string_value(json_object_get(uris, host));
     _cleanup_(freep) char *usual = xasprintf("qemu+ssh://%s/system", host);
-    shell_addf(out, " %s", known != NULL ? known : usual);
+    shell_append_quoted_printf(out, " %s", known != NULL ? known : usual);
 }
 
 char *survey_command(const json_t *move, const json_t *uris)
@@ -48,7 +48,8 @@ char *survey_command(const json_t *move, const json_t *uris)
     buf_adds(&out, "virsh -c");
     add_uri(&out, uris, text_or(move, "from", "?"));
     buf_adds(&out, " migrate --live --persistent --undefinesource");
-    shell_addf(&out, " %s", shell_vm_arg(text_or(move, "vm", "?"), text_at(move, "uuid")));
+    shell_append_quoted_printf(
+        &out, " %s", shell_choose_vm_name_or_uuid(text_or(move, "vm", "?"), text_at(move, "uuid")));
     add_uri(&out, uris, text_or(move, "to", "?"));
     return buf_take(&out);
 }
@@ -243,7 +244,7 @@ const char *survey_no_standby(const json_t *advice)
     return "At this load, no host could enter standby.";
 }
 
-char *survey_format_night_saving(const json_t *night)
+char *survey_format_nightly_power_saving(const json_t *night)
 {
     int64_t wakes = number_at(night, "wake_ups");
     return xasprintf("A night of %d hours saves %lld of at most %lld host hours and %s kWh, with "
@@ -267,7 +268,7 @@ static void say_night(const json_t *advice, json_t *to)
     say(to, "At this load, %s could enter standby after %zu move%s, which saves about %lld W%s.",
         names, n, plural(n), (long long)number_at(night, "watts"),
         json_is_true(json_object_get(night, "assumed")) ? assumed : "");
-    say_text(to, survey_format_night_saving(night));
+    say_text(to, survey_format_nightly_power_saving(night));
 }
 
 static void say_works(const json_t *hosts, json_t *to)
@@ -320,7 +321,7 @@ json_t *survey_sentences(const json_t *advice)
     say_losses(advice, out);
     say_stuck(json_object_get(advice, "stuck"), out);
     if (json_object_get(advice, "common_cpu") != NULL)
-        say_text(out, common_cpu_format_advice(json_object_get(advice, "common_cpu")));
+        say_text(out, common_cpu_format_recommendation(json_object_get(advice, "common_cpu")));
     say_storage(json_object_get(advice, "storage"), out);
     say_balance(advice, out);
     say_night(advice, out);

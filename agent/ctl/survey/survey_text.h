@@ -29,7 +29,7 @@ int64_t survey_percent(milli part, milli whole);
 /* Returns a sentence that explains why no host could enter standby. */
 const char *survey_no_standby(const json_t *advice);
 /* Returns a sentence that compares one night's saving with its upper bound. The caller frees it. */
-char *survey_format_night_saving(const json_t *night);
+char *survey_format_nightly_power_saving(const json_t *night);
 
 /* "hv1, hv2 and 3 more"; to be freed. */
 char *survey_names(const json_t *names, size_t most);

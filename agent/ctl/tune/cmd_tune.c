@@ -117,7 +117,7 @@ static int check_host(const json_t *hosts, const char *name, const json_t *vm, s
         return err_set(err, ERR_CONFLICT,
                        "%s already runs on %s; specify other hosts as destinations",
                        text_or(vm, "name", "?"), name);
-    if (json_find(hosts, "name", name) != NULL)
+    if (json_find_object_by_string(hosts, "name", name) != NULL)
         return 0;
     return err_set(err, ERR_NOT_FOUND, "there is no host \"%.64s\"; try: skein hosts", name);
 }
@@ -126,7 +126,8 @@ static int check_host(const json_t *hosts, const char *name, const json_t *vm, s
 static int check_home(const json_t *hosts, const json_t *vm, struct err *err)
 {
     JSON_EACH (host, hosts)
-        if (has_text(host, "name", text_of(vm, "host")) && !has_text(host, "state", "up"))
+        if (json_path_equals(host, "name", text_of(vm, "host")) &&
+            !json_path_equals(host, "state", "up"))
             return err_set(err, ERR_CONFLICT, "host %s is %s, so %s could not migrate back to it",
                            text_at(host, "name"), text_or(host, "state", "not up"),
                            text_or(vm, "name", "?"));

@@ -62,12 +62,12 @@ int trial_check_plan(const json_t *doc, const char *id, const char *uuid, const 
     const json_t *actions = json_at(json_array_get(steps, 0), "actions");
     const json_t *action = json_array_get(actions, 0);
     if (!json_is_object(body) || plan_body_digest(body, digest, err) < 0 ||
-        !has_text(doc, "digest", digest) || strncmp(digest, id, PLAN_ID_SIZE - 1) != 0)
+        !json_path_equals(doc, "digest", digest) || strncmp(digest, id, PLAN_ID_SIZE - 1) != 0)
         return err_set(err, ERR_CONFLICT, "the content of plan %s does not match its stated digest",
                        id);
     if (json_array_size(steps) != 1 || json_array_size(actions) != 1 ||
-        !has_text(action, "type", "migrate") || !has_text(action, "uuid", uuid) ||
-        !has_text(action, "to", to))
+        !json_path_equals(action, "type", "migrate") || !json_path_equals(action, "uuid", uuid) ||
+        !json_path_equals(action, "to", to))
         return err_set(err, ERR_CONFLICT,
                        "plan %s contains actions other than the requested migration", id);
     if (asked != NULL && (migration_read(json_at(action, "parameters"), "plan", &how, err) < 0 ||
@@ -186,7 +186,7 @@ static void steer(struct trip *trip)
     bool unwanted = trip->outward && (tuning_over(trip->t) != NULL || trip->refusal.code != ERR_OK);
     if (unwanted && !trip->cancelled) {
         cancel(trip);
-    } else if (!unwanted && has_text(trip->doc, "state", "PENDING_APPROVAL")) {
+    } else if (!unwanted && json_path_equals(trip->doc, "state", "PENDING_APPROVAL")) {
         get_approval(trip);
     } else if (!unwanted && !trip->told && text_at(trip->doc, "gate.message") != NULL) {
         trip->told = true; /* a freeze, a window */
@@ -270,8 +270,8 @@ int trial_run(const struct tuning *t, const char *to, const struct migration_cho
         *err = trip.refusal;
         return err_wrap(err, "cannot approve the plan");
     }
-    if (has_text(trial, "state", "SUCCEEDED") || has_text(trial, "state", "FAILED") ||
-        trip.cancelled)
+    if (json_path_equals(trial, "state", "SUCCEEDED") ||
+        json_path_equals(trial, "state", "FAILED") || trip.cancelled)
         return 0;
     _cleanup_(freep) char *state = text_state_of(trip.doc);
     return err_set(err, ERR_CANCELLED, "plan %s ended as %s", trip.id, state);
@@ -292,11 +292,11 @@ static char *find_vm(const struct tuning *t, const char *expected, struct err *e
             rc = err_set(err, ERR_UNAVAILABLE, "no leader is available");
         if (rc == 0)
             rc = vm_find(json_object_get(list, "vms"), t->uuid, &vm, err);
-        if (rc == 0 && !has_text(vm, "state", "running"))
+        if (rc == 0 && !json_path_equals(vm, "state", "running"))
             rc = err_set(err, ERR_CONFLICT, "the VM is %s on %s", text_or(vm, "state", "?"),
                          text_or(vm, "host", "?"));
         if (rc == 0 &&
-            (expected == NULL || has_text(vm, "host", expected) || waited > SEEN_WITHIN_MS))
+            (expected == NULL || json_path_equals(vm, "host", expected) || waited > SEEN_WITHIN_MS))
             return xstrdup(text_or(vm, "host", "?"));
         if (rc < 0 && waited > (follow_may_pass(err) ? AGENT_AWAY_MS : SEEN_WITHIN_MS))
             return NULL;
@@ -311,11 +311,11 @@ static int try_home(const struct tuning *t, const json_t *rolled_back,
     int rc = rolled_back != NULL ? ask_rollback(&trip, rolled_back, err) : ask_move(&trip, err);
     if (rc < 0 || (rc = follow(&trip, err)) < 0)
         return rc;
-    if (has_text(trip.doc, "state", "SUCCEEDED"))
+    if (json_path_equals(trip.doc, "state", "SUCCEEDED"))
         return 1;
     _cleanup_(freep) char *state = text_state_of(trip.doc);
-    bool by_people =
-        has_text(trip.doc, "state", "REJECTED") || has_text(trip.doc, "state", "CANCELLED");
+    bool by_people = json_path_equals(trip.doc, "state", "REJECTED") ||
+                     json_path_equals(trip.doc, "state", "CANCELLED");
     err_set(err, by_people ? ERR_CANCELLED : ERR_CONFLICT, "plan %s ended as %s", trip.id, state);
     return by_people ? -ERR_CANCELLED : 0;
 }
@@ -323,7 +323,7 @@ static int try_home(const struct tuning *t, const json_t *rolled_back,
 int trial_go_home(const struct tuning *t, const json_t *trial, const struct migration_choice *how,
                   struct err *err)
 {
-    bool moved = has_text(trial, "state", "SUCCEEDED");
+    bool moved = json_path_equals(trial, "state", "SUCCEEDED");
     struct migration_choice again = *how; /* which has worked, if the planner's choice does not */
     const char *expected = moved ? text_at(trial, "to") : t->home;
     again.deadline_s = 0;

@@ -33,7 +33,7 @@ static const struct figure {
 
 static bool is_best(const json_t *doc, const json_t *way)
 {
-    return has_text(doc, "best", text_or(way, "way", "?"));
+    return json_path_equals(doc, "best", text_or(way, "way", "?"));
 }
 
 /* To be freed. */
@@ -52,10 +52,10 @@ static char *conclusion(const json_t *doc)
 static char *ending(const json_t *doc)
 {
     const char *stopped = text_at(doc, "stopped");
-    return xasprintf("%s%s%s%s is %s %s.", stopped != NULL ? "Not all trials ran: " : "",
-                     stopped != NULL ? stopped : "", stopped != NULL ? ". " : "",
-                     text_or(doc, "vm", "?"), flag_at(doc, "at_home") ? "back on" : "NOT back on",
-                     text_or(doc, "home", "?"));
+    return xasprintf(
+        "%s%s%s%s is %s %s.", stopped != NULL ? "Not all trials ran: " : "",
+        stopped != NULL ? stopped : "", stopped != NULL ? ". " : "", text_or(doc, "vm", "?"),
+        json_path_is_true(doc, "at_home") ? "back on" : "NOT back on", text_or(doc, "home", "?"));
 }
 
 /* ---- text ---- */

@@ -38,7 +38,7 @@ static json_t *median(const json_t *trials, const char *key)
     _cleanup_(freep) int64_t *values = xcalloc(json_array_size(trials) + 1, sizeof *values);
     size_t n = 0;
     JSON_EACH (trial, trials)
-        if (has_text(trial, "state", "SUCCEEDED") && figure_of(trial, key) >= 0)
+        if (json_path_equals(trial, "state", "SUCCEEDED") && figure_of(trial, key) >= 0)
             values[n++] = figure_of(trial, key);
     qsort(values, n, sizeof *values, compare_int64);
     return n == 0 ? json_null() : json_integer(sat_add(values[(n - 1) / 2], values[n / 2]) / 2);
@@ -51,7 +51,7 @@ static json_t *way_json(const char *way, const json_t *trials)
     const char *message = NULL;
     int succeeded = 0;
     JSON_EACH (trial, trials) {
-        if (has_text(trial, "state", "SUCCEEDED"))
+        if (json_path_equals(trial, "state", "SUCCEEDED"))
             succeeded++;
         else
             message = text_or(trial, "message", text_at(trial, "state"));
@@ -68,7 +68,7 @@ static json_t *ways_of(const json_t *trials)
     _cleanup_json_ json_t *by_way = json_object(); /* keeps the order */
     json_t *ways = json_array();
     JSON_EACH (item, trials) {
-        if (has_text(item, "state", "CANCELLED"))
+        if (json_path_equals(item, "state", "CANCELLED"))
             continue;
         json_array_append(json_put_array(by_way, text_or(item, "way", "?")), item);
     }
@@ -84,7 +84,7 @@ static const char *best_of(const json_t *ways, const char *key)
     JSON_EACH (way, ways) {
         if (number_at(way, "succeeded") < number_at(way, "moves") || number_at(way, key) < 0)
             continue;
-        if (has_text(way, "way", VERDICT_ORDINARY))
+        if (json_path_equals(way, "way", VERDICT_ORDINARY))
             ordinary = way;
         if (best == NULL || number_at(way, key) < number_at(best, key))
             best = way;

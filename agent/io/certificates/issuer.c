@@ -90,7 +90,7 @@ static int load(const struct issuer *s, struct pair *p, struct err *err)
     if (gnutls_x509_crt_equals(p->authority.crt, p->chain.crts[0]) != 0)
         return 0;
     _cleanup_(freep) char *own = pki_crt_pem(p->chain.crts[0]);
-    if ((rc = file_write_public(c->issuer_cert, own, err)) < 0)
+    if ((rc = file_write_world_readable(c->issuer_cert, own, err)) < 0)
         return rc;
     crt_freep(&p->authority.crt);
     return crt_load(c->issuer_cert, &p->authority.crt, err);
@@ -467,7 +467,7 @@ static int renew_use(const struct issuer *s, const struct join_request *r, enum 
         return rc;
     if (strcmp(subject.name, r->host) != 0)
         return err_set(err, ERR_DENIED, "issued for host %s, not for %s", subject.name, r->host);
-    if ((rc = join_check_new_key(r, use, chain.crts[0], err)) < 0)
+    if ((rc = join_verify_new_key_signature(r, use, chain.crts[0], err)) < 0)
         return rc;
     struct pki_request request = {.name = r->host,
                                   .dns = names.dns,

@@ -61,7 +61,7 @@ static int put(const char *path, const char *list, struct err *err)
     if ((rc < 0 && rc != -ERR_NOT_FOUND) || (rc = beside_lists(before, list, &all, err)) < 0)
         return rc;
     *err = (struct err){0};
-    return file_write_public(path, all, err);
+    return file_write_world_readable(path, all, err);
 }
 
 /* The roots, and of what stands there the issuers that are still below one of them: libvirt and
@@ -78,7 +78,7 @@ static int put_authorities(const char *crl, const char *name, const char *roots,
     if ((rc = file_read(path, CRL_MAX, &before, NULL, err)) < 0 ||
         (rc = roots_replace(before, roots, &after, err)) < 0 || strcmp(before, after) == 0)
         return rc;
-    return file_write_public(path, after, err);
+    return file_write_world_readable(path, after, err);
 }
 
 static int carry_out(struct work *w, struct revoked *ret, struct err *err)
@@ -133,8 +133,9 @@ static struct work *work_new(const struct revoker_conf *conf, const char *roots,
     return w;
 }
 
-int revoker_apply(const struct revoker_conf *conf, const char *roots, const char *crls,
-                  struct revoked *ret, unsigned *ret_ended, struct err *err)
+int revoker_apply_crls_to_libvirt(const struct revoker_conf *conf, const char *roots,
+                                  const char *crls, struct revoked *ret, unsigned *ret_ended,
+                                  struct err *err)
 {
     struct work *w = work_new(conf, roots, crls);
     int rc = carry_out(w, ret, err);

@@ -30,13 +30,15 @@ struct revoker_conf {
     /* In the thread; NULL: libvirtd's administration. libvirtd reads its files again, and ends
      * the sessions of those whom revoked names. */
     int (*reload)(const struct revoked *revoked, unsigned *ret_ended, struct err *err);
-    /* Applies the revocations; called in a worker thread. NULL selects revoker_apply(). */
+    /* Applies the revocations; called in a worker thread. NULL selects
+     * revoker_apply_crls_to_libvirt(). */
     int (*apply)(struct revoked *ret, unsigned *ret_ended, struct err *err);
 };
 
 /* Applies new revocation lists to libvirt. Blocks. ret->list stays NULL if nothing has changed. */
-int revoker_apply(const struct revoker_conf *conf, const char *roots, const char *crls,
-                  struct revoked *ret, unsigned *ret_ended, struct err *err);
+int revoker_apply_crls_to_libvirt(const struct revoker_conf *conf, const char *roots,
+                                  const char *crls, struct revoked *ret, unsigned *ret_ended,
+                                  struct err *err);
 
 struct revoker; /* opaque; used on the loop thread only */
 

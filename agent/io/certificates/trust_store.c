@@ -288,12 +288,13 @@ static int keep_all(const struct trust_store *store, const struct court *c, stru
     int rc;
     if (store->keep != NULL)
         return store->keep(&c->roots, err);
-    if ((rc = file_write_public_in_dir(store->directory, "machines.pem", c->machines_pem, err)) <
-            0 ||
-        (rc = file_write_public_in_dir(store->directory, "people.pem", c->people_pem, err)) < 0 ||
-        (rc = file_write_public_in_dir(store->directory, "crl.pem", c->crl, err)) < 0)
+    if ((rc = file_write_world_readable_in_dir(store->directory, "machines.pem", c->machines_pem,
+                                               err)) < 0 ||
+        (rc = file_write_world_readable_in_dir(store->directory, "people.pem", c->people_pem,
+                                               err)) < 0 ||
+        (rc = file_write_world_readable_in_dir(store->directory, "crl.pem", c->crl, err)) < 0)
         return rc;
-    return file_write_public_in_dir(store->directory, "roster.json", c->text, err);
+    return file_write_world_readable_in_dir(store->directory, "roster.json", c->text, err);
 }
 
 int trust_adopt(struct trust_store *store, const struct trust_roots *told, msec wall,
@@ -352,8 +353,9 @@ void trust_set_save_callback(struct trust_store *store,
     store->keep = keeper;
 }
 
-int trust_verify_vm_seal(const struct trust_store *store, const Skein__VmDefinition *definition,
-                         msec wall, struct err *err)
+int trust_verify_vm_definition_signature(const struct trust_store *store,
+                                         const Skein__VmDefinition *definition, msec wall,
+                                         struct err *err)
 {
     return seal_verify_definition(definition, store->own->machines, &store->cluster, wall, err);
 }

@@ -25,8 +25,9 @@ int trust_adopt(struct trust_store *store, const struct trust_roots *told, msec 
 void trust_set_save_callback(struct trust_store *store,
                              int (*keeper)(const struct trust_roots *roots, struct err *err));
 /* Verifies that a host's skein-hostd has sealed the VM definition (tls/signed/seal.h). */
-int trust_verify_vm_seal(const struct trust_store *store, const Skein__VmDefinition *definition,
-                         msec wall, struct err *err);
+int trust_verify_vm_definition_signature(const struct trust_store *store,
+                                         const Skein__VmDefinition *definition, msec wall,
+                                         struct err *err);
 /* The person at the other end of a TLS session (tls/signed/api_client.h), by this host's own roots,
  * revocations and roster. */
 int trust_guest(const struct trust_store *store, void *session, msec wall, struct api_client *ret,

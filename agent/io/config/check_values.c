@@ -100,7 +100,7 @@ static int check_migration(const struct config *c, struct err *err)
         return err_set(err, ERR_INVALID,
                        "migration.ports: \"%s\" is not a port range such as 49152-49215",
                        c->migration_ports);
-    if (c->migration_address[0] != '\0' && !address_is_host(c->migration_address))
+    if (c->migration_address[0] != '\0' && !address_is_ip_or_dns_name(c->migration_address))
         return err_set(err, ERR_INVALID,
                        "migration.address: \"%s\" must be an IP address or a DNS name, without "
                        "a scheme, port or prefix length",

@@ -349,10 +349,10 @@ static const struct {
     const char *key, *fallback;
     int (*check)(const char *key, const char *text, struct err *err);
 } stored[] = {
-    {STORAGE_LOCAL_KEY, "stay", storage_check_setting},
-    {STORAGE_UNLOCKED_KEY, "refuse", storage_check_setting},
-    {HA_CRASH_RESTARTS_KEY, HA_CRASH_RESTARTS_DEFAULT, ha_check_setting},
-    {HA_ON_PANIC_KEY, HA_ON_PANIC_DEFAULT, ha_check_setting},
+    {STORAGE_LOCAL_KEY, "stay", storage_validate_setting_value},
+    {STORAGE_UNLOCKED_KEY, "refuse", storage_validate_setting_value},
+    {HA_CRASH_RESTARTS_KEY, HA_CRASH_RESTARTS_DEFAULT, ha_validate_failure_setting},
+    {HA_ON_PANIC_KEY, HA_ON_PANIC_DEFAULT, ha_validate_failure_setting},
 };
 
 static void describe_stored(struct effective *e, json_t *values, struct err *problem)
@@ -483,11 +483,11 @@ static int check_key(const char *key, struct err *err)
 static int check_storage_tag(const char *key, const json_t *value, struct err *err)
 {
     struct tag_key tag;
-    if (!json_is_string(value) || !tag_setting_parse(key, &tag) || !storage_is_setting(tag.key))
+    if (!json_is_string(value) || !tag_setting_parse(key, &tag) || !storage_is_setting_key(tag.key))
         return 0;
     if (tag.kind != TAG_VM)
         return err_set(err, ERR_INVALID, "the tag %s applies to VMs, not to hosts", tag.key);
-    return storage_check_setting(tag.key, json_string_value(value), err);
+    return storage_validate_setting_value(tag.key, json_string_value(value), err);
 }
 
 int effective_check(const struct config *file, json_t *changes, struct err *err)

@@ -55,7 +55,7 @@ void policy_files_free(struct node_policy *policies, size_t n)
 static int check_params(const struct config *config, const struct node_policy *policy,
                         struct err *err)
 {
-    const json_t *item = json_find(config->policies_params, "name", policy->name);
+    const json_t *item = json_find_object_by_string(config->policies_params, "name", policy->name);
     if (item == NULL)
         return 0;
     _cleanup_(freep) char *params = json_dumps(json_object_get(item, "params"), JSON_COMPACT);

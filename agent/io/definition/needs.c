@@ -17,8 +17,8 @@
 
 static void tell(Skein__VmDetail *vm, const char *kind, const char *of, const char *value)
 {
-    xml_add_string(&vm->needs, &vm->n_needs, "%s%s%s:%s", kind, of[0] != '\0' ? "@" : "", of,
-                   value);
+    xml_string_list_append_printf(&vm->needs, &vm->n_needs, "%s%s%s:%s", kind,
+                                  of[0] != '\0' ? "@" : "", of, value);
 }
 
 static bool lists(const Skein__HostCapability *home, const char *kind, const char *value)

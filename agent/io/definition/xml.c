@@ -308,7 +308,7 @@ int domain_xml_parse(const char *text, struct domain_xml *ret, struct err *err)
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
     if (xml_parse("domain", text, "domain", &doc, err) < 0)
         return -(int)err->code;
-    struct domain_xml d = {.vm = codec_new(&skein__vm_detail__descriptor)};
+    struct domain_xml d = {.vm = codec_new_message(&skein__vm_detail__descriptor)};
     if (read_domain(&d, xmlDocGetRootElement(doc), err) < 0) {
         domain_xml_done(&d);
         return -(int)err->code;

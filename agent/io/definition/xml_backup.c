@@ -91,7 +91,8 @@ static void read_overlays(node_t disk, uint64_t last_ignored, struct backup_xml 
     }
 }
 
-int backup_xml_parse(const char *text, msec now, struct backup_xml *ret, struct err *err)
+int backup_xml_parse_hold_and_overlays(const char *text, msec now, struct backup_xml *ret,
+                                       struct err *err)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
     if (xml_parse("domain", text, "domain", &doc, err) < 0)

@@ -29,7 +29,8 @@ struct backup_xml {
 };
 
 /* Parses the local hold and the backup overlays from domain XML. `now` is the wall-clock time. */
-int backup_xml_parse(const char *text, msec now, struct backup_xml *ret, struct err *err);
+int backup_xml_parse_hold_and_overlays(const char *text, msec now, struct backup_xml *ret,
+                                       struct err *err);
 void backup_xml_done(struct backup_xml *b);
 
 #endif

@@ -197,8 +197,9 @@ const struct disk_chain *disk_chains_find(const struct disk_chains *chains, cons
     return FIND_BY_TEXT(chains->items, chains->n, target, target);
 }
 
-const struct disk_chain *disk_chains_find_other_use(const struct disk_chains *chains,
-                                                    const char *target, const char *path)
+const struct disk_chain *disk_chains_find_other_disk_using_path(const struct disk_chains *chains,
+                                                                const char *target,
+                                                                const char *path)
 {
     for (const struct disk_chain *c = chains->items; c < chains->items + chains->n; c++) {
         size_t first = strcmp(c->target, target) == 0 ? 1 : 0;

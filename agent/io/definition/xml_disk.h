@@ -42,8 +42,9 @@ void disk_chains_done(struct disk_chains *chains);
 const struct disk_chain *disk_chains_find(const struct disk_chains *chains, const char *target);
 
 /* Returns a disk whose chain contains path, or NULL. The top layer of disk `target` is ignored. */
-const struct disk_chain *disk_chains_find_other_use(const struct disk_chains *chains,
-                                                    const char *target, const char *path);
+const struct disk_chain *disk_chains_find_other_disk_using_path(const struct disk_chains *chains,
+                                                                const char *target,
+                                                                const char *path);
 
 /* Appends a layer that only the image header names. format may be NULL. */
 void disk_chain_append(struct disk_chain *chain, const char *path, const char *format);

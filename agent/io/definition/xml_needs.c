@@ -50,7 +50,8 @@ static void add_line(struct vm_needs *n, const char *kind, const char *of, const
 {
     if (value == NULL || value[0] == '\0')
         return;
-    xml_add_string(&n->lines, &n->n_lines, "%s%s%s:%s", kind, of[0] != '\0' ? "@" : "", of, value);
+    xml_string_list_append_printf(&n->lines, &n->n_lines, "%s%s%s:%s", kind,
+                                  of[0] != '\0' ? "@" : "", of, value);
 }
 
 /* At least so many of what hosts have in number. */

@@ -78,7 +78,7 @@ void xml_read_paths(struct vm_needs *n, node_t root);
 void xml_add_attr(char ***items, size_t *n, node_t node, const char *name);
 void xml_add_content(char ***items, size_t *n, node_t node);
 /* Appends a formatted string to the list. Returns false if it is too long or not valid text. */
-bool xml_add_string(char ***items, size_t *n, const char *fmt, ...)
+bool xml_string_list_append_printf(char ***items, size_t *n, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 /* Adds "KIND:VALUE" to the features that the host offers. value may be NULL. */
 void xml_add_host_feature(Skein__HostCapability *cap, const char *kind, const char *value);

@@ -167,7 +167,8 @@ static int check_children(node_t parent, const struct privileges_host *host, str
     return 0;
 }
 
-int xml_reject_host_access(const char *text, const struct privileges_host *host, struct err *err)
+int xml_reject_host_privileged_elements(const char *text, const struct privileges_host *host,
+                                        struct err *err)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
     if (xml_parse("domain", text, "domain", &doc, err) < 0)

@@ -21,6 +21,7 @@ struct privileges_host {
 
 /* Returns ERR_DENIED if the definition gives access to the host. The message is a noun phrase for
  * the first such element, for example "a script (<script>)". */
-int xml_reject_host_access(const char *text, const struct privileges_host *host, struct err *err);
+int xml_reject_host_privileged_elements(const char *text, const struct privileges_host *host,
+                                        struct err *err);
 
 #endif

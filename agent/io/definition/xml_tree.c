@@ -232,7 +232,7 @@ void xml_add_content(char ***items, size_t *n, node_t node)
         strings_add(items, n, text);
 }
 
-bool xml_add_string(char ***items, size_t *n, const char *fmt, ...)
+bool xml_string_list_append_printf(char ***items, size_t *n, const char *fmt, ...)
 {
     char line[CODEC_NAME_MAX + 2]; /* one spare byte, so that truncation is detected */
     FORMAT_ARGS(line, sizeof line, fmt);
@@ -244,7 +244,7 @@ bool xml_add_string(char ***items, size_t *n, const char *fmt, ...)
 
 void xml_add_host_feature(Skein__HostCapability *cap, const char *kind, const char *value)
 {
-    xml_add_string(&cap->offers, &cap->n_offers, "%s:%s", kind, or_empty(value));
+    xml_string_list_append_printf(&cap->offers, &cap->n_offers, "%s:%s", kind, or_empty(value));
 }
 
 void xml_add_features(char ***items, size_t *n, node_t cpu)

@@ -134,9 +134,9 @@ static struct lane *lane_of_request(struct evaluator *ev, const json_t *doc)
 {
     struct plan_request request;
     struct err ignored; /* ignored here; the worker reports a malformed request */
-    if (plan_request_read(doc, &request, &ignored) < 0 || !request.preview)
+    if (plan_request_parse(doc, &request, &ignored) < 0 || !request.preview)
         return &ev->lanes[URGENT];
-    return &ev->lanes[plan_request_is_slow(&request) ? FORECAST : PREVIEW];
+    return &ev->lanes[plan_request_is_slow_to_preview(&request) ? FORECAST : PREVIEW];
 }
 
 /* A version not seen yet is asked for its class first, which takes some milliseconds. */

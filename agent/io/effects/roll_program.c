@@ -38,7 +38,7 @@ struct progress {
     int status;           /* negative: it has none */
 };
 
-struct roll_program_conf roll_program_make_conf(const struct config *config)
+struct roll_program_conf roll_program_conf_from_agent_config(const struct config *config)
 {
     struct roll_program_conf conf = {.boot_id = ROLL_PROGRAM_BOOT_ID,
                                      .systemd = getenv("NOTIFY_SOCKET") != NULL && geteuid() == 0};

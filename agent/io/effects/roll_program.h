@@ -23,7 +23,7 @@ struct roll_program_conf {
     bool systemd;        /* it runs the agent */
 };
 
-struct roll_program_conf roll_program_make_conf(const struct config *config);
+struct roll_program_conf roll_program_conf_from_agent_config(const struct config *config);
 
 /* How far the task is; what is due is begun. findings: the doctor's, of which those that were there
  * before the program began do not count. ret_words: for people, one line. */

@@ -288,7 +288,7 @@ bool file_record_is_kept_for_site(const struct file_record *record)
     return record->kind == FILE_KIND_OLD_DISK && strcmp(record->keep, FILE_KEPT_FOR_SITE) == 0;
 }
 
-bool file_record_is_incoming(const struct file_record *record)
+bool file_record_is_incoming_transfer(const struct file_record *record)
 {
     return record->kind == FILE_KIND_DISK_COPY && record->copy[0] != '\0' && record->in_progress &&
            record->version[0] == '\0';

@@ -80,6 +80,6 @@ int file_record_leftover(const char *path, const char *uuid, const char *vm, enu
 bool file_record_owns(const char *path, const char *uuid);
 bool file_record_is_kept_for_site(const struct file_record *record);
 /* Returns true if the record is for a read-only file that another host may still be sending. */
-bool file_record_is_incoming(const struct file_record *record);
+bool file_record_is_incoming_transfer(const struct file_record *record);
 
 #endif

@@ -211,7 +211,7 @@ void files_offer(const char *mounts, const char *path, Skein__HostCapability *ca
         digest_file(path, digest);
         files_report(path, cap);
     }
-    if (file_record_get(path, &record) && file_record_is_incoming(&record) &&
+    if (file_record_get(path, &record) && file_record_is_incoming_transfer(&record) &&
         strcmp(record.copy, digest) != 0)
         snprintf(digest, sizeof digest, NEEDS_DIGEST_PENDING);
     _cleanup_(freep) char *line = xasprintf("digest:%s %s", path, digest);
@@ -228,7 +228,7 @@ Skein__DiskFile *files_describe(const char *path)
     if (lstat(path, &st) < 0 && errno == ENOENT)
         return NULL;
     image_read(path, NULL, IMAGE_BLANK, &image);
-    Skein__DiskFile *file = codec_new(&skein__disk_file__descriptor);
+    Skein__DiskFile *file = codec_new_message(&skein__disk_file__descriptor);
     file->path = xstrdup(path);
     file->format = xstrdup(image.format);
     file->has_capacity_bytes = file->has_allocated_mib = file->has_encrypted = file->has_blank = 1;

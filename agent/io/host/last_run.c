@@ -11,7 +11,7 @@ static char *path_of(const char *state_dir, const char *uuid)
     return xasprintf("%s/last-run/%s", state_dir, uuid);
 }
 
-void last_run_touch(const char *state_dir, const char *uuid)
+void last_run_record_vm_running_now(const char *state_dir, const char *uuid)
 {
     if (state_dir == NULL)
         return;

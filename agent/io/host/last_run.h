@@ -9,7 +9,7 @@
 #include "proto/base/units.h"
 
 /* Records that the VM is running now. */
-void last_run_touch(const char *state_dir, const char *uuid);
+void last_run_record_vm_running_now(const char *state_dir, const char *uuid);
 
 /* Returns the wall-clock time of the last record, or 0. */
 msec last_run_get_time(const char *state_dir, const char *uuid);

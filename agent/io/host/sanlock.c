@@ -97,7 +97,7 @@ void sanlock_find_leases(Skein__HostDetail *detail)
     }
 }
 
-bool sanlock_has_lease_owner(const char *hosts, const char *lease)
+bool sanlock_host_status_lists_lease_owner(const char *hosts, const char *lease)
 {
     int len = (int)strcspn(lease, " ");
     _cleanup_(freep) char *whole = xasprintf("owner_name=%.*s\n", len, lease),
@@ -117,7 +117,7 @@ int sanlock_try_lease(const char *lease, struct err *err)
     const char *const list[] = {"sanlock", "client", "host_status", "-s", lockspace, "-D", NULL};
     _cleanup_(freep) char *hosts = run(list, QUERY_TIMEOUT_MS, err);
     /* A lockspace on local storage has the same name and path, but other members. */
-    if (hosts == NULL || !sanlock_has_lease_owner(hosts, lease))
+    if (hosts == NULL || !sanlock_host_status_lists_lease_owner(hosts, lease))
         return err_set(err, ERR_UNSUPPORTED,
                        "the fencer does not share the sanlock lockspace %s with the host",
                        lockspace);

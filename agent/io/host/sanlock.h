@@ -23,6 +23,6 @@ char *sanlock_lease_of(const char *status, long pid);
 int sanlock_try_lease(const char *lease, struct err *err);
 
 /* Returns true if the output of "sanlock client host_status -D" lists the lease's owner. */
-bool sanlock_has_lease_owner(const char *hosts, const char *lease);
+bool sanlock_host_status_lists_lease_owner(const char *hosts, const char *lease);
 
 #endif

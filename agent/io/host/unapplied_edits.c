@@ -83,7 +83,7 @@ static void report_file(const char *path, Skein__HostChecks *checks)
     health_report(checks, CHECK_EDIT_NOT_APPLIED, path, "%s", summary);
 }
 
-void unapplied_edits_report(const char *state_dir, Skein__HostChecks *checks)
+void unapplied_edits_add_findings(const char *state_dir, Skein__HostChecks *checks)
 {
     glob_t found = {0};
     _cleanup_(freep) char *pattern = xasprintf("%s/" DIRECTORY "/*.xml", state_dir);

@@ -21,6 +21,6 @@ int unapplied_edits_store(const char *state_dir, const struct unapplied_edit *ed
                           struct err *err);
 
 /* Adds a finding for each stored edit. */
-void unapplied_edits_report(const char *state_dir, Skein__HostChecks *checks);
+void unapplied_edits_add_findings(const char *state_dir, Skein__HostChecks *checks);
 
 #endif

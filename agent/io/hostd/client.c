@@ -51,7 +51,7 @@ static int outcome(const struct hostd_message *reply, struct err *err)
     struct err failure;
     if (reply->call != HOSTD_FAILED)
         return 0;
-    REQUIRE(hostd_get_bytes(reply, 0, &failure, sizeof failure));
+    REQUIRE(hostd_message_get_bytes(reply, 0, &failure, sizeof failure));
     if (err != NULL)
         *err = failure;
     return -(int)failure.code;
@@ -74,9 +74,9 @@ static int open_file(const char *path, int flags _unused_)
 {
     MESSAGE m = {.call = HOSTD_OPEN};
     int file = -1, error = EACCES;
-    hostd_put_text(&m, 0, path);
+    hostd_message_set_string(&m, 0, path);
     if (call(&m, &file, NULL) == 0)
-        hostd_get_bytes(&m, 0, &error, sizeof error);
+        hostd_message_get_bytes(&m, 0, &error, sizeof error);
     errno = error;
     return file;
 }
@@ -100,7 +100,7 @@ static bool greet(struct hostd_message *ret)
 {
     MESSAGE hello = {.call = HOSTD_HELLO};
     uint64_t layout = hostd_hash_struct_sizes();
-    hostd_put_bytes(&hello, 0, &layout, sizeof layout);
+    hostd_message_set_bytes(&hello, 0, &layout, sizeof layout);
     session.fd = dial();
     if (session.fd >= 0 && hostd_send(session.fd, &hello, -1) &&
         hostd_receive(session.fd, ret, NULL))
@@ -122,7 +122,7 @@ int hostd_connect(struct err *err)
     if (outcome(&reply, err) < 0)
         return -(int)err->code;
     snprintf(session.migration_ports, sizeof session.migration_ports, "%s",
-             hostd_get_text(&reply, 0));
+             hostd_message_get_string(&reply, 0));
     file_set_open_fallback(open_file);
     int rc = pthread_create(&thread, NULL, watch_session, NULL);
     if (rc != 0)
@@ -172,9 +172,9 @@ static void hv_reset(struct hypervisor *hv _unused_)
 static void hv_forward(const struct hv_job *job, struct hv_result *ret)
 {
     MESSAGE m = {0};
-    hostd_put_job(&m, job);
+    hostd_message_pack_job(&m, job);
     if (call(&m, NULL, &ret->err) == 0)
-        hostd_get_result(&m, ret);
+        hostd_message_unpack_job_result(&m, ret);
 }
 
 int hostd_open_hypervisor(const struct config *config, struct manager_driver *manager,
@@ -193,13 +193,13 @@ int hostd_open_hypervisor(const struct config *config, struct manager_driver *ma
 
 /* ---- certificates ---- */
 
-int hostd_save_roots(const struct trust_roots *roots, struct err *err)
+int hostd_save_root_cas_and_roster(const struct trust_roots *roots, struct err *err)
 {
     MESSAGE m = {.call = HOSTD_ROOTS};
-    hostd_put_text(&m, 0, roots->machines);
-    hostd_put_text(&m, 1, roots->people);
-    hostd_put_text(&m, 2, roots->crl);
-    hostd_put_text(&m, 3, roots->roster);
+    hostd_message_set_string(&m, 0, roots->machines);
+    hostd_message_set_string(&m, 1, roots->people);
+    hostd_message_set_string(&m, 2, roots->crl);
+    hostd_message_set_string(&m, 3, roots->roster);
     return call(&m, NULL, err);
 }
 
@@ -208,10 +208,10 @@ int hostd_apply_crls(struct revoked *ret, unsigned *ret_ended, struct err *err)
     MESSAGE m = {.call = HOSTD_REVOKE};
     if (call(&m, NULL, err) < 0)
         return -(int)err->code;
-    if (!hostd_get_bytes(&m, 0, ret_ended, sizeof *ret_ended))
+    if (!hostd_message_get_bytes(&m, 0, ret_ended, sizeof *ret_ended))
         return 0;
-    ret->list = xstrdup(hostd_get_text(&m, 1));
-    hostd_get_bytes(&m, 2, &ret->unmarked, sizeof ret->unmarked);
+    ret->list = xstrdup(hostd_message_get_string(&m, 1));
+    hostd_message_get_bytes(&m, 2, &ret->unmarked, sizeof ret->unmarked);
     ret->n = ret->cap = m.parts[3].len / SERIAL_BYTES;
     ret->serials = (void *)TAKE_PTR(m.parts[3].data);
     return 0;
@@ -220,7 +220,7 @@ int hostd_apply_crls(struct revoked *ret, unsigned *ret_ended, struct err *err)
 int hostd_renew_certs(const struct renewal *renewal, struct err *err)
 {
     MESSAGE m = {.call = HOSTD_RENEW};
-    hostd_put_text(&m, 0, renewal->from);
+    hostd_message_set_string(&m, 0, renewal->from);
     return call(&m, NULL, err);
 }
 
@@ -228,14 +228,14 @@ int hostd_sign_certs(const struct issuer_order *order, json_t **ret, struct err 
 {
     MESSAGE m = {.call = HOSTD_SIGN};
     _cleanup_(freep) char *spent = order->spent != NULL ? json_dumps(order->spent, 0) : NULL;
-    hostd_put_text(&m, 0, order->reloads ? "" : NULL);
-    hostd_put_bytes(&m, 1, order->request, order->len);
-    hostd_put_text(&m, 2, spent);
-    hostd_put_text(&m, 3, order->peer);
+    hostd_message_set_string(&m, 0, order->reloads ? "" : NULL);
+    hostd_message_set_bytes(&m, 1, order->request, order->len);
+    hostd_message_set_string(&m, 2, spent);
+    hostd_message_set_string(&m, 3, order->peer);
     if (call(&m, NULL, err) < 0)
         return -(int)err->code;
     if (order->request != NULL)
-        *ret = json_loads(hostd_get_text(&m, 0), 0, NULL);
+        *ret = json_loads(hostd_message_get_string(&m, 0), 0, NULL);
     return 0;
 }
 
@@ -244,11 +244,11 @@ struct hostd_certificates hostd_get_certificate_status(void)
     MESSAGE m = {.call = HOSTD_CERTIFICATES};
     struct hostd_certificates found = {0};
     call(&m, NULL, NULL);
-    hostd_get_bytes(&m, 0, &found, sizeof found);
+    hostd_message_get_bytes(&m, 0, &found, sizeof found);
     return found;
 }
 
-int hostd_write_member_marker(struct err *err)
+int hostd_write_cluster_membership_file(struct err *err)
 {
     MESSAGE m = {.call = HOSTD_MARK_MEMBER};
     return call(&m, NULL, err);
@@ -260,62 +260,64 @@ void hostd_send_settings(const Skein__Settings *settings)
 {
     MESSAGE m = {.call = HOSTD_SETTINGS};
     struct err err;
-    hostd_put_protobuf(&m, 0, settings);
+    hostd_message_pack_protobuf(&m, 0, settings);
     if (call(&m, NULL, &err) < 0)
         log_err(&err, "skein-hostd has not accepted all cluster settings");
 }
 
-int hostd_record_ha_state(const Skein__Vote *vote, struct err *err)
+int hostd_record_ha_enable_command(const Skein__Vote *vote, struct err *err)
 {
     MESSAGE m = {.call = HOSTD_CONSENT};
-    hostd_put_protobuf(&m, 0, vote);
+    hostd_message_pack_protobuf(&m, 0, vote);
     return call(&m, NULL, err);
 }
 
-Skein__RollAnswer hostd_run_roll_task(const void *ask, size_t len, const struct roll_task *task,
-                                      const struct hv_findings *findings, struct err *ret_words)
+Skein__RollAnswer hostd_run_rolling_update_task(const void *ask, size_t len,
+                                                const struct roll_task *task,
+                                                const struct hv_findings *findings,
+                                                struct err *ret_words)
 {
     MESSAGE m = {.call = HOSTD_ROLL};
     Skein__RollAnswer answer = SKEIN__ROLL_ANSWER__ANSWER_FAILED;
-    hostd_put_bytes(&m, 0, ask, len);
-    hostd_put_bytes(&m, 1, findings, sizeof *findings);
-    hostd_put_text(&m, 2, task->not_now.code != ERR_OK ? task->not_now.msg : NULL);
-    if (call(&m, NULL, ret_words) == 0 && hostd_get_bytes(&m, 0, &answer, sizeof answer))
-        hostd_get_bytes(&m, 1, ret_words, sizeof *ret_words);
+    hostd_message_set_bytes(&m, 0, ask, len);
+    hostd_message_set_bytes(&m, 1, findings, sizeof *findings);
+    hostd_message_set_string(&m, 2, task->not_now.code != ERR_OK ? task->not_now.msg : NULL);
+    if (call(&m, NULL, ret_words) == 0 && hostd_message_get_bytes(&m, 0, &answer, sizeof answer))
+        hostd_message_get_bytes(&m, 1, ret_words, sizeof *ret_words);
     return answer;
 }
 
-void hostd_check_host(const struct doctor_conf *conf, struct hv_findings *ret)
+void hostd_run_doctor_checks(const struct doctor_conf *conf, struct hv_findings *ret)
 {
     MESSAGE m = {.call = HOSTD_DOCTOR};
     struct rlimit files = {0};
     getrlimit(RLIMIT_NOFILE, &files);
     uint64_t limit = files.rlim_cur;
-    hostd_put_bytes(&m, 0, &conf->inflow, sizeof conf->inflow);
-    hostd_put_bytes(&m, 1, &limit, sizeof limit);
+    hostd_message_set_bytes(&m, 0, &conf->inflow, sizeof conf->inflow);
+    hostd_message_set_bytes(&m, 1, &limit, sizeof limit);
     if (call(&m, NULL, NULL) == 0)
-        hostd_get_findings(&m, 0, ret);
+        hostd_message_unpack_findings(&m, 0, ret);
 }
 
 bool hostd_get_hung_mount(size_t index, char *ret, size_t size)
 {
     MESSAGE m = {.call = HOSTD_HUNG_MOUNT};
-    hostd_put_bytes(&m, 0, &index, sizeof index);
-    if (call(&m, NULL, NULL) < 0 || hostd_get_text(&m, 0) == NULL)
+    hostd_message_set_bytes(&m, 0, &index, sizeof index);
+    if (call(&m, NULL, NULL) < 0 || hostd_message_get_string(&m, 0) == NULL)
         return false;
-    snprintf(ret, size, "%s", hostd_get_text(&m, 0));
+    snprintf(ret, size, "%s", hostd_message_get_string(&m, 0));
     return true;
 }
 
-json_t *hostd_take_gate_events(void)
+json_t *hostd_take_start_gate_events(void)
 {
     MESSAGE m = {.call = HOSTD_GATE_FILES};
-    return call(&m, NULL, NULL) == 0 ? json_loads(hostd_get_text(&m, 0), 0, NULL) : NULL;
+    return call(&m, NULL, NULL) == 0 ? json_loads(hostd_message_get_string(&m, 0), 0, NULL) : NULL;
 }
 
-Skein__HostChecks *hostd_list_unapplied_edits(void)
+Skein__HostChecks *hostd_list_unapplied_vm_xml_edits(void)
 {
     MESSAGE m = {.call = HOSTD_CHECKS};
     REQUIRE(call(&m, NULL, NULL) == 0);
-    return hostd_get_reply_protobuf(&m, 0, &skein__host_checks__descriptor);
+    return hostd_reply_unpack_protobuf(&m, 0, &skein__host_checks__descriptor);
 }

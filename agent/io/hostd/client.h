@@ -26,24 +26,28 @@ int hostd_open_hypervisor(const struct config *config, struct manager_driver *ma
                           struct hypervisor **ret, struct err *err);
 
 /* Each function below makes skein-hostd run the function that its comment names. */
-int hostd_save_roots(const struct trust_roots *roots, struct err *err);          /* trust_adopt */
-int hostd_apply_crls(struct revoked *ret, unsigned *ret_ended, struct err *err); /* revoker_apply */
+int hostd_save_root_cas_and_roster(const struct trust_roots *roots,
+                                   struct err *err); /* trust_adopt */
+int hostd_apply_crls(struct revoked *ret, unsigned *ret_ended,
+                     struct err *err); /* revoker_apply_crls_to_libvirt */
 int hostd_renew_certs(const struct renewal *renewal, struct err *err); /* renewer_renew_certs */
 int hostd_sign_certs(const struct issuer_order *order, json_t **ret,
                      struct err *err); /* issuer_sign_certs */
-void hostd_check_host(const struct doctor_conf *conf, struct hv_findings *ret); /* doctor_host */
-bool hostd_get_hung_mount(size_t index, char *ret, size_t size);                /* mounts_hung */
-json_t *hostd_take_gate_events(void);                /* start_gate_take_events */
-Skein__HostChecks *hostd_list_unapplied_edits(void); /* unapplied_edits_report */
-Skein__RollAnswer hostd_run_roll_task(const void *ask, size_t len, const struct roll_task *task,
-                                      const struct hv_findings *findings,
-                                      struct err *ret_words); /* roll_program_look */
+void hostd_run_doctor_checks(const struct doctor_conf *conf,
+                             struct hv_findings *ret);           /* doctor_host */
+bool hostd_get_hung_mount(size_t index, char *ret, size_t size); /* mounts_hung */
+json_t *hostd_take_start_gate_events(void);                      /* start_gate_take_events */
+Skein__HostChecks *hostd_list_unapplied_vm_xml_edits(void);      /* unapplied_edits_add_findings */
+Skein__RollAnswer hostd_run_rolling_update_task(const void *ask, size_t len,
+                                                const struct roll_task *task,
+                                                const struct hv_findings *findings,
+                                                struct err *ret_words); /* roll_program_look */
 
 struct hostd_certificates hostd_get_certificate_status(void);
-int hostd_write_member_marker(struct err *err);
+int hostd_write_cluster_membership_file(struct err *err);
 /* Sends the cluster settings to skein-hostd, which verifies them and stores its own copy. */
 void hostd_send_settings(const Skein__Settings *settings);
 /* Makes skein-hostd record the command that enables HA. `vote` is NULL if HA is disabled. */
-int hostd_record_ha_state(const Skein__Vote *vote, struct err *err);
+int hostd_record_ha_enable_command(const Skein__Vote *vote, struct err *err);
 
 #endif

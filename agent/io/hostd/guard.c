@@ -9,7 +9,7 @@
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
 
-void guard_lock(struct guard *g)
+void guard_lock_and_reload_roster(struct guard *g)
 {
     struct err err;
     pthread_mutex_lock(&g->lock);
@@ -34,7 +34,7 @@ static int accept_consent(const struct guard *g, const Skein__Vote *vote, msec w
         command_open(conf->trust, conf->cluster_uuid, vote->envelope.data, vote->envelope.len,
                      MAX(wall, (msec)MIN(vote->at_ms, (uint64_t)TIME_MAX)), &t, err) < 0)
         return -(int)err->code;
-    struct ledger_consent newest = ledger_get_ha_state(g->ledger);
+    struct ledger_consent newest = ledger_read_ha_enable_record(g->ledger);
     bool is_newest = strcmp(newest.digest, t.digest) == 0;
     if (is_newest ? newest.is_disabled : t.issued_at < newest.issued_at)
         return err_set(err, ERR_STALE,
@@ -44,34 +44,35 @@ static int accept_consent(const struct guard *g, const Skein__Vote *vote, msec w
         return 0;
     newest = (struct ledger_consent){.issued_at = t.issued_at};
     memcpy(newest.digest, t.digest, sizeof newest.digest);
-    return ledger_put_ha_state(g->ledger, &newest, err);
+    return ledger_write_ha_enable_record(g->ledger, &newest, err);
 }
 
-int guard_record_ha_state(struct guard *g, const Skein__Vote *vote, msec wall, struct err *err)
+int guard_record_ha_enable_command(struct guard *g, const Skein__Vote *vote, msec wall,
+                                   struct err *err)
 {
     struct ha_consent unused;
     int rc;
-    guard_lock(g);
+    guard_lock_and_reload_roster(g);
     if (vote != NULL) {
         rc = accept_consent(g, vote, wall, &unused, err);
     } else {
-        struct ledger_consent newest = ledger_get_ha_state(g->ledger);
+        struct ledger_consent newest = ledger_read_ha_enable_record(g->ledger);
         if (newest.issued_at != 0 && !newest.is_disabled)
             log_info("high availability is disabled, so its signature is no longer accepted");
         newest.is_disabled = true;
-        rc = ledger_put_ha_state(g->ledger, &newest, err);
+        rc = ledger_write_ha_enable_record(g->ledger, &newest, err);
     }
     guard_unlock(g);
     return rc;
 }
 
-int guard_check_ha_enabled(const struct check *c, struct ha_consent *ret, struct err *err)
+int guard_verify_ha_enable_command(const struct check *c, struct ha_consent *ret, struct err *err)
 {
     struct ha_consent unused;
     return accept_consent(c->guard, c->job->command, c->wall, ret != NULL ? ret : &unused, err);
 }
 
-int guard_count_attempt(struct check *c, const char *use, struct err *err)
+int guard_count_job_attempt_in_ledger(struct check *c, const char *use, struct err *err)
 {
     if (ledger_begin_attempt(c->guard->ledger, use, err) < 0)
         return -(int)err->code;
@@ -79,7 +80,7 @@ int guard_count_attempt(struct check *c, const char *use, struct err *err)
     return 0;
 }
 
-int guard_check_vm_on_peer(const struct check *c, bool must_run, struct err *err)
+int guard_check_vm_exists_on_destination(const struct check *c, bool must_run, struct err *err)
 {
     _cleanup_(hv_result_done) struct hv_result r;
     const struct hv_move *move = &c->job->move;
@@ -116,7 +117,7 @@ static int use_once(struct check *c, const struct trust_command *t, const char *
                     bool permanent, struct err *err)
 {
     ledger_make_entry_name(t->digest, subject, permanent, c->completes);
-    return guard_count_attempt(c, c->completes, err);
+    return guard_count_job_attempt_in_ledger(c, c->completes, err);
 }
 
 /* Authorizes a job of a signed cluster shutdown or start. A shutdown may be repeated until the
@@ -129,7 +130,7 @@ static int check_cluster_command(struct check *c, struct err *err)
     bool starts = job->kind == HV_START;
     msec at = job->command != NULL ? (msec)MIN(job->command->at_ms, (uint64_t)TIME_MAX) : 0;
     if (open_command(c, starts ? at : MAX(c->wall, at), &t, err) < 0 ||
-        cluster_command_read(&t, &command, err) < 0)
+        cluster_command_parse(&t, &command, err) < 0)
         return -(int)err->code;
     if (command.verb != (starts ? CLUSTER_START : CLUSTER_SHUTDOWN) ||
         (job->kind == HV_STANDBY && !(job->power_off && command.power_off)))
@@ -145,7 +146,8 @@ static int check_start(struct check *c, struct err *err)
     struct hv_job *job = c->job;
     if (job->definition != NULL || job->move.restarts || job->move.autostart)
         return err_set(err, ERR_DENIED, "the job has no approved plan");
-    if (job->command == NULL && ledger_take_deferred_start(c->guard->ledger, job->move.uuid))
+    if (job->command == NULL &&
+        ledger_test_and_clear_deferred_start(c->guard->ledger, job->move.uuid))
         return 0;
     return check_cluster_command(c, err);
 }
@@ -178,13 +180,14 @@ static int check_power_off(struct check *c, struct err *err)
             return err_set(err, ERR_DENIED, "the signed drill is for host %s", drill.host);
         return use_once(c, &t, job->fence->device, false, err);
     }
-    if (guard_check_ha_enabled(c, &consent, err) < 0)
+    if (guard_verify_ha_enable_command(c, &consent, err) < 0)
         return -(int)err->code;
     if (consent.n_fencers > 0 &&
         !texts_contain_n(consent.fencers, consent.n_fencers, c->guard->conf.host))
         return err_set(err, ERR_DENIED, "this host is not one of the fencers");
-    if (ledger_charge_rate_limit(c->guard->ledger, ledger_get_ha_state(c->guard->ledger).digest,
-                                 job->move.to, consent.fences_per_hour, c->wall, err) < 0)
+    if (ledger_count_against_hourly_limit(c->guard->ledger,
+                                          ledger_read_ha_enable_record(c->guard->ledger).digest,
+                                          job->move.to, consent.fences_per_hour, c->wall, err) < 0)
         return err_wrap(err, "powering off host %s", job->move.to);
     return 0;
 }
@@ -193,11 +196,11 @@ static int check_command(struct check *c, struct err *err)
 {
     const struct hv_job *job = c->job;
     int rc;
-    guard_lock(c->guard);
+    guard_lock_and_reload_roster(c->guard);
     if (job->kind == HV_FENCE && job->fence->op == FENCE_OP_OFF)
         rc = check_power_off(c, err);
     else if (job->kind == HV_FENCE || job->kind == HV_FORGET)
-        rc = guard_check_ha_enabled(c, NULL, err);
+        rc = guard_verify_ha_enable_command(c, NULL, err);
     else if (job->kind == HV_DISK_TIDY)
         rc = check_release(c, err);
     else if (job->kind == HV_START)
@@ -219,7 +222,7 @@ static int check_forget(struct check *c, struct err *err)
     if (what != HV_FORGET_DEFINITION && check_command(c, err) < 0)
         return -(int)err->code;
     if (what == HV_FORGET_DEFINITION || what == HV_FORGET_COPY)
-        return guard_check_vm_on_peer(c, what == HV_FORGET_COPY, err);
+        return guard_check_vm_exists_on_destination(c, what == HV_FORGET_COPY, err);
     return 0;
 }
 
@@ -243,7 +246,7 @@ static int check_job(struct check *c, struct err *err)
     case HV_CLOSE:
         return 0;
     case HV_ADMIT: /* admitting a migration can create files */
-        return job->move.starts ? 0 : guard_check_plan_job(c, err);
+        return job->move.starts ? 0 : guard_authorize_plan_job(c, err);
     case HV_FENCE:
         if (job->fence->op == FENCE_OP_OFF || job->fence->op == FENCE_OP_LEASE)
             return check_command(c, err);
@@ -253,9 +256,9 @@ static int check_job(struct check *c, struct err *err)
     case HV_START:
     case HV_SHUTDOWN:
     case HV_STANDBY:
-        return job->action != NULL ? guard_check_plan_job(c, err) : check_command(c, err);
+        return job->action != NULL ? guard_authorize_plan_job(c, err) : check_command(c, err);
     case HV_DISK_TIDY:
-        return job->move.released != 0 ? check_command(c, err) : guard_check_plan_job(c, err);
+        return job->move.released != 0 ? check_command(c, err) : guard_authorize_plan_job(c, err);
     case HV_MIGRATE:
     case HV_TUNE:
     case HV_POSTCOPY:
@@ -271,7 +274,7 @@ static int check_job(struct check *c, struct err *err)
     case HV_DISK_PIVOT:
     case HV_DISK_ABORT:
     case HV_WAKE:
-        return guard_check_plan_job(c, err);
+        return guard_authorize_plan_job(c, err);
     case HV_ASK:
     case HV_MANAGER:
     case HV_REACH:
@@ -281,7 +284,8 @@ static int check_job(struct check *c, struct err *err)
     return err_set(err, ERR_DENIED, "this kind of job does not need root");
 }
 
-void guard_run_job(struct guard *g, struct hv_job *job, msec wall, struct hv_result *ret)
+void guard_authorize_and_run_job(struct guard *g, struct hv_job *job, msec wall,
+                                 struct hv_result *ret)
 {
     struct check c = {.guard = g, .job = job, .wall = wall};
     *ret = (struct hv_result){.job = job->id, .kind = job->kind};
@@ -304,9 +308,9 @@ void guard_run_job(struct guard *g, struct hv_job *job, msec wall, struct hv_res
 int guard_verify_rolling_update(struct guard *g, const Skein__RollAsk *ask, msec wall,
                                 struct roll_task *ret, struct err *err)
 {
-    guard_lock(g);
-    int rc =
-        roll_verify_task(g->conf.trust, g->conf.cluster_uuid, g->conf.host, wall, ask, ret, err);
+    guard_lock_and_reload_roster(g);
+    int rc = roll_verify_host_update_is_signed(g->conf.trust, g->conf.cluster_uuid, g->conf.host,
+                                               wall, ask, ret, err);
     guard_unlock(g);
     if (rc < 0 || !ret->works || ret->not_now.code != ERR_OK)
         return rc;

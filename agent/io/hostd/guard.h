@@ -25,15 +25,17 @@ struct guard {
 };
 
 /* Takes the lock, and reloads the roster, because root may have replaced the roster's file. */
-void guard_lock(struct guard *g);
+void guard_lock_and_reload_roster(struct guard *g);
 void guard_unlock(struct guard *g);
 
 /* Runs the job if it is authorized, with the approved parameters. Always fills all of *ret. */
-void guard_run_job(struct guard *g, struct hv_job *job, msec wall, struct hv_result *ret);
+void guard_authorize_and_run_job(struct guard *g, struct hv_job *job, msec wall,
+                                 struct hv_result *ret);
 
 /* Records the signed command that currently enables HA, or NULL if HA is disabled. All earlier
  * commands are refused from then on. Returns ERR_STALE if `vote` is such an earlier command. */
-int guard_record_ha_state(struct guard *g, const Skein__Vote *vote, msec wall, struct err *err);
+int guard_record_ha_enable_command(struct guard *g, const Skein__Vote *vote, msec wall,
+                                   struct err *err);
 
 /* Verifies a rolling update's signature and fills *ret. Sets ret->not_now if a VM is active. */
 int guard_verify_rolling_update(struct guard *g, const Skein__RollAsk *ask, msec wall,

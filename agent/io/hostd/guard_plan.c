@@ -64,7 +64,7 @@ static bool needs_tags(const struct check *c)
 {
     const struct hv_job *job = c->job;
     bool needed = job->kind == HV_SHUTDOWN || (job->kind == HV_START && job->definition == NULL);
-    guard_lock(c->guard);
+    guard_lock_and_reload_roster(c->guard);
     const struct gate_rules *gates = trust_gates(c->guard->conf.trust);
     for (size_t i = 0; gates != NULL && i < gates->n; i++)
         needed = needed || gates->rules[i].n_tags > 0;
@@ -94,8 +94,8 @@ static int take_restart(const struct check *c, const struct plan_move *move, str
     job->move.restarts = true;
     job->move.autostart = d->vm->autostart;
     job->move.console_password = d->console_password;
-    job->move.privileged =
-        g->store != NULL && trust_verify_vm_seal(g->store, d, c->wall, &unsealed) == 0;
+    job->move.privileged = g->store != NULL && trust_verify_vm_definition_signature(
+                                                   g->store, d, c->wall, &unsealed) == 0;
     return 0;
 }
 
@@ -129,7 +129,7 @@ static int check_standing(const struct check *c, const struct plan_body *body,
                           struct err *err)
 {
     if (plan_class_is_ha(body->class)) /* the plan parser allows only HA actions in these classes */
-        return guard_check_ha_enabled(c, NULL, err);
+        return guard_verify_ha_enable_command(c, NULL, err);
     if (verdict->order[0] != '\0' && plan_move_stops(move) && !is_drain(body) &&
         !plan_move_is_policy_power(body, move))
         return err_set(err, ERR_DENIED, "standing order %s does not approve stopping VM %s",
@@ -219,12 +219,12 @@ static int replace_grant(const struct check *c, const struct grant *grant, struc
     struct grant old;
     if (!uuid_is_valid(grant->move.uuid)) /* the action concerns a host, not a VM */
         return 0;
-    bool has_old = ledger_get_grant(ledger, grant->move.uuid, &old);
+    bool has_old = ledger_read_last_authorized_vm_action(ledger, grant->move.uuid, &old);
     if (has_old && strcmp(old.permit, grant->permit) == 0)
         return 0;
     if (has_old && old.use[0] != '\0' && strcmp(old.use, grant->use) != 0)
         ledger_mark_succeeded(ledger, old.use);
-    return ledger_put_grant(ledger, grant, err);
+    return ledger_write_last_authorized_vm_action(ledger, grant, err);
 }
 
 /* Overwrites the job's parameters with the approved ones from the grant. */
@@ -255,7 +255,7 @@ static int apply_grant(const struct check *c, const struct grant *grant, struct 
     if (job->kind == HV_TIDY && grant->type == PLAN_START && !grant->defines)
         return err_set(err, ERR_DENIED, "VM %s was defined before its start", move->vm);
     if ((job->kind == HV_TIDY && grant->type == PLAN_MIGRATE) || job->kind == HV_DISCARD)
-        return guard_check_vm_on_peer(c, job->kind == HV_DISCARD, err);
+        return guard_check_vm_exists_on_destination(c, job->kind == HV_DISCARD, err);
     return 0;
 }
 
@@ -264,13 +264,13 @@ static int begin_action(struct check *c, const char *use, struct err *err)
 {
     const struct budget_order *order = &c->order;
     if (order->order[0] != '\0' &&
-        ledger_charge_rate_limit(c->guard->ledger, order->order, use, order->moves_per_hour,
-                                 c->wall, err) < 0)
+        ledger_count_against_hourly_limit(c->guard->ledger, order->order, use,
+                                          order->moves_per_hour, c->wall, err) < 0)
         return err_wrap(err, "standing order %s", order->name);
-    return guard_count_attempt(c, use, err);
+    return guard_count_job_attempt_in_ledger(c, use, err);
 }
 
-int guard_check_plan_job(struct check *c, struct err *err)
+int guard_authorize_plan_job(struct check *c, struct err *err)
 {
     const struct hv_job *job = c->job;
     const struct rule *rule = &rules[job->kind];
@@ -280,9 +280,10 @@ int guard_check_plan_job(struct check *c, struct err *err)
     if (job->action != NULL)
         permit_digest(job->action->permit, permit);
     /* If the action has no grant, for example after an upgrade, verify its signatures instead. */
-    bool is_granted = stage == FOLLOWS &&
-                      ledger_get_grant(c->guard->ledger, job->move.uuid, &grant) &&
-                      (job->action == NULL || strcmp(permit, grant.permit) == 0);
+    bool is_granted =
+        stage == FOLLOWS &&
+        ledger_read_last_authorized_vm_action(c->guard->ledger, job->move.uuid, &grant) &&
+        (job->action == NULL || strcmp(permit, grant.permit) == 0);
     if (!is_granted && job->action == NULL)
         return err_set(err, ERR_DENIED, "the job has no approved plan");
     if ((!is_granted && grant_new(c, &grant, err) < 0) || apply_grant(c, &grant, err) < 0)

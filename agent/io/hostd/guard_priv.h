@@ -18,12 +18,12 @@ struct check {
 };
 
 /* Verifies that job->command enables HA. The caller holds the guard's lock. ret may be NULL. */
-int guard_check_ha_enabled(const struct check *c, struct ha_consent *ret, struct err *err);
+int guard_verify_ha_enable_command(const struct check *c, struct ha_consent *ret, struct err *err);
 /* Counts an attempt in the ledger entry named `use`. The caller holds the guard's lock. */
-int guard_count_attempt(struct check *c, const char *use, struct err *err);
+int guard_count_job_attempt_in_ledger(struct check *c, const char *use, struct err *err);
 /* Checks with libvirt on job->move.to that the VM exists there. Call without the guard's lock. */
-int guard_check_vm_on_peer(const struct check *c, bool must_run, struct err *err);
+int guard_check_vm_exists_on_destination(const struct check *c, bool must_run, struct err *err);
 /* Authorizes a job that belongs to a plan. Call this without the guard's lock. */
-int guard_check_plan_job(struct check *c, struct err *err);
+int guard_authorize_plan_job(struct check *c, struct err *err);
 
 #endif

@@ -20,13 +20,14 @@ struct hostd {
 };
 
 /* Reads the configuration, the roster and the settings, and opens the hypervisor. */
-int hostd_open(struct hostd *h, struct err *err);
+int hostd_init_server(struct hostd *h, struct err *err);
 /* Answers one request on the connection. Thread-safe. */
 void hostd_serve_request(struct hostd *h, int fd, const struct hostd_message *request);
 void hostd_send_error(int fd, const struct err *err); /* replies with the error */
 
 /* Moves the agent's files into separate directories that the agent's user owns. The agent must not
  * be running, because it could replace a file while root is changing the file's owner. */
-int hostd_prepare_dirs(const struct config *config, const struct passwd *user, struct err *err);
+int hostd_move_agent_files_to_user_dirs(const struct config *config, const struct passwd *user,
+                                        struct err *err);
 
 #endif

@@ -88,8 +88,9 @@ void ledger_mark_succeeded(const char *directory, const char *name)
 }
 
 /* The file has one line "TIME DIGEST_OF_SUBJECT" for each subject within the window. */
-int ledger_charge_rate_limit(const char *directory, const char *digest, const char *subject,
-                             unsigned per_hour, msec wall, struct err *err)
+int ledger_count_against_hourly_limit(const char *directory, const char *digest,
+                                      const char *subject, unsigned per_hour, msec wall,
+                                      struct err *err)
 {
     char name[LEDGER_NAME_SIZE], id[HASH_HEX_SIZE];
     ledger_make_entry_name(digest, "hourly", false, name);
@@ -116,15 +117,15 @@ int ledger_charge_rate_limit(const char *directory, const char *digest, const ch
 
 /* ---- the command that enabled high availability ---- */
 
-struct ledger_consent ledger_get_ha_state(const char *directory)
+struct ledger_consent ledger_read_ha_enable_record(const char *directory)
 {
     struct ledger_consent consent = {0};
     get(directory, CONSENT, &consent, sizeof consent);
     return consent;
 }
 
-int ledger_put_ha_state(const char *directory, const struct ledger_consent *consent,
-                        struct err *err)
+int ledger_write_ha_enable_record(const char *directory, const struct ledger_consent *consent,
+                                  struct err *err)
 {
     return put(directory, CONSENT, consent, sizeof *consent, err);
 }
@@ -132,14 +133,16 @@ int ledger_put_ha_state(const char *directory, const struct ledger_consent *cons
 /* ---- grants ---- */
 
 /* A grant is stored as a raw struct, so a file of any other size is ignored. */
-bool ledger_get_grant(const char *directory, const char *uuid, struct grant *ret)
+bool ledger_read_last_authorized_vm_action(const char *directory, const char *uuid,
+                                           struct grant *ret)
 {
     _cleanup_(freep) char *name = xasprintf(TEMPORARY "grant-%s", uuid);
     return uuid_is_valid(uuid) && get(directory, name, ret, sizeof *ret) &&
-           hostd_sanitize_move(&ret->move);
+           hostd_sanitize_migration_params(&ret->move);
 }
 
-int ledger_put_grant(const char *directory, const struct grant *grant, struct err *err)
+int ledger_write_last_authorized_vm_action(const char *directory, const struct grant *grant,
+                                           struct err *err)
 {
     _cleanup_(freep) char *name = xasprintf(TEMPORARY "grant-%s", grant->move.uuid);
     REQUIRE(uuid_is_valid(grant->move.uuid));
@@ -156,7 +159,7 @@ void ledger_record_deferred_start(const char *directory, const char *uuid)
         log_err(&err, "cannot record the deferred start of VM %s", uuid);
 }
 
-bool ledger_take_deferred_start(const char *directory, const char *uuid)
+bool ledger_test_and_clear_deferred_start(const char *directory, const char *uuid)
 {
     _cleanup_(freep) char *path = xasprintf("%s/" TEMPORARY "deferred-%s", directory, uuid);
     return uuid_is_valid(uuid) && unlink(path) == 0;

@@ -23,8 +23,9 @@ void ledger_mark_succeeded(const char *directory, const char *name);
 
 /* Counts an action (`subject`) against the hourly limit of a signed command. Repeating the same
  * action does not count again. Returns ERR_LIMIT if the limit is reached. */
-int ledger_charge_rate_limit(const char *directory, const char *digest, const char *subject,
-                             unsigned per_hour, msec wall, struct err *err);
+int ledger_count_against_hourly_limit(const char *directory, const char *digest,
+                                      const char *subject, unsigned per_hour, msec wall,
+                                      struct err *err);
 
 /* ---- the newest command to enable high availability that this host has seen ---- */
 
@@ -35,9 +36,9 @@ struct ledger_consent {
 };
 
 /* Returns the stored record, or a zeroed struct if no record is stored. */
-struct ledger_consent ledger_get_ha_state(const char *directory);
-int ledger_put_ha_state(const char *directory, const struct ledger_consent *consent,
-                        struct err *err);
+struct ledger_consent ledger_read_ha_enable_record(const char *directory);
+int ledger_write_ha_enable_record(const char *directory, const struct ledger_consent *consent,
+                                  struct err *err);
 
 /* ---- grants: the most recent authorized action of each VM ---- */
 
@@ -52,13 +53,15 @@ struct grant {
     struct hv_move move;        /* uuid, vm, how, map, copy and left are set; `to` is the peer */
 };
 
-bool ledger_get_grant(const char *directory, const char *uuid, struct grant *ret);
-int ledger_put_grant(const char *directory, const struct grant *grant, struct err *err);
+bool ledger_read_last_authorized_vm_action(const char *directory, const char *uuid,
+                                           struct grant *ret);
+int ledger_write_last_authorized_vm_action(const char *directory, const struct grant *grant,
+                                           struct err *err);
 
 /* ---- VM starts that the start gate deferred while the host was booting ---- */
 
 void ledger_record_deferred_start(const char *directory, const char *uuid);
-bool ledger_take_deferred_start(const char *directory, const char *uuid);
+bool ledger_test_and_clear_deferred_start(const char *directory, const char *uuid);
 
 /* Deletes the temporary entries whose signatures have long expired. */
 void ledger_delete_expired(const char *directory);

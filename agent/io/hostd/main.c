@@ -67,11 +67,12 @@ static int begin_session(int fd, struct err *err)
     uint64_t layout;
     if (!hostd_receive(fd, &hello, NULL) || hello.call != HOSTD_HELLO)
         return err_set(err, ERR_UNAVAILABLE, "skein-hostd was restarted");
-    if (!hostd_get_bytes(&hello, 0, &layout, sizeof layout) || layout != hostd_hash_struct_sizes())
+    if (!hostd_message_get_bytes(&hello, 0, &layout, sizeof layout) ||
+        layout != hostd_hash_struct_sizes())
         err_set(err, ERR_INCOMPATIBLE, "skein-hostd and the agent have different versions");
-    else if (hostd_open(&hostd, err) == 0)
-        hostd_put_text(&reply, 0, hostd.config->migration_ports);
-    if (hostd_get_text(&reply, 0) == NULL) {
+    else if (hostd_init_server(&hostd, err) == 0)
+        hostd_message_set_string(&reply, 0, hostd.config->migration_ports);
+    if (hostd_message_get_string(&reply, 0) == NULL) {
         hostd_send_error(fd, err);
         return -(int)err->code;
     }
@@ -135,7 +136,7 @@ static int run(bool prepares, struct err *err)
                        "the user " HOSTD_USER " does not exist; run: systemd-sysusers");
     if (prepares) {
         int rc = config_load(hostd.config_path, &hostd.config, err);
-        return rc < 0 ? rc : hostd_prepare_dirs(hostd.config, user, err);
+        return rc < 0 ? rc : hostd_move_agent_files_to_user_dirs(hostd.config, user, err);
     }
     mallopt(M_ARENA_MAX, 1); /* one malloc arena saves memory */
     mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK);

@@ -81,7 +81,8 @@ static void share_ca(const char *path)
         log_warn("the agent cannot read %s: %m", path);
 }
 
-int hostd_prepare_dirs(const struct config *config, const struct passwd *user, struct err *err)
+int hostd_move_agent_files_to_user_dirs(const struct config *config, const struct passwd *user,
+                                        struct err *err)
 {
     const char *top = config->host_dir;
     _cleanup_(freep) char *own = xasprintf("%s/" STATE_AGENT_DIRECTORY, top);

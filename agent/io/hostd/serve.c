@@ -42,7 +42,7 @@ static int malformed(struct err *err)
 static void put_json(struct call *c, const json_t *doc)
 {
     _cleanup_(freep) char *text = doc != NULL ? json_dumps(doc, JSON_COMPACT) : NULL;
-    hostd_put_text(&c->out, 0, text);
+    hostd_message_set_string(&c->out, 0, text);
 }
 
 /* ---- jobs and scripts ---- */
@@ -51,31 +51,31 @@ static int serve_job(struct hostd *h, struct call *c, struct err *err)
 {
     _cleanup_(hv_job_done) struct hv_job job = {0};
     _cleanup_(hv_result_done) struct hv_result result = {0};
-    if (hostd_get_job(c->in, &job, err) < 0)
+    if (hostd_message_unpack_job(c->in, &job, err) < 0)
         return -(int)err->code;
-    guard_run_job(&h->guard, &job, clock_wall(), &result);
-    hostd_put_result(&c->out, &result);
+    guard_authorize_and_run_job(&h->guard, &job, clock_wall(), &result);
+    hostd_message_pack_job_result(&c->out, &result);
     return 0;
 }
 
 static int serve_roll(struct hostd *h, struct call *c, struct err *err)
 {
-    const struct roll_program_conf conf = roll_program_make_conf(h->config);
+    const struct roll_program_conf conf = roll_program_conf_from_agent_config(h->config);
     _cleanup_(decoded_freep) ProtobufCMessage *ask = NULL;
     struct hv_findings findings;
     struct roll_task task;
     struct err words;
-    if (hostd_get_protobuf(c->in, 0, &skein__roll_ask__descriptor, &ask, err) < 0 || ask == NULL ||
-        !hostd_get_findings(c->in, 1, &findings))
+    if (hostd_request_unpack_protobuf(c->in, 0, &skein__roll_ask__descriptor, &ask, err) < 0 ||
+        ask == NULL || !hostd_message_unpack_findings(c->in, 1, &findings))
         return malformed(err);
     if (guard_verify_rolling_update(&h->guard, (const Skein__RollAsk *)ask, clock_wall(), &task,
                                     err) < 0)
         return err_wrap(err, "skein-hostd refuses the rolling update");
-    if (hostd_get_text(c->in, 2) != NULL)
-        err_set(&task.not_now, ERR_UNAVAILABLE, "%s", hostd_get_text(c->in, 2));
+    if (hostd_message_get_string(c->in, 2) != NULL)
+        err_set(&task.not_now, ERR_UNAVAILABLE, "%s", hostd_message_get_string(c->in, 2));
     Skein__RollAnswer answer = roll_program_look(&conf, &task, &findings, &words);
-    hostd_put_bytes(&c->out, 0, &answer, sizeof answer);
-    hostd_put_bytes(&c->out, 1, &words, sizeof words);
+    hostd_message_set_bytes(&c->out, 0, &answer, sizeof answer);
+    hostd_message_set_bytes(&c->out, 1, &words, sizeof words);
     return 0;
 }
 
@@ -118,13 +118,13 @@ static int allowed_flags(const struct hostd *h, const char *path)
 
 static int serve_open(struct hostd *h, struct call *c, struct err *err)
 {
-    const char *path = hostd_get_text(c->in, 0);
+    const char *path = hostd_message_get_string(c->in, 0);
     int flags = path != NULL ? allowed_flags(h, path) : -1;
     if (flags < 0)
         return err_set(err, ERR_DENIED, "the agent may not open this file");
     c->file = open(path, flags | O_CLOEXEC | O_NOCTTY, FILE_KEY_MODE);
     int error = c->file < 0 ? errno : 0;
-    hostd_put_bytes(&c->out, 0, &error, sizeof error);
+    hostd_message_set_bytes(&c->out, 0, &error, sizeof error);
     return 0;
 }
 
@@ -139,14 +139,14 @@ static int serve_mark_member(struct hostd *h, struct call *c _unused_, struct er
 
 static int serve_roots(struct hostd *h, struct call *c, struct err *err)
 {
-    const struct trust_roots told = {.machines = hostd_get_text(c->in, 0),
-                                     .people = hostd_get_text(c->in, 1),
-                                     .crl = hostd_get_text(c->in, 2),
-                                     .roster = hostd_get_text(c->in, 3)};
+    const struct trust_roots told = {.machines = hostd_message_get_string(c->in, 0),
+                                     .people = hostd_message_get_string(c->in, 1),
+                                     .crl = hostd_message_get_string(c->in, 2),
+                                     .roster = hostd_message_get_string(c->in, 3)};
     bool changed;
     if (told.machines == NULL || told.people == NULL || told.crl == NULL || told.roster == NULL)
         return malformed(err);
-    guard_lock(&h->guard);
+    guard_lock_and_reload_roster(&h->guard);
     int rc = trust_adopt(h->guard.store, &told, clock_wall(), &changed, err);
     guard_unlock(&h->guard);
     return rc;
@@ -159,10 +159,10 @@ static int serve_settings(struct hostd *h, struct call *c, struct err *err)
     _cleanup_(decoded_freep) ProtobufCMessage *offered = NULL;
     _cleanup_(freep) char *path = xasprintf("%s/" SETTINGS_FILE, h->guard.ledger);
     size_t len;
-    if (hostd_get_protobuf(c->in, 0, &skein__settings__descriptor, &offered, err) < 0 ||
+    if (hostd_request_unpack_protobuf(c->in, 0, &skein__settings__descriptor, &offered, err) < 0 ||
         offered == NULL)
         return malformed(err);
-    guard_lock(&h->guard);
+    guard_lock_and_reload_roster(&h->guard);
     int rc = settings_learn(h->settings, (const Skein__Settings *)offered, conf->trust,
                             conf->cluster_uuid, clock_wall(), err);
     _cleanup_(freep) uint8_t *bytes = codec_pack(&settings_message(h->settings)->base, &len);
@@ -175,9 +175,9 @@ static int serve_settings(struct hostd *h, struct call *c, struct err *err)
 static int serve_consent(struct hostd *h, struct call *c, struct err *err)
 {
     _cleanup_(decoded_freep) ProtobufCMessage *vote = NULL;
-    if (hostd_get_protobuf(c->in, 0, &skein__vote__descriptor, &vote, err) < 0)
+    if (hostd_request_unpack_protobuf(c->in, 0, &skein__vote__descriptor, &vote, err) < 0)
         return malformed(err);
-    return guard_record_ha_state(&h->guard, (const Skein__Vote *)vote, clock_wall(), err);
+    return guard_record_ha_enable_command(&h->guard, (const Skein__Vote *)vote, clock_wall(), err);
 }
 
 static int load_settings(struct hostd *h, struct err *err)
@@ -206,41 +206,41 @@ static int serve_revoke(struct hostd *h, struct call *c, struct err *err)
     unsigned ended = 0;
     if (!config_drives_libvirt(h->config))
         return malformed(err);
-    guard_lock(&h->guard);
+    guard_lock_and_reload_roster(&h->guard);
     _cleanup_(freep) char *roots = xstrdup(trust->roots(trust)->machines);
     _cleanup_(freep) char *crl = xstrdup(trust->roots(trust)->crl);
     guard_unlock(&h->guard);
-    int rc = revoker_apply(&conf, roots, crl, &revoked, &ended, err);
+    int rc = revoker_apply_crls_to_libvirt(&conf, roots, crl, &revoked, &ended, err);
     if (rc < 0 || revoked.list == NULL)
         return rc;
-    hostd_put_bytes(&c->out, 0, &ended, sizeof ended);
-    hostd_put_text(&c->out, 1, revoked.list);
-    hostd_put_bytes(&c->out, 2, &revoked.unmarked, sizeof revoked.unmarked);
-    hostd_put_bytes(&c->out, 3, revoked.serials, revoked.n * SERIAL_BYTES);
+    hostd_message_set_bytes(&c->out, 0, &ended, sizeof ended);
+    hostd_message_set_string(&c->out, 1, revoked.list);
+    hostd_message_set_bytes(&c->out, 2, &revoked.unmarked, sizeof revoked.unmarked);
+    hostd_message_set_bytes(&c->out, 3, revoked.serials, revoked.n * SERIAL_BYTES);
     return 0;
 }
 
 static int serve_renew(struct hostd *h, struct call *c, struct err *err)
 {
-    const char *from = hostd_get_text(c->in, 0);
+    const char *from = hostd_message_get_string(c->in, 0);
     return from != NULL ? renewer_renew_certs(h->config, from, err) : malformed(err);
 }
 
 static int serve_sign(struct hostd *h, struct call *c, struct err *err)
 {
     const struct issuer_conf conf = {.config = h->config, .trust = h->guard.store};
-    const char *text = hostd_get_text(c->in, 2);
+    const char *text = hostd_message_get_string(c->in, 2);
     _cleanup_json_ json_t *result = NULL, *spent = NULL;
     if (text != NULL)
         spent = json_loads(text, JSON_REJECT_DUPLICATES, NULL);
-    const struct issuer_order order = {.reloads = hostd_get_text(c->in, 0) != NULL,
-                                       .request = hostd_get_text(c->in, 1),
+    const struct issuer_order order = {.reloads = hostd_message_get_string(c->in, 0) != NULL,
+                                       .request = hostd_message_get_string(c->in, 1),
                                        .len = c->in->parts[1].len,
                                        .spent = spent,
-                                       .peer = hostd_get_text(c->in, 3)};
+                                       .peer = hostd_message_get_string(c->in, 3)};
     if (h->config->issuer_listen[0] == '\0')
         return err_set(err, ERR_DENIED, "this host is not a certificate issuer");
-    guard_lock(&h->guard);
+    guard_lock_and_reload_roster(&h->guard);
     int rc = h->issuer == NULL ? issuer_open(&conf, clock_wall(), &h->issuer, err) : 0;
     if (rc == 0)
         rc = issuer_sign_certs(h->issuer, &order, clock_wall(), &result, err);
@@ -256,11 +256,11 @@ static int serve_certificates(struct hostd *h, struct call *c, struct err *err _
     memset(&found, 0, sizeof found);
     const char *whose = ending_find(h->config, clock_wall(), &found.ends_at);
     snprintf(found.ending, sizeof found.ending, "%s", whose != NULL ? whose : "");
-    guard_lock(&h->guard);
+    guard_lock_and_reload_roster(&h->guard);
     found.superseded =
         cert_has_outdated_root_ca(h->config, trust->roots(trust)->machines, clock_wall());
     guard_unlock(&h->guard);
-    hostd_put_bytes(&c->out, 0, &found, sizeof found);
+    hostd_message_set_bytes(&c->out, 0, &found, sizeof found);
     return 0;
 }
 
@@ -268,21 +268,21 @@ static int serve_certificates(struct hostd *h, struct call *c, struct err *err _
 
 static int serve_doctor(struct hostd *h, struct call *c, struct err *err)
 {
-    struct doctor_conf conf = doctor_make_conf(h->config);
+    struct doctor_conf conf = doctor_conf_from_agent_config(h->config);
     struct hv_findings findings;
-    if (!hostd_get_bytes(c->in, 0, &conf.inflow, sizeof conf.inflow) ||
-        !hostd_get_bytes(c->in, 1, &conf.files_limit, sizeof conf.files_limit))
+    if (!hostd_message_get_bytes(c->in, 0, &conf.inflow, sizeof conf.inflow) ||
+        !hostd_message_get_bytes(c->in, 1, &conf.files_limit, sizeof conf.files_limit))
         return malformed(err);
     doctor_host(&conf, clock_wall(), &findings);
-    hostd_put_bytes(&c->out, 0, &findings, sizeof findings);
+    hostd_message_set_bytes(&c->out, 0, &findings, sizeof findings);
     return 0;
 }
 
 static int serve_checks(struct hostd *h, struct call *c, struct err *err _unused_)
 {
-    Skein__HostChecks *checks = codec_new(&skein__host_checks__descriptor);
-    unapplied_edits_report(h->config->host_dir, checks);
-    hostd_put_protobuf(&c->out, 0, checks);
+    Skein__HostChecks *checks = codec_new_message(&skein__host_checks__descriptor);
+    unapplied_edits_add_findings(h->config->host_dir, checks);
+    hostd_message_pack_protobuf(&c->out, 0, checks);
     skein__host_checks__free_unpacked(checks, NULL);
     return 0;
 }
@@ -291,10 +291,10 @@ static int serve_hung_mount(struct hostd *h _unused_, struct call *c, struct err
 {
     char path[HV_NAME_MAX];
     size_t index;
-    if (!hostd_get_bytes(c->in, 0, &index, sizeof index))
+    if (!hostd_message_get_bytes(c->in, 0, &index, sizeof index))
         return malformed(err);
     if (mounts_hung(index, path, sizeof path))
-        hostd_put_text(&c->out, 0, path);
+        hostd_message_set_string(&c->out, 0, path);
     return 0;
 }
 
@@ -303,7 +303,7 @@ static int serve_hung_mount(struct hostd *h _unused_, struct call *c, struct err
 void hostd_send_error(int fd, const struct err *err)
 {
     _cleanup_(hostd_message_done) struct hostd_message reply = {.call = HOSTD_FAILED};
-    hostd_put_bytes(&reply, 0, err, sizeof *err);
+    hostd_message_set_bytes(&reply, 0, err, sizeof *err);
     hostd_send(fd, &reply, -1);
 }
 
@@ -344,8 +344,9 @@ void hostd_serve_request(struct hostd *h, int fd, const struct hostd_message *re
 /* Builds a description of this host with only its tags, on which approval rules can depend. */
 static Skein__HostDetail *own_detail(const struct config *config)
 {
-    Skein__HostDetail *own = codec_new(&skein__host_detail__descriptor);
-    Skein__HostCapability *cap = own->capability = codec_new(&skein__host_capability__descriptor);
+    Skein__HostDetail *own = codec_new_message(&skein__host_detail__descriptor);
+    Skein__HostCapability *cap = own->capability =
+        codec_new_message(&skein__host_capability__descriptor);
     cap->tags = xcalloc(config->n_tags + 1, sizeof(Skein__Tag *));
     for (; cap->n_tags < config->n_tags; cap->n_tags++)
         cap->tags[cap->n_tags] =
@@ -353,7 +354,7 @@ static Skein__HostDetail *own_detail(const struct config *config)
     return own;
 }
 
-int hostd_open(struct hostd *h, struct err *err)
+int hostd_init_server(struct hostd *h, struct err *err)
 {
     struct guard *g = &h->guard;
     if (config_load(h->config_path, &h->config, err) < 0 ||

@@ -39,7 +39,7 @@ uint64_t hostd_hash_struct_sizes(void)
     return hash_fnv(0, sizes, sizeof sizes);
 }
 
-void hostd_put_bytes(struct hostd_message *m, size_t part, const void *data, size_t len)
+void hostd_message_set_bytes(struct hostd_message *m, size_t part, const void *data, size_t len)
 {
     if (data == NULL)
         return;
@@ -47,12 +47,12 @@ void hostd_put_bytes(struct hostd_message *m, size_t part, const void *data, siz
     memcpy(m->parts[part].data, data, len);
 }
 
-void hostd_put_text(struct hostd_message *m, size_t part, const char *text)
+void hostd_message_set_string(struct hostd_message *m, size_t part, const char *text)
 {
-    hostd_put_bytes(m, part, text, text != NULL ? strlen(text) : 0);
+    hostd_message_set_bytes(m, part, text, text != NULL ? strlen(text) : 0);
 }
 
-void hostd_put_protobuf(struct hostd_message *m, size_t part, const void *message)
+void hostd_message_pack_protobuf(struct hostd_message *m, size_t part, const void *message)
 {
     if (message == NULL)
         return;
@@ -60,7 +60,7 @@ void hostd_put_protobuf(struct hostd_message *m, size_t part, const void *messag
     m->parts[part].len = protobuf_c_message_pack(message, m->parts[part].data);
 }
 
-bool hostd_get_bytes(const struct hostd_message *m, size_t part, void *ret, size_t size)
+bool hostd_message_get_bytes(const struct hostd_message *m, size_t part, void *ret, size_t size)
 {
     if (m->parts[part].data == NULL || m->parts[part].len != size)
         return false;
@@ -68,20 +68,21 @@ bool hostd_get_bytes(const struct hostd_message *m, size_t part, void *ret, size
     return true;
 }
 
-const char *hostd_get_text(const struct hostd_message *m, size_t part)
+const char *hostd_message_get_string(const struct hostd_message *m, size_t part)
 {
     return (const char *)m->parts[part].data;
 }
 
-int hostd_get_protobuf(const struct hostd_message *m, size_t part,
-                       const ProtobufCMessageDescriptor *type, void *ret, struct err *err)
+int hostd_request_unpack_protobuf(const struct hostd_message *m, size_t part,
+                                  const ProtobufCMessageDescriptor *type, void *ret,
+                                  struct err *err)
 {
     const ProtobufCBinaryData *p = &m->parts[part];
     return p->data != NULL ? codec_unpack(type, type->short_name, p->data, p->len, ret, err) : 0;
 }
 
-void *hostd_get_reply_protobuf(const struct hostd_message *m, size_t part,
-                               const ProtobufCMessageDescriptor *type)
+void *hostd_reply_unpack_protobuf(const struct hostd_message *m, size_t part,
+                                  const ProtobufCMessageDescriptor *type)
 {
     const ProtobufCBinaryData *p = &m->parts[part];
     return p->data != NULL ? protobuf_c_message_unpack(type, NULL, p->len, p->data) : NULL;
@@ -176,7 +177,7 @@ static void normalise(bool *flag)
     *flag = *(const unsigned char *)flag != 0;
 }
 
-bool hostd_sanitize_move(struct hv_move *m)
+bool hostd_sanitize_migration_params(struct hv_move *m)
 {
     bool *const flags[] = {&m->persistent,       &m->unlocked,          &m->handover,
                            &m->discards,         &m->recover,           &m->starts,
@@ -217,9 +218,10 @@ static bool clean_fence(struct fence_call *call)
            call->n_guests <= FENCE_GUESTS_MAX && call->timeout >= 0 && call->timeout <= INT32_MAX;
 }
 
-bool hostd_get_findings(const struct hostd_message *m, size_t part, struct hv_findings *ret)
+bool hostd_message_unpack_findings(const struct hostd_message *m, size_t part,
+                                   struct hv_findings *ret)
 {
-    if (!hostd_get_bytes(m, part, ret, sizeof *ret) || ret->n > HV_FINDINGS_MAX)
+    if (!hostd_message_get_bytes(m, part, ret, sizeof *ret) || ret->n > HV_FINDINGS_MAX)
         return false;
     for (struct hv_finding *f = ret->items; f < ret->items + ret->n; f++) {
         TERMINATE(f->code);
@@ -230,25 +232,25 @@ bool hostd_get_findings(const struct hostd_message *m, size_t part, struct hv_fi
     return true;
 }
 
-void hostd_put_job(struct hostd_message *m, const struct hv_job *job)
+void hostd_message_pack_job(struct hostd_message *m, const struct hv_job *job)
 {
     m->call = HOSTD_JOB;
-    hostd_put_bytes(m, JOB, job, sizeof *job);
-    hostd_put_protobuf(m, JOB_VM, job->vm);
-    hostd_put_text(m, JOB_DEFINITION, job->definition);
-    hostd_put_bytes(m, JOB_FENCE, job->fence, sizeof *job->fence);
-    hostd_put_protobuf(m, JOB_FACTS, job->facts);
-    hostd_put_protobuf(m, JOB_SOUGHT, job->sought);
-    hostd_put_protobuf(m, JOB_ACTION, job->action);
-    hostd_put_protobuf(m, JOB_COMMAND, job->command);
+    hostd_message_set_bytes(m, JOB, job, sizeof *job);
+    hostd_message_pack_protobuf(m, JOB_VM, job->vm);
+    hostd_message_set_string(m, JOB_DEFINITION, job->definition);
+    hostd_message_set_bytes(m, JOB_FENCE, job->fence, sizeof *job->fence);
+    hostd_message_pack_protobuf(m, JOB_FACTS, job->facts);
+    hostd_message_pack_protobuf(m, JOB_SOUGHT, job->sought);
+    hostd_message_pack_protobuf(m, JOB_ACTION, job->action);
+    hostd_message_pack_protobuf(m, JOB_COMMAND, job->command);
 }
 
-int hostd_get_job(const struct hostd_message *m, struct hv_job *ret, struct err *err)
+int hostd_message_unpack_job(const struct hostd_message *m, struct hv_job *ret, struct err *err)
 {
     struct hv_job sent; /* the pointers in this copy are invalid in this process */
     *ret = (struct hv_job){0};
-    if (!hostd_get_bytes(m, JOB, &sent, sizeof sent) || (unsigned)sent.kind >= HV_KINDS ||
-        !hostd_sanitize_move(&sent.move))
+    if (!hostd_message_get_bytes(m, JOB, &sent, sizeof sent) || (unsigned)sent.kind >= HV_KINDS ||
+        !hostd_sanitize_migration_params(&sent.move))
         return err_set(err, ERR_INVALID, "the job is malformed");
     normalise(&sent.power_off);
     TERMINATE(sent.mac);
@@ -256,19 +258,23 @@ int hostd_get_job(const struct hostd_message *m, struct hv_job *ret, struct err 
         .id = sent.id, .kind = sent.kind, .move = sent.move, .power_off = sent.power_off};
     if (consists_of(sent.mac, DIGITS "abcdefABCDEF:", sizeof sent.mac)) /* passed to a command */
         memcpy(ret->mac, sent.mac, sizeof ret->mac);
-    ret->definition = copy_or_null(hostd_get_text(m, JOB_DEFINITION));
+    ret->definition = copy_or_null(hostd_message_get_string(m, JOB_DEFINITION));
     if (ret->kind == HV_FENCE) {
         ret->fence = xmalloc(sizeof *ret->fence);
-        if (!hostd_get_bytes(m, JOB_FENCE, ret->fence, sizeof *ret->fence) ||
+        if (!hostd_message_get_bytes(m, JOB_FENCE, ret->fence, sizeof *ret->fence) ||
             !clean_fence(ret->fence))
             return err_set(err, ERR_INVALID, "the call to the fence device is malformed");
     }
-    if (hostd_get_protobuf(m, JOB_VM, &skein__vm_detail__descriptor, &ret->vm, err) < 0 ||
-        hostd_get_protobuf(m, JOB_FACTS, &skein__manager_facts__descriptor, &ret->facts, err) < 0 ||
-        hostd_get_protobuf(m, JOB_SOUGHT, &skein__sought__descriptor, &ret->sought, err) < 0 ||
-        hostd_get_protobuf(m, JOB_ACTION, &skein__start_action__descriptor, &ret->action, err) <
+    if (hostd_request_unpack_protobuf(m, JOB_VM, &skein__vm_detail__descriptor, &ret->vm, err) <
             0 ||
-        hostd_get_protobuf(m, JOB_COMMAND, &skein__vote__descriptor, &ret->command, err) < 0)
+        hostd_request_unpack_protobuf(m, JOB_FACTS, &skein__manager_facts__descriptor, &ret->facts,
+                                      err) < 0 ||
+        hostd_request_unpack_protobuf(m, JOB_SOUGHT, &skein__sought__descriptor, &ret->sought,
+                                      err) < 0 ||
+        hostd_request_unpack_protobuf(m, JOB_ACTION, &skein__start_action__descriptor, &ret->action,
+                                      err) < 0 ||
+        hostd_request_unpack_protobuf(m, JOB_COMMAND, &skein__vote__descriptor, &ret->command,
+                                      err) < 0)
         return -(int)err->code;
     if (ret->kind == HV_TELL && ret->facts == NULL)
         return err_set(err, ERR_INVALID, "the job lacks the manager's data");
@@ -279,7 +285,7 @@ int hostd_get_job(const struct hostd_message *m, struct hv_job *ret, struct err 
 
 enum { RESULT, DETAIL, VM, FINDINGS, DEVICES, BASELINE, DEFINITION, OBSTACLE };
 
-void hostd_put_result(struct hostd_message *m, const struct hv_result *r)
+void hostd_message_pack_job_result(struct hostd_message *m, const struct hv_result *r)
 {
     _cleanup_(buf_done) struct buf lines = {0};
     for (size_t i = 0; i < r->baseline.n; i++)
@@ -293,14 +299,14 @@ void hostd_put_result(struct hostd_message *m, const struct hv_result *r)
     plain.baseline.lines = NULL;
     plain.definition = NULL;
     plain.obstacle = NULL;
-    hostd_put_bytes(m, RESULT, &plain, sizeof plain);
-    hostd_put_protobuf(m, DETAIL, r->detail);
-    hostd_put_protobuf(m, VM, r->vm);
-    hostd_put_bytes(m, FINDINGS, r->findings, sizeof *r->findings);
-    hostd_put_protobuf(m, DEVICES, r->fence.devices);
-    hostd_put_bytes(m, BASELINE, lines.data, lines.len);
-    hostd_put_protobuf(m, DEFINITION, r->definition);
-    hostd_put_text(m, OBSTACLE, r->obstacle);
+    hostd_message_set_bytes(m, RESULT, &plain, sizeof plain);
+    hostd_message_pack_protobuf(m, DETAIL, r->detail);
+    hostd_message_pack_protobuf(m, VM, r->vm);
+    hostd_message_set_bytes(m, FINDINGS, r->findings, sizeof *r->findings);
+    hostd_message_pack_protobuf(m, DEVICES, r->fence.devices);
+    hostd_message_set_bytes(m, BASELINE, lines.data, lines.len);
+    hostd_message_pack_protobuf(m, DEFINITION, r->definition);
+    hostd_message_set_string(m, OBSTACLE, r->obstacle);
 }
 
 /* Returns a shared copy of the text that is never freed. Only a few distinct texts occur. */
@@ -316,18 +322,18 @@ static const char *intern(const char *text)
     return same;
 }
 
-void hostd_get_result(const struct hostd_message *m, struct hv_result *ret)
+void hostd_message_unpack_job_result(const struct hostd_message *m, struct hv_result *ret)
 {
-    REQUIRE(hostd_get_bytes(m, RESULT, ret, sizeof *ret));
-    ret->detail = hostd_get_reply_protobuf(m, DETAIL, &skein__host_detail__descriptor);
-    ret->vm = hostd_get_reply_protobuf(m, VM, &skein__vm_detail__descriptor);
-    ret->fence.devices = hostd_get_reply_protobuf(m, DEVICES, &skein__fence_report__descriptor);
-    ret->definition = hostd_get_reply_protobuf(m, DEFINITION, &skein__vm_definition__descriptor);
+    REQUIRE(hostd_message_get_bytes(m, RESULT, ret, sizeof *ret));
+    ret->detail = hostd_reply_unpack_protobuf(m, DETAIL, &skein__host_detail__descriptor);
+    ret->vm = hostd_reply_unpack_protobuf(m, VM, &skein__vm_detail__descriptor);
+    ret->fence.devices = hostd_reply_unpack_protobuf(m, DEVICES, &skein__fence_report__descriptor);
+    ret->definition = hostd_reply_unpack_protobuf(m, DEFINITION, &skein__vm_definition__descriptor);
     if (m->parts[FINDINGS].data != NULL)
         ret->findings = xmemdup(m->parts[FINDINGS].data, sizeof *ret->findings);
-    if (hostd_get_text(m, OBSTACLE) != NULL)
-        ret->obstacle = intern(hostd_get_text(m, OBSTACLE));
-    const char *line = hostd_get_text(m, BASELINE);
+    if (hostd_message_get_string(m, OBSTACLE) != NULL)
+        ret->obstacle = intern(hostd_message_get_string(m, OBSTACLE));
+    const char *line = hostd_message_get_string(m, BASELINE);
     if (line != NULL)
         ret->baseline.lines = xcalloc(ret->baseline.n, sizeof *ret->baseline.lines);
     for (size_t i = 0; line != NULL && i < ret->baseline.n; i++, line += strlen(line) + 1)

@@ -18,7 +18,7 @@ enum hostd_call {
     /* hostd_hash_struct_sizes() -> the migration ports. The connection then stays open. skein-hostd
      * sends a byte when a VM changes, and the agent sends a byte to reset the hypervisor. */
     HOSTD_HELLO,
-    HOSTD_JOB,          /* hostd_put_job() -> hostd_put_result() */
+    HOSTD_JOB,          /* hostd_message_pack_job() -> hostd_message_pack_job_result() */
     HOSTD_OPEN,         /* path -> errno, and a descriptor */
     HOSTD_MARK_MEMBER,  /* no parts */
     HOSTD_ROOTS,        /* machines.pem, people.pem, crl.pem, roster.json */
@@ -54,32 +54,35 @@ void hostd_message_done(struct hostd_message *m);
 uint64_t hostd_hash_struct_sizes(void);
 
 /* Each function copies its argument into a part of the message. NULL leaves the part absent. */
-void hostd_put_bytes(struct hostd_message *m, size_t part, const void *data, size_t len);
-void hostd_put_text(struct hostd_message *m, size_t part, const char *text);
-void hostd_put_protobuf(struct hostd_message *m, size_t part, const void *message);
+void hostd_message_set_bytes(struct hostd_message *m, size_t part, const void *data, size_t len);
+void hostd_message_set_string(struct hostd_message *m, size_t part, const char *text);
+void hostd_message_pack_protobuf(struct hostd_message *m, size_t part, const void *message);
 /* Copies a part to ret. Returns false if the part is absent or has a different size. */
-bool hostd_get_bytes(const struct hostd_message *m, size_t part, void *ret, size_t size);
-const char *hostd_get_text(const struct hostd_message *m, size_t part); /* NULL if absent */
+bool hostd_message_get_bytes(const struct hostd_message *m, size_t part, void *ret, size_t size);
+const char *hostd_message_get_string(const struct hostd_message *m,
+                                     size_t part); /* NULL if absent */
 /* Validates and unpacks the protobuf message in a part of a request. `ret` is the address of a
  * message pointer, which stays unchanged if the part is absent. */
-int hostd_get_protobuf(const struct hostd_message *m, size_t part,
-                       const ProtobufCMessageDescriptor *type, void *ret, struct err *err);
+int hostd_request_unpack_protobuf(const struct hostd_message *m, size_t part,
+                                  const ProtobufCMessageDescriptor *type, void *ret,
+                                  struct err *err);
 /* Unpacks the protobuf message in a part of a reply, without validation. NULL if it is absent. */
-void *hostd_get_reply_protobuf(const struct hostd_message *m, size_t part,
-                               const ProtobufCMessageDescriptor *type);
+void *hostd_reply_unpack_protobuf(const struct hostd_message *m, size_t part,
+                                  const ProtobufCMessageDescriptor *type);
 
 /* Both functions block, and return false if the connection has closed or the message is malformed.
  * `file` is a descriptor to send, or -1. If ret_file is NULL, no descriptor is accepted. */
 bool hostd_send(int fd, const struct hostd_message *m, int file);
 bool hostd_receive(int fd, struct hostd_message *ret, int *ret_file);
 
-void hostd_put_job(struct hostd_message *m, const struct hv_job *job);
+void hostd_message_pack_job(struct hostd_message *m, const struct hv_job *job);
 /* Validates and unpacks a job. Free *ret with hv_job_done(), even after a failure. */
-int hostd_get_job(const struct hostd_message *m, struct hv_job *ret, struct err *err);
+int hostd_message_unpack_job(const struct hostd_message *m, struct hv_job *ret, struct err *err);
 /* NUL-terminates the strings and normalises the flags. Returns false if an enum is out of range. */
-bool hostd_sanitize_move(struct hv_move *move);
-bool hostd_get_findings(const struct hostd_message *m, size_t part, struct hv_findings *ret);
-void hostd_put_result(struct hostd_message *m, const struct hv_result *result);
-void hostd_get_result(const struct hostd_message *m, struct hv_result *ret);
+bool hostd_sanitize_migration_params(struct hv_move *move);
+bool hostd_message_unpack_findings(const struct hostd_message *m, size_t part,
+                                   struct hv_findings *ret);
+void hostd_message_pack_job_result(struct hostd_message *m, const struct hv_result *result);
+void hostd_message_unpack_job_result(const struct hostd_message *m, struct hv_result *ret);
 
 #endif

@@ -49,9 +49,9 @@ static json_t *point_of(const json_t *snapshot, msec at, const char *only)
         const char *name = json_string_value(json_object_get(host, "name"));
         if (only != NULL && (name == NULL || strcmp(name, only) != 0))
             continue;
-        bool sleeps = has_text(host, "state", "standby");
+        bool sleeps = json_path_equals(host, "state", "standby");
         asleep += sleeps;
-        if (sleeps || has_text(host, "state", "offline"))
+        if (sleeps || json_path_equals(host, "state", "offline"))
             continue; /* its figures are its last ones */
         double has = figure(host, "cpu", "cores"), uses = figure(host, "cpu", "used_cores");
         if (has > 0 && !isnan(uses)) {

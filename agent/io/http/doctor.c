@@ -88,9 +88,10 @@ static const Skein__VmDetail *own_vm(const struct doctor *d, const char *uuid)
 
 static bool is_unlocked(const struct doctor *d, const char *uuid)
 {
-    return d->conf.node != NULL && storage_allows_unlocked(node_get_settings(d->conf.node),
-                                                           state_admin(node_state(d->conf.node)),
-                                                           own_vm(d, uuid), wall_now());
+    return d->conf.node != NULL &&
+           storage_allows_migration_without_locks(node_get_settings(d->conf.node),
+                                                  state_admin(node_state(d->conf.node)),
+                                                  own_vm(d, uuid), wall_now());
 }
 
 /* The hypervisor's part; the answer follows. */
@@ -196,8 +197,9 @@ static void answer_host(const struct doctor *d, uint64_t token, const struct hv_
         if (all.n < HV_FINDINGS_MAX)
             all.items[all.n++] = result->findings->items[i];
     if (own != NULL)
-        doctor_check_host_storage(node_get_settings(d->conf.node),
-                                  state_admin(node_state(d->conf.node)), own, wall_now(), &all);
+        doctor_report_missing_storage_settings(node_get_settings(d->conf.node),
+                                               state_admin(node_state(d->conf.node)), own,
+                                               wall_now(), &all);
     answer_findings(d, token, &all);
 }
 
@@ -206,7 +208,8 @@ static void answer_vm(const struct doctor *d, const struct asked *asked,
 {
     struct hv_findings all = *found;
     if (d->conf.node != NULL)
-        doctor_check_vm_storage(node_get_settings(d->conf.node), own_vm(d, asked->uuid), &all);
+        doctor_adjust_local_disk_findings(node_get_settings(d->conf.node), own_vm(d, asked->uuid),
+                                          &all);
     answer_findings(d, asked->token, &all);
 }
 

@@ -31,7 +31,8 @@ struct doctor_conf {
     const struct node *node; /* whose state has the exceptions of VMs; NULL: there are none */
 };
 
-struct doctor_conf doctor_make_conf(const struct config *config); /* sets the paths and ports */
+struct doctor_conf
+doctor_conf_from_agent_config(const struct config *config); /* sets the paths and ports */
 struct doctor *doctor_new(const struct doctor_conf *conf);
 void doctor_stop(struct doctor *d); /* before http and jobs close */
 void doctor_free(struct doctor *d);

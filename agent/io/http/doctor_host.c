@@ -19,7 +19,7 @@
 #define PORT_TCP 16509
 #define SOON (2 * 24 * 3600000LL) /* warning period; CRLs are renewed weekly */
 
-struct doctor_conf doctor_make_conf(const struct config *config)
+struct doctor_conf doctor_conf_from_agent_config(const struct config *config)
 {
     return (struct doctor_conf){.host = config->host,
                                 .state_dir = config->state_dir,

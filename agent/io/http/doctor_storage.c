@@ -15,18 +15,21 @@ static void count(struct tally *t, const Skein__VmDetail *vm)
         t->first = vm->name != NULL ? vm->name : "?";
 }
 
-void doctor_check_host_storage(const struct settings *settings, const struct admin *orders,
-                               const struct view_host *host, msec wall, struct hv_findings *f)
+void doctor_report_missing_storage_settings(const struct settings *settings,
+                                            const struct admin *orders,
+                                            const struct view_host *host, msec wall,
+                                            struct hv_findings *f)
 {
     struct tally local = {0}, unlocked = {0};
     for (size_t i = 0; i < host->n_vms; i++) {
         const Skein__VmDetail *vm = host->vms[i];
         if (vm->state != SKEIN__VM_STATE__VM_RUNNING || vm->manager != NULL)
             continue;
-        if (vm->local_disk_mib > 0 && storage_get_local_rule(settings, vm) == STORAGE_LOCAL_UNSET)
+        if (vm->local_disk_mib > 0 &&
+            storage_get_local_disk_rule(settings, vm) == STORAGE_LOCAL_UNSET)
             count(&local, vm);
         if (vm->unlocked && storage_get_vm_setting(settings, vm, STORAGE_UNLOCKED_KEY) == NULL &&
-            !storage_allows_unlocked(settings, orders, vm, wall))
+            !storage_allows_migration_without_locks(settings, orders, vm, wall))
             count(&unlocked, vm);
     }
     if (local.n > 0)
@@ -39,13 +42,13 @@ void doctor_check_host_storage(const struct settings *settings, const struct adm
                        unlocked.n, unlocked.first);
 }
 
-void doctor_check_vm_storage(const struct settings *settings, const Skein__VmDetail *vm,
-                             struct hv_findings *f)
+void doctor_adjust_local_disk_findings(const struct settings *settings, const Skein__VmDetail *vm,
+                                       struct hv_findings *f)
 {
     if (vm == NULL || vm->state == SKEIN__VM_STATE__VM_STOPPED)
         return;
     const struct storage_job drain = {.class = "drain"};
-    bool is_copied = storage_local_allows_copy(storage_get_local_rule(settings, vm), &drain);
+    bool is_copied = storage_local_allows_copy(storage_get_local_disk_rule(settings, vm), &drain);
     const char *remedy = "allow drains to copy the disk (" STORAGE_COMMAND_DRAIN "), copy it once "
                          "(skein migrate --copy-storage), or move it to a shared pool (skein "
                          "migrate --storage)";

@@ -7,12 +7,14 @@
 #include "agent/core/orders/storage.h"
 
 /* Adds advice if the host's running VMs need a storage setting that has not been set yet. */
-void doctor_check_host_storage(const struct settings *settings, const struct admin *orders,
-                               const struct view_host *host, msec wall, struct hv_findings *f);
+void doctor_report_missing_storage_settings(const struct settings *settings,
+                                            const struct admin *orders,
+                                            const struct view_host *host, msec wall,
+                                            struct hv_findings *f);
 
 /* Adjusts the hypervisor's findings about a VM's local disks for the storage settings, which the
  * hypervisor does not know. vm may be NULL. */
-void doctor_check_vm_storage(const struct settings *settings, const Skein__VmDetail *vm,
-                             struct hv_findings *f);
+void doctor_adjust_local_disk_findings(const struct settings *settings, const Skein__VmDetail *vm,
+                                       struct hv_findings *f);
 
 #endif

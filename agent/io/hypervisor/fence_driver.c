@@ -57,10 +57,10 @@ static void list_host(const char *directory, const char *host, Skein__FenceRepor
     if (load(directory, host, &devices, &version, &err) < 0)
         add_device(report, cap, host, version)->message = text_label(err.msg, MESSAGE_MAX);
     struct fence_group groups[FENCE_DEVICES_MAX];
-    for (size_t i = 0, n = fence_group_sections(&devices, groups); i < n; i++) {
+    for (size_t i = 0, n = fence_group_config_sections_by_device(&devices, groups); i < n; i++) {
         char id[FENCE_ID_SIZE];
         Skein__FenceDevice *device = add_device(report, cap, host, version);
-        fence_group_compute_id(&groups[i], id, sizeof id);
+        fence_group_compute_device_id(&groups[i], id, sizeof id);
         device->id = xstrdup(id);
         device->name = xstrdup(groups[i].name);
         device->agent = text_label(groups[i].parts[0]->agent, 200);
@@ -145,9 +145,9 @@ int fence_driver_call(const char *directory, const char *host, const struct fenc
     if (load(directory, host, &devices, &version, err) < 0)
         return -(int)err->code;
     struct fence_group groups[FENCE_DEVICES_MAX];
-    for (size_t i = 0, n = fence_group_sections(&devices, groups); i < n; i++) {
+    for (size_t i = 0, n = fence_group_config_sections_by_device(&devices, groups); i < n; i++) {
         char id[FENCE_ID_SIZE];
-        fence_group_compute_id(&groups[i], id, sizeof id);
+        fence_group_compute_device_id(&groups[i], id, sizeof id);
         if (strcmp(id, call->device) == 0)
             return run_parts(&groups[i], call->op, &ret->on, err);
     }

@@ -27,14 +27,14 @@ static void none_watch(struct hypervisor *hv _unused_, hypervisor_changed change
 static int none_observe(struct hypervisor *hv _unused_, Skein__HostDetail **ret,
                         struct hv_clock *ret_clock _unused_, struct err *err _unused_)
 {
-    Skein__HostDetail *detail = codec_new(&skein__host_detail__descriptor);
-    Skein__HostSummary *summary = codec_new(&skein__host_summary__descriptor);
+    Skein__HostDetail *detail = codec_new_message(&skein__host_detail__descriptor);
+    Skein__HostSummary *summary = codec_new_message(&skein__host_summary__descriptor);
     summary->has_observed_at_ms = summary->has_vms = 1;
     summary->observed_at_ms = (uint64_t)clock_wall();
     summary->has_hypervisor_ok = summary->hypervisor_ok = 1;
     summary->has_witness = summary->witness = 1;
     detail->summary = summary;
-    detail->capability = codec_new(&skein__host_capability__descriptor);
+    detail->capability = codec_new_message(&skein__host_capability__descriptor);
     *ret = detail;
     return 0;
 }

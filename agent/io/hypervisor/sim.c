@@ -434,7 +434,7 @@ static int sim_definition(struct hypervisor *hv _unused_, const char *uuid,
                           struct err *err _unused_)
 {
     *ret_obstacle = NULL;
-    *ret = codec_new(&skein__vm_definition__descriptor);
+    *ret = codec_new_message(&skein__vm_definition__descriptor);
     char *xml = xasprintf("<domain type='test'>\n  <uuid>%s</uuid>\n</domain>", uuid);
     (*ret)->has_xml = 1;
     (*ret)->xml = (ProtobufCBinaryData){strlen(xml), (uint8_t *)xml};

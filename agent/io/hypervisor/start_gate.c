@@ -34,10 +34,10 @@ static char *hook_script(const char *program, const char *state_dir)
                  "# skein-agent maintains this file, and `skein ha disable` removes it.\n"
                  "case $2 in prepare | migrate) ;; *) exit 0 ;; esac\n"
                  "agent=");
-    shell_addf(&b, "%s", program);
+    shell_append_quoted_printf(&b, "%s", program);
     buf_adds(&b, "\n[ -x \"$agent\" ] || exit 0\nexec /usr/bin/env \"$agent\" " START_GATE_ARGUMENT
                  " ");
-    shell_addf(&b, "%s", state_dir);
+    shell_append_quoted_printf(&b, "%s", state_dir);
     buf_adds(&b, " \"$1\" \"$2\"\n");
     return buf_take(&b);
 }

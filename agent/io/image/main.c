@@ -26,7 +26,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "skein-image: %s\n", err.msg);
         return 1;
     }
-    image_parse(STDIN_FILENO, argv[1], strcmp(argv[2], "qcow2") == 0,
-                (unsigned)strtoul(argv[3], NULL, 10), &image);
+    image_parse_header(STDIN_FILENO, argv[1], strcmp(argv[2], "qcow2") == 0,
+                       (unsigned)strtoul(argv[3], NULL, 10), &image);
     _exit(write(STDOUT_FILENO, &image, sizeof image) == sizeof image ? 0 : 1);
 }

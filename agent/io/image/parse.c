@@ -270,7 +270,7 @@ static bool is_blank(int fd, const struct image *image)
     return range_is_zero(fd, 0, lseek(fd, 0, SEEK_END), &budget);
 }
 
-void image_parse(int fd, const char *path, bool is_qcow2, unsigned flags, struct image *ret)
+void image_parse_header(int fd, const char *path, bool is_qcow2, unsigned flags, struct image *ret)
 {
     uint8_t h[IMAGE_HEADER_SIZE] = {0};
     *ret = (struct image){.capacity = (uint64_t)lseek(fd, 0, SEEK_END)};

@@ -7,6 +7,6 @@
 
 /* Parses the header into *ret, except for format, allocated and hidden_holes. The only system calls
  * are pread() and lseek() on fd. `path` is used only to resolve relative file names. */
-void image_parse(int fd, const char *path, bool is_qcow2, unsigned flags, struct image *ret);
+void image_parse_header(int fd, const char *path, bool is_qcow2, unsigned flags, struct image *ret);
 
 #endif

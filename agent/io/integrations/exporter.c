@@ -106,7 +106,7 @@ static void recall(struct exporter *x)
         struct target *t = &x->targets[i];
         const json_t *known = json_object_get(doc, x->conf.targets[i]);
         *t = (struct target){.exporter = x, .where = x->conf.targets[i]};
-        t->done.at = known != NULL ? integer_of(known, "at_ms") : clock_wall();
+        t->done.at = known != NULL ? json_integer_at_path(known, "at_ms") : clock_wall();
         snprintf(t->done.plan, sizeof t->done.plan, "%s", text_of(known, "plan"));
     }
 }

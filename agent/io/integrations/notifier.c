@@ -268,7 +268,7 @@ static void put_absence(json_t *absence, const json_t *wanted, const json_t *sta
     if (notice == NULL)
         return;
     JSON_EACH (voter, json_object_get(status, "voters"))
-        if (!flag_at(voter, "up"))
+        if (!json_path_is_true(voter, "up"))
             buf_addf(&names, "%s%s",
                      names.len > 0 ? ", " : "; unreachable voters: ", text_at(voter, "host"));
     if (names.len > 0)

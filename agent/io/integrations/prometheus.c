@@ -285,8 +285,9 @@ static void match(struct prometheus *p, struct query *q, const struct view *view
     if (q->series == NULL || q->matched_fleet == size)
         return;
     q->matched_fleet = size;
-    json_object_set_new(json_object_get(p->results, q->key), "values",
-                        external_match_series(q->scope, q->series, view, &q->mismatch));
+    json_object_set_new(
+        json_object_get(p->results, q->key), "values",
+        external_map_metrics_to_hosts_or_vms(q->scope, q->series, view, &q->mismatch));
 }
 
 void prometheus_report(struct prometheus *p, const struct view *view, bool leads,

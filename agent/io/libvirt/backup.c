@@ -29,7 +29,7 @@ static const struct backup_overlay *find_overlay(virDomainPtr dom, const struct 
 {
     struct err ignored; /* on failure, every overlay is treated as a backup */
     if (b->n_overlays > 0)
-        state_read_snapshot_files(dom, snapshots, &ignored);
+        state_list_vm_snapshot_files(dom, snapshots, &ignored);
     for (size_t i = 0; i < b->n_overlays; i++)
         if (is_backup(&b->overlays[i], snapshots, is_local))
             return &b->overlays[i];
@@ -51,7 +51,7 @@ static char *find_evidence(virDomainPtr dom, const char *text, struct state_stri
 {
     _cleanup_(backup_xml_done) struct backup_xml b = {0};
     struct err ignored; /* an unparsable definition already blocks the migration */
-    if (backup_xml_parse(text, clock_wall(), &b, &ignored) < 0)
+    if (backup_xml_parse_hold_and_overlays(text, clock_wall(), &b, &ignored) < 0)
         return NULL;
     if (b.is_held)
         return hold_evidence(&b);
@@ -63,7 +63,8 @@ static char *find_evidence(virDomainPtr dom, const char *text, struct state_stri
                      overlay->target);
 }
 
-void backup_add_blocker(virDomainPtr dom, const char *text, bool is_local, Skein__VmDetail *vm)
+void backup_add_migration_blocker(virDomainPtr dom, const char *text, bool is_local,
+                                  Skein__VmDetail *vm)
 {
     if (vm->manager != NULL) /* another manager's VM is not checked for backups */
         return;
@@ -73,7 +74,7 @@ void backup_add_blocker(virDomainPtr dom, const char *text, bool is_local, Skein
         xml_add_blocker(vm, "BACKUP", REMEDY, "%s", evidence);
 }
 
-bool backup_hide_other_blockers(Skein__VmDetail *vm)
+bool backup_drop_other_blockers_if_active(Skein__VmDetail *vm)
 {
     size_t kept = 0;
     if (vm->manager != NULL || !state_is_blocked_by(vm, FIT_BACKUP))
@@ -88,14 +89,14 @@ bool backup_hide_other_blockers(Skein__VmDetail *vm)
     return true;
 }
 
-int backup_check_not_running(struct libvirt *lv, virDomainPtr dom, struct err *err)
+int backup_check_none_in_progress(struct libvirt *lv, virDomainPtr dom, struct err *err)
 {
     char uuid[VIR_UUID_STRING_BUFLEN];
     _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
     if (text == NULL || virDomainGetUUIDString(dom, uuid) < 0)
         return libvirt_error(err, "cannot read the VM's definition");
     _cleanup_(state_strings_done) struct state_strings snapshots = {0};
-    transfer_read_snapshot_files(lv, uuid, &snapshots);
+    transfer_list_saved_vm_snapshot_files(lv, uuid, &snapshots);
     _cleanup_(freep) char *evidence = find_evidence(dom, text, &snapshots, libvirt_is_local(lv));
     if (evidence == NULL)
         return 0;
@@ -114,10 +115,11 @@ int backup_check_before_migration(struct libvirt *lv, virDomainPtr dom, struct e
         return err_set_cause(err, ERR_UNAVAILABLE, "JOB_RUNS",
                              "JOB_RUNS: a %s job is running on VM \"%s\"", seen.job_name,
                              virDomainGetName(dom));
-    return backup_check_not_running(lv, dom, err);
+    return backup_check_none_in_progress(lv, dom, err);
 }
 
-void backup_abort_migration(struct libvirt *lv, virConnectPtr conn, const Skein__VmDetail *vm)
+void backup_abort_conflicting_migration(struct libvirt *lv, virConnectPtr conn,
+                                        const Skein__VmDetail *vm)
 {
     _cleanup_dom_ virDomainPtr dom = NULL;
     struct hv_seen seen;
@@ -126,8 +128,8 @@ void backup_abort_migration(struct libvirt *lv, virConnectPtr conn, const Skein_
         libvirt_domain(conn, vm->uuid, &dom, &err) < 0 || libvirt_seen(dom, &seen, &err) < 0)
         return;
     /* Abort only a migration, not the backup's own job. libvirt refuses this during post-copy. */
-    if (!seen.job || seen.job_name[0] != '\0' || backup_check_not_running(lv, dom, &err) == 0 ||
-        strcmp(err.cause, "BACKUP") != 0)
+    if (!seen.job || seen.job_name[0] != '\0' ||
+        backup_check_none_in_progress(lv, dom, &err) == 0 || strcmp(err.cause, "BACKUP") != 0)
         return;
     if (virDomainAbortJob(dom) == 0)
         log_warn("aborted a migration: %s", err.msg);

@@ -116,19 +116,19 @@ static int check_disks(const struct domain_xml *d, const struct host_pools *pool
         if (!shared)
             return err_set_cause(err, ERR_INCOMPATIBLE, "LOCAL_DISK",
                                  "LOCAL_DISK: disk %s of VM \"%s\" (%s) is on this host only; %s",
-                                 target, d->vm->name, host_get_image_name(disk, name),
+                                 target, d->vm->name, host_get_disk_image_display_name(disk, name),
                                  local_disk_remedy(d));
         if (host_disk_unnamed(disk))
             return err_set_cause(err, ERR_INCOMPATIBLE, "DEVICE_UNNAMED",
                                  "DEVICE_UNNAMED: disk %s of VM \"%s\" (%s) is on a shared device "
                                  "that has no unique identifier: %s; %s",
-                                 target, d->vm->name, host_get_image_name(disk, name),
+                                 target, d->vm->name, host_get_disk_image_display_name(disk, name),
                                  disk->device->why, DEVICE_NAME_REMEDY);
         if (!host_disk_locked(d, disk) && !move->unlocked)
             return err_set_cause(err, ERR_INCOMPATIBLE, "NO_DISK_LOCK",
                                  "NO_DISK_LOCK: no lock guards disk %s of VM \"%s\" (%s), so a "
                                  "second copy of the VM could write to the disk: %s",
-                                 target, d->vm->name, host_get_image_name(disk, name),
+                                 target, d->vm->name, host_get_disk_image_display_name(disk, name),
                                  lock_remedy(disk));
     }
     return 0;
@@ -165,7 +165,7 @@ static int add_disks(const struct domain_xml *d, const struct host_pools *pools,
         return err_set(err, ERR_INVALID,
                        "the disk list \"%s\" must contain only local disks of VM \"%s\"",
                        move->how.disks, move->vm);
-    if (ret->n == 0 && !disk_copy_sends_any_file(d->vm, &move->how))
+    if (ret->n == 0 && !disk_copy_has_read_only_files(d->vm, &move->how))
         return err_set(err, ERR_INVALID, "VM \"%s\" has no local disk; leave out --copy-storage",
                        move->vm);
     return 0;
@@ -280,16 +280,16 @@ static void examine_disk(const struct hv_move *move, const struct domain_xml *d,
         return; /* a medium that the other host has, too, or lacks: the judge says it */
     if (!shared)
         finding_add(f, "LOCAL_DISK", local_disk_remedy(d), "disk %s (%s) is on this host only",
-                    target, host_get_image_name(disk, name));
+                    target, host_get_disk_image_display_name(disk, name));
     else if (!host_disk_locked(d, disk) && !move->unlocked)
         finding_add(
             f, "NO_DISK_LOCK", lock_remedy(disk),
             "no lock guards disk %s (%s), so a second copy of the VM could write to the disk",
-            target, host_get_image_name(disk, name));
+            target, host_get_disk_image_display_name(disk, name));
     if (host_disk_unnamed(disk))
         finding_add(f, "DEVICE_UNNAMED", DEVICE_NAME_REMEDY,
                     "disk %s (%s) is on a shared device that has no unique identifier: %s", target,
-                    host_get_image_name(disk, name), disk->device->why);
+                    host_get_disk_image_display_name(disk, name), disk->device->why);
 }
 
 /* It is shut off, and its definition can go; people want to know what comes when it is started. */

@@ -83,7 +83,7 @@ static void assume_untold(virConnectPtr here, const struct subject *s, Skein__Ho
 {
     const Skein__VmDetail *vm = s->d.vm;
     const Skein__HostCapability *has = s->host;
-    Skein__HostCapability *told = codec_new(&skein__host_capability__descriptor);
+    Skein__HostCapability *told = codec_new_message(&skein__host_capability__descriptor);
     networks_there(here, vm, told);
     host_offers(here, told);
     for (size_t i = 0; i < vm->n_networks; i++)

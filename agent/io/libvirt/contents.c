@@ -276,7 +276,8 @@ static void require(const Skein__HostCapability *home, const char *kind, const c
         const char *offer = home->offers[i];
         if (strncmp(offer, start, len) != 0 || strchr(offer + len, ' ') != NULL)
             continue;
-        xml_add_string(&vm->needs, &vm->n_needs, "%s%s%s", kind, of, offer + strlen(kind));
+        xml_string_list_append_printf(&vm->needs, &vm->n_needs, "%s%s%s", kind, of,
+                                      offer + strlen(kind));
     }
 }
 
@@ -286,7 +287,7 @@ static void mark_private(const Skein__HostCapability *home, const char *of, cons
 {
     _cleanup_(freep) char *offer = xasprintf("private:%s", name);
     if (texts_contain_n(home->offers, home->n_offers, offer))
-        xml_add_string(&vm->needs, &vm->n_needs, "unverified%s:%s", of, name);
+        xml_string_list_append_printf(&vm->needs, &vm->n_needs, "unverified%s:%s", of, name);
 }
 
 void contents_require(const Skein__HostCapability *home, Skein__VmDetail *vm)

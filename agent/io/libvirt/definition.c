@@ -79,7 +79,7 @@ int libvirt_definition(struct hypervisor *hv, const char *uuid, Skein__VmDefinit
         *ret_obstacle = HA_OBSTACLE_LOCAL_TPM;
     else if (replica.disks_differ)
         *ret_obstacle = HA_OBSTACLE_DISKS_DIFFER;
-    Skein__VmDefinition *definition = codec_new(&skein__vm_definition__descriptor);
+    Skein__VmDefinition *definition = codec_new_message(&skein__vm_definition__descriptor);
     definition->has_xml = 1;
     definition->xml.len = strlen(replica.xml);
     definition->xml.data = (uint8_t *)TAKE_PTR(replica.xml);

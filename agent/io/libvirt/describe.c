@@ -109,7 +109,8 @@ static void describe_link(const Skein__HostCapability *home, const struct host_p
             break;
     }
     if (end != NULL)
-        xml_add_string(&vm->needs, &vm->n_needs, "%s@%s%s", kind, of, strchr(offer, ':'));
+        xml_string_list_append_printf(&vm->needs, &vm->n_needs, "%s@%s%s", kind, of,
+                                      strchr(offer, ':'));
 }
 
 static bool has_disk_on(const struct host_pools *pools, const struct domain_xml *d,
@@ -373,7 +374,7 @@ void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapab
     }
     describe_devices(dom, pools, d, libvirt);
     state_describe(dom, text, home, pools, d);
-    backup_add_blocker(dom, text, !pools->far, d->vm);
+    backup_add_migration_blocker(dom, text, !pools->far, d->vm);
     needs_done(&n);
 }
 
@@ -423,7 +424,7 @@ int subject_read(virDomainPtr dom, struct subject *ret, struct err *err)
         s.d.vm->manager = xstrdup("Pacemaker");
     pacemaker_done(&p);
     contents_require(s.host, s.d.vm);
-    backup_hide_other_blockers(s.d.vm);
+    backup_drop_other_blockers_if_active(s.d.vm);
     *ret = s;
     return 0;
 }

@@ -80,7 +80,7 @@ void host_tell_devices(const struct domain_xml *d, Skein__VmDetail *vm)
         const struct domain_disk *disk = &d->disks[i];
         if (disk->device == NULL || disk->device->id[0] == '\0' || disk->target == NULL)
             continue;
-        Skein__BlockDisk *b = codec_new(&skein__block_disk__descriptor);
+        Skein__BlockDisk *b = codec_new_message(&skein__block_disk__descriptor);
         b->target = xstrdup(disk->target);
         b->path = copy_or_null(disk->path);
         b->pool = copy_or_null(disk->pool);
@@ -122,7 +122,8 @@ void host_add_devices(const struct host_devices *d, Skein__HostCapability *cap)
         return;
     cap->storage = xrealloc(cap->storage, cap->n_storage + d->n, sizeof *cap->storage);
     for (size_t i = 0; i < d->n; i++) {
-        Skein__Pool *p = cap->storage[cap->n_storage++] = codec_new(&skein__pool__descriptor);
+        Skein__Pool *p = cap->storage[cap->n_storage++] =
+            codec_new_message(&skein__pool__descriptor);
         p->name = xstrdup(d->ids[i]);
         p->has_shared = p->shared = 1;
     }

@@ -28,7 +28,7 @@ static void places_done(struct places *p)
 
 static int places_read(virConnectPtr conn, struct places *ret, struct err *err)
 {
-    ret->cap = codec_new(&skein__host_capability__descriptor);
+    ret->cap = codec_new_message(&skein__host_capability__descriptor);
     return host_storage(conn, NULL, ret->cap, &ret->pools, err);
 }
 
@@ -321,7 +321,7 @@ int libvirt_disk(struct hypervisor *hv, enum hv_kind kind, const struct hv_move 
     if (kind == HV_DISK_TIDY && move->how.mode != MIGRATE_STORAGE)
         return disks_discard(call.conn, move->uuid, err);
     if (libvirt_domain(call.conn, move->uuid, &dom, err) < 0 ||
-        (kind == HV_DISK_COPY && backup_check_not_running(lv, dom, err) < 0))
+        (kind == HV_DISK_COPY && backup_check_none_in_progress(lv, dom, err) < 0))
         return -(int)err->code;
     return call_disk(call.conn, dom, kind, move, ret, err);
 }

@@ -75,8 +75,8 @@ const struct host_pool *leftovers_pool_of(const struct host_pools *pools, const 
 int leftovers_find_user(virConnectPtr conn, const struct host_pools *pools, const char *path,
                         const char *except, char **ret, struct err *err);
 /* Like leftovers_find_user(), but considers only VMs as users of the file. */
-int leftovers_find_vm_using(virConnectPtr conn, const struct host_pools *pools, const char *path,
-                            const char *except, char **ret, struct err *err);
+int leftovers_find_vm_using_file(virConnectPtr conn, const struct host_pools *pools,
+                                 const char *path, const char *except, char **ret, struct err *err);
 /* Deletes the file without any check. A file that does not exist is not an error. */
 int leftovers_delete_volume(virConnectPtr conn, const struct host_pool *pool, const char *path,
                             struct err *err);

@@ -112,13 +112,13 @@ static int send_file(struct libvirt *lv, virDomainPtr dom, const struct subject 
     _cleanup_(freep) char *user = NULL;
     if (libvirt_peer_begin(lv, move->to, key, LIBVIRT_PEER_ASK, &peer, err) < 0)
         return -(int)err->code;
-    int sent = host_file_upload_if_empty(lv, move->uuid, peer.conn, layer->path, err);
+    int sent = host_file_upload_if_remote_is_empty(lv, move->uuid, peer.conn, layer->path, err);
     if (sent < 0)
         return err_wrap(err, "cannot send a file of VM %s to %s", move->vm, move->to);
     if (sent == 0 || layer->backing || move->how.between_sites)
         return 0;
-    if (leftovers_find_vm_using(virDomainGetConnect(dom), &s->pools, layer->path, move->uuid, &user,
-                                err) < 0)
+    if (leftovers_find_vm_using_file(virDomainGetConnect(dom), &s->pools, layer->path, move->uuid,
+                                     &user, err) < 0)
         return -(int)err->code;
     if (user != NULL)
         return 0;
@@ -131,7 +131,7 @@ static int send_files(struct libvirt *lv, virDomainPtr dom, const struct subject
     for (size_t i = 0; i < s->d.vm->n_disks; i++) {
         const Skein__DiskImage *disk = s->d.vm->disks[i];
         for (size_t k = 0; k < disk->n_reads; k++)
-            if (disk_copy_sends_file(disk, disk->reads[k], &move->how) &&
+            if (disk_copy_includes_read_only_file(disk, disk->reads[k], &move->how) &&
                 send_file(lv, dom, s, disk->reads[k], move, err) < 0)
                 return -(int)err->code;
     }
@@ -164,7 +164,8 @@ int disks_add_sparse_params(virDomainPtr dom, const struct hv_move *move,
         return 0;
     if (subject_read(dom, &s, err) < 0)
         return -(int)err->code;
-    for (size_t i = 0; i < s.d.vm->n_disks && migration_qemu_fills_holes(s.host->qemu); i++) {
+    for (size_t i = 0; i < s.d.vm->n_disks && migration_qemu_allocates_sparse_holes(s.host->qemu);
+         i++) {
         const Skein__DiskImage *disk = s.d.vm->disks[i];
         if (disk_is_copied(disk, &move->how) && disk_is_raw_file(disk) && !disk->fills_holes &&
             virTypedParamsAddString(params, n, max, DISKS_DETECT_ZEROES, disk->target) < 0)
@@ -176,7 +177,7 @@ int disks_add_sparse_params(virDomainPtr dom, const struct hv_move *move,
 void disks_stayed(virDomainPtr dom, const struct hv_move *move)
 {
     size_t n;
-    if (!libvirt_is_running(dom))
+    if (!libvirt_domain_is_running(dom))
         return;
     _cleanup_(freep) struct file_record *records = file_records_list(&n);
     for (const struct file_record *r = records; r < records + n; r++)
@@ -350,7 +351,7 @@ static int plan_file(virConnectPtr conn, const struct host_pools *pools,
         return -(int)err->code;
     _cleanup_(file_drop) Skein__DiskFile *file = files_describe(layer->path);
     const struct disk_target target = {file, user, pool != NULL};
-    if (disk_check_sent_file(move, disk, layer, &target, cap, &preparation, err) < 0)
+    if (disk_check_read_only_file_copy(move, disk, layer, &target, cap, &preparation, err) < 0)
         return -(int)err->code;
     if (preparation == DISK_REUSE)
         return 0;
@@ -511,9 +512,9 @@ static int plan_disk(virConnectPtr conn, const struct host_pools *pools,
 {
     if (disk_is_copied(disk, move->how))
         return plan_copy(conn, pools, move,
-                         copies_add(copies, disk_make_dest_image(move, disk, cap)), err);
+                         copies_add(copies, disk_describe_dest_image(move, disk, cap)), err);
     for (size_t i = 0; i < disk->n_reads; i++)
-        if (disk_copy_sends_file(disk, disk->reads[i], move->how) &&
+        if (disk_copy_includes_read_only_file(disk, disk->reads[i], move->how) &&
             plan_file(conn, pools, cap, move, disk, disk->reads[i], copies, err) < 0)
             return -(int)err->code;
     return 0;

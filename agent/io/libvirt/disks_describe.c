@@ -199,7 +199,7 @@ static void add_read(const struct context *c, const struct disk_layer *layer, bo
                      Skein__DiskImage *disk)
 {
     struct stat st;
-    Skein__DiskLayer *read = codec_new(&skein__disk_layer__descriptor);
+    Skein__DiskLayer *read = codec_new_message(&skein__disk_layer__descriptor);
     read->path = xml_clean(layer->path);
     read->format = xml_clean(layer->format);
     read->has_shared = read->has_backing = 1;
@@ -271,7 +271,7 @@ static void describe_holes(const struct context *c, const struct disk_chain *cha
     _cleanup_(freep) char *version = xasprintf("%lu.%lu", qemu / 1000000, qemu / 1000 % 1000);
     disk->has_discards = disk->discards = chain->discards;
     disk->has_fills_holes = disk->fills_holes =
-        migration_qemu_fills_holes(version) &&
+        migration_qemu_allocates_sparse_holes(version) &&
         !(chain->discards && libvirt >= DISKS_DETECT_ZEROES_SINCE);
 }
 
@@ -291,7 +291,7 @@ static Skein__DiskImage *describe_disk(const struct context *c, const struct dom
 {
     char storage[CODEC_NAME_MAX + 1];
     bool shared;
-    Skein__DiskImage *disk = codec_new(&skein__disk_image__descriptor);
+    Skein__DiskImage *disk = codec_new_message(&skein__disk_image__descriptor);
     host_disk_place(c->pools, known, storage, sizeof storage, &shared);
     disk->target = xstrdup(chain->target);
     disk->has_shared = disk->has_read_only = disk->has_shareable = disk->has_flattens = 1;
@@ -338,7 +338,8 @@ void disks_describe(virDomainPtr dom, const char *text, const struct host_pools 
 static bool add_need(Skein__VmDetail *vm, const char *kind, const Skein__DiskImage *disk,
                      const char *value)
 {
-    return xml_add_string(&vm->needs, &vm->n_needs, "%s@%s:%s", kind, disk->target, value);
+    return xml_string_list_append_printf(&vm->needs, &vm->n_needs, "%s@%s:%s", kind, disk->target,
+                                         value);
 }
 
 /* A backing file below a disk that is copied in full matters only to an incremental copy. */
@@ -393,7 +394,7 @@ void disks_refresh(const struct host_pools *pools, Skein__VmDetail *vm)
         check_hung(pools, vm, disk);
         for (size_t k = 0; k < disk->n_reads; k++) {
             refresh_read(vm, disk, disk->reads[k]);
-            if (disk_copy_sends_file(disk, disk->reads[k], &full_copy))
+            if (disk_copy_includes_read_only_file(disk, disk->reads[k], &full_copy))
                 sent += to_mib(disk->reads[k]->size_bytes);
         }
         if (!disk_is_copied(disk, &full_copy))

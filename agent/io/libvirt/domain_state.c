@@ -9,7 +9,7 @@ int libvirt_domain(virConnectPtr conn, const char *uuid, virDomainPtr *ret, stru
     return *ret != NULL ? 0 : libvirt_error(err, "VM %s", uuid);
 }
 
-bool libvirt_is_running(virDomainPtr dom)
+bool libvirt_domain_is_running(virDomainPtr dom)
 {
     int state, reason;
     return virDomainGetState(dom, &state, &reason, 0) == 0 && state == VIR_DOMAIN_RUNNING;

@@ -57,7 +57,7 @@ static void record_remove(const struct libvirt *lv, const char *uuid, const char
     unlink(path);
 }
 
-bool edits_are_pending(const struct libvirt *lv, const char *uuid)
+bool edits_vm_has_pending_xml_edit(const struct libvirt *lv, const char *uuid)
 {
     _cleanup_(freep) char *edited = record_read(lv, uuid, EDITED);
     return edited != NULL;
@@ -86,8 +86,8 @@ static int report(const struct libvirt *lv, const char *uuid, const char *vm, co
     return edited != NULL ? unapplied_edits_store(lv->state_dir, &edit, err) : 0;
 }
 
-int edits_start_tracking(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
-                         struct err *err)
+int edits_record_xml_before_migration(struct libvirt *lv, virDomainPtr dom,
+                                      const struct hv_move *move, struct err *err)
 {
     if (lv->state_dir == NULL || !move->persistent)
         return 0;
@@ -130,7 +130,7 @@ static bool is_unclaimed(const struct libvirt *lv, const char *uuid)
 static void drop_record(struct libvirt *lv, const char *uuid, bool has_stayed)
 {
     struct err err;
-    if (edits_are_pending(lv, uuid) && !is_unclaimed(lv, uuid))
+    if (edits_vm_has_pending_xml_edit(lv, uuid) && !is_unclaimed(lv, uuid))
         return;
     if (!has_stayed && report(lv, uuid, uuid, "it could not be transferred in time", &err) < 0)
         return;
@@ -155,7 +155,7 @@ static void observe_record(struct libvirt *lv, virConnectPtr conn, const char *u
         drop_record(lv, uuid, seen.present && seen.state != SKEIN__VM_STATE__VM_STOPPED);
 }
 
-void edits_save_pending(struct libvirt *lv, virConnectPtr conn)
+void edits_save_xml_edits_of_migrating_vms(struct libvirt *lv, virConnectPtr conn)
 {
     glob_t found = {0};
     if (lv->state_dir == NULL)
@@ -264,9 +264,10 @@ static int deliver(struct libvirt *lv, const struct hv_move *move, struct err *e
     return report(lv, move->uuid, move->vm, why.msg, err);
 }
 
-int edits_apply_pending(struct libvirt *lv, const struct hv_move *move, struct err *err)
+int edits_apply_xml_edit_on_destination(struct libvirt *lv, const struct hv_move *move,
+                                        struct err *err)
 {
-    if (!edits_are_pending(lv, move->uuid))
+    if (!edits_vm_has_pending_xml_edit(lv, move->uuid))
         return 0;
     if (move->arrived && deliver(lv, move, err) < 0)
         return err_wrap(err, "cannot transfer the edited definition of VM \"%s\"", move->vm);

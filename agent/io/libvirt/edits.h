@@ -14,17 +14,18 @@
 #include "agent/io/libvirt/libvirt.h"
 
 /* Records the definition before a migration. Does nothing for a transient VM. */
-int edits_start_tracking(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
-                         struct err *err);
+int edits_record_xml_before_migration(struct libvirt *lv, virDomainPtr dom,
+                                      const struct hv_move *move, struct err *err);
 
 /* Saves the edits of all migrating VMs, and deletes the records of finished migrations. This runs
  * first in each poll of libvirt, and libvirt's event for an edit triggers such a poll. */
-void edits_save_pending(struct libvirt *lv, virConnectPtr conn);
+void edits_save_xml_edits_of_migrating_vms(struct libvirt *lv, virConnectPtr conn);
 
-bool edits_are_pending(const struct libvirt *lv, const char *uuid);
+bool edits_vm_has_pending_xml_edit(const struct libvirt *lv, const char *uuid);
 
 /* Applies or reports a pending edit if move->arrived, and drops the record. If the destination
  * cannot be reached, the call fails and can be repeated. */
-int edits_apply_pending(struct libvirt *lv, const struct hv_move *move, struct err *err);
+int edits_apply_xml_edit_on_destination(struct libvirt *lv, const struct hv_move *move,
+                                        struct err *err);
 
 #endif

@@ -23,7 +23,7 @@ static int resume(virConnectPtr destination, const struct hv_move *move, struct 
     if (virDomainResume(dom) == 0)
         return 0;
     int rc = libvirt_error(err, "resuming VM \"%s\" on the destination", move->vm);
-    if (!libvirt_is_running(dom))
+    if (!libvirt_domain_is_running(dom))
         return rc;
     *err = (struct err){0};
     return 0;
@@ -45,7 +45,8 @@ static int discard(virConnectPtr destination, const struct hv_move *move, struct
     return 0;
 }
 
-int libvirt_finish_handover(struct hypervisor *hv, const struct hv_move *move, struct err *err)
+int libvirt_resume_or_remove_paused_dest_vm(struct hypervisor *hv, const struct hv_move *move,
+                                            struct err *err)
 {
     struct libvirt *lv = (struct libvirt *)hv;
     _cleanup_call_ struct libvirt_call call = {0};
@@ -61,7 +62,8 @@ int libvirt_finish_handover(struct hypervisor *hv, const struct hv_move *move, s
     if (libvirt_look_on(destination, move->uuid, &at_destination, err) < 0 ||
         libvirt_look_on(source, move->uuid, &at_source, err) < 0)
         return -(int)err->code;
-    enum handover_step step = handover_decide_step(&at_source, &at_destination, move->persistent);
+    enum handover_step step =
+        handover_decide_paused_vm_action(&at_source, &at_destination, move->persistent);
     if (move->timeout_ms > 0 && clock_mono() > deadline)
         return err_set(err, ERR_TIMEOUT, "timed out reading the state of VM \"%s\"", move->vm);
     if (step == HANDOVER_RESUME && !move->discards) {
@@ -75,8 +77,8 @@ int libvirt_finish_handover(struct hypervisor *hv, const struct hv_move *move, s
 
 /* ---- within HV_MIGRATE ---- */
 
-void handover_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
-                    struct handover *ret)
+void handover_prepare_before_migration(struct libvirt *lv, virDomainPtr dom,
+                                       const struct hv_move *move, struct handover *ret)
 {
     _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
     struct err ignored;
@@ -88,8 +90,8 @@ void handover_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *
     ret->ceph_clients = rbd_list_clients(dom);
 }
 
-int handover_resume_dest(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
-                         struct err *err)
+int handover_resume_vm_on_destination(struct libvirt *lv, const struct handover *h,
+                                      const struct hv_move *move, struct err *err)
 {
     _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
     struct err first;
@@ -108,7 +110,7 @@ void handover_blocklist_ceph_clients(const struct handover *h, virDomainPtr dom,
 {
     struct hv_seen there;
     struct err ignored;
-    if (json_object_size(h->ceph_clients) == 0 || !libvirt_is_running(dom))
+    if (json_object_size(h->ceph_clients) == 0 || !libvirt_domain_is_running(dom))
         return;
     /* Use only the existing connection: a new one has no keepalive and could hang on libvirtd. */
     bool is_gone = h->destination != NULL &&

@@ -14,11 +14,11 @@ struct handover {
     json_t *ceph_clients;      /* the Ceph clients before the migration (rbd.h) */
 };
 
-void handover_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
-                    struct handover *ret);
+void handover_prepare_before_migration(struct libvirt *lv, virDomainPtr dom,
+                                       const struct hv_move *move, struct handover *ret);
 /* After a successful migration: resumes the VM on the destination. */
-int handover_resume_dest(struct libvirt *lv, const struct handover *h, const struct hv_move *move,
-                         struct err *err);
+int handover_resume_vm_on_destination(struct libvirt *lv, const struct handover *h,
+                                      const struct hv_move *move, struct err *err);
 /* After a failed migration, blocklists the destination's Ceph clients if the VM still runs on the
  * source and a copy may remain. The copy then cannot write even if a user resumes it. */
 void handover_blocklist_ceph_clients(const struct handover *h, virDomainPtr dom,
@@ -26,6 +26,7 @@ void handover_blocklist_ceph_clients(const struct handover *h, virDomainPtr dom,
 void handover_done(struct handover *h);
 
 /* Runs an HV_HANDOVER job, which resumes or removes the paused copy. */
-int libvirt_finish_handover(struct hypervisor *hv, const struct hv_move *move, struct err *err);
+int libvirt_resume_or_remove_paused_dest_vm(struct hypervisor *hv, const struct hv_move *move,
+                                            struct err *err);
 
 #endif

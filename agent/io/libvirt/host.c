@@ -120,7 +120,7 @@ int host_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err 
     if (text == NULL)
         return libvirt_error(err, "cannot read the host's capabilities");
     _cleanup_(skein_capability_drop) Skein__HostCapability *cap =
-        codec_new(&skein__host_capability__descriptor);
+        codec_new_message(&skein__host_capability__descriptor);
     struct caps_xml c = {0};
     uint32_t page_kib = (uint32_t)(sysconf(_SC_PAGESIZE) / 1024);
     int rc = caps_xml_parse(text, page_kib, cap, &c, err);
@@ -180,7 +180,7 @@ static Skein__Pool *add_storage(Skein__HostCapability *cap, const char *name, bo
                                 const char *mount)
 {
     cap->storage = xrealloc(cap->storage, cap->n_storage + 1, sizeof *cap->storage);
-    Skein__Pool *p = cap->storage[cap->n_storage++] = codec_new(&skein__pool__descriptor);
+    Skein__Pool *p = cap->storage[cap->n_storage++] = codec_new_message(&skein__pool__descriptor);
     p->name = xstrdup(name);
     CODEC_SET(p, shared, shared);
     if (mount[0] != '\0' && codec_text_ok(mount, CODEC_NAME_MAX))
@@ -379,7 +379,7 @@ int host_storage(virConnectPtr conn, const char *far_mounts, Skein__HostCapabili
 int host_pools_read(virConnectPtr conn, struct host_pools *ret, struct err *err)
 {
     _cleanup_(skein_capability_drop) Skein__HostCapability *cap =
-        codec_new(&skein__host_capability__descriptor);
+        codec_new_message(&skein__host_capability__descriptor);
     return host_storage(conn, NULL, cap, ret, err);
 }
 
@@ -491,7 +491,8 @@ void host_disk_place(const struct host_pools *pools, const struct domain_disk *d
     }
 }
 
-const char *host_get_image_name(const struct domain_disk *disk, char place[CODEC_NAME_MAX + 1])
+const char *host_get_disk_image_display_name(const struct domain_disk *disk,
+                                             char place[CODEC_NAME_MAX + 1])
 {
     const char *pool = disk->source != NULL ? disk->source : disk->pool;
     if (disk->path != NULL)

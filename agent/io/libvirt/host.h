@@ -144,7 +144,8 @@ void host_disk_place(const struct host_pools *pools, const struct domain_disk *d
                      size_t size, bool *ret_shared);
 /* Returns a name for the disk's image, for use in a message. `place` holds the result of
  * host_disk_place(), and may be overwritten. */
-const char *host_get_image_name(const struct domain_disk *disk, char place[CODEC_NAME_MAX + 1]);
+const char *host_get_disk_image_display_name(const struct domain_disk *disk,
+                                             char place[CODEC_NAME_MAX + 1]);
 
 /* MiB that must be copied if this local disk is to move; at least 1. */
 uint64_t host_disk_mib(const struct domain_disk *disk);

@@ -256,8 +256,8 @@ int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, c
     return send_contents(lv, uuid, &f, err);
 }
 
-int host_file_upload_if_empty(struct libvirt *lv, const char *uuid, virConnectPtr conn,
-                              const char *path, struct err *err)
+int host_file_upload_if_remote_is_empty(struct libvirt *lv, const char *uuid, virConnectPtr conn,
+                                        const char *path, struct err *err)
 {
     _cleanup_(host_file_close) struct host_file f = {.path = path, .is_sparse = true};
     _cleanup_(freep) char *directory = directory_of(path);

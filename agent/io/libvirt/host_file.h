@@ -24,8 +24,8 @@ int host_file_upload(struct libvirt *lv, const char *uuid, virConnectPtr conn, c
 /* Uploads a local file into the empty file at the same path in one of conn's pools, and verifies
  * the copy. Returns 1 after an upload, and 0 if the remote file is missing or already has the right
  * size. Fails like host_file_upload(), and also if the remote file has any other size. */
-int host_file_upload_if_empty(struct libvirt *lv, const char *uuid, virConnectPtr conn,
-                              const char *path, struct err *err);
+int host_file_upload_if_remote_is_empty(struct libvirt *lv, const char *uuid, virConnectPtr conn,
+                                        const char *path, struct err *err);
 
 /* Succeeds if the file does not exist. */
 int host_file_delete(virConnectPtr conn, const char *path, struct err *err);

@@ -222,8 +222,8 @@ int leftovers_find_user(virConnectPtr conn, const struct host_pools *pools, cons
     return rc;
 }
 
-int leftovers_find_vm_using(virConnectPtr conn, const struct host_pools *pools, const char *path,
-                            const char *except, char **ret, struct err *err)
+int leftovers_find_vm_using_file(virConnectPtr conn, const struct host_pools *pools,
+                                 const char *path, const char *except, char **ret, struct err *err)
 {
     _cleanup_(freep) char *real = host_follow(pools, path);
     struct search s = {.conn = conn, .pools = pools, .path = path, .real = real};
@@ -372,7 +372,7 @@ static void update_record(const struct observation *o, struct file_record *r, bo
     const Skein__VmDetail *vm = find_owner(o, r);
     bool active = vm != NULL && vm->state != SKEIN__VM_STATE__VM_STOPPED;
     msec age = clock_wall() - r->since;
-    if (active && file_record_is_incoming(r))
+    if (active && file_record_is_incoming_transfer(r))
         flush_file(r->path);
     if (file_record_state(r, NULL) == FILE_GONE || is_back_in_use(o, r)) {
         file_record_forget(r->path);
@@ -419,7 +419,7 @@ static void report_leftover(const struct observation *o, const struct file_recor
         (owner != NULL && !r->obsolete) || !codec_text_ok(r->path, CODEC_TEXT_MAX) ||
         (r->kind == FILE_KIND_BACKING && find_disk_user(o, r->path, NULL) != NULL))
         return;
-    Skein__Leftover *l = codec_new(&skein__leftover__descriptor);
+    Skein__Leftover *l = codec_new_message(&skein__leftover__descriptor);
     l->path = xstrdup(r->path);
     l->uuid = xml_clean(r->uuid);
     l->vm = xml_clean(r->vm);
@@ -462,7 +462,7 @@ static void scan(struct observation *o, struct leftovers_cache *cache)
     leftovers_cache_done(cache);
     cache->generation = file_records_generation();
     cache->scanned_at = now;
-    o->files = cache->files = codec_new(&skein__host_capability__descriptor);
+    o->files = cache->files = codec_new_message(&skein__host_capability__descriptor);
     visit_local_pools(o->pools, report_file, o);
     _cleanup_(freep) struct file_record *records = file_records_list(&n);
     for (size_t i = 0; i < n; i++)
@@ -488,8 +488,8 @@ void leftovers_offer_directories(const struct host_pools *pools, Skein__HostCapa
         if (holds_disks(p) && !p->shared && codec_text_ok(p->xml.path, CODEC_NAME_MAX))
             strings_add(&cap->pool_directories, &cap->n_pool_directories, p->xml.path);
         if (holds_disks(p))
-            xml_add_string(&cap->offers, &cap->n_offers, "directory:%s %s", p->xml.name,
-                           p->xml.path);
+            xml_string_list_append_printf(&cap->offers, &cap->n_offers, "directory:%s %s",
+                                          p->xml.name, p->xml.path);
     }
     strings_add(&cap->offers, &cap->n_offers, MIGRATION_ACCEPTS_FILES);
 }

@@ -94,7 +94,7 @@ int libvirt_domain(virConnectPtr conn, const char *uuid, virDomainPtr *ret, stru
 int libvirt_refresh_pool(virConnectPtr conn, const char *name, virStoragePoolPtr *ret,
                          struct err *err);
 
-bool libvirt_is_running(virDomainPtr dom); /* false if the state cannot be read */
+bool libvirt_domain_is_running(virDomainPtr dom); /* false if the state cannot be read */
 
 /* A virDomainJobType: one that has ended, well or not, may be told of until its call returns. */
 bool libvirt_job_runs(int type);
@@ -186,8 +186,8 @@ int libvirt_shutdown(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_suspend(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);
 /* Returns ERR_DENIED if the definition gives access to the host (definition/xml_privileges.h). */
-int libvirt_reject_host_access(virConnectPtr conn, const char *vm, const char *definition,
-                               struct err *err);
+int libvirt_reject_host_privileged_xml(virConnectPtr conn, const char *vm, const char *definition,
+                                       struct err *err);
 int libvirt_gate(struct hypervisor *hv, const char *uuids, struct err *err);
 int libvirt_autostart(struct hypervisor *hv, const char *uuid, struct err *err);
 int libvirt_discard(struct hypervisor *hv, const char *uuid, struct err *err);

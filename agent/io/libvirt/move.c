@@ -410,13 +410,13 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
         move_begin(lv, &self, err) < 0)
         return -(int)err->code;
     _cleanup_(handover_done) struct handover handover = {0};
-    handover_begin(lv, dom, move, &handover);
+    handover_prepare_before_migration(lv, dom, move, &handover);
     msec start = clock_mono();
     const struct site_link_disks disks = site_link_measure_disks(dom, move);
     int rc = site_link_begin(lv, &self, move, err);
     if (rc == 0)
         rc = migrate(lv, dom, move, self.shaped != NULL, err);
-    int resumed = rc == 0 ? handover_resume_dest(lv, &handover, move, err) : 0;
+    int resumed = rc == 0 ? handover_resume_vm_on_destination(lv, &handover, move, err) : 0;
     msec took = clock_mono() - start;
     move_end(lv, &self, rc == 0);
     site_link_end(&self);

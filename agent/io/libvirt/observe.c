@@ -509,7 +509,7 @@ static void fill_numbers(const struct known *k, const virDomainStatsRecord *r, S
 /* A definition that we cannot read still is a VM that is here. */
 static Skein__VmDetail *detail_unreadable(const struct known *k, virDomainPtr dom)
 {
-    Skein__VmDetail *vm = codec_new(&skein__vm_detail__descriptor);
+    Skein__VmDetail *vm = codec_new_message(&skein__vm_detail__descriptor);
     const char *name = virDomainGetName(dom);
     _cleanup_(freep) char *why = text_label(k->unreadable, CODEC_NAME_MAX);
     vm->uuid = xstrdup(k->uuid);
@@ -528,7 +528,7 @@ static void fill_last_run(const struct observer *o, struct known *k, Skein__VmDe
 {
     bool runs = vm->state == SKEIN__VM_STATE__VM_RUNNING || vm->paused_by_user;
     if (runs && !k->run_noted) {
-        last_run_touch(o->state_dir, k->uuid);
+        last_run_record_vm_running_now(o->state_dir, k->uuid);
         k->run_noted = true;
     } else if (vm->state == SKEIN__VM_STATE__VM_STOPPED) {
         vm->last_run_ms = (uint64_t)last_run_get_time(o->state_dir, k->uuid);
@@ -568,7 +568,7 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     }
     contents_require(o->current, vm);
     fill_disks(o, k, vm);
-    backup_hide_other_blockers(vm);
+    backup_drop_other_blockers_if_active(vm);
     fill_last_run(o, k, vm);
     fill_numbers(k, r, vm);
     return vm;
@@ -685,11 +685,12 @@ static void detail_drop(Skein__HostDetail **p)
 static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
                    Skein__HostDetail **ret, struct err *err)
 {
-    _cleanup_(detail_drop) Skein__HostDetail *detail = codec_new(&skein__host_detail__descriptor);
-    detail->summary = codec_new(&skein__host_summary__descriptor);
+    _cleanup_(detail_drop) Skein__HostDetail *detail =
+        codec_new_message(&skein__host_detail__descriptor);
+    detail->summary = codec_new_message(&skein__host_summary__descriptor);
     o->local = libvirt_is_local(lv);
     o->state_dir = lv->state_dir;
-    edits_save_pending(lv, conn);
+    edits_save_xml_edits_of_migrating_vms(lv, conn);
     if (o->local)
         host_load_read(&o->load, clock_mono(), detail->summary);
     if (refresh_host(o, conn, lv->far_mounts, err) < 0 ||
@@ -700,7 +701,7 @@ static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
         return err_set(err, ERR_UNAVAILABLE,
                        "the connection to libvirtd was lost while reading the host's state");
     for (size_t i = 0; i < detail->n_vms; i++)
-        backup_abort_migration(lv, conn, detail->vms[i]);
+        backup_abort_conflicting_migration(lv, conn, detail->vms[i]);
     detail->capability = CODEC_COPY(o->current);
     if (libvirt_is_local(lv))
         leftovers_observe(conn, &o->pools, &o->leftovers, detail);

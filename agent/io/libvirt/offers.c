@@ -23,7 +23,7 @@
 static void offer_amount(Skein__HostCapability *cap, const char *kind, size_t n)
 {
     if (n > 0)
-        xml_add_string(&cap->offers, &cap->n_offers, "%s:all %zu", kind, n);
+        xml_string_list_append_printf(&cap->offers, &cap->n_offers, "%s:all %zu", kind, n);
 }
 
 /* ---- what libvirt knows ---- */
@@ -68,13 +68,13 @@ static void offer_network(virNetworkPtr network, Skein__HostCapability *cap)
     _cleanup_(freep) char *text = virNetworkGetXMLDesc(network, 0);
     if (text == NULL || net_xml_parse(text, &net, &err) < 0)
         return;
-    xml_add_string(&cap->offers, &cap->n_offers, "port:%s %s", net.name,
-                   net.virtualport[0] != '\0' ? net.virtualport : "plain");
-    xml_add_string(&cap->offers, &cap->n_offers, "mtu:%s %u", net.name,
-                   net.mtu != 0 ? net.mtu : 1500);
+    xml_string_list_append_printf(&cap->offers, &cap->n_offers, "port:%s %s", net.name,
+                                  net.virtualport[0] != '\0' ? net.virtualport : "plain");
+    xml_string_list_append_printf(&cap->offers, &cap->n_offers, "mtu:%s %u", net.name,
+                                  net.mtu != 0 ? net.mtu : 1500);
     for (size_t i = 0; i < net.n_portgroups; i++)
-        xml_add_string(&cap->offers, &cap->n_offers, "portgroup:%s %s", net.name,
-                       net.portgroups[i]);
+        xml_string_list_append_printf(&cap->offers, &cap->n_offers, "portgroup:%s %s", net.name,
+                                      net.portgroups[i]);
     net_xml_done(&net);
 }
 
@@ -182,7 +182,7 @@ static void offer_ports(Skein__HostCapability *cap)
     unsigned ports[PORTS_MAX];
     size_t n = listener_ports(NEEDS_PORT_FIRST, NEEDS_PORT_LAST, ports, PORTS_MAX);
     for (size_t i = 0; i < n; i++)
-        xml_add_string(&cap->offers, &cap->n_offers, "busy:%u", ports[i]);
+        xml_string_list_append_printf(&cap->offers, &cap->n_offers, "busy:%u", ports[i]);
 }
 
 /* What VMs that can move may hold: virtual functions of cards, and mediated devices. */

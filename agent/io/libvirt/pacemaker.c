@@ -82,7 +82,8 @@ static void read_states(struct pacemaker *p)
         if (n <= around || strncmp(e->d_name, start, sizeof start - 1) != 0 ||
             strcmp(e->d_name + n - sizeof end + 1, end) != 0)
             continue;
-        xml_add_string(&p->vms, &p->n, "%.*s", (int)(n - around), e->d_name + sizeof start - 1);
+        xml_string_list_append_printf(&p->vms, &p->n, "%.*s", (int)(n - around),
+                                      e->d_name + sizeof start - 1);
     }
 }
 

@@ -81,8 +81,8 @@ static bool has_emulator(void *arg, const char *path)
     return strchr(path, '<') == NULL && strstr(host->capabilities, element) != NULL;
 }
 
-int libvirt_reject_host_access(virConnectPtr conn, const char *vm, const char *definition,
-                               struct err *err)
+int libvirt_reject_host_privileged_xml(virConnectPtr conn, const char *vm, const char *definition,
+                                       struct err *err)
 {
     _cleanup_(freep) char *capabilities = virConnectGetCapabilities(conn);
     struct known_host known = {.conn = conn, .capabilities = capabilities};
@@ -92,7 +92,7 @@ int libvirt_reject_host_access(virConnectPtr conn, const char *vm, const char *d
         return libvirt_error(err, "reading the host's capabilities");
     if (host_pools_read(conn, &known.pools, err) < 0)
         return -(int)err->code;
-    int rc = xml_reject_host_access(definition, &host, &found);
+    int rc = xml_reject_host_privileged_elements(definition, &host, &found);
     host_pools_done(&known.pools);
     if (rc != -ERR_DENIED)
         return rc == 0 ? 0 : err_set(err, found.code, "%s", found.msg);

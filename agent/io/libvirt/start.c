@@ -174,7 +174,7 @@ int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_res
     if (libvirt_begin((struct libvirt *)hv, &call, &ret->err) < 0)
         return -(int)ret->err.code;
     if (job->definition != NULL && !job->move.privileged &&
-        libvirt_reject_host_access(call.conn, job->move.vm, job->definition, &ret->err) < 0)
+        libvirt_reject_host_privileged_xml(call.conn, job->move.vm, job->definition, &ret->err) < 0)
         return -(int)ret->err.code;
     if (job->kind == HV_DESCRIBE)
         return describe(call.conn, job, ret);

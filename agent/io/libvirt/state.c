@@ -119,7 +119,7 @@ static bool snapshot_path_is_shared(const struct host_pools *pools, const char *
     return shared;
 }
 
-int state_read_snapshot_files(virDomainPtr dom, struct state_strings *files, struct err *err)
+int state_list_vm_snapshot_files(virDomainPtr dom, struct state_strings *files, struct err *err)
 {
     virDomainSnapshotPtr *list = NULL;
     int n = virDomainListAllSnapshots(dom, &list, 0);
@@ -147,7 +147,7 @@ static void describe_snapshots(virDomainPtr dom, const struct host_pools *pools,
     if (virDomainSnapshotNum(dom, 0) <= 0)
         return;
     add_item(d->vm, ITEM_SNAPSHOTS);
-    if (state_read_snapshot_files(dom, &files, &err) < 0) {
+    if (state_list_vm_snapshot_files(dom, &files, &err) < 0) {
         xml_add_blocker(d->vm, "SNAPSHOTS", remedy, "the VM's snapshots cannot be checked (%.80s)",
                         err.msg);
         return;
@@ -178,7 +178,7 @@ static Skein__VmDetail *read_start_needs(const char *text, const Skein__HostCapa
 {
     struct vm_needs needs;
     struct err err;
-    Skein__VmDetail *start = codec_new(&skein__vm_detail__descriptor);
+    Skein__VmDetail *start = codec_new_message(&skein__vm_detail__descriptor);
     if (needs_xml_parse(text, &needs, &err) == 0) {
         needs_tell(&needs, home, libvirt_name_file, pools, start);
         needs_done(&needs);
@@ -203,8 +203,8 @@ static bool has_need(const Skein__VmDetail *vm, const char *need)
 static void add_next_need(Skein__VmDetail *vm, const char *need)
 {
     size_t kind = strcspn(need, "@:");
-    xml_add_string(&vm->needs, &vm->n_needs, "%.*s@%c%s", (int)kind, need, NEED_NEXT_START,
-                   need + kind + (need[kind] == '@'));
+    xml_string_list_append_printf(&vm->needs, &vm->n_needs, "%.*s@%c%s", (int)kind, need,
+                                  NEED_NEXT_START, need + kind + (need[kind] == '@'));
 }
 
 static void add_next_value(Skein__VmDetail *vm, const char *kind, const char *of, const char *value)
@@ -253,7 +253,7 @@ static void describe_next_disk(const struct host_pools *pools, struct domain_dis
         xml_add_blocker(
             vm, "NEXT_START", NEXT_START_REMEDY,
             "at its next start, the VM needs disk %s (%s), which exists only on its current host",
-            target, host_get_image_name(disk, storage));
+            target, host_get_disk_image_display_name(disk, storage));
 }
 
 static size_t count_devices(const Skein__VmDetail *vm, const char *type)
@@ -311,7 +311,8 @@ static void describe_next_sources(virDomainPtr dom, const char *text,
         if (disk->path == NULL || disk->unsupported_in_pool_move != NULL)
             continue;
         _cleanup_(freep) char *real = host_follow(pools, disk->path);
-        const struct disk_chain *other = disk_chains_find_other_use(&next, disk->target, real);
+        const struct disk_chain *other =
+            disk_chains_find_other_disk_using_path(&next, disk->target, real);
         if (other != NULL)
             disk->unsupported_in_pool_move = xasprintf(
                 "a file that the persistent definition uses for disk %.32s (restart the VM first)",

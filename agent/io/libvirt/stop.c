@@ -17,7 +17,7 @@ static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err 
                        : !seen.persistent ? "it is transient"
                                           : "the VM is not running");
     /* Stopping the VM would interrupt the block commit of a running backup. */
-    if (backup_check_not_running(call.lv, dom, err) < 0)
+    if (backup_check_none_in_progress(call.lv, dom, err) < 0)
         return -(int)err->code;
     if (saves && virDomainManagedSave(dom, VIR_DOMAIN_SAVE_RUNNING) < 0)
         return libvirt_error(err, "saving VM %s", uuid);

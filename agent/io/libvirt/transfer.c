@@ -75,7 +75,7 @@ static bool has_record(const struct libvirt *lv, const char *uuid)
 
 bool transfer_is_pending(const struct libvirt *lv, const char *uuid)
 {
-    return has_record(lv, uuid) || edits_are_pending(lv, uuid);
+    return has_record(lv, uuid) || edits_vm_has_pending_xml_edit(lv, uuid);
 }
 
 bool transfer_vm_is_migrating(struct libvirt *lv, const char *uuid)
@@ -88,8 +88,8 @@ bool transfer_vm_is_migrating(struct libvirt *lv, const char *uuid)
     return found;
 }
 
-void transfer_read_snapshot_files(const struct libvirt *lv, const char *uuid,
-                                  struct state_strings *files)
+void transfer_list_saved_vm_snapshot_files(const struct libvirt *lv, const char *uuid,
+                                           struct state_strings *files)
 {
     struct err ignored; /* these snapshots have already been validated */
     if (!has_record(lv, uuid))
@@ -378,7 +378,7 @@ int transfer_begin(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
     if (pools.mounts == NULL)
         return err_set(err, ERR_IO, "cannot read this host's mount table");
     if (transfer_check_none_pending(lv, move, err) < 0 ||
-        edits_start_tracking(lv, dom, move, err) < 0)
+        edits_record_xml_before_migration(lv, dom, move, err) < 0)
         return -(int)err->code;
     if (begin(&t, dom, &pools, err) < 0)
         return err_wrap(err, "cannot transfer the state of VM \"%s\" to %s", move->vm, move->to);
@@ -440,11 +440,11 @@ static int register_save(struct transfer *t, virDomainPtr dom, struct err *err)
                        : err_set(err, ERR_UNAVAILABLE, "the connection to %s was lost",
                                  t->move->to);
         }
-    } else if (state != VIR_DOMAIN_PAUSED || !flag_at(t->record, "save_registering")) {
+    } else if (state != VIR_DOMAIN_PAUSED || !json_path_is_true(t->record, "save_registering")) {
         return 0;
     }
-    unsigned flags =
-        flag_at(t->record, "save_running") ? VIR_DOMAIN_SAVE_RUNNING : VIR_DOMAIN_SAVE_PAUSED;
+    unsigned flags = json_path_is_true(t->record, "save_running") ? VIR_DOMAIN_SAVE_RUNNING
+                                                                  : VIR_DOMAIN_SAVE_PAUSED;
     return virDomainManagedSave(dom, flags) < 0
                ? libvirt_error(err, "cannot recreate the VM's managed save image")
                : 0;
@@ -456,12 +456,12 @@ static int deliver(struct transfer *t, struct err *err)
     const json_t *autostart = json_object_get(t->record, "autostart");
     if (connect_peer(t, err) < 0 || libvirt_domain(t->peer.conn, t->move->uuid, &dom, err) < 0 ||
         redefine_checkpoints(t, dom, err) < 0 ||
-        (!flag_at(t->record, "drop_snapshots") && redefine_snapshots(t, dom, err) < 0))
+        (!json_path_is_true(t->record, "drop_snapshots") && redefine_snapshots(t, dom, err) < 0))
         return -(int)err->code;
     if (autostart != NULL && virDomainSetAutostart(dom, json_is_true(autostart)) < 0)
         return libvirt_error(err, "cannot set autostart");
     struct err warning = {0}; /* resuming the VM also activates them */
-    if (flag_at(t->record, "paused") && paused_activate_disks(dom, &warning) < 0)
+    if (json_path_is_true(t->record, "paused") && paused_activate_disks(dom, &warning) < 0)
         log_warn("VM \"%s\" on %s: %s", t->move->vm, t->move->to, warning.msg);
     return text_at(t->record, "save") != NULL ? register_save(t, dom, err) : 0;
 }
@@ -474,7 +474,7 @@ static int clean_source(const struct transfer *t, virConnectPtr here, struct err
     const char *nvram = text_at(t->record, "nvram");
     if (nvram != NULL && access(nvram, F_OK) == 0)
         file_record_leftover(nvram, t->move->uuid, t->move->vm, FILE_KIND_NVRAM, &ignored);
-    return flag_at(t->record, "save_copied")
+    return json_path_is_true(t->record, "save_copied")
                ? host_file_delete(here, text_at(t->record, "save"), err)
                : 0;
 }
@@ -490,7 +490,7 @@ static void clean_destination(struct transfer *t)
     for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
         struct err err = {0};
         const char *path = text_at(t->record, files[i].path);
-        if (path != NULL && flag_at(t->record, files[i].flag) &&
+        if (path != NULL && json_path_is_true(t->record, files[i].flag) &&
             (connect_peer(t, &err) < 0 || host_file_delete(t->peer.conn, path, &err) < 0))
             log_warn("VM \"%s\": cannot delete the unused copy of %s on %s: %s", t->move->vm, path,
                      t->move->to, err.msg);
@@ -528,7 +528,7 @@ static int finish(struct transfer *t, const char *path, struct err *err)
 int libvirt_transfer(struct hypervisor *hv, const struct hv_move *move, struct err *err)
 {
     _cleanup_(transfer_done) struct transfer t = {.lv = (struct libvirt *)hv, .move = move};
-    if (edits_apply_pending(t.lv, move, err) < 0)
+    if (edits_apply_xml_edit_on_destination(t.lv, move, err) < 0)
         return -(int)err->code;
     if (!has_record(t.lv, move->uuid))
         return 0;

@@ -40,7 +40,7 @@ void facts_add_text(char ***items, size_t *n, const char *fmt, ...)
 
 void facts_add_tag(Skein__Tag ***tags, size_t *n, const char *key, const char *value)
 {
-    Skein__Tag *tag = codec_new(&skein__tag__descriptor);
+    Skein__Tag *tag = codec_new_message(&skein__tag__descriptor);
     tag->key = facts_text("%s", key);
     tag->value = facts_text("%s", value);
     *tags = grown(*tags, *n);
@@ -49,12 +49,12 @@ void facts_add_tag(Skein__Tag ***tags, size_t *n, const char *key, const char *v
 
 Skein__ManagerFacts *facts_new(void)
 {
-    return codec_new(&skein__manager_facts__descriptor);
+    return codec_new_message(&skein__manager_facts__descriptor);
 }
 
 Skein__ManagerHost *facts_add_host(Skein__ManagerFacts *facts, const char *name)
 {
-    Skein__ManagerHost *host = codec_new(&skein__manager_host__descriptor);
+    Skein__ManagerHost *host = codec_new_message(&skein__manager_host__descriptor);
     host->name = facts_text("%s", name);
     facts->hosts = grown(facts->hosts, facts->n_hosts);
     return facts->hosts[facts->n_hosts++] = host;
@@ -62,8 +62,8 @@ Skein__ManagerHost *facts_add_host(Skein__ManagerFacts *facts, const char *name)
 
 Skein__ManagerVm *facts_add_vm(Skein__ManagerFacts *facts, const char *uuid, const char *host)
 {
-    Skein__ManagerVm *vm = codec_new(&skein__manager_vm__descriptor);
-    vm->vm = codec_new(&skein__vm_detail__descriptor);
+    Skein__ManagerVm *vm = codec_new_message(&skein__manager_vm__descriptor);
+    vm->vm = codec_new_message(&skein__vm_detail__descriptor);
     vm->vm->uuid = facts_text("%s", uuid);
     vm->host = facts_text("%s", host);
     facts->vms = grown(facts->vms, facts->n_vms);
@@ -73,7 +73,7 @@ Skein__ManagerVm *facts_add_vm(Skein__ManagerFacts *facts, const char *uuid, con
 Skein__ManagerRule *facts_add_rule(Skein__ManagerFacts *facts, const char *name, const char *type,
                                    bool must)
 {
-    Skein__ManagerRule *rule = codec_new(&skein__manager_rule__descriptor);
+    Skein__ManagerRule *rule = codec_new_message(&skein__manager_rule__descriptor);
     rule->name = facts_text("%s", name);
     rule->type = xstrdup(type);
     CODEC_SET(rule, must, must);

@@ -24,7 +24,7 @@ int store_journal_load(struct store *s, store_each_cb each, void *arg, struct er
 int store_kv_load(struct store *s, const char *prefix, store_each_cb each, void *arg,
                   struct err *err)
 {
-    struct request *r = store_request_new(store_read_values, NULL, NULL);
+    struct request *r = store_request_new(store_read_key_value_pairs, NULL, NULL);
     r->key = xstrdup(prefix);
     return ask_pairs(s, r, each, arg, err);
 }
@@ -46,7 +46,7 @@ int store_kv_get(struct store *s, const char *key, void **ret_value, size_t *ret
 int store_raft_load(struct store *s, struct store_raft_state *ret, struct err *err)
 {
     _cleanup_(store_request_freep) struct request *r =
-        store_request_new(store_read_raft, NULL, NULL);
+        store_request_new(store_read_raft_state_and_log, NULL, NULL);
     int rv = store_ask(s, r, err);
     if (rv < 0)
         return rv;
@@ -65,7 +65,7 @@ static void answer_audit(struct request *r, const struct err *err)
 int store_audit_list(struct store *s, uint64_t from_seq, size_t limit, store_audit_cb cb, void *arg,
                      struct err *err)
 {
-    struct request *r = store_request_new(store_read_audit, answer_audit, arg);
+    struct request *r = store_request_new(store_read_audit_records, answer_audit, arg);
     r->from_seq = from_seq;
     r->limit = MIN(limit, (size_t)LIST_MAX);
     r->cb.audit = cb;

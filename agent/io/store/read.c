@@ -69,7 +69,7 @@ int store_read_journal(struct store_db *db, struct request *r, struct err *err)
                      err);
 }
 
-int store_read_values(struct store_db *db, struct request *r, struct err *err)
+int store_read_key_value_pairs(struct store_db *db, struct request *r, struct err *err)
 {
     return read_rows(db, STORE_SQL_KV_ALL, SQL_VALUES(SQL_TEXT(r->key)), add_pair, r,
                      "read the values", err);
@@ -118,7 +118,7 @@ static int add_audit(struct store_db *db, sqlite3_stmt *s, struct request *r, st
     return 0;
 }
 
-int store_read_audit(struct store_db *db, struct request *r, struct err *err)
+int store_read_audit_records(struct store_db *db, struct request *r, struct err *err)
 {
     const struct store_value *range =
         SQL_VALUES(SQL_INTEGER(MIN(r->from_seq, (uint64_t)INT64_MAX)), SQL_INTEGER(r->limit));
@@ -203,7 +203,7 @@ static int add_entry(struct store_db *db, sqlite3_stmt *s, struct request *r, st
     return 0;
 }
 
-int store_read_raft(struct store_db *db, struct request *r, struct err *err)
+int store_read_raft_state_and_log(struct store_db *db, struct request *r, struct err *err)
 {
     int rv = load_meta(db, &r->raft, err);
     if (rv < 0)

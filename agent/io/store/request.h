@@ -18,12 +18,12 @@ struct store_pair {
 /* Runs a read request on the storage thread. The request owns the result, even after a failure. */
 typedef int store_reader(struct store_db *db, struct request *r, struct err *err);
 
-store_reader store_read_journal, store_read_values; /* fill `pairs`, sorted by key */
-store_reader store_read_value, store_read_snapshot; /* into data */
-store_reader store_read_audit;                      /* into audit */
-store_reader store_read_audit_proof;                /* into proof */
-store_reader store_read_raft;                       /* into raft */
-store_reader store_read_raft_snapshot;              /* into raft.snapshot */
+store_reader store_read_journal, store_read_key_value_pairs; /* fill `pairs`, sorted by key */
+store_reader store_read_value, store_read_snapshot;          /* into data */
+store_reader store_read_audit_records;                       /* into audit */
+store_reader store_read_audit_proof;                         /* into proof */
+store_reader store_read_raft_state_and_log;                  /* into raft */
+store_reader store_read_raft_snapshot;                       /* into raft.snapshot */
 
 typedef void store_answer(struct request *r, const struct err *err);
 

@@ -92,7 +92,7 @@ static void offer(struct conflict *c, int i, int host)
         return;
     if (stays || (!is_fixed(c, vm) && !c->l->in.closed[host] &&
                   (host == c->l->m->vms[vm].host ||
-                   copy_rule_check_host(c->l->p, vm, host, NULL) == FIT_OK)))
+                   copy_rule_check_host_compatibility(c->l->p, vm, host, NULL) == FIT_OK)))
         c->hosts[i][c->n_hosts[i]++] = host;
 }
 

@@ -32,7 +32,7 @@ bool copy_rule_allows_disk_copy(const struct planner_problem *p, int v)
         return p->copy_storage;
     const char *tag = model_tag(&vm->tags, STORAGE_LOCAL_KEY);
     return storage_local_allows_copy(
-        tag != NULL ? storage_parse_local_rule(tag) : p->model->storage_local, &job);
+        tag != NULL ? storage_parse_local_disk_rule(tag) : p->model->storage_local, &job);
 }
 
 static void recommend(const struct planner_problem *p, const struct model_vm *vm,
@@ -48,8 +48,8 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
     const char *value = drain_suffices ? "drain" : "always";
     if (model_tag(&vm->tags, STORAGE_LOCAL_KEY) != NULL)
         fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject, "change the VM's tag (%s)",
-                  SHELL("skein tag %s " STORAGE_LOCAL_KEY "=%s", shell_vm_arg(vm->name, vm->uuid),
-                        value));
+                  SHELL("skein tag %s " STORAGE_LOCAL_KEY "=%s",
+                        shell_choose_vm_name_or_uuid(vm->name, vm->uuid), value));
     else
         fit_relax(ret, ret->code, ret->unit, ret->amount, ret->subject, "allow copying disks (%s)",
                   drain_suffices ? STORAGE_COMMAND_DRAIN : STORAGE_COMMAND_ALWAYS);
@@ -57,8 +57,8 @@ static void recommend(const struct planner_problem *p, const struct model_vm *vm
     snprintf(ret->relax + n, sizeof ret->relax - n, "%s", other);
 }
 
-enum fit_code copy_rule_check_host(const struct planner_problem *p, int vm, int host,
-                                   struct fit_refusal *ret)
+enum fit_code copy_rule_check_host_compatibility(const struct planner_problem *p, int vm, int host,
+                                                 struct fit_refusal *ret)
 {
     enum fit_code code = fit_compatible(p->model, vm, host, copy_rule_allows_disk_copy(p, vm), ret);
     bool copy_helps = code != FIT_OK && ret != NULL && ret->unit != NULL &&

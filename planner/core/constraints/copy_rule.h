@@ -8,7 +8,7 @@
 bool copy_rule_allows_disk_copy(const struct planner_problem *p, int vm);
 
 /* Like fit_compatible(), with storage.local applied. A refusal suggests how to allow the copy. */
-enum fit_code copy_rule_check_host(const struct planner_problem *p, int vm, int host,
-                                   struct fit_refusal *ret);
+enum fit_code copy_rule_check_host_compatibility(const struct planner_problem *p, int vm, int host,
+                                                 struct fit_refusal *ret);
 
 #endif

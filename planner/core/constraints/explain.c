@@ -43,7 +43,7 @@ static enum fit_code explain_room(struct lower *l, const struct state *s, int vm
         return fit_relax(ret, c, "memory_mib", lack, NULL, "free %" PRId64 " MiB on %s", lack,
                          name);
     case LOWER_RESIDENT:
-        return physical_memory_refuse_vm(&l->m->vms[vm], &l->m->hosts[host], room, ret);
+        return physical_memory_set_shortage_refusal(&l->m->vms[vm], &l->m->hosts[host], room, ret);
     case LOWER_VCPUS:
         c = fit_refuse(ret, FIT_VCPUS, "%s needs %" PRId64 " vCPUs, %s has %" PRId64 " left", who,
                        need, name, MAX(room, 0));
@@ -151,7 +151,7 @@ static enum fit_code explain_core(struct lower *l, const struct state *s, int vm
     enum fit_code c = explain_vm(l, vm, ret);
     if (c != FIT_OK)
         return c;
-    c = copy_rule_check_host(l->p, vm, host, ret);
+    c = copy_rule_check_host_compatibility(l->p, vm, host, ret);
     if (c != FIT_OK)
         return c;
     if (l->in.closed[host])

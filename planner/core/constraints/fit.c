@@ -102,7 +102,7 @@ void fit_accept_losses(struct model_vm *vm, inventory_set accepted)
         if (!inventory_lifts(accepted, needs_code(&vm->needs[i])))
             vm->needs[kept++] = vm->needs[i];
     vm->n_needs = kept;
-    fit_files_waive_checks(vm, accepted);
+    fit_files_drop_user_waived_checks(vm, accepted);
 }
 
 /* What stays comes before what passes. */
@@ -143,9 +143,10 @@ static enum fit_code check_devices(const struct model_vm *vm, struct fit_refusal
                 return fit_relax(ret, c, "device", QUANTITY_UNKNOWN, type,
                                  "migrate %s with its manager, or detach the device there",
                                  vm_label(vm));
-            return fit_relax(ret, c, "device", QUANTITY_UNKNOWN, type, "detach %s from %s (%s)",
-                             type, shell_vm_arg(vm->name, vm->id),
-                             SHELL("virsh detach-device %s", shell_vm_arg(vm->name, vm->id)));
+            return fit_relax(
+                ret, c, "device", QUANTITY_UNKNOWN, type, "detach %s from %s (%s)", type,
+                shell_choose_vm_name_or_uuid(vm->name, vm->id),
+                SHELL("virsh detach-device %s", shell_choose_vm_name_or_uuid(vm->name, vm->id)));
         }
     return FIT_OK;
 }
@@ -316,9 +317,9 @@ static enum fit_code check_width(const struct model *m, const struct model_vm *v
                          "choose a larger host");
     return fit_relax(ret, c, "vcpus", vm->vcpus - h->cores / 1000, NULL,
                      "give %s at most %" PRId64 " vCPUs (%s), or choose a larger host",
-                     shell_vm_arg(vm->name, vm->id), h->cores / 1000,
-                     SHELL("virsh setvcpus %s %" PRId64 " --live", shell_vm_arg(vm->name, vm->id),
-                           h->cores / 1000));
+                     shell_choose_vm_name_or_uuid(vm->name, vm->id), h->cores / 1000,
+                     SHELL("virsh setvcpus %s %" PRId64 " --live",
+                           shell_choose_vm_name_or_uuid(vm->name, vm->id), h->cores / 1000));
 }
 
 static enum fit_code check_networks(const struct model_vm *vm, const struct model_host *h,
@@ -478,9 +479,10 @@ static enum fit_code check_name(const struct model *m, const struct model_vm *vm
             continue;
         enum fit_code c = fit_refuse(ret, FIT_NAME_TAKEN, "another VM on %s is called %s (%s)",
                                      h->name, vm->name, other->id);
-        return fit_relax(ret, c, "name", QUANTITY_UNKNOWN, vm->name,
-                         "rename one of the two while it is shut off: %s",
-                         SHELL("virsh domrename %s NAME", shell_vm_arg(vm->name, vm->id)));
+        return fit_relax(
+            ret, c, "name", QUANTITY_UNKNOWN, vm->name,
+            "rename one of the two while it is shut off: %s",
+            SHELL("virsh domrename %s NAME", shell_choose_vm_name_or_uuid(vm->name, vm->id)));
     }
     return FIT_OK;
 }
@@ -545,8 +547,8 @@ static enum fit_code check_needs(const struct fit_crossing *x, int *item, struct
     do {
         c = fit_sites_are_mapped(x) ? fit_sites_check_needs(x, item, ret)
                                     : needs_check(x->vm, x->to, item, ret);
-        is_sent =
-            c != FIT_OK && fit_copy_satisfies_need(x->vm, &x->vm->needs[*item - 1], x->from, x->to);
+        is_sent = c != FIT_OK && fit_disk_copy_provides_required_file(
+                                     x->vm, &x->vm->needs[*item - 1], x->from, x->to);
     } while (is_sent && x->copy_storage);
     if (is_sent && (c == FIT_MEDIUM || c == FIT_FILE) && ret != NULL) {
         _cleanup_(freep) char *other = xstrdup(ret->relax);

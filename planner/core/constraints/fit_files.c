@@ -99,8 +99,8 @@ bool fit_vm_needs_file_copy(const struct model_vm *vm, const struct model_host *
     return fit_has_local_disk(vm, from);
 }
 
-bool fit_copy_satisfies_need(const struct model_vm *vm, const struct model_need *need,
-                             const struct model_host *from, const struct model_host *h)
+bool fit_disk_copy_provides_required_file(const struct model_vm *vm, const struct model_need *need,
+                                          const struct model_host *from, const struct model_host *h)
 {
     for (int i = 0; i < vm->n_files; i++)
         if (is_need_of(need, &vm->files[i]))
@@ -129,7 +129,7 @@ static enum fit_code refuse_as_agent(const char *text, struct fit_refusal *ret)
 static enum fit_code check_disk(const struct model_vm *vm, const struct model_file *file,
                                 const struct model_host *h, struct fit_refusal *ret)
 {
-    if (file->needs_holes == TRI_YES && migration_qemu_fills_holes(h->qemu)) {
+    if (file->needs_holes == TRI_YES && migration_qemu_allocates_sparse_holes(h->qemu)) {
         fit_refuse(ret, FIT_DISK_LOSS, "QEMU %s on %s would allocate the holes of disk %s of %s",
                    h->qemu, h->name, file->disk, vm_label(vm));
         return fit_relax(ret, FIT_DISK_LOSS, NULL, QUANTITY_UNKNOWN, NULL,
@@ -168,7 +168,7 @@ enum fit_code fit_check_file_copies(const struct model_vm *vm, const struct mode
     return code;
 }
 
-void fit_files_waive_checks(struct model_vm *vm, inventory_set accepted)
+void fit_files_drop_user_waived_checks(struct model_vm *vm, inventory_set accepted)
 {
     /* The request was already checked with its accepted losses, so drop the agents' refusals. */
     if (accepted != 0)

@@ -24,10 +24,11 @@ bool fit_vm_needs_file_copy(const struct model_vm *vm, const struct model_host *
 enum fit_code fit_check_file_copies(const struct model_vm *vm, const struct model_host *from,
                                     const struct model_host *h, struct fit_refusal *ret);
 /* Returns true if `need` asks for a read-only file that a disk copy can send to the host. */
-bool fit_copy_satisfies_need(const struct model_vm *vm, const struct model_need *need,
-                             const struct model_host *from, const struct model_host *h);
+bool fit_disk_copy_provides_required_file(const struct model_vm *vm, const struct model_need *need,
+                                          const struct model_host *from,
+                                          const struct model_host *h);
 
 /* Drops the VM's file checks that the user has waived with --accept-loss. */
-void fit_files_waive_checks(struct model_vm *vm, inventory_set accepted);
+void fit_files_drop_user_waived_checks(struct model_vm *vm, inventory_set accepted);
 
 #endif

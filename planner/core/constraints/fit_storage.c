@@ -70,7 +70,7 @@ enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm 
         enum fit_code c = fit_refuse(ret, FIT_LOCAL_DISK, "%s has a local disk", vm_label(vm));
         if (ret == NULL)
             return c;
-        const char *argument = shell_vm_arg(vm->name, vm->uuid);
+        const char *argument = shell_choose_vm_name_or_uuid(vm->name, vm->uuid);
         if (vm->state == VM_STOPPED)
             return fit_relax(ret, c, "copy_storage", QUANTITY_UNKNOWN, "all",
                              "start the VM, because only an active VM's disks are copied (on %s: "

@@ -99,7 +99,8 @@ static int64_t spread(struct counting *c, int64_t n, bool *ret_kept)
         m->vms[v].host = m->vms[v].home = h;
         c->answer->on[h]++;
     }
-    *ret_kept = c->ask->n_plus == 0 || survive_covers_all_vms(l, s, (int)c->ask->n_plus);
+    *ret_kept =
+        c->ask->n_plus == 0 || survive_n_plus_k_holds_for_all_vms(l, s, (int)c->ask->n_plus);
     for (int h = 0; h < m->n_hosts; h++) {
         int r = -1;
         c->answer->full[h] = !c->suits[h] ? "the host cannot run VMs of this kind"

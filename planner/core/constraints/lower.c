@@ -103,7 +103,7 @@ static void widen_demands(struct lower *l)
         const struct model_vm *vm = &l->m->vms[v];
         int64_t *d = &in->demand[(size_t)v * n];
         memcpy(d, &narrow[(size_t)v * LOWER_PAGES], LOWER_PAGES * sizeof *d);
-        lower_set_pool_demand(l, vm, d);
+        lower_set_vm_storage_pool_demand(l, vm, d);
         if (!l->runs[v] || d[LOWER_MEMORY] != 0 || fit_hugepages(vm) <= 0)
             continue;
         int pages = page_resource(l, vm->hugepages_kib);
@@ -140,8 +140,9 @@ static void survey_vms(struct lower *l)
             vm->in_flight && vm->in_flight_to != MODEL_NONE && vm->in_flight_to != vm->host;
         set_demand(l, v);
         if (overcommits) {
-            in->demand[(size_t)v * LOWER_PAGES + LOWER_RESIDENT] = physical_get_resident_mib(vm);
-            l->resident_at_home[vm->home] += physical_get_resident_mib(vm);
+            in->demand[(size_t)v * LOWER_PAGES + LOWER_RESIDENT] =
+                physical_memory_get_vm_resident_mib(vm);
+            l->resident_at_home[vm->home] += physical_memory_get_vm_resident_mib(vm);
         }
         add_disk_kind(l, v);
         lower_classes_add(l, &classes, v);
@@ -149,7 +150,7 @@ static void survey_vms(struct lower *l)
             l->numa_vms[l->n_numa_vms++] = v;
     }
     lower_classes_end(l, &classes);
-    lower_add_pool_resources(l);
+    lower_add_storage_pool_resources(l);
     l->first_limit = in->n_resources;
     in->n_resources += l->p->n_limits;
     if (in->n_resources > LOWER_PAGES)
@@ -197,7 +198,8 @@ static void set_capacity(struct lower *l, int host)
         for (int r = 0; r < in->n_resources; r++)
             there[r] += inst_demand(in, h->vms[i])[r];
     c[LOWER_MEMORY] = known_or_zero(host_memory_for_vms_mib(h));
-    c[LOWER_RESIDENT] = MIN(physical_get_capacity_mib(h, l->resident_at_home[host]), LOWER_PLENTY);
+    c[LOWER_RESIDENT] =
+        MIN(physical_memory_get_host_capacity_mib(h, l->resident_at_home[host]), LOWER_PLENTY);
     c[LOWER_VCPUS] = known_or_zero(host_vcpus(h));
     c[LOWER_CPU] = l->p->mode == PLANNER_CONSOLIDATE
                        ? known_or_zero(h->cores) * safety_pct(l->p) / 100
@@ -207,7 +209,7 @@ static void set_capacity(struct lower *l, int host)
     for (int r = LOWER_PAGES; r < l->first_pool; r++)
         c[r] = free_pages(h, l->page_kib[r]) + there[r];
     for (int r = l->first_pool; r < l->first_limit; r++)
-        c[r] = sat_add(lower_get_pool_free_mib(l, h, r), there[r]);
+        c[r] = sat_add(lower_get_storage_pool_free_mib(l, h, r), there[r]);
 }
 
 static void promise(struct lower *l, int host, size_t r, int64_t amount)
@@ -496,7 +498,7 @@ static void find_blocks(struct lower *l)
         const struct inst_rule *r = &in->rules[i];
         const struct inst_set *set = &in->sets[r->set];
         bool together = l->m->rules[r->origin].must && kind_moves_as_one(in, r) &&
-                        lower_set_is_colocated(set, in->initial);
+                        lower_vm_set_is_on_one_host(set, in->initial);
         for (int k = 1; together && k < set->n; k++)
             l->block[union_find_root(l->block, set->members[k])] =
                 union_find_root(l->block, set->members[0]);

@@ -94,7 +94,7 @@ static inline int union_find_root(int *parent, int v)
 }
 
 /* Returns true if the placement `at` puts all members of the set on one host. */
-bool lower_set_is_colocated(const struct inst_set *set, const int *at);
+bool lower_vm_set_is_on_one_host(const struct inst_set *set, const int *at);
 
 /* Hosts whose loss is to stay survivable: the caller's, or the snapshot's limit. */
 static inline int64_t lower_n_plus(const struct planner_problem *p)

@@ -166,7 +166,7 @@ bool lower_class_allows(struct lower *l, int vm, int host)
     if (*row == NULL)
         *row = arena_array(&l->arena, (size_t)l->m->n_hosts, 1);
     if ((*row)[host] == 0) {
-        enum fit_code c = copy_rule_check_host(l->p, vm, host, NULL);
+        enum fit_code c = copy_rule_check_host_compatibility(l->p, vm, host, NULL);
         if (c == FIT_HOST_IS_SOURCE) /* says nothing about others of its class */
             return false;
         (*row)[host] = c == FIT_OK && lower_place_rule(l, vm, host) == MODEL_NONE ? 1 : 2;

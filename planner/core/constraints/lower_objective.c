@@ -156,7 +156,7 @@ int lower_kept_wish(const struct lower *l, int vm, int host)
 
 #define SPLIT_COST (10 * PLANNER_COST_MAX) /* more than any move saves */
 
-bool lower_set_is_colocated(const struct inst_set *set, const int *at)
+bool lower_vm_set_is_on_one_host(const struct inst_set *set, const int *at)
 {
     for (int i = 1; i < set->n; i++)
         if (at[set->members[i]] != at[set->members[0]])
@@ -186,7 +186,7 @@ void lower_groups(struct lower *l)
         in->partner[v] = v;
     for (struct inst_rule *r = in->rules; r < in->rules + in->n_rules; r++) {
         const struct inst_set *set = &in->sets[r->set];
-        if (!kind_moves_as_one(in, r) || !lower_set_is_colocated(set, in->initial))
+        if (!kind_moves_as_one(in, r) || !lower_vm_set_is_on_one_host(set, in->initial))
             continue;
         for (int i = 1; i < set->n; i++)
             join_rings(in->partner, set->members[0], set->members[i]);

@@ -24,7 +24,7 @@ static int find_resource(const struct lower *l, const struct model_vm *vm,
     return -1;
 }
 
-void lower_add_pool_resources(struct lower *l)
+void lower_add_storage_pool_resources(struct lower *l)
 {
     int end = l->first_pool = l->in.n_resources;
     if (l->m->n_links > 0) /* no pool resources: a site link may map one pool to another */
@@ -45,7 +45,8 @@ void lower_add_pool_resources(struct lower *l)
         l->in.n_resources = end;
 }
 
-void lower_set_pool_demand(const struct lower *l, const struct model_vm *vm, int64_t *demand)
+void lower_set_vm_storage_pool_demand(const struct lower *l, const struct model_vm *vm,
+                                      int64_t *demand)
 {
     if (l->first_pool == l->first_limit || demand[LOWER_DISK] == 0)
         return;
@@ -57,7 +58,8 @@ void lower_set_pool_demand(const struct lower *l, const struct model_vm *vm, int
 }
 
 /* If the host lacks the pool, returns the free space of the storage from fit_copy_target(). */
-int64_t lower_get_pool_free_mib(const struct lower *l, const struct model_host *h, int resource)
+int64_t lower_get_storage_pool_free_mib(const struct lower *l, const struct model_host *h,
+                                        int resource)
 {
     const struct model_storage *least = NULL, *other = NULL;
     for (int k = 0; k < l->n_disk_kinds; k++) {

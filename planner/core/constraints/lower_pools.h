@@ -9,10 +9,12 @@
 #include "planner/core/constraints/lower.h"
 
 /* Adds a resource for each pool, from index l->first_pool. l->disk_kinds must be filled first. */
-void lower_add_pool_resources(struct lower *l);
+void lower_add_storage_pool_resources(struct lower *l);
 /* Moves the VM's demand from LOWER_DISK to the pools. */
-void lower_set_pool_demand(const struct lower *l, const struct model_vm *vm, int64_t *demand);
+void lower_set_vm_storage_pool_demand(const struct lower *l, const struct model_vm *vm,
+                                      int64_t *demand);
 /* Returns the host's free space, in MiB, in the pool that the resource stands for. */
-int64_t lower_get_pool_free_mib(const struct lower *l, const struct model_host *h, int resource);
+int64_t lower_get_storage_pool_free_mib(const struct lower *l, const struct model_host *h,
+                                        int resource);
 
 #endif

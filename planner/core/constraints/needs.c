@@ -235,7 +235,7 @@ static enum fit_code refuse(const struct model_vm *vm, const struct model_host *
         return code;
     bool differs = has_other_file(need, h);
     expand(differs ? find_kind("same")->said : kind->said, &names, false, said);
-    names.vm = shell_vm_arg(vm->name, vm->id);
+    names.vm = shell_choose_vm_name_or_uuid(vm->name, vm->id);
     expand(next ? "provide the missing resource on {host}, change the persistent definition (virsh "
                   "edit {vm}), or use --accept-loss next-start"
                 : kind->remedy,

@@ -61,24 +61,25 @@ static int64_t available_mib(const struct model_host *h)
     return known && h->memory_overcommit > 1000 ? MAX(h->total_mib - h->used_mib, 0) : INT64_MAX;
 }
 
-int64_t physical_get_resident_mib(const struct model_vm *vm)
+int64_t physical_memory_get_vm_resident_mib(const struct model_vm *vm)
 {
     if (!vm_takes_resources(vm) || fit_hugepages(vm) > 0)
         return 0;
     return MAX(MIN(vm->memory_used_mib, vm->memory_mib), 0);
 }
 
-int64_t physical_get_capacity_mib(const struct model_host *h, int64_t resident_mib)
+int64_t physical_memory_get_host_capacity_mib(const struct model_host *h, int64_t resident_mib)
 {
     if (available_mib(h) == INT64_MAX)
         return INT64_MAX;
     return MIN(sat_add(available_mib(h), resident_mib), h->total_mib);
 }
 
-enum fit_code physical_memory_refuse_vm(const struct model_vm *vm, const struct model_host *h,
-                                        int64_t available, struct fit_refusal *ret)
+enum fit_code physical_memory_set_shortage_refusal(const struct model_vm *vm,
+                                                   const struct model_host *h, int64_t available,
+                                                   struct fit_refusal *ret)
 {
-    int64_t used = physical_get_resident_mib(vm);
+    int64_t used = physical_memory_get_vm_resident_mib(vm);
     fit_refuse(ret, FIT_MEMORY,
                "%s uses %" PRId64 " MiB of memory, but %s has only %" PRId64
                " MiB of physical memory available",
@@ -90,9 +91,9 @@ enum fit_code physical_memory_refuse_vm(const struct model_vm *vm, const struct 
 enum fit_code physical_check_resident(const struct model_vm *vm, const struct model_host *h,
                                       struct fit_refusal *ret)
 {
-    if (physical_get_resident_mib(vm) <= available_mib(h))
+    if (physical_memory_get_vm_resident_mib(vm) <= available_mib(h))
         return FIT_OK;
-    return physical_memory_refuse_vm(vm, h, available_mib(h), ret);
+    return physical_memory_set_shortage_refusal(vm, h, available_mib(h), ret);
 }
 
 int64_t physical_least_available_mib(const struct model *m)

@@ -22,15 +22,16 @@ enum fit_code physical_check_resident(const struct model_vm *vm, const struct mo
                                       struct fit_refusal *ret);
 
 /* Returns the physical memory that the VM occupies outside huge pages, or 0 if it is unknown. */
-int64_t physical_get_resident_mib(const struct model_vm *vm);
+int64_t physical_memory_get_vm_resident_mib(const struct model_vm *vm);
 
 /* Returns the host's physical memory for VMs, given that its VMs now occupy resident_mib. Returns
  * INT64_MAX if the host does not overcommit memory, or if its memory use is unknown. */
-int64_t physical_get_capacity_mib(const struct model_host *h, int64_t resident_mib);
+int64_t physical_memory_get_host_capacity_mib(const struct model_host *h, int64_t resident_mib);
 
 /* Refuses the VM, because the host has only `available` MiB of physical memory left. */
-enum fit_code physical_memory_refuse_vm(const struct model_vm *vm, const struct model_host *h,
-                                        int64_t available, struct fit_refusal *ret);
+enum fit_code physical_memory_set_shortage_refusal(const struct model_vm *vm,
+                                                   const struct model_host *h, int64_t available,
+                                                   struct fit_refusal *ret);
 
 /* A VM that uses at most this much passes physical_check_resident() on every host. */
 int64_t physical_least_available_mib(const struct model *m);

@@ -68,7 +68,7 @@ static bool is_common(const char *model)
     return strcmp(model, "qemu64") == 0 || strcmp(model, "kvm64") == 0;
 }
 
-int processor_rank_generation(const char *model)
+int processor_get_cpu_generation_rank(const char *model)
 {
     /* The release year, minus 2000, of the first model of each line in cpu_lines. */
     static const int first_years[ARRAY_SIZE(cpu_lines)] = {3, 11, 17, 6, 15};

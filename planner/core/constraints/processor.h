@@ -13,7 +13,7 @@
 bool processor_is_hosts(const char *cpu_model);
 
 /* Ranks an x86 CPU model by age. A newer model has a higher rank, and an unknown one has 0. */
-int processor_rank_generation(const char *model);
+int processor_get_cpu_generation_rank(const char *model);
 
 /* from: where it would come from. */
 enum fit_code processor_check(const struct model *m, const struct model_vm *vm,

@@ -23,8 +23,8 @@ static unsigned judge(struct survive *x, int depth, unsigned asked)
 {
     if (depth == 1 && survive_has_margin(x, x->chosen[0]))
         return asked;
-    survive_collect_lost_vms(x, x->chosen, depth);
-    unsigned good = survive_try_packings(x, asked);
+    survive_collect_vms_of_failed_hosts(x, x->chosen, depth);
+    unsigned good = survive_try_bin_packing_strategies(x, asked);
     if (good != asked) {
         memcpy(x->worst, x->chosen, (size_t)depth * sizeof *x->worst);
         x->n_worst = depth;
@@ -70,8 +70,8 @@ static bool worst_is_too_much(struct survive *x, unsigned asked)
         return false;
     for (int i = 0; i < x->k; i++)
         x->lost[x->worst[i]] = true;
-    survive_collect_lost_vms(x, x->worst, x->k);
-    bool fails = survive_try_packings(x, asked) != asked;
+    survive_collect_vms_of_failed_hosts(x, x->worst, x->k);
+    bool fails = survive_try_bin_packing_strategies(x, asked) != asked;
     for (int i = 0; i < x->k; i++)
         x->lost[x->worst[i]] = false;
     return fails;
@@ -122,7 +122,7 @@ static void take_stock(struct survive *x)
         qsort_r(x->order, (size_t)in->n_hosts, sizeof *x->order, survive_compare_free_memory, x);
     x->sorted = moves > MANY_MOVES || (x->sorted && moves == 0);
     if (x->margin == NULL)
-        survive_sort_hosts(x);
+        survive_sort_hosts_by_free_capacity(x);
     survive_margins_expire(x);
 }
 
@@ -148,7 +148,7 @@ static void remember_answers(struct survive *x)
                                          .there = &x->answer[(2 * v + 1) * hosts]};
 }
 
-bool survive_may_exclude_tied_vms(const struct model *m)
+bool survive_reserve_may_skip_unmovable_vms(const struct model *m)
 {
     return FIND_BY_VALUE(m->hosts, m->n_hosts, can_wake, TRI_YES) != NULL;
 }
@@ -178,7 +178,7 @@ static struct survive *look_with(struct lower *l, const struct state *s, int k, 
                           .took = xcalloc(hosts, sizeof(int)),
                           .chosen = xcalloc((size_t)k + 1, sizeof(int)),
                           .worst = xcalloc((size_t)k + 1, sizeof(int))};
-    if (survive_may_exclude_tied_vms(l->m))
+    if (survive_reserve_may_skip_unmovable_vms(l->m))
         x->tied = xcalloc(vms, sizeof *x->tied);
     if (!by_class)
         remember_answers(x);
@@ -199,7 +199,7 @@ static struct survive *look_with(struct lower *l, const struct state *s, int k, 
     else
         qsort_r(x->by_size, vms - 1, sizeof(int), survive_compare_vm_size, x);
     take_stock(x);
-    survive_sort_hosts(x);
+    survive_sort_hosts_by_free_capacity(x);
     if (with_rules)
         x->rules = restart_rules_new(l, k, k == 1 || n_sets(s->in->n_hosts, k) <= RULE_SETS);
     x->few = k == 1 || n_sets(s->in->n_hosts, k) <= MANY_SETS;
@@ -291,17 +291,17 @@ int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t 
     return most(l, s, asked, true);
 }
 
-bool survive_excludes_tied_vms(struct lower *l, const struct state *s, int k)
+bool survive_reserve_skips_any_unmovable_vm(struct lower *l, const struct state *s, int k)
 {
     struct survive *x = survive_look(l, s, k);
     bool any = false;
     for (int v = 0; v < s->in->n_vms && !any; v++)
-        any = s->at[v] >= 0 && survive_vm_is_excluded(x, v);
+        any = s->at[v] >= 0 && survive_vm_is_excluded_from_n_plus_k(x, v);
     survive_free(x);
     return any;
 }
 
-bool survive_covers_all_vms(struct lower *l, const struct state *s, int k)
+bool survive_n_plus_k_holds_for_all_vms(struct lower *l, const struct state *s, int k)
 {
     struct survive *x = survive_look(l, s, k);
     free(TAKE_PTR(x->tied));
@@ -336,7 +336,7 @@ int64_t survive_lack(struct survive *x)
     return x->few ? lack_from(x, 0, 0) : QUANTITY_UNKNOWN;
 }
 
-int64_t survive_estimate_shortfall(struct survive *x)
+int64_t survive_estimate_n_plus_k_shortfall(struct survive *x)
 {
     x->one_pass = true;
     int64_t lack = survive_lack(x);

@@ -31,11 +31,11 @@ int64_t survive_most_with_rules(struct lower *l, const struct state *s, int64_t 
 
 /* The first function returns true if the N+k reserve may exclude tied VMs. The second function
  * returns true if the reserve does exclude them in state s. */
-bool survive_may_exclude_tied_vms(const struct model *m);
-bool survive_excludes_tied_vms(struct lower *l, const struct state *s, int k);
+bool survive_reserve_may_skip_unmovable_vms(const struct model *m);
+bool survive_reserve_skips_any_unmovable_vm(struct lower *l, const struct state *s, int k);
 
 /* Returns true if N+k holds for all VMs, including tied ones, and within the must rules. */
-bool survive_covers_all_vms(struct lower *l, const struct state *s, int k);
+bool survive_n_plus_k_holds_for_all_vms(struct lower *l, const struct state *s, int k);
 
 /* Is it still? Every simple way of packing that sufficed at the beginning must suffice, too:
  * whoever judges by one of them alone agrees. */
@@ -54,7 +54,7 @@ int64_t survive_lack(struct survive *x);
 
 /* Like survive_lack(), but places the VMs in one pass, which is fast enough to guide a search. Also
  * returns QUANTITY_UNKNOWN if the hosts' total capacity is too small for any migration to help. */
-int64_t survive_estimate_shortfall(struct survive *x);
+int64_t survive_estimate_n_plus_k_shortfall(struct survive *x);
 
 /* Returns true if the host came closest to fitting a VM that found no host. After a single pass,
  * also returns true for the current hosts of such VMs. */

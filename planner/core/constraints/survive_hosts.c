@@ -105,7 +105,7 @@ static bool has_other_host(const struct survive *x, int vm)
     return false;
 }
 
-bool survive_vm_is_excluded(const struct survive *x, int vm)
+bool survive_vm_is_excluded_from_n_plus_k(const struct survive *x, int vm)
 {
     if (x->tied == NULL || x->l->m->vms[vm].home == MODEL_NONE)
         return false;
@@ -296,7 +296,7 @@ int survive_compare_vm_size(const void *a, const void *b, void *ctx)
 }
 
 /* An insertion sort, because few hosts change between two steps. */
-void survive_sort_hosts(struct survive *x)
+void survive_sort_hosts_by_free_capacity(struct survive *x)
 {
     for (int i = 1; !x->sorted && i < x->s->in->n_hosts; i++) {
         int host = x->order[i], j = i;
@@ -309,21 +309,21 @@ void survive_sort_hosts(struct survive *x)
 
 static void list_vms(struct survive *x, const int *lost, int n_lost, bool with_tied)
 {
-    survive_sort_hosts(x);
+    survive_sort_hosts_by_free_capacity(x);
     x->n_vms = 0;
     for (int i = 0; i < n_lost; i++)
         for (int v = x->head[lost[i]]; v >= 0; v = x->next[v])
-            if (with_tied || !survive_vm_is_excluded(x, v))
+            if (with_tied || !survive_vm_is_excluded_from_n_plus_k(x, v))
                 x->vms[x->n_vms++] = v;
     qsort_r(x->vms, (size_t)x->n_vms, sizeof *x->vms, survive_compare_vm_size, x);
 }
 
-void survive_collect_lost_vms(struct survive *x, const int *lost, int n_lost)
+void survive_collect_vms_of_failed_hosts(struct survive *x, const int *lost, int n_lost)
 {
     list_vms(x, lost, n_lost, false);
 }
 
-unsigned survive_try_packings(struct survive *x, unsigned asked)
+unsigned survive_try_bin_packing_strategies(struct survive *x, unsigned asked)
 {
     unsigned good = 0;
     for (int w = 0; w < WAYS; w++) {
@@ -398,10 +398,10 @@ int64_t survive_get_missing_capacity(struct survive *x, int depth)
 {
     if (depth == 1 && survive_has_margin(x, x->chosen[0]))
         return 0;
-    survive_collect_lost_vms(x, x->chosen, depth);
+    survive_collect_vms_of_failed_hosts(x, x->chosen, depth);
     if (x->one_pass)
         return fits_in_sum(x) ? place_in_one_pass(x) : NOWHERE;
-    if (survive_try_packings(x, x->ways) == x->ways)
+    if (survive_try_bin_packing_strategies(x, x->ways) == x->ways)
         return 0;
     int64_t sum = place_in_one_pass(x);
     return MAX(sum, (int64_t)1);

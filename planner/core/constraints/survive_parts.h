@@ -29,7 +29,7 @@ struct survive {
     bool few;         /* so few sets that each can be looked at */
     unsigned ways;    /* bits of those that suffice */
     bool steps;       /* asked of steps: all of them must */
-    bool one_pass;    /* see survive_estimate_shortfall() */
+    bool one_pass;    /* see survive_estimate_n_plus_k_shortfall() */
     int64_t *left;    /* [host * R + r] */
     bool *up, *lost;  /* [host] */
     bool *near;       /* [host] see survive_is_near() */
@@ -79,7 +79,7 @@ static inline int64_t memory_left(const struct survive *x, int host)
 bool survive_may_run(const struct survive *x, int vm, int host);
 
 /* Returns true if the VM is excluded from the N+k reserve (see survive.h). */
-bool survive_vm_is_excluded(const struct survive *x, int vm);
+bool survive_vm_is_excluded_from_n_plus_k(const struct survive *x, int vm);
 
 /* With x->lost lost and x->restarted placed, can the VM restart on the host? */
 bool survive_can_take(const struct survive *x, int vm, int host);
@@ -92,13 +92,13 @@ void survive_take(struct survive *x, int vm, int host, int sign);
 /* qsort_r() comparators for hosts and for VMs, largest first. ctx is the struct survive. */
 int survive_compare_free_memory(const void *a, const void *b, void *ctx);
 int survive_compare_vm_size(const void *a, const void *b, void *ctx);
-void survive_sort_hosts(struct survive *x);
+void survive_sort_hosts_by_free_capacity(struct survive *x);
 
 /* Fills x->vms with the VMs on the lost hosts, except those that the N+k reserve excludes. */
-void survive_collect_lost_vms(struct survive *x, const int *lost, int n_lost);
+void survive_collect_vms_of_failed_hosts(struct survive *x, const int *lost, int n_lost);
 /* Tries each packing strategy (enum way) in the bit mask `asked`, and returns the mask of those
  * that place all of x->vms. When checking a plan step, stops at the first strategy that fails. */
-unsigned survive_try_packings(struct survive *x, unsigned asked);
+unsigned survive_try_bin_packing_strategies(struct survive *x, unsigned asked);
 /* Returns the capacity that would be missing if the first `depth` hosts of x->chosen failed. */
 int64_t survive_get_missing_capacity(struct survive *x, int depth);
 

@@ -137,7 +137,7 @@ bool survive_is_plenty(const struct survive *x)
     bool ok = true;
     for (int i = 0; ok && i < x->s->in->n_vms; i++)
         ok = x->s->at[x->by_size[i]] < 0 || always_fits(&p, x->by_size[i]) ||
-             survive_vm_is_excluded(x, x->by_size[i]);
+             survive_vm_is_excluded_from_n_plus_k(x, x->by_size[i]);
     free(on);
     free(most);
     free(p.lost);

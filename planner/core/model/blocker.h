@@ -40,8 +40,8 @@ static inline void blocker_read_vm(const char *text, const char *vm, const char 
     blocker_expand(said, mend != NULL ? (size_t)(mend - said) : strlen(said), vm, ret->said);
     ret->remedy[0] = '\0';
     if (mend != NULL)
-        blocker_expand(mend + 2, strlen(mend + 2), SHELL("%s", shell_vm_arg(vm, uuid)),
-                       ret->remedy);
+        blocker_expand(mend + 2, strlen(mend + 2),
+                       SHELL("%s", shell_choose_vm_name_or_uuid(vm, uuid)), ret->remedy);
 }
 
 static inline void blocker_read(const char *text, const char *vm, struct blocker *ret)

@@ -444,7 +444,7 @@ json_t *migration_request(const struct migration_choice *c)
     return o;
 }
 
-bool migration_qemu_fills_holes(const char *version)
+bool migration_qemu_allocates_sparse_holes(const char *version)
 {
     return version != NULL && strverscmp(version, "9.1") >= 0;
 }

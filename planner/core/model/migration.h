@@ -138,6 +138,6 @@ json_t *migration_request(const struct migration_choice *c);
 
 /* Returns true for QEMU 9.1 and later, which allocates the holes of a copied raw image unless the
  * disk has discard='unmap' (QEMU commit d05ae948). `version` is like "9.1.0", or NULL. */
-bool migration_qemu_fills_holes(const char *version);
+bool migration_qemu_allocates_sparse_holes(const char *version);
 
 #endif

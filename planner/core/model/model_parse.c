@@ -187,9 +187,9 @@ static int read_storage_local(struct fields_ctx *c, const struct jnode *v, const
                               void *obj)
 {
     struct err why;
-    if (v->type != J_STRING || storage_check_setting(STORAGE_LOCAL_KEY, v->text, &why) < 0)
+    if (v->type != J_STRING || storage_validate_setting_value(STORAGE_LOCAL_KEY, v->text, &why) < 0)
         return fields_bad(c, w, "must be \"stay\", \"drain\" or \"always\"");
-    ((struct model *)obj)->storage_local = storage_parse_local_rule(v->text);
+    ((struct model *)obj)->storage_local = storage_parse_local_disk_rule(v->text);
     return 0;
 }
 

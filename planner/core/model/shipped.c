@@ -86,7 +86,7 @@ bool shipped_differs(const char *name, const char *source, size_t len)
     return len - skip != shipped_len || memcmp(source + skip, shipped, shipped_len) != 0;
 }
 
-bool shipped_is_old_night_policy(const char *name, const char *source, size_t len)
+bool shipped_is_outdated_night_consolidation(const char *name, const char *source, size_t len)
 {
     return strcmp(name, "night_consolidation") == 0 &&
            memmem(source, len, "wake_before", strlen("wake_before")) != NULL &&

@@ -25,6 +25,6 @@ const char *shipped_nearest(const char *name);
 bool shipped_differs(const char *name, const char *source, size_t len);
 
 /* Returns true for a night_consolidation older than 0.4.0, which wakes all hosts every morning. */
-bool shipped_is_old_night_policy(const char *name, const char *source, size_t len);
+bool shipped_is_outdated_night_consolidation(const char *name, const char *source, size_t len);
 
 #endif

@@ -95,7 +95,7 @@ int site_windows_parse(const char *text, struct site_windows *ret, struct err *e
 {
     *ret = (struct site_windows){0};
     while (text != NULL && *text != '\0') {
-        size_t len = window_first_item_length(text);
+        size_t len = window_list_first_entry_length(text);
         _cleanup_(freep) char *item = text_trim(strndup(text, len));
         text += len + (text[len] != '\0');
         if (item[0] == '\0')

@@ -16,7 +16,7 @@ static enum storage_local find_local(const char *text)
     return STORAGE_LOCAL_UNSET;
 }
 
-enum storage_local storage_parse_local_rule(const char *text)
+enum storage_local storage_parse_local_disk_rule(const char *text)
 {
     if (text == NULL)
         return STORAGE_LOCAL_UNSET;
@@ -24,27 +24,27 @@ enum storage_local storage_parse_local_rule(const char *text)
     return rule == STORAGE_LOCAL_UNSET ? STORAGE_LOCAL_STAY : rule;
 }
 
-bool storage_parse_unlocked(const char *text)
+bool storage_unlocked_setting_is_allow(const char *text)
 {
     return text != NULL && strcasecmp(text, "allow") == 0;
 }
 
-const char *storage_local_rule_name(enum storage_local rule)
+const char *storage_local_disk_rule_to_string(enum storage_local rule)
 {
     return local_names[rule];
 }
 
-bool storage_is_setting(const char *key)
+bool storage_is_setting_key(const char *key)
 {
     return strcmp(key, STORAGE_LOCAL_KEY) == 0 || strcmp(key, STORAGE_UNLOCKED_KEY) == 0;
 }
 
-int storage_check_setting(const char *key, const char *text, struct err *err)
+int storage_validate_setting_value(const char *key, const char *text, struct err *err)
 {
     if (strcmp(key, STORAGE_LOCAL_KEY) == 0) {
         if (find_local(text) == STORAGE_LOCAL_UNSET)
             return err_set(err, ERR_INVALID, "%s: expected stay, drain or always", key);
-    } else if (!storage_parse_unlocked(text) && strcasecmp(text, "refuse") != 0) {
+    } else if (!storage_unlocked_setting_is_allow(text) && strcasecmp(text, "refuse") != 0) {
         return err_set(err, ERR_INVALID, "%s: expected refuse or allow", key);
     }
     return 0;

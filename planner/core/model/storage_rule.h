@@ -25,13 +25,14 @@ enum storage_local {
 };
 
 /* Both parsers accept NULL. An unknown word means "stay" (local) or "refuse" (unlocked). */
-enum storage_local storage_parse_local_rule(const char *text);
-bool storage_parse_unlocked(const char *text);                /* true for "allow" */
-const char *storage_local_rule_name(enum storage_local rule); /* NULL if the rule is not set */
+enum storage_local storage_parse_local_disk_rule(const char *text);
+bool storage_unlocked_setting_is_allow(const char *text); /* true for "allow" */
+const char *
+storage_local_disk_rule_to_string(enum storage_local rule); /* NULL if the rule is not set */
 
-bool storage_is_setting(const char *key);
+bool storage_is_setting_key(const char *key);
 /* Validates the value of one of the two settings. The error message lists the valid values. */
-int storage_check_setting(const char *key, const char *text, struct err *err);
+int storage_validate_setting_value(const char *key, const char *text, struct err *err);
 
 /* The facts about a plan to which storage.local is applied. The setting does not apply if a user
  * explicitly requests a copy. */

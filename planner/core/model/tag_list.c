@@ -60,7 +60,7 @@ int tag_list_parse(const char *text, json_t *list, struct err *err)
     return 0;
 }
 
-int tag_list_parse_values(const char *text, json_t *tags, struct err *err)
+int tag_list_parse_into_object(const char *text, json_t *tags, struct err *err)
 {
     _cleanup_json_ json_t *list = json_array();
     int rc = tag_list_parse(text, list, err);

@@ -11,6 +11,6 @@
 int tag_list_parse(const char *text, json_t *list, struct err *err);
 
 /* Parses KEY=VALUE items into the object. Refuses a missing value, or two values for one key. */
-int tag_list_parse_values(const char *text, json_t *tags, struct err *err);
+int tag_list_parse_into_object(const char *text, json_t *tags, struct err *err);
 
 #endif

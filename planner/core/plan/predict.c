@@ -266,7 +266,8 @@ static bool has_machine_of_qemu_9(const struct model_vm *vm)
     return false;
 }
 
-bool predict_supports_zstd(const struct model *m, const struct model_vm *vm, int from, int to)
+bool predict_migration_supports_zstd(const struct model *m, const struct model_vm *vm, int from,
+                                     int to)
 {
     return host_supports_zstd(&m->hosts[from]) && host_supports_zstd(&m->hosts[to]) &&
            !has_machine_of_qemu_9(vm);
@@ -279,7 +280,7 @@ static bool read_own_way(const struct model_vm *vm, struct migration_choice *ret
     return text != NULL && way_read(text, ret, &err) == 0;
 }
 
-bool predict_has_migration_tag(const struct model_vm *vm)
+bool predict_vm_has_migration_settings_tag(const struct model_vm *vm)
 {
     struct migration_choice own;
     return read_own_way(vm, &own);
@@ -293,7 +294,7 @@ static bool take_own_way(const struct model_vm *vm, struct route r, struct migra
                                     (vm->postcopy_allowed != TRI_YES ||
                                      how->storage != MIGRATE_STORAGE_NONE || how->between_sites)))
         return false;
-    if (!predict_supports_zstd(r.m, vm, r.from, r.to))
+    if (!predict_migration_supports_zstd(r.m, vm, r.from, r.to))
         own.zstd_level = 0;
     own.storage = how->storage;
     own.between_sites = how->between_sites;
@@ -411,7 +412,8 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
     estimate(vm, r, kib_s, how, ret);
 }
 
-void predict_with_shared_link(const struct model *m, int64_t sharing, struct planner_action *a)
+void predict_migration_time_on_shared_link(const struct model *m, int64_t sharing,
+                                           struct planner_action *a)
 {
     const struct route r = route_of(m, a->from, a->to, sharing, sharing);
     estimate(&m->vms[a->vm], r, capped(share_kib_s(r), &a->how), &a->how, &a->estimate);
@@ -480,7 +482,7 @@ static int64_t link_turn_ms(const struct model *m, const struct planner_action *
     return MAX(a->estimate.ms - site_setup_ms(round_trip), whole / 2); /* two overlap at most */
 }
 
-int64_t predict_step_ms(const struct model *m, const struct planner_action *step, int n)
+int64_t predict_step_duration_ms(const struct model *m, const struct planner_action *step, int n)
 {
     int64_t longest = step->how.concurrent > 0 ? rolling_ms(m, step, n) : 0;
     for (int i = 0; i < n; i++)
@@ -513,7 +515,7 @@ bool predict_converges(const struct model *m, const struct planner_action *a, in
     return migrate_is_postcopy(a->how.mode) || converges(vm, kib_s, &a->how);
 }
 
-bool predict_converges_slowly(const struct model *m, int v)
+bool predict_migration_converges_slowly(const struct model *m, int v)
 {
     const struct model_vm *vm = &m->vms[v];
     if (vm->dirty_mib_s == QUANTITY_UNKNOWN || vm->host == MODEL_NONE ||

@@ -21,16 +21,18 @@ void predict_again(const struct model *m, const struct planner_action *step, int
                    struct planner_action *a);
 
 /* Like predict_again(), but assumes that `sharing` migrations use each of the action's links. */
-void predict_with_shared_link(const struct model *m, int64_t sharing, struct planner_action *a);
+void predict_migration_time_on_shared_link(const struct model *m, int64_t sharing,
+                                           struct planner_action *a);
 
-bool predict_supports_zstd(const struct model *m, const struct model_vm *vm, int from, int to);
-bool predict_has_migration_tag(const struct model_vm *vm); /* see model/way.h */
+bool predict_migration_supports_zstd(const struct model *m, const struct model_vm *vm, int from,
+                                     int to);
+bool predict_vm_has_migration_settings_tag(const struct model_vm *vm); /* see model/way.h */
 /* Returns false if the action's bandwidth limit comes only from an assumed link speed. */
 bool predict_link_speed_is_known(const struct model *m, const struct planner_action *a);
 
 /* Returns the duration of a step of n > 0 migrations, allowing for migrations that have to queue
  * for a concurrency slot or for a link's bandwidth budget. */
-int64_t predict_step_ms(const struct model *m, const struct planner_action *step, int n);
+int64_t predict_step_duration_ms(const struct model *m, const struct planner_action *step, int n);
 
 /* Returns true if the migration ends within its downtime limit and without throttling the guest,
  * while `sharing` migrations use its links. */
@@ -38,7 +40,7 @@ bool predict_converges(const struct model *m, const struct planner_action *a, in
 
 /* Returns true if the VM dirties memory so fast that a migration over its host's link would need
  * throttling, or would send the memory several times. */
-bool predict_converges_slowly(const struct model *m, int vm);
+bool predict_migration_converges_slowly(const struct model *m, int vm);
 
 /* As predict_move(), for a way that a person chose, alone on its links; *how as predict_move() left
  * it. A limit that he set bounds what it would have been. */

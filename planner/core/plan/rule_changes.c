@@ -116,7 +116,7 @@ int64_t rule_changes_n_plus(const struct model *m, const struct planner_result *
     *ret_skips_tied = false;
     for (int i = 0; i < m->n_rules; i++)
         any_must |= m->rules[i].must;
-    if (r->n_plus_kept == 0 || (!any_must && !survive_may_exclude_tied_vms(m)))
+    if (r->n_plus_kept == 0 || (!any_must && !survive_reserve_may_skip_unmovable_vms(m)))
         return r->n_plus_kept;
     _cleanup_(placement_done) struct placement p;
     placement_init(&p, m);
@@ -124,6 +124,6 @@ int64_t rule_changes_n_plus(const struct model *m, const struct planner_result *
     int64_t with_rules = any_must ? survive_most_with_rules(p.l, p.s, kept) : kept;
     if (with_rules < kept && with_rules < survive_most(p.l, p.s, kept))
         kept = with_rules;
-    *ret_skips_tied = survive_excludes_tied_vms(p.l, p.s, (int)MAX(kept, (int64_t)1));
+    *ret_skips_tied = survive_reserve_skips_any_unmovable_vm(p.l, p.s, (int)MAX(kept, (int64_t)1));
     return kept;
 }

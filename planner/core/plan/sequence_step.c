@@ -81,10 +81,10 @@ static bool within_limits(const struct step *t, int from, int to)
  * slots that any of its VMs allows, so only a small step may mix VMs that differ in this. */
 static bool may_roll(const struct step *t, struct step_move m)
 {
-    int64_t slots = tuning_count_slots(t->l->p, m.vm, m.from, m.to);
+    int64_t slots = tuning_get_max_parallel_migrations(t->l->p, m.vm, m.from, m.to);
     for (size_t i = 0; t->n_moves >= TUNING_MIXED_STEP_MAX && i < TUNING_MIXED_STEP_MAX; i++) {
         const struct step_move *other = &t->moves[i];
-        if (tuning_count_slots(t->l->p, other->vm, other->from, other->to) != slots)
+        if (tuning_get_max_parallel_migrations(t->l->p, other->vm, other->from, other->to) != slots)
             return false;
     }
     return slots > 0;
@@ -98,7 +98,7 @@ static bool may_share(const struct step *t, struct step_move m, int from, int to
     int out = t->vms_out[m.from] + (m.from == from ? more : 0);
     int in = t->vms_in[m.to] + (m.to == to ? more : 0);
     return (m.from != from && m.to != to) ||
-           tuning_may_share_link(t->l->p, m.vm, m.from, m.to, MAX(out, in));
+           tuning_converges_on_shared_link(t->l->p, m.vm, m.from, m.to, MAX(out, in));
 }
 
 /* Returns true if block b may join the step, by the configured limits or else by predictions. */

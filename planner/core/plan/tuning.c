@@ -47,11 +47,12 @@ static struct planner_action predict_sharing(const struct planner_problem *p, in
     predict_move(m, vm, from, to, copy_rule_allows_disk_copy(p, vm), sharing, sharing, &plain.how,
                  &plain.estimate);
     plain.how.mode = MIGRATE_PRECOPY; /* never switch to post-copy because of link sharing */
-    if (!predict_supports_zstd(m, &m->vms[vm], from, to) || predict_has_migration_tag(&m->vms[vm]))
+    if (!predict_migration_supports_zstd(m, &m->vms[vm], from, to) ||
+        predict_vm_has_migration_settings_tag(&m->vms[vm]))
         return plain;
     struct planner_action compressed = plain;
     compressed.how.zstd_level = 1;
-    predict_with_shared_link(m, sharing, &compressed);
+    predict_migration_time_on_shared_link(m, sharing, &compressed);
     return compressed.estimate.ms < plain.estimate.ms ? compressed : plain;
 }
 
@@ -62,8 +63,8 @@ static bool is_predictable(const struct model *m, int vm, int from, int to)
            m->vms[vm].dirty_mib_s != QUANTITY_UNKNOWN;
 }
 
-bool tuning_may_share_link(const struct planner_problem *p, int vm, int from, int to,
-                           int64_t sharing)
+bool tuning_converges_on_shared_link(const struct planner_problem *p, int vm, int from, int to,
+                                     int64_t sharing)
 {
     if (!is_predictable(p->model, vm, from, to))
         return true;
@@ -91,7 +92,8 @@ static bool is_only_source(const struct planner_problem *p, int host)
 }
 
 /* The slot limit applies to the whole cluster, so FEWEST_SLOTS is used only if one host drains. */
-int64_t tuning_count_slots(const struct planner_problem *p, int vm, int from, int to)
+int64_t tuning_get_max_parallel_migrations(const struct planner_problem *p, int vm, int from,
+                                           int to)
 {
     int64_t total = p->model->limits.total;
     if (total > tuning_get_max_concurrency(p) || total <= FEWEST_SLOTS ||
@@ -99,7 +101,7 @@ int64_t tuning_count_slots(const struct planner_problem *p, int vm, int from, in
         return 0;
     if (converges_among(p, vm, from, to, total))
         return total;
-    if (is_only_source(p, from) && tuning_may_share_link(p, vm, from, to, FEWEST_SLOTS))
+    if (is_only_source(p, from) && tuning_converges_on_shared_link(p, vm, from, to, FEWEST_SLOTS))
         return FEWEST_SLOTS;
     return 0;
 }
@@ -167,9 +169,9 @@ static void choose_compression(const struct planner_problem *p, const struct pla
 {
     const struct model *m = p->model;
     if (p->how != NULL || a->how.mode != MIGRATE_PRECOPY || a->how.between_sites ||
-        m->vms[a->vm].carried || predict_has_migration_tag(&m->vms[a->vm]))
+        m->vms[a->vm].carried || predict_vm_has_migration_settings_tag(&m->vms[a->vm]))
         return;
-    if (predict_supports_zstd(m, &m->vms[a->vm], a->from, a->to))
+    if (predict_migration_supports_zstd(m, &m->vms[a->vm], a->from, a->to))
         choose_zstd(p, step, n, a);
     else if (is_drain(p) && a->how.bandwidth_mib_s <= XBZRLE_MAX_MIB_S)
         a->how.xbzrle = resends_pages(m, a);
@@ -187,13 +189,13 @@ static int64_t complete_step(const struct planner_problem *p, struct planner_act
         a->how.concurrent = (uint32_t)slots;
         /* Do not cap a drain's bandwidth at a link speed that is only assumed. */
         if (is_automatic && !predict_link_speed_is_known(m, a) &&
-            !predict_has_migration_tag(&m->vms[a->vm]))
+            !predict_vm_has_migration_settings_tag(&m->vms[a->vm]))
             a->how.bandwidth_mib_s = 0;
         if (is_automatic)
             predict_again(m, step, n, a);
         choose_compression(p, step, n, a);
     }
-    return slots > 0 ? predict_step_ms(m, step, n) : 0;
+    return slots > 0 ? predict_step_duration_ms(m, step, n) : 0;
 }
 
 /* Chooses the step's concurrency. More slots hide the gaps between migrations, but a VM that gets
@@ -215,8 +217,8 @@ static int64_t choose_slots(const struct planner_problem *p, const struct planne
     return chosen;
 }
 
-void tuning_choose_params(const struct planner_problem *p, struct planner_action *step, int n,
-                          bool is_rolling)
+void tuning_choose_migration_params(const struct planner_problem *p, struct planner_action *step,
+                                    int n, bool is_rolling)
 {
     complete_step(p, step, n, is_rolling ? choose_slots(p, step, n) : 0);
 }

@@ -16,15 +16,16 @@
 int64_t tuning_get_max_concurrency(const struct planner_problem *p);
 
 /* Returns false if the migration would stop converging with `sharing` migrations on its link. */
-bool tuning_may_share_link(const struct planner_problem *p, int vm, int from, int to,
-                           int64_t sharing);
+bool tuning_converges_on_shared_link(const struct planner_problem *p, int vm, int from, int to,
+                                     int64_t sharing);
 
 /* In a rolling step, migrations queue for slots. Returns the number of slots that the
  * migration's convergence allows, or 0 if it may not join such a step. */
-int64_t tuning_count_slots(const struct planner_problem *p, int vm, int from, int to);
+int64_t tuning_get_max_parallel_migrations(const struct planner_problem *p, int vm, int from,
+                                           int to);
 
 /* Completes the settings of the n migrations of one step, and updates their estimates. */
-void tuning_choose_params(const struct planner_problem *p, struct planner_action *step, int n,
-                          bool is_rolling);
+void tuning_choose_migration_params(const struct planner_problem *p, struct planner_action *step,
+                                    int n, bool is_rolling);
 
 #endif

@@ -171,7 +171,7 @@ static int add_base_view(struct api *a, struct err *err)
         v->place[i] = m->vms[i].host;
     for (int i = 0; i < m->n_hosts; i++)
         figures_of_host(m, i, &v->figures[i]);
-    return sandbox_call_c(a->policy->sb, l_new_caches, v, 0, err);
+    return sandbox_call_c_function(a->policy->sb, l_new_caches, v, 0, err);
 }
 
 /* What Lua holds of the projected view is dropped. */
@@ -201,7 +201,7 @@ int api_project(struct api *a, const struct planner_move *moves, int n, struct e
         api_move_figures(a, &v->figures[moves[i].to], vm, moves[i].to, 1);
         v->place[vm] = moves[i].to;
     }
-    return sandbox_call_c(a->policy->sb, l_new_caches, v, 0, err);
+    return sandbox_call_c_function(a->policy->sb, l_new_caches, v, 0, err);
 }
 
 int policy_api_new(struct policy *p, const struct model *m, msec now, uint64_t seed,
@@ -227,7 +227,7 @@ int policy_api_new(struct policy *p, const struct model *m, msec now, uint64_t s
     for (int v = 0; v < m->n_vms; v++)
         a->movable[v] =
             fit_movable(m, v, now, cooldown_ms, policy_overrides_holds(p), NULL) == FIT_OK;
-    int rc = sandbox_call_c(p->sb, l_setup, a, 0, err);
+    int rc = sandbox_call_c_function(p->sb, l_setup, a, 0, err);
     if (rc == 0)
         rc = add_base_view(a, err);
     if (rc < 0)

@@ -12,7 +12,7 @@ int hooks_run(struct call *c, lua_CFunction f, struct err *err)
 {
     struct err mine;
     err = err != NULL ? err : &mine;
-    int rc = sandbox_call_c(c->k->policy->sb, f, c, 0, err);
+    int rc = sandbox_call_c_function(c->k->policy->sb, f, c, 0, err);
     if (rc < 0)
         policy_failed(c->k->policy, c->hook, err);
     return rc;
@@ -383,8 +383,8 @@ static int l_numbers(lua_State *L)
     return 0;
 }
 
-int hook_call_for_each(struct hooks *k, int ref, enum numbers_of of, const bool *want,
-                       int64_t **ret, struct err *err)
+int hook_call_lua_for_each_host_or_vm(struct hooks *k, int ref, enum numbers_of of,
+                                      const bool *want, int64_t **ret, struct err *err)
 {
     if (ref < 0)
         return 0;

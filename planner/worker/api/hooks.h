@@ -82,8 +82,8 @@ enum numbers_of { OF_HOSTS, OF_VMS };
 /* Calls a function of the objective for each host or VM in want[] (NULL: all). *ret has the results
  * in thousandths, with QUANTITY_UNKNOWN for nil. Does nothing if ref is LUA_NOREF. The caller frees
  * *ret, even after a failure. */
-int hook_call_for_each(struct hooks *k, int ref, enum numbers_of of, const bool *want,
-                       int64_t **ret, struct err *err);
+int hook_call_lua_for_each_host_or_vm(struct hooks *k, int ref, enum numbers_of of,
+                                      const bool *want, int64_t **ret, struct err *err);
 
 /* objective.exclude, for each host: ret has n_hosts elements. */
 int hook_exclude(struct hooks *k, int ref, struct planner_verdict *ret, struct err *err);

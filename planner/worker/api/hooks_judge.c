@@ -109,7 +109,7 @@ static int open_view(struct call *c, struct err *err)
     lua_State *L = k->L;
     if (c->view == k->judge_view && c->view != API_PROJECTED)
         return 0;
-    int rc = sandbox_call_c(k->policy->sb, l_open_view, c, N_SLOTS, err);
+    int rc = sandbox_call_c_function(k->policy->sb, l_open_view, c, N_SLOTS, err);
     if (rc < 0)
         return rc;
     for (int i = N_SLOTS - 1; i >= 0; i--)
@@ -135,7 +135,7 @@ static int push_pair(struct call *c, struct err *err)
     made = lua_rawgeti(L, k->judge_base + SLOT_HOSTS, c->host + 1) == LUA_TTABLE && made;
     if (!made) {
         lua_pop(L, 2);
-        int rc = sandbox_call_c(k->policy->sb, l_make_pair, c, 2, err);
+        int rc = sandbox_call_c_function(k->policy->sb, l_make_pair, c, 2, err);
         if (rc < 0)
             return rc;
     }

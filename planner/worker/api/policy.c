@@ -89,7 +89,7 @@ static int l_native_windows(lua_State *L)
     lua_newtable(L);
     for (lua_Integer n = 1; list[strspn(list, " ;")] != '\0'; n++) {
         struct window window;
-        size_t len = window_first_item_length(list);
+        size_t len = window_list_first_entry_length(list);
         char *text = window_normalise(lua_pushlstring(L, list, len));
         bool ok = window_parse(text, &window, &(struct err){0}) == 0 && !window.has_zone;
         free(text);
@@ -446,7 +446,7 @@ int policy_load(struct policy *p, struct sandbox *sb, const char *text, size_t l
         rc = sandbox_call(sb, 0, 0, err);
     if (rc < 0)
         return names_file(file, err) ? rc : err_wrap(err, "%s", file);
-    return sandbox_call_c(sb, l_take_declaration, p, 0, err);
+    return sandbox_call_c_function(sb, l_take_declaration, p, 0, err);
 }
 
 /* The scalars among the fields of the table on top, into out; numbers that no document holds, such

@@ -63,9 +63,9 @@ struct allowance allowance_of(const struct policy *p, const struct model *m, mse
         msec at;
         if (!is_recent(move, now, &at))
             continue;
-        if (optimises || has_text(move, "class", p->class))
+        if (optimises || json_path_equals(move, "class", p->class))
             all.at[all.n++] = at;
-        if (has_text(move, "policy", p->name))
+        if (json_path_equals(move, "policy", p->name))
             own.at[own.n++] = at;
     }
     struct allowance a = allowance_by(&all, false), b = allowance_by(&own, true);

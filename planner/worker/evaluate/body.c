@@ -155,7 +155,7 @@ static bool is_urgent(const struct evaluation *e)
     return false;
 }
 
-void evaluation_add_reasons(struct evaluation *e)
+void evaluation_add_refusals_and_explanations(struct evaluation *e)
 {
     struct fit_refusal why;
     add_refusals(e);
@@ -194,7 +194,7 @@ static void name_repaired_rules(json_t *body)
 
 int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
 {
-    evaluation_add_reasons(e);
+    evaluation_add_refusals_and_explanations(e);
     struct plan_origin origin = {.policy_name = e->policy.name,
                                  .policy_digest = e->policy.digest,
                                  .tzdata = tzdata_version_used(),

@@ -97,8 +97,9 @@ int evaluation_sandbox(const struct worker_request *req, struct sandbox_clock *c
                        struct sandbox_coverage *coverage, struct sandbox **ret, struct err *err);
 
 /* Adds the policy's refusals and explanations to the result of a finished evaluation. */
-void evaluation_add_reasons(struct evaluation *e);
-/* Calls evaluation_add_reasons(), and returns the plan's body as a new reference. */
+void evaluation_add_refusals_and_explanations(struct evaluation *e);
+/* Calls evaluation_add_refusals_and_explanations(), and returns the plan's body as a new reference.
+ */
 int evaluation_body(struct evaluation *e, json_t **ret, struct err *err);
 
 /* What people should know of its snapshot and its scores: [text]; a new reference. */

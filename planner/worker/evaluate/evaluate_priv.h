@@ -22,7 +22,7 @@ void evaluation_place(struct evaluation *e, int vm, int host);
 void evaluation_show(struct evaluation *e, const int *at);
 
 /* Returns true if the VM is compatible with the host, given the policy's allowed disk copies. */
-bool evaluation_is_compatible(const struct evaluation *e, int vm, int host);
+bool evaluation_vm_is_compatible_with_host(const struct evaluation *e, int vm, int host);
 /* What the core is asked, as the policy's objective has it. */
 void evaluation_problem(struct evaluation *e, struct planner_problem *p);
 /* Search, ask the policy about what came of it, forbid what it refuses, and search again, until

@@ -45,7 +45,8 @@ static void add_refusal(json_t *list, json_t *o, const char *code, const char *m
 /* Of a host that could never run it a policy is not asked: what it looks at may not be known. */
 static bool could_run(const struct evaluation *e, int vm, int host)
 {
-    return e->model->vms[vm].host != MODEL_NONE && evaluation_is_compatible(e, vm, host);
+    return e->model->vms[vm].host != MODEL_NONE &&
+           evaluation_vm_is_compatible_with_host(e, vm, host);
 }
 
 /* The host would do; that does not move a VM which the policy leaves out. */

@@ -102,12 +102,14 @@ static int add_limit(struct evaluation *e, const struct objective_limit *given, 
     snprintf(limit->unit, sizeof limit->unit, "%s",
              given->unit[0] != '\0' ? given->unit : words[given->of].unit);
     if (given->of == LIMIT_CUSTOM) {
-        int rc = hook_call_for_each(k, given->ref_load, OF_VMS, wanted, &limit->load, err);
+        int rc = hook_call_lua_for_each_host_or_vm(k, given->ref_load, OF_VMS, wanted, &limit->load,
+                                                   err);
         return rc < 0 ? rc
-                      : hook_call_for_each(k, given->ref_room, OF_HOSTS, NULL, &limit->room, err);
+                      : hook_call_lua_for_each_host_or_vm(k, given->ref_room, OF_HOSTS, NULL,
+                                                          &limit->room, err);
     }
     _cleanup_(freep) int64_t *max = NULL;
-    int rc = hook_call_for_each(k, given->ref_max, OF_HOSTS, NULL, &max, err);
+    int rc = hook_call_lua_for_each_host_or_vm(k, given->ref_max, OF_HOSTS, NULL, &max, err);
     limit->load = numbers(e->model->n_vms);
     limit->room = numbers(e->model->n_hosts);
     for (int v = 0; v < e->model->n_vms; v++)
@@ -136,16 +138,22 @@ int evaluation_numbers(struct evaluation *e, const bool *wanted, struct err *err
     const struct objective *o = &e->objective;
     struct hooks *k = &e->hooks;
     int rc;
-    if ((rc = hook_call_for_each(k, o->ref_move_cost, OF_VMS, wanted, &e->vm_cost, err)) < 0 ||
-        (rc = hook_call_for_each(k, o->ref_order, OF_VMS, wanted, &e->vm_order, err)) < 0 ||
-        (rc = hook_call_for_each(k, o->ref_tier, OF_VMS, wanted, &e->vm_tier, err)) < 0 ||
-        (rc = hook_call_for_each(k, o->ref_load, OF_VMS, wanted, &e->vm_load, err)) < 0 ||
-        (rc = hook_call_for_each(k, o->ref_room, OF_HOSTS, NULL, &e->host_room, err)) < 0 ||
-        (rc = hook_call_for_each(k, o->ref_relief, OF_HOSTS, e->is_source, &e->host_relief, err)) <
+    if ((rc = hook_call_lua_for_each_host_or_vm(k, o->ref_move_cost, OF_VMS, wanted, &e->vm_cost,
+                                                err)) < 0 ||
+        (rc = hook_call_lua_for_each_host_or_vm(k, o->ref_order, OF_VMS, wanted, &e->vm_order,
+                                                err)) < 0 ||
+        (rc = hook_call_lua_for_each_host_or_vm(k, o->ref_tier, OF_VMS, wanted, &e->vm_tier, err)) <
             0 ||
-        (rc = hook_call_for_each(k, o->ref_gain, OF_HOSTS, NULL, &e->host_gain, err)) < 0 ||
-        (rc = hook_call_for_each(k, o->ref_host_tier, OF_HOSTS, e->is_source, &e->host_tier, err)) <
+        (rc = hook_call_lua_for_each_host_or_vm(k, o->ref_load, OF_VMS, wanted, &e->vm_load, err)) <
             0 ||
+        (rc = hook_call_lua_for_each_host_or_vm(k, o->ref_room, OF_HOSTS, NULL, &e->host_room,
+                                                err)) < 0 ||
+        (rc = hook_call_lua_for_each_host_or_vm(k, o->ref_relief, OF_HOSTS, e->is_source,
+                                                &e->host_relief, err)) < 0 ||
+        (rc = hook_call_lua_for_each_host_or_vm(k, o->ref_gain, OF_HOSTS, NULL, &e->host_gain,
+                                                err)) < 0 ||
+        (rc = hook_call_lua_for_each_host_or_vm(k, o->ref_host_tier, OF_HOSTS, e->is_source,
+                                                &e->host_tier, err)) < 0 ||
         (rc = add_limits(e, false, wanted, err)) < 0)
         return rc;
     e->n_firm_limits = e->n_limits;

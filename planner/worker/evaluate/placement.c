@@ -309,7 +309,7 @@ int placement_run(const struct worker_request *req, struct sandbox_clock *clock,
     if ((rc = canon_parse(req->moves, strlen(req->moves), "placement", &task, err)) < 0)
         return rc;
     /* A partial snapshot may lack the source of a reserved migration, and therefore its VM. */
-    if (flag_at(task, "partial"))
+    if (json_path_is_true(task, "partial"))
         JSON_EACH (item, json_object_get(task, "reserved"))
             json_object_del(json_object_get(item, "vm"), "host");
     if ((rc = model_base_parse(req->snapshot, req->snapshot_len, &base, err)) < 0 ||

@@ -108,7 +108,7 @@ static void ask_as_shown(struct evaluation *e, int vm, int host, struct planner_
     sandbox_count(e->sandbox, false);
     if (!ret->reject && guards_refuse(e->guards, API_SNAPSHOT, vm, host, ret))
         note_guarded(e, vm, host, ret);
-    e->search_lua_ns += sandbox_refund_cpu_time(e->sandbox, before);
+    e->search_lua_ns += sandbox_exclude_cpu_time_from_limit(e->sandbox, before);
 }
 
 /* A refusal says whether the plan's other moves are its cause, as long as that is cheap to find. */
@@ -184,14 +184,14 @@ static bool comfort_gives_way_first(const struct evaluation *e)
     return all;
 }
 
-bool evaluation_is_compatible(const struct evaluation *e, int vm, int host)
+bool evaluation_vm_is_compatible_with_host(const struct evaluation *e, int vm, int host)
 {
     const struct planner_problem p = {.model = e->model,
                                       .mode = e->objective.goal,
                                       .copy_storage = e->objective.copy_storage,
                                       .job_class = e->policy.class,
                                       .urgent = e->objective.urgent};
-    return copy_rule_check_host(&p, vm, host, NULL) == FIT_OK;
+    return copy_rule_check_host_compatibility(&p, vm, host, NULL) == FIT_OK;
 }
 
 void evaluation_problem(struct evaluation *e, struct planner_problem *p)
@@ -308,7 +308,7 @@ static int ask_migration(struct evaluation *e)
             end++;
         bool is_rolling = r->actions[first].how.concurrent > 0;
         if (is_rolling)
-            was = predict_step_ms(e->model, &r->actions[first], end - first);
+            was = predict_step_duration_ms(e->model, &r->actions[first], end - first);
         for (struct planner_action *a = &r->actions[first]; a < &r->actions[end]; a++) {
             if (!is_move(a))
                 continue;
@@ -323,7 +323,7 @@ static int ask_migration(struct evaluation *e)
             }
         }
         if (is_rolling)
-            is = predict_step_ms(e->model, &r->actions[first], end - first);
+            is = predict_step_duration_ms(e->model, &r->actions[first], end - first);
         begins = sat_add(begins, is);
         r->makespan_ms = sat_add(r->makespan_ms, is - was);
     }

@@ -50,7 +50,7 @@ static void ask_beside(struct evaluation *e, int vm, int host, int *left)
     struct pair p = {.vm = vm, .host = host};
     struct planner_verdict before = {0};
     if (*left <= 0 || host == e->model->vms[vm].host || evaluation_refused(e, vm, host) != NULL ||
-        !evaluation_is_compatible(e, vm, host))
+        !evaluation_vm_is_compatible_with_host(e, vm, host))
         return;
     (*left)--;
     if (!is_refused(e, &p))

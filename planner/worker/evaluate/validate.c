@@ -84,7 +84,8 @@ static json_t *rule_changes_of(const struct evaluation *e, const json_t *list, i
 static bool is_broken(const json_t *changes, const struct model_rule *rule)
 {
     JSON_EACH (change, changes)
-        if (has_text(change, "rule", rule->name) && has_text(change, "effect", "breaks"))
+        if (json_path_equals(change, "rule", rule->name) &&
+            json_path_equals(change, "effect", "breaks"))
             return true;
     return false;
 }

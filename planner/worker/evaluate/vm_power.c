@@ -62,10 +62,10 @@ static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refu
     const struct model_host *host = &e->model->hosts[vm->host];
     const char *allowed = model_tag(&vm->tags, TAG_POWER_POLICY), *name = vm_label(vm);
     if (allowed == NULL || strcmp(allowed, e->policy.name) != 0)
-        return fit_refuse(ret, FIT_POLICY,
-                          "this policy may not stop or start %s; to allow it, run: %s", name,
-                          SHELL("skein tag %s %s=%s", shell_vm_arg(vm->name, vm->id),
-                                TAG_POWER_POLICY, e->policy.name));
+        return fit_refuse(
+            ret, FIT_POLICY, "this policy may not stop or start %s; to allow it, run: %s", name,
+            SHELL("skein tag %s %s=%s", shell_choose_vm_name_or_uuid(vm->name, vm->id),
+                  TAG_POWER_POLICY, e->policy.name));
     if (e->objective.stop != NULL && e->objective.start != NULL && e->objective.stop[v] &&
         e->objective.start[v])
         return fit_refuse(ret, FIT_POLICY, "the objective lists %s in both `stop` and `start`",
@@ -76,7 +76,7 @@ static enum fit_code check_vm(const struct evaluation *e, int v, struct fit_refu
         return fit_refuse(ret, FIT_POLICY, "%s is transient, so a shutdown would delete it", name);
     if (vm->in_flight)
         return fit_refuse(ret, FIT_IN_FLIGHT, "%s is being migrated", name);
-    bool can_wake = e->req->power && wake_host_is_candidate(e->model, vm->host);
+    bool can_wake = e->req->power && wake_host_may_be_woken(e->model, vm->host);
     if (host->state == HOST_OFFLINE || host->state == HOST_UNKNOWN ||
         (host->state == HOST_STANDBY && !can_wake))
         return fit_refuse(ret, FIT_SOURCE_STATE, "%s is on %s, which is %s", name, host->name,
@@ -109,7 +109,7 @@ static int plan_start(struct power_plan *p, int v, struct err *err)
             p->reserved, json_pack("{s:s, s:O}", "host", host, "vm", json_array_get(job.vms, 0)));
         return 0;
     }
-    if (json_object_get(answer, "wake") != NULL && wake_host_is_candidate(e->model, vm->host)) {
+    if (json_object_get(answer, "wake") != NULL && wake_host_may_be_woken(e->model, vm->host)) {
         if (p->wake == NULL)
             p->wake = xcalloc((size_t)e->model->n_hosts, sizeof *p->wake);
         p->wake[vm->host] = true;

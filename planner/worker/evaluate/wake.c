@@ -20,7 +20,7 @@ int evaluation_plan_wakeups(struct evaluation *e, struct err *err)
         (e->result->n_actions > 0 && e->policy.goal != PLANNER_CONSOLIDATE))
         return 0;
     _cleanup_(freep) bool *wake = xcalloc((size_t)m->n_hosts + 1, sizeof *wake);
-    bool any = !e->triggered && m->limits.n_plus > 0 && wake_has_candidate(m);
+    bool any = !e->triggered && m->limits.n_plus > 0 && wake_any_host_may_be_woken(m);
     for (int h = 0; h < m->n_hosts; h++) {
         wake[h] = m->hosts[h].state == HOST_STANDBY && text_is(m->hosts[h].needed_for, job);
         any = any || wake[h];

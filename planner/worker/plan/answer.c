@@ -12,11 +12,11 @@ static int answer_request(const struct worker_request *req, struct sandbox_clock
     struct plan_request request = {.kind = PLAN_KIND_POLICY};
     if (req->task == WORKER_REQUEST &&
         (canon_parse(req->moves, strlen(req->moves), "planning request", &doc, err) < 0 ||
-         plan_request_read(doc, &request, err) < 0))
+         plan_request_parse(doc, &request, err) < 0))
         return -(int)err->code;
     if (model_parse(req->snapshot, req->snapshot_len, &model, err) < 0)
         return -(int)err->code;
-    return planning_run(&(struct planning){&request, req, model, clock}, ret, err);
+    return planning_handle_request(&(struct planning){&request, req, model, clock}, ret, err);
 }
 
 static json_t *answer_task(const struct worker_request *req, struct sandbox_clock *clock)

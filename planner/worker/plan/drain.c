@@ -8,7 +8,7 @@
 /* Returns the fallback that the request sets for this specific VM, or NULL. */
 static const char *own_fallback(const struct plan_request *request, const struct model_vm *vm)
 {
-    return text_at(json_find(request->fallbacks, "uuid", vm->id), "fallback");
+    return text_at(json_find_object_by_string(request->fallbacks, "uuid", vm->id), "fallback");
 }
 
 /* Applies the drain to the model as the signed command would (agent/core/fleet/snapshot.c). */
@@ -46,7 +46,7 @@ int drain_evaluate_policy(const struct planning *p, struct drain *ret, struct er
     ret->e = (struct evaluation){.req = p->task, .clock = p->clock, .model = ret->model};
     if (evaluation_run(&ret->e, err) < 0)
         return -(int)err->code;
-    evaluation_add_reasons(&ret->e);
+    evaluation_add_refusals_and_explanations(&ret->e);
     return 0;
 }
 
@@ -157,7 +157,7 @@ static json_t *hosts_json(const struct model *m, const json_t *hosts)
     return list;
 }
 
-json_t *drain_list_woken_hosts(const struct drain *d)
+json_t *drain_list_hosts_to_wake(const struct drain *d)
 {
     const struct model *m = d->model;
     const struct planner_result *r = d->e.result;
@@ -184,13 +184,13 @@ static int add_shortfalls(const struct plan_request *request, const struct drain
     for (int i = 0; i < r->n_actions; i++)
         if (r->actions[i].type == PLAN_SHUTDOWN || r->actions[i].type == PLAN_SUSPEND)
             after->vms[r->actions[i].vm].state = VM_STOPPED;
-    if (planning_check_restarts(request, after, NULL, &check, err) < 0)
+    if (planning_simulate_ha_restarts(request, after, NULL, &check, err) < 0)
         return -(int)err->code;
     json_object_set(outcome, "shortfalls", json_object_get(check, "shortfalls"));
     return 0;
 }
 
-int planning_run_drain(const struct planning *p, json_t **ret, struct err *err)
+int planning_handle_drain_request(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(drain_done) struct drain d = {0};
     if (drain_evaluate_policy(p, &d, err) < 0)
@@ -204,10 +204,10 @@ int planning_run_drain(const struct planning *p, json_t **ret, struct err *err)
     _cleanup_json_ json_t *outcome = json_pack(
         "{s:s, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:s}", "policy", d.e.policy.name, "hosts",
         hosts_json(m, hosts), "moving", moving_json(m, hosts), "moves", planning_list_moves(m, r),
-        "wakes", drain_list_woken_hosts(&d), "blocked", drain_list_blocked_vms(p->request, &d),
+        "wakes", drain_list_hosts_to_wake(&d), "blocked", drain_list_blocked_vms(p->request, &d),
         "shut_off", shut_off, "ms", (json_int_t)r->makespan_ms, "stopped_by", r->stopped_by);
     if (p->request->vms != NULL && add_shortfalls(p->request, &d, outcome, err) < 0)
         return -(int)err->code;
-    *ret = planning_reply_outcome(TAKE_PTR(outcome));
+    *ret = planning_make_result_from_outcome(TAKE_PTR(outcome));
     return 0;
 }

@@ -10,7 +10,7 @@ static void assume_restart(struct model *m, struct model_host *h)
             m->vms[h->vms[k]].state = VM_RUNNING;
 }
 
-int planning_run_goal(const struct planning *p, json_t **ret, struct err *err)
+int planning_handle_goal_request(const struct planning *p, json_t **ret, struct err *err)
 {
     const struct plan_request *request = p->request;
     enum planner_mode mode = request->goal->mode;
@@ -38,8 +38,8 @@ int planning_run_goal(const struct planning *p, json_t **ret, struct err *err)
         .busiest_first = mode == PLANNER_BALANCE && request->goal->max_moves > 0,
         .deadline_ms = request->goal->deadline,
         .n_plus = request->goal->n_plus,
-        .seed = planning_get_seed(p)};
+        .seed = planning_get_random_seed(p)};
     if (planner_run(&problem, &result, err) < 0)
         return -(int)err->code;
-    return planning_reply_plan(p, m, result, ret, err);
+    return planning_make_result_with_plan(p, m, result, ret, err);
 }

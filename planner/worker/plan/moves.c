@@ -22,7 +22,7 @@ static void named_moves_done(struct named_moves *x)
 
 static bool has_class(const struct planning *p, const char *class)
 {
-    return strcmp(planning_get_class(p), class) == 0;
+    return strcmp(planning_get_plan_class(p), class) == 0;
 }
 
 static int find_move(const struct model *m, const json_t *move, struct planner_move *ret,
@@ -72,7 +72,7 @@ static int fixed_plan(const struct planning *p, const struct model *m,
                                           .stopped_by = "",
                                           .before = none,
                                           .after = none};
-    return planning_reply_plan(p, m, &result, ret, err);
+    return planning_make_result_with_plan(p, m, &result, ret, err);
 }
 
 /* ---- moving a disk ---- */
@@ -100,7 +100,7 @@ static int move_disk(const struct named_moves *x, json_t **ret, struct err *err)
     const struct planner_move at = x->moves[0];
     _cleanup_(freep) char *obstacle = disk_obstacle(x);
     if (obstacle != NULL) {
-        *ret = planning_reply_no_plan(obstacle);
+        *ret = planning_make_result_without_plan(obstacle);
         return 0;
     }
     struct planner_action copy = {
@@ -121,7 +121,7 @@ static json_t *refusal_json(const char *code, const struct fit_refusal *why)
 /* Builds a "no plan" result that lists the refusals. Takes ownership of `refused`. */
 static json_t *refused_answer(const char *why, json_t *refused)
 {
-    json_t *answer = planning_reply_no_plan(why);
+    json_t *answer = planning_make_result_without_plan(why);
     json_object_set_new(json_object_get(answer, "notes"), "refused", refused);
     return answer;
 }
@@ -137,7 +137,7 @@ static int move_offline(const struct named_moves *x, json_t **ret, struct err *e
         obstacle = xasprintf("VM %s is not shut off; an offline migration moves only the "
                              "definition of a VM that is shut off",
                              vm_label(vm));
-        *ret = planning_reply_no_plan(obstacle);
+        *ret = planning_make_result_without_plan(obstacle);
         return 0;
     }
     if (fit_offline(x->model, at.vm, at.to, &why) != FIT_OK) {
@@ -155,7 +155,7 @@ static int move_offline(const struct named_moves *x, json_t **ret, struct err *e
 static json_t *explain_nothing(const struct planner_result *r)
 {
     if (r->n_refusals == 0)
-        return planning_reply_no_plan(r->reason);
+        return planning_make_result_without_plan(r->reason);
     json_t *refused = json_array();
     for (int i = 0; i < r->n_refusals; i++)
         json_array_append_new(refused, refusal_json(r->refusals[i].code, &r->refusals[i].why));
@@ -184,18 +184,18 @@ static int move_live(const struct named_moves *x, json_t **ret, struct err *err)
         .moves = x->moves,
         .n_moves = x->n,
         .n_plus = QUANTITY_UNKNOWN,
-        .seed = planning_get_seed(p),
+        .seed = planning_get_random_seed(p),
     };
     int rc = planner_run(&problem, &result, err);
     if (rc < 0)
         return rc;
     if (result->n_actions > 0)
-        return planning_reply_plan(p, x->model, result, ret, err);
+        return planning_make_result_with_plan(p, x->model, result, ret, err);
     *ret = explain_nothing(result);
     return 0;
 }
 
-int planning_run_moves(const struct planning *p, json_t **ret, struct err *err)
+int planning_handle_migration_request(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(named_moves_done) struct named_moves x = {.p = p,
                                                         .model = planning_copy_model(p->model)};
@@ -241,7 +241,7 @@ static char *power_obstacle(const struct model_host *h, bool wakes)
                          h->name, SHELL("skein drill %s", h->name));
     if (h->needed_for != NULL)
         return xasprintf("%s cannot enter standby, because a %s needs it; try: skein status",
-                         h->name, wake_describe_reason(h));
+                         h->name, wake_describe_why_host_is_needed(h));
     return NULL;
 }
 
@@ -251,7 +251,7 @@ static int change_power(const struct planning *p, struct planner_action *action,
     _cleanup_(freep) char *obstacle =
         power_obstacle(&p->model->hosts[action->to], action->type == PLAN_WAKE);
     if (obstacle != NULL) {
-        *ret = planning_reply_no_plan(obstacle);
+        *ret = planning_make_result_without_plan(obstacle);
         return 0;
     }
     snprintf(action->reason, sizeof action->reason, "requested by a user");
@@ -264,7 +264,7 @@ static int change_power(const struct planning *p, struct planner_action *action,
 
 /* Plans a wake test: standby and then a wake-up, or only the wake-up if the host is in standby. A
  * request of the class "wake" or "standby" gets only that action, in a "user" plan. */
-int planning_run_wake_test(const struct planning *p, json_t **ret, struct err *err)
+int planning_handle_wake_or_standby_request(const struct planning *p, json_t **ret, struct err *err)
 {
     if (json_array_size(p->request->hosts) != 1)
         return err_set(err, ERR_INVALID, "a wake test is for exactly one host");

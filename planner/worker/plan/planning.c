@@ -3,19 +3,24 @@
 #include "planner/core/plan/plan_doc.h"
 #include "planner/worker/plan/planning_priv.h"
 
-int planning_run(const struct planning *p, json_t **ret, struct err *err)
+int planning_handle_request(const struct planning *p, json_t **ret, struct err *err)
 {
     static planning_kind *const kinds[] = {
-        [PLAN_KIND_POLICY] = planning_run_policy, [PLAN_KIND_DRAIN] = planning_run_drain,
-        [PLAN_KIND_MOVES] = planning_run_moves,   [PLAN_KIND_DRILL] = planning_run_wake_test,
-        [PLAN_KIND_WAVE] = planning_run_wave,     [PLAN_KIND_ROLL] = planning_run_roll,
-        [PLAN_KIND_GOAL] = planning_run_goal,     [PLAN_KIND_RESTART] = planning_run_restart,
+        [PLAN_KIND_POLICY] = planning_handle_policy_request,
+        [PLAN_KIND_DRAIN] = planning_handle_drain_request,
+        [PLAN_KIND_MOVES] = planning_handle_migration_request,
+        [PLAN_KIND_DRILL] = planning_handle_wake_or_standby_request,
+        [PLAN_KIND_WAVE] = planning_handle_site_drain_wave_request,
+        [PLAN_KIND_ROLL] = planning_handle_rolling_update_request,
+        [PLAN_KIND_GOAL] = planning_handle_goal_request,
+        [PLAN_KIND_RESTART] = planning_handle_ha_simulation_request,
     };
     return kinds[p->request->kind](p, ret, err);
 }
 
-int planning_run_shipped(const struct plan_request *request, const char *policy,
-                         const struct model *m, size_t snapshot_len, json_t **ret, struct err *err)
+int planning_handle_with_builtin_policy(const struct plan_request *request, const char *policy,
+                                        const struct model *m, size_t snapshot_len, json_t **ret,
+                                        struct err *err)
 {
     struct model unguarded = *m;
     struct worker_request task = {.policy_name = policy, .power = true};
@@ -23,7 +28,7 @@ int planning_run_shipped(const struct plan_request *request, const char *policy,
     task.policy = shipped_policy(policy, &task.policy_len);
     worker_limits_default(&task.limits);
     worker_limits_scale(&task.limits, snapshot_len);
-    return planning_run(&(struct planning){request, &task, &unguarded, NULL}, ret, err);
+    return planning_handle_request(&(struct planning){request, &task, &unguarded, NULL}, ret, err);
 }
 
 msec planning_get_time(const struct planning *p)
@@ -31,12 +36,12 @@ msec planning_get_time(const struct planning *p)
     return p->task->has_at ? p->task->at : p->model->taken_at;
 }
 
-uint64_t planning_get_seed(const struct planning *p)
+uint64_t planning_get_random_seed(const struct planning *p)
 {
     return p->task->has_seed ? p->task->seed : p->model->seed;
 }
 
-const char *planning_get_class(const struct planning *p)
+const char *planning_get_plan_class(const struct planning *p)
 {
     return p->request->class != NULL ? p->request->class : "user";
 }
@@ -95,25 +100,28 @@ static void repair_strings(json_t *value)
             repair_strings(member);
 }
 
-json_t *planning_reply_outcome(json_t *outcome)
+json_t *planning_make_result_from_outcome(json_t *outcome)
 {
     repair_strings(outcome);
     return json_pack("{s:o}", "notes", outcome);
 }
 
-json_t *planning_reply_no_plan(const char *why)
+json_t *planning_make_result_without_plan(const char *why)
 {
-    return planning_reply_outcome(json_pack("{s:o}", "nothing", planning_sanitize_text(why)));
+    return planning_make_result_from_outcome(
+        json_pack("{s:o}", "nothing", planning_sanitize_text(why)));
 }
 
-int planning_reply_plan(const struct planning *p, const struct model *m,
-                        const struct planner_result *r, json_t **ret, struct err *err)
+int planning_make_result_with_plan(const struct planning *p, const struct model *m,
+                                   const struct planner_result *r, json_t **ret, struct err *err)
 {
-    const struct plan_origin origin = {
-        .class = planning_get_class(p), .reason = p->request->reason, .seed = planning_get_seed(p)};
+    const struct plan_origin origin = {.class = planning_get_plan_class(p),
+                                       .reason = p->request->reason,
+                                       .seed = planning_get_random_seed(p)};
     json_t *body = NULL;
     if (p->request->preview) {
-        *ret = planning_reply_outcome(json_pack("{s:o}", "moves", planning_list_moves(m, r)));
+        *ret = planning_make_result_from_outcome(
+            json_pack("{s:o}", "moves", planning_list_moves(m, r)));
         return 0;
     }
     int rc = plan_body_new(m, r, &origin, &body, err);

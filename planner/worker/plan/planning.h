@@ -25,11 +25,12 @@ struct planning {
 
 /* Handles the request. *ret is a new object like struct worker_result. "body" is the plan to store,
  * if any. Except for the kind "policy", "notes" is the outcome (see planning_priv.h). */
-int planning_run(const struct planning *p, json_t **ret, struct err *err);
+int planning_handle_request(const struct planning *p, json_t **ret, struct err *err);
 
 /* Runs the request in this process, with the named shipped policy. The snapshot's guards are
  * untrusted code, and are not run. The resource limits are scaled by snapshot_len. */
-int planning_run_shipped(const struct plan_request *request, const char *policy,
-                         const struct model *m, size_t snapshot_len, json_t **ret, struct err *err);
+int planning_handle_with_builtin_policy(const struct plan_request *request, const char *policy,
+                                        const struct model *m, size_t snapshot_len, json_t **ret,
+                                        struct err *err);
 
 #endif

@@ -6,36 +6,37 @@
 #include "planner/worker/plan/planning.h"
 #include "proto/canon.h"
 
-/* One handler for each kind of request, with the result of planning_run(). The comments below give
- * each outcome's format. A handler that finds no plan has the outcome {"nothing": REASON}. */
+/* One handler for each kind of request, with the result of planning_handle_request(). The comments
+ * below give each outcome's format. A handler that finds no plan has the outcome {"nothing":
+ * REASON}. */
 typedef int planning_kind(const struct planning *p, json_t **ret, struct err *err);
 
-planning_kind planning_run_policy;
-planning_kind planning_run_goal; /* always makes a plan, which can be empty */
+planning_kind planning_handle_policy_request;
+planning_kind planning_handle_goal_request; /* always makes a plan, which can be empty */
 /* Without a plan, the outcome can also have "refused": [{"code", "message", "relax"}]. */
-planning_kind planning_run_moves;
-planning_kind planning_run_wake_test;
+planning_kind planning_handle_migration_request;
+planning_kind planning_handle_wake_or_standby_request;
 /* The outcome is {"policy", "ms", "stopped_by", "hosts": [{"host", "vms"}], "wakes": [HOST],
  *   "moving": [{"vm", "from", "to", "arrives"}], "moves": see planning_list_moves(),
  *   "shut_off": see planning_list_shut_off_vms(),
  *   "blocked": [{"vm", "uuid", "host", "code", "message", "relax", "fallback"}],
- *   "shortfalls": see planning_run_restart(); only if the request has `vms`}. */
-planning_kind planning_run_drain;
+ *   "shortfalls": see planning_handle_ha_simulation_request(); only if the request has `vms`}. */
+planning_kind planning_handle_drain_request;
 /* The outcome is {"hosts": [HOST], "moves": COUNT, "ms", "blocked": [{"host", "vm", "code",
  * "message"}]}, where "blocked" explains the hosts that were skipped. The outcome of a preview is
  * {"waves": [{"hosts", "moves", "ms"}], "vms", "moves", "ms", "blocked"}. */
-planning_kind planning_run_roll;
+planning_kind planning_handle_rolling_update_request;
 /* The outcome of a preview is the forecast of agent/ctl/orders/site_drain.h, without totals. */
-planning_kind planning_run_wave;
+planning_kind planning_handle_site_drain_wave_request;
 /* The outcome is {"sufficient", "hosts", "hosts_checked", "shortfalls": [{"host", "vm", "uuid",
  * "code", "reason", "remedy"}]}. */
-planning_kind planning_run_restart;
+planning_kind planning_handle_ha_simulation_request;
 
 /* ---- planning.c ---- */
 
 msec planning_get_time(const struct planning *p);
-uint64_t planning_get_seed(const struct planning *p);
-const char *planning_get_class(const struct planning *p);
+uint64_t planning_get_random_seed(const struct planning *p);
+const char *planning_get_plan_class(const struct planning *p);
 /* Returns a copy of the model whose hosts and VMs may be changed. Free it with model_free(). */
 struct model *planning_copy_model(const struct model *m);
 int planning_find_host(const struct model *m, const json_t *name, int *ret, struct err *err);
@@ -47,11 +48,11 @@ json_t *planning_sanitize_text(const char *text);
 /* Lists the migrations: [{"vm", "uuid", "from", "to", "ms", "downtime_ms", "mib", "step"}]. */
 json_t *planning_list_moves(const struct model *m, const struct planner_result *r);
 /* Returns a result that has no plan. Takes ownership of outcome. */
-json_t *planning_reply_outcome(json_t *outcome);
-json_t *planning_reply_no_plan(const char *why);
+json_t *planning_make_result_from_outcome(json_t *outcome);
+json_t *planning_make_result_without_plan(const char *why);
 /* Returns a result that holds the plan r. For a preview, the result only lists the migrations. */
-int planning_reply_plan(const struct planning *p, const struct model *m,
-                        const struct planner_result *r, json_t **ret, struct err *err);
+int planning_make_result_with_plan(const struct planning *p, const struct model *m,
+                                   const struct planner_result *r, json_t **ret, struct err *err);
 
 /* ---- drain.c ---- */
 
@@ -64,16 +65,17 @@ struct drain {
  * needs drain_done() even after a failure. */
 int drain_evaluate_policy(const struct planning *p, struct drain *ret, struct err *err);
 void drain_done(struct drain *d);
-/* Lists the VMs that cannot leave the drained hosts, as "blocked" in planning_run_drain(). */
+/* Lists the VMs that cannot leave the drained hosts, as "blocked" in
+ * planning_handle_drain_request(). */
 json_t *drain_list_blocked_vms(const struct plan_request *request, const struct drain *d);
-json_t *drain_list_woken_hosts(const struct drain *d); /* returns a list of host names */
+json_t *drain_list_hosts_to_wake(const struct drain *d); /* returns a list of host names */
 
 /* ---- restart.c ---- */
 
 /* Simulates the failure of each host in `hosts` (NULL: all), and returns the outcome of a "restart"
  * request. m is modified, so it must come from planning_copy_model(). */
-int planning_check_restarts(const struct plan_request *request, struct model *m,
-                            const json_t *hosts, json_t **ret, struct err *err);
+int planning_simulate_ha_restarts(const struct plan_request *request, struct model *m,
+                                  const json_t *hosts, json_t **ret, struct err *err);
 
 /* ---- shut_off.c ---- */
 

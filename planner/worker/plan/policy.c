@@ -18,7 +18,7 @@ static int explain_pairs(struct evaluation *e, json_t **ret, struct err *err)
     return 0;
 }
 
-int planning_run_policy(const struct planning *p, json_t **ret, struct err *err)
+int planning_handle_policy_request(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(evaluation_done) struct evaluation e = {
         .req = p->task, .clock = p->clock, .model = (struct model *)(uintptr_t)p->model};

@@ -123,7 +123,7 @@ static json_t *explain(const struct check *c, const struct recovery *r, int v)
         return json_deep_copy(obstacle);
     if (r->to[v] != MODEL_NONE)
         return NULL;
-    recovery_explain_refusal(r, v, &why);
+    recovery_explain_why_vm_stays_down(r, v, &why);
     return json_pack("{s:s, s:o, s:o}", "code", fit_code_name(why.code), "reason",
                      planning_sanitize_text(why.message), "remedy",
                      remedy_for(c->m, vm->host, &why));
@@ -197,8 +197,8 @@ static int by_load(const void *a, const void *b)
     return x->host - y->host;
 }
 
-int planning_check_restarts(const struct plan_request *request, struct model *m,
-                            const json_t *hosts, json_t **ret, struct err *err)
+int planning_simulate_ha_restarts(const struct plan_request *request, struct model *m,
+                                  const json_t *hosts, json_t **ret, struct err *err)
 {
     _cleanup_(check_done) struct check c = {0};
     _cleanup_(freep) struct load *loads = xcalloc((size_t)m->n_hosts + 1, sizeof *loads);
@@ -226,12 +226,12 @@ int planning_check_restarts(const struct plan_request *request, struct model *m,
     return 0;
 }
 
-int planning_run_restart(const struct planning *p, json_t **ret, struct err *err)
+int planning_handle_ha_simulation_request(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(model_freep) struct model *m = planning_copy_model(p->model);
     json_t *outcome = NULL;
-    if (planning_check_restarts(p->request, m, p->request->hosts, &outcome, err) < 0)
+    if (planning_simulate_ha_restarts(p->request, m, p->request->hosts, &outcome, err) < 0)
         return -(int)err->code;
-    *ret = planning_reply_outcome(outcome);
+    *ret = planning_make_result_from_outcome(outcome);
     return 0;
 }

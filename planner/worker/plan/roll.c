@@ -101,7 +101,7 @@ static int try_hosts(const struct planning *p, json_t *hosts, struct wave *ret, 
                          .stopped = stopped,
                          .blocked = obstacles_of(&request, &d, stopped),
                          .moves = planning_list_moves(d.model, d.e.result),
-                         .woken = drain_list_woken_hosts(&d),
+                         .woken = drain_list_hosts_to_wake(&d),
                          .ms = MAX(d.e.result->makespan_ms, (int64_t)0)};
     return 0;
 }
@@ -275,14 +275,14 @@ static int forecast(const struct planning *p, json_t **ret, struct err *err)
         remove_names(waiting, wave.hosts);
         wave_done(&wave);
     }
-    *ret =
-        planning_reply_outcome(json_pack("{s:O, s:i, s:I, s:I, s:O, s:O}", "waves", waves, "vms",
-                                         count_vms(p->model, p->request->waiting), "moves", moves,
-                                         "ms", ms, "blocked", wave.blocked, "stopped", stopped));
+    *ret = planning_make_result_from_outcome(
+        json_pack("{s:O, s:i, s:I, s:I, s:O, s:O}", "waves", waves, "vms",
+                  count_vms(p->model, p->request->waiting), "moves", moves, "ms", ms, "blocked",
+                  wave.blocked, "stopped", stopped));
     return 0;
 }
 
-int planning_run_roll(const struct planning *p, json_t **ret, struct err *err)
+int planning_handle_rolling_update_request(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(wave_done) struct wave wave = {0};
     if (p->request->preview)
@@ -291,6 +291,6 @@ int planning_run_roll(const struct planning *p, json_t **ret, struct err *err)
         return -(int)err->code;
     json_t *outcome = wave_json(&wave);
     json_object_set(outcome, "blocked", wave.blocked);
-    *ret = planning_reply_outcome(outcome);
+    *ret = planning_make_result_from_outcome(outcome);
     return 0;
 }

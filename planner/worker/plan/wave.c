@@ -40,10 +40,10 @@ static char *remedy_of(const struct fit_refusal *why, const json_t *order)
     if (why->code != FIT_NETWORK && why->code != FIT_STORAGE)
         return remedy;
     const char *kind = why->code == FIT_NETWORK ? "network" : "pool";
-    char *longer =
-        xasprintf("%s%smap the %s: %s", remedy, remedy[0] != '\0' ? ", or " : "", kind,
-                  SHELL("skein config set links.%s.%s.%ss OLD=NEW", text_by_key(order, "site"),
-                        text_by_key(order, "to_site"), kind));
+    char *longer = xasprintf("%s%smap the %s: %s", remedy, remedy[0] != '\0' ? ", or " : "", kind,
+                             SHELL("skein config set links.%s.%s.%ss OLD=NEW",
+                                   json_string_by_key(order, "site"),
+                                   json_string_by_key(order, "to_site"), kind));
     free(remedy);
     return longer;
 }
@@ -73,7 +73,7 @@ static json_t *blocked_json(const struct model *m, const struct site_waves *wave
 static const char *find_site(const struct model *m, const json_t *order, const char *key)
 {
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
-        if (h->site != NULL && strcmp(h->site, text_by_key(order, key)) == 0)
+        if (h->site != NULL && strcmp(h->site, json_string_by_key(order, key)) == 0)
             return h->site;
     return NULL;
 }
@@ -180,7 +180,7 @@ static int forecast(const struct planning *p, struct model *m, struct site_waves
     msec start = planning_get_time(p), end = start;
     if (site == NULL || to_site == NULL)
         return err_set(err, ERR_NOT_FOUND, "no host is in site \"%.64s\"; try: skein status",
-                       text_by_key(order, site == NULL ? "site" : "to_site"));
+                       json_string_by_key(order, site == NULL ? "site" : "to_site"));
     for (msec now = start; now != QUANTITY_UNKNOWN;) {
         _cleanup_(planner_result_freep) struct planner_result *wave = NULL;
         msec retry_at;
@@ -201,11 +201,11 @@ static int forecast(const struct planning *p, struct model *m, struct site_waves
                             blocked_json(m, waves, order));
     if (p->request->shut_off)
         add_shut_off(m, order, doc);
-    *ret = planning_reply_outcome(doc);
+    *ret = planning_make_result_from_outcome(doc);
     return 0;
 }
 
-int planning_run_wave(const struct planning *p, json_t **ret, struct err *err)
+int planning_handle_site_drain_wave_request(const struct planning *p, json_t **ret, struct err *err)
 {
     _cleanup_(model_freep) struct model *m = planning_copy_model(p->model);
     _cleanup_(site_waves_freep) struct site_waves *waves = site_waves_new(m, p->request->order);
@@ -216,8 +216,8 @@ int planning_run_wave(const struct planning *p, json_t **ret, struct err *err)
     if (site_waves_next(waves, planning_get_time(p), &wave, &retry_at, err) < 0)
         return -(int)err->code;
     if (wave != NULL)
-        return planning_reply_plan(p, m, wave, ret, err);
+        return planning_make_result_with_plan(p, m, wave, ret, err);
     _cleanup_(freep) char *why = site_waves_explain(waves, planning_get_time(p), retry_at);
-    *ret = planning_reply_no_plan(why);
+    *ret = planning_make_result_without_plan(why);
     return 0;
 }

@@ -419,7 +419,8 @@ int sandbox_call(struct sandbox *sb, int nargs, int nresults, struct err *err)
     return status == LUA_OK ? 0 : error_from_top(sb, status, err);
 }
 
-int sandbox_call_c(struct sandbox *sb, lua_CFunction f, void *arg, int nresults, struct err *err)
+int sandbox_call_c_function(struct sandbox *sb, lua_CFunction f, void *arg, int nresults,
+                            struct err *err)
 {
     lua_pushcfunction(sb->L, f);
     lua_pushlightuserdata(sb->L, arg);
@@ -445,7 +446,7 @@ int64_t sandbox_get_cpu_time_ns(const struct sandbox *sb)
     return used_ns(sb);
 }
 
-int64_t sandbox_refund_cpu_time(struct sandbox *sb, int64_t earlier_ns)
+int64_t sandbox_exclude_cpu_time_from_limit(struct sandbox *sb, int64_t earlier_ns)
 {
     int64_t refund = used_ns(sb) - earlier_ns;
     if (refund > 0 && !sb->expired)

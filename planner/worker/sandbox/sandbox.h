@@ -86,7 +86,8 @@ int sandbox_load(struct sandbox *sb, const char *text, size_t len, const char *n
 int sandbox_call(struct sandbox *sb, int nargs, int nresults, struct err *err);
 
 /* Calls the C function f through sandbox_call(), with `arg` as light userdata. */
-int sandbox_call_c(struct sandbox *sb, lua_CFunction f, void *arg, int nresults, struct err *err);
+int sandbox_call_c_function(struct sandbox *sb, lua_CFunction f, void *arg, int nresults,
+                            struct err *err);
 
 /* Count Lua's instructions from now on, or stop counting. Counting slows Lua down. */
 void sandbox_count(struct sandbox *sb, bool on);
@@ -96,7 +97,7 @@ int64_t sandbox_counted(const struct sandbox *sb);
 int64_t sandbox_get_cpu_time_ns(const struct sandbox *sb);
 /* Subtracts the time used since earlier_ns, a result of sandbox_get_cpu_time_ns(), from the Lua CPU
  * time, and returns that amount. Use this for work that has its own budget. */
-int64_t sandbox_refund_cpu_time(struct sandbox *sb, int64_t earlier_ns);
+int64_t sandbox_exclude_cpu_time_from_limit(struct sandbox *sb, int64_t earlier_ns);
 
 /* The time is over, or the memory was; every further call fails with the same message. */
 bool sandbox_is_spent(const struct sandbox *sb);

@@ -102,7 +102,7 @@ static void add_consent(struct hv_job *job, const char *path)
 {
     ProtobufCBinaryData envelope;
     must(file_read(path, FILE_MAX, (char **)&envelope.data, &envelope.len, &err));
-    hv_job_set_command(job, &envelope, clock_wall());
+    hv_job_attach_signed_command(job, &envelope, clock_wall());
 }
 
 static void sign_definition(struct hv_job *job)
@@ -122,13 +122,13 @@ static void sign_definition(struct hv_job *job)
 static Skein__StartAction *action_of(const char *path)
 {
     const json_t *doc = json_load_file(path, 0, NULL);
-    Skein__StartAction *a = codec_new(&skein__start_action__descriptor);
+    Skein__StartAction *a = codec_new_message(&skein__start_action__descriptor);
     CODEC_SET(a, body, bytes_of(json_object_get(doc, "body")));
     a->approvals = xcalloc(2, sizeof *a->approvals);
     JSON_EACH (envelope, json_object_get(doc, "approvals"))
         a->approvals[a->n_approvals++] = bytes_of(envelope);
     struct plan_body *body = parse((const char *)a->body.data);
-    Skein__Permit *p = a->permit = codec_new(&skein__permit__descriptor);
+    Skein__Permit *p = a->permit = codec_new_message(&skein__permit__descriptor);
     p->id = xasprintf("%032llx", (unsigned long long)clock_wall());
     p->plan = body->id;
     p->digest = body->digest;
@@ -184,7 +184,7 @@ static void ask_for_roll(const char *path)
     CODEC_SET(&ask, works, 1);
     ask.roll = &vote;
     const uint8_t *packed = codec_pack(&ask.base, &len);
-    hostd_run_roll_task(packed, len, &(struct roll_task){0}, &findings, &err);
+    hostd_run_rolling_update_task(packed, len, &(struct roll_task){0}, &findings, &err);
 }
 
 int main(int argc, char **argv)

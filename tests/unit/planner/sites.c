@@ -331,11 +331,11 @@ static void migrations_of_one_host_overlap(void **state _unused_)
     for (size_t i = 0; i < ARRAY_SIZE(step); i++)
         step[i] = (struct planner_action){.to = 2, .estimate.ms = 20000 + SITE_SETUP_MS};
     const msec gap = SITE_SETUP_MS + SITE_CHECK_MS;
-    assert_int_equal(predict_step_ms(m, step, 3), 60000 + gap);
+    assert_int_equal(predict_step_duration_ms(m, step, 3), 60000 + gap);
     step[1].from = 1;
-    assert_int_equal(predict_step_ms(m, step, 3), 60000 + 2 * gap);
+    assert_int_equal(predict_step_duration_ms(m, step, 3), 60000 + 2 * gap);
     step[0].estimate.ms += 100000;
-    assert_int_equal(predict_step_ms(m, step, 3), 160000 + 3 * gap);
+    assert_int_equal(predict_step_duration_ms(m, step, 3), 160000 + 3 * gap);
 }
 
 static void the_bandwidth_stays_within_the_budget(void **state _unused_)

@@ -45,12 +45,13 @@ static void a_wrong_type_is_an_error(void **state _unused_)
                    "\"cpu.cores\" is not a string");
     assert_invalid(json_read_integer(doc, "cpu.used", &number, &err), &err,
                    "\"cpu.used\" is not a whole number");
-    assert_invalid(json_read_flag(doc, "name", &flag, &err), &err,
+    assert_invalid(json_read_boolean(doc, "name", &flag, &err), &err,
                    "\"name\" is neither true nor false");
     assert_invalid(json_read_text(doc, "name.first", &text, &err), &err,
                    "\"name\" is not an object");
-    assert_invalid(json_read_objects(doc, "cpu", &list, &err), &err, "\"cpu\" is not a list");
-    assert_invalid(json_read_objects(doc, "texts", &list, &err), &err, "texts[0] is not an object");
+    assert_invalid(json_read_object_array(doc, "cpu", &list, &err), &err, "\"cpu\" is not a list");
+    assert_invalid(json_read_object_array(doc, "texts", &list, &err), &err,
+                   "texts[0] is not an object");
     assert_invalid(json_read_text(json_at(doc, "vms"), "name", &text, &err), &err,
                    "expected an object with the member \"name\"");
 }
@@ -63,8 +64,8 @@ static void values_are_read(void **state _unused_)
     bool flag = false;
     json_t *list = NULL;
     assert_int_equal(json_read_integer(doc, "cpu.cores", &number, &err), 1);
-    assert_int_equal(json_read_flag(doc, "cpu.smt", &flag, &err), 1);
-    assert_int_equal(json_read_objects(doc, "vms", &list, &err), 1);
+    assert_int_equal(json_read_boolean(doc, "cpu.smt", &flag, &err), 1);
+    assert_int_equal(json_read_object_array(doc, "vms", &list, &err), 1);
     assert_true(number == 4 && flag && json_array_size(list) == 2);
     assert_int_equal(number_at(doc, "cpu.used"), 1);
     assert_int_equal(milli_at(doc, "cpu.used"), 1500);
@@ -78,10 +79,10 @@ static void lists_are_searched_and_joined(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = document();
     const json_t *vms = json_at(doc, "vms"), *second = json_array_get(vms, 1);
-    assert_ptr_equal(json_find(vms, "to", "hv3"), second);
-    assert_ptr_equal(json_find_by_members(vms, second, "name", "to"), second);
-    assert_null(json_find(vms, "none", ""));
-    assert_null(json_find(vms, "to", NULL));
+    assert_ptr_equal(json_find_object_by_string(vms, "to", "hv3"), second);
+    assert_ptr_equal(json_find_object_by_two_members(vms, second, "name", "to"), second);
+    assert_null(json_find_object_by_string(vms, "none", ""));
+    assert_null(json_find_object_by_string(vms, "to", NULL));
     assert_true(json_list_contains(json_at(doc, "texts"), "b"));
     assert_false(json_list_contains(json_at(doc, "texts"), "1"));
     _cleanup_(freep) char *some = json_join(json_at(doc, "texts"), ", ");
@@ -93,8 +94,8 @@ static void lists_are_searched_and_joined(void **state _unused_)
 static void a_key_can_contain_dots(void **state _unused_)
 {
     _cleanup_json_ json_t *hosts = json_pack("{s:s}", "hv1.example.org", "192.0.2.1");
-    assert_string_equal(text_by_key(hosts, "hv1.example.org"), "192.0.2.1");
-    assert_string_equal(text_by_key(hosts, "hv1"), "");
+    assert_string_equal(json_string_by_key(hosts, "hv1.example.org"), "192.0.2.1");
+    assert_string_equal(json_string_by_key(hosts, "hv1"), "");
 }
 
 int main(void)

@@ -67,9 +67,9 @@ static void addresses_are_checked(void **state _unused_)
     static const char *const others[] = {
         "", "192.0.2.1/24", "tcp://192.0.2.1", "192.0.2.256", "hv1:22", "a b", "-a"};
     for (size_t i = 0; i < ARRAY_SIZE(hosts); i++)
-        assert_true(address_is_host(hosts[i]));
+        assert_true(address_is_ip_or_dns_name(hosts[i]));
     for (size_t i = 0; i < ARRAY_SIZE(others); i++)
-        assert_false(address_is_host(others[i]));
+        assert_false(address_is_ip_or_dns_name(others[i]));
     assert_true(address_is_host_port("hv1:7444") && address_is_host_port("[::1]:7444"));
     assert_false(address_is_host_port("hv1") || address_is_host_port("hv1:0"));
     assert_true(port_range_is_valid("49152-49215"));

@@ -27,7 +27,7 @@ static void a_long_command_is_not_cut(void **state _unused_)
     _cleanup_(freep) char *word = xasprintf("%3000s", "x");
     _cleanup_(buf_done) struct buf line = {0};
     assert_string_equal(SHELL("rm %s", word), "(the command is too long to show)");
-    shell_addf(&line, "rm %s", word);
+    shell_append_quoted_printf(&line, "rm %s", word);
     assert_int_equal(line.len, 3005);
 }
 
@@ -36,9 +36,10 @@ static void the_uuid_replaces_a_name_that_cannot_be_an_argument(void **state _un
     _cleanup_(freep) char *too_long = xasprintf("%100s", "x");
     const char *const names[] = {"-rf", "42", "", "a\nb", "a\\u000ab", "a?b", too_long, NULL};
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
-        assert_string_equal(shell_vm_arg(names[i], UUID), UUID);
-    assert_string_equal(shell_vm_arg("Windows 11 (test)", UUID), "Windows 11 (test)");
-    assert_string_equal(shell_vm_arg("-rf", NULL), "-rf");
+        assert_string_equal(shell_choose_vm_name_or_uuid(names[i], UUID), UUID);
+    assert_string_equal(shell_choose_vm_name_or_uuid("Windows 11 (test)", UUID),
+                        "Windows 11 (test)");
+    assert_string_equal(shell_choose_vm_name_or_uuid("-rf", NULL), "-rf");
 }
 
 int main(void)

@@ -433,7 +433,8 @@ static void a_renewal_needs_the_present_key(void **state)
     make_keys(&fresh, false);
     make_keys(&thiefs, false);
     _cleanup_(freep) char *plain = pki_crt_pem(pair.crt), *with_proof = xstrdup(plain);
-    assert_ok(join_sign_new_key(&with_proof, pair.key, fresh.of[USE_AGENT], &err), &err);
+    assert_ok(join_sign_new_key_with_current_key(&with_proof, pair.key, fresh.of[USE_AGENT], &err),
+              &err);
 
     const struct {
         gnutls_x509_privkey_t key;
@@ -453,7 +454,8 @@ static void a_renewal_needs_the_present_key(void **state)
         assert_ok(join_request_write("hv9", NULL, keys, present, &text, &err), &err);
         assert_ok(read_text(text, &r, &err), &err);
         assert_ok(chain_read(r.present[USE_AGENT], &chain, &err), &err);
-        assert_int_equal(join_check_new_key(&r, USE_AGENT, chain.crts[0], &err), cases[i].rc);
+        assert_int_equal(join_verify_new_key_signature(&r, USE_AGENT, chain.crts[0], &err),
+                         cases[i].rc);
     }
 }
 

@@ -79,7 +79,7 @@ static int refusal(const struct kube_api *api, long status, const json_t *body, 
     if (status == 404)
         code = ERR_NOT_FOUND;
     else if (status == 409)
-        code = has_text(body, "reason", "AlreadyExists") ? ERR_EXISTS : ERR_CONFLICT;
+        code = json_path_equals(body, "reason", "AlreadyExists") ? ERR_EXISTS : ERR_CONFLICT;
     else if (status == 410)
         code = ERR_EXPIRED;
     else if (status == 429 || strstr(said, "failed calling webhook") != NULL)

@@ -130,7 +130,7 @@ static void add_apart_rules(struct kube_cluster *c, const json_t *vmi, const Ske
         vmi, "spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution");
     JSON_EACH (term, terms) {
         const json_t *spaces = json_at(term, "namespaces");
-        if (!has_text(term, "topologyKey", KUBE_HOSTNAME) ||
+        if (!json_path_equals(term, "topologyKey", KUBE_HOSTNAME) ||
             !placement_selects(json_at(term, "labelSelector"), vmi) ||
             (json_array_size(spaces) > 0 && !json_list_contains(spaces, vm->owner)))
             continue;
@@ -144,8 +144,8 @@ void kube_cluster_add_instance(struct kube_cluster *c, const json_t *vmi)
     const char *uuid = instance_uuid(vmi), *node = text_of(vmi, "status.nodeName");
     _cleanup_(freep) char *name = instance_name(vmi);
     if (uuid == NULL || name == NULL || !kube_is_name(node) ||
-        has_text(vmi, "status.phase", "Succeeded") || has_text(vmi, "status.phase", "Failed") ||
-        json_object_get(c->uuids, uuid) != NULL)
+        json_path_equals(vmi, "status.phase", "Succeeded") ||
+        json_path_equals(vmi, "status.phase", "Failed") || json_object_get(c->uuids, uuid) != NULL)
         return;
     json_object_set_new(c->uuids, uuid, json_true());
     Skein__ManagerVm *vm = facts_add_vm(c->facts, uuid, node);

@@ -30,7 +30,7 @@ const char *instance_uuid(const json_t *vmi)
     const json_t *owners = json_at(vmi, "metadata.ownerReferences");
     const char *uid = text_of(vmi, "metadata.uid");
     JSON_EACH (owner, owners)
-        if (has_text(owner, "kind", "VirtualMachine"))
+        if (json_path_equals(owner, "kind", "VirtualMachine"))
             uid = text_of(owner, "uid");
     return uuid_is_valid(uid) ? uid : NULL;
 }
@@ -65,7 +65,7 @@ char *instance_blocker(const json_t *vmi)
     const json_t *condition = kube_condition(vmi, "LiveMigratable");
     const char *reason = text_of(condition, "reason");
     size_t i = 0;
-    if (!has_text(condition, "status", "False"))
+    if (!json_path_equals(condition, "status", "False"))
         return too_many_labels(vmi);
     while (strncmp(reason, remedies[i].reason, strlen(remedies[i].reason)) != 0)
         i++;
@@ -80,23 +80,23 @@ const char *instance_target(const json_t *vmi)
 {
     const json_t *state = json_at(vmi, "status.migrationState");
     bool over = json_is_true(json_at(state, "completed")) || json_is_true(json_at(state, "failed"));
-    return over || has_text(state, "targetNode", "") ? NULL : text_of(state, "targetNode");
+    return over || json_path_equals(state, "targetNode", "") ? NULL : text_of(state, "targetNode");
 }
 
 const char *instance_busy(const json_t *vmi, bool queued)
 {
     if (instance_target(vmi) != NULL)
         return "migrating";
-    if (!has_text(vmi, "status.evacuationNodeName", ""))
+    if (!json_path_equals(vmi, "status.evacuationNodeName", ""))
         return "evacuating";
     if (queued)
         return "preparing a migration";
     if (json_at(vmi, "metadata.deletionTimestamp") != NULL)
         return "stopping";
-    if (has_text(kube_condition(vmi, "HotVCPUChange"), "status", "True") ||
-        has_text(kube_condition(vmi, "HotMemoryChange"), "status", "True"))
+    if (json_path_equals(kube_condition(vmi, "HotVCPUChange"), "status", "True") ||
+        json_path_equals(kube_condition(vmi, "HotMemoryChange"), "status", "True"))
         return "resizing";
-    return has_text(vmi, "status.phase", "Running") ? NULL : "starting";
+    return json_path_equals(vmi, "status.phase", "Running") ? NULL : "starting";
 }
 
 /* The first of these that is a quantity above 0, or 0. */
@@ -158,11 +158,12 @@ void instance_describe(const json_t *vmi, bool queued, Skein__ManagerVm *ret)
     const json_t *last = json_at(vmi, "status.migrationState");
     const char *busy = instance_busy(vmi, queued), *target = instance_target(vmi);
     _cleanup_(freep) char *blocker = instance_blocker(vmi);
-    bool paused = has_text(kube_condition(vmi, "Paused"), "status", "True");
+    bool paused = json_path_equals(kube_condition(vmi, "Paused"), "status", "True");
     vm->owner = facts_text("%s", text_of(vmi, "metadata.namespace"));
     vm->name = facts_text("%s/%s", vm->owner, text_of(vmi, "metadata.name"));
     CODEC_SET(vm, state, paused ? SKEIN__VM_STATE__VM_PAUSED : SKEIN__VM_STATE__VM_RUNNING);
-    vm->has_migrated = vm->migrated = has_text(last, "targetNode", text_of(vmi, "status.nodeName"));
+    vm->has_migrated = vm->migrated =
+        json_path_equals(last, "targetNode", text_of(vmi, "status.nodeName"));
     describe_size(vmi, vm);
     describe_tags(vmi, vm);
     describe_pods(vmi, ret);

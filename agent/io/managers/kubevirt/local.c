@@ -135,9 +135,9 @@ static int local_observe(struct hypervisor *hv, Skein__HostDetail **ret,
     pthread_mutex_lock(&l->lock);
     int rc = refresh(l, err);
     if (rc == 0) {
-        *ret = codec_new(&skein__host_detail__descriptor);
-        (*ret)->summary = codec_new(&skein__host_summary__descriptor);
-        (*ret)->capability = codec_new(&skein__host_capability__descriptor);
+        *ret = codec_new_message(&skein__host_detail__descriptor);
+        (*ret)->summary = codec_new_message(&skein__host_summary__descriptor);
+        (*ret)->capability = codec_new_message(&skein__host_capability__descriptor);
         tell_node(l, (*ret)->summary);
         residents_tell(&l->residents, *ret);
     }

@@ -11,7 +11,7 @@ const char *kube_label(const json_t *object, const char *key)
 
 json_t *kube_condition(const json_t *object, const char *type)
 {
-    return json_find(json_at(object, "status.conditions"), "type", type);
+    return json_find_object_by_string(json_at(object, "status.conditions"), "type", type);
 }
 
 bool kube_is_name(const char *text)

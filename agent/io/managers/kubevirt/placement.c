@@ -17,13 +17,14 @@ const char *placement_closed(const json_t *node)
     const char *schedulable = kube_label(node, "kubevirt.io/schedulable");
     if (json_is_true(json_at(node, "spec.unschedulable")))
         return "the node is cordoned";
-    if (!has_text(kube_condition(node, "Ready"), "status", "True"))
+    if (!json_path_equals(kube_condition(node, "Ready"), "status", "True"))
         return "the node is not ready";
     if (schedulable == NULL)
         return "KubeVirt does not run on the node";
     if (strcmp(schedulable, "true") != 0)
         return "the node is labelled kubevirt.io/schedulable=false";
-    if (json_find(json_at(node, "spec.taints"), "key", "kubevirt.io/drain") != NULL)
+    if (json_find_object_by_string(json_at(node, "spec.taints"), "key", "kubevirt.io/drain") !=
+        NULL)
         return "KubeVirt is draining the node";
     return NULL;
 }
@@ -59,7 +60,8 @@ static void want_processor(json_t *labels, const json_t *vmi, const json_t *home
         want_like(labels, home, HOST_FEATURE, CPU_FEATURE);
     }
     JSON_EACH (feature, features)
-        if (has_text(feature, "policy", "") || has_text(feature, "policy", "require"))
+        if (json_path_equals(feature, "policy", "") ||
+            json_path_equals(feature, "policy", "require"))
             want_label(labels, CPU_FEATURE, text_of(feature, "name"));
 }
 
@@ -90,7 +92,7 @@ json_t *placement_demands(const json_t *vmi, const json_t *home)
 {
     json_t *labels = json_object();
     json_object_update(labels, json_at(vmi, "spec.nodeSelector"));
-    if (!has_text(vmi, "spec.architecture", ""))
+    if (!json_path_equals(vmi, "spec.architecture", ""))
         json_object_set(labels, "kubernetes.io/arch", json_at(vmi, "spec.architecture"));
     want_processor(labels, vmi, home);
     want_machine(labels, vmi, home);
@@ -173,11 +175,13 @@ static bool a_term_holds(const json_t *terms, const json_t *node)
 static bool is_tolerated(const json_t *taint, const json_t *tolerations)
 {
     JSON_EACH (t, tolerations)
-        if ((has_text(t, "effect", "") || has_text(t, "effect", text_of(taint, "effect"))) &&
-            (has_text(t, "key", "") || has_text(t, "key", text_of(taint, "key"))) &&
-            (has_text(t, "operator", "Exists") || has_text(t, "value", text_of(taint, "value"))))
+        if ((json_path_equals(t, "effect", "") ||
+             json_path_equals(t, "effect", text_of(taint, "effect"))) &&
+            (json_path_equals(t, "key", "") || json_path_equals(t, "key", text_of(taint, "key"))) &&
+            (json_path_equals(t, "operator", "Exists") ||
+             json_path_equals(t, "value", text_of(taint, "value"))))
             return true;
-    return has_text(taint, "effect", "PreferNoSchedule");
+    return json_path_equals(taint, "effect", "PreferNoSchedule");
 }
 
 char *placement_unmet(const json_t *demands, const json_t *node)
@@ -186,14 +190,14 @@ char *placement_unmet(const json_t *demands, const json_t *node)
     const json_t *terms = json_at(demands, "terms"), *taints = json_at(node, "spec.taints");
     const char *lacking = label_lacking(labels, node), *size = text_of(demands, "pages");
     if (lacking != NULL)
-        return xasprintf("node selector %s=%s", lacking, text_by_key(labels, lacking));
+        return xasprintf("node selector %s=%s", lacking, json_string_by_key(labels, lacking));
     if (json_is_array(terms) && !a_term_holds(terms, node))
         return xstrdup("node affinity");
     JSON_EACH (taint, taints)
         if (!is_tolerated(taint, json_at(demands, "tolerations")))
             return xasprintf("taint %s%s%s:%s", text_of(taint, "key"),
-                             has_text(taint, "value", "") ? "" : "=", text_of(taint, "value"),
-                             text_of(taint, "effect"));
+                             json_path_equals(taint, "value", "") ? "" : "=",
+                             text_of(taint, "value"), text_of(taint, "effect"));
     if (size[0] == '\0')
         return NULL;
     _cleanup_(freep) char *pages = xasprintf("hugepages-%s", size);

@@ -13,8 +13,8 @@
 
 static bool is_final(const json_t *migration)
 {
-    return has_text(migration, "status.phase", "Succeeded") ||
-           has_text(migration, "status.phase", "Failed");
+    return json_path_equals(migration, "status.phase", "Succeeded") ||
+           json_path_equals(migration, "status.phase", "Failed");
 }
 
 bool vmim_is_open(const json_t *migration)
@@ -32,7 +32,7 @@ static int check_instance(const struct manager_move *move, const json_t *vmi, bo
     struct blocker b;
     if (uuid == NULL || strcmp(uuid, move->uuid) != 0)
         return err_set(err, ERR_CONFLICT, "a different VM now has this name in KubeVirt");
-    if (!has_text(vmi, "status.nodeName", move->from))
+    if (!json_path_equals(vmi, "status.nodeName", move->from))
         return err_set(err, ERR_CONFLICT, "KubeVirt reports the VM on node \"%s\", not on %s",
                        text_of(vmi, "status.nodeName"), move->from);
     if (busy != NULL)
@@ -103,7 +103,7 @@ static void read_absent(const struct manager_move *move, const json_t *vmi, bool
                         struct manager_progress *ret)
 {
     const char *target = instance_target(vmi);
-    if (has_text(vmi, "status.nodeName", move->to) && target == NULL) {
+    if (json_path_equals(vmi, "status.nodeName", move->to) && target == NULL) {
         say(ret, SKEIN__CARRY_PHASE__CARRY_DONE, "Succeeded");
     } else if (!existed) {
         ret->phase = SKEIN__CARRY_PHASE__CARRY_NONE;
@@ -121,7 +121,7 @@ static void read_ended(const struct manager_move *move, const json_t *migration,
 {
     const Skein__CarryPhase failed = SKEIN__CARRY_PHASE__CARRY_FAILED;
     const char *target = text_of(state, "targetNode"), *why = text_of(state, "failureReason");
-    bool well = has_text(migration, "status.phase", "Succeeded");
+    bool well = json_path_equals(migration, "status.phase", "Succeeded");
     ret->cancelled = !well && (json_at(migration, "metadata.deletionTimestamp") != NULL ||
                                json_is_true(json_at(state, "abortRequested")));
     if (well && target[0] != '\0' && strcmp(target, move->to) != 0)

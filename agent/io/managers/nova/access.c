@@ -40,15 +40,16 @@ static int endpoint_in(const json_t *catalog, const struct nova_credentials *c, 
     _cleanup_(buf_done) struct buf offered = {0};
     bool several = false;
     JSON_EACH (service, catalog) {
-        if (!has_text(service, "type", "compute"))
+        if (!json_path_equals(service, "type", "compute"))
             continue;
         JSON_EACH (e, json_object_get(service, "endpoints")) {
             buf_addf(&offered, "%s%.20s in %.40s", offered.len > 0 ? ", " : "",
-                     text_by_key(e, "interface"), text_by_key(e, "region_id"));
-            if (!has_text(e, "interface", interface) ||
-                (c->region != NULL && !has_text(e, "region_id", c->region)))
+                     json_string_by_key(e, "interface"), json_string_by_key(e, "region_id"));
+            if (!json_path_equals(e, "interface", interface) ||
+                (c->region != NULL && !json_path_equals(e, "region_id", c->region)))
                 continue;
-            several |= found != NULL && !has_text(e, "region_id", text_by_key(found, "region_id"));
+            several |= found != NULL &&
+                       !json_path_equals(e, "region_id", json_string_by_key(found, "region_id"));
             found = found != NULL ? found : e;
         }
     }
@@ -59,7 +60,7 @@ static int endpoint_in(const json_t *catalog, const struct nova_credentials *c, 
                        "Keystone's catalog lists these Nova endpoints: %.600s; choose one with "
                        "interface and region_name in the credentials file",
                        offered.data);
-    *ret = text_by_key(found, "url");
+    *ret = json_string_by_key(found, "url");
     return 0;
 }
 
@@ -71,11 +72,13 @@ int nova_grant_read(const json_t *answer, const struct nova_credentials *c, stru
     if (url == NULL && endpoint_in(json_object_get(token, "catalog"), c, &url, err) < 0)
         return -ERR_NOT_FOUND;
     msec issued, expires, life = LIFE_UNSAID_MS;
-    if (time_parse(text_by_key(token, "issued_at"), &issued, NULL) == 0 &&
-        time_parse(text_by_key(token, "expires_at"), &expires, NULL) == 0 && expires > issued)
+    if (time_parse(json_string_by_key(token, "issued_at"), &issued, NULL) == 0 &&
+        time_parse(json_string_by_key(token, "expires_at"), &expires, NULL) == 0 &&
+        expires > issued)
         life = expires - issued;
     *ret = (struct nova_grant){.endpoint = without_last_slashes(url), .renew_after = life / 3 * 2};
-    snprintf(ret->user, sizeof ret->user, "%s", text_by_key(json_object_get(token, "user"), "id"));
+    snprintf(ret->user, sizeof ret->user, "%s",
+             json_string_by_key(json_object_get(token, "user"), "id"));
     return 0;
 }
 
@@ -99,8 +102,8 @@ static long minor_of(const char *text)
 int nova_version_newest(const json_t *answer, struct err *err)
 {
     const json_t *version = json_object_get(answer, "version");
-    long least = minor_of(text_by_key(version, "min_version"));
-    long most = minor_of(text_by_key(version, "version"));
+    long least = minor_of(json_string_by_key(version, "min_version"));
+    long most = minor_of(json_string_by_key(version, "version"));
     if (least < 0 || most < 0)
         return err_set(err, ERR_UNSUPPORTED,
                        "Nova's endpoint reports no microversions; its URL must end in /v2.1");
@@ -124,7 +127,7 @@ msec nova_date(const char *header)
 static const char *message_in(const json_t *body)
 {
     const json_t *inner = json_object_iter_value(json_object_iter((json_t *)body));
-    return text_by_key(json_is_object(inner) ? inner : body, "message");
+    return json_string_by_key(json_is_object(inner) ? inner : body, "message");
 }
 
 int nova_refusal(const char *who, long status, const json_t *body, struct err *err)

@@ -73,7 +73,7 @@ static json_t *settings_of(json_t *cloud)
     json_t *settings = json_object();
     add_settings(settings, cloud);
     JSON_EACH (region, json_object_get(cloud, "regions"))
-        if (has_text(region, "name", text_by_key(cloud, "region_name")))
+        if (json_path_equals(region, "name", json_string_by_key(cloud, "region_name")))
             add_settings(settings, json_object_get(region, "values"));
     return settings;
 }
@@ -129,7 +129,7 @@ static int take(const json_t *cloud, struct nova_credentials *c, struct err *err
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(keys); i++) {
-        const char *value = text_by_key(cloud, keys[i].key);
+        const char *value = json_string_by_key(cloud, keys[i].key);
         const json_t *given = json_object_get(cloud, keys[i].key);
         if (given != NULL && !json_is_string(given))
             return err_set(err, ERR_INVALID,

@@ -44,7 +44,8 @@ static int read_servers(struct nova_talk *t, const char *filter, json_t *servers
         if (!json_is_array(list))
             return err_set(err, ERR_UNAVAILABLE, "Nova's response has no \"servers\" list");
         nova_books_enter(servers, list);
-        const char *last = text_by_key(json_array_get(list, json_array_size(list) - 1), "id");
+        const char *last =
+            json_string_by_key(json_array_get(list, json_array_size(list) - 1), "id");
         if (json_array_size(json_object_get(page, "servers_links")) == 0 || !uuid_is_valid(last))
             return 0;
         memcpy(marker, last, sizeof marker);

@@ -30,7 +30,7 @@ static msec time_in(const json_t *object, const char *name)
 {
     char text[24];
     msec at;
-    snprintf(text, sizeof text, "%.19sZ", text_by_key(object, name));
+    snprintf(text, sizeof text, "%.19sZ", json_string_by_key(object, name));
     return time_parse(text, &at, NULL) == 0 ? at : 0;
 }
 
@@ -48,16 +48,16 @@ static const json_t *last_of(const json_t *records, const char *server)
 {
     const json_t *last = NULL;
     JSON_EACH (record, records)
-        if ((server == NULL || has_text(record, "instance_uuid", server)) &&
-            integer_of(record, "id") > integer_of(last, "id"))
+        if ((server == NULL || json_path_equals(record, "instance_uuid", server)) &&
+            json_integer_at_path(record, "id") > json_integer_at_path(last, "id"))
             last = record;
     return last;
 }
 
 void nova_migration_mark(const json_t *records, const char *user, char ret[MANAGER_TEXT_MAX])
 {
-    snprintf(ret, MANAGER_TEXT_MAX, "%" PRId64 " %s", integer_of(last_of(records, NULL), "id"),
-             user);
+    snprintf(ret, MANAGER_TEXT_MAX, "%" PRId64 " %s",
+             json_integer_at_path(last_of(records, NULL), "id"), user);
 }
 
 static int64_t marked_number(const struct manager_move *move)
@@ -73,18 +73,18 @@ static const char *marked_user(const struct manager_move *move)
 
 static bool is_unsaid_or(const json_t *record, const char *name, const char *text)
 {
-    return has_text(record, name, "") || has_text(record, name, text);
+    return json_path_equals(record, name, "") || json_path_equals(record, name, text);
 }
 
 const json_t *nova_migration_find(const json_t *records, const struct manager_move *move)
 {
     const json_t *first = NULL;
     JSON_EACH (record, records) {
-        int64_t id = integer_of(record, "id");
+        int64_t id = json_integer_at_path(record, "id");
         /* The user is said from 2.80 on, the destination once the scheduler has agreed. */
-        if (id > marked_number(move) && (first == NULL || id < integer_of(first, "id")) &&
-            has_text(record, "instance_uuid", move->uuid) &&
-            has_text(record, "migration_type", "live-migration") &&
+        if (id > marked_number(move) && (first == NULL || id < json_integer_at_path(first, "id")) &&
+            json_path_equals(record, "instance_uuid", move->uuid) &&
+            json_path_equals(record, "migration_type", "live-migration") &&
             is_unsaid_or(record, "user_id", marked_user(move)) &&
             is_unsaid_or(record, "source_compute", move->from) &&
             is_unsaid_or(record, "dest_compute", move->to))
@@ -96,7 +96,7 @@ const json_t *nova_migration_find(const json_t *records, const struct manager_mo
 const char *nova_migration_destination(const json_t *records, const char *server)
 {
     const json_t *last = last_of(records, server);
-    return has_ended(last) ? "" : text_by_key(last, "dest_compute");
+    return has_ended(last) ? "" : json_string_by_key(last, "dest_compute");
 }
 
 bool nova_migration_is_lively(const json_t *record, msec now)
@@ -118,14 +118,14 @@ static struct manager_progress under_way(const json_t *record)
         (const char *const[]){"running", "running (post-copy)", "post-migrating", NULL},
         text_of(record, "status"));
     return said(runs ? SKEIN__CARRY_PHASE__CARRY_RUNS : SKEIN__CARRY_PHASE__CARRY_WAITS, "%s",
-                text_by_key(record, "status"));
+                json_string_by_key(record, "status"));
 }
 
 static struct manager_progress was_aborted(const json_t *record)
 {
     struct manager_progress progress =
         said(SKEIN__CARRY_PHASE__CARRY_FAILED, "migration %" PRId64 " was aborted",
-             integer_of(record, "id"));
+             json_integer_at_path(record, "id"));
     progress.cancelled = true;
     return progress;
 }
@@ -134,14 +134,15 @@ static struct manager_progress ended(const json_t *record, const json_t *server,
 {
     if (has_succeeded(record))
         return said(SKEIN__CARRY_PHASE__CARRY_DONE, "completed");
-    if (has_text(record, "status", "cancelled"))
+    if (json_path_equals(record, "status", "cancelled"))
         return was_aborted(record);
-    const char *fault = text_by_key(json_object_get(server, "fault"), "message");
+    const char *fault = json_string_by_key(json_object_get(server, "fault"), "message");
     return said(SKEIN__CARRY_PHASE__CARRY_FAILED, "migration %" PRId64 " failed%s%s%.120s",
-                integer_of(record, "id"),
+                json_integer_at_path(record, "id"),
                 stuck ? ", and the server is stuck in status MIGRATING"
-                : has_text(server, "status", "ERROR") ? ", and the server is in status ERROR"
-                                                      : "",
+                : json_path_equals(server, "status", "ERROR")
+                    ? ", and the server is in status ERROR"
+                    : "",
                 fault[0] != '\0' ? ": " : "", fault);
 }
 
@@ -153,10 +154,10 @@ struct manager_progress nova_migration_progress(const json_t *records, const jso
         return under_way(record);
     if (server == NULL)
         return said(SKEIN__CARRY_PHASE__CARRY_FAILED, "the server was deleted");
-    bool migrating = has_text(server, SERVER_TASK, "migrating");
+    bool migrating = json_path_equals(server, SERVER_TASK, "migrating");
     if (record == NULL) {
         /* The API sets the task; the record is the conductor's, whenever it gets the message. */
-        bool others = integer_of(last, "id") > marked_number(move) && !has_ended(last);
+        bool others = json_integer_at_path(last, "id") > marked_number(move) && !has_ended(last);
         return migrating && !others
                    ? said(SKEIN__CARRY_PHASE__CARRY_WAITS, "waiting for nova-conductor")
                    : said(SKEIN__CARRY_PHASE__CARRY_NONE, "no migration record");
@@ -168,17 +169,18 @@ struct manager_progress nova_migration_progress(const json_t *records, const jso
                                   : ended(record, server, held);
     if (held || !abandoned)
         return under_way(record);
-    if (has_text(server, SERVER_HOST, move->to))
+    if (json_path_equals(server, SERVER_HOST, move->to))
         return said(SKEIN__CARRY_PHASE__CARRY_DONE, "arrived");
     return said(SKEIN__CARRY_PHASE__CARRY_FAILED,
                 "the server is no longer migrating, but migration %" PRId64
                 " is stuck in status \"%.20s\"",
-                integer_of(record, "id"), text_by_key(record, "status"));
+                json_integer_at_path(record, "id"), json_string_by_key(record, "status"));
 }
 
 static uint64_t mib_of(const json_t *running, const char *memory, const char *disk)
 {
-    int64_t bytes = sat_add(integer_of(running, memory), integer_of(running, disk));
+    int64_t bytes =
+        sat_add(json_integer_at_path(running, memory), json_integer_at_path(running, disk));
     return (uint64_t)MAX(bytes, 0) >> 20;
 }
 
@@ -193,9 +195,9 @@ const char *nova_migration_request(const json_t *actions, const struct manager_m
 {
     JSON_EACH (action, actions) /* newest first */
     {
-        if (has_text(action, "action", "live-migration") &&
-            has_text(action, "user_id", marked_user(move)))
-            return text_by_key(action, "request_id");
+        if (json_path_equals(action, "action", "live-migration") &&
+            json_path_equals(action, "user_id", marked_user(move)))
+            return json_string_by_key(action, "request_id");
     }
     return "";
 }
@@ -205,14 +207,15 @@ bool nova_migration_find_abort(const json_t *actions, const json_t *record,
 {
     const char *request = nova_migration_request(actions, move);
     bool aborted = false;
-    if (request[0] == '\0' || !has_text(record, "status", "failed"))
+    if (request[0] == '\0' || !json_path_equals(record, "status", "failed"))
         return false;
     JSON_EACH (action, actions) {
-        if (has_text(action, "request_id", request))
+        if (json_path_equals(action, "request_id", request))
             break;
-        if (has_text(action, "action", "live-migration")) /* aborts so far were of a later one */
+        if (json_path_equals(action, "action",
+                             "live-migration")) /* aborts so far were of a later one */
             aborted = false;
-        aborted |= has_text(action, "action", "live_migration_cancel");
+        aborted |= json_path_equals(action, "action", "live_migration_cancel");
     }
     if (aborted)
         *progress = was_aborted(record);
@@ -226,8 +229,8 @@ void nova_migration_explain(const json_t *action, const json_t *record, msec now
     bool open = false;
     JSON_EACH (event, json_object_get(action, "events")) /* newest first */
     {
-        open |= has_text(event, "finish_time", "");
-        if (has_text(event, "result", "Error") &&
+        open |= json_path_equals(event, "finish_time", "");
+        if (json_path_equals(event, "result", "Error") &&
             (first == NULL || time_in(event, "finish_time") < time_in(first, "finish_time")))
             first = event;
     }
@@ -236,12 +239,13 @@ void nova_migration_explain(const json_t *action, const json_t *record, msec now
         return;
     }
     /* Details are said from 2.84 on; a fault of the server's has said the same. */
-    const char *details = strchr(progress->text, ':') == NULL ? text_by_key(first, "details") : "";
+    const char *details =
+        strchr(progress->text, ':') == NULL ? json_string_by_key(first, "details") : "";
     size_t len = MIN(strcspn(details, "\n"), (size_t)130);
     while (len > 0 && details[len - 1] == ' ')
         len--;
     *progress = said(SKEIN__CARRY_PHASE__CARRY_FAILED, "%.170s%s%.*s (%.50s%s%.40s in Nova's logs)",
                      progress->text, details[0] != '\0' ? ": " : "", (int)len, details,
-                     text_by_key(first, "event"), first != NULL ? ", " : "",
-                     text_by_key(action, "request_id"));
+                     json_string_by_key(first, "event"), first != NULL ? ", " : "",
+                     json_string_by_key(action, "request_id"));
 }

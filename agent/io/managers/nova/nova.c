@@ -56,8 +56,8 @@ static int get_server(struct nova_talk *t, const struct manager_move *move, json
 
 static char *path_of(const struct manager_move *move, const json_t *record, const char *rest)
 {
-    return xasprintf("/servers/%s/migrations/%" PRId64 "%s", move->uuid, integer_of(record, "id"),
-                     rest);
+    return xasprintf("/servers/%s/migrations/%" PRId64 "%s", move->uuid,
+                     json_integer_at_path(record, "id"), rest);
 }
 
 static int look(struct manager_driver *m, Skein__ManagerFacts **ret, struct err *err)
@@ -81,9 +81,9 @@ static int prepare(struct manager_driver *m, const struct manager_move *move,
     if (nova_server_busy(server) != NULL)
         return err_set(err, ERR_CONFLICT, "Nova is busy with the server: %s",
                        nova_server_busy(server));
-    if (!has_text(server, SERVER_HOST, move->from))
+    if (!json_path_equals(server, SERVER_HOST, move->from))
         return err_set(err, ERR_CONFLICT, "Nova reports the server on \"%s\", not on %s",
-                       text_by_key(server, SERVER_HOST), move->from);
+                       json_string_by_key(server, SERVER_HOST), move->from);
     nova_migration_mark(records, t.user, ret_mark);
     return 0;
 }
@@ -144,7 +144,8 @@ static int follow(struct manager_driver *m, const struct manager_move *move,
         err->code != ERR_NOT_FOUND)
         return -(int)err->code;
     *ret = nova_migration_progress(records, server, move, now);
-    if (ret->phase == SKEIN__CARRY_PHASE__CARRY_RUNS && has_text(record, "status", "running"))
+    if (ret->phase == SKEIN__CARRY_PHASE__CARRY_RUNS &&
+        json_path_equals(record, "status", "running"))
         add_bytes(&t, move, record, ret);
     if (ret->phase == SKEIN__CARRY_PHASE__CARRY_FAILED && !ret->cancelled && server != NULL)
         add_reason(&t, move, record, ret);
@@ -159,12 +160,12 @@ static int intervene(struct manager_driver *m, const struct manager_move *move, 
     if (talk_of(m, move, &t, err) < 0 || get_records(&t, move, &records, err) < 0)
         return -(int)err->code;
     const json_t *record = nova_migration_find(records, move);
-    bool early = (has_text(record, "status", "queued") && t.newest >= NOVA_ABORT_QUEUED) ||
-                 (has_text(record, "status", "preparing") && t.version >= NOVA_ABORT_EARLY);
-    if (!has_text(record, "status", "running") && (force || !early))
+    bool early = (json_path_equals(record, "status", "queued") && t.newest >= NOVA_ABORT_QUEUED) ||
+                 (json_path_equals(record, "status", "preparing") && t.version >= NOVA_ABORT_EARLY);
+    if (!json_path_equals(record, "status", "running") && (force || !early))
         return err_set(err, ERR_CONFLICT, "Nova cannot %s a migration that is %.20s",
                        force ? "force-complete" : "abort",
-                       record != NULL ? text_by_key(record, "status") : "not recorded");
+                       record != NULL ? json_string_by_key(record, "status") : "not recorded");
     _cleanup_(freep) char *path = path_of(move, record, force ? "/action" : "");
     return force ? nova_send(&t, "POST", path, json_pack("{s:n}", "force_complete"), err)
                  : nova_send(&t, "DELETE", path, NULL, err);
@@ -187,14 +188,14 @@ static int set_service(struct nova_talk *t, const json_t *service, const char *r
     if (t->version < NOVA_SERVICE_UUIDS)
         return nova_send(t, "PUT",
                          reason != NULL ? "/os-services/disable-log-reason" : "/os-services/enable",
-                         json_pack("{s:s, s:s, s:s*}", "host", text_by_key(service, "host"),
+                         json_pack("{s:s, s:s, s:s*}", "host", json_string_by_key(service, "host"),
                                    "binary", "nova-compute", "disabled_reason", reason),
                          err);
-    if (!uuid_is_valid(text_by_key(service, "id")))
+    if (!uuid_is_valid(json_string_by_key(service, "id")))
         return err_set(err, ERR_UNAVAILABLE,
                        "Nova did not report the ID of the compute service on %s",
-                       text_by_key(service, "host"));
-    _cleanup_(freep) char *path = xasprintf("/os-services/%s", text_by_key(service, "id"));
+                       json_string_by_key(service, "host"));
+    _cleanup_(freep) char *path = xasprintf("/os-services/%s", json_string_by_key(service, "id"));
     return nova_send(t, "PUT", path,
                      json_pack("{s:s, s:s*}", "status", reason != NULL ? "disabled" : "enabled",
                                "disabled_reason", reason),
@@ -210,13 +211,13 @@ static int close_host(struct manager_driver *m, const char *host, const char *re
         return -(int)err->code;
     _cleanup_(freep) char *marked = facts_text(NOVA_MARK "%s", reason); /* 255: Nova's limit, too */
     JSON_EACH (service, services) {
-        if (!has_text(service, "host", host))
+        if (!json_path_equals(service, "host", host))
             continue;
         bool ours = nova_service_is_ours(service);
         if (reason[0] == '\0')
             return ours ? set_service(&t, service, NULL, err) : 0;
-        if (ours ? has_text(service, "disabled_reason", marked)
-                 : has_text(service, "status", "disabled"))
+        if (ours ? json_path_equals(service, "disabled_reason", marked)
+                 : json_path_equals(service, "status", "disabled"))
             return 0;
         return set_service(&t, service, marked, err);
     }

@@ -27,14 +27,14 @@ static void add_full_hosts(const json_t *members, const char *group, int64_t mos
     _cleanup_json_ json_t *counts = json_object();
     JSON_EACH_MEMBER (id, server, members)
         if (most > 1 || !nova_server_runs(server))
-            json_count_up(counts, text_by_key(server, SERVER_HOST));
+            json_count_up(counts, json_string_by_key(server, SERVER_HOST));
     JSON_EACH_MEMBER (host, count, counts) {
         if (json_integer_value(count) < most)
             continue;
         _cleanup_(freep) char *name = xasprintf("%s is full on %s", group, host);
         Skein__ManagerRule *rule = NULL;
         JSON_EACH_MEMBER (id, server, members) {
-            if (has_text(server, SERVER_HOST, host))
+            if (json_path_equals(server, SERVER_HOST, host))
                 continue;
             if (rule == NULL) {
                 rule = facts_add_rule(facts, name, "not-on", true);
@@ -74,25 +74,27 @@ static json_t *members_of(const json_t *group, const json_t *servers)
 static const char *policy_of(const json_t *group)
 {
     const char *old = json_string_value(json_array_get(json_object_get(group, "policies"), 0));
-    return old != NULL ? old : text_by_key(group, "policy");
+    return old != NULL ? old : json_string_by_key(group, "policy");
 }
 
 static void add_group(const json_t *group, const json_t *servers, Skein__ManagerFacts *facts)
 {
     _cleanup_json_ json_t *members = members_of(group, servers);
-    _cleanup_(freep) char *name = xasprintf("server group %.60s (%.8s)", text_by_key(group, "name"),
-                                            text_by_key(group, "id"));
+    _cleanup_(freep) char *name =
+        xasprintf("server group %.60s (%.8s)", json_string_by_key(group, "name"),
+                  json_string_by_key(group, "id"));
     const char *policy = policy_of(group);
     bool must = strncmp(policy, "soft-", 5) != 0;
     const char *type = must ? policy : policy + 5;
     bool apart = strcmp(type, "anti-affinity") == 0;
-    int64_t most = MAX(integer_of(json_object_get(group, "rules"), "max_server_per_host"), 1);
+    int64_t most =
+        MAX(json_integer_at_path(json_object_get(group, "rules"), "max_server_per_host"), 1);
     if (!apart && strcmp(type, "affinity") != 0)
         return;
     if (must && apart)
         add_full_hosts(members, name, most, facts);
     else if (must)
-        tie(members, text_by_key(group, "id"), facts);
+        tie(members, json_string_by_key(group, "id"), facts);
     if (most > 1 || json_object_size(members) < 2)
         return;
     Skein__ManagerRule *rule = facts_add_rule(facts, name, type, must);
@@ -190,13 +192,13 @@ static int64_t make_run_on(struct places *p, const char *name, const struct dema
 /* Takes name, which says all of the demand: servers with the same share a rule. */
 static void keep_to(struct places *p, const json_t *server, char *name, struct demand d)
 {
-    const json_t *home = json_object_get(p->hosts, text_by_key(server, SERVER_HOST));
+    const json_t *home = json_object_get(p->hosts, json_string_by_key(server, SERVER_HOST));
     if (home != NULL && meets(home, &d)) {
         if (json_object_get(p->made, name) == NULL)
             json_object_set_new_nocheck(p->made, name, json_integer(make_run_on(p, name, &d)));
         json_int_t rule = json_integer_value(json_object_get(p->made, name));
         if (rule >= 0)
-            add_vm(p->facts->rules[rule], text_by_key(server, "id"));
+            add_vm(p->facts->rules[rule], json_string_by_key(server, "id"));
     }
     free(name);
 }
@@ -204,13 +206,13 @@ static void keep_to(struct places *p, const json_t *server, char *name, struct d
 static void place(struct places *p, const json_t *server)
 {
     /* Up to 2.95 Nova does not say whether the server was asked for in its zone. */
-    json_t *home = json_object_get(p->hosts, text_by_key(server, SERVER_HOST));
+    json_t *home = json_object_get(p->hosts, json_string_by_key(server, SERVER_HOST));
     const char *zone = json_object_iter_key(json_object_iter(json_object_get(home, ZONE)));
     if (zone != NULL)
         keep_to(p, server, facts_text("availability zone %s", zone),
                 (struct demand){ZONE, zone, has_value});
 
-    const char *tenant = text_by_key(server, "tenant_id");
+    const char *tenant = json_string_by_key(server, "tenant_id");
     keep_to(p, server,
             has_value(json_object_get(p->any, TENANTS), tenant)
                 ? facts_text("hosts that are open to project %s", tenant)
@@ -234,13 +236,13 @@ void nova_books_rules(const struct nova_books *books, Skein__ManagerFacts *facts
     struct places p = {hosts, any, made, facts};
     JSON_EACH (each, books->groups) {
         /* Pages by offset overlap when a group is made meanwhile. */
-        if (json_object_get(made, text_by_key(each, "id")) == NULL)
+        if (json_object_get(made, json_string_by_key(each, "id")) == NULL)
             add_group(each, books->servers, facts);
-        json_object_set_new(made, text_by_key(each, "id"), json_integer(-1));
+        json_object_set_new(made, json_string_by_key(each, "id"), json_integer(-1));
     }
     JSON_EACH (each, books->services) {
-        json_put_object(hosts, text_by_key(each, "host"));
-        note_values(&p, text_by_key(each, "host"), ZONE, text_by_key(each, "zone"));
+        json_put_object(hosts, json_string_by_key(each, "host"));
+        note_values(&p, json_string_by_key(each, "host"), ZONE, json_string_by_key(each, "zone"));
     }
     JSON_EACH (each, books->aggregates)
         note_aggregate(&p, each);

@@ -93,7 +93,7 @@ int ovirt_token_read(long status, const json_t *body, char **ret, struct err *er
         return 0;
     }
     /* The service has two error formats: error_code and error, or error and error_description. */
-    bool legacy = !has_text(body, "error_code", "");
+    bool legacy = !json_path_equals(body, "error_code", "");
     const char *code = text_of(body, legacy ? "error_code" : "error");
     const char *text = text_of(body, legacy ? "error" : "error_description");
     if (strcmp(code, "access_denied") == 0 || strcmp(code, "invalid_grant") == 0)
@@ -109,7 +109,7 @@ int ovirt_fault(long status, const json_t *body, struct err *err)
     const json_t *fault = json_object_get(body, "fault");
     if (fault == NULL)
         fault = body;
-    const char *text = text_of(fault, has_text(fault, "detail", "") ? "reason" : "detail");
+    const char *text = text_of(fault, json_path_equals(fault, "detail", "") ? "reason" : "detail");
     size_t n = strlen(text);
     if (n >= 2 && text[0] == '[' && text[n - 1] == ']') {
         text++;

@@ -14,8 +14,8 @@ struct builder {
 
 bool ovirt_host_is_ours(const json_t *host)
 {
-    return (has_text(host, "status", "maintenance") ||
-            has_text(host, "status", "preparing_for_maintenance")) &&
+    return (json_path_equals(host, "status", "maintenance") ||
+            json_path_equals(host, "status", "preparing_for_maintenance")) &&
            starts_with(text_of(host, "status_detail"), OVIRT_REASON_PREFIX);
 }
 
@@ -23,11 +23,11 @@ const char *ovirt_vm_refusal(const json_t *vm)
 {
     if (strstr(text_of(vm, "origin"), "hosted_engine") != NULL)
         return "the VM runs the oVirt engine; migrate it in the Administration Portal";
-    if (has_text(vm, "origin", "external"))
+    if (json_path_equals(vm, "origin", "external"))
         return "oVirt lists the VM as external and does not manage it";
-    if (has_text(vm, "placement_policy.affinity", "pinned"))
+    if (json_path_equals(vm, "placement_policy.affinity", "pinned"))
         return "the VM is pinned to its host in oVirt; change its migration mode";
-    if (has_text(vm, "placement_policy.affinity", "user_migratable"))
+    if (json_path_equals(vm, "placement_policy.affinity", "user_migratable"))
         return "oVirt allows only manual migration of the VM; migrate it in the Administration "
                "Portal, or change its migration mode";
     return NULL;
@@ -45,7 +45,7 @@ void ovirt_inventory_add_vms(json_t *vms, const json_t *page)
 {
     static const char *const fields[] = {"name", "status", "origin", "host", "placement_policy"};
     JSON_EACH (vm, page) {
-        if (!uuid_is_valid(text_of(vm, "id")) || has_text(vm, "host.id", ""))
+        if (!uuid_is_valid(text_of(vm, "id")) || json_path_equals(vm, "host.id", ""))
             continue;
         json_t *kept = json_object();
         for (size_t k = 0; k < ARRAY_SIZE(fields); k++)
@@ -58,7 +58,7 @@ static json_t *index_by_id(const json_t *array)
 {
     json_t *index = json_object();
     JSON_EACH (item, array)
-        if (!has_text(item, "id", "") && !has_text(item, "name", ""))
+        if (!json_path_equals(item, "id", "") && !json_path_equals(item, "name", ""))
             json_object_set(index, text_of(item, "id"), item);
     return index;
 }
@@ -165,7 +165,7 @@ static void add_label(const struct builder *b, const json_t *label)
 /* The hosts of a VM's placement policy are mandatory only if the VM is pinned. */
 static void add_placement(const struct builder *b, const char *id, json_t *vm)
 {
-    bool pinned = has_text(vm, "placement_policy.affinity", "pinned");
+    bool pinned = json_path_equals(vm, "placement_policy.affinity", "pinned");
     _cleanup_json_ json_t *vms = json_pack("{s:O}", id, vm), *hosts = json_object();
     _cleanup_(freep) char *name = xasprintf(
         "%s hosts of VM %.60s (%.8s)", pinned ? "pinned" : "preferred", text_of(vm, "name"), id);
@@ -198,7 +198,7 @@ static void add_host(const struct builder *b, const json_t *host)
 {
     Skein__ManagerHost *entry = facts_add_host(b->facts, text_of(host, "name"));
     const char *detail = text_of(host, "status_detail");
-    if (has_text(host, "status", "up"))
+    if (json_path_equals(host, "status", "up"))
         return;
     entry->closed = facts_text("its status in oVirt is %s%s%s", text_of(host, "status"),
                                detail[0] != '\0' ? ": " : "", detail);
@@ -214,7 +214,7 @@ static void add_vm(const struct builder *b, const char *id, json_t *vm)
     Skein__VmDetail *detail = entry->vm;
     const char *refusal = ovirt_vm_refusal(vm), *busy = ovirt_vm_busy(vm);
     const char *group = json_string_value(json_object_get(b->tied, id));
-    if (!has_text(vm, "name", ""))
+    if (!json_path_equals(vm, "name", ""))
         detail->name = facts_text("%s", text_of(vm, "name"));
     if (busy != NULL)
         entry->busy = facts_text("%s", busy);

@@ -17,7 +17,7 @@ void ovirt_migration_read_own(struct ovirt_migration *m, const struct manager_mo
 {
     JSON_EACH (event, events) {
         uint64_t code = ovirt_number(event, "code");
-        if (!has_text(event, "correlation_id", move->key))
+        if (!json_path_equals(event, "correlation_id", move->key))
             continue;
         if (code == VM_MIGRATION_START)
             m->start_index = ovirt_number(event, "id");
@@ -35,7 +35,7 @@ void ovirt_migration_read_later(struct ovirt_migration *m, const struct manager_
     uint64_t next_start = UINT64_MAX, first_cancel = UINT64_MAX;
     JSON_EACH (event, events) {
         uint64_t code = ovirt_number(event, "code"), index = ovirt_number(event, "id");
-        if (index <= m->start_index || !has_text(event, "vm.id", move->uuid))
+        if (index <= m->start_index || !json_path_equals(event, "vm.id", move->uuid))
             continue;
         if (code == VM_MIGRATION_START || code == VM_MIGRATION_START_SYSTEM_INITIATED)
             next_start = MIN(next_start, index);
@@ -67,13 +67,13 @@ struct manager_progress ovirt_migration_progress(const struct ovirt_migration *m
         return in_phase(SKEIN__CARRY_PHASE__CARRY_FAILED, m->failure);
     if (vm == NULL)
         return in_phase(SKEIN__CARRY_PHASE__CARRY_FAILED, "the VM was deleted");
-    if (!m->superseded && has_text(vm, "status", "migrating"))
+    if (!m->superseded && json_path_equals(vm, "status", "migrating"))
         return m->start_index != 0
                    ? in_phase(SKEIN__CARRY_PHASE__CARRY_RUNS, "migrating")
                    : in_phase(SKEIN__CARRY_PHASE__CARRY_WAITS, "waiting for the engine's event");
-    if (!m->superseded && has_text(vm, "status", "unknown"))
+    if (!m->superseded && json_path_equals(vm, "status", "unknown"))
         return in_phase(SKEIN__CARRY_PHASE__CARRY_WAITS, "the engine cannot reach the VM's host");
-    if (has_text(vm, "host.id", move->mark))
+    if (json_path_equals(vm, "host.id", move->mark))
         return in_phase(SKEIN__CARRY_PHASE__CARRY_DONE, "");
     if (m->start_index == 0)
         return in_phase(SKEIN__CARRY_PHASE__CARRY_NONE, "");
@@ -89,8 +89,8 @@ struct manager_progress ovirt_migration_progress(const struct ovirt_migration *m
 void ovirt_migration_add_sizes(const json_t *vm, const json_t *statistics,
                                struct manager_progress *progress)
 {
-    const json_t *values =
-        json_at(json_find(statistics, "name", "migration.progress"), "values.value");
+    const json_t *values = json_at(
+        json_find_object_by_string(statistics, "name", "migration.progress"), "values.value");
     if (json_array_size(values) == 0)
         return;
     uint64_t percent = ovirt_number(json_array_get(values, 0), "datum");

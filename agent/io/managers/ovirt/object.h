@@ -10,7 +10,7 @@
 
 static inline bool ovirt_flag(const json_t *object, const char *path)
 {
-    return json_is_true(json_at(object, path)) || has_text(object, path, "true");
+    return json_is_true(json_at(object, path)) || json_path_equals(object, path, "true");
 }
 
 /* Rounds down. Negative and absurdly large values read as 0. */

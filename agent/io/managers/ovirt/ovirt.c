@@ -64,7 +64,8 @@ static int read_groups(const struct ovirt_operation *op, const json_t *hosts, js
     JSON_EACH (host, hosts) {
         const char *cluster = text_of(host, "cluster.id");
         _cleanup_json_ json_t *list = NULL;
-        if (json_find(hosts, "cluster.id", cluster) != host) /* the cluster was read before */
+        if (json_find_object_by_string(hosts, "cluster.id", cluster) !=
+            host) /* the cluster was read before */
             continue;
         int rc =
             list_children(op, "clusters", cluster, "affinitygroups", "affinity_group", &list, err);
@@ -79,8 +80,10 @@ static bool is_label_used(const json_t *label, const json_t *groups)
 {
     const char *id = text_of(label, "id");
     JSON_EACH (group, groups)
-        if (json_find(json_at(group, "vm_labels.affinity_label"), "id", id) != NULL ||
-            json_find(json_at(group, "host_labels.affinity_label"), "id", id) != NULL)
+        if (json_find_object_by_string(json_at(group, "vm_labels.affinity_label"), "id", id) !=
+                NULL ||
+            json_find_object_by_string(json_at(group, "host_labels.affinity_label"), "id", id) !=
+                NULL)
             return true;
     return ovirt_flag(label, "has_implicit_affinity_group");
 }
@@ -147,7 +150,7 @@ static int find_vm(const struct ovirt_operation *op, const char *uuid, json_t **
 {
     _cleanup_(freep) char *path = xasprintf("/vms/%s", uuid);
     int rc = ovirt_get(op, path, ret, err);
-    if (rc == 0 && !has_text(*ret, "id", uuid))
+    if (rc == 0 && !json_path_equals(*ret, "id", uuid))
         return err_set(err, ERR_UNAVAILABLE, "the oVirt engine did not return VM %s", uuid);
     return rc == -ERR_NOT_FOUND ? 0 : rc;
 }
@@ -155,7 +158,7 @@ static int find_vm(const struct ovirt_operation *op, const char *uuid, json_t **
 /* NULL, with err set, if the engine has no such host. */
 static const json_t *find_host(const json_t *hosts, const char *name, struct err *err)
 {
-    const json_t *host = json_find(hosts, "name", name);
+    const json_t *host = json_find_object_by_string(hosts, "name", name);
     if (uuid_is_valid(text_of(host, "id")))
         return host;
     err_set(err, ERR_INCOMPATIBLE, "oVirt has no host %s", name);
@@ -178,14 +181,14 @@ static int prepare(struct manager_driver *m, const struct manager_move *move,
     const char *refusal = ovirt_vm_refusal(vm), *busy = ovirt_vm_busy(vm);
     if (refusal != NULL)
         return err_set(err, ERR_INCOMPATIBLE, "%s", refusal);
-    if (!has_text(to, "cluster.id", text_of(from, "cluster.id")))
+    if (!json_path_equals(to, "cluster.id", text_of(from, "cluster.id")))
         return err_set(err, ERR_INCOMPATIBLE, "hosts %s and %s are in different oVirt clusters",
                        move->from, move->to);
     if (busy != NULL)
         return err_set(err, ERR_CONFLICT, "the VM's status in oVirt is %s", busy);
-    if (!has_text(vm, "host.id", text_of(from, "id")))
+    if (!json_path_equals(vm, "host.id", text_of(from, "id")))
         return err_set(err, ERR_CONFLICT, "oVirt does not list the VM on host %s", move->from);
-    if (!has_text(to, "status", "up"))
+    if (!json_path_equals(to, "status", "up"))
         return err_set(err, ERR_CONFLICT, "the status of host %s in oVirt is %s", move->to,
                        text_of(to, "status"));
     snprintf(ret_mark, MANAGER_TEXT_MAX, "%s", text_of(to, "id"));
@@ -296,7 +299,7 @@ static int close_host(struct manager_driver *m, const char *name, const char *re
     if (reason[0] == '\0')
         return ovirt_host_is_ours(host) ? host_action(&op, host, "activate", json_object(), err)
                                         : 0;
-    if (!has_text(host, "status", "up"))
+    if (!json_path_equals(host, "status", "up"))
         return 0;
     if (json_at(host, "summary.total") == NULL || ovirt_number(host, "summary.total") > 0)
         return MANAGER_CLOSE_DEFERRED;

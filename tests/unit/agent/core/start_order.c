@@ -123,7 +123,8 @@ static bool may_start(struct site *t, int i, msec later)
     const struct start_order_context c = {t->order, &t->step, t->view, t->state, NULL};
     t->step.now.mono += later;
     effects_clear(&t->out);
-    return start_order_check_vm(&c, ha_vm(inventory(t), t->uuids[i]), &t->details[i], &t->why) == 0;
+    return start_order_check_dependencies_ready(&c, ha_vm(inventory(t), t->uuids[i]),
+                                                &t->details[i], &t->why) == 0;
 }
 
 static void answer_probe(struct site *t, enum err_code code)

@@ -107,10 +107,10 @@ static void the_bound_covers_only_the_time_with_readings(void **state _unused_)
 {
     struct month month = november();
     struct month_hosts *m = month_hosts_new(&month);
-    month_record_standby_limit(m, at("2026-11-02T00:15:00Z"), 4);
-    month_record_standby_limit(m, at("2026-11-02T00:00:00Z"), 2);
-    month_record_standby_limit(m, at("2026-11-09T00:00:00Z"), 9);
-    month_record_standby_limit(m, at("2026-12-01T00:00:00Z"), 9);
+    month_record_max_standby_hosts(m, at("2026-11-02T00:15:00Z"), 4);
+    month_record_max_standby_hosts(m, at("2026-11-02T00:00:00Z"), 2);
+    month_record_max_standby_hosts(m, at("2026-11-09T00:00:00Z"), 9);
+    month_record_max_standby_hosts(m, at("2026-12-01T00:00:00Z"), 9);
     _cleanup_json_ json_t *doc = sum(m);
     assert_int_equal(milli_at(doc, "saved.bound_host_hours"), 1500);
     assert_int_equal(milli_at(doc, "saved.bound_covers_hours"), 500);

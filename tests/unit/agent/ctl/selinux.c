@@ -30,17 +30,19 @@ static void an_enforcing_host_needs_the_module(void **state _unused_)
     char root[] = "/tmp/skein-selinux.XXXXXX";
     struct err err = {0};
     assert_non_null(mkdtemp(root));
-    assert_ok(selinux_check_lockd(root, &err), &err);
+    assert_ok(selinux_check_virtlockd_module_installed(root, &err), &err);
     put(root, "sys/fs/selinux", "enforce", "0");
-    assert_ok(selinux_check_lockd(root, &err), &err);
+    assert_ok(selinux_check_virtlockd_module_installed(root, &err), &err);
 
     put(root, "sys/fs/selinux", "enforce", "1");
     put(root, MODULES "100/virt", "cil", "");
-    assert_err(selinux_check_lockd(root, &err), &err, ERR_UNSUPPORTED, "semodule --install");
+    assert_err(selinux_check_virtlockd_module_installed(root, &err), &err, ERR_UNSUPPORTED,
+               "semodule --install");
     put(root, MODULES "200/skein-el", "cil", "");
-    assert_ok(selinux_check_lockd(root, &err), &err);
+    assert_ok(selinux_check_virtlockd_module_installed(root, &err), &err);
     put(root, MODULES "disabled", "skein-el", "");
-    assert_err(selinux_check_lockd(root, &err), &err, ERR_UNSUPPORTED, "virtlockd");
+    assert_err(selinux_check_virtlockd_module_installed(root, &err), &err, ERR_UNSUPPORTED,
+               "virtlockd");
     assert_int_equal(nftw(root, remove_entry, 16, FTW_DEPTH | FTW_PHYS), 0);
 }
 

@@ -14,7 +14,7 @@ static void assert_since(const char *now_text, const char *text, const char *exp
     int64_t seconds;
     assert_ok(time_parse(now_text, &now, &err), &err);
     assert_ok(time_parse(expected, &start, &err), &err);
-    assert_ok(duration_parse_since("--since", text, now, 365 * DAY, &seconds, &err), &err);
+    assert_ok(duration_parse_since_option("--since", text, now, 365 * DAY, &seconds, &err), &err);
     assert_in_range(seconds - (now - start) / 1000, 0, 1);
 }
 
@@ -38,12 +38,12 @@ static void other_values_are_refused(void **state _unused_)
     const msec now = 1798786800000; /* 2027-01-01T07:00:00Z */
     struct err err = {0};
     int64_t s;
-    assert_err(duration_parse_since("--since", "monday", now, DAY, &s, &err), &err, ERR_INVALID,
-               "22:00");
-    assert_err(duration_parse_since("--since", "25:00", now, DAY, &s, &err), &err, ERR_INVALID,
-               "25:00");
-    assert_err(duration_parse_since("--since", "today 9:00", now, DAY, &s, &err), &err, ERR_INVALID,
-               "future");
+    assert_err(duration_parse_since_option("--since", "monday", now, DAY, &s, &err), &err,
+               ERR_INVALID, "22:00");
+    assert_err(duration_parse_since_option("--since", "25:00", now, DAY, &s, &err), &err,
+               ERR_INVALID, "25:00");
+    assert_err(duration_parse_since_option("--since", "today 9:00", now, DAY, &s, &err), &err,
+               ERR_INVALID, "future");
 }
 
 int main(void)

@@ -171,16 +171,16 @@ static void the_parts_of_a_device_share_one_id(void **state _unused_)
     char ids[3][17];
     parse(PDU("pdu/a") "plug=7\n" BMC PDU("pdu/b") "plug=8\n", &first);
     parse(PDU("feeds/y") "plug=8\n" PDU("feeds/x") "plug=7\n", &second);
-    assert_int_equal(fence_group_sections(&first, a), 2);
-    assert_int_equal(fence_group_sections(&second, b), 1);
+    assert_int_equal(fence_group_config_sections_by_device(&first, a), 2);
+    assert_int_equal(fence_group_config_sections_by_device(&second, b), 1);
     assert_string_equal(a[0].name, "pdu");
-    fence_group_compute_id(&a[0], ids[0], sizeof ids[0]);
-    fence_group_compute_id(&b[0], ids[1], sizeof ids[1]);
+    fence_group_compute_device_id(&a[0], ids[0], sizeof ids[0]);
+    fence_group_compute_device_id(&b[0], ids[1], sizeof ids[1]);
     assert_string_equal(ids[0], ids[1]);
 
     assert_true(fence_devices_remove(&second, "feeds/x"));
-    assert_int_equal(fence_group_sections(&second, b), 1);
-    fence_group_compute_id(&b[0], ids[2], sizeof ids[2]);
+    assert_int_equal(fence_group_config_sections_by_device(&second, b), 1);
+    fence_group_compute_device_id(&b[0], ids[2], sizeof ids[2]);
     assert_string_not_equal(ids[0], ids[2]);
 
     assert_err(fence_devices_put(&first, "pdu", &added, &err), &err, ERR_CONFLICT, "every part");

@@ -49,7 +49,7 @@ static void each_type_names_the_vms_at_fault(void **unused _unused_)
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         _cleanup_json_ json_t *state = state_of(cases[i][0]);
         assert_string_equal(text_of(state, "message"), cases[i][1]);
-        assert_int_equal(flag_at(state, "violated"), cases[i][1][0] != '\0');
+        assert_int_equal(json_path_is_true(state, "violated"), cases[i][1][0] != '\0');
         assert_null(text_at(state, "no_spare"));
     }
 }
@@ -59,7 +59,7 @@ static void a_must_rule_that_needs_every_host_is_noted(void **unused _unused_)
     _cleanup_json_ json_t *must = state_of("'type':'anti-affinity','vms':['a','c','d']");
     _cleanup_json_ json_t *should =
         state_of("'type':'anti-affinity','vms':['a','c','d'],'enforcement':'should'");
-    assert_false(flag_at(must, "violated"));
+    assert_false(json_path_is_true(must, "violated"));
     assert_string_equal(text_of(must, "no_spare"),
                         "its 3 VMs need all 3 hosts, so no host can be drained");
     assert_null(text_at(should, "no_spare"));

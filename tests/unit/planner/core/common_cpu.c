@@ -24,7 +24,7 @@ static json_t *advice_for(const char *other_cpu)
     for (char *c = strchr(text, '\''); c != NULL; c = strchr(c, '\''))
         *c = '"';
     assert_ok(model_parse(text, strlen(text), &m, &err), &err);
-    return common_cpu_make_advice(m);
+    return common_cpu_recommend_baseline_model(m);
 }
 
 static void names_the_newest_common_model_and_its_vms(void **state _unused_)
@@ -32,7 +32,7 @@ static void names_the_newest_common_model_and_its_vms(void **state _unused_)
     _cleanup_json_ json_t *advice =
         advice_for("'model':'Broadwell','features':['aes'],'usable_models':[" OLD_MODELS "]");
     assert_non_null(advice);
-    _cleanup_(freep) char *sentence = common_cpu_format_advice(advice);
+    _cleanup_(freep) char *sentence = common_cpu_format_recommendation(advice);
     assert_string_equal(sentence,
                         "The best CPU model that all hosts support is Broadwell-noTSX-IBRS. To let "
                         "db, new migrate to every host, use this element in their definitions, "

@@ -33,7 +33,8 @@ static void mistakes_are_named(void **state _unused_)
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
         struct err err = {0};
         _cleanup_json_ json_t *tags = json_object();
-        assert_err(tag_list_parse_values(cases[i][0], tags, &err), &err, ERR_INVALID, cases[i][1]);
+        assert_err(tag_list_parse_into_object(cases[i][0], tags, &err), &err, ERR_INVALID,
+                   cases[i][1]);
     }
 }
 

@@ -29,7 +29,7 @@ static int plan(const struct model *m, const struct plan_request *request, json_
                 struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
-    int rc = planning_run_shipped(request, "maintenance_drain", m, 0, &answer, err);
+    int rc = planning_handle_with_builtin_policy(request, "maintenance_drain", m, 0, &answer, err);
     *ret = json_incref(json_object_get(answer, "notes"));
     return rc;
 }

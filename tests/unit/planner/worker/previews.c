@@ -90,8 +90,8 @@ static json_t *answer(const struct trial *t, json_t *doc)
     json_t *ret = NULL;
     worker_limits_default(&task.limits);
     if (model_parse(text, strlen(text), &m, &err) < 0 ||
-        plan_request_read(doc, &request, &err) < 0 ||
-        planning_run(&(struct planning){&request, &task, m, NULL}, &ret, &err) < 0)
+        plan_request_parse(doc, &request, &err) < 0 ||
+        planning_handle_request(&(struct planning){&request, &task, m, NULL}, &ret, &err) < 0)
         fail_msg("seed %llu: %s", (unsigned long long)t->seed, err.msg);
     json_decref(doc);
     return ret;
@@ -197,9 +197,9 @@ static void a_waiting_plan_hides_no_obstacle(void **state _unused_)
 static void wake_hosts(struct trial *t, const json_t *names)
 {
     for (size_t i = 0; i < json_array_size(names); i++) {
-        json_t *host = json_find(json_at(t->snapshot, "hosts"), "name",
-                                 json_string_value(json_array_get(names, i)));
-        if (has_text(host, "state", "standby"))
+        json_t *host = json_find_object_by_string(json_at(t->snapshot, "hosts"), "name",
+                                                  json_string_value(json_array_get(names, i)));
+        if (json_path_equals(host, "state", "standby"))
             json_object_set_new(host, "state", json_string("up"));
     }
 }
@@ -281,7 +281,8 @@ static void a_site_forecast_advises_to_map_a_missing_pool(void **state _unused_)
             json_object_set_new(json_array_get(hosts, i), "storage",
                                 json_pack("[{s:s, s:b}]", "name", "remote", "shared", 1));
         _cleanup_json_ json_t *forecast = answer(&t, request);
-        const json_t *refusal = json_find(outcome(forecast, "blocked"), "code", "STORAGE");
+        const json_t *refusal =
+            json_find_object_by_string(outcome(forecast, "blocked"), "code", "STORAGE");
         if (refusal == NULL)
             continue;
         refusals++;
@@ -353,7 +354,7 @@ static void a_malformed_request_names_its_fault(void **state _unused_)
         _cleanup_json_ json_t *doc = json_loads(cases[i][0], 0, NULL);
         struct plan_request request;
         struct err err = {0};
-        assert_int_equal(plan_request_read(doc, &request, &err), -ERR_INVALID);
+        assert_int_equal(plan_request_parse(doc, &request, &err), -ERR_INVALID);
         assert_non_null(strstr(err.msg, cases[i][1]));
     }
 }

@@ -34,8 +34,9 @@ static json_t *shortfalls(const char *hosts, const char *vms, const char *rules,
     struct plan_request request;
     struct err err = {0};
     assert_ok(model_parse(text, strlen(text), &m, &err), &err);
-    assert_ok(plan_request_read(doc, &request, &err), &err);
-    assert_ok(planning_run_shipped(&request, "maintenance_drain", m, strlen(text), &answer, &err),
+    assert_ok(plan_request_parse(doc, &request, &err), &err);
+    assert_ok(planning_handle_with_builtin_policy(&request, "maintenance_drain", m, strlen(text),
+                                                  &answer, &err),
               &err);
     return json_incref(json_at(answer, "notes.shortfalls"));
 }

@@ -43,7 +43,8 @@ static json_t *forecast(const json_t *snapshot, unsigned parallel, unsigned n_pl
     _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
     _cleanup_(model_freep) struct model *m = NULL;
     assert_ok(model_parse(text, strlen(text), &m, &err), &err);
-    assert_ok(planning_run_shipped(&request, "maintenance_drain", m, 0, &ret, &err), &err);
+    assert_ok(planning_handle_with_builtin_policy(&request, "maintenance_drain", m, 0, &ret, &err),
+              &err);
     json_t *outcome = json_incref(json_object_get(ret, "notes"));
     json_decref(ret);
     return outcome;

@@ -62,8 +62,8 @@ const char *leader_restart_waits(const struct leader *d _unused_, const char *uu
     return NULL;
 }
 
-const struct protection *leader_get_restart_check(const struct leader *d _unused_,
-                                                  const struct state *state _unused_)
+const struct protection *leader_get_ha_restart_forecast(const struct leader *d _unused_,
+                                                        const struct state *state _unused_)
 {
     return NULL;
 }
@@ -73,12 +73,13 @@ const json_t *leader_get_rule_state(const struct leader *d _unused_, const char 
     return NULL;
 }
 
-void leader_add_protected_vms(const struct state *state _unused_, json_t *request _unused_)
+void leader_add_protected_vms_to_request(const struct state *state _unused_,
+                                         json_t *request _unused_)
 {
 }
 
-void leader_drop_known_ha_risks(const struct leader *d _unused_, const json_t *request _unused_,
-                                json_t *outcome _unused_)
+void leader_filter_preexisting_ha_risks(const struct leader *d _unused_,
+                                        const json_t *request _unused_, json_t *outcome _unused_)
 {
 }
 
@@ -130,9 +131,9 @@ json_t *leader_placement_policies(const struct leader *d _unused_,
     return json_array();
 }
 
-void leader_wake_for_placement(const struct leader *d _unused_, const struct step *s _unused_,
-                               const struct view *view _unused_, const struct state *state _unused_,
-                               json_t *wake _unused_)
+void leader_wake_hosts_for_placement(const struct leader *d _unused_, const struct step *s _unused_,
+                                     const struct view *view _unused_,
+                                     const struct state *state _unused_, json_t *wake _unused_)
 {
 }
 
@@ -146,8 +147,10 @@ bool leader_has_chosen_drain_policy(const struct leader *d _unused_)
     return true;
 }
 
-int leader_check_drain_approval(const struct leader *d _unused_, const struct state *state _unused_,
-                                const struct gate_vote *vote _unused_, struct err *err _unused_)
+int leader_reject_drain_self_approval(const struct leader *d _unused_,
+                                      const struct state *state _unused_,
+                                      const struct gate_vote *vote _unused_,
+                                      struct err *err _unused_)
 {
     return 0;
 }
@@ -168,15 +171,15 @@ const char *leader_roll_news(const struct leader *d _unused_, const struct step 
     return "";
 }
 
-json_t *leader_get_roll_drain_options(const struct state *state _unused_)
+json_t *leader_get_rolling_update_drain_options(const struct state *state _unused_)
 {
     return NULL;
 }
 
-int leader_build_evaluation(const struct leader *d _unused_, struct step *s _unused_,
-                            const struct view *view _unused_, const struct state *state _unused_,
-                            json_t *request _unused_, struct evaluation **ret _unused_,
-                            struct err *err)
+int leader_build_planning_job(const struct leader *d _unused_, struct step *s _unused_,
+                              const struct view *view _unused_, const struct state *state _unused_,
+                              json_t *request _unused_, struct evaluation **ret _unused_,
+                              struct err *err)
 {
     return err_set(err, ERR_UNAVAILABLE, "the fixture has no snapshot");
 }

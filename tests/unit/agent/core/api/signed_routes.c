@@ -26,7 +26,8 @@ static void post(struct world *w, const char *route, unsigned roles, json_t *com
 static bool is_for_shell(const struct command_row *row)
 {
     enum command_family family;
-    assert_ptr_equal(command_find(row->type, &family), row); /* no type has two rows */
+    assert_ptr_equal(command_find_definition_by_type(row->type, &family),
+                     row); /* no type has two rows */
     return family == FAMILY_SHELL;
 }
 
@@ -101,7 +102,7 @@ static void a_new_type_waits_for_all_voters(void **state _unused_)
                  {"site-drain", "site drains", 13}};
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-        const struct command_row *row = command_find(cases[i].type, NULL);
+        const struct command_row *row = command_find_definition_by_type(cases[i].type, NULL);
         struct world *w = world_new("hv1");
         add_host(w, "hv3", false);
         set_speaks(w, "hv1", VIEW_SPEAKS);

@@ -220,7 +220,7 @@ static inline void hv_handover(struct world *w, int host, int vm, const struct h
     hv_look(w, &w->doms[move->arrived ? other : host][vm], &source);
     hv_look(w, copy, &destination);
     enum handover_step step =
-        handover_decide_step(&source.seen, &destination.seen, move->persistent);
+        handover_decide_paused_vm_action(&source.seen, &destination.seen, move->persistent);
     if (step == HANDOVER_DISCARD && move->discards) {
         *copy = (struct dom){0};
     } else if (step == HANDOVER_RESUME && !move->discards) {

@@ -62,21 +62,22 @@ static void bodies_have_actions_of_hosts(void **state)
     assert_true(plan_move_permits(wake, "hv1", "hv3"));
     assert_false(plan_move_permits(wake, "hv3", "hv3"));
     assert_false(plan_move_permits(wake, "hv1", "hv2"));
-    assert_true(gate_is_power_plan("drill", b, "hv3"));
-    assert_false(gate_is_power_plan("drill", b, "hv2"));
+    assert_true(gate_plan_matches_power_command("drill", b, "hv3"));
+    assert_false(gate_plan_matches_power_command("drill", b, "hv2"));
     _cleanup_(plan_body_freep) struct plan_body *only =
         parsed("drill", power("s1-1", "standby", "hv3"), NULL);
-    assert_false(gate_is_power_plan("drill", only, "hv3")); /* nobody would wake it */
+    assert_false(gate_plan_matches_power_command("drill", only, "hv3")); /* nobody would wake it */
     _cleanup_(plan_body_freep) struct plan_body *other =
         parsed("optimise", power("s1-1", "wake", "hv3"), NULL);
-    assert_false(gate_is_power_plan("drill", other, "hv3"));
+    assert_false(gate_plan_matches_power_command("drill", other, "hv3"));
     _cleanup_(plan_body_freep) struct plan_body *asked =
         parsed("user", power("s1-1", "standby", "hv3"), NULL);
-    assert_true(gate_is_power_plan("standby", asked, "hv3"));
-    assert_false(gate_is_power_plan("standby", asked, "hv2"));
-    assert_false(gate_is_power_plan("wake", asked, "hv3"));
-    assert_false(gate_is_power_plan("drill", asked, "hv3"));
-    assert_false(gate_is_power_plan("wake", b, "hv3")); /* the host would enter standby first */
+    assert_true(gate_plan_matches_power_command("standby", asked, "hv3"));
+    assert_false(gate_plan_matches_power_command("standby", asked, "hv2"));
+    assert_false(gate_plan_matches_power_command("wake", asked, "hv3"));
+    assert_false(gate_plan_matches_power_command("drill", asked, "hv3"));
+    assert_false(
+        gate_plan_matches_power_command("wake", b, "hv3")); /* the host would enter standby first */
 }
 
 static void a_host_is_switched_once_a_step(void **state)

@@ -62,7 +62,7 @@ static const char *start(const struct fleet *f, const char *to)
 {
     static struct err err;
     const char *only;
-    if (duplicate_vm_check_start(f->view, f->ha, VM, to, &only, &err) < 0)
+    if (duplicate_vm_find_allowed_start_host(f->view, f->ha, VM, to, &only, &err) < 0)
         return err.msg;
     return only != NULL ? only : "any";
 }
@@ -70,7 +70,7 @@ static const char *start(const struct fleet *f, const char *to)
 static size_t findings(const struct fleet *f)
 {
     _cleanup_(freep) struct defined_twice *items = NULL;
-    size_t total, n = duplicate_vm_list(f->view, f->ha, 10, &items, &total);
+    size_t total, n = duplicate_vm_list_defined_twice(f->view, f->ha, 10, &items, &total);
     assert_int_equal(n, total);
     return n;
 }

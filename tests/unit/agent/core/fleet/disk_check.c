@@ -447,8 +447,8 @@ static void a_read_only_file_replaces_only_its_own_leftover(void **state _unused
         f.file.owner = (char *)cases[i].owner;
         const struct disk_target target = {cases[i].offer[0] == 'a' ? NULL : &f.file, cases[i].user,
                                            true};
-        disk_check_sent_file(&(struct disk_move){&f.vm, &f.how, "hv2", NULL}, &f.disk, &f.base,
-                             &target, &f.to, &result, &err);
+        disk_check_read_only_file_copy(&(struct disk_move){&f.vm, &f.how, "hv2", NULL}, &f.disk,
+                                       &f.base, &target, &f.to, &result, &err);
         assert_string_equal(err.cause, cases[i].code);
         assert_int_equal(result, cases[i].preparation);
     }

@@ -39,7 +39,8 @@ static int64_t value_of(enum external_scope scope, const char *label, const char
                               json_pack(format, "metric", key, label, "value", 0, "1"),
                               json_pack(format, "metric", key, other_label, "value", 0, "1"));
     assert_ok(external_read(scope, data, &series, problem), problem);
-    _cleanup_json_ json_t *values = external_match_series(scope, series, view, problem);
+    _cleanup_json_ json_t *values =
+        external_map_metrics_to_hosts_or_vms(scope, series, view, problem);
     view_free(view);
     const json_t *value = json_object_get(values, subject);
     return json_is_integer(value) ? json_integer_value(value) / 1000 : -1;

@@ -67,12 +67,12 @@ static void a_zone_on_a_link_needs_upgraded_voters(void **state _unused_)
     c.has_speaks = 1;
     c.speaks = VIEW_SPEAKS_SITES;
     view_capability(view, &c, (struct moment){.mono = 1});
-    assert_ok(sites_check_voter_versions(utc, view, &conf, &err), &err);
-    assert_err(sites_check_voter_versions(local, view, &conf, &err), &err, ERR_UNAVAILABLE,
-               "in UTC");
+    assert_ok(sites_check_voters_support_time_zones(utc, view, &conf, &err), &err);
+    assert_err(sites_check_voters_support_time_zones(local, view, &conf, &err), &err,
+               ERR_UNAVAILABLE, "in UTC");
     c.speaks = VIEW_SPEAKS;
     view_capability(view, &c, (struct moment){.mono = 2});
-    assert_ok(sites_check_voter_versions(local, view, &conf, &err), &err);
+    assert_ok(sites_check_voters_support_time_zones(local, view, &conf, &err), &err);
     view_free(view);
 }
 

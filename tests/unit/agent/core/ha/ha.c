@@ -406,7 +406,7 @@ static void a_vm_that_may_kill_hosts_waits(void **arg)
 
 static void use_rules(struct fixture *f)
 {
-    f->rules = ha_read_failure_rules(NULL);
+    f->rules = ha_read_vm_failure_settings(NULL);
     f->now.rules = &f->rules;
 }
 
@@ -484,10 +484,10 @@ static void a_crash_stays_a_crash_with_older_voters_or_by_setting(void **arg)
     report(f, "hv1", HA_PRESENCE(RUNS));
     report(f, "hv1", HA_PRESENCE(CRASHED));
     assert_err(check_restart(f), &f->err, ERR_CONFLICT, "recorded as crashed");
-    assert_ok(ha_check_setting(HA_CRASH_RESTARTS_KEY, "0", &f->err), &f->err);
-    assert_err(ha_check_setting(HA_CRASH_RESTARTS_KEY, "11", &f->err), &f->err, ERR_INVALID,
-               "to 10");
-    assert_err(ha_check_setting(HA_ON_PANIC_KEY, "yes", &f->err), &f->err, ERR_INVALID,
+    assert_ok(ha_validate_failure_setting(HA_CRASH_RESTARTS_KEY, "0", &f->err), &f->err);
+    assert_err(ha_validate_failure_setting(HA_CRASH_RESTARTS_KEY, "11", &f->err), &f->err,
+               ERR_INVALID, "to 10");
+    assert_err(ha_validate_failure_setting(HA_ON_PANIC_KEY, "yes", &f->err), &f->err, ERR_INVALID,
                "alert or restart");
 }
 
@@ -758,13 +758,13 @@ static void a_parked_vm_starts_only_with_the_cluster(void **arg)
     struct fixture *f = *arg;
     report_vm(f, "hv1", DB2, HA_PRESENCE(STOPPED), true);
     struct ha_time now = next_entry(f);
-    ha_mark_vms_for_shutdown(f->ha, now);
+    ha_mark_vms_for_cluster_shutdown(f->ha, now);
     report(f, "hv1", HA_PRESENCE(STOPPED));
     f->boot++;
     assert_err(claim(f, "hv1", HA_CLAIM(START)), &f->err, ERR_CONFLICT, "skein cluster start");
     now = next_entry(f);
-    ha_set_shutdown_mark(f->ha, DB1, HA_PARKING(START), now);
-    ha_set_shutdown_mark(f->ha, DB2, HA_PARKING(START), now);
+    ha_set_vm_cluster_shutdown_state(f->ha, DB1, HA_PARKING(START), now);
+    ha_set_vm_cluster_shutdown_state(f->ha, DB2, HA_PARKING(START), now);
     restart_on(f, "hv2");
     assert_int_equal(ha_vm(f->ha, DB2)->state, HA_RECORD(STOPPED));
 }
@@ -775,7 +775,7 @@ static void a_restarting_vm_stops_with_the_cluster(void **arg)
     fence(f, "hv1");
     assert_ok(claim(f, "hv2", HA_CLAIM(RESTART)), &f->err);
     struct ha_time now = next_entry(f);
-    ha_mark_vms_for_shutdown(f->ha, now);
+    ha_mark_vms_for_cluster_shutdown(f->ha, now);
     assert_int_equal(db1(f)->parking, HA_PARKING(WAIT));
 }
 
@@ -784,7 +784,7 @@ static void a_vm_of_another_manager_is_not_parked(void **arg)
     struct fixture *f = *arg;
     f->obstacle = HA_OBSTACLE_MANAGED;
     report_vm(f, "hv1", DB2, HA_PRESENCE(RUNS), false);
-    ha_mark_vms_for_shutdown(f->ha, next_entry(f));
+    ha_mark_vms_for_cluster_shutdown(f->ha, next_entry(f));
     assert_int_equal(db1(f)->parking, HA_PARKING(WAIT));
     assert_int_equal(ha_vm(f->ha, DB2)->parking, HA_PARKING(NONE));
 }

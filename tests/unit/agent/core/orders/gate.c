@@ -86,7 +86,7 @@ static bool covers(const struct gate_vote *request, const struct test_move *move
     size_t len;
     _cleanup_(freep) char *text = test_body("", "user", 1, NULL, moves, n, &len);
     assert_ok(plan_body_parse((uint8_t *)text, len, &body, &err), &err);
-    return gate_request_covers_plan(request, body);
+    return gate_plan_matches_migration_request(request, body);
 }
 
 static void a_request_covers_only_its_group(void **state)

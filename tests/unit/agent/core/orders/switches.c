@@ -7,7 +7,7 @@
 
 static int plan_may_run(struct fixture *f, const char *policy, const char *class)
 {
-    return library_check_plan_allowed(state_library(f->st), policy, class, &f->err);
+    return library_check_policy_may_run_plan(state_library(f->st), policy, class, &f->err);
 }
 
 static json_t *switch_to(const char *to)
@@ -68,7 +68,7 @@ static int set_rule(struct fixture *f, const char *type, const char *suspend, in
 static void assert_in_force(const struct fixture *f, msec wall, const char *expected)
 {
     _cleanup_json_ json_t *rule =
-        rulebook_get_effective_rule(rulebook_find(state_rulebook(f->st), "r"), wall);
+        rulebook_get_effective_rule(rulebook_find_rule(state_rulebook(f->st), "r"), wall);
     assert_string_equal(rule != NULL ? text_or(rule, "enforcement", "must") : "off", expected);
 }
 
@@ -104,7 +104,8 @@ static void a_release_ends_only_the_holds_that_it_knew(void **unused _unused_)
                    json_pack("{s:s, s:s, s:i}", "type", "hold", "uuid", UUID, "seconds", 3600)),
               &f.err);
     assert_int_equal(said(&f, "otto", TRUST_OPERATOR, json_deep_copy(release)), -ERR_DENIED);
-    assert_int_equal(admin_get_reported_holds(admin(&f), &vm, f.now).moved_ms, vm.hold_until_ms);
+    assert_int_equal(admin_get_vm_hold_expiry_times(admin(&f), &vm, f.now).moved_ms,
+                     vm.hold_until_ms);
     assert_ok(said(&f, "olga", TRUST_OPERATOR, json_deep_copy(release)), &f.err);
     assert_null(admin_hold(admin(&f), UUID, f.now));
 
@@ -112,14 +113,15 @@ static void a_release_ends_only_the_holds_that_it_knew(void **unused _unused_)
     _cleanup_(admin_freep) struct admin *learned = admin_new("hv9");
     Skein__Bulletin *bulletin = admin_bulletin(admin(&f), "hv9", 1);
     admin_learn(learned, bulletin, &test_trust, "cluster", f.now);
-    assert_int_equal(admin_get_reported_holds(learned, &vm, f.now).metadata_ms, 0);
-    assert_int_equal(admin_get_reported_holds(learned, &vm, f.now).moved_ms, 0);
+    assert_int_equal(admin_get_vm_hold_expiry_times(learned, &vm, f.now).metadata_ms, 0);
+    assert_int_equal(admin_get_vm_hold_expiry_times(learned, &vm, f.now).moved_ms, 0);
 
     vm.own_hold_until_ms += 1000;
     vm.manual_move_ms = (uint64_t)f.now + 1;
-    assert_int_equal(admin_get_reported_holds(learned, &vm, f.now).metadata_ms,
+    assert_int_equal(admin_get_vm_hold_expiry_times(learned, &vm, f.now).metadata_ms,
                      vm.own_hold_until_ms);
-    assert_int_equal(admin_get_reported_holds(learned, &vm, f.now).moved_ms, vm.hold_until_ms);
+    assert_int_equal(admin_get_vm_hold_expiry_times(learned, &vm, f.now).moved_ms,
+                     vm.hold_until_ms);
 
     bulletin->releases[0]->metadata_until_ms = vm.own_hold_until_ms; /* not what was signed */
     admin_learn(learned, bulletin, &test_trust, "cluster", f.now);

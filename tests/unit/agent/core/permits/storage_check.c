@@ -16,7 +16,8 @@ static void set(struct settings *settings, const char *key, const char *value, u
     const struct trust_command c = {.command = command, .person = "ada", .roles = roles};
     const ProtobufCBinaryData envelope = {1, (uint8_t *)"x"};
     bool is_ignored = roles == TRUST_OPERATOR && strcmp(value, "allow") == 0;
-    assert_int_equal(storage_check_tag_permission(&c, &err), is_ignored ? -ERR_DENIED : 0);
+    assert_int_equal(storage_require_admin_for_unlocked_tag(&c, &err),
+                     is_ignored ? -ERR_DENIED : 0);
     assert_ok(settings_apply(settings, &c, &envelope, 1, &err), &err);
 }
 
@@ -34,7 +35,7 @@ static bool accepts(const struct settings *settings, const char *class, const ch
     move.how.storage = copies ? MIGRATE_STORAGE_ALL : MIGRATE_STORAGE_NONE;
     vm.uuid = (char *)UUID;
     vm.unlocked = !copies;
-    return storage_check_move(&s, NULL, &body, &move, &vm, &err) == 0;
+    return storage_check_settings_allow_migration(&s, NULL, &body, &move, &vm, &err) == 0;
 }
 
 static void copies_follow_the_setting_and_the_tag(void **state)

@@ -59,7 +59,7 @@ static json_t *back_up(struct fixture *f)
 {
     _cleanup_json_ json_t *hosts = json_pack("[s]", "hv1");
     json_t *file = NULL;
-    assert_ok(backup_create(f->st, hosts, f->now, &file, &f->err), &f->err);
+    assert_ok(backup_create_from_cluster_state(f->st, hosts, f->now, &file, &f->err), &f->err);
     return file;
 }
 
@@ -311,10 +311,10 @@ static void a_freeze_can_leave_ha_working(void **arg _unused_)
     WITH_EMPTY_STATE;
     assert_ok(command(&f, "{'type':'freeze', 'seconds':600, 'keep_ha':true}"), &f.err);
     assert_non_null(admin_freeze(state_admin(f.st), f.now));
-    assert_null(admin_find_ha_freeze(state_admin(f.st), f.now));
+    assert_null(admin_find_freeze_blocking_ha(state_admin(f.st), f.now));
     assert_ok(command(&f, "{'type':'freeze', 'seconds':60}"), &f.err);
-    assert_non_null(admin_find_ha_freeze(state_admin(f.st), f.now));
-    assert_null(admin_find_ha_freeze(state_admin(f.st), f.now + 2 * MINUTE));
+    assert_non_null(admin_find_freeze_blocking_ha(state_admin(f.st), f.now));
+    assert_null(admin_find_freeze_blocking_ha(state_admin(f.st), f.now + 2 * MINUTE));
 }
 
 static void only_the_start_ends_a_shutdown(void **arg _unused_)
@@ -326,10 +326,10 @@ static void only_the_start_ends_a_shutdown(void **arg _unused_)
     for (int i = 0; i < 2; i++)
         assert_ok(command(&f, "{'type':'cluster-shutdown', 'timeout_seconds':60}"), &f.err);
     assert_err(command(&f, "{'type':'unfreeze'}"), &f.err, ERR_CONFLICT, "skein cluster start");
-    assert_non_null(admin_find_ha_freeze(state_admin(f.st), f.now + 1000000 * MINUTE));
+    assert_non_null(admin_find_freeze_blocking_ha(state_admin(f.st), f.now + 1000000 * MINUTE));
     assert_ok(command(&f, "{'type':'cluster-start'}"), &f.err);
     assert_false(state_cluster_is_shut_down(f.st));
-    assert_null(admin_find_ha_freeze(state_admin(f.st), f.now));
+    assert_null(admin_find_freeze_blocking_ha(state_admin(f.st), f.now));
     assert_non_null(admin_freeze(state_admin(f.st), f.now));
 }
 

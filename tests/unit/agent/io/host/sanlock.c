@@ -29,10 +29,13 @@ static void other_leases_do_not(void **state _unused_)
 static void a_long_host_name_is_found_in_the_lockspace(void **state _unused_)
 {
 #define CUT "0b7c6a52-3f1e-4d0c-9a55-1c2d3e4f5a6b.hypervisor"
-    assert_true(sanlock_has_lease_owner("    owner_name=" CUT "\n", CUT "1 vms:db:/a:0"));
-    assert_true(sanlock_has_lease_owner("    owner_name=" CUT "1\n", CUT "1 vms:db:/a:0"));
-    assert_false(sanlock_has_lease_owner("    owner_name=" CUT "2\n", CUT "1 vms:db:/a:0"));
-    assert_false(sanlock_has_lease_owner("    owner_name=hv22\n", "hv2 vms:db:/a:0"));
+    assert_true(
+        sanlock_host_status_lists_lease_owner("    owner_name=" CUT "\n", CUT "1 vms:db:/a:0"));
+    assert_true(
+        sanlock_host_status_lists_lease_owner("    owner_name=" CUT "1\n", CUT "1 vms:db:/a:0"));
+    assert_false(
+        sanlock_host_status_lists_lease_owner("    owner_name=" CUT "2\n", CUT "1 vms:db:/a:0"));
+    assert_false(sanlock_host_status_lists_lease_owner("    owner_name=hv22\n", "hv2 vms:db:/a:0"));
 }
 
 int main(void)

@@ -65,7 +65,7 @@ static ProtobufCBinaryData signed_by_admin(json_t *command)
 static Skein__StartAction *plan(const char *class, const char *action, const char *approval)
 {
     static unsigned permits;
-    Skein__StartAction *a = codec_new(&skein__start_action__descriptor);
+    Skein__StartAction *a = codec_new_message(&skein__start_action__descriptor);
     _cleanup_json_ json_t *doc =
         json_pack("{s:{s:s, s:s}, s:s, s:s, s:s, s:i, s:[{s:[o]}]}", "policy", "name", policy,
                   "digest", TEST_POLICY_DIGEST, "class", class, "reason", "test", "snapshot_digest",
@@ -78,7 +78,7 @@ static Skein__StartAction *plan(const char *class, const char *action, const cha
     if (approval != NULL)
         a->approvals[a->n_approvals++] = signed_by_admin(
             approval[0] == '{' ? json_loads(approval, 0, NULL) : test_vote(approval, body->digest));
-    Skein__Permit *p = a->permit = codec_new(&skein__permit__descriptor);
+    Skein__Permit *p = a->permit = codec_new_message(&skein__permit__descriptor);
     p->id = xasprintf("%032x", ++permits);
     p->plan = xstrdup(body->id);
     p->digest = xstrdup(body->digest);
@@ -104,18 +104,18 @@ static int run(struct hv_job job, const char *command)
     snprintf(job.move.uuid, sizeof job.move.uuid, VM1);
     if (command != NULL) {
         ProtobufCBinaryData envelope = signed_by_admin(json_loads(command, 0, NULL));
-        hv_job_set_command(&job, &envelope, NOW);
+        hv_job_attach_signed_command(&job, &envelope, NOW);
         free(envelope.data);
     }
-    hostd_put_job(&sent, &job);
+    hostd_message_pack_job(&sent, &job);
     hv_job_done(&job);
     assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM, 0, pair), 0);
     assert_true(hostd_send(pair[0], &sent, -1) && hostd_receive(pair[1], &received, NULL));
     close(pair[0]);
     close(pair[1]);
     err = (struct err){0};
-    if (hostd_get_job(&received, &job, &err) == 0) {
-        guard_run_job(&host.guard, &job, wall, &result);
+    if (hostd_message_unpack_job(&received, &job, &err) == 0) {
+        guard_authorize_and_run_job(&host.guard, &job, wall, &result);
         err = result.err;
     }
     hv_job_done(&job);
@@ -301,7 +301,7 @@ static int note_consent(void)
 {
     Skein__Vote vote = SKEIN__VOTE__INIT;
     CODEC_SET(&vote, envelope, signed_by_admin(json_loads(CONSENT, 0, NULL)));
-    int rc = guard_record_ha_state(&host.guard, &vote, wall, &err);
+    int rc = guard_record_ha_enable_command(&host.guard, &vote, wall, &err);
     free(vote.envelope.data);
     return rc;
 }
@@ -310,14 +310,14 @@ static void a_consent_ends_when_it_is_disabled_or_replaced(void **state _unused_
 {
 #define RESTART_SIGNED_AT(time)                                                                    \
     (signed_at = (time), RUN_SIGNED(CONSENT, .kind = HV_START, .action = restart()))
-    assert_ok(guard_record_ha_state(&host.guard, NULL, wall, &err), &err);
+    assert_ok(guard_record_ha_enable_command(&host.guard, NULL, wall, &err), &err);
     assert_ok(RESTART_SIGNED_AT(NOW - 2 * MINUTE), &err);
     signed_at = NOW - MINUTE;
     assert_ok(note_consent(), &err);
     refused(RESTART_SIGNED_AT(NOW - 2 * MINUTE), ERR_STALE, "disabled or enabled again");
     assert_err(note_consent(), &err, ERR_STALE, "disabled or enabled again");
     assert_ok(RESTART_SIGNED_AT(NOW - MINUTE), &err);
-    assert_ok(guard_record_ha_state(&host.guard, NULL, wall, &err), &err);
+    assert_ok(guard_record_ha_enable_command(&host.guard, NULL, wall, &err), &err);
     refused(RESTART_SIGNED_AT(NOW - MINUTE), ERR_STALE, "disabled or enabled again");
     assert_err(note_consent(), &err, ERR_STALE, "disabled or enabled again");
     assert_ok(RESTART_SIGNED_AT(NOW), &err);

@@ -33,14 +33,14 @@ static void a_host_gets_advice_until_the_rules_are_decided(void **state _unused_
     Skein__VmDetail vm = vm_with(tags, 0), *vms[] = {&vm};
     const struct view_host host = {.vms = vms, .n_vms = 1};
     struct hv_findings f = {0};
-    doctor_check_host_storage(NULL, NULL, &host, 0, &f);
+    doctor_report_missing_storage_settings(NULL, NULL, &host, 0, &f);
     assert_int_equal(f.n, 2);
     assert_true(f.items[0].advice && f.items[1].advice);
     assert_non_null(strstr(f.items[0].remedy, "skein config set storage.local drain"));
     assert_non_null(strstr(f.items[1].remedy, "skein config set storage.unlocked allow"));
     vm.n_tags = 2;
     f.n = 0;
-    doctor_check_host_storage(NULL, NULL, &host, 0, &f);
+    doctor_report_missing_storage_settings(NULL, NULL, &host, 0, &f);
     assert_int_equal(f.n, 0);
 }
 
@@ -58,7 +58,7 @@ static void a_local_disk_is_no_obstacle_if_drains_copy_it(void **state _unused_)
         const Skein__VmDetail vm = vm_with(tags, cases[i].tag != NULL);
         struct hv_findings f = {0};
         finding_add(&f, "LOCAL_DISK", NULL, "disk vda is on this host only");
-        doctor_check_vm_storage(NULL, &vm, &f);
+        doctor_adjust_local_disk_findings(NULL, &vm, &f);
         assert_int_equal(f.items[0].advice, cases[i].is_advice);
         assert_non_null(strstr(f.items[0].remedy, cases[i].remedy));
     }

@@ -105,7 +105,7 @@ static struct backup_xml parse_backup(const char *metadata, const char *disks)
     struct err err;
     _cleanup_(freep) char *xml =
         xasprintf("<domain><metadata>%s</metadata><devices>%s</devices></domain>", metadata, disks);
-    assert_ok(backup_xml_parse(xml, NOW, &b, &err), &err);
+    assert_ok(backup_xml_parse_hold_and_overlays(xml, NOW, &b, &err), &err);
     return b;
 }
 

@@ -63,10 +63,10 @@ static void a_file_is_found_under_any_target_and_in_any_layer(void **state _unus
     parse("file",
           "<source file='/top'/><backingStore type='file'><source file='/base'/></backingStore>",
           &chains);
-    assert_null(disk_chains_find_other_use(&chains, "vda", "/top"));
-    assert_null(disk_chains_find_other_use(&chains, "sda", "/other"));
-    assert_ptr_equal(disk_chains_find_other_use(&chains, "sda", "/top"), chains.items);
-    assert_ptr_equal(disk_chains_find_other_use(&chains, "vda", "/base"), chains.items);
+    assert_null(disk_chains_find_other_disk_using_path(&chains, "vda", "/top"));
+    assert_null(disk_chains_find_other_disk_using_path(&chains, "sda", "/other"));
+    assert_ptr_equal(disk_chains_find_other_disk_using_path(&chains, "sda", "/top"), chains.items);
+    assert_ptr_equal(disk_chains_find_other_disk_using_path(&chains, "vda", "/base"), chains.items);
 }
 
 int main(void)

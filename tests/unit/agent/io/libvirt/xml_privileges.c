@@ -26,7 +26,7 @@ static int check(const char *body, struct err *err)
 {
     const struct privileges_host host = {NULL, file_is_in_pool, volume_is_in_pool, has_emulator};
     _cleanup_(freep) char *text = xasprintf("<domain type='kvm'><name>a</name>%s</domain>", body);
-    return xml_reject_host_access(text, &host, err);
+    return xml_reject_host_privileged_elements(text, &host, err);
 }
 
 #define DEVICE(xml) "<devices>" xml "</devices>"
