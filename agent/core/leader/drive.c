@@ -349,7 +349,8 @@ static bool restart_has_failed(const struct drive *v)
                       (why.code == ERR_STALE || v->run->stop || v->run->not_started);
     if (!is_restart(v))
         return false;
-    if (to != NULL && to->gone)
+    /* A new leader may know the destination only from the inventory. */
+    if ((to != NULL && to->gone) || ha_is_lost(ha_host(state_ha(v->state), m->to)))
         err_set(&why, ERR_UNAVAILABLE, "%s became unreachable during the start", m->to);
     else if (!v->run->lost && !is_refused)
         return false;
