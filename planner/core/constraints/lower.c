@@ -277,25 +277,15 @@ static int add_scope(struct lower *l, int64_t level)
     struct arena names = {0};
     struct intern table = {.arena = &names};
     int *domain = arena_array(&l->arena, (size_t)in->n_hosts, sizeof *domain);
-    const char **seen = xcalloc((size_t)in->n_hosts + 1, sizeof *seen);
-    int n = 0;
     for (int h = 0; h < in->n_hosts; h++) {
         const char *path = l->m->hosts[h].failure_domain;
-        if (path == NULL) {
-            domain[h] = n++;
-            continue;
-        }
-        const char *name = intern(&table, path, path_prefix(path, level));
-        int at = 0;
-        while (at < n && seen[at] != name)
-            at++;
-        if (at == n)
-            seen[n++] = name;
-        domain[h] = at;
+        if (path != NULL)
+            domain[h] = intern_number(&table, path, path_prefix(path, level));
+        else /* the index contains a zero byte, so it differs from every path */
+            domain[h] = intern_number(&table, &h, sizeof h);
     }
     in->domain[in->n_scopes] = domain;
-    in->n_domains[in->n_scopes] = n;
-    free(seen);
+    in->n_domains[in->n_scopes] = (int)table.n;
     intern_done(&table);
     arena_done(&names);
     return in->n_scopes++;

@@ -85,54 +85,15 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
         add_number(b, l->place_rule[i]);
 }
 
-struct class_slot {
-    const char *key; /* NULL: free */
-    size_t len;
-    int number;
-};
-
-static struct class_slot *class_slot(const struct class_table *t, const char *key, size_t len)
-{
-    const uint64_t golden = 0x9E3779B97F4A7C15U;
-    uint64_t h = 0, word;
-    for (size_t i = 0; i + sizeof word <= len; i += sizeof word) { /* keys are made of words */
-        memcpy(&word, key + i, sizeof word);
-        h = (h << 7 | h >> 57) + word * golden;
-    }
-    size_t at = (h * golden >> 32) & (t->n_slots - 1);
-    while (t->slots[at].key != NULL &&
-           (t->slots[at].len != len || memcmp(t->slots[at].key, key, len) != 0))
-        at = (at + 1) & (t->n_slots - 1);
-    return &t->slots[at];
-}
-
-static void grow_classes(struct class_table *t)
-{
-    struct class_slot *old = t->slots;
-    size_t n = t->n_slots;
-    t->n_slots = n == 0 ? 256 : 2 * n;
-    t->slots = xcalloc(t->n_slots, sizeof *t->slots);
-    for (size_t i = 0; i < n; i++)
-        if (old[i].key != NULL)
-            *class_slot(t, old[i].key, old[i].len) = old[i];
-    free(old);
-}
-
 static int class_number(struct class_table *t)
 {
-    const char *key = (const char *)t->key.words;
-    size_t len = t->key.n * sizeof *t->key.words;
-    if (2 * ((size_t)t->n + 1) > t->n_slots)
-        grow_classes(t);
-    struct class_slot *slot = class_slot(t, key, len);
-    if (slot->key == NULL)
-        *slot = (struct class_slot){arena_copy(&t->keys, key, len), len, t->n++};
-    return slot->number;
+    return intern_number(&t->numbers, t->key.words, t->key.n * sizeof *t->key.words);
 }
 
 void lower_classes_begin(struct lower *l, struct class_table *ret)
 {
-    *ret = (struct class_table){.least_available_mib = physical_least_available_mib(l->m)};
+    *ret = (struct class_table){.numbers = {.arena = &ret->keys},
+                                .least_available_mib = physical_least_available_mib(l->m)};
     l->class_of = arena_array(&l->arena, (size_t)l->m->n_vms, sizeof *l->class_of);
     l->shape_of = arena_array(&l->arena, (size_t)l->m->n_vms, sizeof *l->shape_of);
 }
@@ -153,9 +114,9 @@ void lower_classes_add(struct lower *l, struct class_table *t, int vm)
 
 void lower_classes_end(struct lower *l, struct class_table *t)
 {
-    l->n_classes = t->n;
-    l->class_row = arena_array(&l->arena, (size_t)t->n, sizeof *l->class_row);
-    free(t->slots);
+    l->n_classes = (int)t->numbers.n;
+    l->class_row = arena_array(&l->arena, t->numbers.n, sizeof *l->class_row);
+    intern_done(&t->numbers);
     free(t->key.words);
     arena_done(&t->keys);
 }

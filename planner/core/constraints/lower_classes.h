@@ -13,10 +13,8 @@ struct class_key {
 
 struct class_table {
     struct arena keys;
-    struct class_slot *slots;
-    size_t n_slots; /* a power of two */
-    int n;
-    struct class_key key; /* scratch space */
+    struct intern numbers; /* of the keys */
+    struct class_key key;  /* scratch space */
     int64_t least_available_mib;
 };
 

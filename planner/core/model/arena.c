@@ -74,62 +74,74 @@ void arena_done(struct arena *a)
     free(TAKE_PTR(a->blocks));
 }
 
+struct intern_slot {
+    const char *text; /* NULL: free */
+    size_t len;
+    uint32_t hash;
+    int number;
+};
+
 /* Eight bytes at a time; inputs that collide on purpose cost time only, and a snapshot is signed by
  * our agents. */
 static uint32_t hash_bytes(const char *s, size_t len)
 {
-    uint64_t h = len;
-    for (size_t i = 0; i < len; i += sizeof h) {
-        uint64_t word = 0;
-        memcpy(&word, s + i, MIN(len - i, sizeof word));
-        h = (h ^ word) * 0x9E3779B97F4A7C15U;
-        h ^= h >> 32;
+    const uint64_t golden = 0x9E3779B97F4A7C15U;
+    uint64_t h = len, word, tail = 0;
+    size_t i = 0;
+    for (; i + sizeof word <= len; i += sizeof word) {
+        memcpy(&word, s + i, sizeof word);
+        h = (h << 7 | h >> 57) + word * golden;
     }
-    return (uint32_t)h;
+    memcpy(&tail, s + i, len - i);
+    h = (h << 7 | h >> 57) + tail * golden;
+    return (uint32_t)((h ^ h >> 32) * golden >> 32);
 }
 
 static void grow(struct intern *t)
 {
     size_t n = t->n_slots == 0 ? 1024 : t->n_slots * 2;
-    const char **slots = xcalloc(n, sizeof *slots);
-    uint32_t *hashes = xcalloc(n, sizeof *hashes);
+    struct intern_slot *slots = xcalloc(n, sizeof *slots);
     for (size_t i = 0; i < t->n_slots; i++) {
-        if (t->slots[i] == NULL)
+        if (t->slots[i].text == NULL)
             continue;
-        size_t at = t->hashes[i] & (n - 1);
-        while (slots[at] != NULL)
+        size_t at = t->slots[i].hash & (n - 1);
+        while (slots[at].text != NULL)
             at = (at + 1) & (n - 1);
         slots[at] = t->slots[i];
-        hashes[at] = t->hashes[i];
     }
     free(t->slots);
-    free(t->hashes);
     t->slots = slots;
-    t->hashes = hashes;
     t->n_slots = n;
 }
 
-const char *intern(struct intern *t, const char *s, size_t len)
+static const struct intern_slot *find_or_add(struct intern *t, const char *s, size_t len)
 {
     if (2 * (t->n + 1) > t->n_slots)
         grow(t);
     uint32_t h = hash_bytes(s, len);
     size_t at = h & (t->n_slots - 1);
-    while (t->slots[at] != NULL) {
-        const char *have = t->slots[at];
-        if (t->hashes[at] == h && strncmp(have, s, len) == 0 && have[len] == '\0')
+    while (t->slots[at].text != NULL) {
+        const struct intern_slot *have = &t->slots[at];
+        if (have->hash == h && have->len == len && memcmp(have->text, s, len) == 0)
             return have;
         at = (at + 1) & (t->n_slots - 1);
     }
-    t->slots[at] = arena_copy(t->arena, s, len);
-    t->hashes[at] = h;
-    t->n++;
-    return t->slots[at];
+    t->slots[at] = (struct intern_slot){arena_copy(t->arena, s, len), len, h, (int)t->n++};
+    return &t->slots[at];
+}
+
+const char *intern(struct intern *t, const char *s, size_t len)
+{
+    return find_or_add(t, s, len)->text;
+}
+
+int intern_number(struct intern *t, const void *bytes, size_t len)
+{
+    return find_or_add(t, bytes, len)->number;
 }
 
 void intern_done(struct intern *t)
 {
     free(t->slots);
-    free(t->hashes);
     *t = (struct intern){0};
 }

@@ -21,13 +21,14 @@ void arena_done(struct arena *a);
 
 /* Strings by content; the table is needed only while interning, the strings live in the arena. */
 struct intern {
-    struct arena *arena; /* borrowed */
-    const char **slots;  /* owned */
-    uint32_t *hashes;
+    struct arena *arena;       /* borrowed */
+    struct intern_slot *slots; /* owned */
     size_t n_slots, n;
 };
 
 const char *intern(struct intern *t, const char *s, size_t len);
+/* Like intern(), but for any bytes. Returns their number in the order of first use, from 0. */
+int intern_number(struct intern *t, const void *bytes, size_t len);
 void intern_done(struct intern *t);
 
 #endif
