@@ -202,9 +202,7 @@ static void assess_all_greedily(struct assessment *a)
                                       .now = a->m->taken_at,
                                       .override_holds = true,
                                       .job_class = "drain"};
-    _cleanup_(verdicts_done) struct verdicts none;
-    verdicts_init(&none, &p);
-    _cleanup_(lower_freep) struct lower *l = lower_new(&p, &none);
+    _cleanup_(lower_freep) struct lower *l = lower_new(&p, NULL);
     _cleanup_(search_state_freep) struct state *s = search_state_new(&l->in);
     const struct greedy g = {l, s, survive_look(l, s, 1)};
     for (int h = 0; h < a->m->n_hosts; h++)

@@ -434,8 +434,7 @@ struct lower *place_job_lower(struct place_job *job)
                                  .copy_storage = job->kind != PLACE_MIGRATE || job->copy_storage,
                                  .should = PLANNER_SHOULD_WEIGH,
                                  .weights = {.soft_rule = 1000}};
-    verdicts_init(&w->verdicts, &w->problem);
-    w->l = lower_new(&w->problem, &w->verdicts);
+    w->l = lower_new(&w->problem, NULL);
     for (int v = job->base->n_vms; v < job->model->n_vms; v++)
         w->l->in.initial[v] = MODEL_NONE;
     place_count_sizes(&w->l->in, &w->sizes);
@@ -447,7 +446,6 @@ void place_job_drop_cache(struct place_job *job)
     if (job->lowering == NULL)
         return;
     lower_free(job->lowering->l);
-    verdicts_done(&job->lowering->verdicts);
     free(TAKE_PTR(job->lowering));
 }
 

@@ -9,7 +9,6 @@
 /* The job's model as an instance of the search. */
 struct place_lowering {
     struct planner_problem problem;
-    struct verdicts verdicts;
     struct lower *l;
     struct rank sizes; /* has counted all VMs */
 };

@@ -325,18 +325,14 @@ static int64_t reserve_shortfall(void *ctx, const bool *wake, int64_t accepted _
         up[h] = wake[h] || w->woken[h];
     _cleanup_(model_freep) struct model *m = with_woken(before, *w->r, up);
     const struct planner_problem after = {.model = m, .mode = PLANNER_MOVES, .now = w->p->now};
-    struct verdicts none;
-    verdicts_init(&none, &after);
-    _cleanup_(lower_freep) struct lower *l = lower_new(&after, &none);
+    _cleanup_(lower_freep) struct lower *l = lower_new(&after, NULL);
     _cleanup_(search_state_freep) struct state *s = search_state_new(&l->in);
     int64_t k = MIN((*w->r)->n_plus, (int64_t)m->n_hosts);
     int64_t shortfall = k - survive_most_with_rules(l, s, k);
     if (shortfall > 0)
         shortfall += k - survive_most(l, s, k);
     bool has_no_reserve = k > 0 && shortfall == 2 * k;
-    shortfall = shortfall * (m->n_vms + 1) + (has_no_reserve ? count_stranded_vms(l, s) : 0);
-    verdicts_done(&none);
-    return shortfall;
+    return shortfall * (m->n_vms + 1) + (has_no_reserve ? count_stranded_vms(l, s) : 0);
 }
 
 /* Wakes hosts to restore the N+k reserve, and then plans again so that they can receive VMs. */

@@ -81,11 +81,9 @@ static int64_t spread(struct counting *c, int64_t n, bool *ret_kept)
     _cleanup_(model_freep) struct model *m = with_more(c->ask, n);
     struct planner_problem p = {
         .model = m, .mode = PLANNER_MOVES, .copy_storage = true, .weights = {.move = 1}};
-    struct verdicts none;
-    verdicts_init(&none, &p);
     for (int v = c->ask->model->n_vms; v < m->n_vms; v++) /* anywhere: it is put below */
         m->vms[v].host = m->vms[v].home = 0;
-    _cleanup_(lower_freep) struct lower *l = lower_new(&p, &none);
+    _cleanup_(lower_freep) struct lower *l = lower_new(&p, NULL);
     for (int v = c->ask->model->n_vms; v < m->n_vms; v++)
         l->in.initial[v] = -1;
     _cleanup_(search_state_freep) struct state *s = search_state_new(&l->in);
@@ -110,7 +108,6 @@ static int64_t spread(struct counting *c, int64_t n, bool *ret_kept)
                              : r == LOWER_DISK || r >= l->first_pool            ? "disk"
                                                                                 : "huge pages";
     }
-    verdicts_done(&none);
     return placed;
 }
 

@@ -542,7 +542,8 @@ struct lower *lower_new(const struct planner_problem *p, struct verdicts *verdic
 {
     struct lower *l = xcalloc(1, sizeof *l);
     l->p = p;
-    l->verdicts = verdicts;
+    l->no_verdicts.n_hosts = (uint64_t)p->model->n_hosts;
+    l->verdicts = verdicts != NULL ? verdicts : &l->no_verdicts;
     l->m = p->model;
     index_place_rules(l, true, &l->place_rule_first, &l->place_rule);
     index_place_rules(l, false, &l->wish_rule_first, &l->wish_rule);
@@ -580,6 +581,7 @@ void lower_free(struct lower *l)
 {
     if (l == NULL)
         return;
+    verdicts_done(&l->no_verdicts);
     arena_done(&l->arena);
     free(l);
 }

@@ -59,11 +59,12 @@ struct lower {
     int n_classes;
     uint8_t **class_row; /* [class][host] 0: not asked, 1: yes, 2: no */
 
-    struct verdicts *verdicts; /* borrowed */
-    int64_t conflict_tries;    /* left; see conflict.h */
+    struct verdicts *verdicts; /* borrowed, or points to no_verdicts */
+    struct verdicts no_verdicts;
+    int64_t conflict_tries; /* left; see conflict.h */
 };
 
-/* Borrows both. */
+/* Borrows both. If verdicts is NULL, no policy is asked. */
 struct lower *lower_new(const struct planner_problem *p, struct verdicts *verdicts);
 void lower_free(struct lower *l);
 /* Call after should rules between VMs were appended to the model. Only for PLANNER_MOVES. */

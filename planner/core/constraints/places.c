@@ -6,7 +6,6 @@
 
 struct places {
     struct planner_problem problem;
-    struct verdicts verdicts; /* of nobody */
     struct lower *l;
     struct state *s;
     struct survive *survive; /* NULL: there is no room for a lost host, or none is asked for */
@@ -18,8 +17,7 @@ struct places *places_new(const struct planner_problem *p)
     struct places *x = xcalloc(1, sizeof *x);
     x->problem = *p;
     x->problem.judge = NULL;
-    verdicts_init(&x->verdicts, &x->problem);
-    x->l = lower_new(&x->problem, &x->verdicts);
+    x->l = lower_new(&x->problem, NULL);
     x->s = search_state_new(&x->l->in);
     x->n_plus = survive_most(x->l, x->s, lower_n_plus(p));
     x->survive = x->n_plus > 0 ? survive_new(x->l, x->s, (int)x->n_plus) : NULL;
@@ -33,7 +31,6 @@ void places_free(struct places *x)
     survive_free(x->survive);
     search_state_free(x->s);
     lower_free(x->l);
-    verdicts_done(&x->verdicts);
     free(x);
 }
 
