@@ -15,29 +15,8 @@ int64_t state_count(const struct state *s, int set, int domain)
 
 /* ---- costs ---- */
 
-/* The change of one evenness term when `amount` goes from one host to another. */
-static int64_t even_delta(const struct state *s, int i, int64_t amount, int from, int to,
-                          struct state_even *ret)
-{
-    const struct inst_even *e = &s->in->even[i];
-    const struct state_even *now = &s->even[i];
-    size_t r = (size_t)e->resource, n_res = (size_t)s->in->n_resources;
-    *ret = *now;
-    const int hosts[2] = {from, to};
-    for (int k = 0; k < 2; k++) {
-        if (e->base[hosts[k]] <= 0)
-            continue;
-        int64_t use = s->use[(size_t)hosts[k] * n_res + r];
-        int64_t x = share(use, e->base[hosts[k]]);
-        int64_t y = share(k == 0 ? use - amount : use + amount, e->base[hosts[k]]);
-        ret->sum += y - x;
-        ret->squares += (__int128)y * y - (__int128)x * x;
-    }
-    cost_even(e, ret);
-    return ret->cost - now->cost;
-}
-
-/* The same in floating point, for judging only: what is made is counted exactly. */
+/* Estimates the change of one evenness term if `amount` goes from one host to another. Moves that
+ * are made are counted exactly, by shift_evenness(). */
 static int64_t even_estimate(const struct state *s, int i, int64_t amount, int from, int to)
 {
     const struct inst_even *e = &s->in->even[i];
@@ -163,36 +142,6 @@ bool state_host_fits(const struct state *s, int host)
     return true;
 }
 
-/* Everything but evenness. */
-static int64_t plain_delta(const struct state *s, int vm, int host)
-{
-    const struct instance *in = s->in;
-    int from = s->at[vm];
-    size_t n = (size_t)in->n_resources;
-    const int64_t *demand = &in->demand[(size_t)vm * n];
-    const int64_t *ua = &s->use[(size_t)from * n], *ub = &s->use[(size_t)host * n];
-    int64_t a[INSTANCE_RESOURCES_MAX], b[INSTANCE_RESOURCES_MAX];
-    for (size_t r = 0; r < n; r++) {
-        a[r] = ua[r] - demand[r];
-        b[r] = ub[r] + demand[r];
-    }
-    int64_t delta = cost_of_host(in, from, a, s->n_on[from] - 1) +
-                    cost_of_host(in, host, b, s->n_on[host] + 1) - s->host_cost[from] -
-                    s->host_cost[host];
-    return delta + state_travel_delta(s, vm, host);
-}
-
-int64_t state_cost_delta(struct state *s, int vm, int host)
-{
-    const struct instance *in = s->in;
-    const int64_t *demand = &in->demand[(size_t)vm * (size_t)in->n_resources];
-    s->evaluations++;
-    int64_t delta = plain_delta(s, vm, host);
-    for (int i = 0; i < in->n_even; i++)
-        delta += even_estimate(s, i, demand[in->even[i].resource], s->at[vm], host);
-    return delta;
-}
-
 int64_t state_even_delta(const struct state *s, int v, int host, int w)
 {
     const struct instance *in = s->in;
@@ -204,6 +153,33 @@ int64_t state_even_delta(const struct state *s, int v, int host, int w)
         delta += even_estimate(s, i, in->demand[(size_t)v * n + r] - back, s->at[v], host);
     }
     return delta;
+}
+
+/* The change of cost, without soft rules, if v goes to the host and w (-1: none) goes to v's host.
+ */
+static inline int64_t exchange_delta(struct state *s, int v, int host, int w)
+{
+    const struct instance *in = s->in;
+    int from = s->at[v], net_vms = w < 0;
+    int64_t a[INSTANCE_RESOURCES_MAX], b[INSTANCE_RESOURCES_MAX];
+    for (int r = 0; r < in->n_resources; r++) {
+        int64_t net = inst_demand(in, v)[r] - (w >= 0 ? inst_demand(in, w)[r] : 0);
+        a[r] = state_use(s, from)[r] - net;
+        b[r] = state_use(s, host)[r] + net;
+    }
+    s->evaluations++;
+    int64_t delta = cost_of_host(in, from, a, s->n_on[from] - net_vms) +
+                    cost_of_host(in, host, b, s->n_on[host] + net_vms) - s->host_cost[from] -
+                    s->host_cost[host];
+    delta += state_travel_delta(s, v, host);
+    if (w >= 0)
+        delta += state_travel_delta(s, w, from);
+    return delta + state_even_delta(s, v, host, w);
+}
+
+int64_t state_cost_delta(struct state *s, int vm, int host)
+{
+    return exchange_delta(s, vm, host, -1);
 }
 
 int64_t state_soft_delta(const struct state *s, int vm, int host)
@@ -239,25 +215,7 @@ bool state_swap_fits(const struct state *s, int v, int w)
 
 int64_t state_swap_delta(struct state *s, int v, int w)
 {
-    const struct instance *in = s->in;
-    int from = s->at[v], to = s->at[w];
-    size_t n = (size_t)in->n_resources;
-    const int64_t *dv = &in->demand[(size_t)v * n], *dw = &in->demand[(size_t)w * n];
-    const int64_t *ua = &s->use[(size_t)from * n], *ub = &s->use[(size_t)to * n];
-    int64_t a[INSTANCE_RESOURCES_MAX], b[INSTANCE_RESOURCES_MAX];
-    for (size_t r = 0; r < n; r++) {
-        a[r] = ua[r] - dv[r] + dw[r];
-        b[r] = ub[r] + dv[r] - dw[r];
-    }
-    s->evaluations++;
-    int64_t delta = cost_of_host(in, from, a, s->n_on[from]) +
-                    cost_of_host(in, to, b, s->n_on[to]) - s->host_cost[from] - s->host_cost[to];
-    delta += state_travel_delta(s, v, to) + state_travel_delta(s, w, from);
-    for (int i = 0; i < in->n_even; i++) {
-        int r = in->even[i].resource;
-        delta += even_estimate(s, i, dv[r] - dw[r], from, to);
-    }
-    return delta;
+    return exchange_delta(s, v, s->at[w], w);
 }
 
 int64_t state_delta(struct state *s, int vm, int host)
@@ -345,27 +303,16 @@ static void move_use(struct state *s, int vm, int to)
     }
     s->n_on[from]--;
     s->n_on[to]++;
-    const int hosts[2] = {from, to};
-    for (int k = 0; k < 2; k++) {
-        s->cost -= s->host_cost[hosts[k]];
-        s->host_cost[hosts[k]] =
-            cost_of_host(in, hosts[k], &s->use[(size_t)hosts[k] * n], s->n_on[hosts[k]]);
-        s->cost += s->host_cost[hosts[k]];
-    }
+    update_host_cost(s, from);
+    update_host_cost(s, to);
 }
 
 void state_move(struct state *s, int vm, int host)
 {
-    const struct instance *in = s->in;
     if (s->at[vm] == host)
         return;
-    const int64_t *demand = &in->demand[(size_t)vm * (size_t)in->n_resources];
     s->cost += state_travel_delta(s, vm, host);
-    for (int i = 0; i < in->n_even; i++) {
-        struct state_even after;
-        s->cost += even_delta(s, i, demand[in->even[i].resource], s->at[vm], host, &after);
-        s->even[i] = after;
-    }
+    shift_evenness(s, vm, s->at[vm], host);
     move_rules(s, vm, host);
     move_service(s, vm, host);
     move_use(s, vm, host);

@@ -154,10 +154,8 @@ static void count_use(struct state *s)
         for (size_t r = 0; r < n; r++)
             s->use[(size_t)s->at[v] * n + r] += in->demand[(size_t)v * n + r];
     }
-    for (int h = 0; h < in->n_hosts; h++) {
-        s->host_cost[h] = cost_of_host(in, h, &s->use[(size_t)h * n], s->n_on[h]);
-        s->cost += s->host_cost[h];
-    }
+    for (int h = 0; h < in->n_hosts; h++)
+        update_host_cost(s, h);
 }
 
 static void count_even(struct state *s)
@@ -176,25 +174,6 @@ static void count_even(struct state *s)
         }
         cost_even(e, x);
         s->cost += x->cost;
-    }
-}
-
-/* Evenness once the host's use has become what it is from `before`. */
-static void even_host(struct state *s, int host, size_t resource, int64_t before)
-{
-    const struct instance *in = s->in;
-    for (int i = 0; i < in->n_even; i++) {
-        const struct inst_even *e = &in->even[i];
-        struct state_even *even = &s->even[i];
-        if ((size_t)e->resource != resource || e->base[host] <= 0)
-            continue;
-        int64_t x = share(before, e->base[host]),
-                y = share(state_use(s, host)[resource], e->base[host]);
-        even->sum += y - x;
-        even->squares += (__int128)y * y - (__int128)x * x;
-        s->cost -= even->cost;
-        cost_even(e, even);
-        s->cost += even->cost;
     }
 }
 
@@ -231,18 +210,14 @@ void state_put(struct state *s, int vm, int host)
     int there = host >= 0 ? host : s->at[vm], by = host >= 0 ? 1 : -1;
     size_t n = (size_t)in->n_resources;
     REQUIRE((host >= 0) != (s->at[vm] >= 0));
+    shift_evenness(s, vm, s->at[vm], host);
     s->at[vm] = host;
     s->n_on[there] -= by < 0;
     count_in_sets(s, vm, there, by);
     s->n_on[there] += by > 0;
-    s->cost -= s->host_cost[there];
-    for (size_t r = 0; r < n; r++) {
-        int64_t before = s->use[(size_t)there * n + r];
+    for (size_t r = 0; r < n; r++)
         s->use[(size_t)there * n + r] += by * in->demand[(size_t)vm * n + r];
-        even_host(s, there, r, before);
-    }
-    s->host_cost[there] = cost_of_host(in, there, &s->use[(size_t)there * n], s->n_on[there]);
-    s->cost += s->host_cost[there];
+    update_host_cost(s, there);
 }
 
 static void count_services(struct state *s)

@@ -129,6 +129,38 @@ static inline void cost_even(const struct inst_even *e, struct state_even *x)
     x->cost = (int64_t)(x->deviation * (double)e->weight);
 }
 
+/* Updates the evenness terms for a VM that goes from one host to another. A host of -1 stands for
+ * nowhere. s->use must not include the move yet. */
+static inline void shift_evenness(struct state *s, int vm, int from, int to)
+{
+    const int hosts[2] = {from, to};
+    for (int i = 0; i < s->in->n_even; i++) {
+        const struct inst_even *e = &s->in->even[i];
+        struct state_even *even = &s->even[i];
+        int64_t amount = inst_demand(s->in, vm)[e->resource];
+        for (int k = 0; k < 2; k++) {
+            if (hosts[k] < 0 || e->base[hosts[k]] <= 0)
+                continue;
+            int64_t use = state_use(s, hosts[k])[e->resource];
+            int64_t x = share(use, e->base[hosts[k]]);
+            int64_t y = share(k == 0 ? use - amount : use + amount, e->base[hosts[k]]);
+            even->sum += y - x;
+            even->squares += (__int128)y * y - (__int128)x * x;
+        }
+        s->cost -= even->cost;
+        cost_even(e, even);
+        s->cost += even->cost;
+    }
+}
+
+/* Call after the host's use or its number of VMs has changed. */
+static inline void update_host_cost(struct state *s, int host)
+{
+    s->cost -= s->host_cost[host];
+    s->host_cost[host] = cost_of_host(s->in, host, state_use(s, host), s->n_on[host]);
+    s->cost += s->host_cost[host];
+}
+
 /* ---- rules ---- */
 
 static inline bool in_set(const struct state *s, int vm, int set)
