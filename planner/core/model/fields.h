@@ -84,6 +84,22 @@ int fields_word(struct fields_ctx *c, const struct jnode *v, const struct where 
         return fields_read(c, table, v, w, obj);                                                   \
     }
 
+/* Defines a function that parses a list into the members `array` and `count` of a struct `type`.
+ * read_item receives a zeroed item of the new array, and the item's position in w->index. */
+#define DEFINE_LIST_READER(name, type, array, count, read_item)                                    \
+    static int name(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj) \
+    {                                                                                              \
+        __typeof__(type) *owner = obj;                                                             \
+        int rc = fields_array(c, v, w);                                                            \
+        owner->array = arena_array(c->arena, v->n, sizeof *owner->array);                          \
+        for (size_t i = 0; rc == 0 && i < v->n; i++) {                                             \
+            struct where at = {.up = w, .index = (int)i};                                          \
+            rc = read_item(c, v->items[i], &at, &owner->array[i]);                                 \
+        }                                                                                          \
+        owner->count = rc == 0 ? (int)v->n : 0;                                                    \
+        return rc;                                                                                 \
+    }
+
 /* Defines a function that parses one of the words, and stores its index in an enum or bool. */
 #define DEFINE_WORD_READER(name, type, words)                                                      \
     static int name(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj) \

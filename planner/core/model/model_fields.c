@@ -85,27 +85,19 @@ static const struct field hugepages_fields[] = {
     {0},
 };
 
-static int read_hugepages(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                          void *obj)
+static int read_page_pool(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                          struct model_hugepages *ret)
 {
-    struct model_host *h = obj;
-    int rc = fields_array(c, v, w);
-    h->hugepages = arena_array(c->arena, v->n, sizeof *h->hugepages);
-    for (size_t i = 0; rc == 0 && i < v->n; i++) {
-        struct where at = {.up = w, .index = (int)i};
-        struct model_hugepages *p = &h->hugepages[i];
-        *p = (struct model_hugepages){QUANTITY_UNKNOWN, QUANTITY_UNKNOWN, QUANTITY_UNKNOWN};
-        rc = fields_read(c, hugepages_fields, v->items[i], &at, p);
-        if (rc == 0 && p->size_kib <= 0)
-            rc = fields_bad(c, &at, "size_kib is missing");
-        for (size_t j = 0; rc == 0 && j < i; j++)
-            if (h->hugepages[j].size_kib == p->size_kib)
-                rc = fields_bad(c, &at, "size_kib %" PRId64 " stands twice", p->size_kib);
-    }
-    h->n_hugepages = rc == 0 ? (int)v->n : 0;
-    h->hugepages_known = rc == 0;
+    *ret = (struct model_hugepages){QUANTITY_UNKNOWN, QUANTITY_UNKNOWN, QUANTITY_UNKNOWN};
+    int rc = fields_read(c, hugepages_fields, v, w, ret);
+    if (rc == 0 && ret->size_kib <= 0)
+        rc = fields_bad(c, w, "size_kib is missing");
+    if (rc == 0 && FIND_BY_VALUE(ret - w->index, w->index, size_kib, ret->size_kib) != NULL)
+        rc = fields_bad(c, w, "size_kib %" PRId64 " stands twice", ret->size_kib);
     return rc;
 }
+
+DEFINE_LIST_READER(read_hugepages, struct model_host, hugepages, n_hugepages, read_page_pool)
 
 static const struct field numa_fields[] = {
     {"cores", FIELD_MILLI, offsetof(struct model_numa, cores), NULL},
@@ -114,20 +106,14 @@ static const struct field numa_fields[] = {
     {0},
 };
 
-static int read_numa(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
+static int read_numa_node(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                          struct model_numa *ret)
 {
-    struct model_host *h = obj;
-    int rc = fields_array(c, v, w);
-    h->numa = arena_array(c->arena, v->n, sizeof *h->numa);
-    for (size_t i = 0; rc == 0 && i < v->n; i++) {
-        struct where at = {.up = w, .index = (int)i};
-        h->numa[i] = (struct model_numa){QUANTITY_UNKNOWN, QUANTITY_UNKNOWN, QUANTITY_UNKNOWN};
-        rc = fields_read(c, numa_fields, v->items[i], &at, &h->numa[i]);
-    }
-    h->n_numa = rc == 0 ? (int)v->n : 0;
-    h->numa_known = rc == 0;
-    return rc;
+    *ret = (struct model_numa){QUANTITY_UNKNOWN, QUANTITY_UNKNOWN, QUANTITY_UNKNOWN};
+    return fields_read(c, numa_fields, v, w, ret);
 }
+
+DEFINE_LIST_READER(read_numa, struct model_host, numa, n_numa, read_numa_node)
 
 static const struct field storage_fields[] = {
     {"name", FIELD_STRING, offsetof(struct model_storage, name), NULL},
@@ -151,23 +137,16 @@ static int read_one_storage(struct fields_ctx *c, const struct jnode *v, const s
     return rc;
 }
 
-static int read_storage(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                        void *obj)
+static int read_host_storage(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                             struct model_storage *ret)
 {
-    struct model_host *h = obj;
-    int rc = fields_array(c, v, w);
-    h->storage = arena_array(c->arena, v->n, sizeof *h->storage);
-    for (size_t i = 0; rc == 0 && i < v->n; i++) {
-        struct where at = {.up = w, .index = (int)i};
-        rc = read_one_storage(c, v->items[i], &at, &h->storage[i]);
-        for (size_t j = 0; rc == 0 && j < i; j++)
-            if (h->storage[j].name == h->storage[i].name)
-                rc = fields_bad(c, &at, "storage \"%s\" stands twice", h->storage[i].name);
-    }
-    h->n_storage = rc == 0 ? (int)v->n : 0;
-    h->storage_known = rc == 0;
+    int rc = read_one_storage(c, v, w, ret);
+    if (rc == 0 && FIND_BY_VALUE(ret - w->index, w->index, name, ret->name) != NULL)
+        rc = fields_bad(c, w, "storage \"%s\" stands twice", ret->name);
     return rc;
 }
+
+DEFINE_LIST_READER(read_storage, struct model_host, storage, n_storage, read_host_storage)
 
 static const struct field alert_fields[] = {
     {"name", FIELD_STRING, offsetof(struct model_alert, name), NULL},
@@ -176,22 +155,17 @@ static const struct field alert_fields[] = {
     {0},
 };
 
-static int read_alerts(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                       void *obj)
+static int read_alert(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                      struct model_alert *ret)
 {
-    struct model_host *h = obj;
-    int rc = fields_array(c, v, w);
-    h->alerts = arena_array(c->arena, v->n, sizeof *h->alerts);
-    for (size_t i = 0; rc == 0 && i < v->n; i++) {
-        struct where at = {.up = w, .index = (int)i};
-        h->alerts[i] = (struct model_alert){.since = QUANTITY_UNKNOWN};
-        rc = fields_read(c, alert_fields, v->items[i], &at, &h->alerts[i]);
-        if (rc == 0 && h->alerts[i].name == NULL)
-            rc = fields_bad(c, &at, "name is missing");
-    }
-    h->n_alerts = rc == 0 ? (int)v->n : 0;
+    ret->since = QUANTITY_UNKNOWN;
+    int rc = fields_read(c, alert_fields, v, w, ret);
+    if (rc == 0 && ret->name == NULL)
+        rc = fields_bad(c, w, "name is missing");
     return rc;
 }
+
+DEFINE_LIST_READER(read_alerts, struct model_host, alerts, n_alerts, read_alert)
 
 static const char *const host_states[] = {
 #define X(name, text) text,
@@ -323,6 +297,9 @@ int model_read_host(struct fields_ctx *c, const struct jnode *v, const struct wh
         return rc;
     if (ret->host.name == NULL || ret->host.name[0] == '\0')
         return fields_bad(c, w, "name is missing");
+    ret->host.hugepages_known = ret->host.hugepages != NULL;
+    ret->host.numa_known = ret->host.numa != NULL;
+    ret->host.storage_known = ret->host.storage != NULL;
     ret->host.implausible = find_implausible(&ret->host);
     if (ret->host.implausible != NULL)
         fields_warn(c, w, "host %s cannot be a destination: %s", ret->host.name,
@@ -345,26 +322,16 @@ DEFINE_OBJECT_READER(read_vm_pressure, vm_pressure_fields)
 DEFINE_WORD_READER(read_vm_state, enum vm_state, vm_states)
 
 /* Names, or objects with a name: what a VM needs of storage. */
-static int read_vm_storage(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                           void *obj)
+static int read_storage_name(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                             const char **ret)
 {
-    struct model_vm *vm = obj;
-    int rc = fields_array(c, v, w);
-    if (rc < 0)
-        return rc;
-    vm->storage.items = arena_array(c->arena, v->n, sizeof *vm->storage.items);
-    for (size_t i = 0; i < v->n; i++) {
-        struct where at = {.up = w, .index = (int)i};
-        struct model_storage s;
-        rc = read_one_storage(c, v->items[i], &at, &s);
-        if (rc < 0)
-            return rc;
-        vm->storage.items[i] = s.name;
-    }
-    vm->storage.n = (int)v->n;
-    vm->storage.known = true;
-    return 0;
+    struct model_storage s;
+    int rc = read_one_storage(c, v, w, &s);
+    *ret = s.name;
+    return rc;
 }
+
+DEFINE_LIST_READER(read_vm_storage, struct model_vm, storage.items, storage.n, read_storage_name)
 
 /* A number of nodes, or a list with one entry a node. */
 static int read_vm_numa(struct fields_ctx *c, const struct jnode *v, const struct where *w,
@@ -393,27 +360,18 @@ static const struct field device_fields[] = {
     {0},
 };
 
-static int read_devices(struct fields_ctx *c, const struct jnode *v, const struct where *w,
-                        void *obj)
+static int read_device(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                       struct model_device *ret)
 {
-    struct model_vm *vm = obj;
-    int rc = fields_array(c, v, w);
-    if (rc < 0)
-        return rc;
-    vm->devices = arena_array(c->arena, v->n, sizeof *vm->devices);
-    for (size_t i = 0; i < v->n; i++) {
-        struct where at = {.up = w, .index = (int)i};
-        struct raw_device d = {.migratable = TRI_UNKNOWN};
-        rc = v->items[i]->type == J_STRING ? fields_string(c, v->items[i], &at, &d.type)
-                                           : fields_read(c, device_fields, v->items[i], &at, &d);
-        if (rc < 0)
-            return rc;
-        vm->devices[i].type = d.type != NULL ? d.type : "device";
-        vm->devices[i].migratable = d.migratable == TRI_YES;
-    }
-    vm->n_devices = (int)v->n;
-    return 0;
+    struct raw_device d = {.migratable = TRI_UNKNOWN};
+    int rc = v->type == J_STRING ? fields_string(c, v, w, &d.type)
+                                 : fields_read(c, device_fields, v, w, &d);
+    ret->type = d.type != NULL ? d.type : "device";
+    ret->migratable = d.migratable == TRI_YES;
+    return rc;
 }
+
+DEFINE_LIST_READER(read_devices, struct model_vm, devices, n_devices, read_device)
 
 #define FILE_FIELD(member) offsetof(struct model_file, member)
 
@@ -428,29 +386,22 @@ static const struct field file_fields[] = {
     {0},
 };
 
-static int read_files(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
+static int read_file(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                     struct model_file *ret)
 {
-    struct model_vm *vm = obj;
-    int rc = fields_array(c, v, w);
+    *ret = (struct model_file){
+        .disk = "", .read_only = TRI_NO, .deleted = TRI_NO, .needs_holes = TRI_NO};
+    int rc = fields_read(c, file_fields, v, w, ret);
     if (rc < 0)
         return rc;
-    vm->files = arena_array(c->arena, v->n, sizeof *vm->files);
-    for (size_t i = 0; i < v->n; i++) {
-        struct where at = {.up = w, .index = (int)i};
-        struct model_file f = {
-            .disk = "", .read_only = TRI_NO, .deleted = TRI_NO, .needs_holes = TRI_NO};
-        rc = fields_read(c, file_fields, v->items[i], &at, &f);
-        if (rc < 0)
-            return rc;
-        const char *name = f.path != NULL ? strrchr(f.path, '/') : NULL;
-        if (name == NULL)
-            return fields_bad(c, &at, "must have a \"path\" with a directory");
-        f.directory = intern(&c->strings, f.path, (size_t)(name - f.path));
-        vm->files[i] = f;
-    }
-    vm->n_files = (int)v->n;
+    const char *name = ret->path != NULL ? strrchr(ret->path, '/') : NULL;
+    if (name == NULL)
+        return fields_bad(c, w, "must have a \"path\" with a directory");
+    ret->directory = intern(&c->strings, ret->path, (size_t)(name - ret->path));
     return 0;
 }
+
+DEFINE_LIST_READER(read_files, struct model_vm, files, n_files, read_file)
 
 static int read_needs(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
 {
@@ -568,6 +519,7 @@ int model_read_vm(struct fields_ctx *c, const struct jnode *v, const struct wher
     int rc = fields_read(c, vm_fields, v, w, ret);
     if (rc < 0)
         return rc;
+    ret->vm.storage.known = ret->vm.storage.items != NULL;
     ret->vm.id = ret->vm.uuid != NULL ? ret->vm.uuid : ret->vm.name;
     if (ret->vm.id == NULL || ret->vm.id[0] == '\0')
         return fields_bad(c, w, "uuid is missing");

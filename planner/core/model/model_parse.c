@@ -134,29 +134,23 @@ static const struct field link_fields[] = {
     {0},
 };
 
-static int read_links(struct fields_ctx *c, const struct jnode *v, const struct where *w, void *obj)
+static int read_link(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                     struct model_link *ret)
 {
-    struct model *m = obj;
-    int rc = fields_array(c, v, w);
+    struct site_windows windows;
+    struct err why;
+    ret->mbps = ret->round_trip_ms = QUANTITY_UNKNOWN;
+    int rc = fields_read(c, link_fields, v, w, ret);
     if (rc < 0)
         return rc;
-    m->links = arena_array(c->arena, v->n, sizeof *m->links);
-    for (size_t i = 0; i < v->n; i++) {
-        struct where at = {.up = w, .index = (int)i};
-        struct model_link *link = &m->links[i];
-        struct site_windows windows;
-        struct err why;
-        link->mbps = link->round_trip_ms = QUANTITY_UNKNOWN;
-        if ((rc = fields_read(c, link_fields, v->items[i], &at, link)) < 0)
-            return rc;
-        if (link->a == NULL || link->b == NULL)
-            return fields_bad(c, &at, "a and b must name the two sites");
-        if (site_windows_parse(link->windows, &windows, &why) < 0)
-            return fields_bad(c, &at, "%s", why.msg);
-    }
-    m->n_links = (int)v->n;
+    if (ret->a == NULL || ret->b == NULL)
+        return fields_bad(c, w, "a and b must name the two sites");
+    if (site_windows_parse(ret->windows, &windows, &why) < 0)
+        return fields_bad(c, w, "%s", why.msg);
     return 0;
 }
+
+DEFINE_LIST_READER(read_links, struct model, links, n_links, read_link)
 
 static int read_schema(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                        void *obj _unused_)
