@@ -1,12 +1,12 @@
 #include "planner/core/model/fields.h"
 
 #include <math.h>
-#include <stdarg.h>
-#include <stdio.h>
 
+#include "proto/base/format.h"
 #include "proto/base/suggest.h"
 
 #define KEYS_MAX 64
+#define MESSAGE_SIZE 400
 #define WARNINGS_MAX 1000
 
 static void where_text(const struct where *w, struct buf *out)
@@ -20,22 +20,19 @@ static void where_text(const struct where *w, struct buf *out)
         buf_addf(out, "%s%s", w->up == NULL ? "" : ".", w->key);
 }
 
-static char *place_and_text(const struct where *w, const char *fmt, va_list ap)
+static char *place_and_text(const struct where *w, const char *text)
 {
     struct buf b = {0};
     where_text(w, &b);
-    char text[400];
-    vsnprintf(text, sizeof text, fmt, ap);
     buf_addf(&b, "%s%s", b.len > 0 ? ": " : "", text);
     return buf_take(&b);
 }
 
 int fields_bad(struct fields_ctx *c, const struct where *w, const char *fmt, ...)
 {
-    va_list ap;
-    va_start(ap, fmt);
-    _cleanup_(freep) char *text = place_and_text(w, fmt, ap);
-    va_end(ap);
+    char message[MESSAGE_SIZE];
+    FORMAT_ARGS(message, sizeof message, fmt);
+    _cleanup_(freep) char *text = place_and_text(w, message);
     return err_set(c->err, ERR_INVALID, "snapshot: %s", text);
 }
 
@@ -43,10 +40,9 @@ void fields_warn(struct fields_ctx *c, const struct where *w, const char *fmt, .
 {
     if (c->drops_warnings || c->n_warnings >= WARNINGS_MAX)
         return;
-    va_list ap;
-    va_start(ap, fmt);
-    _cleanup_(freep) char *text = place_and_text(w, fmt, ap);
-    va_end(ap);
+    char message[MESSAGE_SIZE];
+    FORMAT_ARGS(message, sizeof message, fmt);
+    _cleanup_(freep) char *text = place_and_text(w, message);
     ARRAY_RESERVE(c->warnings, c->cap_warnings, c->n_warnings + 1);
     c->warnings[c->n_warnings++] = arena_copy(c->arena, text, strlen(text));
 }

@@ -44,26 +44,6 @@ const char *model_tag(const struct model_tags *tags, const char *key)
     return NULL;
 }
 
-const char *host_state_name(enum host_state s)
-{
-    static const char *const names[] = {
-#define X(name, text) text,
-        HOST_STATES(X)
-#undef X
-    };
-    return names[s];
-}
-
-const char *vm_state_name(enum vm_state s)
-{
-    static const char *const names[] = {
-#define X(name, text) text,
-        VM_STATES(X)
-#undef X
-    };
-    return names[s];
-}
-
 const struct rule_type_info *rule_type_info(enum rule_type t)
 {
     static const struct rule_type_info types[] = {

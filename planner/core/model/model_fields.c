@@ -179,6 +179,16 @@ static const char *const vm_states[] = {
 #undef X
         NULL};
 
+const char *host_state_name(enum host_state s)
+{
+    return host_states[s];
+}
+
+const char *vm_state_name(enum vm_state s)
+{
+    return vm_states[s];
+}
+
 DEFINE_WORD_READER(read_host_state, enum host_state, host_states)
 
 static int read_failure_domain(struct fields_ctx *c, const struct jnode *v, const struct where *w,
