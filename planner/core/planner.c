@@ -150,16 +150,34 @@ static bool straight(const struct run *run, const int *target)
     return true;
 }
 
-/* The moves of all rounds as one plan, each VM at most once (parking apart); false: not in a safe
- * order. */
-static bool merge(struct run *run, const int *target)
+/* Refinement relies on the policy's earlier answers. Ask again, in the state of each move. */
+static bool policy_accepts(const struct lower *l, const struct sequence *q)
 {
-    struct sequence q;
-    if (!straight(run, target))
-        return false;
-    _cleanup_(freep) int *reached = copy_at(run->s);
-    sequence_to(run, run->l, run->s, target, 0, &q);
-    if (q.n_left_out > 0) {
+    const struct planner_problem *p = l->p;
+    struct planner_verdict v = {0};
+    if (p->judge == NULL || p->judge_state == NULL)
+        return true;
+    _cleanup_(freep) int *at = xmemdup(l->in.initial, (size_t)l->in.n_vms * sizeof *at);
+    for (int i = 0; i < q->n_moves && !v.reject; i++) {
+        p->judge_state(p->judge_ctx, at);
+        p->judge(p->judge_ctx, q->moves[i].vm, q->moves[i].to, &v);
+        at[q->moves[i].vm] = q->moves[i].to;
+    }
+    p->judge_state(p->judge_ctx, NULL);
+    return !v.reject;
+}
+
+/* Replaces the plan by steps to the target, in which each VM moves at most once, except to park.
+ * If there is no safe order, returns false and sets the state to `reached`. */
+static bool merge(struct run *run, const int *target, const int *reached, bool asks_policy)
+{
+    struct sequence q = {0};
+    bool is_valid = straight(run, target);
+    if (is_valid) {
+        sequence_to(run, run->l, run->s, target, 0, &q);
+        is_valid = q.n_left_out == 0 && (!asks_policy || policy_accepts(run->l, &q));
+    }
+    if (!is_valid) {
         sequence_done(&q);
         state_assign(run->s, reached);
         return false;
@@ -266,23 +284,6 @@ static bool learn(struct run *run, const struct sequence *q)
     return any;
 }
 
-/* Refinement relies on the policy's earlier answers. Ask again, in the state of each move. */
-static bool policy_accepts(const struct lower *l, const struct sequence *q)
-{
-    const struct planner_problem *p = l->p;
-    struct planner_verdict v = {0};
-    if (p->judge == NULL || p->judge_state == NULL)
-        return true;
-    _cleanup_(freep) int *at = xmemdup(l->in.initial, (size_t)l->in.n_vms * sizeof *at);
-    for (int i = 0; i < q->n_moves && !v.reject; i++) {
-        p->judge_state(p->judge_ctx, at);
-        p->judge(p->judge_ctx, q->moves[i].vm, q->moves[i].to, &v);
-        at[q->moves[i].vm] = q->moves[i].to;
-    }
-    p->judge_state(p->judge_ctx, NULL);
-    return !v.reject;
-}
-
 /* Better steps in q's place, from l's beginning, which is the plan's or (after) its end. A search
  * that is cut short counts for nothing, so that a replay with its effort finds the same. */
 static struct refined refine(struct run *run, struct lower *l, bool after, struct sequence *q)
@@ -359,10 +360,10 @@ static bool take_round(struct run *run, const struct planner_problem *p)
                       .relief_asked = run->p->host_relief};
     solve_mode(&x);
     run->spent += s->evaluations;
-    _cleanup_(freep) int *target = copy_at(s);
-    bool found = memcmp(target, run->s->at, (size_t)p->model->n_vms * sizeof *target) != 0;
+    _cleanup_(freep) int *target = copy_at(s), *reached = copy_at(run->s);
+    bool found = memcmp(target, reached, (size_t)p->model->n_vms * sizeof *target) != 0;
     bool learnt = false;
-    if (found && !merge(run, target)) {
+    if (found && !merge(run, target, reached, false)) {
         sequence_to(run, l, s, target, run->q.elapsed_ms, &more);
         found = is_worth(p, &more, before, s->cost) &&
                 (p->mode == PLANNER_BALANCE || !comes_back(run, &more));
@@ -467,22 +468,11 @@ static void solve_rounds(struct run *run)
 static void free_spare_hosts(struct run *run, const struct planner_result *r)
 {
     _cleanup_(freep) int *reached = copy_at(run->s);
-    _cleanup_(sequence_done) struct sequence q = {0};
     if (!power_repack_vms_to_free_spare_hosts(&run->x, r))
         return;
     _cleanup_(freep) int *target = copy_at(run->s);
-    bool is_valid = straight(run, target);
-    if (is_valid) {
-        sequence_to(run, run->l, run->s, target, 0, &q);
-        is_valid = q.n_left_out == 0 && policy_accepts(run->l, &q);
-    }
-    if (!is_valid) {
-        state_assign(run->s, reached);
+    if (!merge(run, target, reached, true))
         return;
-    }
-    sequence_done(&run->q);
-    run->q = q;
-    q = (struct sequence){0};
     run->refined = (struct refined){0};
     drop_refusals_of_moved(run);
 }
