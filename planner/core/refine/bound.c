@@ -27,7 +27,6 @@ void bounds_init(struct bounds *b, struct job *j)
     size_t units = (size_t)j->n_units;
     *b = (struct bounds){.j = j,
                          .list = xcalloc(hosts + units, sizeof(int64_t)),
-                         .need = xcalloc(hosts, sizeof(int64_t)),
                          .offered = xcalloc(hosts, sizeof(int64_t)),
                          .loose = xcalloc(hosts, sizeof(int64_t)),
                          .optional = xcalloc(hosts, sizeof(int64_t)),
@@ -44,8 +43,8 @@ void bounds_init(struct bounds *b, struct job *j)
 
 void bounds_done(struct bounds *b)
 {
-    void *const owned[] = {b->list,     b->need, b->offered, b->loose,
-                           b->optional, b->vms,  b->hits,    b->smallest};
+    void *const owned[] = {b->list, b->offered, b->loose,   b->optional,
+                           b->vms,  b->hits,    b->smallest};
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
         free(owned[i]);
 }
@@ -96,20 +95,15 @@ static int list_gains(struct bounds *b, int64_t *ret_missing)
 {
     struct job *j = b->j;
     int n = 0;
-    memcpy(b->need, j->need, (size_t)j->l->in.n_hosts * sizeof *b->need);
     memset(b->offered, 0, (size_t)j->l->in.n_hosts * sizeof *b->offered);
-    for (const struct unit *u = j->units; u < j->units + j->n_units; u++)
-        if (job_has_gone(j->s, u))
-            b->need[u->home] -= u->gain;
-    *ret_missing = 0;
-    for (int h = 0; h < j->l->in.n_hosts; h++)
-        *ret_missing = sat_add(*ret_missing, MAX(b->need[h], (int64_t)0));
+    *ret_missing = job_left_to_go(j);
     for (struct unit *u = j->units; u < j->units + j->n_units; u++) {
-        u->wanted = u->gain > 0 && b->need[u->home] > 0 && !job_has_gone(j->s, u) && can_move(j, u);
+        u->wanted =
+            u->gain > 0 && j->need_left[u->home] > 0 && !job_has_gone(j->s, u) && can_move(j, u);
         if (!u->wanted)
             continue;
-        if (b->offered[u->home] < b->need[u->home])
-            insert(b->list, &n, MIN(u->gain, b->need[u->home] - b->offered[u->home]));
+        if (b->offered[u->home] < j->need_left[u->home])
+            insert(b->list, &n, MIN(u->gain, j->need_left[u->home] - b->offered[u->home]));
         b->offered[u->home] += u->gain;
     }
     return n;
@@ -126,7 +120,7 @@ static struct bound leaving(struct bounds *b, int64_t moves_left)
     bool needs_all = taken == n && bound.missing >= b->enough;
     bound.moves = taken > 0;
     for (struct unit *u = j->units; u < j->units + j->n_units; u++) {
-        u->forced = u->wanted && needs_all && b->offered[u->home] - u->gain < b->need[u->home];
+        u->forced = u->wanted && needs_all && b->offered[u->home] - u->gain < j->need_left[u->home];
         if (u->forced)
             bound.spent = sat_add(bound.spent, u->price);
         else if (u->wanted)

@@ -15,9 +15,9 @@ struct bounds {
     struct job *j;
     int64_t enough; /* it is known, or taken to be so, that no plan leaves less missing */
     int64_t *list;  /* [unit or host] */
-    int64_t *need, *offered, *loose, *optional; /* [host] */
-    int *vms, *hits;                            /* [vm] */
-    int *smallest;                              /* [resource * n_units] units by their demand */
+    int64_t *offered, *loose, *optional; /* [host] */
+    int *vms, *hits;                     /* [vm] */
+    int *smallest;                       /* [resource * n_units] units by their demand */
 };
 
 void bounds_init(struct bounds *b, struct job *j);

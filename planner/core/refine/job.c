@@ -73,9 +73,9 @@ const int64_t *job_way(struct job *j, struct unit *u)
 
 /* ---- the score ---- */
 
-static int64_t left_to_go(struct job *j)
+int64_t job_left_to_go(struct job *j)
 {
-    int64_t *need = j->scratch, sum = 0;
+    int64_t *need = j->need_left, sum = 0;
     memcpy(need, j->need, (size_t)j->l->in.n_hosts * sizeof *need);
     for (int i = 0; i < j->n_units; i++)
         if (job_has_gone(j->s, &j->units[i]))
@@ -106,7 +106,7 @@ struct score job_score(struct job *j, int64_t paid)
     case PLANNER_RELIEVE:
     case PLANNER_MOVES:
     case PLANNER_RESTART:
-        score.missing = left_to_go(j);
+        score.missing = job_left_to_go(j);
         break;
     case PLANNER_ENFORCE:
         wrongs = all_wrongs(j);
@@ -315,7 +315,7 @@ void job_init(struct job *j, const struct sequence *first)
     j->s = search_state_new(in);
     j->need = xcalloc(hosts, sizeof *j->need);
     j->worth = xcalloc(hosts, sizeof *j->worth);
-    j->scratch = xcalloc(hosts, sizeof *j->scratch);
+    j->need_left = xcalloc(hosts, sizeof *j->need_left);
     j->unit_of = xcalloc(vms, sizeof *j->unit_of);
     j->at = xmemdup(in->initial, (size_t)MAX(in->n_vms, 1) * sizeof *j->at);
     for (int i = 0; i < first->n_moves; i++)
@@ -339,7 +339,7 @@ void job_done(struct job *j)
         free(j->units[i].way);
     survive_free(j->lacking);
     search_state_free(j->s);
-    void *const owned[] = {j->units, j->unit_of, j->need, j->worth, j->scratch, j->at};
+    void *const owned[] = {j->units, j->unit_of, j->need, j->worth, j->need_left, j->at};
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
         free(owned[i]);
 }

@@ -50,7 +50,7 @@ struct job {
     struct wrongs others;    /* enforce: of the places of VMs that are no units */
     struct state *s;         /* searches stand here; its rules are to hold as at the start */
     struct survive *lacking; /* secure: of s */
-    int64_t *scratch;        /* [host] */
+    int64_t *need_left;      /* [host] see job_left_to_go() */
 
     struct score best;
     struct sequence *plan; /* the best, once the first is beaten; borrowed */
@@ -86,6 +86,9 @@ static inline bool job_has_gone(const struct state *s, const struct unit *u)
 }
 
 void job_move(struct state *s, const struct unit *u, int host);
+
+/* Sets j->need_left to the load that must still leave each host in j->s, and returns the total. */
+int64_t job_left_to_go(struct job *j);
 
 /* Of a plan that leads to where j->s stands, by moves of these prices. */
 struct score job_score(struct job *j, int64_t paid);
