@@ -49,27 +49,21 @@ static double size_of(const struct packing *p, int vm)
     return size;
 }
 
-struct sized {
-    int vm;
-    double size;
-};
-
-static int by_size(const void *a, const void *b)
+static int by_size(const void *a, const void *b, void *sizes)
 {
-    const struct sized *x = a, *y = b;
-    if (x->size > y->size || x->size < y->size)
-        return x->size > y->size ? -1 : 1;
-    return x->vm - y->vm;
+    const double *size = sizes;
+    int v = *(const int *)a, w = *(const int *)b;
+    if (size[v] > size[w] || size[v] < size[w])
+        return size[v] > size[w] ? -1 : 1;
+    return v - w;
 }
 
 static void sort_vms(struct packing *p)
 {
-    _cleanup_(freep) struct sized *list = xcalloc((size_t)p->n_vms + 1, sizeof *list);
+    _cleanup_(freep) double *size = xcalloc((size_t)p->in->n_vms + 1, sizeof *size);
     for (int i = 0; i < p->n_vms; i++)
-        list[i] = (struct sized){p->vms[i], size_of(p, p->vms[i])};
-    qsort(list, (size_t)p->n_vms, sizeof *list, by_size);
-    for (int i = 0; i < p->n_vms; i++)
-        p->vms[i] = list[i].vm;
+        size[p->vms[i]] = size_of(p, p->vms[i]);
+    qsort_r(p->vms, (size_t)p->n_vms, sizeof *p->vms, by_size, size);
 }
 
 /* What would be left on the host, weighed: little is good. */

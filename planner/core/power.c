@@ -14,16 +14,6 @@
 /* Above this many hosts, freeing one more host is not worth the search. */
 #define GAPS_HOSTS_MAX 100
 
-static struct planner_action *add_action(struct planner_result *r, enum plan_action_type type,
-                                         int host, int step)
-{
-    r->actions = xrealloc(r->actions, (size_t)r->n_actions + 1, sizeof *r->actions);
-    struct planner_action *a = &r->actions[r->n_actions++];
-    *a = (struct planner_action){
-        .type = type, .vm = MODEL_NONE, .from = MODEL_NONE, .to = host, .step = step};
-    return a;
-}
-
 static bool is_awaited(const struct solve *x, int host)
 {
     const struct model *m = x->l->m;
@@ -98,7 +88,10 @@ void power_add_standby(const struct solve *x, struct planner_result *r)
         if (r->n_plus > 0 && (survive == NULL || !survive_without(survive, h)))
             continue;
         spare--;
-        struct planner_action *a = add_action(r, PLAN_STANDBY, h, step);
+        r->actions = xrealloc(r->actions, (size_t)r->n_actions + 1, sizeof *r->actions);
+        struct planner_action *a = &r->actions[r->n_actions++];
+        *a = (struct planner_action){
+            .type = PLAN_STANDBY, .vm = MODEL_NONE, .from = MODEL_NONE, .to = h, .step = step};
         if (sleepers[i].watts != QUANTITY_UNKNOWN)
             snprintf(a->reason, sizeof a->reason, "%s stands empty: %lld W less", host->name,
                      (long long)sleepers[i].watts / 1000);

@@ -39,14 +39,12 @@ int inventory_accept(const char *name, inventory_set *accepted, struct err *err)
             *accepted |= inventory_bit(i);
             return 0;
         }
-    struct buf valid = {0};
+    _cleanup_(buf_done) struct buf valid = {0};
     for (enum inventory_item i = 0; i < ITEM_COUNT; i++)
         if (items[i].acceptable)
             buf_addf(&valid, "%s%s", valid.len > 0 ? ", " : "", items[i].name);
-    int rc = err_set(err, ERR_INVALID, "the loss of \"%.64s\" cannot be accepted; valid items: %s",
-                     name, valid.data);
-    buf_done(&valid);
-    return rc;
+    return err_set(err, ERR_INVALID, "the loss of \"%.64s\" cannot be accepted; valid items: %s",
+                   name, valid.data);
 }
 
 bool inventory_lifts(inventory_set accepted, enum fit_code code)
