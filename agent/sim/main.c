@@ -153,7 +153,7 @@ int main(int argc, char **argv)
 {
     struct options options = {.speed = 1, .vms = -1, .seed = 1};
     struct server_conf conf;
-    struct world *world = NULL;
+    _cleanup_(world_freep) struct world *world = NULL;
     struct err err = {0};
     if (argc > 1 && strcmp(argv[1], "ctl") == 0)
         return ctl_main(argc - 1, argv + 1);
@@ -169,7 +169,6 @@ int main(int argc, char **argv)
     rc = make_world_as_asked(&options, &world, &err);
     if (rc == 0)
         rc = server_run(world, &conf, &err);
-    world_free(world);
     if (rc < 0)
         fprintf(stderr, "skein-sim: %s\n", err.msg);
     return rc < 0 ? 1 : 0;

@@ -2,6 +2,7 @@
 
 #include <signal.h>
 #include <stdio.h>
+#include <sys/queue.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -25,7 +26,7 @@ struct server;
 struct conn {
     uv_pipe_t pipe;
     struct server *server;
-    struct conn *next, **at;
+    LIST_ENTRY(conn) link;
     struct buf in;
     size_t watched;    /* host whose changes are told; NO_HOST */
     uint64_t watch_id; /* of the request to watch */
@@ -48,7 +49,7 @@ struct server {
     struct world *world;
     double speed;
     uint64_t began; /* uv_hrtime() at the world's moment 0 */
-    struct conn *conns;
+    LIST_HEAD(, conn) conns;
     struct pending *pending;
     size_t n_pending, cap_pending;
     bool *changed; /* host by host: to be told */
@@ -77,9 +78,7 @@ static void conn_close(struct conn *c)
             s->pending[kept++] = s->pending[i];
     }
     s->n_pending = kept;
-    *c->at = c->next;
-    if (c->next != NULL)
-        c->next->at = c->at;
+    LIST_REMOVE(c, link);
     uv_close((uv_handle_t *)&c->pipe, conn_closed);
 }
 
@@ -204,8 +203,8 @@ static void serve_pending(struct server *s)
 
 static void tell_changes(struct server *s)
 {
-    for (struct conn *c = s->conns, *next; c != NULL; c = next) {
-        next = c->next;
+    for (struct conn *c = LIST_FIRST(&s->conns), *next; c != NULL; c = next) {
+        next = LIST_NEXT(c, link);
         if (c->watched == NO_HOST || !(s->changed[c->watched] || s->tell_all) ||
             world_answers(s->world, c->watched) != WORLD_ANSWERS)
             continue;
@@ -327,11 +326,7 @@ static void knocked(uv_stream_t *listener, int status)
     c->watched = NO_HOST;
     uv_pipe_init(&s->loop, &c->pipe, 0);
     c->pipe.data = c;
-    c->next = s->conns;
-    c->at = &s->conns;
-    if (s->conns != NULL)
-        s->conns->at = &c->next;
-    s->conns = c;
+    LIST_INSERT_HEAD(&s->conns, c, link);
     if (uv_accept(listener, (uv_stream_t *)&c->pipe) < 0 ||
         uv_read_start((uv_stream_t *)&c->pipe, give_room, arrived) < 0)
         conn_close(c);
@@ -343,8 +338,8 @@ static void stop(struct server *s)
 {
     if (uv_is_closing((uv_handle_t *)&s->listener))
         return;
-    while (s->conns != NULL)
-        conn_close(s->conns);
+    while (!LIST_EMPTY(&s->conns))
+        conn_close(LIST_FIRST(&s->conns));
     uv_close((uv_handle_t *)&s->listener, NULL);
     uv_close((uv_handle_t *)&s->timer, NULL);
     uv_close((uv_handle_t *)&s->on_term, NULL);

@@ -10,11 +10,6 @@ static int is_file(const struct dirent *e)
     return e->d_name[0] != '.';
 }
 
-static int by_bytes(const struct dirent **a, const struct dirent **b)
-{
-    return strcmp((*a)->d_name, (*b)->d_name);
-}
-
 static int load_one(const char *path, struct world *w, size_t guest, struct err *err)
 {
     _cleanup_(buf_done) struct buf percent = {0};
@@ -41,7 +36,7 @@ static int load_one(const char *path, struct world *w, size_t guest, struct err 
 int trace_load(const char *directory, struct world *w, struct err *err)
 {
     struct dirent **files = NULL;
-    int n = scandir(directory, &files, is_file, by_bytes), rc = 0;
+    int n = scandir(directory, &files, is_file, alphasort), rc = 0;
     if (n < 0)
         return err_set(err, ERR_IO, "%s: %m", directory);
     if (n == 0)

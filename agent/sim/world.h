@@ -17,6 +17,7 @@
 #include "planner/core/model/model.h"
 #include "proto/base/err.h"
 #include "proto/base/units.h"
+#include "proto/base/util.h"
 #include "proto/sim.pb-c.h"
 
 struct world; /* opaque */
@@ -47,6 +48,7 @@ int world_from_model(const struct world_conf *conf, const struct model *model, s
 int world_generate(const struct world_conf *conf, size_t hosts, size_t guests, struct world **ret,
                    struct err *err);
 void world_free(struct world *w); /* NULL is fine */
+DEFINE_CLEANUP(struct world, world_free)
 
 /* Processor use of one guest, percent of its vCPUs, one number for each period; it repeats.
  * From the next whole second of the world on. */

@@ -174,16 +174,14 @@ int world_generate(const struct world_conf *conf, size_t hosts, size_t guests, s
                        WORLD_HOSTS_MAX, WORLD_GUESTS_MAX);
     for (size_t n = hosts; n >= 10; n /= 10)
         digits++;
-    struct world *w = make_world(conf);
+    _cleanup_(world_freep) struct world *w = make_world(conf);
     for (size_t i = 0; i < hosts; i++)
         add_host(w, i, digits);
     for (size_t i = 0; rc == 0 && i < guests; i++)
         rc = add_guest(w, i, err);
-    if (rc < 0) {
-        world_free(w);
+    if (rc < 0)
         return rc;
-    }
     make_finish(w);
-    *ret = w;
+    *ret = TAKE_PTR(w);
     return 0;
 }

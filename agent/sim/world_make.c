@@ -361,16 +361,14 @@ int world_from_model(const struct world_conf *conf, const struct model *m, struc
     if (m->n_hosts > WORLD_HOSTS_MAX || m->n_vms > WORLD_GUESTS_MAX)
         return err_set(err, ERR_LIMIT, "the simulator supports at most %d hosts and %d VMs",
                        WORLD_HOSTS_MAX, WORLD_GUESTS_MAX);
-    struct world *w = make_world(conf);
+    _cleanup_(world_freep) struct world *w = make_world(conf);
     for (int i = 0; rc == 0 && i < m->n_hosts; i++) /* sorted by name, as ours are */
         rc = copy_host(w, &m->hosts[i], err);
     for (int i = 0; rc == 0 && i < m->n_vms; i++)
         rc = copy_guest(w, m, &m->vms[i], err);
-    if (rc < 0) {
-        world_free(w);
+    if (rc < 0)
         return rc;
-    }
     make_finish(w);
-    *ret = w;
+    *ret = TAKE_PTR(w);
     return 0;
 }

@@ -39,6 +39,12 @@ static struct host *destination(const struct world *w, const char *name)
     return world_find_host(w, name, &at, NULL) == 0 ? w->hosts[at] : NULL;
 }
 
+static struct migration *leaving(const struct world *w, size_t host, const char *uuid)
+{
+    const struct domain *d = domain_find(w->hosts[host], uuid);
+    return d != NULL && d->job != NULL && d->job->source == d ? d->job : NULL;
+}
+
 static int check_begin(const struct world *w, size_t host, const struct hv_move *move,
                        struct domain **ret, struct err *err)
 {
@@ -81,9 +87,8 @@ static void set_both(struct world *w, struct migration *m, const char *reason)
 static int migration_recover(struct world *w, size_t host, const struct hv_move *move,
                              uint64_t *ret, struct err *err)
 {
-    const struct domain *d = domain_find(w->hosts[host], move->uuid);
-    struct migration *m = d != NULL ? d->job : NULL;
-    if (m == NULL || m->source != d || m->phase != PHASE_BROKEN)
+    struct migration *m = leaving(w, host, move->uuid);
+    if (m == NULL || m->phase != PHASE_BROKEN)
         return err_set(err, ERR_CONFLICT, "VM %s has no broken post-copy migration to recover",
                        move->uuid);
     if (m->target == NULL || !host_runs(m->to) || m->to->unlinked || w->hosts[host]->unlinked)
@@ -530,12 +535,6 @@ void moves_rates(struct world *w)
 }
 
 /* ---- progress, abort ---- */
-
-static struct migration *leaving(const struct world *w, size_t host, const char *uuid)
-{
-    const struct domain *d = domain_find(w->hosts[host], uuid);
-    return d != NULL && d->job != NULL && d->job->source == d ? d->job : NULL;
-}
 
 int world_progress(const struct world *w, size_t host, const char *uuid, struct hv_progress *ret,
                    struct err *err)
