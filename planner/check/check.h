@@ -14,6 +14,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/units.h"
+#include "proto/base/util.h"
 
 struct check_finding {
     int step;        /* from 0; -1: about the plan as a whole */
@@ -37,10 +38,6 @@ struct check_options {
 int plan_check(const char *snapshot, size_t snapshot_len, const char *plan, size_t plan_len,
                const struct check_options *options, struct check_report **ret, struct err *err);
 void check_report_free(struct check_report *r);
-
-static inline void check_report_freep(struct check_report **r)
-{
-    check_report_free(*r);
-}
+DEFINE_CLEANUP(struct check_report, check_report_free)
 
 #endif

@@ -158,11 +158,7 @@ static const json_t *find_same(const json_t *host, const json_t *from, const cha
     const char *mount = text(find_storage(from, name), "mount"), *there = text(same, "mount");
     if (mount == NULL || (same != NULL && (there == NULL || strcmp(mount, there) == 0)))
         return same;
-    JSON_EACH (v, json_object_get(host, "storage")) {
-        if (text(v, "mount") != NULL && strcmp(text(v, "mount"), mount) == 0)
-            return v;
-    }
-    return NULL;
+    return json_find_object_by_string(json_object_get(host, "storage"), "mount", mount);
 }
 
 static bool is_local(const json_t *host, const char *name)

@@ -13,14 +13,6 @@ static int host_of(const struct world *w, const struct w_rule *r, int i)
     return vm->counts ? vm->at : -1;
 }
 
-static int count_running(const struct world *w, const struct w_rule *r)
-{
-    int n = 0;
-    for (int i = 0; i < r->n_vms; i++)
-        n += host_of(w, r, i) >= 0;
-    return n;
-}
-
 /* Returns true if the i-th VM shares a failure domain with a VM that the rule separates it from. */
 static bool has_neighbour(const struct world *w, const struct w_rule *r, int i)
 {
@@ -60,7 +52,7 @@ static bool is_violated(const struct world *w, const struct w_rule *r)
     }
     /* Cap the minimum: two running VMs can never be spread over three domains. */
     struct w_rule attainable = *r;
-    attainable.minimum = MIN(r->minimum, (int64_t)count_running(w, r));
+    attainable.minimum = MIN(r->minimum, rule_running(w, r, 0, r->n_vms));
     return world_violations(w, &attainable, NULL) > 0;
 }
 
@@ -87,7 +79,7 @@ static json_t *describe_violation(const struct world *w, const struct w_rule *r)
 static bool has_no_spare_host(const struct world *w, const struct w_rule *r)
 {
     return r->must && rule_is(r, "anti-affinity") && w->n_hosts > 1 &&
-           count_running(w, r) == w->n_hosts;
+           rule_running(w, r, 0, r->n_vms) == w->n_hosts;
 }
 
 json_t *rule_states_compute(json_t *snapshot)

@@ -45,10 +45,10 @@ static int64_t members_in(const struct world *w, const struct w_rule *r, int hos
     return n;
 }
 
-static int64_t n_present(const struct world *w, const struct w_rule *r)
+int64_t rule_running(const struct world *w, const struct w_rule *r, int first, int end)
 {
     int64_t n = 0;
-    for (int i = 0; i < r->n_vms; i++)
+    for (int i = first; i < end; i++)
         n += present(w, r->vms[i]);
     return n;
 }
@@ -161,7 +161,7 @@ int64_t world_violations(const struct world *w, const struct w_rule *r, const in
     if (strcmp(r->type, "anti-affinity") == 0)
         return sum;
     if (strcmp(r->type, "affinity") == 0)
-        return n_present(w, r) - most;
+        return rule_running(w, r, 0, r->n_vms) - most;
     if (strcmp(r->type, "spread") == 0)
         return MAX(r->minimum - distinct, 0);
     return 0;

@@ -278,18 +278,15 @@ static bool no_set_is_too_much(const struct loss *x)
     if (x->k < 2 || x->k >= x->w->n_hosts || x->w->may_run == NULL ||
         restart_limits_link_vms(x->limits))
         return false;
-    struct carried c = {.on = xcalloc(hosts * (kinds + 1), sizeof(int64_t)),
-                        .largest = xcalloc(kinds, sizeof(int64_t)),
-                        .sorted = xcalloc(hosts, sizeof(int64_t))};
-    int64_t *lost = xcalloc(kinds, sizeof *lost);
-    bool ok = true;
-    for (int i = 0; i < x->n_all && ok; i++)
-        ok = always_finds_room(x, &c, lost, x->all[i]) || is_skipped(x, x->all[i]);
-    free(c.on);
-    free(c.largest);
-    free(c.sorted);
-    free(lost);
-    return ok;
+    _cleanup_(freep) int64_t *on = xcalloc(hosts * (kinds + 1), sizeof *on);
+    _cleanup_(freep) int64_t *largest = xcalloc(kinds, sizeof *largest);
+    _cleanup_(freep) int64_t *sorted = xcalloc(hosts, sizeof *sorted);
+    _cleanup_(freep) int64_t *lost = xcalloc(kinds, sizeof *lost);
+    struct carried c = {.on = on, .largest = largest, .sorted = sorted};
+    for (int i = 0; i < x->n_all; i++)
+        if (!always_finds_room(x, &c, lost, x->all[i]) && !is_skipped(x, x->all[i]))
+            return false;
+    return true;
 }
 
 /* ---- the whole ---- */
