@@ -144,6 +144,8 @@ void l_fill_storage(lua_State *L, const struct model_host *h);
 
 /* Raise: index 2 is no field of a `what`; the nearest of names was perhaps meant. */
 int l_no_such_field(lua_State *L, const char *what, const char *const *names);
+/* Pushes a metatable under which an absent field is nil if names lists it, and else an error. */
+void l_push_named_class(lua_State *L, const char *what, const char *const *names);
 
 /* ---- api/parts.c: host.cpu, host.mem, host.temp, host.power, and the same in projections */
 
@@ -180,8 +182,6 @@ int l_usual_range(lua_State *L);
 
 /* ---- api/objects.c */
 
-void l_push_hosts(struct api *a, int view);         /* a list of all */
-void l_push_vms(struct api *a, int view, int host); /* of a host, or MODEL_NONE: all */
 void l_new_values(struct api *a, struct object o,
                   int fields); /* a table of values of that object */
 void l_add_method(struct api *a, const char *name, lua_CFunction f);

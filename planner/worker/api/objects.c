@@ -16,7 +16,7 @@ void l_make_list(struct api *a)
 }
 
 /* The VMs of a host (MODEL_NONE: all VMs) in a view. */
-void l_push_vms(struct api *a, int view, int host)
+static void l_push_vms(struct api *a, int view, int host)
 {
     const struct model *m = a->model;
     const struct view *v = &a->views[view];
@@ -44,7 +44,7 @@ void l_push_vms(struct api *a, int view, int host)
     l_make_list(a);
 }
 
-void l_push_hosts(struct api *a, int view)
+static void l_push_hosts(struct api *a, int view)
 {
     a->cluster_reads++;
     lua_createtable(a->L, a->model->n_hosts, 0);

@@ -111,26 +111,9 @@ static const struct part {
     {.name = "temp", .fields = {TEMP_FIELDS(LIST_FIELD) HOST_METRICS(LIST_TEMP)}},
     {.name = "power", .fields = {POWER_FIELDS(LIST_FIELD) HOST_METRICS(LIST_POWER)}}};
 
-static int l_no_part_field(lua_State *L, const struct part *part)
-{
-    const char *names[FIELDS_MAX + 1] = {NULL};
-    for (size_t i = 0; i < FIELDS_MAX; i++)
-        names[i] = part->fields[i].name;
-    return l_no_such_field(L, part->name, names);
-}
-
-/* Upvalue: the part. A field that is not in the values is unknown, or does not exist. */
-static int l_part_missing(lua_State *L)
-{
-    const struct part *part = lua_touserdata(L, lua_upvalueindex(1));
-    const char *key = lua_type(L, 2) == LUA_TSTRING ? lua_tostring(L, 2) : "";
-    for (size_t i = 0; i < FIELDS_MAX && part->fields[i].name != NULL; i++)
-        if (strcmp(part->fields[i].name, key) == 0) {
-            lua_pushnil(L);
-            return 1;
-        }
-    return l_no_part_field(L, part);
-}
+/* The names of each part's fields, in the order of parts[]. */
+static const char *const *const part_fields[N_PARTS] = {api_cpu_fields, api_mem_fields,
+                                                        api_temp_fields, api_power_fields};
 
 /* Push the values of one part, with their class. */
 void l_push_part(struct api *a, const struct part *part, struct seen x)
@@ -251,7 +234,7 @@ static int l_projection_index(lua_State *L)
     unsigned i = find_name(a, part, lua_topointer(L, 2));
     if (part != 0) {
         if (i == FIELDS_MAX)
-            return l_no_part_field(L, &parts[part - 1]);
+            return l_no_such_field(L, parts[part - 1].name, part_fields[part - 1]);
         push_projected(a, p, &parts[part - 1].fields[i]);
     } else if (i != FIELDS_MAX) {
         push_projection(L, p | (i + 1));
@@ -281,8 +264,7 @@ void l_set_projection_class(struct api *a)
     lua_State *L = a->L;
     lua_pushlightuserdata(L, NULL);
     lua_createtable(L, 0, 3);
-    lua_pushcfunction(L, l_projection_index);
-    lua_setfield(L, -2, "__index");
+    l_add_method(a, "__index", l_projection_index);
     lua_pushboolean(L, 0);
     lua_setfield(L, -2, "__metatable");
     lua_pushliteral(L, "projection");
@@ -309,10 +291,7 @@ void l_set_part_classes(struct api *a)
         a->part_names[i] = l_keep_name(L, parts[i].name);
         for (size_t k = 0; k < FIELDS_MAX && parts[i].fields[k].name != NULL; k++)
             a->field_names[i][k] = l_keep_name(L, parts[i].fields[k].name);
-        lua_createtable(L, 0, 1);
-        lua_pushlightuserdata(L, (void *)&parts[i]);
-        lua_pushcclosure(L, l_part_missing, 1);
-        lua_setfield(L, -2, "__index");
+        l_push_named_class(L, parts[i].name, part_fields[i]);
         a->ref_part[i] = luaL_ref(L, LUA_REGISTRYINDEX);
     }
     luaL_ref(L, LUA_REGISTRYINDEX);

@@ -113,13 +113,18 @@ static int l_missing_name(lua_State *L)
     return l_no_such_field(L, lua_touserdata(L, lua_upvalueindex(1)), names);
 }
 
-void l_freeze_named(lua_State *L, const char *what, const char *const *names)
+void l_push_named_class(lua_State *L, const char *what, const char *const *names)
 {
     lua_createtable(L, 0, 1);
     lua_pushlightuserdata(L, (void *)what);
     lua_pushlightuserdata(L, (void *)names);
     lua_pushcclosure(L, l_missing_name, 2);
     lua_setfield(L, -2, "__index");
+}
+
+void l_freeze_named(lua_State *L, const char *what, const char *const *names)
+{
+    l_push_named_class(L, what, names);
     lua_setmetatable(L, -2);
     l_freeze(L, what, 0);
 }
