@@ -43,32 +43,20 @@ static bool value_is_plain(const json_t *v, int depth)
 {
     if (depth > DEPTH_MAX)
         return false;
-    switch (json_typeof(v)) {
-    case JSON_STRING:
+    if (json_is_string(v))
         return text_is_plain(json_string_value(v)) &&
                strlen(json_string_value(v)) == json_string_length(v);
-    case JSON_OBJECT:
-        JSON_EACH_MEMBER (key, item, v) {
-            /* A VM's name comes from the snapshot, may hold anything, and is escaped on output. */
-            bool name = strcmp(key, "vm") == 0 && json_is_string(item) &&
-                        json_string_length(item) <= TEXT_MAX;
-            if (!name && (!text_is_plain(key) || !value_is_plain(item, depth + 1)))
-                return false;
-        }
-        return true;
-    case JSON_ARRAY:
-        JSON_EACH (item, v)
-            if (!value_is_plain(item, depth + 1))
-                return false;
-        return true;
-    case JSON_INTEGER:
-    case JSON_REAL:
-    case JSON_TRUE:
-    case JSON_FALSE:
-    case JSON_NULL:
-        return true;
+    JSON_EACH_MEMBER (key, item, v) {
+        /* A VM's name comes from the snapshot, may hold anything, and is escaped on output. */
+        bool name =
+            strcmp(key, "vm") == 0 && json_is_string(item) && json_string_length(item) <= TEXT_MAX;
+        if (!name && (!text_is_plain(key) || !value_is_plain(item, depth + 1)))
+            return false;
     }
-    return false;
+    JSON_EACH (item, v)
+        if (!value_is_plain(item, depth + 1))
+            return false;
+    return true;
 }
 
 /* The worker's own refusal. Its code is believed only among those that a policy run can have. */

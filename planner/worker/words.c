@@ -277,15 +277,13 @@ static int check_key(struct scan *s, const struct token *t)
         return 0; /* short for cpu.util; the time of a history's max and min */
     if (dot != NULL)
         *dot = '\0';
-    const struct token first = {.at = key, .len = (int)strlen(key)};
     for (size_t i = 0; i < ARRAY_SIZE(listed); i++) {
         const struct shape *part = shape_behind(listed[i], key);
-        if (!token_among(&first, listed[i]->fields)) {
+        if (!texts_contain(listed[i]->fields, key)) {
             near = near != NULL || wrong != key ? near : nearest_word(key, listed[i]->fields);
             continue;
         }
-        if (dot == NULL || part == NULL ||
-            token_among(&(struct token){.at = dot + 1, .len = (int)strlen(dot + 1)}, part->fields))
+        if (dot == NULL || part == NULL || texts_contain(part->fields, dot + 1))
             return 0;
         near = wrong != key && near != NULL ? near : nearest_word(dot + 1, part->fields);
         wrong = dot + 1;

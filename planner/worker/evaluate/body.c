@@ -9,6 +9,16 @@
 
 #define RULES_NAMED 3 /* maximum number of rules named in a plan's reason */
 
+static struct planner_refusal policy_refusal(int vm, int host, const char *code,
+                                             const char *message)
+{
+    struct planner_refusal x = {
+        .vm = vm, .host = host, .why = {.code = FIT_POLICY, .amount = QUANTITY_UNKNOWN}};
+    snprintf(x.code, sizeof x.code, "%s", code);
+    snprintf(x.why.message, sizeof x.why.message, "%s", message);
+    return x;
+}
+
 /* These pairs, as far as their VMs stay and nothing is said of them yet. */
 static void add_refused(struct evaluation *e, const struct pair *pairs, size_t n)
 {
@@ -29,12 +39,8 @@ static void add_refused(struct evaluation *e, const struct pair *pairs, size_t n
         if (moves[p->vm] || emptied) /* it was refused in a plan that was given up */
             continue;
         moves[p->vm] = true; /* its first refusal is that of the move that was planned */
-        struct planner_refusal *x = &r->refusals[r->n_refusals++];
-        *x = (struct planner_refusal){.vm = p->vm, .host = p->host};
-        x->why.code = FIT_POLICY;
-        x->why.amount = QUANTITY_UNKNOWN;
-        memcpy(x->code, p->verdict.code, sizeof x->code);
-        memcpy(x->why.message, p->verdict.message, sizeof x->why.message);
+        r->refusals[r->n_refusals++] =
+            policy_refusal(p->vm, p->host, p->verdict.code, p->verdict.message);
     }
 }
 
@@ -66,26 +72,18 @@ static void add_refusals(struct evaluation *e)
     drop_vain_advice(r, said, n);
     r->refusals = xrealloc(r->refusals, (size_t)r->n_refusals + (size_t)n, sizeof *r->refusals);
     memmove(r->refusals + n, r->refusals, (size_t)r->n_refusals * sizeof *r->refusals);
-    for (int i = 0; i < n; i++) {
-        struct planner_refusal *x = &r->refusals[i];
-        *x = (struct planner_refusal){.vm = said[i].vm, .host = said[i].host};
-        x->why.code = FIT_POLICY;
-        x->why.amount = QUANTITY_UNKNOWN;
-        memcpy(x->code, said[i].code, sizeof x->code);
-        memcpy(x->why.message, said[i].message, sizeof x->why.message);
-    }
+    for (int i = 0; i < n; i++)
+        r->refusals[i] = policy_refusal(said[i].vm, said[i].host, said[i].code, said[i].message);
     r->n_refusals += n;
 }
 
 /* What a guard refused may be why nothing was found. */
 static void name_guard(struct evaluation *e)
 {
-    char why[FIT_TEXT_MAX];
     struct planner_result *r = e->result;
     if (e->n_guarded == 0 || strstr(r->reason, " guards: ") != NULL)
         return;
-    sandbox_text(why, sizeof why, "%s (%s)", r->reason, e->guarded[0].verdict.message);
-    memcpy(r->reason, why, sizeof why);
+    sandbox_text(r->reason, sizeof r->reason, "%s (%s)", r->reason, e->guarded[0].verdict.message);
 }
 
 /* A host that the objective wants awake, and that cannot be woken; NULL: none. */
@@ -105,7 +103,6 @@ static const struct model_host *unwakeable(const struct evaluation *e)
 /* Why nothing is proposed although the trigger says that something should be. */
 static void explain_nothing(struct evaluation *e)
 {
-    char why[FIT_TEXT_MAX];
     struct planner_result *r = e->result;
     if (r->n_actions > 0 || !e->triggered)
         return;
@@ -118,8 +115,8 @@ static void explain_nothing(struct evaluation *e)
         sandbox_text(r->reason, sizeof r->reason, UNWAKEABLE, unwakeable(e)->name);
     name_guard(e);
     int first = MIN((int)strlen(e->reason), 150), rest = 240 - first; /* of FIT_TEXT_MAX */
-    sandbox_text(why, sizeof why, "%.*s; no moves: %.*s", first, e->reason, rest, r->reason);
-    memcpy(r->reason, why, sizeof why);
+    sandbox_text(r->reason, sizeof r->reason, "%.*s; no moves: %.*s", first, e->reason, rest,
+                 r->reason);
 }
 
 /* The core cuts texts to fit, perhaps within a character, which JSON does not hold. */

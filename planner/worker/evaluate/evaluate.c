@@ -245,7 +245,6 @@ static void name_cooldowns(struct evaluation *e)
 {
     const struct model *m = e->model;
     struct fit_refusal why, first = {.amount = INT64_MAX};
-    char text[FIT_TEXT_MAX];
     int n = 0;
     for (int v = 0; v < m->n_vms && e->result->n_actions == 0 && !e->none_moves; v++) {
         int host = m->vms[v].host;
@@ -260,10 +259,9 @@ static void name_cooldowns(struct evaluation *e)
     }
     if (n == 0 || strstr(e->result->reason, "cooldown") != NULL)
         return;
-    sandbox_text(text, sizeof text,
+    sandbox_text(e->result->reason, sizeof e->result->reason,
                  "the cooldown holds back %d VM%s for at least %lld min; otherwise: %.190s", n,
                  n == 1 ? "" : "s", (long long)(first.amount + 59999) / 60000, e->result->reason);
-    memcpy(e->result->reason, text, sizeof text);
 }
 
 /* What the policy says of VMs that should have left and find no host, or none in time. */

@@ -10,6 +10,8 @@ static inline bool is_move(const struct planner_action *x)
     return x->type == PLAN_MIGRATE;
 }
 
+void verdict_refuse(struct planner_verdict *ret, enum fit_code code, const char *message);
+
 /* Call the functions in e->objective. wanted: the VMs that may move; NULL: all. */
 int evaluation_numbers(struct evaluation *e, const bool *wanted, struct err *err);
 void evaluation_objective_done(struct evaluation *e);

@@ -36,7 +36,7 @@ const struct pair *evaluation_refused(const struct evaluation *e, int vm, int ho
     return NULL;
 }
 
-static void refuse(struct planner_verdict *ret, enum fit_code code, const char *message)
+void verdict_refuse(struct planner_verdict *ret, enum fit_code code, const char *message)
 {
     *ret = (struct planner_verdict){.reject = true};
     snprintf(ret->code, sizeof ret->code, "%s", fit_code_name(code));
@@ -114,7 +114,6 @@ static void ask_as_shown(struct evaluation *e, int vm, int host, struct planner_
 /* A refusal says whether the plan's other moves are its cause, as long as that is cheap to find. */
 static void ask(struct evaluation *e, int vm, int host, struct planner_verdict *ret)
 {
-    char text[FIT_TEXT_MAX];
     struct planner_verdict alone;
     if (e->at_stale)
         evaluation_show(e, e->at_wanted);
@@ -133,8 +132,8 @@ static void ask(struct evaluation *e, int vm, int host, struct planner_verdict *
     if (alone.reject)
         return;
     e->depends_on_state = true;
-    sandbox_text(text, sizeof text, "%.200s, with the plan's other moves", ret->message);
-    memcpy(ret->message, text, sizeof text);
+    sandbox_text(ret->message, sizeof ret->message, "%.200s, with the plan's other moves",
+                 ret->message);
 }
 
 static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
@@ -144,11 +143,12 @@ static void judge(void *ctx, int vm, int host, struct planner_verdict *ret)
     if (p != NULL) {
         *ret = p->verdict;
     } else if (sandbox_is_spent(e->sandbox)) {
-        refuse(ret, FIT_POLICY_ERROR, "the policy reached its time limit");
+        verdict_refuse(ret, FIT_POLICY_ERROR, "the policy reached its time limit");
     } else if (!has_budget(e)) {
         e->policy.pairs_not_asked++;
-        refuse(ret, FIT_NOT_ASKED,
-               "the policy reached the limit of VM and host pairs that one run may evaluate");
+        verdict_refuse(
+            ret, FIT_NOT_ASKED,
+            "the policy reached the limit of VM and host pairs that one run may evaluate");
     } else {
         ask(e, vm, host, ret);
     }
@@ -277,10 +277,8 @@ void evaluation_refuse(struct evaluation *e, const struct pair *p)
 {
     if (evaluation_refused(e, p->vm, p->host) != NULL)
         return;
-    ARRAY_RESERVE(e->refused, e->cap_refused, e->n_refused + 1);
-    e->refused[e->n_refused] = *p;
-    e->refused[e->n_refused].next = e->refused_of[p->vm];
-    e->refused_of[p->vm] = (int)e->n_refused++;
+    ARRAY_APPEND(e->refused, e->n_refused, e->cap_refused, *p)->next = e->refused_of[p->vm];
+    e->refused_of[p->vm] = (int)e->n_refused - 1;
 }
 
 static void refuse_late(struct evaluation *e, const struct planner_action *a)
@@ -291,7 +289,7 @@ static void refuse_late(struct evaluation *e, const struct planner_action *a)
                  "with the settings from the `migration` hook, the migration of %s to %s would not "
                  "finish before the deadline",
                  vm_label(&e->model->vms[a->vm]), e->model->hosts[a->to].name);
-    refuse(&p.verdict, FIT_DEADLINE, text);
+    verdict_refuse(&p.verdict, FIT_DEADLINE, text);
     evaluation_refuse(e, &p);
 }
 

@@ -34,12 +34,11 @@ static int view_for(struct evaluation *e, int step, int vm, struct err *err)
 /* Does the filter, or a guard, refuse the pair in the projected view? Then p says why. */
 static bool is_refused(struct evaluation *e, struct pair *p)
 {
-    char text[FIT_TEXT_MAX];
     hook_judge(&e->hooks, API_PROJECTED, p->vm, p->host, JUDGE_FILTER, &p->verdict);
     if (!p->verdict.reject && !guards_refuse(e->guards, API_PROJECTED, p->vm, p->host, &p->verdict))
         return false;
-    sandbox_text(text, sizeof text, "%.200s, with the plan's other moves", p->verdict.message);
-    memcpy(p->verdict.message, text, sizeof text);
+    sandbox_text(p->verdict.message, sizeof p->verdict.message,
+                 "%.200s, with the plan's other moves", p->verdict.message);
     return true;
 }
 

@@ -2,8 +2,6 @@
  * trigger that has become false does not by itself refuse a migration. */
 #include "planner/worker/evaluate/handlers.h"
 
-#include <stdio.h>
-
 #include "planner/core/constraints/lower.h"
 #include "planner/core/plan/rule_changes.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
@@ -27,9 +25,7 @@ static int policy_refuses(struct evaluation *e, const struct planner_move *moves
     const struct planner_move m = moves[n];
     int rc = 0;
     if (e->unguarded[0] != '\0') {
-        ret->reject = true;
-        snprintf(ret->code, sizeof ret->code, "%s", fit_code_name(FIT_GUARD_BROKEN));
-        snprintf(ret->message, sizeof ret->message, "%s", e->unguarded);
+        verdict_refuse(ret, FIT_GUARD_BROKEN, e->unguarded);
         return 0;
     }
     if (!later || !one_leaves(e->model, moves, n, m.to))
@@ -98,10 +94,8 @@ static void tag_rules_refuse(const struct model *model, int first_tag_rule, cons
         if (!ARRAY_CONTAINS(r->vms, r->n_vms, m.vm) || !lower_rule_is_firm(r) ||
             !is_broken(changes, r))
             continue;
-        ret->reject = true;
-        snprintf(
-            ret->code, sizeof ret->code, "%s",
-            fit_code_name(r->type == RULE_AFFINITY ? FIT_RULE_AFFINITY : FIT_RULE_ANTI_AFFINITY));
+        verdict_refuse(ret, r->type == RULE_AFFINITY ? FIT_RULE_AFFINITY : FIT_RULE_ANTI_AFFINITY,
+                       "");
         sandbox_text(ret->message, sizeof ret->message,
                      "the plan would now break the rule %s (%s), which applies to %s", r->name,
                      rule_type_name(r->type), vm_label(&model->vms[m.vm]));

@@ -22,11 +22,6 @@ struct power_plan {
     bool *wake; /* [n_hosts] the hosts in standby on which VMs are to start; or NULL */
 };
 
-struct ranked_vm {
-    int vm;
-    int64_t priority;
-};
-
 static void power_plan_done(struct power_plan *p)
 {
     model_base_free(p->base);
@@ -134,12 +129,13 @@ static int plan_wakes(const struct power_plan *p, struct err *err)
     return planner_run(&problem, &e->result, err);
 }
 
-static int by_falling_priority(const void *a, const void *b)
+static int by_falling_priority(const void *a, const void *b, void *model)
 {
-    const struct ranked_vm *x = a, *y = b;
-    if (x->priority != y->priority)
-        return x->priority > y->priority ? -1 : 1;
-    return (x->vm > y->vm) - (x->vm < y->vm);
+    const struct model_vm *vms = ((const struct model *)model)->vms;
+    int x = *(const int *)a, y = *(const int *)b;
+    if (vms[x].priority != vms[y].priority)
+        return vms[x].priority > vms[y].priority ? -1 : 1;
+    return x - y;
 }
 
 static bool needs_action(const struct evaluation *e, int v)
@@ -155,18 +151,18 @@ int evaluation_plan_vm_power(struct evaluation *e, struct err *err)
 {
     const struct model *m = e->model;
     _cleanup_(power_plan_done) struct power_plan p = {.e = e, .reserved = json_array()};
-    _cleanup_(freep) struct ranked_vm *vms = xcalloc((size_t)m->n_vms + 1, sizeof *vms);
+    _cleanup_(freep) int *vms = xcalloc((size_t)m->n_vms + 1, sizeof *vms);
     size_t n = 0;
     for (int v = 0; v < m->n_vms; v++)
         if (needs_action(e, v))
-            vms[n++] = (struct ranked_vm){v, m->vms[v].priority};
-    qsort(vms, n, sizeof *vms, by_falling_priority);
+            vms[n++] = v;
+    qsort_r(vms, n, sizeof *vms, by_falling_priority, e->model);
     e->allowance = allowance_of(&e->policy, m, e->now);
     int64_t most = e->objective.max_moves > 0 ? e->objective.max_moves : ACTIONS_MAX;
     int rc = evaluation_propose_nothing(e, "no VM needs to be stopped or started", err);
     for (size_t i = 0; rc == 0 && i < n && e->result->n_actions < MIN(most, ACTIONS_MAX); i++) {
         struct fit_refusal why = {0};
-        int v = vms[i].vm;
+        int v = vms[i];
         if (check_vm(e, v, &why) != FIT_OK)
             add_refusal(e->result, v, &why);
         else if (m->vms[v].state == VM_RUNNING)

@@ -519,6 +519,8 @@ void sandbox_repair_text(char *s)
 
 void sandbox_text(char *to, size_t size, const char *fmt, ...)
 {
-    FORMAT_ARGS(to, size, fmt);
-    sandbox_repair_text(to);
+    char text[4 * SANDBOX_TEXT_MAX];
+    FORMAT_ARGS(text, MIN(size, sizeof text), fmt);
+    sandbox_repair_text(text);
+    memcpy(to, text, strlen(text) + 1);
 }

@@ -120,7 +120,7 @@ char *sandbox_clean_text(const char *s, size_t len);
 /* The same into to[size], cut where a character ends. */
 void sandbox_copy_text(char *to, size_t size, const char *s, size_t len);
 
-/* printf into to[size], cut where a character ends; the same cleaning. */
+/* printf into to[size], cut where a character ends; the same cleaning. `to` may be an argument. */
 void sandbox_text(char *to, size_t size, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
