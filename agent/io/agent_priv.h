@@ -65,7 +65,6 @@ struct agent {
     struct {
         struct roll_look *examined; /* waits for the hypervisor's findings; owned */
         struct background *thread;
-        uv_async_t done;
     } roll;
 
     struct {

@@ -34,8 +34,10 @@ static void look(void *work)
         l->answer = roll_program_look(&l->conf, &l->task, &l->findings, &l->words);
 }
 
-static void answer(struct agent *a, const struct roll_look *l)
+static void answer(void *arg, void *work)
 {
+    struct agent *a = arg;
+    const struct roll_look *l = work;
     Skein__RollSaid said = SKEIN__ROLL_SAID__INIT;
     Skein__Frame frame = SKEIN__FRAME__INIT;
     struct err err;
@@ -53,20 +55,10 @@ static void answer(struct agent *a, const struct roll_look *l)
         log_debug("nothing sent to %s: %s", l->asker, err.msg);
 }
 
-static void looked(uv_async_t *async)
-{
-    struct agent *a = async->data;
-    const struct roll_look *l = a->roll.thread != NULL ? background_result(a->roll.thread) : NULL;
-    if (l == NULL)
-        return;
-    struct background *thread = TAKE_PTR(a->roll.thread);
-    answer(a, l);
-    background_end(thread);
-}
-
 bool agent_roll_examined(struct agent *a, const struct hv_result *result)
 {
-    const struct background_conf conf = {.async = &a->roll.done, .run = look, .drop = free};
+    const struct background_conf conf = {
+        .run = look, .drop = free, .done = answer, .arg = a, .loop = &a->loop};
     struct err err;
     if (result->job != JOB)
         return false;
@@ -94,10 +86,6 @@ void agent_roll_asked(struct agent *a, const char *asker, const struct roll_task
 {
     if (a->roll.examined != NULL || a->roll.thread != NULL)
         return;
-    if (a->roll.done.data == NULL) {
-        uv_async_init(&a->loop, &a->roll.done, looked);
-        a->roll.done.data = a;
-    }
     struct roll_look *l = a->roll.examined = xcalloc(1, sizeof *l + len);
     l->ask_len = len;
     memcpy(l->ask, ask, len);
@@ -111,6 +99,4 @@ void agent_roll_stop(struct agent *a)
 {
     background_end(TAKE_PTR(a->roll.thread));
     free(TAKE_PTR(a->roll.examined));
-    if (a->roll.done.data != NULL)
-        uv_close((uv_handle_t *)&a->roll.done, NULL);
 }

@@ -15,7 +15,6 @@
 
 struct api_audit {
     struct api_audit_conf conf; /* its http: NULL when it is gone; the store may still answer */
-    uv_async_t *async;          /* NULL once it is stopped; frees itself */
     struct background *errand;  /* the verification that runs; NULL: none */
     uint64_t *verifying;        /* tokens of those who want one, ... */
     size_t n_verifying, cap_verifying, n_served; /* ... and how many get that which runs */
@@ -31,28 +30,17 @@ struct waiting {
     uint64_t size; /* of the checkpoint in it */
 };
 
-static void on_verified(uv_async_t *async);
-
 struct api_audit *api_audit_new(const struct api_audit_conf *conf)
 {
     struct api_audit *a = xcalloc(1, sizeof *a);
     a->conf = *conf;
-    a->async = xcalloc(1, sizeof *a->async);
-    uv_async_init(conf->loop, a->async, on_verified);
-    a->async->data = a;
     return a;
-}
-
-static void free_handle(uv_handle_t *handle)
-{
-    free(handle);
 }
 
 void api_audit_stop(struct api_audit *a)
 {
     a->conf.http = NULL;
     background_end(TAKE_PTR(a->errand));
-    uv_close((uv_handle_t *)TAKE_PTR(a->async), free_handle);
 }
 
 void api_audit_free(struct api_audit *a)
@@ -215,10 +203,20 @@ static void answer_verifying(struct api_audit *a, const struct work *w, const st
     a->n_served = 0;
 }
 
+static void verify_next(struct api_audit *a);
+
+static void on_verified(void *arg, void *work)
+{
+    const struct work *w = work;
+    answer_verifying(arg, w, &w->err);
+    verify_next(arg);
+}
+
 static void verify_next(struct api_audit *a)
 {
     struct err err = {0};
-    struct background_conf conf = {.async = a->async, .run = work_run, .drop = work_drop};
+    const struct background_conf conf = {
+        .run = work_run, .drop = work_drop, .done = on_verified, .arg = a, .loop = a->conf.loop};
     if (a->errand != NULL || a->n_verifying == 0)
         return;
     struct work *w = xcalloc(1, sizeof *w);
@@ -227,17 +225,6 @@ static void verify_next(struct api_audit *a)
     a->n_served = a->n_verifying;
     if (background_start(&conf, w, &a->errand, &err) < 0)
         answer_verifying(a, NULL, &err);
-}
-
-static void on_verified(uv_async_t *async)
-{
-    struct api_audit *a = async->data;
-    const struct work *w = a->errand != NULL ? background_result(a->errand) : NULL;
-    if (w == NULL)
-        return;
-    answer_verifying(a, w, &w->err);
-    background_end(TAKE_PTR(a->errand));
-    verify_next(a);
 }
 
 static void verify(struct api_audit *a, uint64_t token)

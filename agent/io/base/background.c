@@ -11,7 +11,9 @@
 struct background {
     pthread_mutex_t lock;
     struct background_conf conf;
-    bool wanted, done;
+    uv_async_t *async; /* frees itself when closed; NULL: there is no callback to run */
+    struct background **owner;
+    bool done;
     unsigned refs; /* the thread's and the loop's */
     void *work;
 };
@@ -34,11 +36,24 @@ static void *thread_main(void *arg)
     e->conf.run(e->work);
     pthread_mutex_lock(&e->lock);
     e->done = true;
-    if (e->wanted)
-        uv_async_send(e->conf.async);
+    if (e->async != NULL)
+        uv_async_send(e->async);
     pthread_mutex_unlock(&e->lock);
     background_unref(e);
     return NULL;
+}
+
+static void call_done(uv_async_t *async)
+{
+    struct background *e = async->data;
+    *e->owner = NULL;
+    e->conf.done(e->conf.arg, background_result(e));
+    background_end(e);
+}
+
+static void free_handle(uv_handle_t *handle)
+{
+    free(handle);
 }
 
 int background_start(const struct background_conf *conf, void *work, struct background **ret,
@@ -48,8 +63,13 @@ int background_start(const struct background_conf *conf, void *work, struct back
     pthread_mutex_init(&e->lock, NULL);
     e->conf = *conf;
     e->work = work;
-    e->wanted = conf->async != NULL;
+    e->owner = ret;
     e->refs = 2;
+    if (conf->done != NULL) {
+        e->async = xcalloc(1, sizeof *e->async);
+        uv_async_init(conf->loop, e->async, call_done);
+        e->async->data = e;
+    }
     pthread_attr_t attr;
     pthread_t thread;
     pthread_attr_init(&attr);
@@ -61,7 +81,7 @@ int background_start(const struct background_conf *conf, void *work, struct back
         return 0;
     }
     e->refs = 1;
-    background_unref(e);
+    background_end(e);
     return err_set(err, ERR_CAPACITY, "cannot start a thread: %s", strerror(rc));
 }
 
@@ -78,7 +98,9 @@ void background_end(struct background *e)
     if (e == NULL)
         return;
     pthread_mutex_lock(&e->lock);
-    e->wanted = false;
+    uv_async_t *async = TAKE_PTR(e->async);
     pthread_mutex_unlock(&e->lock);
+    if (async != NULL)
+        uv_close((uv_handle_t *)async, free_handle);
     background_unref(e);
 }

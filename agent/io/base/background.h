@@ -10,17 +10,22 @@
 struct background; /* opaque */
 
 struct background_conf {
-    uv_async_t *async;        /* is sent when run has returned; NULL: nobody listens */
     void (*run)(void *work);  /* in the thread; reaches nothing but its work */
     void (*drop)(void *work); /* frees it, in whichever thread is the last to know it */
+    /* Optional. Called on the loop after run has returned; the work is dropped afterwards.
+     * Before the call, the pointer that background_start() has stored in *ret is set to NULL. */
+    void (*done)(void *arg, void *work);
+    void *arg;
+    uv_loop_t *loop; /* required with done */
 };
 
 /* Takes work, on failure too: ERR_CAPACITY, there is no thread to be had. */
 int background_start(const struct background_conf *conf, void *work, struct background **ret,
                      struct err *err);
-/* The work once it is done, borrowed until background_end(); NULL before. */
+/* Polls work that has no done callback. Returns NULL until run has returned, and then the work,
+ * which is borrowed until background_end(). */
 void *background_result(struct background *e);
-/* Its result was taken, or nobody wants it any more. NULL is fine. */
+/* Releases the work. A pending done callback is cancelled. NULL is fine. */
 void background_end(struct background *e);
 
 #endif

@@ -34,9 +34,7 @@ struct renewer {
     struct renew when;
     size_t next;               /* which issuer is asked */
     struct background *errand; /* NULL: none runs */
-    uv_async_t async;
     uv_timer_t timer;
-    unsigned handles;
     struct issuer_probe probe;
     msec failing_since; /* wall; 0: no renewal is failing */
     struct err failure;
@@ -114,6 +112,12 @@ static void concluded(struct renewer *r, const struct err *err)
     look(r);
 }
 
+static void work_done(void *arg, void *work)
+{
+    const struct work *w = work;
+    concluded(arg, &w->err);
+}
+
 static void start(struct renewer *r)
 {
     const struct config *c = r->conf.config;
@@ -123,21 +127,11 @@ static void start(struct renewer *r)
     w->now = r->conf.wall();
     w->renew = r->conf.renew;
     w->reload = r->conf.reload;
-    struct background_conf conf = {.async = &r->async, .run = work_run, .drop = work_drop};
+    const struct background_conf conf = {
+        .run = work_run, .drop = work_drop, .done = work_done, .arg = r, .loop = r->conf.loop};
     struct err err = {0};
     if (background_start(&conf, w, &r->errand, &err) < 0)
         concluded(r, &err);
-}
-
-static void on_async(uv_async_t *async)
-{
-    struct renewer *r = async->data;
-    const struct work *w = r->errand != NULL ? background_result(r->errand) : NULL;
-    if (w == NULL)
-        return;
-    struct err err = w->err;
-    background_end(TAKE_PTR(r->errand));
-    concluded(r, &err);
 }
 
 static int read_times(struct renewer *r, struct err *err)
@@ -229,10 +223,8 @@ int renewer_open(const struct renewer_conf *conf, struct renewer **ret, struct e
         r->conf.renew = renew;
     if (r->conf.reload == NULL)
         r->conf.reload = reload_libvirt;
-    uv_async_init(conf->loop, &r->async, on_async);
     uv_timer_init(conf->loop, &r->timer);
-    r->async.data = r->timer.data = r;
-    r->handles = 2;
+    r->timer.data = r;
     uv_timer_start(&r->timer, on_timer, LOOK_MIN_MS, 0);
     *ret = r;
     return 0;
@@ -241,8 +233,6 @@ int renewer_open(const struct renewer_conf *conf, struct renewer **ret, struct e
 static void handle_closed(uv_handle_t *handle)
 {
     struct renewer *r = handle->data;
-    if (--r->handles > 0)
-        return;
     free(r->out);
     free(r);
 }
@@ -253,6 +243,5 @@ void renewer_close(struct renewer *r)
         return;
     background_end(TAKE_PTR(r->errand));
     issuer_probe_done(&r->probe);
-    uv_close((uv_handle_t *)&r->async, handle_closed);
     uv_close((uv_handle_t *)&r->timer, handle_closed);
 }

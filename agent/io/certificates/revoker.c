@@ -28,9 +28,7 @@ struct revoker {
     char *root, *crls;         /* the newest; NULL: none yet */
     bool waits;                /* it has not been given to a thread */
     struct background *errand; /* NULL: none runs */
-    uv_async_t async;
     uv_timer_t retry;
-    unsigned handles;
 };
 
 static void work_drop(void *arg)
@@ -147,11 +145,13 @@ int revoker_apply_crls_to_libvirt(const struct revoker_conf *conf, const char *r
 /* ---- on the loop ---- */
 
 static void again(struct revoker *r);
+static void work_done(void *arg, void *work);
 
 static void start(struct revoker *r)
 {
     struct work *w = work_new(&r->conf, r->root, r->crls);
-    struct background_conf conf = {.async = &r->async, .run = work_run, .drop = work_drop};
+    const struct background_conf conf = {
+        .run = work_run, .drop = work_drop, .done = work_done, .arg = r, .loop = r->conf.loop};
     struct err err;
     if (background_start(&conf, w, &r->errand, &err) < 0)
         again(r);
@@ -172,13 +172,10 @@ static void again(struct revoker *r)
     uv_timer_start(&r->retry, retry_due, (uint64_t)r->conf.retry_after, 0);
 }
 
-static void on_async(uv_async_t *async)
+static void work_done(void *arg, void *work)
 {
-    struct revoker *r = async->data;
-    const struct work *w = r->errand != NULL ? background_result(r->errand) : NULL;
-    if (w == NULL)
-        return;
-    struct background *done = TAKE_PTR(r->errand);
+    struct revoker *r = arg;
+    const struct work *w = work;
     bool well = w->err.code == ERR_OK;
     if (!well)
         again(r);
@@ -186,7 +183,6 @@ static void on_async(uv_async_t *async)
                  &w->err);
     if (r->waits && well) /* a newer one came meanwhile */
         start(r);
-    background_end(done);
 }
 
 struct revoker *revoker_open(const struct revoker_conf *conf)
@@ -198,10 +194,8 @@ struct revoker *revoker_open(const struct revoker_conf *conf)
     r->conf.qemu_crl = xstrdup(conf->qemu_crl);
     if (r->conf.retry_after == 0)
         r->conf.retry_after = RETRY_MS;
-    uv_async_init(conf->loop, &r->async, on_async);
     uv_timer_init(conf->loop, &r->retry);
-    r->async.data = r->retry.data = r;
-    r->handles = 2;
+    r->retry.data = r;
     return r;
 }
 
@@ -217,8 +211,6 @@ void revoker_take(struct revoker *r, const char *root, const char *crls)
 static void handle_closed(uv_handle_t *handle)
 {
     struct revoker *r = handle->data;
-    if (--r->handles > 0)
-        return;
     free(r->root);
     free(r->crls);
     free((char *)(uintptr_t)r->conf.state_dir);
@@ -232,6 +224,5 @@ void revoker_close(struct revoker *r)
     if (r == NULL)
         return;
     background_end(TAKE_PTR(r->errand));
-    uv_close((uv_handle_t *)&r->async, handle_closed);
     uv_close((uv_handle_t *)&r->retry, handle_closed);
 }

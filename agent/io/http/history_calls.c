@@ -32,7 +32,6 @@ struct gathering {
 
 struct history_calls {
     struct history_calls_conf conf;
-    uv_async_t read;
     struct gathering gatherings[AT_ONCE];
     uint64_t asked;
     unsigned handles; /* that are not closed yet */
@@ -150,17 +149,12 @@ static void reading_drop(void *arg)
     free(r);
 }
 
-static void on_read(uv_async_t *async)
+static void reading_done(void *arg, void *work)
 {
-    struct history_calls *h = async->data;
-    for (struct gathering *g = h->gatherings; g < h->gatherings + AT_ONCE; g++) {
-        const struct reading *r = g->own != NULL ? background_result(g->own) : NULL;
-        if (r == NULL)
-            continue;
-        take(g, h->conf.node->host, r->said);
-        background_end(TAKE_PTR(g->own));
-        answer_if_whole(g);
-    }
+    struct gathering *g = arg;
+    const struct reading *r = work;
+    take(g, g->calls->conf.node->host, r->said);
+    answer_if_whole(g);
 }
 
 static void on_late(uv_timer_t *timer)
@@ -232,7 +226,11 @@ static void ask_others(struct gathering *g, uint64_t hours)
 
 static int read_own(struct gathering *g, msec wall, uint64_t hours, struct err *err)
 {
-    const struct background_conf conf = {&g->calls->read, reading_run, reading_drop};
+    const struct background_conf conf = {.run = reading_run,
+                                         .drop = reading_drop,
+                                         .done = reading_done,
+                                         .arg = g,
+                                         .loop = g->calls->conf.loop};
     struct reading *r = xmalloc(sizeof *r);
     *r = (struct reading){.directory = xasprintf("%s/recorded", g->calls->conf.state_dir),
                           .from = wall - (msec)hours * HOUR,
@@ -307,9 +305,7 @@ struct history_calls *history_calls_open(const struct history_calls_conf *conf)
 {
     struct history_calls *h = xcalloc(1, sizeof *h);
     h->conf = *conf;
-    h->handles = AT_ONCE + 1;
-    uv_async_init(conf->loop, &h->read, on_read);
-    h->read.data = h;
+    h->handles = AT_ONCE;
     for (struct gathering *g = h->gatherings; g < h->gatherings + AT_ONCE; g++) {
         g->calls = h;
         uv_timer_init(conf->loop, &g->timer);
@@ -334,5 +330,4 @@ void history_calls_close(struct history_calls *h)
         g->timer.data = h;
         uv_close((uv_handle_t *)&g->timer, closed);
     }
-    uv_close((uv_handle_t *)&h->read, closed);
 }

@@ -18,7 +18,7 @@ struct later_question {
 
 /* most: questions at a time; one more is answered with status 503. http is borrowed. */
 struct later *later_open(uv_loop_t *loop, struct http *http, unsigned most);
-/* Before http closes. The loop has to run until its handle is closed; it frees itself then. */
+/* Call this before http closes, and run the loop afterwards. */
 void later_close(struct later *l); /* NULL is fine */
 
 /* Takes q->arg. The call is answered, now or later. */

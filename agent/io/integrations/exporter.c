@@ -40,8 +40,6 @@ struct target {
 struct exporter {
     struct exporter_conf conf;
     uv_timer_t timer;
-    uv_async_t async;
-    unsigned handles;
     struct target *targets;
 };
 
@@ -172,23 +170,19 @@ static void run_drop(void *arg)
     free(r);
 }
 
-static void on_async(uv_async_t *async)
+static void run_done(void *target, void *work)
 {
-    struct exporter *x = async->data;
-    for (size_t i = 0; i < x->conf.n_targets; i++) {
-        struct target *t = &x->targets[i];
-        const struct run *r = t->errand != NULL ? background_result(t->errand) : NULL;
-        if (r == NULL)
-            continue;
-        ended(t, &r->err);
-        background_end(TAKE_PTR(t->errand));
-    }
+    const struct run *r = work;
+    ended(target, &r->err);
 }
 
 static void send_report(struct target *t, const struct plan *p)
 {
-    const struct background_conf conf = {
-        .async = &t->exporter->async, .run = run_send, .drop = run_drop};
+    const struct background_conf conf = {.run = run_send,
+                                         .drop = run_drop,
+                                         .done = run_done,
+                                         .arg = t,
+                                         .loop = t->exporter->conf.loop};
     struct err err = {0};
     _cleanup_json_ json_t *report = plan_report(p, NULL);
     struct run *r = xcalloc(1, sizeof *r);
@@ -225,9 +219,7 @@ struct exporter *exporter_open(const struct exporter_conf *conf)
     x->targets = xcalloc(conf->n_targets, sizeof *x->targets);
     recall(x);
     uv_timer_init(conf->loop, &x->timer);
-    uv_async_init(conf->loop, &x->async, on_async);
-    x->timer.data = x->async.data = x;
-    x->handles = 2;
+    x->timer.data = x;
     uv_timer_start(&x->timer, look, LOOK_MS, LOOK_MS);
     return x;
 }
@@ -235,8 +227,6 @@ struct exporter *exporter_open(const struct exporter_conf *conf)
 static void handle_closed(uv_handle_t *handle)
 {
     struct exporter *x = handle->data;
-    if (--x->handles > 0)
-        return;
     free(x->targets);
     free(x);
 }
@@ -248,5 +238,4 @@ void exporter_close(struct exporter *x)
     for (size_t i = 0; i < x->conf.n_targets; i++)
         background_end(TAKE_PTR(x->targets[i].errand));
     uv_close((uv_handle_t *)&x->timer, handle_closed);
-    uv_close((uv_handle_t *)&x->async, handle_closed);
 }

@@ -148,6 +148,7 @@ int notifier_try(const struct notifier_settings *s, const char *cluster, const c
 
 /* One stream of messages to a receiver. */
 struct channel {
+    struct notifier *notifier;
     char *name; /* owned */
     struct receiver receiver;
     char digest[HASH_HEX_SIZE];
@@ -160,8 +161,6 @@ struct channel {
 struct notifier {
     struct notifier_conf conf;
     uv_timer_t timer;
-    uv_async_t async;
-    unsigned handles;
     msec looked_at;           /* mono */
     struct channel *channels; /* n_to as planner, then n_to of the planner's absence */
 };
@@ -198,33 +197,29 @@ static void failed(struct channel *c, const struct err *err)
              c->receiver.kind, err->msg, (long long)c->pause / 1000);
 }
 
-static void on_async(uv_async_t *async)
+static void errand_done(void *channel, void *errand)
 {
-    struct notifier *n = async->data;
-    size_t n_to = n->conf.settings->n_to;
-    for (size_t i = 0; i < 2 * n_to; i++) {
-        struct channel *c = &n->channels[i];
-        const struct errand *e = c->sending != NULL ? background_result(c->sending) : NULL;
-        if (e == NULL)
-            continue;
-        if (errand_result(e)->code != ERR_OK) {
-            failed(c, errand_result(e));
-        } else {
-            log_info("delivered a notification to %s (%s)", c->name, c->receiver.kind);
-            ledger_taken(c->ledger);
-            c->pause = 0;
-            c->failure.code = ERR_OK;
-            if (i < n_to)
-                have_it_kept(n, c);
-        }
-        background_end(TAKE_PTR(c->sending));
+    struct channel *c = channel;
+    const struct notifier *n = c->notifier;
+    if (errand_result(errand)->code != ERR_OK) {
+        failed(c, errand_result(errand));
+        return;
     }
+    log_info("delivered a notification to %s (%s)", c->name, c->receiver.kind);
+    ledger_taken(c->ledger);
+    c->pause = 0;
+    c->failure.code = ERR_OK;
+    if (c < n->channels + n->conf.settings->n_to)
+        have_it_kept(n, c);
 }
 
 static void tend(struct notifier *n, struct channel *c, const json_t *wanted, msec now)
 {
-    const struct background_conf conf = {
-        .async = &n->async, .run = errand_run, .drop = errand_free};
+    const struct background_conf conf = {.run = errand_run,
+                                         .drop = errand_free,
+                                         .done = errand_done,
+                                         .arg = c,
+                                         .loop = n->conf.loop};
     struct err err = {0};
     if (c->sending != NULL)
         return;
@@ -315,6 +310,7 @@ struct notifier *notifier_open(const struct notifier_conf *conf)
     for (size_t i = 0; i < 2 * n_to; i++) {
         struct channel *c = &n->channels[i];
         struct err err;
+        c->notifier = n;
         c->name = name_of(conf->settings, i % n_to);
         REQUIRE(receiver_parse(conf->settings->to[i % n_to], &c->receiver, &err) == 0);
         /* What is told of the planner's absence is not kept: its ids are of this life. */
@@ -326,9 +322,7 @@ struct notifier *notifier_open(const struct notifier_conf *conf)
         c->ledger = i < n_to ? NULL : ledger_for(n, c, NULL);
     }
     uv_timer_init(conf->loop, &n->timer);
-    uv_async_init(conf->loop, &n->async, on_async);
-    n->timer.data = n->async.data = n;
-    n->handles = 2;
+    n->timer.data = n;
     uv_timer_start(&n->timer, look, LOOK_MS, 0);
     return n;
 }
@@ -346,9 +340,7 @@ void notifier_report(const struct notifier *n, Skein__HostChecks *checks)
 
 static void handle_closed(uv_handle_t *handle)
 {
-    struct notifier *n = handle->data;
-    if (--n->handles == 0)
-        free(n);
+    free(handle->data);
 }
 
 void notifier_close(struct notifier *n)
@@ -363,5 +355,4 @@ void notifier_close(struct notifier *n)
     }
     free(n->channels);
     uv_close((uv_handle_t *)&n->timer, handle_closed);
-    uv_close((uv_handle_t *)&n->async, handle_closed);
 }
