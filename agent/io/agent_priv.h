@@ -159,10 +159,6 @@ void agent_free_settings(struct agent *a);
 bool agent_leftovers_call(struct agent *a, uint64_t token, const Skein__ApiCall *call);
 bool agent_leftovers_result(struct agent *a, const struct hv_result *result);
 
-/* agent_sites.c: adds the round-trip times to other sites. previous may be NULL. */
-void agent_sites_report(const struct agent *a, const Skein__HostChecks *previous,
-                        Skein__HostChecks *checks);
-
 /* agent_checks.c: the problems that this host reports to the leader. */
 struct api_client;
 void agent_open_checks(struct agent *a);

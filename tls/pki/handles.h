@@ -54,6 +54,8 @@ static inline gnutls_datum_t datum_text(const char *text)
     "NONE:+VERS-TLS1.3:+AES-256-GCM:+AES-128-GCM:+CHACHA20-POLY1305:+AEAD:"                        \
     "+GROUP-X25519:+GROUP-SECP256R1:+SIGN-ECDSA-SECP256R1-SHA256:"                                 \
     "+SIGN-EDDSA-ED25519:+SIGN-RSA-SHA256:+CTYPE-X509"
+/* For the API's users, who may have RSA keys in hardware tokens. */
+#define TLS_USER_PRIORITIES TLS_PRIORITIES ":+SIGN-RSA-PSS-RSAE-SHA256"
 
 /* Certificates, the leaf first: a host's, its issuer's, the old root's word for the new one, and at
  * the door for new hosts both roots. */

@@ -364,7 +364,18 @@ int trust_guest(const struct trust_store *store, void *session, msec wall, struc
                 struct err *err)
 {
     const struct court *c = store->own;
-    return api_client_judge(session, c->people, c->roster, &store->cluster, wall, ret, err);
+    _cleanup_(chain_done) struct chain chain = {0};
+    struct subject subject;
+    const struct roster_person *person;
+    int rc;
+    if ((rc = chain_of_peer(session, &chain, err)) < 0 ||
+        (rc = anchor_verify(c->people, chain.crts, chain.n, store->cluster.name, USE_PERSON, wall,
+                            &subject, err)) < 0 ||
+        (rc = roster_admit(c->roster, &subject, &person, err)) < 0)
+        return rc;
+    *ret = (struct api_client){.not_before = subject.not_before, .not_after = subject.not_after};
+    snprintf(ret->name, sizeof ret->name, "%s", person->name);
+    return 0;
 }
 
 const struct roster *trust_roster(const struct trust_store *store)

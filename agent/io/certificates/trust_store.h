@@ -7,11 +7,16 @@
 #include "proto/skein.pb-c.h"
 #include "tls/pki/handles.h"
 #include "tls/pki/names.h"
-#include "tls/signed/api_client.h"
+#include "tls/signed/roster.h"
 
 #define MEMBER_FILE "member" /* in tls.directory; shows that this host has been a member */
 
 struct trust_store; /* opaque */
+
+struct api_client {
+    char name[NAME_SIZE];
+    msec not_before, not_after; /* of the certificate */
+};
 
 int trust_open(const char *directory, msec wall, struct trust_store **ret, struct err *err);
 /* Read the files again; on error what was loaded stays. */
@@ -28,8 +33,9 @@ void trust_set_save_callback(struct trust_store *store,
 int trust_verify_vm_definition_signature(const struct trust_store *store,
                                          const Skein__VmDefinition *definition, msec wall,
                                          struct err *err);
-/* The person at the other end of a TLS session (tls/signed/api_client.h), by this host's own roots,
- * revocations and roster. */
+/* Identifies the user of a gnutls_session_t. Call it for every request, so that a revocation takes
+ * effect at once. Fails with ERR_UNAUTHENTICATED if there is no certificate from the user root CA,
+ * with ERR_EXPIRED, or with ERR_DENIED if the key is revoked or not in the roster. */
 int trust_guest(const struct trust_store *store, void *session, msec wall, struct api_client *ret,
                 struct err *err);
 /* The person whose passkey signed this challenge, likewise (tls/signed/roster.h). */

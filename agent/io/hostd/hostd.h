@@ -2,8 +2,6 @@
 #ifndef SKEIN_AGENT_IO_HOSTD_HOSTD_H
 #define SKEIN_AGENT_IO_HOSTD_HOSTD_H
 
-#include <pwd.h>
-
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/config/config.h"
 #include "agent/io/hostd/guard.h"
@@ -24,10 +22,5 @@ int hostd_init_server(struct hostd *h, struct err *err);
 /* Answers one request on the connection. Thread-safe. */
 void hostd_serve_request(struct hostd *h, int fd, const struct hostd_message *request);
 void hostd_send_error(int fd, const struct err *err); /* replies with the error */
-
-/* Moves the agent's files into separate directories that the agent's user owns. The agent must not
- * be running, because it could replace a file while root is changing the file's owner. */
-int hostd_move_agent_files_to_user_dirs(const struct config *config, const struct passwd *user,
-                                        struct err *err);
 
 #endif

@@ -10,7 +10,7 @@
 #include "agent/io/http/socket.h"
 #include "proto/base/hash.h"
 #include "proto/base/util.h"
-#include "tls/signed/api_client.h"
+#include "tls/pki/handles.h"
 
 /* A name that browsers take only over TLS, for this host alone, from this host alone. */
 #define COOKIE "__Host-skein"
@@ -534,7 +534,7 @@ static struct MHD_Daemon *start(struct door *door, int listener, const struct ht
         {MHD_OPTION_HTTPS_MEM_KEY, 0, (void *)(uintptr_t)(tls != NULL ? tls->key : NULL)},
         {MHD_OPTION_HTTPS_MEM_TRUST, 0, (void *)(uintptr_t)(tls != NULL ? tls->people : NULL)},
         {MHD_OPTION_HTTPS_PRIORITIES, 0,
-         (void *)(uintptr_t)(hosts ? host_priorities : api_client_priorities)},
+         (void *)(uintptr_t)(hosts ? TLS_PRIORITIES : TLS_USER_PRIORITIES)},
         {MHD_OPTION_END, 0, NULL},
     };
     return MHD_start_daemon(

@@ -1,7 +1,7 @@
 /* Who gets no link, or loses it: strangers, other clusters, the silent, the revoked. */
 #include "tests/unit/tls/transport_fixture.h"
 
-#include "tls/signed/api_client.h"
+#include "tls/pki/handles.h"
 #include "tls/transport/hello.h"
 #include "tls/transport/wire.h"
 
@@ -410,8 +410,8 @@ static bool takes_rsa(const char *priorities)
 static void no_host_proves_itself_by_rsa(void **state _unused_)
 {
     assert_false(takes_rsa(TLS_PRIORITIES));
-    assert_false(takes_rsa(host_priorities));
-    assert_true(takes_rsa(api_client_priorities));
+    assert_false(takes_rsa(TLS_PRIORITIES));
+    assert_true(takes_rsa(TLS_USER_PRIORITIES));
 }
 
 static void wrong_files_are_told(void **state)

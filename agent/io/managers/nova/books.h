@@ -23,7 +23,4 @@ Skein__ManagerFacts *nova_books_facts(const struct nova_books *books);
 
 bool nova_service_is_ours(const json_t *service); /* disabled by Skein */
 
-/* In rules.c, for the above. */
-void nova_books_rules(const struct nova_books *books, Skein__ManagerFacts *facts);
-
 #endif
