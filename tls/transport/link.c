@@ -1,6 +1,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "proto/base/texts.h"
 #include "tls/transport/transport_parts.h"
 
 #define DRAIN_MS 1000 /* what a link still carries when another takes over has arrived by then */
@@ -175,8 +176,7 @@ static void send_hello(struct link *link, enum wire_kind kind)
     hello.peer.incarnation = t->conf.incarnation;
     snprintf(hello.peer.host, sizeof hello.peer.host, "%s", t->host);
     snprintf(hello.peer.version, sizeof hello.peer.version, "%s", t->version);
-    snprintf(hello.peer.listen, sizeof hello.peer.listen, "%s",
-             t->advertise != NULL ? t->advertise : "");
+    snprintf(hello.peer.listen, sizeof hello.peer.listen, "%s", or_empty(t->listen));
     size_t len;
     _cleanup_(freep) uint8_t *bytes = hello_pack(&hello, &len);
     send_control(link, kind, bytes, len);
@@ -327,7 +327,6 @@ static int on_frame(void *arg, unsigned kind, const uint8_t *bytes, size_t len, 
         if (wire_queued(link->wire) < t->conf.max_queue) /* it may ask, and read nothing */
             send_control(link, WIRE_PONG, bytes, len);
     } else if (kind == WIRE_DATA) {
-        link->frames_in++;
         t->conf.on_frame(t->conf.arg, link->peer.host, bytes, len);
     } else {
         return err_set(err, ERR_INVALID, "the peer sent a malformed frame of type %u", kind);
@@ -380,7 +379,6 @@ void link_input(struct link *link, const void *bytes, size_t len)
     struct err err = {0};
     if (link->wire == NULL)
         return; /* of an earlier connection */
-    link->bytes_in += len;
     link->last_in = link->t->now;
     wire_feed(link->wire, bytes, len);
     int rc = advance(link, &err);

@@ -55,16 +55,12 @@ static void respect_file_limit(struct transport_conf *c)
 
 static int check_conf(const struct transport_conf *c, struct err *err)
 {
-    int rc;
     if (c->max_frame > WIRE_FRAME_LIMIT)
         return err_set(err, ERR_INVALID,
                        "a maximum frame size of %zu bytes exceeds the limit of %u bytes",
                        c->max_frame, WIRE_FRAME_LIMIT);
-    if ((rc = name_check("host", c->host, err)) < 0 ||
-        (c->listen != NULL && (rc = address_check(c->listen, err)) < 0) ||
-        (c->advertise != NULL && (rc = address_check(c->advertise, err)) < 0))
-        return rc;
-    return 0;
+    int rc = name_check("host", c->host, err);
+    return rc < 0 || c->listen == NULL ? rc : address_check(c->listen, err);
 }
 
 static struct transport *copy_conf(const struct transport_conf *conf)
@@ -73,7 +69,6 @@ static struct transport *copy_conf(const struct transport_conf *conf)
     t->conf = *conf;
     t->host = xstrdup(conf->host);
     t->listen = copy_or_null(conf->listen);
-    t->advertise = copy_or_null(conf->advertise != NULL ? conf->advertise : conf->listen);
     t->directory = xstrdup(conf->directory);
     t->version = xasprintf("%.*s", NAME_SIZE - 1, conf->version != NULL ? conf->version : "");
     t->random = conf->seed ^ 0x9e3779b97f4a7c15u;
@@ -109,7 +104,6 @@ void transport_free(struct transport *t)
     creds_unref(t->creds);
     free(t->host);
     free(t->listen);
-    free(t->advertise);
     free(t->directory);
     free(t->version);
     free(t);
@@ -339,9 +333,7 @@ static struct transport_link describe(const struct link *link)
                                  .expires_wall = QUANTITY_UNKNOWN,
                                  .since = link->since,
                                  .rtt_ms = link->rtt,
-                                 .frames_in = link->frames_in,
                                  .frames_out = link->frames_out,
-                                 .bytes_in = link->bytes_in,
                                  .bytes_out = link->bytes_out};
     memcpy(out.address, link->address, sizeof out.address);
     if (link->wire != NULL)

@@ -48,7 +48,6 @@ struct transport_conf {
     struct cluster cluster;
     const char *host;        /* own name, as in host.pem */
     const char *listen;      /* "IP:PORT"; NULL: dial only */
-    const char *advertise;   /* told to peers; NULL: listen */
     const char *directory;   /* machines.pem, crl.pem, host.pem, host.key */
     const char *version;     /* told to peers, for people */
     uint64_t incarnation;    /* wall ms at the agent's start: grows with each life */
@@ -138,7 +137,7 @@ struct transport_link {
     msec since;                           /* when it came into this state */
     msec rtt_ms;                          /* of the last ping; QUANTITY_UNKNOWN before */
     size_t queued;                        /* bytes */
-    uint64_t frames_in, frames_out, bytes_in, bytes_out; /* bytes on the wire */
+    uint64_t frames_out, bytes_out;       /* bytes on the wire */
 };
 
 /* All links, in no order; stop when visit returns false. */

@@ -62,14 +62,14 @@ struct link {
     bool say_bye;     /* failed: by us, so the peer may be told why */
     uint32_t renewed; /* how often it was made anew, for newer certificates */
     msec leave_at;    /* its peer's certificate is of no root any more: until then; 0: it is */
-    uint64_t frames_in, frames_out, bytes_in, bytes_out;
+    uint64_t frames_out, bytes_out;
     size_t index; /* in t->links */
     struct link *next_host;
 };
 
 struct transport {
     struct transport_conf conf; /* strings owned below; defaults filled in */
-    char *host, *listen, *advertise, *directory, *version;
+    char *host, *listen, *directory, *version;
     void *zmq, *socket;
     struct creds *creds;
     struct link **links;
