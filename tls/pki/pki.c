@@ -178,21 +178,18 @@ static int fill_root(gnutls_x509_crt_t crt, gnutls_x509_privkey_t key, const cha
     return gnutls_x509_crt_sign2(crt, crt, key, GNUTLS_DIG_SHA256, 0);
 }
 
-/* All issuers of a cluster have one name, so that one list in that name is for all of them; which
- * host each is for stands beside it. */
-static int fill_issuer(gnutls_x509_crt_t crt, gnutls_pubkey_t key, const struct pki_root *root,
-                       const struct cluster *cluster, const char *host, int days, msec now)
+/* Signs the certificate with the CA's key, and replaces *crt with its imported form. */
+static int sign_with(const struct pki_root *ca, gnutls_x509_crt_t *crt)
 {
     int rc;
-    if ((rc = set_basics(crt, USE_COUNT, "issuer", days, now)) < 0 ||
-        (rc = fill_authority(crt, key, cluster->name, ISSUER_UNIT, 0)) < 0 ||
-        (rc = gnutls_x509_crt_set_subject_alt_name(crt, GNUTLS_SAN_DNSNAME, host,
-                                                   (unsigned)strlen(host), GNUTLS_FSAN_SET)) < 0 ||
-        (rc = set_authority_key_id(crt, root->crt)) < 0)
+    if ((rc = set_authority_key_id(*crt, ca->crt)) < 0 ||
+        (rc = gnutls_x509_crt_sign2(*crt, ca->crt, ca->key, GNUTLS_DIG_SHA256, 0)) < 0)
         return rc;
-    return gnutls_x509_crt_sign2(crt, root->crt, root->key, GNUTLS_DIG_SHA256, 0);
+    return reread(crt);
 }
 
+/* All issuers of a cluster have one name, so that one list in that name is for all of them; which
+ * host each is for stands beside it. */
 int pki_issuer_certify(const struct pki_root *root, const struct cluster *cluster, const char *host,
                        gnutls_pubkey_t key, int days, msec now, gnutls_x509_crt_t *ret,
                        struct err *err)
@@ -206,7 +203,11 @@ int pki_issuer_certify(const struct pki_root *root, const struct cluster *cluste
     if (rc < 0)
         return rc;
     if ((rc = gnutls_x509_crt_init(&crt)) < 0 ||
-        (rc = fill_issuer(crt, key, root, cluster, host, days, now)) < 0 || (rc = reread(&crt)) < 0)
+        (rc = set_basics(crt, USE_COUNT, "issuer", days, now)) < 0 ||
+        (rc = fill_authority(crt, key, cluster->name, ISSUER_UNIT, 0)) < 0 ||
+        (rc = gnutls_x509_crt_set_subject_alt_name(crt, GNUTLS_SAN_DNSNAME, host,
+                                                   (unsigned)strlen(host), GNUTLS_FSAN_SET)) < 0 ||
+        (rc = sign_with(root, &crt)) < 0)
         return tls_error(err, rc, "cannot create the issuer's certificate");
     *ret = TAKE_PTR(crt);
     return 0;
@@ -230,29 +231,19 @@ int pki_issuer_create(const struct pki_root *root, const struct cluster *cluster
 }
 
 /* Names and key of the new one; the old one vouches for it as long as it is valid itself. */
-static int fill_bridge(gnutls_x509_crt_t crt, const struct pki_root *old,
-                       const struct pki_root *next, const struct cluster *cluster, msec now)
-{
-    _cleanup_(pubkey_freep) gnutls_pubkey_t key = NULL;
-    int rc;
-    if ((rc = gnutls_pubkey_init(&key)) < 0 ||
-        (rc = gnutls_pubkey_import_x509(key, next->crt, 0)) < 0 ||
-        (rc = set_basics(crt, USE_COUNT, "root", 1, now)) < 0 ||
-        (rc = gnutls_x509_crt_set_expiration_time(
-             crt, gnutls_x509_crt_get_expiration_time(old->crt))) < 0 ||
-        (rc = fill_authority(crt, key, cluster->name, pki_root_names[next->kind], -1)) < 0 ||
-        (rc = set_authority_key_id(crt, old->crt)) < 0)
-        return rc;
-    return gnutls_x509_crt_sign2(crt, old->crt, old->key, GNUTLS_DIG_SHA256, 0);
-}
-
 int pki_bridge(const struct pki_root *old, const struct pki_root *next,
                const struct cluster *cluster, msec now, gnutls_x509_crt_t *ret, struct err *err)
 {
     _cleanup_(crt_freep) gnutls_x509_crt_t crt = NULL;
+    _cleanup_(pubkey_freep) gnutls_pubkey_t key = NULL;
+    time_t end = gnutls_x509_crt_get_expiration_time(old->crt);
     int rc;
-    if ((rc = gnutls_x509_crt_init(&crt)) < 0 ||
-        (rc = fill_bridge(crt, old, next, cluster, now)) < 0 || (rc = reread(&crt)) < 0)
+    if ((rc = gnutls_x509_crt_init(&crt)) < 0 || (rc = gnutls_pubkey_init(&key)) < 0 ||
+        (rc = gnutls_pubkey_import_x509(key, next->crt, 0)) < 0 ||
+        (rc = set_basics(crt, USE_COUNT, "root", 1, now)) < 0 ||
+        (rc = gnutls_x509_crt_set_expiration_time(crt, end)) < 0 ||
+        (rc = fill_authority(crt, key, cluster->name, pki_root_names[next->kind], -1)) < 0 ||
+        (rc = sign_with(old, &crt)) < 0)
         return tls_error(err, rc, "cannot cross-sign the new root CA with the old root CA");
     *ret = TAKE_PTR(crt);
     return 0;
@@ -492,9 +483,7 @@ int pki_certify(const struct pki_root *root, const struct cluster *cluster,
         return tls_error(err, rc, "cannot create the certificate for %s", request->name);
     if ((rc = set_names(crt, cluster, request, err)) < 0)
         return rc;
-    if ((rc = set_subject_key_id(crt)) < 0 || (rc = set_authority_key_id(crt, root->crt)) < 0 ||
-        (rc = gnutls_x509_crt_sign2(crt, root->crt, root->key, GNUTLS_DIG_SHA256, 0)) < 0 ||
-        (rc = reread(&crt)) < 0)
+    if ((rc = set_subject_key_id(crt)) < 0 || (rc = sign_with(root, &crt)) < 0)
         return tls_error(err, rc, "cannot sign the certificate for %s", request->name);
     *ret = TAKE_PTR(crt);
     return 0;
