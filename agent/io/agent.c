@@ -199,7 +199,13 @@ void agent_record(struct agent *a, const char *event, const char *fmt, ...)
     performer_take(a->performer, step.now.wall, &effects);
 }
 
-static bool plans(const struct agent *a);
+static bool plans(const struct agent *a)
+{
+    struct consensus_status status = {0};
+    if (a->council != NULL)
+        voter_groups_status(a->council, &status);
+    return status.leader;
+}
 
 static const struct state *state_to_export(void *arg)
 {
@@ -317,14 +323,6 @@ static void left(uv_timer_t *timer)
     stop(timer->data);
 }
 
-static bool plans(const struct agent *a)
-{
-    struct consensus_status status = {0};
-    if (a->council != NULL)
-        voter_groups_status(a->council, &status);
-    return status.leader;
-}
-
 /* Who plans hands over first: the others would have to miss it, and then to vote. Longer than
  * consensus_transfer tries it is not waited for. */
 static void resigned(uv_timer_t *timer)
@@ -435,11 +433,6 @@ static void close_handle(void *handle)
         uv_close(h, NULL);
 }
 
-/* The loop runs until all of them have closed: none needs to be waited for by name. */
-static void part_closed(void *arg _unused_)
-{
-}
-
 /* The mesh and the stores outlive those that use them: consensus sends and writes to its end. */
 static void council_closed(void *arg)
 {
@@ -448,13 +441,14 @@ static void council_closed(void *arg)
     if (a->mesh != NULL)
         mesh_close(a->mesh);
     if (a->store != NULL)
-        store_close(a->store, part_closed, NULL);
+        store_close(a->store, NULL, NULL);
     if (a->consensus_store != NULL)
-        store_close(a->consensus_store, part_closed, NULL);
+        store_close(a->consensus_store, NULL, NULL);
     a->mesh = NULL;
     a->store = a->consensus_store = NULL;
 }
 
+/* The loop runs until all parts have closed, so most of them need no callback. */
 static void stop(struct agent *a)
 {
     if (a->stopping)
@@ -483,12 +477,12 @@ static void stop(struct agent *a)
     places_close(TAKE_PTR(a->places));
     history_calls_close(TAKE_PTR(a->history));
     if (a->http != NULL)
-        http_close(a->http, part_closed, NULL);
+        http_close(a->http, NULL, NULL);
     if (a->evaluator != NULL)
         evaluator_close(a->evaluator);
     if (a->jobs != NULL) {
         a->abandons = jobs_load(a->jobs).running > 0;
-        jobs_close(a->jobs, part_closed, NULL);
+        jobs_close(a->jobs, NULL, NULL);
     }
     if (a->council != NULL)
         voter_groups_close(a->council, council_closed, a);

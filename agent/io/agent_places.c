@@ -63,13 +63,11 @@ static const char *uuid_in(const char *path)
 bool places_call(struct agent_places *p, uint64_t token, const Skein__ApiCall *call)
 {
     const char *uuid = uuid_in(call->path);
-    struct asked *a = p->asked;
     struct err err;
     if (uuid == NULL || strcmp(call->method, "GET") != 0)
         return false;
-    while (a < p->asked + ASKED_MAX && a->token != 0)
-        a++;
-    if (a == p->asked + ASKED_MAX) {
+    struct asked *a = FIND_BY_VALUE(p->asked, ASKED_MAX, token, 0);
+    if (a == NULL) {
         err_set(&err, ERR_CAPACITY, "too many concurrent placement queries; try again in a moment");
         http_json_err(p->agent->http, token, &err, 503);
         return true;
@@ -86,10 +84,8 @@ bool places_call(struct agent_places *p, uint64_t token, const Skein__ApiCall *c
 bool places_answered(struct agent_places *p, uint64_t token, unsigned status, const void *data,
                      size_t len)
 {
-    struct asked *a = p != NULL ? p->asked : NULL;
-    while (a != NULL && a < p->asked + ASKED_MAX && a->token != token)
-        a++;
-    if (a == NULL || a == p->asked + ASKED_MAX)
+    struct asked *a = p != NULL ? FIND_BY_VALUE(p->asked, ASKED_MAX, token, token) : NULL;
+    if (a == NULL)
         return false;
     a->token = 0;
     if (status != 200)

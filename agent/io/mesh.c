@@ -156,7 +156,6 @@ int mesh_open(uv_loop_t *loop, const struct transport_conf *conf, struct mesh **
     uv_update_time(loop);
     int rc = transport_new(conf, &mesh->transport, err);
     if (rc < 0) {
-        transport_free(mesh->transport);
         free(mesh);
         return rc;
     }

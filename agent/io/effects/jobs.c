@@ -563,17 +563,6 @@ static void set_defaults(struct jobs_conf *conf)
     conf->abort_grace = conf->abort_grace != 0 ? conf->abort_grace : ABORT_GRACE;
 }
 
-/* The one thread that stays; the others come with their work. */
-static int pool_start(struct pool *pool)
-{
-    pthread_mutex_lock(&pool->lock);
-    int rc = worker_start(pool, LANE_QUERY);
-    pthread_mutex_unlock(&pool->lock);
-    if (rc != 0)
-        hypervisor_close(pool->hv);
-    return rc;
-}
-
 int jobs_open(uv_loop_t *loop, struct hypervisor *hv, const struct jobs_conf *conf,
               struct jobs **ret, struct err *err)
 {
@@ -582,8 +571,11 @@ int jobs_open(uv_loop_t *loop, struct hypervisor *hv, const struct jobs_conf *co
     set_defaults(&jobs->conf);
     jobs->loop = loop;
     jobs->pool = pool_new(hv, &jobs->conf);
-    int rc = pool_start(jobs->pool);
+    pthread_mutex_lock(&jobs->pool->lock);
+    int rc = worker_start(jobs->pool, LANE_QUERY); /* this thread stays; others start on demand */
+    pthread_mutex_unlock(&jobs->pool->lock);
     if (rc != 0) {
+        hypervisor_close(hv);
         pool_unref(jobs->pool);
         free(jobs);
         return err_set(err, ERR_LIMIT, "cannot start the threads for hypervisor calls: %s",
@@ -692,7 +684,8 @@ static void on_handle_closed(uv_handle_t *handle)
     void (*closed)(void *) = jobs->closed;
     void *arg = jobs->closed_arg;
     free(jobs);
-    closed(arg);
+    if (closed != NULL)
+        closed(arg);
 }
 
 static void finish_close(struct jobs *jobs)

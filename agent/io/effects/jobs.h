@@ -53,7 +53,7 @@ unsigned jobs_abort_moves(struct jobs *jobs, bool (*which)(void *arg, const stru
 
 /* Stop: queued jobs are dropped, idle threads joined, busy ones left to end by themselves (a
  * migration goes on without us). No callback comes any more, but closed(arg), once, from the loop;
- * the struct is freed then. Run the loop until it is called. */
+ * the struct is freed then. Run the loop until it is called. closed may be NULL. */
 void jobs_close(struct jobs *jobs, void (*closed)(void *arg), void *arg);
 
 struct jobs_load {

@@ -243,12 +243,10 @@ static int gather(struct history_calls *h, msec wall, const char *asker, uint64_
                   const char *query, struct err *err)
 {
     uint64_t hours = query_number(query, "hours", 24);
-    struct gathering *g = h->gatherings;
+    struct gathering *g = FIND_BY_VALUE(h->gatherings, AT_ONCE, id, 0);
     if (hours < 1 || hours > HOURS_MAX)
         return err_set(err, ERR_INVALID, "hours: expected a number from 1 to %d", HOURS_MAX);
-    while (g < h->gatherings + AT_ONCE && g->id != 0)
-        g++;
-    if (g == h->gatherings + AT_ONCE)
+    if (g == NULL)
         return err_set(err, ERR_CAPACITY,
                        "too many concurrent history requests; try again in a moment");
     const char *host = query_find(query, "host");

@@ -5,19 +5,13 @@
 
 #define PEM_MAX (64 << 10)
 
-static int read_one(const char *directory, const char *name, char **ret, struct err *err)
-{
-    _cleanup_(freep) char *path = xasprintf("%s/%s", directory, name);
-    return file_read(path, PEM_MAX, ret, NULL, err);
-}
-
 int http_tls_read(const char *directory, struct http_tls *ret, struct err *err)
 {
     struct http_tls tls = {0};
     int rc;
-    if ((rc = read_one(directory, "host.pem", &tls.certificate, err)) < 0 ||
-        (rc = read_one(directory, "host.key", &tls.key, err)) < 0 ||
-        (rc = read_one(directory, "people.pem", &tls.people, err)) < 0) {
+    if ((rc = file_read_in_dir(directory, "host.pem", PEM_MAX, &tls.certificate, err)) < 0 ||
+        (rc = file_read_in_dir(directory, "host.key", PEM_MAX, &tls.key, err)) < 0 ||
+        (rc = file_read_in_dir(directory, "people.pem", PEM_MAX, &tls.people, err)) < 0) {
         http_tls_done(&tls);
         return rc;
     }
@@ -30,9 +24,9 @@ int http_tls_read_hosts(const char *directory, struct http_tls *ret, struct err 
     struct http_tls tls = {0};
     _cleanup_(freep) char *own = NULL, *roots = NULL;
     int rc;
-    if ((rc = read_one(directory, "host.pem", &own, err)) < 0 ||
-        (rc = read_one(directory, "host.key", &tls.key, err)) < 0 ||
-        (rc = read_one(directory, "machines.pem", &tls.people, err)) < 0 ||
+    if ((rc = file_read_in_dir(directory, "host.pem", PEM_MAX, &own, err)) < 0 ||
+        (rc = file_read_in_dir(directory, "host.key", PEM_MAX, &tls.key, err)) < 0 ||
+        (rc = file_read_in_dir(directory, "machines.pem", PEM_MAX, &tls.people, err)) < 0 ||
         (rc = roots_pem(tls.people, &roots, err)) < 0) {
         http_tls_done(&tls);
         return rc;

@@ -353,16 +353,13 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     return err_set(err, ERR_INTERNAL, "no such call");
 }
 
-bool hypervisor_job_needs_root(enum hv_kind kind)
-{
-    return kind != HV_ASK && kind != HV_MANAGER && kind != HV_REACH;
-}
-
 void hypervisor_call(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret)
 {
     const char *uuid = job->move.uuid;
     *ret = (struct hv_result){.job = job->id, .kind = job->kind};
-    if (hv->ops->forward != NULL && hypervisor_job_needs_root(job->kind)) {
+    /* These jobs only talk to other programs and servers. */
+    bool needs_no_root = job->kind == HV_ASK || job->kind == HV_MANAGER || job->kind == HV_REACH;
+    if (hv->ops->forward != NULL && !needs_no_root) {
         hv->ops->forward(job, ret);
         return;
     }

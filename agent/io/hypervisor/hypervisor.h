@@ -109,8 +109,8 @@ struct hypervisor_ops {
      * knows, whenever that is new; borrowed. Such a hypervisor only observes, looks and examines:
      * its other operations may be NULL. NULL: it sees the VMs by itself. */
     void (*told)(struct hypervisor *hv, const Skein__ManagerFacts *facts);
-    /* Forwards each job for which hypervisor_job_needs_root() is true to another process, in place
-     * of `observe` and the operations after it. If NULL, this process runs the jobs itself. */
+    /* Forwards each job that needs root to another process, in place of `observe` and the
+     * operations after it. If NULL, this process runs the jobs itself. */
     void (*forward)(const struct hv_job *job, struct hv_result *ret);
 };
 
@@ -140,9 +140,6 @@ void finding_advise(struct hv_findings *f, const char *code, const char *remedy,
 
 /* Returns ERR_CONFLICT if any VM is active on this host. Blocks. */
 int hypervisor_check_no_active_vms(struct hypervisor *hv, struct err *err);
-
-/* Returns true unless jobs of this kind only talk to other programs and servers. */
-bool hypervisor_job_needs_root(enum hv_kind kind);
 
 /* Carry out one job; blocks. Fills all of *ret (job, kind and err included). */
 void hypervisor_call(struct hypervisor *hv, const struct hv_job *job, struct hv_result *ret);

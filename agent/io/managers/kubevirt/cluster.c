@@ -40,8 +40,9 @@ Skein__ManagerFacts *kube_cluster_take_facts(struct kube_cluster *c)
     return TAKE_PTR(c->facts);
 }
 
-void kube_cluster_add_node(struct kube_cluster *c, const json_t *node)
+void kube_cluster_add_node(void *cluster, const json_t *node)
 {
+    struct kube_cluster *c = cluster;
     const char *name = text_of(node, "metadata.name"), *closed = placement_closed(node);
     if (!kube_is_name(name) || json_object_get(c->nodes, name) != NULL)
         return;
@@ -54,8 +55,9 @@ void kube_cluster_add_node(struct kube_cluster *c, const json_t *node)
         json_object_set(c->open, name, slim);
 }
 
-void kube_cluster_add_migration(struct kube_cluster *c, const json_t *migration)
+void kube_cluster_add_migration(void *cluster, const json_t *migration)
 {
+    struct kube_cluster *c = cluster;
     const char *vmi = kube_label(migration, VMIM_VMI_LABEL);
     if (vmi == NULL || !vmim_is_open(migration))
         return;
@@ -139,8 +141,9 @@ static void add_apart_rules(struct kube_cluster *c, const json_t *vmi, const Ske
     }
 }
 
-void kube_cluster_add_instance(struct kube_cluster *c, const json_t *vmi)
+void kube_cluster_add_instance(void *cluster, const json_t *vmi)
 {
+    struct kube_cluster *c = cluster;
     const char *uuid = instance_uuid(vmi), *node = text_of(vmi, "status.nodeName");
     _cleanup_(freep) char *name = instance_name(vmi);
     if (uuid == NULL || name == NULL || !kube_is_name(node) ||

@@ -12,10 +12,11 @@ struct kube_cluster *kube_cluster_new(void);
 void kube_cluster_free(struct kube_cluster *c);
 DEFINE_CLEANUP(struct kube_cluster, kube_cluster_free)
 
-/* What cannot be used is left out. Of a migration the metadata are enough. */
-void kube_cluster_add_node(struct kube_cluster *c, const json_t *node);
-void kube_cluster_add_migration(struct kube_cluster *c, const json_t *migration);
-void kube_cluster_add_instance(struct kube_cluster *c, const json_t *vmi);
+/* What cannot be used is left out. Of a migration the metadata are enough. These are
+ * callbacks for kube_list(), and `cluster` is a struct kube_cluster. */
+void kube_cluster_add_node(void *cluster, const json_t *node);
+void kube_cluster_add_migration(void *cluster, const json_t *migration);
+void kube_cluster_add_instance(void *cluster, const json_t *vmi);
 
 /* Once, at the end; the caller frees them. */
 Skein__ManagerFacts *kube_cluster_take_facts(struct kube_cluster *c);

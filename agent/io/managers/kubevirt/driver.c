@@ -84,29 +84,14 @@ static struct trace trace(struct kubevirt *k, const struct manager_move *move, b
 
 /* ---- the cluster ---- */
 
-static void take_node(void *cluster, const json_t *item)
-{
-    kube_cluster_add_node(cluster, item);
-}
-
-static void take_migration(void *cluster, const json_t *item)
-{
-    kube_cluster_add_migration(cluster, item);
-}
-
-static void take_instance(void *cluster, const json_t *item)
-{
-    kube_cluster_add_instance(cluster, item);
-}
-
 static int list_cluster(const struct kubevirt *k, msec deadline, Skein__ManagerFacts **ret,
                         struct err *err)
 {
     _cleanup_(kube_cluster_freep) struct kube_cluster *cluster = kube_cluster_new();
     struct kube_list lists[] = {
-        {.path = NODES, .each = take_node},
-        {.path = GROUP MIGRATIONS, .each = take_migration, .metadata = true},
-        {.path = GROUP INSTANCES, .each = take_instance}};
+        {.path = NODES, .each = kube_cluster_add_node},
+        {.path = GROUP MIGRATIONS, .each = kube_cluster_add_migration, .metadata = true},
+        {.path = GROUP INSTANCES, .each = kube_cluster_add_instance}};
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++) {
         lists[i].arg = cluster;
         lists[i].deadline_mono = deadline;

@@ -39,8 +39,7 @@ static void quantities(void **state)
         assert_int_equal(kube_quantity_parse(wrong[i]), QUANTITY_UNKNOWN);
 }
 
-static void add(struct kube_cluster *c, void (*how)(struct kube_cluster *, const json_t *),
-                json_t *object)
+static void add(struct kube_cluster *c, void (*how)(void *, const json_t *), json_t *object)
 {
     how(c, object);
     json_decref(object);
