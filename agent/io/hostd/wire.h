@@ -18,12 +18,15 @@ enum hostd_call {
     /* hostd_hash_struct_sizes() -> the migration ports. The connection then stays open. skein-hostd
      * sends a byte when a VM changes, and the agent sends a byte to reset the hypervisor. */
     HOSTD_HELLO,
-    HOSTD_JOB,          /* hostd_message_pack_job() -> hostd_message_pack_job_result() */
-    HOSTD_OPEN,         /* path -> errno, and a descriptor */
-    HOSTD_MARK_MEMBER,  /* no parts */
-    HOSTD_ROOTS,        /* machines.pem, people.pem, crl.pem, roster.json */
-    HOSTD_SETTINGS,     /* Skein__Settings */
-    HOSTD_REVOKE,       /* -> if a CRL is new: sessions ended, list, unmarked, serial numbers */
+    HOSTD_JOB,         /* hostd_message_pack_job() -> hostd_message_pack_job_result() */
+    HOSTD_OPEN,        /* path -> errno, and a descriptor */
+    HOSTD_MARK_MEMBER, /* no parts */
+    HOSTD_ROOTS,       /* machines.pem, people.pem, crl.pem, roster.json */
+    HOSTD_SETTINGS,    /* Skein__Settings */
+    /* If a CRL is new, the reply has the number of ended sessions, the CRL, a flag, and the newly
+     * revoked serial numbers that identify a host. The flag is set if another revoked serial number
+     * identifies no host, in which case any host may be affected. */
+    HOSTD_REVOKE,
     HOSTD_RENEW,        /* the issuer's address */
     HOSTD_SIGN,         /* the members of struct issuer_order -> JSON */
     HOSTD_CERTIFICATES, /* -> struct hostd_certificates */
