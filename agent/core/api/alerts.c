@@ -165,40 +165,33 @@ static char *person_of(const struct caller *caller, const struct api_request *r)
     return xasprintf("%.*s", (int)strcspn(name, "&"), name);
 }
 
-void api_alerts(struct api *api, struct api_context *c, const struct caller *caller,
-                const struct api_request *r)
+int api_alerts(struct api *api, struct api_context *c, const struct caller *caller,
+               const struct api_request *r, struct err *err)
 {
     _cleanup_(freep) char *person = person_of(caller, r);
-    struct err err = {0};
     uint32_t expire_s;
-    if (read_expiry(c, r->query, &expire_s, &err) < 0) {
-        api_answer_err(c, caller, &err);
-        return;
-    }
-    if (person[0] == '\0') {
-        err_set(&err, ERR_UNAUTHENTICATED,
-                "alerts are accepted only over HTTPS (api.listen), with a user's certificate");
-    } else if (!api_leads(c)) {
+    if (read_expiry(c, r->query, &expire_s, err) < 0)
+        return -(int)err->code;
+    if (person[0] == '\0')
+        return err_set(
+            err, ERR_UNAUTHENTICATED,
+            "alerts are accepted only over HTTPS (api.listen), with a user's certificate");
+    if (!api_leads(c)) {
         _cleanup_(freep) char *query = expire_s > 0
                                            ? xasprintf(FROM "%s&" EXPIRE "=%u", person, expire_s)
                                            : xasprintf(FROM "%s", person);
         struct api_request named = *r;
         named.query = query;
-        if (api_hand_on(api, c, caller, &named, false, &err) == 0)
-            return;
-    } else {
-        _cleanup_json_ json_t *doc = json_loadb((const char *)r->body, r->body_len, 0, NULL);
-        const json_t *alerts = json_object_get(doc, "alerts");
-        if (check(c, person, alerts, &err) == 0 && api_can_wait(api, &err)) {
-            propose(api, c, caller, person, doc, expire_s);
-            return;
-        }
+        return api_hand_on(api, c, caller, &named, false, err);
     }
-    api_answer_err(c, caller, &err);
+    _cleanup_json_ json_t *doc = json_loadb((const char *)r->body, r->body_len, 0, NULL);
+    if (check(c, person, json_object_get(doc, "alerts"), err) < 0 || !api_can_wait(api, err))
+        return -(int)err->code;
+    propose(api, c, caller, person, doc, expire_s);
+    return 0;
 }
 
-int api_show_alerts(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
-                    struct err *err _unused_)
+json_t *api_show_alerts(const struct api_context *c)
 {
     json_t *list = json_array();
     FOR_EACH_OF (Skein__Alert, alert, state_alerts, c->state) {
@@ -209,6 +202,5 @@ int api_show_alerts(const struct api_context *c, const struct api_request *r _un
         json_object_set_new(o, "person", json_string(alert->person));
         json_array_append_new(list, o);
     }
-    *ret = json_pack("{s:o}", "alerts", list);
-    return 0;
+    return json_pack("{s:o}", "alerts", list);
 }

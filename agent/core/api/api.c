@@ -141,14 +141,14 @@ static void ask_again(struct api *api, struct api_context *c, struct call *call)
 }
 
 /* Takes what call holds. */
-static void relay(struct api *api, struct api_context *c, struct call *call)
+void api_relay(struct api *api, struct api_context *c, struct call *call, const char *host)
 {
     Skein__Request request = SKEIN__REQUEST__INIT;
     request.kind_case = SKEIN__REQUEST__KIND_API;
     request.api = call->call;
     call->stage = CALL_RELAYED;
-    call->key = effect_request(c->step, OWNER_API, c->leader, &request);
-    snprintf(call->asked, sizeof call->asked, "%s", c->leader);
+    call->key = effect_request(c->step, OWNER_API, host, &request);
+    snprintf(call->asked, sizeof call->asked, "%s", host);
     api_add_call(api, call);
 }
 
@@ -182,7 +182,7 @@ int api_hand_on(struct api *api, struct api_context *c, const struct caller *cal
     if (waits)
         ask_again(api, c, &call);
     else
-        relay(api, c, &call);
+        api_relay(api, c, &call, c->leader);
     return 0;
 }
 
@@ -219,66 +219,65 @@ enum place {
     SIGNED_COMMAND, /* a route from command_types.h; the leader proposes the signed command */
 };
 
-#define SIGNED(verb, type, route, ...) {"POST", route, SIGNED_COMMAND, NULL, NULL},
+#define SIGNED(verb, type, route, ...) {"POST", route, .place = SIGNED_COMMAND},
 #define SIGNED_ROUTES(family, ROWS, admit, apply) ROWS(SIGNED)
 
 static const struct route {
     const char *method, *pattern; /* "*": a plan's id */
     enum place place;
-    api_show *show; /* GET */
-    /* Handles a POST request that needs no signature. */
-    void (*post)(struct api *api, struct api_context *c, const struct caller *caller,
-                 const struct api_request *r);
+    api_get *get;   /* GET that cannot fail */
+    api_show *show; /* any other GET */
+    api_post *post; /* POST that needs no signature */
 } routes[] = {
     // clang-format off
-    {"GET", "/v1/status", HERE, api_show_status, NULL},
-    {"GET", "/v1/hosts", HERE, api_show_hosts, NULL},
-    {"GET", "/v1/vms", BETTER, api_show_vms, NULL},
-    {"GET", "/v1/vms/*/places", SHELL, NULL, NULL},
-    {"GET", "/v1/vms/*/definition", PLANNER, api_show_definition, NULL},
-    {"GET", "/v1/ha", PLANNER, api_show_ha, NULL},
-    {"GET", "/v1/leftovers", BETTER, api_show_leftovers, NULL},
-    {"GET", "/v1/snapshot", BETTER, api_show_snapshot, NULL},
-    {"GET", "/v1/plans", PLANNER, api_show_plans, NULL},
-    {"GET", "/v1/plans/*", PLANNER, api_show_plan, NULL},
-    {"GET", "/v1/plans/*/report", PLANNER, api_show_plan_report, NULL},
-    {"POST", "/v1/placements", PLANNER, NULL, api_placement},
-    {"POST", "/v1/previews", PLANNER, NULL, api_request_preview},
-    {"GET", "/v1/reservations", PLANNER, api_show_reservations, NULL},
-    {"POST", "/v1/reservations/release", PLANNER, NULL, api_release},
-    {"GET", "/v1/fence", PLANNER, api_show_fence, NULL},
-    {"GET", "/v1/maintenance", PLANNER, api_show_maintenance, NULL},
-    {"GET", "/v1/roll", PLANNER, api_show_roll, NULL},
-    {"GET", "/v1/cluster", PLANNER, api_show_cluster_state, NULL},
-    {"GET", "/v1/freezes", PLANNER, api_show_freezes, NULL},
-    {"GET", "/v1/holds", PLANNER, api_show_holds, NULL},
-    {"GET", "/v1/exceptions", PLANNER, api_show_exceptions, NULL},
-    {"GET", "/v1/orders", PLANNER, api_show_orders, NULL},
-    {"GET", "/v1/alerts", PLANNER, api_show_alerts, NULL},
-    {"POST", "/v1/alerts", PLANNER, NULL, api_alerts},
-    {"GET", "/v1/policies", PLANNER, api_show_policies, NULL},
-    {"GET", "/v1/policies/*", PLANNER, api_show_policy, NULL},
-    {"GET", "/v1/rules", PLANNER, api_show_rules, NULL},
-    {"GET", "/v1/config", BETTER, api_show_config, NULL},
-    {"GET", "/v1/tags", PLANNER, api_show_tags, NULL},
-    {"GET", "/v1/tokens", PLANNER, api_show_tokens, NULL},
-    {"POST", "/v1/tokens/use", PLANNER, NULL, api_token_use},
-    {"GET", "/v1/timeline", PLANNER, api_show_timeline, NULL},
-    {"GET", "/v1/report", PLANNER, api_show_report, NULL},
-    {"GET", "/v1/audit", SHELL, NULL, NULL},
-    {"GET", "/v1/audit/verify", SHELL, NULL, NULL},
-    {"GET", "/v1/audit/export", SHELL, NULL, NULL},
-    {"GET", "/v1/audit/proof", SHELL, NULL, NULL},
-    {"GET", "/v1/audit/consistency", SHELL, NULL, NULL},
-    {"GET", "/v1/events", SHELL, NULL, NULL},
-    {"GET", "/v1/events/recent", SHELL, NULL, NULL},
-    {"GET", "/v1/snapshots/*", SHELL, NULL, NULL},
-    {"GET", "/v1/history", SHELL, NULL, NULL},
-    {"GET", "/v1/doctor", SHELL, NULL, NULL},
-    {"GET", "/v1/doctor/*", SHELL, NULL, NULL},
-    {"GET", "/metrics", SHELL, NULL, NULL},
-    {"GET", "/v1/users", SHELL, NULL, NULL},
-    {"POST", "/v1/roots", SHELL, NULL, NULL},
+    {"GET", "/v1/status", HERE, .get = api_status},
+    {"GET", "/v1/hosts", HERE, .show = api_show_hosts},
+    {"GET", "/v1/vms", BETTER, .show = api_show_vms},
+    {"GET", "/v1/vms/*/places", .place = SHELL},
+    {"GET", "/v1/vms/*/definition", PLANNER, .show = api_show_definition},
+    {"GET", "/v1/ha", PLANNER, .show = api_show_ha},
+    {"GET", "/v1/leftovers", BETTER, .get = api_show_leftovers},
+    {"GET", "/v1/snapshot", BETTER, .show = api_show_snapshot},
+    {"GET", "/v1/plans", PLANNER, .show = api_show_plans},
+    {"GET", "/v1/plans/*", PLANNER, .show = api_show_plan},
+    {"GET", "/v1/plans/*/report", PLANNER, .show = api_show_plan_report},
+    {"POST", "/v1/placements", PLANNER, .post = api_placement},
+    {"POST", "/v1/previews", PLANNER, .post = api_request_preview},
+    {"GET", "/v1/reservations", PLANNER, .get = api_show_reservations},
+    {"POST", "/v1/reservations/release", PLANNER, .post = api_release},
+    {"GET", "/v1/fence", PLANNER, .show = api_show_fence},
+    {"GET", "/v1/maintenance", PLANNER, .get = api_show_maintenance},
+    {"GET", "/v1/roll", PLANNER, .get = api_show_roll},
+    {"GET", "/v1/cluster", PLANNER, .get = api_show_cluster_state},
+    {"GET", "/v1/freezes", PLANNER, .get = api_show_freezes},
+    {"GET", "/v1/holds", PLANNER, .get = api_show_holds},
+    {"GET", "/v1/exceptions", PLANNER, .get = api_show_exceptions},
+    {"GET", "/v1/orders", PLANNER, .get = api_show_orders},
+    {"GET", "/v1/alerts", PLANNER, .get = api_show_alerts},
+    {"POST", "/v1/alerts", PLANNER, .post = api_alerts},
+    {"GET", "/v1/policies", PLANNER, .get = api_show_policies},
+    {"GET", "/v1/policies/*", PLANNER, .show = api_show_policy},
+    {"GET", "/v1/rules", PLANNER, .get = api_show_rules},
+    {"GET", "/v1/config", BETTER, .get = api_show_config},
+    {"GET", "/v1/tags", PLANNER, .get = api_show_tags},
+    {"GET", "/v1/tokens", PLANNER, .get = api_show_tokens},
+    {"POST", "/v1/tokens/use", PLANNER, .post = api_token_use},
+    {"GET", "/v1/timeline", PLANNER, .show = api_show_timeline},
+    {"GET", "/v1/report", PLANNER, .show = api_show_report},
+    {"GET", "/v1/audit", .place = SHELL},
+    {"GET", "/v1/audit/verify", .place = SHELL},
+    {"GET", "/v1/audit/export", .place = SHELL},
+    {"GET", "/v1/audit/proof", .place = SHELL},
+    {"GET", "/v1/audit/consistency", .place = SHELL},
+    {"GET", "/v1/events", .place = SHELL},
+    {"GET", "/v1/events/recent", .place = SHELL},
+    {"GET", "/v1/snapshots/*", .place = SHELL},
+    {"GET", "/v1/history", .place = SHELL},
+    {"GET", "/v1/doctor", .place = SHELL},
+    {"GET", "/v1/doctor/*", .place = SHELL},
+    {"GET", "/metrics", .place = SHELL},
+    {"GET", "/v1/users", .place = SHELL},
+    {"POST", "/v1/roots", .place = SHELL},
     COMMAND_FAMILIES(SIGNED_ROUTES)
     // clang-format on
 };
@@ -339,15 +338,16 @@ static void no_route(struct api_context *c, const struct caller *caller,
     api_answer_err(c, caller, &err);
 }
 
-static void show(struct api_context *c, const struct caller *caller, const struct api_request *r,
-                 api_show *function)
+static int show(struct api_context *c, const struct caller *caller, const struct api_request *r,
+                const struct route *route, struct err *err)
 {
     json_t *body = NULL;
-    struct err err = {0};
-    if (function(c, r, &body, &err) < 0)
-        api_answer_err(c, caller, &err);
-    else
-        api_answer(c, caller, 200, body);
+    if (route->get != NULL)
+        body = route->get(c);
+    else if (route->show(c, r, &body, err) < 0)
+        return -(int)err->code;
+    api_answer(c, caller, 200, body);
+    return 0;
 }
 
 /* The leader's answer completes this agent's own; planner is NULL if there is none. */
@@ -374,37 +374,31 @@ static bool wait_for_preview(struct api *api, struct api_context *c, const struc
     return true;
 }
 
-static void read_at_planner(struct api *api, struct api_context *c, const struct caller *caller,
-                            const struct api_request *r, const struct route *route)
+static int read_at_planner(struct api *api, struct api_context *c, const struct caller *caller,
+                           const struct api_request *r, const struct route *route, struct err *err)
 {
-    struct err err = {0};
     struct caller asker = *caller;
     if (route->place == BETTER) /* what is known here is answer enough */
         asker.planner_by = 0;
     if (route->show == api_show_plan && wait_for_preview(api, c, caller, r))
-        return;
+        return 0;
     if (api_leads(c))
-        show(c, caller, r, route->show);
-    else if (api_hand_on(api, c, &asker, r, false, &err) == 0)
-        return;
-    else if (route->place == BETTER)
-        show(c, caller, r, route->show);
-    else
-        api_answer_err(c, caller, &err);
+        return show(c, caller, r, route, err);
+    int rc = api_hand_on(api, c, &asker, r, false, err);
+    return rc < 0 && route->place == BETTER ? show(c, caller, r, route, err) : rc;
 }
 
-static void read_here(struct api *api, struct api_context *c, const struct caller *caller,
-                      const struct api_request *r, const struct route *route)
+static int read_here(struct api *api, struct api_context *c, const struct caller *caller,
+                     const struct api_request *r, const struct route *route, struct err *err)
 {
-    struct err err = {0};
     if (caller->remote || api_leads(c) || c->leader[0] == '\0')
-        show(c, caller, r, route->show);
-    else if (api_hand_on(api, c, caller, r, true, &err) == 0)
-        return;
-    else if (route->show == api_show_status)
-        api_answer(c, caller, 200, api_merge_status(api_status(c), NULL, err.msg));
-    else
-        show(c, caller, r, route->show);
+        return show(c, caller, r, route, err);
+    if (api_hand_on(api, c, caller, r, true, err) == 0)
+        return 0;
+    if (route->get != api_status)
+        return show(c, caller, r, route, err);
+    api_answer(c, caller, 200, api_merge_status(api_status(c), NULL, err->msg));
+    return 0;
 }
 
 /* Paths and queries of ours are printable ASCII. */
@@ -416,8 +410,9 @@ static bool is_plain(const char *text)
     return text[n] == '\0' && n <= TARGET_MAX;
 }
 
-static void serve(struct api *api, struct api_context *c, const struct caller *caller,
-                  const Skein__ApiCall *call)
+/* Returns 0 if the request is answered or waits. */
+static int dispatch(struct api *api, struct api_context *c, const struct caller *caller,
+                    const Skein__ApiCall *call, struct err *err)
 {
     char id[HASH_HEX_SIZE];
     struct api_request r = {
@@ -428,33 +423,37 @@ static void serve(struct api *api, struct api_context *c, const struct caller *c
         .body = call->body.data,
         .body_len = call->has_body ? call->body.len : 0,
     };
-    if (!is_plain(r.path) || !is_plain(r.query)) {
-        struct err err;
-        err_set(&err, ERR_INVALID, "the path and query must be printable ASCII of at most %d bytes",
-                TARGET_MAX);
-        api_answer_err(c, caller, &err);
-        return;
-    }
+    if (!is_plain(r.path) || !is_plain(r.query))
+        return err_set(err, ERR_INVALID,
+                       "the path and query must be printable ASCII of at most %d bytes",
+                       TARGET_MAX);
     if (api_forward(api, c, caller, &r))
-        return;
+        return 0;
     for (size_t i = 0; i < ARRAY_SIZE(routes); i++) {
         const struct route *route = &routes[i];
         if (route->place == SHELL || strcmp(r.method, route->method) != 0 ||
             !matches(route->pattern, r.path, id, sizeof id))
             continue;
-        if (route->place == SIGNED_COMMAND && wait_for_roster(api, c, caller, &r))
-            return;
-        if (route->place == SIGNED_COMMAND)
+        if (route->post != NULL)
+            return route->post(api, c, caller, &r, err);
+        if (route->place == HERE)
+            return read_here(api, c, caller, &r, route, err);
+        if (route->place != SIGNED_COMMAND)
+            return read_at_planner(api, c, caller, &r, route, err);
+        if (!wait_for_roster(api, c, caller, &r))
             api_command(api, c, caller, &r, route->pattern);
-        else if (route->post != NULL)
-            route->post(api, c, caller, &r);
-        else if (route->place == HERE)
-            read_here(api, c, caller, &r, route);
-        else
-            read_at_planner(api, c, caller, &r, route);
-        return;
+        return 0;
     }
     no_route(c, caller, &r);
+    return 0;
+}
+
+static void serve(struct api *api, struct api_context *c, const struct caller *caller,
+                  const Skein__ApiCall *call)
+{
+    struct err err = {0};
+    if (dispatch(api, c, caller, call, &err) < 0)
+        api_answer_err(c, caller, &err);
 }
 
 void api_call(struct api *api, struct api_context *c, uint64_t token, const Skein__ApiCall *call)

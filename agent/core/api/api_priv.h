@@ -75,6 +75,7 @@ struct call *api_find_call(struct api *api, enum call_stage stage, uint64_t key)
 void api_add_call(struct api *api, const struct call *call);
 /* Out of the list; the caller of this function owns what it holds. */
 struct call api_take_call(struct api *api, struct call *at);
+void api_relay(struct api *api, struct api_context *c, struct call *call, const char *host);
 bool api_can_wait(const struct api *api, struct err *err);
 
 /* Takes body. */
@@ -96,11 +97,16 @@ struct api_request {
 /* Answers of status 200; new references in *ret. err says why not. */
 typedef int api_show(const struct api_context *c, const struct api_request *r, json_t **ret,
                      struct err *err);
-api_show api_show_status, api_show_hosts, api_show_vms, api_show_snapshot, api_show_plans,
-    api_show_plan, api_show_plan_report, api_show_report, api_show_maintenance, api_show_orders,
-    api_show_freezes, api_show_holds, api_show_exceptions, api_show_policies, api_show_policy,
-    api_show_rules, api_show_tokens, api_show_roll;
-api_show api_show_leftovers, api_show_timeline, api_show_tags;
+api_show api_show_hosts, api_show_vms, api_show_snapshot, api_show_plans, api_show_plan,
+    api_show_plan_report, api_show_report, api_show_policy, api_show_timeline;
+/* Like api_show, for a response that ignores the request and cannot fail. */
+typedef json_t *api_get(const struct api_context *c);
+api_get api_show_maintenance, api_show_orders, api_show_freezes, api_show_holds,
+    api_show_exceptions, api_show_policies, api_show_rules, api_show_tokens, api_show_roll,
+    api_show_leftovers, api_show_tags;
+/* Returns 0 if the request is answered or waits. On failure, api.c responds with err. */
+typedef int api_post(struct api *api, struct api_context *c, const struct caller *caller,
+                     const struct api_request *r, struct err *err);
 /* Returns a new list of all holds and cooldowns. */
 json_t *api_list_all_holds(const struct api_context *c);
 api_show api_show_fence;
@@ -153,35 +159,30 @@ bool api_answer_request(struct api_context *c, const struct call *call);
 /* An agent that is about to issue certificates spends a token: {"proof", "request", "host",
  * "role"}. The answer is the token, with what an admin signed. Nobody signs this: the proof speaks
  * for itself. */
-void api_token_use(struct api *api, struct api_context *c, const struct caller *caller,
-                   const struct api_request *r);
+api_post api_token_use;
 
 /* ---- api/alerts.c ---- */
 
-api_show api_show_alerts;
-void api_alerts(struct api *api, struct api_context *c, const struct caller *caller,
-                const struct api_request *r);
+api_get api_show_alerts;
+api_post api_alerts;
 
 /* ---- api/placements.c ---- */
 
-void api_placement(struct api *api, struct api_context *c, const struct caller *caller,
-                   const struct api_request *r);
+api_post api_placement;
 void api_placements_tick(struct api *api, struct api_context *c);
 bool api_placements_wait(const struct api *api);
 void api_placements_free(struct api_placements *p);
 
 /* ---- api/previews.c ---- */
 
-void api_request_preview(struct api *api, struct api_context *c, const struct caller *caller,
-                         const struct api_request *r);
+api_post api_request_preview;
 void api_previews_tick(struct api *api, struct api_context *c);
 void api_previews_free(struct api_previews *all);
 
 /* ---- api/reservations.c ---- */
 
-api_show api_show_reservations;
-void api_release(struct api *api, struct api_context *c, const struct caller *caller,
-                 const struct api_request *r);
+api_get api_show_reservations;
+api_post api_release;
 /* Answers once the voters have stored the changes to the reservations. Takes answer. */
 void api_answer_reserved(struct api *api, struct api_context *c, const struct caller *caller,
                          json_t *answer);
@@ -213,7 +214,7 @@ json_t *api_merge_status(json_t *own, const json_t *planner, const char *why);
 
 /* ---- api/host_checks.c ---- */
 
-api_show api_show_config;
+api_get api_show_config;
 /* Adds the findings that hosts report, and findings about settings and users' certificates. */
 void api_check_hosts_reports(const struct api_context *c, json_t *health);
 
@@ -240,7 +241,7 @@ void api_check_guards(const struct api_context *c, json_t *health);
 
 /* ---- api/cluster.c ---- */
 
-api_show api_show_cluster_state;
+api_get api_show_cluster_state;
 int api_precheck_cluster_command_or_back_up(const struct api_context *c,
                                             const struct trust_command *t, struct call *call,
                                             struct err *err);

@@ -32,13 +32,11 @@ static json_t *parked_vms(const struct api_context *c)
     return list;
 }
 
-int api_show_cluster_state(const struct api_context *c, const struct api_request *r _unused_,
-                           json_t **ret, struct err *err _unused_)
+json_t *api_show_cluster_state(const struct api_context *c)
 {
-    *ret =
-        json_pack("{s:s, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
-                  canon_time((uint64_t)state_get_state_loss_time(c->state)), "vms", parked_vms(c));
-    return 0;
+    return json_pack("{s:s, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
+                     canon_time((uint64_t)state_get_state_loss_time(c->state)), "vms",
+                     parked_vms(c));
 }
 
 int api_precheck_cluster_command_or_back_up(const struct api_context *c,

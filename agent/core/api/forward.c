@@ -1,6 +1,4 @@
 /* api/forward.c - questions that another agent can answer better than this one. */
-#include <stdio.h>
-
 #include "agent/core/api/api_priv.h"
 #include "agent/core/orders/leftover_release.h"
 #include "proto/base/texts.h"
@@ -78,22 +76,14 @@ bool api_forward(struct api *api, struct api_context *c, const struct caller *ca
         return true;
     }
     Skein__ApiCall forwarded = SKEIN__API_CALL__INIT;
-    Skein__Request request = SKEIN__REQUEST__INIT;
     forwarded.method = (char *)r->method;
     forwarded.path = (char *)r->path;
     forwarded.query = (char *)r->query;
     forwarded.has_body = strcmp(r->method, "POST") == 0;
     forwarded.body = (ProtobufCBinaryData){.data = (uint8_t *)r->body, .len = r->body_len};
-    request.kind_case = SKEIN__REQUEST__KIND_API;
-    request.api = &forwarded;
-    struct call call = {.stage = CALL_RELAYED,
-                        .caller = *caller,
-                        .key = effect_request(c->step, OWNER_API, host, &request),
-                        .call = (Skein__ApiCall *)codec_copy(&forwarded.base),
-                        .to_host = true};
+    struct call call = {.caller = *caller, .call = CODEC_COPY(&forwarded), .to_host = true};
     call.caller.planner_by = 0;
-    snprintf(call.asked, sizeof call.asked, "%s", host);
-    api_add_call(api, &call);
+    api_relay(api, c, &call, host);
     return true;
 }
 

@@ -127,15 +127,13 @@ static void gather_outdated(const struct api_context *c, json_t *groups)
     }
 }
 
-int api_show_config(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
-                    struct err *err _unused_)
+json_t *api_show_config(const struct api_context *c)
 {
     const char *shown = c->step->conf->shown_settings;
-    *ret = json_pack("{s:s, s:o, s:o, s:o, s:b}", "host", c->step->conf->host, "version",
+    return json_pack("{s:s, s:o, s:o, s:o, s:b}", "host", c->step->conf->host, "version",
                      json_sprintf("%lld", (long long)settings_changed_at(c->step->conf->settings)),
                      "settings", shown != NULL ? json_loads(shown, 0, NULL) : json_array(),
                      "differences", differences(c), "partial", !api_leads(c));
-    return 0;
 }
 
 /* ---- users' certificates ---- */

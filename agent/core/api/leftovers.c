@@ -71,8 +71,7 @@ static json_t *leftover_json(const char *host, const Skein__Leftover *l)
 }
 
 /* Only the leader has current reports from all hosts. */
-int api_show_leftovers(const struct api_context *c, const struct api_request *r _unused_,
-                       json_t **ret, struct err *err _unused_)
+json_t *api_show_leftovers(const struct api_context *c)
 {
     _cleanup_json_ json_t *sites = sites_read(api_settings(c));
     _cleanup_json_ json_t *shared = shared_file_names(c->view);
@@ -92,6 +91,5 @@ int api_show_leftovers(const struct api_context *c, const struct api_request *r 
             json_array_append_new(list, o);
         }
     }
-    *ret = json_pack("{s:o, s:b}", "leftovers", list, "partial", !api_leads(c));
-    return 0;
+    return json_pack("{s:o, s:b}", "leftovers", list, "partial", !api_leads(c));
 }

@@ -167,20 +167,17 @@ static json_t *host_json(const struct api_context *c, const Skein__HostAdmin *r)
     return o;
 }
 
-int api_show_maintenance(const struct api_context *c, const struct api_request *r _unused_,
-                         json_t **ret, struct err *err _unused_)
+json_t *api_show_maintenance(const struct api_context *c)
 {
     json_t *list = json_array();
     FOR_EACH_OF (Skein__HostAdmin, host, admin_hosts, state_admin(c->state))
         json_array_append_new(list, host_json(c, host));
-    *ret = json_pack("{s:o, s:s}", "hosts", list, "policy", leader_get_drain_policy(c->duty));
-    return 0;
+    return json_pack("{s:o, s:s}", "hosts", list, "policy", leader_get_drain_policy(c->duty));
 }
 
 /* ---- freezes and holds: those in force ---- */
 
-int api_show_freezes(const struct api_context *c, const struct api_request *r _unused_,
-                     json_t **ret, struct err *err _unused_)
+json_t *api_show_freezes(const struct api_context *c)
 {
     json_t *list = json_array();
     FOR_EACH_OF (Skein__Freeze, freeze, admin_freezes, state_admin(c->state)) {
@@ -193,8 +190,7 @@ int api_show_freezes(const struct api_context *c, const struct api_request *r _u
         json_object_set_new(o, "until", canon_time(freeze->until_ms));
         json_array_append_new(list, o);
     }
-    *ret = json_pack("{s:o}", "freezes", list);
-    return 0;
+    return json_pack("{s:o}", "freezes", list);
 }
 
 /* Holds or exceptions. */
@@ -216,22 +212,18 @@ static json_t *holds_json(const struct api_context *c, Skein__Hold *const *holds
     return list;
 }
 
-int api_show_holds(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
-                   struct err *err _unused_)
+json_t *api_show_holds(const struct api_context *c)
 {
     Skein__Hold *const *holds;
     size_t n = admin_holds(state_admin(c->state), &holds);
-    *ret = json_pack("{s:o, s:o}", "holds", holds_json(c, holds, n), "all", api_list_all_holds(c));
-    return 0;
+    return json_pack("{s:o, s:o}", "holds", holds_json(c, holds, n), "all", api_list_all_holds(c));
 }
 
-int api_show_exceptions(const struct api_context *c, const struct api_request *r _unused_,
-                        json_t **ret, struct err *err _unused_)
+json_t *api_show_exceptions(const struct api_context *c)
 {
     Skein__Hold *const *exceptions;
     size_t n = admin_exceptions(state_admin(c->state), &exceptions);
-    *ret = json_pack("{s:o}", "exceptions", holds_json(c, exceptions, n));
-    return 0;
+    return json_pack("{s:o}", "exceptions", holds_json(c, exceptions, n));
 }
 
 /* ---- standing orders ---- */
@@ -263,16 +255,14 @@ static json_t *standing_json(const Skein__Vote *v)
     return o;
 }
 
-int api_show_orders(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
-                    struct err *err _unused_)
+json_t *api_show_orders(const struct api_context *c)
 {
     json_t *list = json_array();
     FOR_EACH_OF (Skein__Vote, order, state_orders, c->state)
         if ((msec)order->expires_at_ms > c->step->now.wall)
             json_array_append_new(list, standing_json(order));
     api_mark_orders(c, list);
-    *ret = json_pack("{s:o}", "orders", list);
-    return 0;
+    return json_pack("{s:o}", "orders", list);
 }
 
 /* ---- rules ---- */
@@ -305,8 +295,7 @@ static void put_rule_state(const struct api_context *c, const Skein__Rule *r, js
                                         text_or(state, "message", text_at(state, "no_spare"))));
 }
 
-int api_show_rules(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
-                   struct err *err _unused_)
+json_t *api_show_rules(const struct api_context *c)
 {
     json_t *list = json_array();
     FOR_EACH_OF (Skein__Rule, record, rulebook_rules, state_rulebook(c->state)) {
@@ -318,6 +307,5 @@ int api_show_rules(const struct api_context *c, const struct api_request *r _unu
         put_rule_state(c, record, o);
         json_array_append_new(list, o);
     }
-    *ret = json_pack("{s:o}", "rules", list);
-    return 0;
+    return json_pack("{s:o}", "rules", list);
 }

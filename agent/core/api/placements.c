@@ -568,31 +568,26 @@ void api_evaluated(struct api *api, struct api_context *c, uint64_t token,
     api_placements_tick(api, c);
 }
 
-void api_placement(struct api *api, struct api_context *c, const struct caller *caller,
-                   const struct api_request *r)
+int api_placement(struct api *api, struct api_context *c, const struct caller *caller,
+                  const struct api_request *r, struct err *err)
 {
     struct waiting w = {.caller = *caller, .may_reserve = strcmp(r->query, API_READ_ONLY) != 0};
-    struct err err = {0};
-    if (!api_leads(c)) {
-        if (api_hand_on(api, c, caller, r, false, &err) < 0)
-            api_answer_err(c, caller, &err);
-        return;
-    }
+    if (!api_leads(c))
+        return api_hand_on(api, c, caller, r, false, err);
     struct api_placements *p = placements_of(api);
     if (p->n >= QUEUE_MAX)
-        err_set(&err, ERR_UNAVAILABLE, "%zu placements are already waiting; try again", p->n);
-    else if (r->body_len == 0 || r->body_len > REQUEST_MAX)
-        err_set(&err, ERR_INVALID, "the placement request must be a JSON object of at most 64 KiB");
-    else if (api_can_wait(api, &err))
-        canon_parse((const char *)r->body, r->body_len, "placement request", &w.request, &err);
-    if (err.code != ERR_OK) {
-        api_answer_err(c, caller, &err);
-        return;
-    }
+        return err_set(err, ERR_UNAVAILABLE, "%zu placements are already waiting; try again", p->n);
+    if (r->body_len == 0 || r->body_len > REQUEST_MAX)
+        return err_set(err, ERR_INVALID,
+                       "the placement request must be a JSON object of at most 64 KiB");
+    if (!api_can_wait(api, err) ||
+        canon_parse((const char *)r->body, r->body_len, "placement request", &w.request, err) < 0)
+        return -(int)err->code;
     if (p->model != NULL)
         placement_model_grew(p->model, r->body_len);
     ARRAY_APPEND(p->queue, p->n, p->cap, w);
     api_placements_tick(api, c);
+    return 0;
 }
 
 bool api_placements_wait(const struct api *api)

@@ -63,8 +63,7 @@ static json_t *record_json(const struct api_context *c, const Skein__PolicyRecor
     return o;
 }
 
-int api_show_policies(const struct api_context *c, const struct api_request *r _unused_,
-                      json_t **ret, struct err *err _unused_)
+json_t *api_show_policies(const struct api_context *c)
 {
     _cleanup_json_ json_t *duty = leader_status(c->duty);
     json_t *list = json_array();
@@ -74,9 +73,8 @@ int api_show_policies(const struct api_context *c, const struct api_request *r _
     for (size_t i = 0; shipped_name(i) != NULL; i++)
         if (library_find(state_library(c->state), shipped_name(i)) == NULL)
             json_array_append_new(available, json_string(shipped_name(i)));
-    *ret = json_pack("{s:o, s:o, s:o}", "policies", list, "available", available, "paused",
+    return json_pack("{s:o, s:o, s:o}", "policies", list, "available", available, "paused",
                      signer_json(library_get_policy_pause_command(state_library(c->state))));
-    return 0;
 }
 
 int api_show_policy(const struct api_context *c, const struct api_request *r, json_t **ret,

@@ -253,15 +253,15 @@ static int enqueue(struct api *api, const struct api_context *c, const struct ca
     return 0;
 }
 
-void api_request_preview(struct api *api, struct api_context *c, const struct caller *caller,
-                         const struct api_request *r)
+int api_request_preview(struct api *api, struct api_context *c, const struct caller *caller,
+                        const struct api_request *r, struct err *err)
 {
-    struct err err = {0};
-    int rc = api_leads(c) ? enqueue(api, c, caller, r, &err)
-                          : api_hand_on(api, c, caller, r, false, &err);
+    int rc =
+        api_leads(c) ? enqueue(api, c, caller, r, err) : api_hand_on(api, c, caller, r, false, err);
     if (rc < 0)
-        api_answer_err(c, caller, &err);
+        api_answer_err(c, caller, err);
     api_previews_tick(api, c);
+    return 0;
 }
 
 void api_previews_free(struct api_previews *all)

@@ -20,19 +20,21 @@ void api_answer_reserved(struct api *api, struct api_context *c, const struct ca
                                          .is_reservation = true});
 }
 
-int api_show_reservations(const struct api_context *c, const struct api_request *r _unused_,
-                          json_t **ret, struct err *err _unused_)
+json_t *api_show_reservations(const struct api_context *c)
 {
     leader_load_reservations(c->duty, c->step, c->state);
-    *ret = json_pack("{s:o}", "reservations",
+    return json_pack("{s:o}", "reservations",
                      reservations_describe(leader_reservations(c->duty), c->view, c->step->now));
-    return 0;
 }
 
-static int release(struct api_context *c, const struct api_request *r, json_t **ret,
-                   struct err *err)
+int api_release(struct api *api, struct api_context *c, const struct caller *caller,
+                const struct api_request *r, struct err *err)
 {
     _cleanup_json_ json_t *request = NULL, *released = NULL;
+    if (!api_leads(c))
+        return api_hand_on(api, c, caller, r, false, err);
+    if (!api_can_wait(api, err))
+        return -(int)err->code;
     if (strcmp(r->query, API_READ_ONLY) == 0)
         return err_set(err, ERR_DENIED,
                        "releasing a reservation requires the operator or admin role");
@@ -46,21 +48,6 @@ static int release(struct api_context *c, const struct api_request *r, json_t **
     int rc = reservations_release(leader_reservations(c->duty), c->view, c->step->now, name,
                                   &released, err);
     if (rc == 0)
-        *ret = json_pack("{s:O}", "released", released);
+        api_answer_reserved(api, c, caller, json_pack("{s:O}", "released", released));
     return rc;
-}
-
-void api_release(struct api *api, struct api_context *c, const struct caller *caller,
-                 const struct api_request *r)
-{
-    struct err err = {0};
-    json_t *answer = NULL;
-    if (!api_leads(c)) {
-        if (api_hand_on(api, c, caller, r, false, &err) < 0)
-            api_answer_err(c, caller, &err);
-    } else if (api_can_wait(api, &err) && release(c, r, &answer, &err) == 0) {
-        api_answer_reserved(api, c, caller, answer);
-    } else {
-        api_answer_err(c, caller, &err);
-    }
 }

@@ -40,11 +40,9 @@ json_t *api_roll(const struct api_context *c)
         windows != NULL ? json_incref(windows) : json_array(), "moves", moves, "hosts", hosts);
 }
 
-int api_show_roll(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
-                  struct err *err _unused_)
+json_t *api_show_roll(const struct api_context *c)
 {
-    *ret = json_pack("{s:o}", "roll", api_roll(c));
-    return 0;
+    return json_pack("{s:o}", "roll", api_roll(c));
 }
 
 int api_check_roll(const struct api_context *c, const struct roll_command *roll, struct err *err)

@@ -491,9 +491,7 @@ static void put_orders(const struct api_context *c, json_t *o, json_t *health)
         admin_find_freeze_blocking_ha(state_admin(c->state), c->step->now.wall);
     if (f == NULL)
         f = admin_freeze(state_admin(c->state), c->step->now.wall);
-    json_t *freezes = NULL;
-    api_show_freezes(c, NULL, &freezes, NULL);
-    json_object_update_new(o, freezes);
+    json_object_update_new(o, api_show_freezes(c));
     if (f != NULL && !f->shutdown) {
         const char *effect = "";
         if (ha_consent(state_ha(c->state)) != NULL)
@@ -576,13 +574,6 @@ json_t *api_status(const struct api_context *c)
     }
     json_object_set_new(o, "health", health);
     return o;
-}
-
-int api_show_status(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
-                    struct err *err _unused_)
-{
-    *ret = api_status(c);
-    return 0;
 }
 
 json_t *api_merge_status(json_t *own, const json_t *planner, const char *why)

@@ -3,8 +3,7 @@
 #include "agent/core/api/api_priv.h"
 #include "proto/canon.h"
 
-int api_show_tags(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
-                  struct err *err _unused_)
+json_t *api_show_tags(const struct api_context *c)
 {
     const Skein__Settings *settings = settings_message(state_settings(c->state));
     json_t *list = json_array();
@@ -20,6 +19,5 @@ int api_show_tags(const struct api_context *c, const struct api_request *r _unus
                                                       canon_time(command->vote->at_ms)));
         }
     }
-    *ret = json_pack("{s:o}", "tags", list);
-    return 0;
+    return json_pack("{s:o}", "tags", list);
 }

@@ -61,14 +61,12 @@ static json_t *token_json(const struct api_context *c, const Skein__Token *token
     return o;
 }
 
-int api_show_tokens(const struct api_context *c, const struct api_request *r _unused_, json_t **ret,
-                    struct err *err _unused_)
+json_t *api_show_tokens(const struct api_context *c)
 {
     json_t *list = json_array();
     FOR_EACH_OF (Skein__Token, token, tokens_all, state_tokens(c->state))
         json_array_append_new(list, token_json(c, token));
-    *ret = json_pack("{s:o}", "tokens", list);
-    return 0;
+    return json_pack("{s:o}", "tokens", list);
 }
 
 /* ---- spending one ---- */
@@ -97,8 +95,8 @@ static int read_use(const struct api_request *r, json_t **ret_doc, Skein__TokenU
 }
 
 /* Guesses fill no audit. */
-static void refuse(struct api *api, struct api_context *c, const struct caller *caller,
-                   const struct err *err)
+static int refuse(struct api *api, struct api_context *c, const struct caller *caller,
+                  const struct err *err)
 {
     unsigned untold = 0;
     bool guess = err->code == ERR_NOT_FOUND || err->code == ERR_INVALID;
@@ -107,7 +105,7 @@ static void refuse(struct api *api, struct api_context *c, const struct caller *
                      "reason", api_text(err->msg), "issuer",
                      caller->remote ? caller->host : c->step->conf->host, "untold",
                      untold > 0 ? json_integer(untold) : NULL);
-    api_answer_err(c, caller, err);
+    return -(int)err->code;
 }
 
 static void propose(struct api *api, struct api_context *c, const struct caller *caller,
@@ -129,24 +127,21 @@ static void propose(struct api *api, struct api_context *c, const struct caller 
 
 /* Judged first by what is known already, so that guesses cost no entry; and by every voter when it
  * is applied: of two at once one comes first. */
-void api_token_use(struct api *api, struct api_context *c, const struct caller *caller,
-                   const struct api_request *r)
+int api_token_use(struct api *api, struct api_context *c, const struct caller *caller,
+                  const struct api_request *r, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
     const Skein__Token *token;
     Skein__TokenUse use;
-    struct err err = {0};
-    if (read_use(r, &doc, &use, &err) < 0) {
-        refuse(api, c, caller, &err);
-    } else if (!api_leads(c)) {
-        if (api_hand_on(api, c, caller, r, false, &err) < 0)
-            api_answer_err(c, caller, &err);
-    } else if (tokens_judge(state_tokens(c->state), &use, c->step->now.wall, &token, &err) < 0 ||
-               check_threshold(c, token, &err) < 0) {
-        refuse(api, c, caller, &err);
-    } else if (api_can_wait(api, &err)) {
-        propose(api, c, caller, &use, token);
-    } else {
-        api_answer_err(c, caller, &err);
-    }
+    if (read_use(r, &doc, &use, err) < 0)
+        return refuse(api, c, caller, err);
+    if (!api_leads(c))
+        return api_hand_on(api, c, caller, r, false, err);
+    if (tokens_judge(state_tokens(c->state), &use, c->step->now.wall, &token, err) < 0 ||
+        check_threshold(c, token, err) < 0)
+        return refuse(api, c, caller, err);
+    if (!api_can_wait(api, err))
+        return -(int)err->code;
+    propose(api, c, caller, &use, token);
+    return 0;
 }
