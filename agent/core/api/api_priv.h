@@ -107,8 +107,6 @@ api_get api_show_maintenance, api_show_orders, api_show_freezes, api_show_holds,
 /* Returns 0 if the request is answered or waits. On failure, api.c responds with err. */
 typedef int api_post(struct api *api, struct api_context *c, const struct caller *caller,
                      const struct api_request *r, struct err *err);
-/* Returns a new list of all holds and cooldowns. */
-json_t *api_list_all_holds(const struct api_context *c);
 api_show api_show_fence;
 void api_check_fencing(const struct api_context *c, json_t *health);
 
@@ -151,6 +149,8 @@ int api_keep_having(const char *query, json_t **list, struct err *err);
 /* Handles a POST to a route of command_types.h. route is the pattern that r->path matches. */
 void api_command(struct api *api, struct api_context *c, const struct caller *caller,
                  const struct api_request *r, const char *route);
+int api_check_windows(const struct api_context *c, const struct window *windows, size_t n,
+                      struct err *err);
 /* True when the request has its answer, which was given. */
 bool api_answer_request(struct api_context *c, const struct call *call);
 
@@ -231,20 +231,10 @@ int api_check_site_drain(const struct api_context *c, const struct order *order,
 void api_mark_orders(const struct api_context *c, json_t *orders);
 /* Adds "automation", "shipped_differs" and "configured_params" to a policy's JSON. */
 void api_mark_policy(const struct api_context *c, const Skein__PolicyRecord *r, json_t *policy);
-/* Can all agents verify a standing order with "until_revoked"? */
-int api_check_until_revoked(const struct api_context *c, struct err *err);
-int api_check_windows(const struct api_context *c, const struct window *windows, size_t n,
-                      struct err *err);
-
-/* api/status_guards.c: adds findings about rules and VM metadata that do not work as written. */
-void api_check_guards(const struct api_context *c, json_t *health);
 
 /* ---- api/cluster.c ---- */
 
 api_get api_show_cluster_state;
-int api_precheck_cluster_command_or_back_up(const struct api_context *c,
-                                            const struct trust_command *t, struct call *call,
-                                            struct err *err);
 void api_add_cluster_state_findings(const struct api_context *c, json_t *health);
 
 #endif

@@ -6,13 +6,6 @@
 
 #define CERTIFICATE_NOTICE_MS (30 * (msec)86400000)
 
-int api_check_until_revoked(const struct api_context *c, struct err *err)
-{
-    return view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_AUTO,
-                                           "automation levels", "use skein order add until then",
-                                           err);
-}
-
 /* ---- status ---- */
 
 static char *describe(const struct automation *a)

@@ -2,8 +2,6 @@
 #include "agent/core/state/cluster.h"
 #include "agent/core/api/api_priv.h"
 #include "agent/core/ha/whole.h"
-#include "agent/core/orders/cluster_command.h"
-#include "agent/core/state/backup.h"
 #include "proto/canon.h"
 
 static const char *stage_name(const struct state *state)
@@ -37,26 +35,6 @@ json_t *api_show_cluster_state(const struct api_context *c)
     return json_pack("{s:s, s:o, s:o}", "stage", stage_name(c->state), "state_lost_at",
                      canon_time((uint64_t)state_get_state_loss_time(c->state)), "vms",
                      parked_vms(c));
-}
-
-int api_precheck_cluster_command_or_back_up(const struct api_context *c,
-                                            const struct trust_command *t, struct call *call,
-                                            struct err *err)
-{
-    struct cluster_command command;
-    if (cluster_command_parse(t, &command, err) < 0)
-        return -(int)err->code;
-    if (command.verb == CLUSTER_BACKUP && api_leads(c)) {
-        _cleanup_json_ json_t *hosts = view_list_host_names(c->view);
-        if (state_get_state_loss_time(c->state) != 0)
-            return err_set(err, ERR_CONFLICT,
-                           "the cluster has lost its state, so a backup would be empty; see: skein "
-                           "cluster restore --help");
-        return backup_create_from_cluster_state(c->state, hosts, c->step->now.wall, &call->answer,
-                                                err);
-    }
-    call->answer = json_pack("{s:s, s:s}", "order", command_type(t), "person", t->person);
-    return 0;
 }
 
 static void check_shut_down(const struct api_context *c, json_t *health)

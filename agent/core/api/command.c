@@ -7,8 +7,11 @@
 #include "agent/core/fleet/shared_files.h"
 #include "agent/core/fleet/site_mapping.h"
 #include "agent/core/fleet/snapshot.h"
+#include "agent/core/orders/cluster_command.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/plan/plan.h"
+#include "agent/core/state/backup.h"
+#include "agent/core/state/cluster.h"
 #include "planner/core/model/blocker.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
@@ -28,6 +31,16 @@ static void audit_refusal(struct api_context *c, const struct caller *caller,
 
 /* The command is what this path is for. */
 /* ---- checks that need a view of the whole fleet, which only the leader has ---- */
+
+/* Refuses time windows with a zone until every agent can evaluate them. */
+int api_check_windows(const struct api_context *c, const struct window *windows, size_t n,
+                      struct err *err)
+{
+    if (!window_has_zone(windows, n))
+        return 0;
+    return view_check_min_protocol_version(c->view, c->step->conf, WINDOW_ZONES_SINCE,
+                                           "time zones in windows", "give the windows in UTC", err);
+}
 
 static int check_power(const struct api_context *c, enum gate_verb verb, const char *host,
                        struct err *err)
@@ -78,7 +91,9 @@ static int check_standing(const struct api_context *c, const struct order *order
         return -(int)err->code;
     if (order->to_hosts[0] != '\0')
         return api_check_site_drain(c, order, err);
-    if (order->until_revoked && api_check_until_revoked(c, err) < 0)
+    if (order->until_revoked && view_check_min_protocol_version(
+                                    c->view, c->step->conf, VIEW_SPEAKS_AUTO, "automation levels",
+                                    "use skein order add until then", err) < 0)
         return -(int)err->code;
     if (order->alerts_from[0] != '\0' &&
         !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_ALERTS))
@@ -428,6 +443,25 @@ static int admit_ha(const struct api_context *c, const struct trust_command *t, 
         return -(int)err->code;
     call->answer = receipt(t, NULL, NULL);
     return api_leads(c) ? api_check_ha(c, &ha, err) : 0;
+}
+
+static int admit_cluster(const struct api_context *c, const struct trust_command *t,
+                         struct call *call, struct err *err)
+{
+    struct cluster_command command;
+    if (cluster_command_parse(t, &command, err) < 0)
+        return -(int)err->code;
+    if (command.verb == CLUSTER_BACKUP && api_leads(c)) {
+        _cleanup_json_ json_t *hosts = view_list_host_names(c->view);
+        if (state_get_state_loss_time(c->state) != 0)
+            return err_set(err, ERR_CONFLICT,
+                           "the cluster has lost its state, so a backup would be empty; see: skein "
+                           "cluster restore --help");
+        return backup_create_from_cluster_state(c->state, hosts, c->step->now.wall, &call->answer,
+                                                err);
+    }
+    call->answer = receipt(t, NULL, NULL);
+    return 0;
 }
 
 static int admit_settings(const struct api_context *c _unused_, const struct trust_command *t,

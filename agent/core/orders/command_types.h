@@ -170,7 +170,7 @@
     X(FAMILY_ROLL, ROLL_COMMANDS, admit_roll, state_apply_roll) \
     X(FAMILY_HA, HA_COMMANDS, admit_ha, state_apply_ha) \
     X(FAMILY_SETTINGS, SETTINGS_COMMANDS, admit_settings, state_apply_settings) \
-    X(FAMILY_CLUSTER, CLUSTER_COMMANDS, api_precheck_cluster_command_or_back_up, state_apply_cluster_command) \
+    X(FAMILY_CLUSTER, CLUSTER_COMMANDS, admit_cluster, state_apply_cluster_command) \
     X(FAMILY_SHELL, SHELL_COMMANDS, NULL, NULL)
 
 /* Expands a row to its first column, to generate an enum from a table. */
