@@ -169,7 +169,7 @@
     X(FAMILY_TOKENS, TOKENS_COMMANDS, admit_token, apply_token) \
     X(FAMILY_ROLL, ROLL_COMMANDS, admit_roll, state_apply_roll) \
     X(FAMILY_HA, HA_COMMANDS, admit_ha, state_apply_ha) \
-    X(FAMILY_SETTINGS, SETTINGS_COMMANDS, admit_settings, state_apply_settings) \
+    X(FAMILY_SETTINGS, SETTINGS_COMMANDS, admit_settings, apply_settings) \
     X(FAMILY_CLUSTER, CLUSTER_COMMANDS, admit_cluster, state_apply_cluster_command) \
     X(FAMILY_SHELL, SHELL_COMMANDS, NULL, NULL)
 

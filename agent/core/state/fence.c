@@ -331,12 +331,10 @@ int state_apply_fence(struct state *st, const Skein__HostSigned *m, struct err *
     const Skein__FenceChange *change = (const Skein__FenceChange *)opened;
     if (apply_change(st, change, m->host, err) < 0)
         return err_wrap(err, "fencing");
-    st->last.kind = STATE_FENCE;
+    note_applied(st, STATE_FENCE, change->about->host, change->message);
     st->last.stage = event_of(change);
     set_text(st->last.who, sizeof st->last.who, m->host);
-    set_text(st->last.about, sizeof st->last.about, change->about->host);
     set_text(st->last.digest, sizeof st->last.digest, change->device);
-    set_text(st->last.reason, sizeof st->last.reason, change->message);
     return 0;
 }
 
@@ -347,13 +345,6 @@ void state_clear_fence_operations(struct state *st)
     skein__fence_drill__free_unpacked(TAKE_PTR(st->fence->drill), NULL);
     while (st->fence->n_grants > 0)
         messages_remove(st->fence->grants, &st->fence->n_grants, 0);
-}
-
-void state_fence_image(const struct state *st, Skein__StateImage *m)
-{
-    m->has_fence = st->fence != NULL;
-    if (m->has_fence)
-        m->fence.data = codec_pack(&st->fence->base, &m->fence.len);
 }
 
 static bool has_host(const Skein__FenceCase *about)

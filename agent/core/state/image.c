@@ -1,5 +1,6 @@
 /* state/image.c - the whole state as a message, and back. */
 #include "agent/core/state/state_priv.h"
+#include "proto/fence.pb-c.h"
 
 static Skein__PlanRecord *plan_record(const struct plan *p)
 {
@@ -47,9 +48,15 @@ Skein__StateImage *state_image(const struct state *st)
     m->heads = messages_copy(st->heads, st->n_heads, &m->n_heads);
     m->power = messages_copy(st->power, st->n_power, &m->n_power);
     m->told = messages_copy(st->told, st->n_told, &m->n_told);
-    state_fence_image(st, m);
+    m->has_fence = st->fence != NULL;
+    if (m->has_fence)
+        m->fence.data = codec_pack(&st->fence->base, &m->fence.len);
     m->alerts = messages_copy(st->alerts, st->n_alerts, &m->n_alerts);
-    state_reservations_image(st, m);
+    Skein__Reservations reservations = SKEIN__RESERVATIONS__INIT;
+    reservations.added = st->reservations;
+    reservations.n_added = st->n_reservations;
+    if (reservations.n_added > 0)
+        m->reservations = CODEC_COPY(&reservations);
     if (st->cluster != NULL)
         m->cluster = CODEC_COPY(st->cluster);
     if (st->roll != NULL)
@@ -133,7 +140,10 @@ static int restore_rest(struct state *st, const Skein__StateImage *m, struct err
     for (size_t i = 0; i < m->n_heads; i++)
         if (state_apply_head(st, m->heads[i], err) < 0)
             return err_wrap(err, "heads[%zu]", i);
-    if (state_told_restore(st, m, err) < 0 || state_alerts_restore(st, m, err) < 0)
+    for (size_t i = 0; i < m->n_told; i++)
+        if (state_apply_told(st, m->told[i], err) < 0)
+            return err_wrap(err, "told[%zu]", i);
+    if (state_alerts_restore(st, m, err) < 0)
         return -(int)err->code;
     if (m->reservations != NULL && state_apply_reservations(st, m->reservations, err) < 0)
         return -(int)err->code;

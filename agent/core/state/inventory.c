@@ -129,10 +129,8 @@ int state_apply_ha(struct state *st, const struct trust_command *t, const Skein_
              ? state_begin_fence_drill(st, &c, &put->envelope, err)
              : ha_apply_command(st->ha, &c, &put->envelope, state_ha_time(st), err)) < 0)
         return -(int)err->code;
-    st->last.kind = STATE_HA;
+    note_applied(st, STATE_HA, c.host, c.reason);
     st->last.ha = c.verb;
-    set_text(st->last.about, sizeof st->last.about, c.host);
-    set_text(st->last.reason, sizeof st->last.reason, c.reason);
     for (size_t i = 0; i < c.n_uuids; i++)
         add_about(st, c.uuids[i]);
     for (size_t i = 0; i < c.consent.n_tags; i++)

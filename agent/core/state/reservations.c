@@ -52,12 +52,3 @@ size_t state_reservations(const struct state *st, Skein__Reservation *const **re
     *ret = st->reservations;
     return st->n_reservations;
 }
-
-void state_reservations_image(const struct state *st, Skein__StateImage *m)
-{
-    Skein__Reservations all = SKEIN__RESERVATIONS__INIT;
-    all.added = st->reservations;
-    all.n_added = st->n_reservations;
-    if (all.n_added > 0)
-        m->reservations = CODEC_COPY(&all);
-}

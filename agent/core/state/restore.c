@@ -86,17 +86,11 @@ static void turn_drains_into_cordons(Skein__StateImage *m)
 
 static void drop_ended_orders(const struct state *st, Skein__StateImage *m)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < m->n_orders; i++) {
-        Skein__Vote *vote = m->orders[i];
-        struct order order;
-        if (state_standing_order_is_restorable(vote, &order) &&
-            !settings_is_revoked(st->settings, vote->key))
-            m->orders[kept++] = vote;
-        else
-            skein__vote__free_unpacked(vote, NULL);
-    }
-    m->n_orders = kept;
+    struct order order;
+    for (size_t i = m->n_orders; i-- > 0;)
+        if (!state_standing_order_is_restorable(m->orders[i], &order) ||
+            settings_is_revoked(st->settings, m->orders[i]->key))
+            messages_remove(m->orders, &m->n_orders, i);
 }
 
 /* ---- state that keeps its current value ---- */

@@ -242,10 +242,8 @@ int state_apply_roll_step(struct state *st, const Skein__RollStep *step, struct 
         buf_addf(&names, "%s%s", i > 0 ? ", " : "", h->host);
     }
     end_if_over(st);
-    st->last.kind = STATE_ROLL_STEP;
+    note_applied(st, STATE_ROLL_STEP, names.data, step->reason);
     st->last.stage = step->has_stage ? roll_stage_name(step->stage) : NULL;
-    set_text(st->last.about, sizeof st->last.about, names.data);
-    set_text(st->last.reason, sizeof st->last.reason, step->reason);
     return 0;
 }
 

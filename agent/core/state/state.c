@@ -154,6 +154,11 @@ const struct rulebook *state_rulebook(const struct state *st)
     return st->rulebook;
 }
 
+const struct settings *state_settings(const struct state *st)
+{
+    return st->settings;
+}
+
 const struct tokens *state_tokens(const struct state *st)
 {
     return st->tokens;

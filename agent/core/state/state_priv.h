@@ -55,6 +55,15 @@ static inline void set_text(char *to, size_t size, const char *from)
     snprintf(to, size, "%s", from != NULL ? from : "");
 }
 
+/* Describes the entry that is being applied in st->last. Either text may be NULL. */
+static inline void note_applied(struct state *st, enum state_change_kind kind, const char *about,
+                                const char *reason)
+{
+    st->last.kind = kind;
+    set_text(st->last.about, sizeof st->last.about, about);
+    set_text(st->last.reason, sizeof st->last.reason, reason);
+}
+
 /* ---- state.c ---- */
 
 struct plan *state_find_plan(const struct state *st, const char *id); /* or NULL */
@@ -102,10 +111,6 @@ int state_apply_roll_step(struct state *st, const Skein__RollStep *step, struct 
 void state_roll_moved(struct state *st, const struct plan_move *m);
 int state_roll_restore(struct state *st, const Skein__Roll *r, struct err *err);
 
-/* ---- state/cluster_settings.c ---- */
-
-int state_apply_settings(struct state *st, const struct trust_command *c,
-                         const Skein__EnvelopePut *put, struct err *err);
 /* ---- state/timeline.c ---- */
 
 int state_apply_manual_move(struct state *st, const Skein__TimelineRecord *r, struct err *err);
@@ -132,7 +137,6 @@ int state_apply_fence(struct state *st, const Skein__HostSigned *m, struct err *
 int state_begin_fence_drill(struct state *st, const struct ha_command *c,
                             const ProtobufCBinaryData *envelope, struct err *err);
 void state_clear_fence_operations(struct state *st); /* keeps the device verifications */
-void state_fence_image(const struct state *st, Skein__StateImage *m);
 int state_fence_restore(struct state *st, const Skein__StateImage *m, struct err *err);
 
 /* ---- state/power.c ---- */
@@ -145,7 +149,6 @@ int state_power_restore(struct state *st, const Skein__StateImage *m, struct err
 /* ---- state/told.c ---- */
 
 int state_apply_told(struct state *st, const Skein__Told *told, struct err *err);
-int state_told_restore(struct state *st, const Skein__StateImage *m, struct err *err);
 
 /* ---- state/alerts.c ---- */
 
@@ -155,7 +158,6 @@ int state_alerts_restore(struct state *st, const Skein__StateImage *m, struct er
 /* ---- state/reservations.c ---- */
 
 int state_apply_reservations(struct state *st, const Skein__Reservations *m, struct err *err);
-void state_reservations_image(const struct state *st, Skein__StateImage *m);
 
 /* ---- state/inventory.c ---- */
 

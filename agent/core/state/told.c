@@ -28,11 +28,3 @@ int state_apply_told(struct state *st, const Skein__Told *told, struct err *err)
     st->last.kind = STATE_TOLD;
     return 0;
 }
-
-int state_told_restore(struct state *st, const Skein__StateImage *m, struct err *err)
-{
-    for (size_t i = 0; i < m->n_told; i++)
-        if (state_apply_told(st, m->told[i], err) < 0)
-            return err_wrap(err, "told[%zu]", i);
-    return 0;
-}

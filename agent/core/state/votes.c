@@ -1,9 +1,12 @@
 /* state/votes.c - people's commands: verified, counted, never taken twice. */
 #include "agent/core/ha/failures.h"
 #include "agent/core/orders/start_request.h"
+#include "agent/core/orders/tags.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/shell.h"
+#include "proto/base/tidy.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 
 /* ---- votes ---- */
 
@@ -182,15 +185,9 @@ void state_add_vote(struct plan *p, Skein__Vote *vote)
 
 static void forget_used(struct state *st)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < st->n_used; i++) {
-        Skein__UsedCommand *u = st->used[i];
-        if (sat_add((msec)u->expires_at_ms, USED_SLACK_MS) > st->last.at)
-            st->used[kept++] = u;
-        else
-            skein__used_command__free_unpacked(u, NULL);
-    }
-    st->n_used = kept;
+    for (size_t i = st->n_used; i-- > 0;)
+        if (sat_add((msec)st->used[i]->expires_at_ms, USED_SLACK_MS) <= st->last.at)
+            messages_remove(st->used, &st->n_used, i);
 }
 
 static int check_unused(const struct state *st, const struct trust_command *c, struct err *err)
@@ -492,11 +489,9 @@ static int apply_policy(struct state *st, const struct trust_command *t,
     if (library_read(t, &c, err) < 0 ||
         library_apply(st->library, &c, &put->envelope, st->last.at, err) < 0)
         return -(int)err->code;
-    st->last.kind = STATE_POLICY;
+    note_applied(st, STATE_POLICY, c.policy, c.reason);
     st->last.policy = c.verb;
-    set_text(st->last.about, sizeof st->last.about, c.policy);
     set_text(st->last.digest, sizeof st->last.digest, c.digest);
-    set_text(st->last.reason, sizeof st->last.reason, c.reason);
     return 0;
 }
 
@@ -507,10 +502,25 @@ static int apply_rule(struct state *st, const struct trust_command *t,
     if (rulebook_read(t, &c, err) < 0 ||
         rulebook_apply(st->rulebook, &c, &put->envelope, st->last.at, err) < 0)
         return -(int)err->code;
-    st->last.kind = STATE_RULE;
+    note_applied(st, STATE_RULE, c.name, c.reason);
     st->last.rule = c.verb;
-    set_text(st->last.about, sizeof st->last.about, c.name);
-    set_text(st->last.reason, sizeof st->last.reason, c.reason);
+    return 0;
+}
+
+static int apply_settings(struct state *st, const struct trust_command *c,
+                          const Skein__EnvelopePut *put, struct err *err)
+{
+    _cleanup_(buf_done) struct buf keys = {0};
+    if (tags_check_command(state_gates(st), c, err) < 0 ||
+        settings_apply(st->settings, c, &put->envelope, st->last.at, err) < 0)
+        return -(int)err->code;
+    /* For the audit log, which must not contain the values. */
+    JSON_EACH_MEMBER (key, value, settings_command_values(c))
+        buf_addf(&keys, "%s%s %s", keys.len > 0 ? ", " : "", json_is_null(value) ? "unset" : "set",
+                 key);
+    _cleanup_(freep) char *about = buf_take(&keys);
+    text_cut(about, sizeof st->last.about - 1);
+    note_applied(st, STATE_SETTINGS, about, text_at(c->command, "reason"));
     return 0;
 }
 
@@ -521,11 +531,9 @@ static int apply_token(struct state *st, const struct trust_command *t,
     if (tokens_read(t, c, err) < 0 ||
         tokens_apply(st->tokens, c, &put->envelope, st->last.at, err) < 0)
         return -(int)err->code;
-    st->last.kind = STATE_TOKEN;
+    note_applied(st, STATE_TOKEN, tokens_find(st->tokens, c->id)->host, c->reason);
     st->last.token = c->verb;
-    set_text(st->last.about, sizeof st->last.about, tokens_find(st->tokens, c->id)->host);
     set_text(st->last.digest, sizeof st->last.digest, c->id);
-    set_text(st->last.reason, sizeof st->last.reason, c->reason);
     return 0;
 }
 
