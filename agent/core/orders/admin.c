@@ -266,14 +266,9 @@ static void expire_holds(struct holds *l, msec at)
 
 void admin_expire(struct admin *a, msec at)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < a->n_freezes; i++) {
-        if ((msec)a->freezes[i]->until_ms > at)
-            a->freezes[kept++] = a->freezes[i];
-        else
-            skein__freeze__free_unpacked(a->freezes[i], NULL);
-    }
-    a->n_freezes = kept;
+    for (size_t i = a->n_freezes; i-- > 0;)
+        if ((msec)a->freezes[i]->until_ms <= at)
+            messages_remove(a->freezes, &a->n_freezes, i);
     expire_holds(&a->holds, at);
     expire_holds(&a->exceptions, at);
     expire_holds(&a->releases, at);

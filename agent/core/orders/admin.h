@@ -57,7 +57,7 @@ bool admin_is_host_name(const char *name);
 /* A verified command. */
 struct admin_command {
     enum admin_verb verb;
-    char person[128], key[HASH_HEX_SIZE], nonce[HASH_HEX_SIZE], digest[HASH_HEX_SIZE];
+    char person[128], key[HASH_HEX_SIZE], nonce[HASH_HEX_SIZE];
     unsigned roles;
     msec issued_at, expires_at;
     char reason[COMMAND_REASON_MAX];

@@ -122,7 +122,7 @@ static bool may_take_back(const struct admin_command *c, const Skein__Vote *v)
 
 static int apply_unfreeze(struct admin *a, const struct admin_command *c, struct err *err)
 {
-    size_t kept = 0, matching = 0;
+    size_t matching = 0;
     for (size_t i = 0; i < a->n_freezes; i++) {
         const Skein__Freeze *f = a->freezes[i];
         if (strncmp(f->id, c->id, strlen(c->id)) != 0)
@@ -138,13 +138,9 @@ static int apply_unfreeze(struct admin *a, const struct admin_command *c, struct
     if (matching == 0)
         return err_set(err, ERR_NOT_FOUND,
                        c->id[0] == '\0' ? "nothing is frozen%s" : "there is no freeze %s", c->id);
-    for (size_t i = 0; i < a->n_freezes; i++) {
-        if (strncmp(a->freezes[i]->id, c->id, strlen(c->id)) == 0)
-            skein__freeze__free_unpacked(a->freezes[i], NULL);
-        else
-            a->freezes[kept++] = a->freezes[i];
-    }
-    a->n_freezes = kept;
+    for (size_t i = a->n_freezes; i-- > 0;)
+        if (starts_with(a->freezes[i]->id, c->id))
+            messages_remove(a->freezes, &a->n_freezes, i);
     return 0;
 }
 

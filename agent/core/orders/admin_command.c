@@ -158,7 +158,6 @@ int admin_read(const struct trust_command *t, struct admin_command *ret, struct 
     memcpy(c->person, t->person, sizeof c->person);
     memcpy(c->key, t->key, sizeof c->key);
     memcpy(c->nonce, t->nonce, sizeof c->nonce);
-    memcpy(c->digest, t->digest, sizeof c->digest);
     int verb = command_validate(t, FAMILY_ADMIN, c->reason, err);
     if (verb < 0)
         return verb;

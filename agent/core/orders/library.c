@@ -14,11 +14,6 @@ struct library {
 
 /* ---- commands ---- */
 
-static const char *library_verb_name(enum library_verb v)
-{
-    return command_get_verb_table(FAMILY_LIBRARY)[v].type;
-}
-
 /* A letter, then letters, digits, "_" and "-". */
 static bool name_ok(const char *name)
 {
@@ -98,7 +93,6 @@ int library_read(const struct trust_command *t, struct library_command *ret, str
     struct library_command c = {.roles = t->roles, .expires_at = t->expires_at};
     memcpy(c.person, t->person, sizeof c.person);
     memcpy(c.key, t->key, sizeof c.key);
-    memcpy(c.nonce, t->nonce, sizeof c.nonce);
     int verb = command_validate(t, FAMILY_LIBRARY, c.reason, err);
     if (verb < 0)
         return verb;
@@ -422,7 +416,8 @@ int library_apply(struct library *l, const struct library_command *c,
     };
 
     REQUIRE((size_t)c->verb < ARRAY_SIZE(apply));
-    const Skein__Vote vote = command_vote(library_verb_name(c->verb), COMMAND_BY(c), envelope, at);
+    const Skein__Vote vote = command_vote(command_get_verb_table(FAMILY_LIBRARY)[c->verb].type,
+                                          COMMAND_BY(c), envelope, at);
     int rc = apply[c->verb](l, c, &vote, err);
     drop_retired_beyond_limit(l);
     l->generation += rc == 0;

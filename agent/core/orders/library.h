@@ -31,7 +31,7 @@
  * version. policy-switch has "policy" and "to". policy-pause and policy-resume have no members. */
 struct library_command {
     enum library_verb verb;
-    char person[128], key[HASH_HEX_SIZE], nonce[HASH_HEX_SIZE];
+    char person[128], key[HASH_HEX_SIZE];
     unsigned roles;
     msec expires_at;
     char policy[LIBRARY_NAME_SIZE], digest[HASH_HEX_SIZE], reason[COMMAND_REASON_MAX];

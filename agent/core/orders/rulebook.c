@@ -14,11 +14,6 @@ struct rulebook {
 
 /* ---- commands ---- */
 
-static const char *rulebook_verb_name(enum rulebook_verb v)
-{
-    return command_get_verb_table(FAMILY_RULEBOOK)[v].type;
-}
-
 /* Never like those of the planner's own rules ("back-off: ..."). */
 static bool name_ok(const char *name)
 {
@@ -171,7 +166,8 @@ static Skein__Rule *rule_new(const struct rulebook_command *c, const ProtobufCBi
                              msec at)
 {
     Skein__Rule r = SKEIN__RULE__INIT;
-    Skein__Vote v = command_vote(rulebook_verb_name(c->verb), COMMAND_BY(c), envelope, at);
+    Skein__Vote v = command_vote(command_get_verb_table(FAMILY_RULEBOOK)[c->verb].type,
+                                 COMMAND_BY(c), envelope, at);
     r.name = (char *)c->name;
     r.has_rule = 1;
     r.rule = (ProtobufCBinaryData){.len = c->rule_len, .data = (uint8_t *)c->rule};

@@ -9,17 +9,11 @@ struct settings {
     json_t *values;           /* owned; key to text */
 };
 
-static Skein__Settings *message_new(uint64_t changed_ms)
-{
-    Skein__Settings *m = codec_new_message(&skein__settings__descriptor);
-    CODEC_SET(m, changed_ms, changed_ms);
-    return m;
-}
-
 struct settings *settings_new(void)
 {
     struct settings *s = xcalloc(1, sizeof *s);
-    s->message = message_new(0);
+    s->message = codec_new_message(&skein__settings__descriptor);
+    CODEC_SET(s->message, changed_ms, 0);
     s->values = json_object();
     return s;
 }
@@ -321,11 +315,9 @@ int settings_restore(struct settings *s, const Skein__Settings *m, struct err *e
 
 static bool is_held(const struct settings *s, const Skein__SettingsCommand *c)
 {
-    for (size_t i = 0; i < c->n_values; i++) {
-        const char *text = settings_get(s, c->values[i]->key);
-        if (text == NULL || strcmp(text, c->values[i]->setting) != 0)
+    for (size_t i = 0; i < c->n_values; i++)
+        if (!text_is(settings_get(s, c->values[i]->key), c->values[i]->setting))
             return false;
-    }
     const Skein__SettingsCommand *held = command_of(s, c->values[0]->key);
     return held != NULL && codec_equal(&held->vote->base, &c->vote->base);
 }

@@ -18,12 +18,6 @@ struct tokens {
 
 /* ---- commands ---- */
 
-/* Returns the verb's command type. v must not be TOKENS_USE, which is not a signed command. */
-static const char *tokens_verb_name(enum tokens_verb v)
-{
-    return command_get_verb_table(FAMILY_TOKENS)[v].type;
-}
-
 const char *tokens_event(enum tokens_verb v)
 {
     static const char *const events[] = {
@@ -259,14 +253,9 @@ int tokens_judge(const struct tokens *t, const Skein__TokenUse *use, msec wall,
 /* Those that ended long ago are forgotten. */
 static void forget(struct tokens *t, msec at)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < t->n; i++) {
+    for (size_t i = t->n; i-- > 0;)
         if (at >= (msec)t->items[i]->vote->expires_at_ms + TOKENS_KEEP_MS)
-            skein__token__free_unpacked(t->items[i], NULL);
-        else
-            t->items[kept++] = t->items[i];
-    }
-    t->n = kept;
+            messages_remove(t->items, &t->n, i);
 }
 
 /* That which expired first. One that has not may not be forgotten: it could be given again. */
@@ -329,7 +318,8 @@ static int approve(Skein__Token *token, const struct tokens_command *c, const Sk
 int tokens_apply(struct tokens *t, const struct tokens_command *c,
                  const ProtobufCBinaryData *envelope, msec at, struct err *err)
 {
-    const Skein__Vote vote = command_vote(tokens_verb_name(c->verb), COMMAND_BY(c), envelope, at);
+    const Skein__Vote vote = command_vote(command_get_verb_table(FAMILY_TOKENS)[c->verb].type,
+                                          COMMAND_BY(c), envelope, at);
     if (c->verb == TOKENS_CREATE)
         return create(t, c, &vote, at, err);
     Skein__Token *token = find(t, c->id);
