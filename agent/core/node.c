@@ -260,8 +260,8 @@ static void hypervisor_answered(struct node *node, struct step *s, const struct 
         reserve_hv(node->reserve, s, result);
     else if (token_owner(result->job) == OWNER_LEADER)
         leader_hv(node->duty, s, result);
-    else if (token_owner(result->job) == OWNER_MANAGER)
-        node_manager_hv(node, s, result);
+    else if (token_owner(result->job) == OWNER_MANAGER && node->holder != NULL)
+        holder_hv(node->holder, s, result);
     else if (token_owner(result->job) == OWNER_FENCE)
         fence_hv(node->fence, node_fence_context(node, s), result);
     else if (token_owner(result->job) == OWNER_INVENTORY)

@@ -37,12 +37,6 @@ char *node_manager_problem(const struct node *node, msec mono)
     return node->member != NULL ? member_problem(node->member, &node->conf->manager, mono) : NULL;
 }
 
-void node_manager_hv(struct node *node, struct step *s, const struct hv_result *result)
-{
-    if (node->holder != NULL)
-        holder_hv(node->holder, s, result);
-}
-
 /* An agent that has just begun knows of no order: that must not open a host that is drained. */
 static bool knows_orders(struct node *node, const struct step *s)
 {

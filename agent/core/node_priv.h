@@ -86,7 +86,6 @@ void node_manager_asked(struct node *node, struct step *s, const char *from,
                         const Skein__Request *request);
 void node_manager_reply(struct node *node, struct step *s, const char *from,
                         const Skein__Reply *reply);
-void node_manager_hv(struct node *node, struct step *s, const struct hv_result *result);
 void node_manager_tick(struct node *node, struct step *s);
 msec node_manager_deadline(const struct node *node);
 

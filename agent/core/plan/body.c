@@ -115,8 +115,7 @@ static int read_start(const struct place *at, struct plan_move *m, struct err *e
 
 static int read_names(const struct place *at, struct plan_move *m, struct err *err)
 {
-    if (get_name(at, "id", PLAN_ACTION_ID_MAX - 1, &m->id, err) < 0 ||
-        get_name(at, "vm", CODEC_NAME_MAX, &m->vm, err) < 0 ||
+    if (get_name(at, "vm", CODEC_NAME_MAX, &m->vm, err) < 0 ||
         get_name(at, "uuid", UUID_SIZE - 1, &m->uuid, err) < 0 ||
         (m->type != PLAN_START && get_name(at, "from", CODEC_NAME_MAX, &m->from, err) < 0) ||
         get_name(at, "to", CODEC_NAME_MAX, &m->to, err) < 0 ||
@@ -129,19 +128,16 @@ static int read_names(const struct place *at, struct plan_move *m, struct err *e
         return err_set(err, ERR_INVALID, "%s: from and to are %s", at->path,
                        same ? "the same host"
                             : "different hosts, but this action does not move the VM");
-    m->reason = xstrdup(text_of(at->object, "reason"));
     return 0;
 }
 
 static int read_host(const struct place *at, struct plan_move *m, struct err *err)
 {
-    if (get_name(at, "id", PLAN_ACTION_ID_MAX - 1, &m->id, err) < 0 ||
-        get_name(at, "host", CODEC_NAME_MAX, &m->to, err) < 0)
+    if (get_name(at, "host", CODEC_NAME_MAX, &m->to, err) < 0)
         return -(int)err->code;
     m->from = xstrdup(m->to);
     m->vm = xstrdup(m->to);
     m->uuid = xstrdup("");
-    m->reason = xstrdup(text_of(at->object, "reason"));
     return 0;
 }
 
@@ -177,7 +173,8 @@ static int read_move(const struct place *at, unsigned step, struct plan_move *m,
 {
     struct place parameters, estimate;
     m->step = step;
-    if (read_type(at, m, err) < 0)
+    m->reason = xstrdup(text_of(at->object, "reason"));
+    if (read_type(at, m, err) < 0 || get_name(at, "id", PLAN_ACTION_ID_MAX - 1, &m->id, err) < 0)
         return -(int)err->code;
     bool power = plan_move_is_power(m);
     if ((power ? read_host(at, m, err) : read_names(at, m, err)) < 0 ||
