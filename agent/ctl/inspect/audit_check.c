@@ -5,13 +5,14 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "agent/ctl/inspect/audit_line.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "proto/merkle.h"
 #include "tls/pki/handles.h"
 #include "tls/signed/checkpoint.h"
 
+/* The first line of an export lists up to 10,000 checkpoints of up to 8 KiB. */
+#define LINE_MAX_MIB 96
 #define SCHEMAS "skein.audit" /* what all of them begin with */
 
 #define NO_ROOT                                                                                    \
@@ -567,6 +568,31 @@ static FILE *open_file(struct check *k, const char *path)
     return k->input;
 }
 
+/* Replaces the content of line with the next line, without its newline. Returns 1, or 0 at the end
+ * of the file. Fails with ERR_IO or ERR_LIMIT. */
+static int read_line(FILE *file, struct buf *line, struct err *err)
+{
+    char chunk[4096];
+    size_t n = 0;
+    int c;
+    line->len = 0;
+    while ((c = getc_unlocked(file)) != EOF && c != '\n') {
+        chunk[n++] = (char)c;
+        if (n < sizeof chunk)
+            continue;
+        buf_add(line, chunk, n);
+        n = 0;
+        if (line->len > (size_t)LINE_MAX_MIB << 20)
+            return err_set(err, ERR_LIMIT, "the line is longer than %d MiB", LINE_MAX_MIB);
+    }
+    buf_add(line, chunk, n);
+    if (ferror(file))
+        return err_set(err, ERR_IO, "cannot read the line: %m");
+    if (canon_check_size(line->data, line->len, "the line", err) < 0)
+        return -ERR_LIMIT;
+    return c != EOF || line->len > 0;
+}
+
 static int each_line(struct check *k, const char *path,
                      int (*take)(struct check *k, const char *line, size_t len, struct err *err),
                      struct err *err)
@@ -576,7 +602,7 @@ static int each_line(struct check *k, const char *path,
     int rc = f != NULL ? 0 : err_set(err, ERR_IO, "%s: %s", path, strerror(errno));
     k->file = path;
     k->line = 0;
-    while (rc >= 0 && (rc = audit_line_read(f, &line, err)) != 0) {
+    while (rc >= 0 && (rc = read_line(f, &line, err)) != 0) {
         k->line++;
         if (rc > 0)
             rc = take(k, line.data, line.len, err);

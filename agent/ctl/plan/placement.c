@@ -6,6 +6,8 @@
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "agent/survey/domain_file.h"
+#include "planner/core/model/tag_key.h"
+#include "planner/core/model/tag_list.h"
 #include "planner/core/place.h"
 #include "planner/worker/worker.h"
 #include "proto/base/shell.h"
@@ -33,6 +35,21 @@ int placement_read_xml(const char *path, json_t **ret, struct err *err)
         warn("the VM uses a passed-through device, and Skein does not know which hosts have that "
              "device; use a run-on rule to select these hosts");
     return rc;
+}
+
+int placement_add_tags_to_request(json_t *request, const char *const *lists, struct err *err)
+{
+    _cleanup_json_ json_t *tags = json_object();
+    if (*lists == NULL)
+        return 0;
+    for (; *lists != NULL; lists++)
+        if (tag_list_parse_into_object(*lists, tags, err) < 0)
+            return err_wrap(err, "--tag");
+    JSON_EACH_MEMBER (key, value, tags)
+        if (tag_check(key, json_string_value(value), err) < 0)
+            return err_wrap(err, "--tag");
+    json_object_update_missing(tags, json_object_get(request, "tags"));
+    return json_object_set(request, "tags", tags);
 }
 
 static int post_placement(const struct cli *cli, const json_t *request, json_t **ret,
