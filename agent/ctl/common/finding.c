@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/sign.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -10,10 +11,7 @@
 
 void finding_warn(const struct cli *cli, const char *code, const char *about)
 {
-    struct err err;
-    _cleanup_json_ json_t *status = NULL;
-    if (cli_call(cli, "/v1/status", NULL, &status, &err) < 0)
-        return;
+    _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
     text_tidy_json(&status);
     JSON_EACH (f, json_object_get(status, "health")) {
         if (strcmp(text_or(f, "code", ""), code) == 0 &&
@@ -40,10 +38,7 @@ void finding_warn_of_freeze(const json_t *status)
 
 void finding_warn_if_freeze_blocks_ha(const struct cli *cli)
 {
-    struct err err;
-    _cleanup_json_ json_t *status = NULL;
-    if (cli_call(cli, "/v1/status", NULL, &status, &err) < 0)
-        return;
+    _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
     JSON_EACH (freeze, json_at(status, "freezes"))
         if (json_path_is_true(freeze, "suspends_ha") && !json_path_is_true(freeze, "shutdown")) {
             finding_warn(cli, "SKEIN_FROZEN", NULL);
@@ -55,12 +50,9 @@ void finding_warn_if_freeze_blocks_ha(const struct cli *cli)
 static void warn_signed(const struct cli *cli, const char *route, const char *list,
                         const char *user, const char *command)
 {
-    struct err err;
-    _cleanup_json_ json_t *doc = NULL;
+    _cleanup_json_ json_t *doc = fetch_optional(cli, route);
     _cleanup_(buf_done) struct buf keys = {0};
     size_t n = 0;
-    if (cli_call(cli, route, NULL, &doc, &err) < 0)
-        return;
     text_tidy_json(&doc);
     JSON_EACH (entry, json_object_get(doc, list)) {
         if (strcmp(text_or(entry, "person", ""), user) == 0 && n++ < KEYS_SHOWN)
@@ -78,10 +70,9 @@ static void warn_signed(const struct cli *cli, const char *route, const char *li
 int finding_warn_if_user_enabled_ha(const struct cli *cli, const char *user, bool is_unattended,
                                     struct err *err)
 {
-    _cleanup_json_ json_t *ha = NULL;
-    struct err unavailable;
-    if (cli_call(cli, "/v1/ha", NULL, &ha, &unavailable) < 0 ||
-        strcmp(text_of(ha, "consent.person"), user) != 0 || text_at(ha, "consent.problem") != NULL)
+    _cleanup_json_ json_t *ha = fetch_optional(cli, "/v1/ha");
+    if (ha == NULL || strcmp(text_of(ha, "consent.person"), user) != 0 ||
+        text_at(ha, "consent.problem") != NULL)
         return 0;
     err_set(err, ERR_CONFLICT,
             "%s enabled high availability, so this change stops all fencing and restarts until an "

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/vm_find.h"
 #include "proto/base/suggest.h"
 #include "proto/canon.h"
@@ -53,10 +54,7 @@ int subject_find(const struct cli *cli, const char *word, struct subject_ref *re
 /* A host that has left the cluster can still be cordoned or in maintenance. */
 static bool has_order(const struct cli *cli, const char *name)
 {
-    _cleanup_json_ json_t *doc = NULL;
-    struct err ignored;
-    if (cli_call(cli, "/v1/maintenance", NULL, &doc, &ignored) < 0)
-        return false;
+    _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/maintenance");
     return json_find_object_by_string(json_at(doc, "hosts"), "host", name) != NULL;
 }
 

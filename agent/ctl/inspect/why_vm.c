@@ -1,4 +1,5 @@
 /* why_vm.c - explains why a VM moved, and why it does not move now. */
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/policy/cmd_policy.h"
 #include "planner/core/model/storage_rule.h"
@@ -24,10 +25,8 @@ static void say_place(struct why *w, const struct subject *s)
     _cleanup_json_ json_t *moved = why_find_last_event(w, "vm", s->uuid, "migrate");
     _cleanup_json_ json_t *started = why_find_last_event(w, "vm", s->uuid, "start");
     const char *state = text_or(s->vm, "availability", text_or(s->vm, "state", "unknown"));
-    _cleanup_json_ json_t *hosts = NULL;
-    struct err ignored; /* on failure, the load is shown as unknown */
+    _cleanup_json_ json_t *hosts = fetch_optional(w->cli, "/v1/hosts");
     char load[WHY_LOAD_SIZE];
-    cli_call(w->cli, "/v1/hosts", NULL, &hosts, &ignored);
     why_format_host_load(
         json_find_object_by_string(json_at(hosts, "hosts"), "name", text_of(s->vm, "host")), load);
     why_add_line(w, "%s (%s) is on %s, which has %s.", s->name, state, text_or(s->vm, "host", "?"),
@@ -45,9 +44,7 @@ static void say_place(struct why *w, const struct subject *s)
 /* Explains what high availability does about a VM that is down or whose host is lost. */
 static void say_outage(struct why *w, const struct subject *s)
 {
-    _cleanup_json_ json_t *ha = NULL;
-    struct err ignored; /* on failure, only the findings are shown */
-    cli_call(w->cli, "/v1/ha", NULL, &ha, &ignored);
+    _cleanup_json_ json_t *ha = fetch_optional(w->cli, "/v1/ha");
     const json_t *vm = json_find_object_by_string(json_at(ha, "vms"), "uuid", s->uuid);
     if (text_at(vm, "waiting") != NULL)
         why_add_line(w, "Its restart waits: %s", text_at(vm, "waiting"));
@@ -61,9 +58,7 @@ static void say_outage(struct why *w, const struct subject *s)
 /* Returns a new reference to the record of the drained host that this VM has left, or NULL. */
 static json_t *find_home(const struct why *w, const char *uuid)
 {
-    _cleanup_json_ json_t *orders = NULL;
-    struct err ignored; /* on failure, the function returns NULL */
-    cli_call(w->cli, "/v1/maintenance", NULL, &orders, &ignored);
+    _cleanup_json_ json_t *orders = fetch_optional(w->cli, "/v1/maintenance");
     JSON_EACH (order, json_at(orders, "hosts"))
         if (json_find_object_by_string(json_at(order, "away"), "uuid", uuid) != NULL)
             return json_incref(order);
@@ -138,10 +133,9 @@ static bool is_about_waiting(const json_t *refusal)
 /* Returns true if storage.local lets policies copy the VM's disks. Otherwise prints why not. */
 static bool say_local_disk(struct why *w, const struct subject *s, bool is_return)
 {
-    _cleanup_json_ json_t *snapshot = NULL;
-    struct err ignored; /* on failure, the default setting is assumed */
+    /* After an error, the default setting is assumed. */
+    _cleanup_json_ json_t *snapshot = fetch_optional(w->cli, "/v1/snapshot?fields=storage_local");
     const char *tag = json_string_value(json_object_get(json_at(s->vm, "tags"), STORAGE_LOCAL_KEY));
-    cli_call(w->cli, "/v1/snapshot?fields=storage_local", NULL, &snapshot, &ignored);
     enum storage_local rule = storage_parse_local_disk_rule(
         tag != NULL ? tag : text_or(snapshot, "storage_local", "stay"));
     if (rule == STORAGE_LOCAL_ALWAYS || (rule == STORAGE_LOCAL_DRAIN && is_return))

@@ -2,6 +2,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
@@ -100,10 +101,9 @@ static int follow_shut_off(const struct cli *cli, const struct drain_hosts *host
                            const json_t *shut_off, msec limit, FILE *to, json_t *records,
                            struct err *err)
 {
-    _cleanup_json_ json_t *doc = NULL;
-    struct err ignored;
     int rc = shut_off_wait(cli, shut_off, limit, to, err);
-    if (cli_call(cli, "/v1/maintenance", NULL, &doc, &ignored) < 0)
+    _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/maintenance");
+    if (doc == NULL)
         return rc;
     json_array_clear(records);
     JSON_EACH (item, json_object_get(doc, "hosts"))

@@ -4,6 +4,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/local_hold.h"
@@ -67,10 +68,8 @@ static int say(const struct cli *cli, const json_t *answer, const char *what)
 
 static bool is_ha_enabled(const struct cli *cli)
 {
-    _cleanup_json_ json_t *status = NULL;
-    struct err err;
-    return cli_call(cli, "/v1/status", NULL, &status, &err) < 0 ||
-           json_path_is_true(status, "ha.enabled");
+    _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
+    return status == NULL || json_path_is_true(status, "ha.enabled");
 }
 
 struct timed_args {

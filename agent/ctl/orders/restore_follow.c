@@ -1,5 +1,6 @@
 #include "agent/ctl/orders/restore_follow.h"
 
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "proto/base/clock.h"
@@ -12,11 +13,9 @@
 /* The end of each hold, by the VM's UUID; a new reference. A held VM does not migrate back. */
 static json_t *find_holds(const struct cli *cli)
 {
-    _cleanup_json_ json_t *snapshot = NULL;
+    /* After an error, the held VMs are waited for, and reported after NO_PLAN_MS. */
+    _cleanup_json_ json_t *snapshot = fetch_optional(cli, "/v1/snapshot?fields=taken_at,vms");
     json_t *holds = json_object();
-    struct err ignored; /* the VMs are then waited for, and reported after NO_PLAN_MS */
-    if (cli_call(cli, "/v1/snapshot?fields=taken_at,vms", NULL, &snapshot, &ignored) < 0)
-        return holds;
     text_tidy_json(&snapshot);
     JSON_EACH (vm, json_object_get(snapshot, "vms"))
         if (text_at(vm, "hold_until") != NULL &&

@@ -1,5 +1,6 @@
 #include "agent/ctl/plan/placement.h"
 
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/plan_args.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/common/shortfall.h"
@@ -307,10 +308,7 @@ void placement_warn_of_rules(const struct cli *cli, const char *uuid, const char
 
 static bool is_warm(const struct cli *cli, const char *name)
 {
-    _cleanup_json_ json_t *answer = NULL;
-    struct err err;
-    if (cli_call(cli, "/v1/hosts?fields=name,temperature", NULL, &answer, &err) < 0)
-        return false;
+    _cleanup_json_ json_t *answer = fetch_optional(cli, "/v1/hosts?fields=name,temperature");
     const json_t *host = json_find_object_by_string(json_at(answer, "hosts"), "name", name);
     const json_t *inlet_max = json_at(host, "temperature.inlet_max_celsius");
     return json_number_value(json_at(host, "temperature.cpu_celsius")) >= PLACE_WARM_CELSIUS ||

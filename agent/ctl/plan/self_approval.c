@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "agent/ctl/common/cert_args.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
@@ -16,11 +17,9 @@
 struct self_approval self_approval_open(const struct cli *cli, const struct signer *signer,
                                         const struct sign_args *sign, const struct wait_args *wait)
 {
-    _cleanup_json_ json_t *status = NULL;
-    struct err ignored;
+    _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
     bool terminal = isatty(STDIN_FILENO) && isatty(STDOUT_FILENO) && cli->format != CLI_JSON;
-    bool possible = cli_call(cli, "/v1/status", NULL, &status, &ignored) == 0 &&
-                    json_path_is_true(status, "one_person");
+    bool possible = json_path_is_true(status, "one_person");
     finding_warn_of_freeze(status);
     return (struct self_approval){.cli = cli,
                                   .signer = signer,
