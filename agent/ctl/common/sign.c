@@ -54,12 +54,8 @@ void sign_defaults(const struct cli *cli, struct sign_args *args)
 
 int sign_check_values(const struct cli *cli, const struct sign_args *args)
 {
-    struct err err;
-    int64_t seconds;
-    if (args->lifetime != NULL &&
-        duration_parse("--lifetime", args->lifetime, longest(args), &seconds, &err) < 0)
-        return cli_usage(cli, "%s", err.msg);
-    return 0;
+    int seconds;
+    return cli_quantity(cli, "--lifetime", args->lifetime, UNIT_SECONDS, longest(args), &seconds);
 }
 
 int sign_check(const struct cli *cli, struct sign_args *args)

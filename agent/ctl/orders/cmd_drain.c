@@ -1,7 +1,6 @@
 /* skein drain: a signed order to empty hosts, what stands in its way, and how far it is. */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_shut_off.h"
@@ -25,13 +24,11 @@ struct drain_args {
     struct drain_fallbacks fallbacks;
     struct site_drain_args site;
     bool dry_run, follow, list, include_shut_off;
-    int n_concurrency;
-    int64_t deadline_s;
+    int n_concurrency, deadline_s;
 };
 
 static int check_args(const struct cli *cli, struct drain_args *a)
 {
-    struct err err;
     if (a->dry_run + a->follow + a->list > 1)
         return cli_usage(cli, "specify only one of --dry-run, --follow and --list");
     if (a->include_shut_off && (a->follow || a->list))
@@ -42,11 +39,10 @@ static int check_args(const struct cli *cli, struct drain_args *a)
                    : cli_usage(cli, "--list cannot be used with hosts or --domain");
     if ((a->domain != NULL) == (cli->n_operands > 0))
         return cli_usage(cli, "specify either hosts or --domain");
-    if (cli_number(cli, "--concurrency", a->concurrency, CONCURRENCY_MAX, &a->n_concurrency) != 0)
+    if (cli_number(cli, "--concurrency", a->concurrency, CONCURRENCY_MAX, &a->n_concurrency) != 0 ||
+        cli_quantity(cli, "--deadline", a->deadline, UNIT_SECONDS, DEADLINE_MAX_S,
+                     &a->deadline_s) != 0)
         return 2;
-    if (a->deadline != NULL &&
-        duration_parse("--deadline", a->deadline, DEADLINE_MAX_S, &a->deadline_s, &err) < 0)
-        return cli_usage(cli, "%s", err.msg);
     return drain_fallbacks_check(cli, &a->fallbacks);
 }
 

@@ -2,7 +2,6 @@
  */
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
-#include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/ha.h"
@@ -122,8 +121,8 @@ static CLI_COMMAND(
     EXAMPLES("  skein ha enable\n"
              "  skein ha enable --tag tier=gold --tag critical --yes\n"))
 {
-    int64_t seconds = 0, per_hour = 0;
-    int rc;
+    int64_t per_hour = 0;
+    int seconds = 0, rc;
     _cleanup_json_ json_t *ha = NULL;
     _cleanup_json_ json_t *command =
         json_pack("{s:s, s:b, s:[], s:[], s:b}", "type", "ha-enable", "until_revoked", true, "tags",
@@ -132,9 +131,9 @@ static CLI_COMMAND(
         if (tag_list_parse(a.tags[i], json_object_get(command, "tags"), err) < 0)
             return cli_usage(cli, "--tag: %s", err->msg);
     json_object_set_new(command, "fencers", host_list_parse(a.fencers));
-    if (a.timeout != NULL &&
-        duration_parse("--fence-timeout", a.timeout, FENCE_TIMEOUT_MAX_S, &seconds, err) < 0)
-        return cli_usage(cli, "%s", err->msg);
+    if (cli_quantity(cli, "--fence-timeout", a.timeout, UNIT_SECONDS, FENCE_TIMEOUT_MAX_S,
+                     &seconds) != 0)
+        return 2;
     if (a.timeout != NULL)
         json_object_set_new(command, "fence_timeout_s", json_integer(seconds));
     if (a.per_hour != NULL && !quantity_parse_count(a.per_hour, 0, FENCES_PER_HOUR_MAX, &per_hour))

@@ -195,17 +195,11 @@ static CLI_COMMAND(
     "migrations. Requires the approver or admin role.\n\n",
     SIGNING_OPTIONS(sign), EXAMPLES("  skein order remove 9c1b7d103f2a\n"))
 {
-    _cleanup_json_ json_t *answer = NULL;
     int rc;
     if ((rc = cli_id(cli, "a standing order", cli->operands[0])) != 0 ||
         (rc = sign_check(cli, &sign)) != 0)
         return rc;
-    json_t *command = json_pack("{s:s, s:s}", "type", "order-remove", "order", cli->operands[0]);
-    if (sign_command(cli, &sign, command, "/v1/orders", &answer, err) < 0)
-        return cli_failed(err);
-    if (cli->format == CLI_JSON)
-        cli_print_json(answer);
-    return 0;
+    return sign_by_name(cli, &sign, "/v1/orders", "order-remove", "order", NULL);
 }
 
 int cmd_order(int argc, char **argv)
