@@ -132,11 +132,6 @@ int plan_args_run_policy(const struct plan_args *a, const char *snapshot, size_t
     return rc < 0 ? rc : worker_run(&request, ret, err);
 }
 
-bool plan_args_what_if(const struct plan_args *a)
-{
-    return a->drain.n > 0 || a->domains.n > 0 || a->fail.n > 0 || a->add.n > 0 || a->rules.n > 0;
-}
-
 int print_canonical_json(const json_t *doc, struct err *err)
 {
     _cleanup_(freep) char *text = NULL;

@@ -58,7 +58,4 @@ int plan_args_run_policy(const struct plan_args *a, const char *snapshot, size_t
 /* Prints the document as one line of canonical JSON. */
 int print_canonical_json(const json_t *doc, struct err *err);
 
-/* Does anything alter the snapshot, or ask for a plan of the core's own? */
-bool plan_args_what_if(const struct plan_args *a);
-
 #endif

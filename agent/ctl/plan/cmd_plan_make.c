@@ -215,7 +215,8 @@ static int check_usage(struct plan_args *a, enum planner_mode *mode)
     }
     bool own = a->mode != NULL || a->copy_storage || a->standby || a->n_plus != QUANTITY_UNKNOWN ||
                a->max_moves > 0 || a->deadline_s > 0;
-    if (a->policy == NULL && !own && !plan_args_what_if(a))
+    bool what_if = a->drain.n + a->domains.n + a->fail.n + a->add.n + a->rules.n > 0;
+    if (a->policy == NULL && !own && !what_if)
         return cli_usage(&a->cli, "--policy is missing; to plan without a policy, give --mode");
     if (a->policy != NULL && own)
         return cli_usage(
