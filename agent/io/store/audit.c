@@ -33,39 +33,32 @@ static int node_get(void *arg, unsigned level, uint64_t index, uint8_t ret[HASH_
 
 /* ---- opening ---- */
 
-static int load_peaks(struct store_db *db, uint64_t size, struct merkle_tree *ret, struct err *err)
+static int load_peaks(struct store_db *db, uint64_t size, struct err *err)
 {
-    struct merkle_tree tree = {.size = size};
-    for (unsigned level = 0; level < 63; level++) {
-        if ((size >> level & 1) == 0)
-            continue;
-        int rc = node_get(db, level, (size >> level) - 1, tree.peaks[level], err);
-        if (rc < 0)
-            return rc;
-    }
-    *ret = tree;
-    return 0;
+    int rc = 0;
+    db->audit = (struct merkle_tree){.size = size};
+    for (unsigned level = 0; level < 63 && rc == 0; level++)
+        if ((size >> level & 1) != 0)
+            rc = node_get(db, level, (size >> level) - 1, db->audit.peaks[level], err);
+    return rc;
 }
 
 /* The nodes once more from the leaves: some were lost. */
-static int rebuild(struct store_db *db, uint64_t size, struct merkle_tree *ret, struct err *err)
+static int rebuild(struct store_db *db, uint64_t size, struct err *err)
 {
-    struct merkle_tree tree = {0};
     uint8_t leaf[HASH_SIZE];
+    db->audit = (struct merkle_tree){0};
     int rc = store_db_begin(db, err);
     for (uint64_t i = 0; i < size && rc >= 0; i++) {
         rc = node_get(db, 0, i, leaf, err);
         if (rc >= 0)
-            rc = merkle_append(&tree, leaf, node_put, db, err);
+            rc = merkle_append(&db->audit, leaf, node_put, db, err);
     }
     if (rc >= 0)
         rc = store_db_commit(db, err);
-    if (rc < 0) {
+    if (rc < 0)
         store_db_rollback(db);
-        return rc;
-    }
-    *ret = tree;
-    return 0;
+    return rc;
 }
 
 int store_db_audit_load(struct store_db *db, struct err *err)
@@ -78,9 +71,9 @@ int store_db_audit_load(struct store_db *db, struct err *err)
     uint64_t size = (uint64_t)sqlite3_column_int64(s, 0);
     store_db_reset(&s);
     struct err lost = {0};
-    if (load_peaks(db, size, &db->audit, &lost) == 0)
+    if (load_peaks(db, size, &lost) == 0)
         return 0;
-    return rebuild(db, size, &db->audit, err);
+    return rebuild(db, size, err);
 }
 
 /* ---- appending, and what is asked of it ---- */

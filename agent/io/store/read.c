@@ -75,31 +75,20 @@ int store_read_key_value_pairs(struct store_db *db, struct request *r, struct er
                      "read the values", err);
 }
 
-/* The first row's statement for a text key; NULL with err set, NOT_FOUND included. */
-static sqlite3_stmt *row_for(struct store_db *db, enum store_statement which, const char *key,
-                             const char *what, struct err *err)
+static int add_value(struct store_db *db _unused_, sqlite3_stmt *s, struct request *r,
+                     struct err *err _unused_)
 {
-    sqlite3_stmt *s = store_db_statement(db, which, SQL_VALUES(SQL_TEXT(key)), err);
-    if (s == NULL)
-        return NULL;
-    int rc = sqlite3_step(s);
-    if (rc == SQLITE_ROW)
-        return s;
-    if (rc == SQLITE_DONE)
-        err_set(err, ERR_NOT_FOUND, "no %s %s", what, key);
-    else
-        store_db_error(db, what, err);
-    store_db_reset(&s);
-    return NULL;
+    r->data = column_copy(s, 0, &r->len);
+    return 0;
 }
 
 int store_read_value(struct store_db *db, struct request *r, struct err *err)
 {
-    _cleanup_reset_ sqlite3_stmt *s = row_for(db, STORE_SQL_KV_GET, r->key, "value", err);
-    if (s == NULL)
-        return -(int)err->code;
-    r->data = column_copy(s, 0, &r->len);
-    return 0;
+    int rv =
+        read_rows(db, STORE_SQL_KV_GET, SQL_VALUES(SQL_TEXT(r->key)), add_value, r, "value", err);
+    if (rv == 0 && r->data == NULL)
+        return err_set(err, ERR_NOT_FOUND, "no value %s", r->key);
+    return rv;
 }
 
 /* ---- audit ---- */
@@ -127,59 +116,53 @@ int store_read_audit_records(struct store_db *db, struct request *r, struct err 
 
 /* ---- the planner's snapshots ---- */
 
-int store_read_snapshot(struct store_db *db, struct request *r, struct err *err)
+static int add_snapshot(struct store_db *db _unused_, sqlite3_stmt *s, struct request *r,
+                        struct err *err)
 {
-    _cleanup_reset_ sqlite3_stmt *s = row_for(db, STORE_SQL_SNAPSHOT_GET, r->key, "snapshot", err);
-    if (s == NULL)
-        return -(int)err->code;
     return store_uncompress(sqlite3_column_blob(s, 0), (size_t)sqlite3_column_bytes(s, 0), &r->data,
                             &r->len, err);
 }
 
+int store_read_snapshot(struct store_db *db, struct request *r, struct err *err)
+{
+    int rv = read_rows(db, STORE_SQL_SNAPSHOT_GET, SQL_VALUES(SQL_TEXT(r->key)), add_snapshot, r,
+                       "snapshot", err);
+    if (rv == 0 && r->data == NULL)
+        return err_set(err, ERR_NOT_FOUND, "no snapshot %s", r->key);
+    return rv;
+}
+
 /* ---- raft ---- */
 
-static int raft_snapshot_row(sqlite3_stmt *s, struct store_raft_snapshot *ret, struct err *err)
+static int add_raft_snapshot(struct store_db *db, sqlite3_stmt *s, struct request *r,
+                             struct err *err)
 {
     int64_t index = sqlite3_column_int64(s, 0), term = sqlite3_column_int64(s, 1);
     if (index < 1 || term < 1)
-        return err_set(err, ERR_IO, "the stored Raft snapshot is damaged");
+        return err_set(err, ERR_IO, "%s: the stored Raft snapshot is damaged", db->path);
     struct store_raft_snapshot snap = {.index = (uint64_t)index, .term = (uint64_t)term};
-    int rv = store_uncompress(sqlite3_column_blob(s, 3), (size_t)sqlite3_column_bytes(s, 3),
-                              &snap.data, &snap.len, err);
-    if (rv < 0)
-        return rv;
+    if (store_uncompress(sqlite3_column_blob(s, 3), (size_t)sqlite3_column_bytes(s, 3), &snap.data,
+                         &snap.len, err) < 0)
+        return err_wrap(err, "%s", db->path);
     snap.config = column_copy(s, 2, &snap.config_len);
-    *ret = snap;
+    r->raft.snapshot = snap;
     return 0;
 }
 
 int store_read_raft_snapshot(struct store_db *db, struct request *r, struct err *err)
 {
-    _cleanup_reset_ sqlite3_stmt *s =
-        store_db_statement(db, STORE_SQL_RAFT_SNAPSHOT_GET, NULL, err);
-    if (s == NULL)
-        return -ERR_IO;
-    int rc = sqlite3_step(s);
-    if (rc == SQLITE_DONE)
+    int rv = read_rows(db, STORE_SQL_RAFT_SNAPSHOT_GET, NULL, add_raft_snapshot, r,
+                       "read the Raft snapshot", err);
+    if (rv == 0 && r->raft.snapshot.index == 0)
         return err_set(err, ERR_NOT_FOUND, "there is no Raft snapshot");
-    if (rc != SQLITE_ROW)
-        return store_db_error(db, "read the Raft snapshot", err);
-    int rv = raft_snapshot_row(s, &r->raft.snapshot, err);
-    return rv < 0 ? err_wrap(err, "%s", db->path) : 0;
+    return rv;
 }
 
-static int load_meta(struct store_db *db, struct store_raft_state *state, struct err *err)
+static int add_term(struct store_db *db _unused_, sqlite3_stmt *s, struct request *r,
+                    struct err *err _unused_)
 {
-    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(db, STORE_SQL_RAFT_META, NULL, err);
-    if (s == NULL)
-        return -ERR_IO;
-    int rc = sqlite3_step(s);
-    if (rc == SQLITE_DONE)
-        return 0;
-    if (rc != SQLITE_ROW)
-        return store_db_error(db, "read the Raft term", err);
-    state->term = (uint64_t)sqlite3_column_int64(s, 0);
-    state->vote = (uint64_t)sqlite3_column_int64(s, 1);
+    r->raft.term = (uint64_t)sqlite3_column_int64(s, 0);
+    r->raft.vote = (uint64_t)sqlite3_column_int64(s, 1);
     return 0;
 }
 
@@ -205,7 +188,7 @@ static int add_entry(struct store_db *db, sqlite3_stmt *s, struct request *r, st
 
 int store_read_raft_state_and_log(struct store_db *db, struct request *r, struct err *err)
 {
-    int rv = load_meta(db, &r->raft, err);
+    int rv = read_rows(db, STORE_SQL_RAFT_META, NULL, add_term, r, "read the Raft term", err);
     if (rv < 0)
         return rv;
     rv = store_read_raft_snapshot(db, r, err);

@@ -20,7 +20,6 @@
 
 struct list {
     struct request *first, **last;
-    size_t n;
 };
 
 struct store {
@@ -55,14 +54,12 @@ static void list_add(struct list *l, struct request *r)
         l->last = &l->first;
     *l->last = r;
     l->last = &r->next;
-    l->n++;
 }
 
 static struct request *list_take(struct list *l)
 {
     struct request *r = l->first;
     l->first = r->next;
-    l->n--;
     return r;
 }
 
@@ -80,12 +77,12 @@ static bool take_group(struct store *s, struct list *ret)
 {
     *ret = (struct list){0};
     pthread_mutex_lock(&s->lock);
-    while (s->queue.n == 0 && !s->stop)
+    while (s->queue.first == NULL && !s->stop)
         pthread_cond_wait(&s->work, &s->lock);
     size_t bytes = 0;
-    while (s->queue.n > 0) {
+    while (s->queue.first != NULL) {
         struct request *r = s->queue.first;
-        if (ret->n > 0 && (!is_write(r) || bytes + r->batch->bytes > GROUP_MAX_BYTES))
+        if (ret->first != NULL && (!is_write(r) || bytes + r->batch->bytes > GROUP_MAX_BYTES))
             break;
         list_add(ret, list_take(&s->queue));
         if (!is_write(r))
@@ -94,24 +91,15 @@ static bool take_group(struct store *s, struct list *ret)
         s->queued_bytes -= r->batch->raft ? 0 : r->batch->bytes;
     }
     pthread_mutex_unlock(&s->lock);
-    return ret->n > 0;
-}
-
-static int write_batch(struct store_db *db, const struct store_batch *b, struct err *err)
-{
-    for (size_t i = 0; i < b->n; i++) {
-        int rv = store_db_apply(db, &b->ops[i], err);
-        if (rv < 0)
-            return rv;
-    }
-    return 0;
+    return ret->first != NULL;
 }
 
 static int write_group(struct store_db *db, const struct list *group, struct err *err)
 {
     int rv = store_db_begin(db, err);
     for (struct request *r = group->first; r != NULL && rv >= 0; r = r->next) {
-        rv = write_batch(db, r->batch, err);
+        for (size_t i = 0; i < r->batch->n && rv >= 0; i++)
+            rv = store_db_apply(db, &r->batch->ops[i], err);
         r->audit_size = db->audit.size;
         merkle_root(&db->audit, r->audit_root);
     }
@@ -135,7 +123,7 @@ static void do_writes(struct store *s, const struct list *group)
 static void post(struct store *s, struct list *group)
 {
     pthread_mutex_lock(&s->lock);
-    while (group->n > 0) {
+    while (group->first != NULL) {
         struct request *r = list_take(group);
         r->answered = true;
         if (r->answer != NULL)
@@ -223,7 +211,7 @@ static void deliver_answers(struct store *s)
 {
     for (;;) {
         pthread_mutex_lock(&s->lock);
-        struct request *r = s->answered.n > 0 ? list_take(&s->answered) : NULL;
+        struct request *r = s->answered.first != NULL ? list_take(&s->answered) : NULL;
         pthread_mutex_unlock(&s->lock);
         if (r == NULL)
             break;
