@@ -17,6 +17,5 @@ const char *facts_next(const char *answer, const char *start, size_t *ret_len);
 
 /* Adds them to what libvirt said. */
 void facts_add(const char *answer, Skein__HostDetail *detail);
-void facts_add_sensors(const char *answer, Skein__HostSummary *to); /* facts_sensors.c */
 
 #endif
