@@ -23,8 +23,6 @@ int cert_check_directory(const struct cli *cli, const struct authority *a, bool 
  * the one that without names (may be NULL). */
 int cert_publish(const struct cli *cli, const char *directory, const char *without, FILE *to,
                  struct err *err);
-/* directory may be NULL. */
-int user_list(const struct cli *cli, const char *directory, struct err *err);
 /* Runs skein user add, set or remove on behalf of the console. `request` is {"verb", "name",
  * "roles"}, and *ret is the document that the command prints with -o json. */
 int user_add_set_or_remove(const struct cli *cli, const struct sign_args *sign,

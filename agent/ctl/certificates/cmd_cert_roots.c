@@ -25,7 +25,7 @@ struct args {
     bool keys;             /* the roots' are needed */
     bool reachable_only;   /* unreachable hosts are not waited for */
     FILE *to;              /* for progress */
-    const struct cli *cli; /* provides the default signer */
+    const struct cli *cli; /* provides the connection and the default signer */
     int seconds;
     json_t *issued; /* owned by run(): the authority's list */
 };
@@ -92,11 +92,10 @@ static void add(struct buf *to, const char *name, const char *why)
     buf_addf(to, "%s%s%s", to->len > 0 ? ", " : "", name, why);
 }
 
-static int look(const struct cli *cli, const struct args *args, int64_t number, struct seen *s,
-                struct err *err)
+static int look(const struct args *args, int64_t number, struct seen *s, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    int rc = call_patiently(cli, "/v1/hosts", NULL, &doc, err);
+    int rc = call_patiently(args->cli, "/v1/hosts", NULL, &doc, err);
     if (rc < 0)
         return rc;
     text_tidy_json(&doc);
@@ -121,13 +120,12 @@ static int look(const struct cli *cli, const struct args *args, int64_t number, 
 }
 
 /* Until all hosts are so far; a line where something has changed. */
-static int follow(const struct cli *cli, const struct args *args, int64_t number, bool renewal,
-                  struct err *err)
+static int follow(const struct args *args, int64_t number, bool renewal, struct err *err)
 {
     _cleanup_(freep) char *said = NULL;
     for (int second = 0;; second++) {
         _cleanup_(seen_done) struct seen s = {.hosts = 0};
-        int rc = look(cli, args, number, &s, err);
+        int rc = look(args, number, &s, err);
         if (rc < 0)
             return rc;
         const struct buf *missing = renewal ? &s.old : &s.lacking;
@@ -158,7 +156,6 @@ static int follow(const struct cli *cli, const struct args *args, int64_t number
 
 /* What people signed by certificates of the old root counts no more without it. */
 struct signers {
-    const struct cli *cli;
     const struct authority *a;
     const struct args *args;
     struct anchor *anchor; /* of the new root alone */
@@ -181,7 +178,7 @@ static void check_signer(const struct signers *s, const json_t *vote, const char
 static int check_orders(const struct signers *s, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    int rc = cli_call(s->cli, "/v1/orders", NULL, &doc, err);
+    int rc = cli_call(s->args->cli, "/v1/orders", NULL, &doc, err);
     JSON_EACH (order, json_object_get(doc, "orders"))
         check_signer(s, order, text_or(order, "name", "?"), " (standing order)");
     return rc;
@@ -190,7 +187,7 @@ static int check_orders(const struct signers *s, struct err *err)
 static int check_plan(const struct signers *s, const char *id, struct err *err)
 {
     _cleanup_json_ json_t *doc = NULL;
-    int rc = cli_http_get_json(s->cli, &doc, err, "/v1/plans/%s", id);
+    int rc = cli_http_get_json(s->args->cli, &doc, err, "/v1/plans/%s", id);
     JSON_EACH (vote, json_object_get(doc, "approvals"))
         if (json_path_equals(vote, "verdict", "approve"))
             check_signer(s, vote, id, " (plan)");
@@ -201,33 +198,32 @@ static int check_plans(const struct signers *s, struct err *err)
 {
     static const char *const lives[] = {"APPROVED", "ONGOING", "PAUSED", "ROLLING_BACK"};
     _cleanup_json_ json_t *doc = NULL;
-    int rc = cli_call(s->cli, "/v1/plans", NULL, &doc, err);
+    int rc = cli_call(s->args->cli, "/v1/plans", NULL, &doc, err);
     JSON_EACH (plan, json_object_get(doc, "plans"))
         if (rc == 0 && texts_contain_n(lives, ARRAY_SIZE(lives), text_of(plan, "state")))
             rc = check_plan(s, text_or(plan, "id", "?"), err);
     return rc;
 }
 
-static int check_signers(const struct cli *cli, const struct args *args, const struct authority *a,
-                         struct buf *old, struct err *err)
+static int check_signers(const struct args *args, const struct authority *a, struct buf *old,
+                         struct err *err)
 {
     _cleanup_(anchor_freep) struct anchor *anchor = NULL;
     _cleanup_(freep) char *root = pki_crt_pem(a->people.crt);
     int rc = anchor_new(root, NULL, &anchor, err);
     if (rc < 0)
         return rc;
-    const struct signers s = {cli, a, args, anchor, old};
+    const struct signers s = {a, args, anchor, old};
     return (rc = check_orders(&s, err)) < 0 ? rc : check_plans(&s, err);
 }
 
-static int check_retire(const struct cli *cli, const struct args *args, const struct authority *a,
-                        struct err *err)
+static int check_retire(const struct args *args, const struct authority *a, struct err *err)
 {
     _cleanup_(seen_done) struct seen s = {.hosts = 0};
     int64_t number;
     int rc;
-    if ((rc = publish(cli, a, &number, err)) < 0 || (rc = look(cli, args, number, &s, err)) < 0 ||
-        (rc = check_signers(cli, args, a, &s.old, err)) < 0)
+    if ((rc = publish(args->cli, a, &number, err)) < 0 || (rc = look(args, number, &s, err)) < 0 ||
+        (rc = check_signers(args, a, &s.old, err)) < 0)
         return rc;
     if (s.old.len == 0)
         return 0;
@@ -283,8 +279,7 @@ static int tell_people(const struct authority *a, struct err *err)
     return 0;
 }
 
-static int replace(const struct cli *cli, const struct args *args, struct authority *a,
-                   struct err *err)
+static int replace(const struct args *args, struct authority *a, struct err *err)
 {
     int64_t number;
     int rc = a->overlap ? 0 : sign(args, a, authority_replace_roots, err);
@@ -293,25 +288,24 @@ static int replace(const struct cli *cli, const struct args *args, struct author
     printf("roster version %llu lists both the old and the new root CAs\n",
            (unsigned long long)a->roster->version);
     if ((rc = tell_people(a, err)) < 0 || (rc = user_context_refresh(a, err)) < 0 ||
-        (rc = publish(cli, a, &number, err)) < 0 || (rc = follow(cli, args, number, true, err)) < 0)
+        (rc = publish(args->cli, a, &number, err)) < 0 ||
+        (rc = follow(args, number, true, err)) < 0)
         return rc;
     printf("all hosts have renewed their certificates\nafter all users have received their new "
            "certificates, remove the old root CAs with --retire\n");
     return 0;
 }
 
-static int publish_and_follow(const struct cli *cli, const struct args *args, struct authority *a,
-                              struct err *err)
+static int publish_and_follow(const struct args *args, struct authority *a, struct err *err)
 {
     int64_t number;
-    int rc = publish(cli, a, &number, err);
-    if (rc == 0 && (rc = follow(cli, args, number, false, err)) == 0)
-        finding_warn(cli, "SKEIN_APPROVAL_RULE_UNMATCHED", NULL);
+    int rc = publish(args->cli, a, &number, err);
+    if (rc == 0 && (rc = follow(args, number, false, err)) == 0)
+        finding_warn(args->cli, "SKEIN_APPROVAL_RULE_UNMATCHED", NULL);
     return rc;
 }
 
-static int retire(const struct cli *cli, const struct args *args, struct authority *a,
-                  struct err *err)
+static int retire(const struct args *args, struct authority *a, struct err *err)
 {
     int rc = 0;
     if (!a->overlap && a->roster->machines_root[0] == '\0')
@@ -319,18 +313,17 @@ static int retire(const struct cli *cli, const struct args *args, struct authori
             err, ERR_NOT_FOUND,
             "%s has no old root CAs to retire; run skein cert rotate-root without --retire first",
             args->directory);
-    if (a->overlap && ((rc = check_retire(cli, args, a, err)) < 0 ||
+    if (a->overlap && ((rc = check_retire(args, a, err)) < 0 ||
                        (rc = sign(args, a, authority_retire_roots, err)) != 0))
         return rc;
     printf("roster version %llu lists only the new root CAs\n",
            (unsigned long long)a->roster->version);
-    rc = publish_and_follow(cli, args, a, err);
+    rc = publish_and_follow(args, a, err);
     return rc < 0 ? rc : user_context_refresh(a, err);
 }
 
 static int run(struct cli *cli, struct args *args,
-               int (*what)(const struct cli *cli, const struct args *args, struct authority *a,
-                           struct err *err))
+               int (*what)(const struct args *args, struct authority *a, struct err *err))
 {
     _cleanup_(authority_done) struct authority a = {0};
     struct err err = {0};
@@ -348,7 +341,7 @@ static int run(struct cli *cli, struct args *args,
     if (rc == 0)
         rc = authority_list(&a, args_now(), &args->issued, &err);
     if (rc == 0)
-        rc = what(cli, args, &a, &err);
+        rc = what(args, &a, &err);
     json_decref(args->issued);
     return rc < 0 ? cli_failed(&err) : 0;
 }
@@ -361,9 +354,10 @@ int cert_publish(const struct cli *cli, const char *directory, const char *witho
                               .without = {without},
                               .reachable_only = true,
                               .to = to,
+                              .cli = cli,
                               .seconds = WAIT_REACHABLE_S};
     int rc = open_authority(&args, &a, err);
-    return rc < 0 ? rc : publish_and_follow(cli, &args, &a, err);
+    return rc < 0 ? rc : publish_and_follow(&args, &a, err);
 }
 
 static bool lists_same_keys(const json_t *users, const struct roster *roster)

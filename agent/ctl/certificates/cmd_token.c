@@ -102,15 +102,14 @@ static int root_digests(const char *path, struct token *token, struct err *err)
 static int token_new(const struct create_args *a, struct token *ret, struct err *err)
 {
     uint8_t secret[HASH_SIZE];
-    struct token token = {0};
-    int rc = root_digests(a->root != NULL ? a->root : ROOT_FILE, &token, err);
+    *ret = (struct token){0};
+    int rc = root_digests(a->root != NULL ? a->root : ROOT_FILE, ret, err);
     if (rc < 0)
         return rc;
     if (getrandom(secret, sizeof secret, 0) != sizeof secret)
         return err_set(err, ERR_IO, "cannot get random numbers: %m");
-    hash_hex(secret, token.secret);
+    hash_hex(secret, ret->secret);
     explicit_bzero(secret, sizeof secret);
-    *ret = token;
     return 0;
 }
 
