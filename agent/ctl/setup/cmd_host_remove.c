@@ -74,19 +74,17 @@ static int look_at_cluster(struct removal *r, struct err *err)
     if ((rc = cli_get(&r->cli, "/v1/status", &status, err)) < 0 ||
         (rc = cli_get(&r->cli, "/v1/hosts", &r->hosts, err)) < 0)
         return rc;
-    const json_t *own =
-        json_find_object_by_string(json_object_get(r->hosts, "hosts"), "name", r->host);
     const json_t *hosts = json_object_get(r->hosts, "hosts");
+    const json_t *voters = json_object_get(status, "voters");
+    const json_t *own = json_find_object_by_string(hosts, "name", r->host);
     r->listed = own != NULL;
     r->alive = json_is_true(json_object_get(own, "alive"));
-    r->votes =
-        json_find_object_by_string(json_object_get(status, "voters"), "host", r->host) != NULL;
-    r->voters = json_array_size(json_object_get(status, "voters"));
+    r->votes = json_find_object_by_string(voters, "host", r->host) != NULL;
+    r->voters = json_array_size(voters);
     JSON_EACH (h, hosts)
         if (h != own && json_is_true(json_object_get(h, "alive")) &&
             json_path_equals(h, "state", "up") &&
-            json_find_object_by_string(json_object_get(status, "voters"), "host",
-                                       text_or(h, "name", "")) == NULL)
+            json_find_object_by_string(voters, "host", text_or(h, "name", "")) == NULL)
             r->replaceable = true;
     if (json_path_equals(status, "host", r->host) && json_array_size(hosts) > 1) {
         return err_set(err, ERR_CONFLICT,

@@ -6,7 +6,6 @@
 #include "agent/ctl/common/run.h"
 #include "agent/ctl/common/ssh.h"
 #include "agent/ctl/setup/fleet_priv.h"
-#include "agent/ctl/setup/witness.h"
 #include "proto/base/shell.h"
 #include "proto/base/version.h"
 #include "proto/canon.h"
@@ -208,6 +207,15 @@ static int check_all_reached(const struct fleet *f, struct err *err)
     return 0;
 }
 
+static void warn_without_witness(const struct fleet *f)
+{
+    if (json_object_size(json_object_get(f->notes, "hosts")) != 2)
+        return;
+    printf("warning: a cluster of two hosts has only one voter. It stops planning while that host "
+           "is down,\nand it cannot restart the VMs of a failed host. To fix both, add a third, "
+           "small machine that\nneeds no libvirt: skein setup --witness HOST\n\n");
+}
+
 static int carry_out(const struct ssh *ssh, struct fleet *f, struct ssh_task *tasks,
                      struct err *err)
 {
@@ -221,7 +229,7 @@ static int carry_out(const struct ssh *ssh, struct fleet *f, struct ssh_task *ta
         (rc = tell_all(ssh, f, tasks, false, &changes, err)) < 0)
         return MIN(rc, 0);
     fleet_remember(f);
-    fleet_warn_without_witness(f);
+    warn_without_witness(f);
     fleet_print_storage_settings(f);
     if (changes == 0 && o->storage_local == NULL && o->storage_unlocked == NULL) {
         fputs(HOST_NOTHING, stdout);

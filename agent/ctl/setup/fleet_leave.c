@@ -27,12 +27,11 @@ static int run_on(const char *directory, const char *host, const char *command, 
         (rc = inventory_add(&one, host, err)) < 0 || (rc = ssh_open(&ssh, err)) < 0)
         return rc;
     fleet_recall_ways(notes, &one);
-    struct ssh_task task = {.host = &one.hosts[0]};
+    _cleanup_(ssh_task_done) struct ssh_task task = {.host = &one.hosts[0]};
     ssh_all(&ssh, command, &task, 1);
     rc = fleet_failures(&task, 1, err);
     if (rc == 0 && ret_out != NULL)
         *ret_out = TAKE_PTR(task.out);
-    ssh_task_done(&task);
     return rc;
 }
 

@@ -5,14 +5,15 @@
 #include "agent/ctl/common/run.h"
 #include "agent/ctl/setup/fleet_priv.h"
 #include "agent/ctl/setup/identity.h"
-#include "agent/ctl/setup/witness.h"
 #include "agent/setup/settings.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/json_write.h"
 #include "tls/pki/file.h"
+#include "tls/pki/handles.h"
 
-#define LASTS_MS (30 * 86400000LL) /* a certificate that ends sooner is made anew */
+#define LASTS_MS (30 * 86400000LL)        /* a certificate that ends sooner is made anew */
+#define ISSUER_LASTS_MS (90 * 86400000LL) /* likewise for the certificate of an issuer */
 #define VOTERS_MAX 5
 
 /* ---- who is who ---- */
@@ -150,11 +151,68 @@ static int choose_voters(struct fleet *f, struct err *err)
     return json_object_get(f->notes, "ssh") == NULL ? check_unknown(f, err) : 0;
 }
 
+/* A certificate becomes invalid with its issuer's, so a host needs new ones before that happens. */
+static bool needs_new_certificates(const struct fleet *f, const struct fleet_host *h)
+{
+    _cleanup_(chain_done) struct chain chain = {.n = 0};
+    _cleanup_(anchor_freep) struct anchor *machines = NULL;
+    struct err err;
+    char issuer[NAME_SIZE] = "";
+    size_t len = sizeof issuer - 1;
+    if (chain_read(text_of(h->facts, "certificate"), &chain, &err) < 0)
+        return false;
+    if (anchor_new(f->authority.machines_document, f->authority.crl, &machines, &err) == 0 &&
+        anchor_revoked_at(machines, chain.crts, chain.n) != INT64_MAX)
+        return true;
+    return f->options->leaving != NULL && chain.n > 1 &&
+           gnutls_x509_crt_get_subject_alt_name(chain.crts[1], 0, issuer, &len, NULL) >= 0 &&
+           strcmp(issuer, f->options->leaving) == 0;
+}
+
+/* The host that is an issuer already. Otherwise the first host, if all hosts are new or if the
+ * previous issuer has left. A cluster that was made by hand without an issuer stays so. */
+static struct fleet_host *find_issuer(const struct fleet *f, bool vacant)
+{
+    struct fleet_host *chosen = &f->hosts[0];
+    for (size_t i = 0; i < f->n && !vacant; i++)
+        chosen = f->hosts[i].member ? NULL : chosen;
+    for (size_t i = f->n; i-- > 0;)
+        if (json_is_true(json_object_get(f->hosts[i].facts, "issues")))
+            chosen = &f->hosts[i];
+    return chosen;
+}
+
+/* Records the issuer in the notes, and clears "member" of hosts that need new certificates. */
+static void choose_issuer(struct fleet *f)
+{
+    const char *name = text_of(f->notes, "issuer");
+    struct fleet_host *named = FIND_BY_TEXT(f->hosts, f->n, name, name);
+    bool vacant = name[0] != '\0' && named == NULL &&
+                  json_object_get(json_object_get(f->notes, "hosts"), name) == NULL;
+    struct fleet_host *issuer = name[0] == '\0' || vacant ? find_issuer(f, vacant) : named;
+    for (size_t i = 0; i < f->n; i++)
+        f->hosts[i].member = f->hosts[i].member && !needs_new_certificates(f, &f->hosts[i]);
+    if (issuer == NULL)
+        return;
+    json_object_set_new(f->notes, "issuer", json_string(issuer->name));
+    const json_t *until = json_object_get(issuer->facts, "issues_until");
+    if (!json_is_true(json_object_get(issuer->facts, "issues")) ||
+        (until != NULL && json_integer_value(until) < args_now() + ISSUER_LASTS_MS))
+        issuer->member = false; /* the issuer's key comes with the host's other keys */
+}
+
+static bool is_witness(const struct fleet *f, const struct fleet_host *h)
+{
+    const char *named = f->options->witness;
+    return json_path_is_true(h->facts, "witness") ||
+           (named != NULL && strcmp(h->to->name, named) == 0);
+}
+
 int fleet_meet(struct fleet *f, struct err *err)
 {
     for (size_t i = 0; i < f->n; i++) {
         struct fleet_host *h = &f->hosts[i];
-        if (!json_path_is_true(h->facts, "libvirt") && !fleet_is_witness(f, h))
+        if (!json_path_is_true(h->facts, "libvirt") && !is_witness(f, h))
             return err_set(err, ERR_UNSUPPORTED,
                            "libvirt is not installed on %s; install libvirt, exclude the host with "
                            "--limit, or make the host a witness with --witness",
@@ -164,7 +222,7 @@ int fleet_meet(struct fleet *f, struct err *err)
     }
     if (choose_voters(f, err) < 0)
         return -(int)err->code;
-    fleet_choose_issuer(f);
+    choose_issuer(f);
     for (size_t i = 0; i < f->n; i++)
         json_put_string(json_object_get(f->notes, "hosts"), f->hosts[i].name, f->hosts[i].address);
     return 0;
@@ -253,7 +311,7 @@ int fleet_order(const struct fleet *f, const struct fleet_host *h, bool certific
                   "seeds", seeds, "voters", json_object_get(f->notes, "voters"), "hosts", hosts,
                   "issues", (int)issues(f, h), "issuer", door);
     add_others(f, order);
-    if (fleet_is_witness(f, h))
+    if (is_witness(f, h))
         json_object_set_new(order, "witness", json_true());
     if (json_object_get(f->notes, "retired_issuers") != NULL)
         json_object_set(order, "retired_issuers", json_object_get(f->notes, "retired_issuers"));

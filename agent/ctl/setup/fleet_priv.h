@@ -34,13 +34,6 @@ struct fleet {
 int fleet_read_notes(const char *directory, json_t **ret, struct err *err);
 int fleet_write_notes(const json_t *notes, const char *directory, struct err *err);
 
-/* ---- fleet_issuer.c ---- */
-
-/* Records the issuer in the notes, and clears "member" of hosts that need new certificates. */
-void fleet_choose_issuer(struct fleet *f);
-/* Records that the hosts' issuer.from must no longer name this host. */
-void fleet_retire_issuer(json_t *notes, const char *name, const char *address);
-
 /* ---- fleet_context.c ---- */
 
 /* Creates the admin's context, or adds the hosts to the existing one. */

@@ -53,7 +53,8 @@ static const char *const touched[] = {"CA/cacert.pem",
                                       "libvirt-migrate/server-key.pem",
                                       "libvirt-migrate/server-cert.pem",
                                       "libvirt-migrate/client-key.pem",
-                                      "libvirt-migrate/client-cert.pem"};
+                                      "libvirt-migrate/client-cert.pem",
+                                      NULL};
 
 int identity_read(const char *folder, json_t **ret, struct err *err)
 {
@@ -282,15 +283,10 @@ static int move_replaced_keys(struct err *err)
     return rc;
 }
 
-static int take_notes(struct undo *undo, struct err *err)
+static int take_notes(struct undo *undo, const char *const *names, struct err *err)
 {
-    for (size_t i = 0; identity_files[i] != NULL; i++) {
-        _cleanup_(freep) char *path = xasprintf(HOST_PKI "/%s", identity_files[i]);
-        if (undo_file(undo, path, err) < 0)
-            return -(int)err->code;
-    }
-    for (size_t i = 0; i < ARRAY_SIZE(touched); i++) {
-        _cleanup_(freep) char *path = xasprintf(HOST_PKI "/%s", touched[i]);
+    for (; *names != NULL; names++) {
+        _cleanup_(freep) char *path = xasprintf(HOST_PKI "/%s", *names);
         if (undo_file(undo, path, err) < 0)
             return -(int)err->code;
     }
@@ -317,7 +313,9 @@ int identity_install(const json_t *files, const char *authorities, struct undo *
 {
     if (files == NULL && identity_believes(authorities))
         return 0;
-    int rc = take_notes(undo, err);
+    int rc = take_notes(undo, identity_files, err);
+    if (rc == 0)
+        rc = take_notes(undo, touched, err);
     if (rc == 0 && files != NULL && (rc = mirror_own(err)) == 0)
         rc = put_files(files, err);
     if (rc == 0 && files != NULL)

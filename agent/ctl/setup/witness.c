@@ -1,9 +1,10 @@
 #include "agent/ctl/setup/witness.h"
 
 #include <regex.h>
-#include <stdio.h>
 
-#include "agent/ctl/setup/fleet_priv.h"
+#include "agent/ctl/setup/host.h"
+#include "proto/base/util.h"
+#include "proto/json_read.h"
 #include "tls/pki/file.h"
 
 #define CONF_MAX (1u << 20)
@@ -34,20 +35,4 @@ int witness_check(const json_t *order, struct err *err)
     return err_set(err, ERR_CONFLICT,
                    "this host is already set up as a hypervisor; to make it a witness, remove it "
                    "from the cluster first (see skein host remove --help)");
-}
-
-bool fleet_is_witness(const struct fleet *f, const struct fleet_host *h)
-{
-    const char *named = f->options->witness;
-    return json_path_is_true(h->facts, "witness") ||
-           (named != NULL && strcmp(h->to->name, named) == 0);
-}
-
-void fleet_warn_without_witness(const struct fleet *f)
-{
-    if (json_object_size(json_object_get(f->notes, "hosts")) != 2)
-        return;
-    printf("warning: a cluster of two hosts has only one voter. It stops planning while that host "
-           "is down,\nand it cannot restart the VMs of a failed host. To fix both, add a third, "
-           "small machine that\nneeds no libvirt: skein setup --witness HOST\n\n");
 }

@@ -8,21 +8,10 @@
 
 #include "proto/base/err.h"
 
-struct fleet;
-struct fleet_host;
-
-/* ---- on the host ---- */
-
 bool witness_is_configured(void); /* in this host's agent.conf */
 /* Does the order (host.h) describe a witness, or is this host one already? */
 bool witness_is_ordered(const json_t *order);
 /* Refuses to turn a hypervisor of the cluster into a witness. */
 int witness_check(const json_t *order, struct err *err);
-
-/* ---- on the workstation ---- */
-
-bool fleet_is_witness(const struct fleet *f, const struct fleet_host *h);
-/* Prints a warning if the cluster consists of two hosts. */
-void fleet_warn_without_witness(const struct fleet *f);
 
 #endif
