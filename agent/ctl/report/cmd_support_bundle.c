@@ -26,31 +26,25 @@ struct bundle {
     unsigned missing; /* parts that could not be had */
 };
 
-static FILE *part_open(const struct bundle *b, const char *name, struct err *err)
+/* Writes one file of the bundle, whose content put() derives from doc. */
+static int write_part(const struct bundle *b, const char *name,
+                      void (*put)(FILE *f, const json_t *doc), const json_t *doc, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", b->directory, name);
     FILE *f = fopen(path, "we");
     if (f == NULL)
-        err_set(err, ERR_IO, "%s: %s", path, strerror(errno));
-    return f;
-}
-
-static int part_close(FILE *f, const char *name, struct err *err)
-{
+        return err_set(err, ERR_IO, "%s: %s", path, strerror(errno));
+    put(f, doc);
     bool bad = ferror(f) != 0;
     if (fclose(f) != 0 || bad)
         return err_set(err, ERR_IO, "%s: %s", name, strerror(errno));
     return 0;
 }
 
-static int write_json(const struct bundle *b, const char *name, const json_t *doc, struct err *err)
+static void put_json(FILE *f, const json_t *doc)
 {
-    FILE *f = part_open(b, name, err);
-    if (f == NULL)
-        return -(int)err->code;
     json_dumpf(doc, f, JSON_INDENT(2) | JSON_SORT_KEYS);
     fputc('\n', f);
-    return part_close(f, name, err);
 }
 
 /* Returns the agent's document. A failure is reported on stderr and counted, and returns NULL. */
@@ -69,7 +63,7 @@ static json_t *ask(struct bundle *b, const char *path, const char *name)
 static int fetch(struct bundle *b, const char *path, const char *name, struct err *err)
 {
     _cleanup_json_ json_t *doc = ask(b, path, name);
-    return doc != NULL ? write_json(b, name, doc, err) : 0;
+    return doc != NULL ? write_part(b, name, put_json, doc, err) : 0;
 }
 
 /* ---- this host's audit, as far as it concerns the plan ---- */
@@ -84,7 +78,7 @@ static int audit_part(struct bundle *b, const char *plan, struct err *err)
     JSON_EACH (entry, json_object_get(doc, "entries"))
         if (strcmp(text_or(entry, "record.plan", ""), plan) == 0)
             json_array_append(kept, entry);
-    return write_json(b, name, kept, err);
+    return write_part(b, name, put_json, kept, err);
 }
 
 /* ---- the form ---- */
@@ -142,7 +136,7 @@ static void form_moments(FILE *f, const json_t *report)
     texts_free(m.items, m.n);
 }
 
-static int form_part(const struct bundle *b, const json_t *report, struct err *err)
+static void put_form(FILE *f, const json_t *report)
 {
     static const char *const questions[] = {
         "What did users notice, and for how long?",
@@ -153,9 +147,6 @@ static int form_part(const struct bundle *b, const json_t *report, struct err *e
         "Which changes will prevent a recurrence, who owns them, and when are they due?",
     };
 
-    FILE *f = part_open(b, "post-mortem.md", err);
-    if (f == NULL)
-        return -(int)err->code;
     fprintf(f, "# Post-mortem: plan %s, %s\n\n%s\n\n", text_or(report, "id", "?"),
             text_or(report, "state", "?"), text_or(report, "state_reason", ""));
     fprintf(f, "- Reason: %s\n- Class: %s\n- Policy: %s\n- Author: %s\n\n## Timeline\n\n",
@@ -169,16 +160,6 @@ static int form_part(const struct bundle *b, const json_t *report, struct err *e
     fputs("\n## To be answered\n", f);
     for (size_t i = 0; i < ARRAY_SIZE(questions); i++)
         fprintf(f, "\n### %s\n\n", questions[i]);
-    return part_close(f, "post-mortem.md", err);
-}
-
-static int html_part(const struct bundle *b, const json_t *report, struct err *err)
-{
-    FILE *f = part_open(b, "report.html", err);
-    if (f == NULL)
-        return -(int)err->code;
-    report_html(f, report);
-    return part_close(f, "report.html", err);
 }
 
 /* ---- all of it ---- */
@@ -234,16 +215,16 @@ static int collect(struct bundle *b, const char *plan, struct err *err)
         return -(int)err->code;
     if (mkdir(b->directory, 0700) < 0 && errno != EEXIST)
         return err_set(err, ERR_IO, "%s: %s", b->directory, strerror(errno));
-    int rc = write_json(b, "report.json", report, err);
+    int rc = write_part(b, "report.json", put_json, report, err);
     text_tidy_json(&report);
     if (rc == 0)
         rc = fetch(b, plan_path, "plan.json", err);
     if (rc == 0)
         rc = snapshot_part(b, report, err);
     if (rc == 0)
-        rc = html_part(b, report, err);
+        rc = write_part(b, "report.html", report_html, report, err);
     if (rc == 0)
-        rc = form_part(b, report, err);
+        rc = write_part(b, "post-mortem.md", put_form, report, err);
     return rc < 0 ? rc : host_parts(b, report, err);
 }
 
