@@ -313,21 +313,6 @@ static int version_held(const struct cli *cli, const char *name, const char *con
                          name);
 }
 
-static int command_of(const char *type, const struct policy_version *v, bool with_source,
-                      json_t **ret, struct err *err)
-{
-    json_t *o = json_pack("{s:s, s:s, s:s}", "type", type, "policy", v->name, "digest", v->digest);
-    json_t *source = with_source ? json_stringn(v->source, v->len) : NULL;
-    if (with_source && source == NULL) {
-        json_decref(o);
-        return err_set(err, ERR_INVALID, "policy %s: its text is not UTF-8", v->name);
-    }
-    if (source != NULL)
-        json_object_set_new(o, "source", source);
-    *ret = o;
-    return 0;
-}
-
 /* A slip that `skein policy check` would refuse: only said, since such a policy does load. */
 static void warn_of_slips(const struct policy_version *v)
 {
@@ -343,10 +328,13 @@ static int send_version(const struct cli *cli, const struct sign_args *sign, con
                         const struct policy_version *v, bool with_source, json_t **ret,
                         struct err *err)
 {
-    json_t *command = NULL;
     warn_of_slips(v);
-    int rc = command_of(type, v, with_source, &command, err);
-    return rc < 0 ? rc : sign_command(cli, sign, command, "/v1/policies", ret, err);
+    json_t *source = with_source ? json_stringn(v->source, v->len) : NULL;
+    if (with_source && source == NULL)
+        return err_set(err, ERR_INVALID, "policy %s: its text is not UTF-8", v->name);
+    json_t *command = json_pack("{s:s, s:s, s:s, s:o*}", "type", type, "policy", v->name, "digest",
+                                v->digest, "source", source);
+    return sign_command(cli, sign, command, "/v1/policies", ret, err);
 }
 
 static void print_done(const struct cli *cli, const json_t *answer, const char *done)
