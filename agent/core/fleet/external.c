@@ -172,17 +172,12 @@ static void put_value(json_t *object, const char *name, const json_t *value)
                         canon_milli(json_integer_value(value)));
 }
 
-static const json_t *value_by(const json_t *values, const json_t *object, const char *member)
-{
-    const char *subject = json_string_value(json_object_get(object, member));
-    return subject != NULL ? json_object_get(values, subject) : NULL;
-}
-
 static void put_values(json_t *list, const char *name, const json_t *values)
 {
     JSON_EACH (object, list) {
-        const json_t *value = value_by(values, object, "uuid");
-        put_value(object, name, value != NULL ? value : value_by(values, object, "name"));
+        const json_t *value = json_object_get(values, text_at(object, "uuid"));
+        put_value(object, name,
+                  value != NULL ? value : json_object_get(values, text_at(object, "name")));
     }
 }
 

@@ -35,7 +35,7 @@ static json_t *vm_object(const struct judge_pair *pair)
     put_number(o, "vcpus", vm->has_vcpus, vm->vcpus);
     put_number(o, "memory_mib", vm->has_memory_mib, vm->memory_mib);
     snapshot_put_needs(o, vm, NULL);
-    snapshot_add_read_only_files(vm, o); /* disk_check.h checks the writable disks */
+    snapshot_add_read_only_files(vm, NULL, o); /* disk_check.h checks the writable disks */
     if (pair->from == NULL && processor_is_hosts(vm->cpu_model))
         json_object_del(o, "cpu_model"); /* the planner has compared the two */
     return o;

@@ -38,7 +38,8 @@ static json_t *add_file(json_t *o, const char *disk, const char *path, const cha
     return file;
 }
 
-static void add_read_only(const Skein__VmDetail *vm, const Skein__HostCapability *home, json_t *o)
+void snapshot_add_read_only_files(const Skein__VmDetail *vm, const Skein__HostCapability *home,
+                                  json_t *o)
 {
     /* Send no files for a VM that has snapshots, because a disk copy would not transfer those. */
     if (texts_contain_n(vm->state_items, vm->n_state_items, inventory_name(ITEM_SNAPSHOTS)) &&
@@ -56,11 +57,6 @@ static void add_read_only(const Skein__VmDetail *vm, const Skein__HostCapability
             json_object_set_new(file, "read_only", json_true());
         }
     }
-}
-
-void snapshot_add_read_only_files(const Skein__VmDetail *vm, json_t *o)
-{
-    add_read_only(vm, NULL, o);
 }
 
 static void add_disks(const Skein__VmDetail *vm, const Skein__HostCapability *home, json_t *o)
@@ -236,7 +232,7 @@ void snapshot_add_vm_files(struct snapshot_files *files, json_t *vms)
             continue;
         const struct view_host *from = view_find(files->view, host);
         add_disks(vm, from->capability, o);
-        add_read_only(vm, from->capability, o);
+        snapshot_add_read_only_files(vm, from->capability, o);
         if (json_object_get(o, "files") != NULL)
             add_refusals(files, vm, from, o);
     }

@@ -21,7 +21,9 @@ void snapshot_files_done(struct snapshot_files *files);
 /* Adds "files" and "copy_refusals" to the snapshot's VMs that have local files. */
 void snapshot_add_vm_files(struct snapshot_files *files, json_t *vms);
 
-/* Adds "files" to one VM, with only the read-only files that a disk copy sends. */
-void snapshot_add_read_only_files(const Skein__VmDetail *vm, json_t *o);
+/* Adds "files" to one VM, with only the read-only files that a disk copy sends.
+ * home is the host of the VM, or NULL. */
+void snapshot_add_read_only_files(const Skein__VmDetail *vm, const Skein__HostCapability *home,
+                                  json_t *o);
 
 #endif

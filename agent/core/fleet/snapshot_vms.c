@@ -1,7 +1,6 @@
 /* snapshot_vms.c - the snapshot's VMs, and where they are. */
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/fleet/snapshot_priv.h"
-#include "agent/core/fleet/stopped_by.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
@@ -244,6 +243,44 @@ static json_t *vm_object(const struct view_host *host, const Skein__VmDetail *vm
     return o;
 }
 
+/* last: {UUID: {"at", "policy"}}, without "policy" unless a policy shut the VM down. */
+static void note_attempt(json_t *last, const struct plan_body *body, const struct plan_item *item)
+{
+    const struct plan_move *move = item->move;
+    Skein__ActionState result = plan_item_state(item);
+    if ((!plan_move_stops(move) && move->type != PLAN_START) ||
+        (result != SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
+         result != SKEIN__ACTION_STATE__ACTION_FAILED))
+        return;
+    json_int_t at = (json_int_t)item->report->ended_at_ms;
+    if (at < json_integer_value(json_object_get(json_object_get(last, move->uuid), "at")))
+        return;
+    bool by_policy = plan_move_stops(move) && plan_move_is_policy_power(body, move);
+    json_object_set_new(
+        last, move->uuid,
+        json_pack("{s:I, s:s*}", "at", at, "policy", by_policy ? body->policy : NULL));
+}
+
+/* Adds "stopped_by" to the shut-off VMs, so that a policy can start only the VMs that it shut down.
+ * The last attempt of a stored plan to stop or start the VM decides. A failed shutdown counts,
+ * because a guest can finish after the timeout. A failed start counts, so it is not repeated. */
+static void put_stopped_by(const struct state *state, json_t *vms)
+{
+    _cleanup_json_ json_t *last = json_object();
+    FOR_EACH_PLAN (p, state)
+        for (size_t k = 0; k < p->body->n_moves; k++)
+            note_attempt(last, p->body, &p->items[k]);
+    for (size_t i = 0; json_object_size(last) > 0 && i < json_array_size(vms); i++) {
+        json_t *vm = json_array_get(vms, i);
+        const char *uuid = json_string_value(json_object_get(vm, "uuid"));
+        if (uuid == NULL || !json_path_equals(vm, "state", "stopped"))
+            continue;
+        json_t *policy = json_object_get(json_object_get(last, uuid), "policy");
+        if (policy != NULL)
+            json_object_set(vm, "stopped_by", policy);
+    }
+}
+
 /* ---- where they are ---- */
 
 struct placed {
@@ -428,7 +465,7 @@ static void hand_over(const struct state *state, const struct vm_batches *to, js
 {
     if (state != NULL) {
         tags_add_to_list(state_settings(state), TAG_VM, list);
-        stopped_by_add_to_list(state, list);
+        put_stopped_by(state, list);
     }
     to->take(to->arg, list);
     json_array_clear(list);
