@@ -322,8 +322,9 @@ static bool destination_is_migrating(const struct drive *v)
     return false;
 }
 
-/* The action waits. It is cancelled when it has been refused for LEADER_INVALID_MS. */
-static void hold_back(const struct drive *v, enum recheck_verdict verdict, const char *why)
+/* The action waits. It is cancelled when it has been refused for LEADER_INVALID_MS. Always
+ * returns false, as the result of leader_validate(). */
+static bool hold_back(const struct drive *v, enum recheck_verdict verdict, const char *why)
 {
     struct run *r = v->run;
     msec now = MAX(v->s->now.mono, (msec)1);
@@ -339,11 +340,18 @@ static void hold_back(const struct drive *v, enum recheck_verdict verdict, const
                            CAUSE_NO_LONGER_VALID, r->invalid.msg, "");
     else if (plan_item_live(v->i)) /* its permit expired unused: free its place in the limits */
         leader_found(v, SKEIN__ACTION_STATE__ACTION_PENDING, ERR_UNAVAILABLE, r->invalid.msg, "");
+    return false;
+}
+
+/* The checks below return ERR_UNAVAILABLE for an obstacle that ends by itself. */
+static bool hold_back_after_check(const struct drive *v, const struct err *why)
+{
+    return hold_back(v, why->code == ERR_UNAVAILABLE ? RECHECK_WAIT : RECHECK_REFUSED, why->msg);
 }
 
 /* A backup or another job on the VM ends by itself. The action waits for as long as its approvals
  * are valid, and uses up no attempts. */
-static bool waits_for_job(const struct drive *v)
+static int check_jobs(const struct drive *v, struct err *err)
 {
     static const char *const temporary[] = {"BACKUP", "BLOCK_JOB", "JOB_RUNS", "STALE_STATE",
                                             "STORAGE_HUNG"};
@@ -351,16 +359,12 @@ static bool waits_for_job(const struct drive *v)
     const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     for (size_t i = 0; vm != NULL && i < vm->n_blockers; i++) {
         struct blocker b;
-        struct err why;
         blocker_read_vm(vm->blockers[i], m->vm, m->uuid, &b);
-        if (texts_contain_n(temporary, ARRAY_SIZE(temporary), b.code)) {
-            err_set(&why, ERR_UNAVAILABLE, "VM %s on %s cannot be %s yet: %s (%s)", m->vm, m->from,
-                    plan_move_stops(m) ? "stopped" : "migrated", b.said, b.code);
-            hold_back(v, RECHECK_WAIT, why.msg);
-            return true;
-        }
+        if (texts_contain_n(temporary, ARRAY_SIZE(temporary), b.code))
+            return err_set(err, ERR_UNAVAILABLE, "VM %s on %s cannot be %s yet: %s (%s)", m->vm,
+                           m->from, plan_move_stops(m) ? "stopped" : "migrated", b.said, b.code);
     }
-    return false;
+    return 0;
 }
 
 /* What the destination last reported about the paths that the VM's disks are copied to. */
@@ -385,15 +389,15 @@ static void note_temporary(void *arg, const char *code, const char *message,
 
 /* A mount that hangs or a checksum that is being computed. The hosts refuse for any other reason
  * themselves, from newer facts. */
-static bool waits_for_storage(const struct drive *v)
+static int check_storage(const struct drive *v, struct err *err)
 {
     const struct plan_move *m = v->i->move;
     const struct view_host *to = view_find(v->view, m->to);
     const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     const struct view_host *from = view_find(v->view, m->from);
-    struct err why = {0};
+    *err = (struct err){0};
     if (to == NULL || vm == NULL || to->capability == NULL || vm->carried)
-        return false;
+        return 0;
     const struct judge_pair pair = {.vm = vm,
                                     .from = from->capability,
                                     .to = to->capability,
@@ -402,35 +406,20 @@ static bool waits_for_storage(const struct drive *v)
                                     .offline = m->how.mode == MIGRATE_OFFLINE,
                                     .map = m->map};
     struct err disks, ignored;
-    judge_pair(&pair, note_temporary, &why, &ignored);
-    if (why.code == ERR_OK && v->i->permit == NULL && check_disks(v->view, m, &disks) < 0)
-        note_temporary(&why, disks.cause, disks.msg, "");
-    if (why.code == ERR_OK)
-        disk_check_saving(&(struct disk_move){vm, &m->how, m->to, m->map}, to->capability, &why);
-    if (why.code != ERR_OK)
-        hold_back(v, RECHECK_WAIT, why.msg);
-    return why.code != ERR_OK;
+    judge_pair(&pair, note_temporary, err, &ignored);
+    if (err->code == ERR_OK && v->i->permit == NULL && check_disks(v->view, m, &disks) < 0)
+        note_temporary(err, disks.cause, disks.msg, "");
+    if (err->code == ERR_OK)
+        disk_check_saving(&(struct disk_move){vm, &m->how, m->to, m->map}, to->capability, err);
+    return -(int)err->code;
 }
 
 /* The destination cannot see the VMs of other hosts that use its files. */
-static bool replaces_used_disk(const struct drive *v)
+static int check_replaced_disks(const struct drive *v, struct err *err)
 {
     const struct plan_move *m = v->i->move;
     const struct disk_move move = {view_vm_on(v->view, m->from, m->uuid), &m->how, m->to, m->map};
-    struct err why;
-    if (shared_files_check_return(v->view, &move, &why) == 0)
-        return false;
-    hold_back(v, RECHECK_REFUSED, why.msg);
-    return true;
-}
-
-static bool waits_for_link(const struct drive *v)
-{
-    struct err why;
-    if (leader_check_link(v, &why) == 0)
-        return false;
-    hold_back(v, why.code == ERR_UNAVAILABLE ? RECHECK_WAIT : RECHECK_REFUSED, why.msg);
-    return true;
+    return shared_files_check_return(v->view, &move, err);
 }
 
 /* Returns true if the action would stop the VM or move its disks while a backup is running. */
@@ -457,52 +446,39 @@ static int check_definitions(const struct drive *v, struct err *err)
                                                 err);
 }
 
-/* Returns true after delaying or refusing a power action that conflicts with another plan. */
-static bool waits_for_other_plan(const struct drive *v)
+/* Delays or refuses a power action that conflicts with another plan. */
+static int check_other_plans(const struct drive *v, struct err *err)
 {
     const struct plan_move *m = v->i->move;
-    struct err why;
-    if (m->type == PLAN_STANDBY &&
-        leader_check_standby_conflict(v->s, v->state, v->p, m->to, &why) < 0) {
-        hold_back(v, RECHECK_REFUSED, why.msg);
-        return true;
-    }
-    if (m->type != PLAN_WAKE || plan_item_live(v->i) ||
-        leader_check_wake_conflict(v->state, v->p, m->to, &why) == 0)
-        return false;
-    hold_back(v, RECHECK_WAIT, why.msg);
-    return true;
+    if (m->type == PLAN_STANDBY)
+        return leader_check_standby_conflict(v->s, v->state, v->p, m->to, err);
+    if (m->type == PLAN_WAKE && !plan_item_live(v->i))
+        return leader_check_wake_conflict(v->state, v->p, m->to, err);
+    return 0;
 }
 
 bool leader_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
-    struct err misspelt;
+    struct err why;
     if (!plan_class_is_recovery(v->p->body->class) &&
-        misspelt_gate_rule(state_gates(v->state), v->view, v->p->body, m, &misspelt) < 0) {
-        hold_back(v, RECHECK_WAIT, misspelt.msg);
-        return false;
-    }
+        misspelt_gate_rule(state_gates(v->state), v->view, v->p->body, m, &why) < 0)
+        return hold_back(v, RECHECK_WAIT, why.msg);
     bool by_policy = plan_move_is_policy_power(v->p->body, m);
-    if (by_policy && !view_voters_speak(v->view, v->d->conf, VIEW_SPEAKS_VM_POWER)) {
-        hold_back(
+    if (by_policy && !view_voters_speak(v->view, v->d->conf, VIEW_SPEAKS_VM_POWER))
+        return hold_back(
             v, RECHECK_REFUSED,
             "a policy can stop and start VMs only after all voters run version 0.3.0 or later");
-        return false;
-    }
     if (m->type == PLAN_START && (by_policy || strcmp(v->p->body->class, "user") == 0)) {
-        struct err why;
         if (v->s->now.mono < v->run->next_validation || leader_action_busy(v))
             return false;
-        if (check_definitions(v, &why) < 0 || leader_start_check(v, &why) < 0) {
-            hold_back(v, why.code == ERR_UNAVAILABLE ? RECHECK_WAIT : RECHECK_REFUSED, why.msg);
-            return false;
-        }
+        if (check_definitions(v, &why) < 0 || leader_start_check(v, &why) < 0)
+            return hold_back_after_check(v, &why);
     }
-    if (disturbs_backup(v) && (leader_action_busy(v) || waits_for_job(v)))
+    if ((disturbs_backup(v) || plan_move_is_power(m)) && leader_action_busy(v))
         return false;
-    if (plan_move_is_power(m) && (leader_action_busy(v) || waits_for_other_plan(v)))
-        return false;
+    if ((disturbs_backup(v) && check_jobs(v, &why) < 0) || check_other_plans(v, &why) < 0)
+        return hold_back_after_check(v, &why);
     if (m->type != PLAN_MIGRATE && m->type != PLAN_STANDBY) {
         v->run->invalid.code = ERR_OK;
         return true;
@@ -511,8 +487,9 @@ bool leader_validate(const struct drive *v)
         !leader_knows_fleet(v->d, v->s, v->view))
         return false;
     if (m->type == PLAN_MIGRATE &&
-        (waits_for_job(v) || waits_for_storage(v) || replaces_used_disk(v) || waits_for_link(v)))
-        return false;
+        (check_jobs(v, &why) < 0 || check_storage(v, &why) < 0 ||
+         check_replaced_disks(v, &why) < 0 || leader_check_link(v, &why) < 0))
+        return hold_back_after_check(v, &why);
     struct validation *x = validation_of(v->d, v->p);
     bool filtered = m->type == PLAN_MIGRATE && has_policy(v->d, v->state, v->p);
     if (filtered && !answer_is_current(x, v->s, v->p)) {
@@ -520,11 +497,10 @@ bool leader_validate(const struct drive *v)
         return false;
     }
     if (filtered && x->vetoes == NULL) {
-        struct err why = x->failure;
+        why = x->failure;
         err_wrap(&why, "policy %s could not validate moving VM %s to %s", v->p->body->policy, m->vm,
                  m->to);
-        hold_back(v, RECHECK_REFUSED, why.msg);
-        return false;
+        return hold_back(v, RECHECK_REFUSED, why.msg);
     }
     if (x->verdicts == NULL || x->tick != v->d->ticks) {
         free(x->verdicts);
@@ -532,10 +508,8 @@ bool leader_validate(const struct drive *v)
         x->tick = v->d->ticks;
     }
     const struct recheck_action *a = &x->verdicts[v->i - v->p->items];
-    if (a->verdict != RECHECK_ALLOWED) {
-        hold_back(v, a->verdict, a->message);
-        return false;
-    }
+    if (a->verdict != RECHECK_ALLOWED)
+        return hold_back(v, a->verdict, a->message);
     v->run->invalid.code = ERR_OK;
     v->run->invalid_since = 0;
     return true;
