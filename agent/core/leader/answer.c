@@ -10,6 +10,9 @@
 
 #define REFUSED_MAX 200 /* VMs whose refusals are kept for the status */
 
+#define BLOCKED_MS ((msec)15 * 60000)          /* longer than a host needs to cool after a plan */
+#define BLOCKED_COOLDOWN_MS ((msec)35 * 60000) /* longer than the shipped policies' cooldowns */
+
 /* Stored here, and sent to the other voters: what a plan was made from outlives its planner. */
 void leader_keep_snapshot(const struct leader *d, struct step *s, const struct question *q)
 {
@@ -137,7 +140,7 @@ void leader_put_plan(struct leader *d, struct step *s, const struct view *view,
     leader_keep_snapshot(d, s, q);
     leader_origins(state, body, &put);
     struct proposal *p = leader_propose(d, s, origin->key, LEADER_ENTRY(PLAN, plan, &put));
-    leader_origins_free(&put);
+    codec_free_message_list(put.origins, put.n_origins);
     if (origin->request != NULL)
         snprintf(p->request, sizeof p->request, "%s", origin->request);
 }
@@ -241,6 +244,30 @@ static const struct plan *find_for_later(const struct state *state, const struct
     return NULL;
 }
 
+/* What protects people's machines, or what people wait for, does not wait. */
+static bool is_urgent(const char *class)
+{
+    return strcmp(class, "safety") == 0 || strcmp(class, "drain") == 0 ||
+           strcmp(class, "user") == 0;
+}
+
+/* A policy must propose its plan for a while, so that a spike in the measurements moves nothing.
+ * Returns NULL if the plan is due, or else the progress so far. The caller frees the text. */
+static char *explain_hold(const struct leader *d, const struct step *s, const struct evaluator *e,
+                          const struct evaluated *answer, const char *class)
+{
+    unsigned runs = MAX(d->conf->policy_agreement, answer->agreement);
+    msec hold = MAX(d->conf->policy_hold, answer->hold);
+    msec held = sat_sub(moment_world(&s->now), e->wanted_since);
+    if (is_urgent(class) || (e->wanted >= runs && held >= hold))
+        return NULL;
+    if (e->wanted < runs)
+        return xasprintf(
+            "the policy has proposed the plan in %u of the required %u consecutive evaluations",
+            e->wanted, runs);
+    return xasprintf("wanted for %lld of %lld s", (long long)held / 1000, (long long)hold / 1000);
+}
+
 /* A sound plan of a policy: is it news? */
 static void hear_policy_plan(struct leader *d, struct step *s, const struct view *view,
                              const struct state *state, struct evaluator *e,
@@ -251,7 +278,8 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
     const struct plan *waiting = leader_find_waiting(state, body->policy);
     _cleanup_(freep) char *text = NULL;
     struct err later;
-    leader_wanted(e, s);
+    if (e->wanted++ == 0)
+        e->wanted_since = moment_world(&s->now);
     if (busy != NULL) {
         text = xasprintf("%s is part of plan %s, which is running", vm, busy->body->id);
     } else if ((text = leader_explain_drain_policy_conflict(d, state, body)) != NULL ||
@@ -268,9 +296,9 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
     } else if (waiting != NULL && !contradicted(d, e, s, state, waiting)) {
         text = xasprintf("plan %s is being checked against the current state, and may be replaced",
                          waiting->body->id);
-    } else if (waiting != NULL || (text = leader_held(d, s, e, answer, body->class)) == NULL) {
+    } else if (waiting != NULL || (text = explain_hold(d, s, e, answer, body->class)) == NULL) {
         e->disagreed = 0;
-        leader_unwanted(e);
+        e->wanted = 0;
         text = xasprintf("plan %s made", body->id);
         struct leader_origin origin = {.author = "planner"};
         snprintf(origin.key, sizeof origin.key, "policy %.140s", body->policy);
@@ -282,7 +310,7 @@ static void hear_policy_plan(struct leader *d, struct step *s, const struct view
 static void hear_nothing(struct leader *d, struct step *s, const struct state *state,
                          struct evaluator *e, const char *why)
 {
-    leader_unwanted(e);
+    e->wanted = 0;
     if (e->q.outcome == NULL || strcmp(e->q.outcome, why) != 0)
         effect_trace(s, "duty: %s: %s", e->policy, why);
     leader_outcome(&e->q, s, why);
@@ -317,12 +345,8 @@ static void add_refusal(struct buf *text, const json_t *refusals)
 
 /* A body without steps says why in its reason and its refusals. The text is to be freed; NULL: the
  * body has steps (or is malformed, which parsing will say). */
-static char *read_nothing(struct question *q, const struct evaluated *answer)
+static char *read_nothing(struct question *q, const json_t *body)
 {
-    struct err err;
-    _cleanup_json_ json_t *body = NULL;
-    if (canon_parse(answer->body, answer->body_len, "plan", &body, &err) < 0)
-        return NULL;
     const json_t *steps = json_object_get(body, "steps");
     if (!json_is_array(steps) || json_array_size(steps) > 0)
         return NULL;
@@ -364,14 +388,9 @@ static struct evaluator *find_evaluator(struct leader *d, uint64_t token)
 }
 
 /* The moves of a body, in their order: what an evaluation would have done, in short. A new list. */
-static json_t *moves_of(const struct evaluated *answer)
+static json_t *moves_of(const json_t *body)
 {
-    struct err err;
     json_t *moves = json_array();
-    _cleanup_json_ json_t *body = NULL;
-    if (answer->body == NULL ||
-        canon_parse(answer->body, answer->body_len, "plan", &body, &err) < 0)
-        return moves;
     JSON_EACH (step, json_object_get(body, "steps"))
         JSON_EACH (action, json_object_get(step, "actions"))
             json_array_append_new(moves, json_pack("{s:O?, s:O?, s:O?, s:O?, s:O?}", "vm",
@@ -407,25 +426,53 @@ static void hear_shadow(const struct step *s, struct evaluator *e, const struct 
 }
 
 /* What a shadow is compared by. */
-static void remember_answer(struct evaluator *e, const struct evaluated *answer)
+static void remember_answer(struct evaluator *e, const struct evaluated *answer, const json_t *body)
 {
     json_decref(TAKE_PTR(e->moves));
     e->heard[0] = '\0';
     if (answer == NULL)
         return;
-    e->moves = moves_of(answer);
+    e->moves = moves_of(body);
     e->cooldown = answer->cooldown;
     memcpy(e->heard, e->q.snapshot_digest, sizeof e->heard);
 }
 
+/* The planner writes "; no moves: " only for a triggered policy (planner/worker/evaluate/body.c).
+ * A policy that enforces rules is always triggered, and is not blocked while every must rule holds
+ * (planner/core/enforce.c). */
+static bool is_blocked(const json_t *body)
+{
+    const char *class = text_of(body, "class");
+    const char *why = strstr(text_of(body, "reason"), "; no moves: ");
+    return (strcmp(class, "thermal") == 0 || strcmp(class, "safety") == 0) && why != NULL &&
+           json_array_size(json_object_get(body, "refused")) > 0 &&
+           strstr(why, "rule holds") == NULL && strstr(why, "there are no rules") == NULL;
+}
+
+/* Detects a thermal or safety policy that is triggered but cannot move any VM. `empty` is the
+ * answer's body if it has no moves, or NULL. The delays are real time, also in a simulation. */
+static void track_blocked(struct evaluator *e, const struct step *s, const json_t *empty)
+{
+    if (!is_blocked(empty)) {
+        e->blocked = false;
+        e->blocked_since = 0;
+        return;
+    }
+    bool cools = json_find_object_by_string(json_at(empty, "refused"), "code", "COOLDOWN") != NULL;
+    msec delay = cools ? BLOCKED_COOLDOWN_MS : BLOCKED_MS;
+    if (e->blocked_since == 0)
+        e->blocked_since = MAX(s->now.mono, (msec)1);
+    e->blocked = e->blocked || s->now.mono - e->blocked_since >= delay;
+}
+
 static void hear_policy(struct leader *d, struct step *s, const struct view *view,
                         const struct state *state, struct evaluator *e, const struct err *failure,
-                        const char *nothing, const struct evaluated *answer)
+                        const char *nothing, const struct evaluated *answer, const json_t *body)
 {
-    remember_answer(e, failure != NULL ? NULL : answer);
-    leader_track_blocked(e, s, nothing != NULL && !e->in_shadow ? answer : NULL);
+    remember_answer(e, failure != NULL ? NULL : answer, body);
+    track_blocked(e, s, nothing != NULL && !e->in_shadow ? body : NULL);
     if (failure != NULL) {
-        leader_unwanted(e);
+        e->wanted = 0;
         leader_question_failed(d, s, &e->q, e->policy, failure);
         leader_policy_failed(s, e, state, failure->msg);
     } else if (e->in_shadow) {
@@ -437,7 +484,7 @@ static void hear_policy(struct leader *d, struct step *s, const struct view *vie
         hear_body(d, s, view, state, e, answer);
     }
     e->proven = e->proven || e->q.failures == 0;
-    struct evaluator *shadow = e->in_shadow ? e : leader_shadow_of(d, e->policy);
+    struct evaluator *shadow = e->in_shadow ? e : leader_find_evaluator(d, e->policy, true);
     if (shadow != NULL)
         leader_shadow_heard(d, s, shadow);
 }
@@ -461,12 +508,14 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
     const struct err lost = {.code = ERR_INTERNAL, .msg = "the evaluation returned no result"};
     const struct err *failure = err->code != ERR_OK ? err : answer == NULL ? &lost : NULL;
     _cleanup_(freep) char *nothing = NULL;
-    if (failure == NULL && answer->body != NULL)
-        nothing = read_nothing(q, answer);
-    else if (failure == NULL)
+    _cleanup_json_ json_t *body = NULL;
+    if (failure == NULL && answer->body == NULL)
         nothing = xstrdup(answer->nothing != NULL ? answer->nothing : "nothing to do");
+    else if (failure == NULL &&
+             canon_parse(answer->body, answer->body_len, "plan", &body, NULL) == 0)
+        nothing = read_nothing(q, body);
     if (e != NULL)
-        hear_policy(d, s, view, state, e, failure, nothing, answer);
+        hear_policy(d, s, view, state, e, failure, nothing, answer, body);
     else
         leader_requests_heard(d, s, view, state, failure, nothing, answer);
     leader_question_forget(q);

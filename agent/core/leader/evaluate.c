@@ -38,8 +38,9 @@ void leader_evaluators_reset(struct leader *d, struct step *s)
         struct evaluator *e = &d->evaluators[i];
         reset(&e->q, s);
         e->disagreed = 0;
-        leader_unwanted(e);
-        leader_track_blocked(e, s, NULL);
+        e->wanted = 0;
+        e->blocked = false;
+        e->blocked_since = 0;
         e->digest[0] = e->broken[0] = e->heard[0] = '\0';
         e->proven = false;
     }
@@ -350,7 +351,7 @@ static void take_version(struct leader *d, struct step *s, struct evaluator *e,
         return;
     memcpy(e->digest, digest, sizeof e->digest);
     e->q.failures = e->disagreed = 0;
-    leader_unwanted(e);
+    e->wanted = 0;
     e->proven = false;
     const struct plan *waiting = e->in_shadow ? NULL : leader_find_waiting(state, e->policy);
     if (waiting == NULL || strcmp(waiting->body->policy_digest, digest) == 0)
@@ -364,7 +365,7 @@ static void take_version(struct leader *d, struct step *s, struct evaluator *e,
 static void ask_shadow(struct leader *d, struct step *s, struct evaluator *active,
                        const struct state *state)
 {
-    struct evaluator *e = leader_shadow_of(d, active->policy);
+    struct evaluator *e = leader_find_evaluator(d, active->policy, true);
     if (e == NULL || e->q.token != 0 || active->q.token == 0)
         return;
     take_version(d, s, e, state);

@@ -188,11 +188,6 @@ static bool may_report(const struct plan_item *i, const char *host)
            i->move->type == PLAN_WAKE;
 }
 
-static const struct asked *find_asked(const struct run *r, uint64_t token)
-{
-    return FIND_BY_VALUE(r->asked, LEADER_ASKED, token, token);
-}
-
 void leader_reply(struct leader *d, struct step *s, const struct view *view,
                   const struct state *state, const char *host, const Skein__Reply *reply)
 {
@@ -209,7 +204,7 @@ void leader_reply(struct leader *d, struct step *s, const struct view *view,
         else if (reply->id == r->from.token && strcmp(host, item->move->from) == 0)
             hear_seen(&r->from, reply);
         else if (acts(item, host)) {
-            const struct asked *asked = find_asked(r, reply->id);
+            const struct asked *asked = FIND_BY_VALUE(r->asked, LEADER_ASKED, token, reply->id);
             if (asked != NULL)
                 hear_source(d, s, view, p, item, r, asked->final, host, reply);
         }

@@ -11,12 +11,6 @@
 #define FRESH_MS 15000     /* ... and so long a yes is one */
 #define LOST_MS 60000      /* the shell answers within 10 s */
 
-void leader_hooks_clear(struct leader *d)
-{
-    free(TAKE_PTR(d->inquiries));
-    d->n_inquiries = d->cap_inquiries = 0;
-}
-
 void leader_hooks_forget_ended(struct leader *d, const struct state *state)
 {
     size_t kept = 0;

@@ -6,6 +6,7 @@
 #include "agent/core/leader/start_order.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/orders/start_request.h"
+#include "agent/core/state/cluster.h"
 #include "proto/base/tidy.h"
 
 struct leader *leader_new(const struct node_conf *conf)
@@ -23,7 +24,7 @@ struct leader *leader_new(const struct node_conf *conf)
 static void forget_term(struct leader *d)
 {
     leader_runs_clear(d);
-    leader_hooks_clear(d);
+    d->n_inquiries = 0;
     leader_validations_forget(d, NULL);
     leader_told_clear(d); /* a new planner does not know what another one told */
     leader_roll_clear(d);
@@ -45,6 +46,7 @@ void leader_free(struct leader *d)
     json_decref(d->recovery.short_of_room);
     start_order_free(d->start_order);
     free(d->runs);
+    free(d->inquiries);
     free(d->validations);
     free(d->proposals);
     free(d);
@@ -390,6 +392,31 @@ static void agree_on_roots(struct leader *d, struct step *s, const struct view *
     skein__roots__free_unpacked(roots, NULL);
 }
 
+/* A host that reports that it shuts down is drained, until it no longer reports that. */
+static void follow_shutdowns(struct leader *d, struct step *s, const struct view *view,
+                             const struct state *state)
+{
+    const struct admin *admin = state_admin(state);
+    if (s->now.mono < d->shutdowns_at)
+        return;
+    d->shutdowns_at = s->now.mono + LEADER_EXPLAIN_MS;
+    FOR_EACH_VIEW_HOST (h, view) {
+        Skein__HostShutdown m = SKEIN__HOST_SHUTDOWN__INIT;
+        char key[LEADER_KEY_SIZE];
+        if (h->summary == NULL || h->gone || !view_fresh(h, s->now, d->conf->stale_after))
+            continue;
+        CODEC_SET(&m, begins, h->summary->shuts_down && !state_cluster_is_shut_down(state));
+        if (m.begins ? admin_drains(admin, h->name)
+                     : !admin_is_taken(admin, h->name, ADMIN_SHUTDOWN))
+            continue;
+        snprintf(key, sizeof key, "shutdown %.140s", h->name);
+        if (leader_busy(d, key) || !view_voters_speak(view, d->conf, VIEW_SPEAKS_ROLLS))
+            continue;
+        m.host = (char *)(uintptr_t)h->name;
+        leader_propose(d, s, key, LEADER_ENTRY(SHUTDOWN, shutdown, &m));
+    }
+}
+
 void leader_tick(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state)
 {
@@ -408,7 +435,7 @@ void leader_tick(struct leader *d, struct step *s, const struct view *view,
     leader_recover(d, s, view, state);
     leader_policies(d, s, state);
     leader_roll(d, s, view, state);
-    leader_shutdowns(d, s, view, state);
+    follow_shutdowns(d, s, view, state);
     leader_advance_cluster_shutdown_or_start(d, s, view, state);
     leader_manual_moves(d, s, view, state);
     leader_update_rule_states(d, s, view, state);

@@ -286,7 +286,6 @@ struct purpose {
 
 void leader_update_rule_states(struct leader *d, struct step *s, const struct view *view,
                                const struct state *state);
-void leader_on_rule_change(struct leader *d, const char *rule);
 
 /* ---- leader/drain_policy.c ---- */
 
@@ -340,16 +339,10 @@ const struct plan *leader_vms_busy(const struct state *state, const struct plan_
 void leader_explain(struct leader *d, const struct step *s, const struct view *view,
                     const struct state *state);
 
-/* ---- leader/blocked.c ---- */
-
-/* Updates e->blocked after an evaluation. empty: the answer if it has no moves, otherwise NULL. */
-void leader_track_blocked(struct evaluator *e, const struct step *s, const struct evaluated *empty);
-
 /* ---- leader/origins.c ---- */
 
-/* Sets put->origins; release them with leader_origins_free(). */
+/* Sets put->origins; release them with codec_free_message_list(). */
 void leader_origins(const struct state *state, const struct plan_body *body, Skein__PlanPut *put);
-void leader_origins_free(Skein__PlanPut *put);
 /* Records the migrations that hosts have seen happen outside Skein. */
 void leader_manual_moves(struct leader *d, struct step *s, const struct view *view,
                          const struct state *state);
@@ -379,7 +372,6 @@ void leader_policy_failed(struct step *s, struct evaluator *e, const struct stat
                           const char *why);
 /* Returns the evaluator of the policy's active or shadow version, or NULL if that does not run. */
 struct evaluator *leader_find_evaluator(const struct leader *d, const char *policy, bool in_shadow);
-struct evaluator *leader_shadow_of(struct leader *d, const char *policy); /* or NULL */
 /* A shadow's answer, or its active version's, came: counts, compares, records. */
 void leader_shadow_heard(struct leader *d, struct step *s, struct evaluator *shadow);
 
@@ -478,17 +470,6 @@ int leader_power_agreement(const struct drive *v);
 /* What is known of a host that sleeps, for whoever wakes it; or NULL. */
 const Skein__HostCapability *leader_sleeper(const struct drive *v);
 
-/* ---- leader/hold.c ---- */
-
-/* An evaluation proposed moves; or none, or failed. */
-void leader_wanted(struct evaluator *e, const struct step *s);
-void leader_unwanted(struct evaluator *e);
-/* NULL: it was wanted often and long enough for a plan of this class; or how far it is, to be
- * freed.
- */
-char *leader_held(const struct leader *d, const struct step *s, const struct evaluator *e,
-                  const struct evaluated *answer, const char *class);
-
 /* ---- leader/hour.c ---- */
 
 /* May this approved plan begin now, or ERR_LIMIT: more would move within an hour than may? */
@@ -507,7 +488,6 @@ bool leader_hooks_told(struct leader *d, struct step *s, const struct view *view
 /* ERR_DENIED: they said no when they were told. */
 int leader_hooks_vetoed(const struct leader *d, const struct plan *p, struct err *err);
 void leader_hooks_forget_ended(struct leader *d, const struct state *state);
-void leader_hooks_clear(struct leader *d);
 
 /* ---- leader/validate.c ---- */
 
@@ -573,7 +553,7 @@ void leader_tell_others(struct leader *d, struct step *s, const struct view *vie
                         const struct state *state);
 void leader_told_clear(struct leader *d);
 
-/* ---- leader/roll.c, leader/shutdown.c ---- */
+/* ---- leader/roll.c, leader/cluster_power.c ---- */
 
 void leader_roll(struct leader *d, struct step *s, const struct view *view,
                  const struct state *state);
@@ -587,8 +567,6 @@ void leader_roll_clear(struct leader *d);
 int leader_roll_prefer(const struct state *state, json_t *snapshot, struct err *err);
 void leader_advance_cluster_shutdown_or_start(struct leader *d, struct step *s,
                                               const struct view *view, const struct state *state);
-void leader_shutdowns(struct leader *d, struct step *s, const struct view *view,
-                      const struct state *state);
 
 /* ---- leader/yield.c ---- */
 

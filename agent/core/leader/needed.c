@@ -134,8 +134,7 @@ void leader_add_host_power_info(const struct leader *d, const struct step *s,
         return;
     mark_needs(d, s, state, powers);
     mark_wakes(s, state, powers, failed);
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        json_t *host = json_array_get(hosts, i);
+    JSON_EACH (host, hosts) {
         const char *name = text_at(host, "name");
         bool is_closed = admin_host_state(state_admin(state), name) != SKEIN__HOST_STATE__HOST_UP &&
                          !text_is(text_at(host, "power.needed_for"), "roll");
@@ -273,9 +272,8 @@ void leader_wake_hosts_for_placement(const struct leader *d, const struct step *
                                      json_t *wake)
 {
     bool awaits = awaits_woken_host(d, s, view, state);
-    const json_t *hosts = json_object_get(wake, "hosts");
-    for (size_t i = 0; i < json_array_size(hosts); i++) {
-        const char *host = json_string_value(json_array_get(hosts, i));
+    JSON_EACH (item, json_object_get(wake, "hosts")) {
+        const char *host = json_string_value(item);
         if (host == NULL || state_power(state, host) == NULL) /* the worker is not trusted */
             continue;
         if (!awaits)

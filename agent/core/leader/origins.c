@@ -49,12 +49,6 @@ void leader_origins(const struct state *state, const struct plan_body *body, Ske
     }
 }
 
-void leader_origins_free(Skein__PlanPut *put)
-{
-    codec_free_message_list(TAKE_PTR(put->origins), put->n_origins);
-    put->n_origins = 0;
-}
-
 /* ---- migrations outside Skein ---- */
 
 /* source: the host on which the VM was last seen; NULL if this leader has not seen it before. */

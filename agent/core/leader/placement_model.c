@@ -265,10 +265,7 @@ static int rebuild(struct placement_model *pm, const struct placement_source *fr
 
 static bool has_changed_hosts(const struct placement_model *pm)
 {
-    for (size_t i = 0; i < pm->n_hosts; i++)
-        if (pm->hosts[i].changed)
-            return true;
-    return false;
+    return FIND_BY_VALUE(pm->hosts, pm->n_hosts, changed, true) != NULL;
 }
 
 bool placement_model_lags(struct placement_model *pm, const struct placement_source *from,

@@ -28,11 +28,6 @@ struct evaluator *leader_find_evaluator(const struct leader *d, const char *poli
     return NULL;
 }
 
-struct evaluator *leader_shadow_of(struct leader *d, const char *policy)
-{
-    return leader_find_evaluator(d, policy, true);
-}
-
 static void add(struct leader *d, const char *policy, bool in_shadow, bool implicit)
 {
     if (leader_find_evaluator(d, policy, in_shadow) != NULL)
@@ -175,15 +170,13 @@ const char *leader_source(const struct leader *d, const struct evaluator *e,
                                 ? r->previous
                                 : r->active,
                             ret_len, ret_digest);
-    for (size_t i = 0; i < d->conf->n_sources; i++) {
-        const struct node_policy *p = &d->conf->sources[i];
-        if (strcmp(p->name, e->policy) != 0)
-            continue;
-        *ret_len = p->source_len;
-        library_digest(p->source, p->source_len, ret_digest);
-        return p->source;
-    }
-    return NULL;
+    const struct node_policy *p =
+        FIND_BY_TEXT(d->conf->sources, d->conf->n_sources, name, e->policy);
+    if (p == NULL)
+        return NULL;
+    *ret_len = p->source_len;
+    library_digest(p->source, p->source_len, ret_digest);
+    return p->source;
 }
 
 void leader_guards(const struct leader *d, const struct state *state, json_t *snapshot)

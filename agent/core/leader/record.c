@@ -186,7 +186,8 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         break;
     case STATE_RULE:
         audit_rule(s, change);
-        leader_on_rule_change(d, change->about);
+        json_object_del(d->rule_states, change->about);
+        d->rules_at = 0;
         leader_evaluate_now(d);
         break;
     case STATE_SETTINGS:

@@ -12,12 +12,6 @@ const json_t *leader_get_rule_state(const struct leader *d, const char *rule)
     return json_object_get(d->rule_states, rule);
 }
 
-void leader_on_rule_change(struct leader *d, const char *rule)
-{
-    json_object_del(d->rule_states, rule);
-    d->rules_at = 0;
-}
-
 void leader_update_rule_states(struct leader *d, struct step *s, const struct view *view,
                                const struct state *state)
 {
