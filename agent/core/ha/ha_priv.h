@@ -75,6 +75,9 @@ void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__Pro
 /* Counts a crash on a healthy host, and marks the VM as interrupted if it may be restarted. */
 void ha_handle_vm_crash(struct ha *ha, Skein__VmRecord *vm, const char *host, struct ha_time now);
 
+/* Returns a host that may have this restored VM and has not reported since the restore, or NULL. */
+const char *ha_find_unreported_host(const struct ha *ha, const Skein__VmRecord *vm);
+
 /* ---- failures.c ---- */
 
 void ha_record_host_failure(Skein__HostRecord *host, struct ha_time now);

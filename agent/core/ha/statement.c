@@ -258,7 +258,9 @@ static void apply_report(struct ha *ha, const char *host, uint64_t boot, const S
         notice_reboot(ha, vm, host, boot, now.at);
         report_inactive(ha, vm, host, r, now);
     }
-    if (absent && report_absent(vm, host, removed, now.at)) {
+    /* A restored VM may have moved to a host that has not reported, so it stays protected. */
+    if (absent && report_absent(vm, host, removed, now.at) &&
+        ha_find_unreported_host(ha, vm) == NULL) {
         ha_delete(ha, vm, now);
         return;
     }

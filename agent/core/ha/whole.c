@@ -61,6 +61,14 @@ bool ha_awaits_host_report(const Skein__HostRecord *host)
     return host->unheard && !ha_is_proven_lost(host);
 }
 
+const char *ha_find_unreported_host(const struct ha *ha, const Skein__VmRecord *vm)
+{
+    for (size_t i = 0; vm->unverified && i < ha->n_hosts; i++)
+        if (ha_awaits_host_report(ha->hosts[i]))
+            return ha->hosts[i]->host;
+    return NULL;
+}
+
 int ha_check_start_after_shutdown_or_restore(const struct ha *ha, const Skein__VmRecord *vm,
                                              struct err *err)
 {
@@ -69,14 +77,12 @@ int ha_check_start_after_shutdown_or_restore(const struct ha *ha, const Skein__V
                        "VM %s was stopped with the whole cluster; it starts with: skein cluster "
                        "start",
                        vm->name);
-    for (size_t i = 0; vm->unverified && i < ha->n_hosts; i++) {
-        const char *host = ha->hosts[i]->host;
-        if (ha_awaits_host_report(ha->hosts[i]))
-            return err_set(err, ERR_CONFLICT,
-                           "VM %s may be running on %s, which has not reported since the cluster "
-                           "was restored; start its agent, or if that host is powered off, run: %s",
-                           vm->name, host, SHELL("skein ha confirm %s", host));
-    }
+    const char *host = ha_find_unreported_host(ha, vm);
+    if (host != NULL)
+        return err_set(err, ERR_CONFLICT,
+                       "VM %s may be running on %s, which has not reported since the cluster "
+                       "was restored; start its agent, or if that host is powered off, run: %s",
+                       vm->name, host, SHELL("skein ha confirm %s", host));
     return 0;
 }
 

@@ -731,6 +731,19 @@ static void a_vm_that_has_moved_since_the_backup_is_not_started_again(void **arg
     assert_err(check_restart(f), &f->err, ERR_CONFLICT, "recorded as running");
 }
 
+static void a_restored_vm_stays_protected_until_every_host_has_reported(void **arg)
+{
+    struct fixture *f = *arg;
+    lose_and_restore(f);
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    report_nothing(f, "hv2");
+    assert_true(db1(f)->protect);
+    assert_err(claim(f, "hv2", HA_CLAIM(START)), &f->err, ERR_CONFLICT, "may be running on hv3");
+    report_nothing(f, "hv3");
+    report(f, "hv1", HA_PRESENCE(ABSENT));
+    assert_null(db1(f));
+}
+
 static void a_reported_vm_does_not_wait_for_unheard_hosts(void **arg)
 {
     struct fixture *f = *arg;
@@ -798,6 +811,7 @@ int main(void)
         TEST(a_restored_vm_waits_for_every_host),
         TEST(a_vm_that_has_moved_since_the_backup_is_not_started_again),
         TEST(a_reported_vm_does_not_wait_for_unheard_hosts),
+        TEST(a_restored_vm_stays_protected_until_every_host_has_reported),
         TEST(a_restore_forgets_former_hosts),
         TEST(a_parked_vm_starts_only_with_the_cluster),
         TEST(a_vm_of_another_manager_is_not_parked),
