@@ -298,7 +298,7 @@ static bool overdue(const struct drive *v)
 {
     msec now = v->s->now.wall;
     const Skein__ActionReport *r = v->i->report;
-    if (is_restart(v))
+    if (plan_class_is_recovery(v->p->body->class))
         return v->s->now.mono - v->run->permit_since >= LEADER_UNKNOWN_MS;
     if (plan_item_state(v->i) == UNKNOWN && now - (msec)r->ended_at_ms >= LEADER_UNKNOWN_MS)
         return true;
@@ -338,19 +338,37 @@ static void note_permit(const struct drive *v)
     r->answered = v->s->now.mono;
 }
 
+/* A new leader may know a failed host only from the inventory. */
+static bool host_has_failed(const struct drive *v, const char *name)
+{
+    const struct view_host *host = view_find(v->view, name);
+    return (host != NULL && host->gone) || ha_is_lost(ha_host(state_ha(v->state), name));
+}
+
+/* Returns true if the host that should wake another one for an HA restart has failed. The next
+ * recovery plan then uses another host for the wake-up. */
+static bool waker_has_failed(const struct drive *v)
+{
+    if (v->i->move->type != PLAN_WAKE || !plan_class_is_recovery(v->p->body->class) ||
+        !host_has_failed(v, leader_actor(v->i)))
+        return false;
+    _cleanup_(freep) char *why =
+        xasprintf("%s became unreachable while it woke %s", leader_actor(v->i), v->i->move->to);
+    leader_found_cause(v, FAILED, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");
+    return true;
+}
+
 /* Returns true if an HA restart was refused or its destination is unreachable. The action is not
  * retried, because the next recovery plan restarts the VM once the VM has no holder. */
 static bool restart_has_failed(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
-    const struct view_host *to = view_find(v->view, m->to);
     struct err why = v->run->err;
     bool is_refused = plan_item_state(v->i) == PERMITTED &&
                       (why.code == ERR_STALE || v->run->stop || v->run->not_started);
     if (!is_restart(v))
         return false;
-    /* A new leader may know the destination only from the inventory. */
-    if ((to != NULL && to->gone) || ha_is_lost(ha_host(state_ha(v->state), m->to)))
+    if (host_has_failed(v, m->to))
         err_set(&why, ERR_UNAVAILABLE, "%s became unreachable during the start", m->to);
     else if (!v->run->lost && !is_refused)
         return false;
@@ -365,7 +383,7 @@ static void drive_live(const struct drive *v)
     char why[2 * HV_NAME_MAX + 64];
     note_permit(v);
     note_transient(v);
-    if (restart_has_failed(v))
+    if (restart_has_failed(v) || waker_has_failed(v))
         return;
     if (given_up(v, why, sizeof why)) {
         leader_found_cause(v, NEEDS_OPERATOR, ERR_UNAVAILABLE, CAUSE_HOST_AWAY, why, "");

@@ -2,6 +2,7 @@
  *
  * The migrations form a separate "make-room" plan. Holds, approval rules and the circuit breaker
  * therefore apply to these migrations as usual, without delaying any other restart. */
+#include "agent/core/ha/failures.h"
 #include "agent/core/leader/recover_priv.h"
 #include "agent/core/state/backoff.h"
 #include "proto/plan_classes.h"
@@ -31,8 +32,10 @@ json_t *recovery_list_unwakeable_hosts(const struct recovery_round *r)
     for (size_t i, end = recovery_find_vm_restart_attempts(r, "", &i); i < end; i++) {
         const struct recovery_attempt *a = &r->attempts[i];
         const char *host = a->item->move->to;
+        bool waker_failed =
+            a->item->report != NULL && text_is(a->item->report->cause, CAUSE_HOST_AWAY);
         bool is_given_up = plan_item_state(a->item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
-                           recovery_time_is_recent(r, a->ended, AVOID_MS);
+                           !waker_failed && recovery_time_is_recent(r, a->ended, AVOID_MS);
         if (a->open) {
             const json_t *known = json_object_get(r->d->recovery.waking, host);
             msec since = known != NULL ? json_integer_value(known) : r->s->now.mono;
@@ -57,10 +60,13 @@ static bool makes_room(const struct plan *p)
 static bool may_migrate(const struct recovery_round *r)
 {
     struct err open;
-    return r->s->now.mono >= r->d->recovery.no_room_until &&
+    /* The version of a voter that has not returned after a power cut may be unknown. The failure
+     * rules require the same version as make-room plans, so their use proves the support. */
+    bool is_supported = ha_failure_rules_were_used(state_ha(r->state)) ||
+                        view_voters_speak(r->view, r->d->conf, VIEW_SPEAKS_MAKE_ROOM);
+    return is_supported && r->s->now.mono >= r->d->recovery.no_room_until &&
            admin_freeze(state_admin(r->state), r->s->now.wall) == NULL &&
-           breaker_check(r->state, PLAN_CLASS_MAKE_ROOM, r->s->now.wall, &open) == 0 &&
-           view_voters_speak(r->view, r->d->conf, VIEW_SPEAKS_MAKE_ROOM);
+           breaker_check(r->state, PLAN_CLASS_MAKE_ROOM, r->s->now.wall, &open) == 0;
 }
 
 json_t *recovery_list_unmovable_vms(const struct recovery_round *r)
