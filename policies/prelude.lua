@@ -171,13 +171,13 @@ end
 local WINDOW_FIELDS <const> = { "from", "to", "days", "during", "zone" }
 
 local function minute_of(text, what, level)
-    local h, m = tostring(text):match("^(%d%d?):(%d%d)$")
-    h, m = tonumber(h), tonumber(m)
-    if not h or h > 24 or m > 59 or h * 60 + m > 1440 then
+    local clock = tostring(text):match("^%d%d?:%d%d$") or tostring(text):match("^[%d:]+ ?[aApP][mM]$")
+    local windows = clock and native.windows("0:00-" .. clock)
+    if not windows then
         error(("schedule: %s must be a time like \"22:00\", not '%s'"):format(what, tostring(text)),
               level + 1)
     end
-    return h * 60 + m
+    return clock == "24:00" and 1440 or windows[1][3]
 end
 
 -- Returns a bit for each day of a text such as "mon-fri,sun", starting with Monday.

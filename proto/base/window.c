@@ -4,13 +4,14 @@
 #include <string.h>
 #include <strings.h>
 
-#include "proto/base/tidy.h"
+#include "proto/base/time_of_day.h"
 #include "proto/base/util.h"
 
 #define DAY_MINUTES 1440
 #define ZONE_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/_+-"
 
-static const char *const day_names[] = {"mon", "tue", "wed", "thu", "fri", "sat", "sun"};
+static const char *const day_names[] = {"monday", "tuesday",  "wednesday", "thursday",
+                                        "friday", "saturday", "sunday"};
 
 static int day_of(const char *text)
 {
@@ -112,19 +113,17 @@ int window_parse(const char *text, struct window *ret, struct err *err)
 /* The length of a day's name or abbreviation at text, or 0. */
 static size_t day_length(const char *text)
 {
-    static const char *const names[] = {"monday", "tuesday",  "wednesday", "thursday",
-                                        "friday", "saturday", "sunday"};
     size_t len = 0;
     int day = day_of(text);
     while (isalpha((unsigned char)text[len]))
         len++;
-    return day >= 0 && strncasecmp(text, names[day], len) == 0 ? len : 0;
+    return day >= 0 && strncasecmp(text, day_names[day], len) == 0 ? len : 0;
 }
 
 char *window_normalise(const char *text)
 {
     static const char en_dash[] = "\xe2\x80\x93";
-    _cleanup_(freep) char *clean = text_trim(xstrdup(text));
+    _cleanup_(freep) char *clean = time_of_day_to_24h(text);
     struct buf out = {0};
     buf_adds(&out, "");
     for (const char *p = clean; *p != '\0' && strcasecmp(p, " UTC") != 0;) {
@@ -153,7 +152,7 @@ size_t window_list_first_entry_length(const char *list)
     bool has_times = false, in_rule = false;
     size_t n = 0;
     for (; list[n] != '\0' && list[n] != ';'; n++) {
-        has_times |= list[n] == ':';
+        has_times |= isdigit((unsigned char)list[n]) != 0;
         in_rule = list[n] == '(' || (in_rule && list[n] != ')');
         if (list[n] == ',' && has_times && !in_rule)
             break;

@@ -1,10 +1,11 @@
 #include "agent/ctl/common/duration.h"
 
+#include <ctype.h>
 #include <strings.h>
 #include <time.h>
 
 #include "proto/base/quantity.h"
-#include "proto/base/tidy.h"
+#include "proto/base/time_of_day.h"
 #include "proto/base/util.h"
 
 int duration_parse(const char *what, const char *text, int64_t max, int64_t *ret, struct err *err)
@@ -35,51 +36,69 @@ static int read_time(const char *text, msec *ret, struct err *err)
     return quantity_parse_time(full, rules, ret, err);
 }
 
-/* Parses a time of day, days_ago days before now. `clock` may have a zone; "" means midnight. */
-static int read_time_on(int days_ago, const char *clock, msec now, msec *ret, struct err *err)
+/* Parses a time of day, `days` days after today. `clock` may have a zone; "" means midnight. */
+static int read_time_on(struct tm today, int days, const char *clock, msec *ret, struct err *err)
 {
-    struct tm day;
-    localtime_r(&(time_t){now / 1000}, &day);
-    day.tm_mday -= days_ago;
-    timegm(&day); /* normalises the date */
-    _cleanup_(freep) char *text =
-        xasprintf("%04d-%02d-%02d %s", day.tm_year + 1900, day.tm_mon + 1, day.tm_mday, clock);
+    char date[32];
+    today.tm_mday += days;
+    timegm(&today); /* normalises the date */
+    strftime(date, sizeof date, "%F", &today);
+    _cleanup_(freep) char *text = xasprintf("%s %s", date, clock);
     return read_time(text, ret, err);
 }
 
-/* Parses a point in time. Returns 1 on success, 0 if the text is not a time, or -1 on an error. */
-static int read_start(const char *text, msec now, msec *ret, struct err *err)
+/* Parses a point in time. A weekday or a time of day alone means its last occurrence if direction
+ * is -1, and its next if it is 1. Returns 1, 0 if the text is not a time, or -1 on an error. */
+static int read_point(const char *typed, msec now, int direction, msec *ret, struct err *err)
 {
-    static const char *const days[] = {"today", "yesterday"};
-    size_t digits = strspn(text, "0123456789");
-    for (size_t i = 0; i < ARRAY_SIZE(days); i++)
+    static const char *const days[] = {"yesterday", "today", "tomorrow"};
+    _cleanup_(freep) char *text = time_of_day_to_24h(typed);
+    struct tm today, named;
+    tzset();
+    localtime_r(&(time_t){now / 1000}, &today);
+    for (int i = 0; i < (int)ARRAY_SIZE(days); i++)
         if (strncasecmp(text, days[i], strlen(days[i])) == 0)
-            return read_time_on((int)i, text + strlen(days[i]), now, ret, err) < 0 ? -1 : 1;
-    if (digits == 0 || (text[digits] != '-' && text[digits] != ':'))
-        return 0;
-    if (text[digits] == '-')
+            return read_time_on(today, i - 1, text + strlen(days[i]), ret, err) < 0 ? -1 : 1;
+    size_t digits = strspn(text, "0123456789");
+    if (digits > 0 && text[digits] == '-')
         return read_time(text, ret, err) < 0 ? -1 : 1;
-    if (read_time_on(0, text, now, ret, err) < 0 ||
-        (*ret > now && read_time_on(1, text, now, ret, err) < 0))
-        return -1;
-    return 1;
+    const char *after_day = strptime(text, "%a", &named);
+    if (after_day != NULL ? isalpha((unsigned char)*after_day) : digits == 0 || text[digits] != ':')
+        return 0;
+    for (int day = 0;; day += direction) {
+        if (after_day != NULL && (today.tm_wday + day + 14) % 7 != named.tm_wday)
+            continue;
+        if (read_time_on(today, day, after_day != NULL ? after_day : text, ret, err) < 0)
+            return -1;
+        if ((*ret - now) * direction >= 0)
+            return 1;
+    }
+}
+
+bool duration_until(const char *text, msec now, msec *ret)
+{
+    msec end = 0;
+    bool is_ahead = read_point(text, now, 1, &end, &(struct err){0}) > 0 && end > now;
+    *ret = (end - now + 59999) / 60000 * 60000;
+    return is_ahead;
 }
 
 int duration_parse_since_option(const char *what, const char *text, msec now, int64_t max,
                                 int64_t *ret, struct err *err)
 {
-    _cleanup_(freep) char *clean = text_trim(xstrdup(text));
+    _cleanup_(freep) char *clean = time_of_day_to_24h(text);
+    char *ago = strcasestr(clean, " ago");
     msec start = 0;
-    tzset();
-    int rc = read_start(clean, now, &start, err);
-    if (rc == 0 && duration_parse(what, text, max, ret, err) == 0)
-        return 0;
-    if (rc == 0 && strspn(clean, "+.0123456789") == 0)
+    if (ago != NULL && ago[strlen(" ago")] == '\0')
+        *ago = '\0';
+    int rc = read_point(clean, now, -1, &start, err);
+    bool is_decimal = strchr(clean, '.') != NULL && clean[strspn(clean, ".0123456789")] == '\0';
+    if (rc == 0 && !is_decimal && strspn(clean, "+.0123456789") > 0) /* "22.00" is a time of day */
+        return duration_parse(what, clean, max, ret, err);
+    if (rc == 0)
         return err_set(err, ERR_INVALID,
                        "%s '%.40s' is not a time such as 90m, 22:00, yesterday or 2026-12-24", what,
                        text);
-    if (rc == 0)
-        return -ERR_INVALID;
     if (rc < 0)
         return err_wrap(err, "%s", what);
     if (start > now)

@@ -6,6 +6,7 @@
 #include "planner/worker/api/tzdata.h"
 #include "planner/worker/api/zone.h"
 #include "proto/base/tidy.h"
+#include "proto/base/time_of_day.h"
 #include "proto/base/util.h"
 #include "proto/base/window.h"
 #include "proto/canon.h"
@@ -68,9 +69,9 @@ static int add_zone(const char *typed, struct buf *out, struct err *err)
 int windows_resolve(json_t *list, struct err *err)
 {
     JSON_EACH_AT (i, item, list) {
-        const char *typed = json_string_value(item);
-        if (typed == NULL)
+        if (!json_is_string(item))
             continue;
+        _cleanup_(freep) char *typed = time_of_day_to_24h(json_string_value(item));
         const char *zone = zone_part(typed);
         _cleanup_(freep) char *times = strndup(typed, (size_t)(zone - typed));
         _cleanup_(freep) char *clean = window_normalise(times);
@@ -86,36 +87,26 @@ int windows_resolve(json_t *list, struct err *err)
     return 0;
 }
 
-static int split(const char *text, json_t *list, struct err *err)
-{
-    while (*text != '\0') {
-        size_t len = window_list_first_entry_length(text);
-        if (len > strspn(text, " ") && json_array_append_new(list, json_stringn(text, len)) < 0)
-            return err_set(err, ERR_INVALID, "the windows are not UTF-8");
-        text += len + (text[len] != '\0');
-    }
-    return 0;
-}
-
-static const char *zone_of(const json_t *list, size_t i)
-{
-    return zone_part(json_string_value(json_array_get(list, i)));
-}
-
 int windows_from_option(const char *text, json_t *command, struct err *err)
 {
     _cleanup_json_ json_t *list = json_array();
     bool some_without = false, some_local = false;
     if (text == NULL)
         return 0;
-    if (split(text, list, err) < 0)
-        return -(int)err->code;
-    for (size_t i = 0; i < json_array_size(list); i++)
-        some_without |= zone_of(list, i)[0] == '\0';
+    _cleanup_(freep) char *typed = time_of_day_to_24h(text);
+    for (const char *p = typed; *p != '\0'; p += *p != '\0') {
+        _cleanup_(freep) char *one = strndup(p, window_list_first_entry_length(p));
+        p += strlen(one);
+        if (one[strspn(one, " ")] == '\0')
+            continue;
+        if (json_array_append_new(list, json_string(one)) < 0)
+            return err_set(err, ERR_INVALID, "the windows are not UTF-8");
+        some_without |= zone_part(one)[0] == '\0';
+    }
     if (windows_resolve(list, err) < 0)
         return -(int)err->code;
-    for (size_t i = 0; i < json_array_size(list); i++)
-        some_local |= zone_of(list, i)[0] != '\0';
+    JSON_EACH (one, list)
+        some_local |= zone_part(json_string_value(one))[0] != '\0';
     if (some_local && some_without)
         return err_set(err, ERR_INVALID,
                        "only some of the windows have a time zone; write the zone or "

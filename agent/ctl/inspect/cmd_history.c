@@ -131,7 +131,7 @@ CLI_COMMAND(
     "the same name, write host/NAME or vm/NAME.\n\n",
     OPTION("--since TIME", a.since,
            "show only the records since TIME, such as 90m, 7d, 22:00,\n"
-           "yesterday or 2026-12-24, in your local time zone"),
+           "10pm, yesterday, monday or 2026-12-24, in your local time zone"),
     OPTION("--user NAME", a.user, "show only what this user requested or approved"),
     OPTION_NUMBER("-n, --limit N", a.limit, LIMIT_DEFAULT, LIMIT_MAX,
                   "show the newest N records (default: 50)"),

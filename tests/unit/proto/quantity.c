@@ -87,6 +87,8 @@ static void windows(void **state _unused_)
     static const char *const cases[][2] = {
         {"Mon-Fri 22:00-06:00", "Mon-Fri 22:00-06:00"},
         {" monday - friday,  sun 22:00 \xe2\x80\x93 06:00 UTC", "mon-fri,sun 22:00-06:00"},
+        {"mon-fri 10pm - 6:30 AM", "mon-fri 22:00-06:30"},
+        {"12am-12pm", "00:00-12:00"},
         {"sat sun 0:00-24:00", "sat,sun 0:00-24:00"},
     };
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {

@@ -30,6 +30,14 @@ static void times_are_local(void **state _unused_)
     assert_since(morning, "yesterday 6:15", "2026-12-31T05:15:00Z");
     assert_since(morning, "2026-07-01", "2026-06-30T22:00:00Z");
     assert_since(morning, "2026-12-24T22:00:00Z", "2026-12-24T22:00:00Z");
+    assert_since(morning, "10pm", "2026-12-31T21:00:00Z");
+    assert_since(morning, "11:30 PM UTC", "2026-12-31T23:30:00Z");
+    assert_since(morning, "yesterday 12am", "2026-12-30T23:00:00Z");
+    assert_since(morning, "2 hours ago", "2027-01-01T05:00:00Z");
+    assert_since(morning, "1.5h", "2027-01-01T05:30:00Z");
+    assert_since(morning, "Monday", "2026-12-27T23:00:00Z");
+    assert_since(morning, "fri", "2026-12-31T23:00:00Z"); /* today */
+    assert_since(morning, "friday 9am", "2026-12-25T08:00:00Z");
     assert_since("2026-10-25T08:00:00Z", "22:00", "2026-10-24T20:00:00Z"); /* a clock change */
 }
 
@@ -38,7 +46,9 @@ static void other_values_are_refused(void **state _unused_)
     const msec now = 1798786800000; /* 2027-01-01T07:00:00Z */
     struct err err = {0};
     int64_t s;
-    assert_err(duration_parse_since_option("--since", "monday", now, DAY, &s, &err), &err,
+    assert_err(duration_parse_since_option("--since", "month", now, DAY, &s, &err), &err,
+               ERR_INVALID, "is not a time");
+    assert_err(duration_parse_since_option("--since", "22.00", now, DAY, &s, &err), &err,
                ERR_INVALID, "22:00");
     assert_err(duration_parse_since_option("--since", "25:00", now, DAY, &s, &err), &err,
                ERR_INVALID, "25:00");
@@ -46,11 +56,22 @@ static void other_values_are_refused(void **state _unused_)
                ERR_INVALID, "future");
 }
 
+static void an_end_becomes_a_duration(void **state _unused_)
+{
+    const msec now = 1798786800000, hour = 3600000; /* Friday, 08:00 local time */
+    msec left;
+    assert_true(duration_until("18:00", now, &left) && left == 10 * hour);
+    assert_true(duration_until("7am", now, &left) && left == 23 * hour);
+    assert_true(duration_until("monday", now, &left) && left == 64 * hour);
+    assert_false(duration_until("yesterday", now, &left));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(times_are_local),
         cmocka_unit_test(other_values_are_refused),
+        cmocka_unit_test(an_end_becomes_a_duration),
     };
     setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);
     return cmocka_run_group_tests(tests, NULL, NULL);
