@@ -308,6 +308,8 @@ void node_frame_received(struct node *node, struct step *s, const char *from,
     case SKEIN__FRAME__KIND_CAPABILITY:
         if (text_is(frame->capability->host, from))
             view_capability(node->view, frame->capability, s->now);
+        else if (frame->capability->host == NULL)
+            view_protocol_version(node->view, from, frame->capability->speaks);
         break;
     case SKEIN__FRAME__KIND_REQUEST:
         request_received(node, s, from, frame->request);

@@ -6,17 +6,6 @@
 #define OBSERVE_PAUSE_MS 100 /* minimum interval between two polls of the hypervisor */
 #define CLOCK_SLACK_MS 500   /* real time */
 
-static uint64_t capability_digest(const Skein__HostCapability *capability)
-{
-    size_t len;
-    _cleanup_(freep) uint8_t *bytes = codec_pack(&capability->base, &len);
-    uint8_t hash[HASH_SIZE];
-    hash_domain("skein.capability/1", bytes, len, hash);
-    uint64_t digest;
-    memcpy(&digest, hash, sizeof digest);
-    return digest;
-}
-
 static void complete_clock(const struct node *node, const struct step *s,
                            Skein__HostSummary *summary)
 {
@@ -107,6 +96,21 @@ static void send_first_capability(const struct node *node, struct step *s)
     FOR_EACH_VIEW_HOST (host, node->view)
         if (host->linked)
             node_send_capability(node, s, host->name);
+}
+
+/* The leader needs each voter's protocol version, but a capability requires a working hypervisor.
+ * This sends the version alone, in a capability without a host, which older agents ignore. */
+static void send_protocol_version(struct node *node, struct step *s)
+{
+    Skein__HostCapability version = SKEIN__HOST_CAPABILITY__INIT;
+    Skein__Frame frame = SKEIN__FRAME__INIT;
+    CODEC_SET(&version, speaks, VIEW_SPEAKS);
+    frame.kind_case = SKEIN__FRAME__KIND_CAPABILITY;
+    frame.capability = &version;
+    view_protocol_version(node->view, s->conf->host, VIEW_SPEAKS);
+    FOR_EACH_VIEW_HOST (host, node->view)
+        if (host->linked)
+            effect_send(s, host->name, &frame);
 }
 
 Skein__HostSummary *node_own_summary(struct node *node, struct step *s)
@@ -245,7 +249,6 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
                           detail);
         if (!first && vms_changed(before, detail))
             node->detail_at = s->now.mono; /* until then, the leader has the VM on the wrong host */
-        CODEC_SET(detail->summary, capability_digest, capability_digest(detail->capability));
         complete_summary(node, s, detail->summary);
         view_detail(node->view, detail, s->now, true);
         reporter_observed(node->reporter, s);
@@ -272,6 +275,8 @@ void node_own_observed(struct node *node, struct step *s, const struct hv_result
     memcpy(node->hung_mount, result->hung_mount, sizeof node->hung_mount);
     if (ok)
         take_detail(node, s, result);
+    else if (step_votes(s->conf, s->conf->host))
+        send_protocol_version(node, s);
     tell(node, s); /* now, so that nobody wakes for it */
 }
 

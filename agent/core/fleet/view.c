@@ -64,7 +64,7 @@ struct entry {
     Skein__HostCapability *capability; /* owned; NULL: none */
     Skein__HostDetail *detail;         /* owned: the VMs are its; NULL: none */
     msec *runs_since;                  /* owned, of each VM */
-    unsigned recalled_speaks;          /* its protocol version before this agent restarted */
+    unsigned known_speaks;             /* its protocol version, if it has sent no capability */
     struct stamp summary_stamp, detail_stamp;
     struct sample samples[TREND_SAMPLES]; /* ring, newest at n_samples - 1 (mod) */
     size_t n_samples;
@@ -291,7 +291,7 @@ static void miss_silent(struct view *view, struct moment now)
     JSON_EACH (o, view->recalled) {
         struct entry *e = entry_get(view, json_string_value(json_object_get(o, "name")));
         e->host.heard_wall = json_integer_value(json_object_get(o, "heard_ms"));
-        e->recalled_speaks = (unsigned)json_integer_value(json_object_get(o, "speaks"));
+        e->known_speaks = (unsigned)json_integer_value(json_object_get(o, "speaks"));
         if (e->host.failure_domain == NULL)
             set_domain(e, json_string_value(json_object_get(o, "failure_domain")));
     }
@@ -340,6 +340,11 @@ void view_capability(struct view *view, const Skein__HostCapability *capability,
 {
     if (is_nonempty(capability->host))
         capability_take(entry_get(view, capability->host), capability, now);
+}
+
+void view_protocol_version(struct view *view, const char *host, unsigned version)
+{
+    entry_get(view, host)->known_speaks = version;
 }
 
 static bool is_running(const Skein__VmDetail *vm)
@@ -452,10 +457,10 @@ static unsigned last_speaks(const struct view *view, const char *host)
     size_t at = entry_place(view, host, &found);
     if (found && view->entries[at]->capability != NULL)
         return view->entries[at]->capability->speaks;
+    if (found && view->entries[at]->known_speaks > 0)
+        return view->entries[at]->known_speaks;
     const json_t *o = json_find_object_by_string(view->recalled, "name", host);
-    if (o != NULL)
-        return (unsigned)json_integer_value(json_object_get(o, "speaks"));
-    return found ? view->entries[at]->recalled_speaks : 0;
+    return (unsigned)json_integer_value(json_object_get(o, "speaks"));
 }
 
 static json_t *host_kept(const struct view *view, const struct view_host *host, struct moment now)
