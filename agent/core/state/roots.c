@@ -2,6 +2,7 @@
  * agreed on, so that all of them judge alike, whatever stands in each one's files. Agents that act
  * judge by their own, which follow these only where their own admins signed (trust.h). */
 #include "agent/core/state/state_priv.h"
+#include "proto/canon.h"
 
 static char *copy_as_text(const ProtobufCBinaryData *bytes)
 {
@@ -51,9 +52,32 @@ static void open_waiting(struct state *st)
                       "the gate rules have changed, and ask for no more than was said");
 }
 
+/* Records which users have changed since the roster `before`, and who has signed the new roster. */
+static void add_to_history(struct state *st, const json_t *before)
+{
+    _cleanup_json_ json_t *after = json_loads(state_roots(st)->roster, 0, NULL);
+    _cleanup_(buf_done) struct buf text = {0};
+    const json_t *old = json_at(before, "body.people"), *new = json_at(after, "body.people");
+    JSON_EACH (user, new) {
+        const json_t *was = json_find_object_by_string(old, "name", text_of(user, "name"));
+        if (!json_equal(was, user))
+            buf_addf(&text, "user %s %s; ", text_of(user, "name"),
+                     was != NULL ? "changed" : "added");
+    }
+    JSON_EACH (user, old)
+        if (json_find_object_by_string(new, "name", text_of(user, "name")) == NULL)
+            buf_addf(&text, "user %s removed; ", text_of(user, "name"));
+    buf_adds(&text, st->last.about);
+    struct trust_signer signer = {0};
+    if (st->agreed->signer != NULL && !json_equal(before, after))
+        st->agreed->signer(st->agreed, &signer);
+    timeline_add_trust_change(st, signer.person, text.data);
+}
+
 int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *err)
 {
     bool is_first = st->agreed == NULL;
+    _cleanup_json_ json_t *before = is_first ? NULL : json_loads(state_roots(st)->roster, 0, NULL);
     int rc = state_verify_and_replace_root_cas(st, roots, st->last.at, err);
     if (rc < 0)
         return rc;
@@ -66,7 +90,7 @@ int state_apply_roots(struct state *st, const Skein__Roots *roots, struct err *e
     snprintf(st->last.about, sizeof st->last.about, "roster version %llu, revocations %llu",
              (unsigned long long)now->roster_version, (unsigned long long)now->revocations);
     if (!is_first)
-        timeline_add_trust_change(st);
+        add_to_history(st, before);
     return 0;
 }
 

@@ -280,9 +280,11 @@ static size_t note_tags(struct state *st, const struct trust_command *c)
 
 void timeline_add_command(struct state *st, const struct trust_command *c)
 {
-    /* Skip commands that are recorded elsewhere, such as in the record of their migration. */
+    /* A request is recorded by the actions of its plan, because the leader can still refuse it. */
+    static const char *const in_plans[] = {"approve", "migrate", "rollback", "drill",
+                                           "wake",    "standby", NULL};
     if (st->last.kind == STATE_ADMIN || st->last.kind == STATE_ROLL ||
-        text_is(command_type(c), "migrate") || text_is(command_type(c), "approve"))
+        texts_contain(in_plans, command_type(c)))
         return;
     if (st->last.kind == STATE_CLUSTER && st->last.stage == NULL) /* an incomplete backup upload */
         return;
@@ -294,11 +296,11 @@ void timeline_add_command(struct state *st, const struct trust_command *c)
         note_subject(st, c, command_type(c), host, json_string_value(json_array_get(uuids, i)));
 }
 
-void timeline_add_trust_change(struct state *st)
+void timeline_add_trust_change(struct state *st, const char *author, const char *what)
 {
-    Skein__TimelineRecord *r = record_new("roster", st->last.at, NULL);
+    Skein__TimelineRecord *r = record_new("roster", st->last.at, author);
     r->cause = label("request");
-    r->reason = label(st->last.about);
+    r->reason = label(what);
     add(st->timeline, r);
 }
 

@@ -23,8 +23,8 @@ void timeline_keep_plan(struct timeline *t, const struct plan *p);
 void timeline_note_command(struct timeline *t, const struct admin_command *c, msec at);
 /* Adds a signed command to the history, if nothing else records it. Call this after applying it. */
 void timeline_add_command(struct state *st, const struct trust_command *c);
-void timeline_add_trust_change(
-    struct state *st); /* the roster or the revocation list has changed */
+/* The roster or the revocation list has changed. author may be NULL. */
+void timeline_add_trust_change(struct state *st, const char *author, const char *what);
 
 /* A failure, or an automatic step in the response to a failure. vm may be NULL. */
 struct timeline_event {

@@ -200,6 +200,7 @@ static int follow(void *arg, const struct trust_roots *roots, const struct trust
                                    .verify = verify,
                                    .roots = get_roots,
                                    .gates = get_gates,
+                                   .signer = store->trust.signer,
                                    .verify_host = verify_host};
     *ret = &agreed->trust;
     return 0;
