@@ -5,15 +5,20 @@
 #include "proto/base/texts.h"
 #include "proto/codec.h"
 
+static void set_error(Skein__SimReply *reply, const struct err *err)
+{
+    if (err == NULL || err->code == ERR_OK)
+        return;
+    reply->code = xstrdup(err_name(err->code));
+    reply->cause = err->cause[0] != '\0' ? xstrdup(err->cause) : NULL;
+    reply->message = xstrdup(err->msg);
+}
+
 Skein__SimReply *answer_empty(uint64_t id, const struct err *err)
 {
     Skein__SimReply *reply = codec_new_message(&skein__sim_reply__descriptor);
     CODEC_SET(reply, id, id);
-    if (err != NULL && err->code != ERR_OK) {
-        reply->code = xstrdup(err_name(err->code));
-        reply->cause = err->cause[0] != '\0' ? xstrdup(err->cause) : NULL;
-        reply->message = xstrdup(err->msg);
-    }
+    set_error(reply, err);
     return reply;
 }
 
@@ -254,10 +259,7 @@ enum answer answer_request(struct world *w, const Skein__SimRequest *r, Skein__S
         skein__sim_reply__free_unpacked(reply, NULL);
         return answer;
     }
-    if (err.code != ERR_OK) {
-        reply->code = xstrdup(err_name(err.code));
-        reply->message = xstrdup(err.msg);
-    }
+    set_error(reply, &err);
     *ret = reply;
     return ANSWER_NOW;
 }

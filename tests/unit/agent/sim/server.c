@@ -293,6 +293,7 @@ static void moved(void **state)
     assert_false(runs(f, 0, vm->uuid));
     hypervisor_call(f->hosts[1], &admit, &r);
     assert_err(-(int)r.err.code, &r.err, ERR_EXISTS, "active here");
+    assert_string_equal(r.err.cause, CAUSE_TWO_COPIES);
     r = call(f, 0, HV_TIDY, vm->uuid, "");
     assert_int_equal(r.err.code, ERR_OK);
     r = call(f, 1, HV_TIDY, vm->uuid, "");
