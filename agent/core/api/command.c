@@ -56,8 +56,8 @@ static int check_power(const struct api_context *c, enum gate_verb verb, const c
         return 0;
     if (step_votes(c->step->conf, host))
         return err_set(err, ERR_CONFLICT,
-                       "%s is a voter, and voters cannot enter standby; the setting raft.wanted "
-                       "sets the number of voters",
+                       "%s is a voter, and voters cannot enter standby; raft.wanted in each "
+                       "host's agent.conf sets the number of voters",
                        host);
     if (h != NULL && h->summary != NULL && h->summary->vms > 0)
         return err_set(err, ERR_CONFLICT,

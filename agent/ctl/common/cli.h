@@ -26,14 +26,13 @@ enum cli_format {
     CLI_URI = 1 << 6
 };
 
-enum { CLI_GO = -1 }; /* cli_parse: go on; else the exit status */
+enum { CLI_GO = -1 }; /* the parser's result if the command is to run; else an exit status */
 
 struct cli {
     const char *command; /* "plan show" */
-    const char *help;
     unsigned formats;
     bool local; /* the command is about this host, so the client configuration does not apply */
-    /* filled by cli_parse */
+    /* filled by cli_parse_arguments() (declare.h) */
     enum cli_format format;
     const char *socket;
     const char *url; /* of an agent elsewhere; NULL: the socket */
@@ -49,20 +48,8 @@ struct cli {
     int n_options; /* number of command-specific options that were given */
 };
 
-/* An option of one command; without a letter '\0'. Ends with a NULL name. */
-#define CLI_MANY '+'     /* in place of a letter: with a value, any number of times */
-#define CLI_MANY_MAX 256 /* and no more; text is then an array of one more, ended by NULL */
+#define CLI_MANY_MAX 256 /* how often an option can be repeated */
 
-struct cli_option {
-    const char *name;
-    char letter;       /* '\0': none */
-    bool *set;         /* given without a value ... */
-    const char **text; /* ... or with one; both: the value may be left out (--name=VALUE) */
-};
-
-/* Parses the common options, `options`, and min to max operands. Called through declare.h. */
-int cli_parse(struct cli *cli, int argc, char **argv, const struct cli_option *options, int min,
-              int max);
 /* How many of argv, from argv[1] on, are options that every command takes, with their values. */
 int cli_leading(int argc, char **argv);
 /* Wrong usage, said on stderr: returns 2. */

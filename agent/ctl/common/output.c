@@ -32,20 +32,33 @@ static int reserve_output(void)
     return cli_failed(&err);
 }
 
-int output_check_options(const struct cli *cli, const struct cli_option *options)
+/* Returns true for a private key or a cluster backup, which no report may replace. */
+static bool is_irreplaceable(const char *path)
+{
+    _cleanup_(freep) char *text = NULL;
+    struct stat st;
+    size_t len;
+    return stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
+           file_read(path, (size_t)st.st_size, &text, &len, &(struct err){0}) == 0 &&
+           (strstr(text, "PRIVATE KEY-----") != NULL || strstr(text, "\"skein.backup/") != NULL);
+}
+
+int output_check_options(const struct cli *cli, const char *const *names, const char *const *values,
+                         size_t n)
 {
     const char *writer = NULL;
-    for (const struct cli_option *o = options; o != NULL && o->name != NULL; o++) {
-        if (o->text == NULL || !is_dash(*o->text))
+    for (size_t i = 0; i < n; i++) {
+        if (is_dash(values[i]) && texts_contain(named_paths, names[i]))
+            return cli_usage(cli, "--%s cannot be \"-\" (standard input or output)", names[i]);
+        if (values[i] == NULL || !texts_contain(output_files, names[i]))
             continue;
-        if (texts_contain(named_paths, o->name))
-            return cli_usage(cli, "--%s cannot be \"-\" (standard input or output)", o->name);
-        if (!texts_contain(output_files, o->name))
-            continue;
-        if (writer != NULL)
+        if (!is_dash(values[i]) && is_irreplaceable(values[i]))
+            return cli_usage(cli, "--%s would overwrite the private key or backup in %s", names[i],
+                             values[i]);
+        if (is_dash(values[i]) && writer != NULL)
             return cli_usage(cli, "--%s and --%s cannot both write to standard output", writer,
-                             o->name);
-        writer = o->name;
+                             names[i]);
+        writer = is_dash(values[i]) ? names[i] : writer;
     }
     if (writer != NULL && cli->format != CLI_TABLE)
         return cli_usage(cli, "--%s and -o cannot both write to standard output", writer);

@@ -6,10 +6,11 @@
 
 #include "agent/ctl/common/cli.h"
 
-/* Refuses "-" for the options that need a directory or a named file. If an output file is "-",
- * reserves standard output for that file and redirects the command's other output to standard
- * error. Returns CLI_GO, or the exit status. */
-int output_check_options(const struct cli *cli, const struct cli_option *options);
+/* Checks n options, whose value is NULL if they are absent. Refuses "-" for a directory or a named
+ * file, and refuses to overwrite a key or a backup. If an output file is "-", reserves standard
+ * output for it and redirects other output to standard error. Returns CLI_GO or the exit status. */
+int output_check_options(const struct cli *cli, const char *const *names, const char *const *values,
+                         size_t n);
 
 /* Like fopen() for writing. */
 FILE *output_open(const char *path);

@@ -10,6 +10,10 @@ static json_t *value_of(const char *text, const char *type)
 {
     if (strcmp(type, "string") == 0) /* cli_param() removes the quotes of "1.10" */
         return text[0] != '"' ? json_string(text) : NULL;
+    size_t digits = strspn(text, "-.0123456789");
+    if (strcmp(type, "celsius") == 0 &&
+        strcasecmp(text + digits + strspn(text + digits, " °"), "C") == 0)
+        return json_loadb(text, digits, JSON_DECODE_ANY, NULL);
     if (strcmp(type, "boolean") != 0)
         return NULL;
     if (strcasecmp(text, "true") == 0 || strcasecmp(text, "yes") == 0)

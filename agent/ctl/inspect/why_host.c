@@ -19,7 +19,12 @@ static void say_order(struct why *w, const char *name, const json_t *order)
     JSON_EACH_AT (i, blocked, json_at(order, "blocked"))
         if (i < BLOCKED_NAMED)
             why_add_refusal(w, text_of(blocked, "vm"), blocked);
-    if (json_array_size(json_at(order, "blocked")) > 0)
+    bool is_blocked = json_array_size(json_at(order, "blocked")) > 0;
+    bool is_unfinished =
+        json_path_equals(order, "state", "draining") && json_array_size(json_at(order, "vms")) > 0;
+    if (is_unfinished && plan == NULL && !is_blocked)
+        why_add_line(w, "Its remaining VMs wait for the next evaluation of the drain policy.");
+    if (is_blocked || is_unfinished)
         why_suggest_command(w, SHELL("skein drain --dry-run %s", name));
     why_suggest_command(w, SHELL("skein restore %s", name));
 }

@@ -162,12 +162,12 @@ static CLI_COMMAND(
         return cli_print_result(cli, answer, "The cluster is shutting down.\n");
     msec deadline = args_now() + seconds * 1000 + (a.force ? GRACE_MS : 0);
     if (wait_for(cli, poll_stopped, NULL, "VMs that are still running", deadline, err) < 0) {
-        if (err->code == ERR_CANCELLED)
-            return cli_failed(err);
         cli_failed(err);
-        fputs("The shutdown continues when these VMs have stopped. Stop them yourself, repeat the "
-              "command with --force, or end the shutdown with: skein cluster start\n",
-              stderr);
+        if (err->code != ERR_CANCELLED)
+            fputs("The shutdown continues when these VMs have stopped. Stop them yourself, repeat "
+                  "the "
+                  "command with --force, or end the shutdown with: skein cluster start\n",
+                  stderr);
         return 1;
     }
     return cli_print_result(cli, answer,
@@ -194,7 +194,7 @@ static CLI_COMMAND(
     "Start the VMs that skein cluster shutdown has stopped, by priority and in their start order.\n"
     "The command first waits for a leader and for the hosts of these VMs. It does nothing if the\n"
     "cluster is not shut down, so it can run at every boot. Requires the operator, approver or\n"
-    "admin role.\n\n",
+    "admin role.\n\n" START_ORDER_HELP "\n",
     SIGNED_BY(a.sign),
     OPTION_OR("--timeout TIME", a.timeout, "10m",
               "how long to wait for the hosts, and then for the VMs (default: 10m)"),
@@ -231,11 +231,11 @@ static CLI_COMMAND(
         return cli_print_result(cli, answer, "The cluster is starting.\n");
     deadline = args_now() + MAX(seconds * 1000, (msec)GRACE_MS);
     if (wait_for(cli, poll_started, vms, "VMs that have not started yet", deadline, err) < 0) {
-        if (err->code == ERR_CANCELLED)
-            return cli_failed(err);
         cli_failed(err);
-        fputs("The shutdown has ended. For the reasons, see skein ha status and skein events.\n",
-              stderr);
+        if (err->code != ERR_CANCELLED)
+            fputs(
+                "The shutdown has ended. For the reasons, see skein ha status and skein events.\n",
+                stderr);
         return 1;
     }
     return cli_print_result(cli, answer, "The cluster has started, and all its VMs are running.\n");

@@ -2,6 +2,7 @@
 #include <sys/stat.h>
 
 #include "agent/ctl/common/declare.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/orders/cmd_cluster.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -26,6 +27,20 @@ static void describe(const json_t *file, FILE *to)
     JSON_EACH (order, orders)
         fprintf(to, "Standing order:     for policy %s, by %s\n", text_of(order, "policy"),
                 text_of(order, "person"));
+}
+
+static int read_backup(const char *path, json_t **ret, struct err *err)
+{
+    _cleanup_(freep) char *text = NULL;
+    size_t len;
+    if (file_read_text(path, FILE_BYTES_MAX, &text, &len, err) < 0 ||
+        canon_check_size(text, len, path, err) < 0)
+        return -(int)err->code;
+    if (canon_parse(text, len, path, ret, err) < 0)
+        return err_wrap(err, "the file is not a complete backup");
+    if (strcmp(text_of(*ret, "schema"), "skein.backup/1") != 0)
+        return err_set(err, ERR_INVALID, "%s was not written by skein cluster backup", path);
+    return 0;
 }
 
 /* ---- backup ---- */
@@ -61,12 +76,13 @@ CLI_COMMAND(
     "high availability with the VM definitions and fence drills, and the history. The default\n"
     "file name consists of the cluster's name and the time, and \"-\" means standard output.\n"
     "The file contains the secrets in your settings. Requires the admin role.\n\n"
-    "Each voter also keeps recent backups in /var/lib/skein-backups.\n\n",
+    "FILE can replace only an earlier backup. Each voter also keeps recent backups in\n"
+    "/var/lib/skein-backups.\n\n",
     SIGNED_BY(sign), HELP_ENTRY("-o json", "print the file's name and description"),
     EXAMPLES("  skein cluster backup\n"
              "  skein cluster backup /srv/backup/skein.json\n"))
 {
-    _cleanup_json_ json_t *file = NULL;
+    _cleanup_json_ json_t *file = NULL, *earlier = NULL;
     if (sign_command(cli, &sign, json_pack("{s:s}", "type", "cluster-backup"), CLUSTER_ROUTE, &file,
                      err) < 0)
         return cli_failed(err);
@@ -74,6 +90,12 @@ CLI_COMMAND(
     if (strcmp(path, "-") == 0) {
         cli_print_json(file);
         return 0;
+    }
+    struct stat st;
+    if (stat(path, &st) == 0 &&
+        (!S_ISREG(st.st_mode) || (st.st_size > 0 && read_backup(path, &earlier, err) < 0))) {
+        err_set(err, ERR_EXISTS, "%s exists and is not a backup; choose another name", path);
+        return cli_failed(err);
     }
     _cleanup_(freep) char *text = json_dumps(file, JSON_INDENT(1) | JSON_SORT_KEYS);
     if (file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, err) < 0)
@@ -96,20 +118,6 @@ struct restore_args {
     struct sign_args sign;
     bool dry_run, replace, unverified, empty;
 };
-
-static int read_backup(const char *path, json_t **ret, struct err *err)
-{
-    _cleanup_(freep) char *text = NULL;
-    size_t len;
-    if (file_read_text(path, FILE_BYTES_MAX, &text, &len, err) < 0 ||
-        canon_check_size(text, len, path, err) < 0)
-        return -(int)err->code;
-    if (canon_parse(text, len, path, ret, err) < 0)
-        return err_wrap(err, "the file is not a complete backup");
-    if (strcmp(text_of(*ret, "schema"), "skein.backup/1") != 0)
-        return err_set(err, ERR_INVALID, "%s was not written by skein cluster backup", path);
-    return 0;
-}
 
 static int upload(const struct cli *cli, const struct restore_args *a, const json_t *file,
                   json_t **ret, struct err *err)
@@ -185,6 +193,12 @@ CLI_COMMAND(
     if (read_backup(cli->operands[0], &file, err) < 0)
         return cli_failed(err);
     describe(file, cli->format == CLI_JSON ? stderr : stdout);
+    _cleanup_json_ json_t *status = a.replace ? fetch_optional(cli, "/v1/status") : NULL;
+    if (json_path_is_true(file, "backup.contents.ha_enabled") &&
+        json_is_false(json_at(status, "ha.enabled")))
+        fputs("warning: the restore enables high availability again; to keep it disabled, run "
+              "afterwards: skein ha disable\n",
+              stderr);
     if (a.dry_run)
         return cli_print_result(cli, json_at(file, "backup"), "Nothing was restored.\n");
     if ((rc = sign_prompt_for_confirmation(cli, &a.sign, "Restore this backup?")) != 0)

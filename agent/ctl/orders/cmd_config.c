@@ -3,6 +3,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/windows.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
@@ -208,6 +209,17 @@ static void print_change(const char *key, const json_t *was, const json_t *is)
     putchar('\n');
 }
 
+static void warn_of_inactive_drain_policy(const struct cli *cli, const char *name)
+{
+    if (name == NULL)
+        return;
+    _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/policies");
+    const char *mode =
+        text_of(json_find_object_by_string(json_at(doc, "policies"), "name", name), "mode");
+    if (strcmp(mode, "manual") != 0 && strcmp(mode, "auto") != 0)
+        fprintf(stderr, "warning: drains ignore this setting while no policy %s is active\n", name);
+}
+
 static int change(const struct cli *cli, const struct sign_args *sign, json_t *values, bool test,
                   struct err *err)
 {
@@ -237,6 +249,8 @@ static int change(const struct cli *cli, const struct sign_args *sign, json_t *v
             print_change(key, json_find_object_by_string(json_at(before, "settings"), "key", key),
                          json_find_object_by_string(json_at(after, "settings"), "key", key));
     }
+    warn_of_inactive_drain_policy(cli,
+                                  json_string_value(json_object_get(values, "policies.drain")));
     return 0;
 }
 

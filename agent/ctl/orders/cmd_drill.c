@@ -41,7 +41,7 @@ CLI_COMMAND(
     "usage: skein drill [--key FILE] [--cert FILE] [--reason TEXT] [--wait[=SECONDS]] HOST\n\n"
     "Test that a host wakes from standby. Policies only put a host into standby after it has\n"
     "passed this test. If the host is already in standby, it is only woken. A voter or a host\n"
-    "with running VMs cannot be put into standby.\n\n"
+    "with running VMs cannot be put into standby. During a freeze, the test does not start.\n\n"
     "The command prints the ID of a plan, which needs approval. Requires the operator or admin\n"
     "role. To test a host's fence devices instead, use skein fence drill.\n\n",
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),

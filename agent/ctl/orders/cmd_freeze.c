@@ -11,6 +11,7 @@
 #include "agent/ctl/orders/vm_holds.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "proto/base/names.h"
 #include "proto/canon.h"
 
 #define FREEZE_MAX_S (30 * 86400)
@@ -54,16 +55,10 @@ static int list(const struct cli *cli, const char *path, const char *key, const 
 
 static int say(const struct cli *cli, const json_t *answer, const char *what)
 {
-    if (cli->format == CLI_JSON) {
-        cli_print_json(answer);
-        return 0;
-    }
     _cleanup_json_ json_t *tidy = text_sanitize_json_copy(answer);
-    printf("%s by %s", what, text_or(tidy, "person", "?"));
-    if (text_at(tidy, "until") != NULL)
-        printf(" until %s", text_at(tidy, "until"));
-    puts("");
-    return 0;
+    return cli_print_result(cli, answer, "%s by %s%s%s\n", what, text_or(tidy, "person", "?"),
+                            text_at(tidy, "until") != NULL ? " until " : "",
+                            text_of(tidy, "until"));
 }
 
 static bool is_ha_enabled(const struct cli *cli)
@@ -264,18 +259,6 @@ CLI_COMMAND(
     return sign_check(cli, &a.sign) != 0 ? 2 : vm_holds_release(cli, &a.sign, err);
 }
 
-/* "disk-lock,tls" */
-static json_t *words_of(const char *text)
-{
-    json_t *list = json_array();
-    for (const char *at = text; *at != '\0'; at += strspn(at, ",")) {
-        size_t len = strcspn(at, ",");
-        json_array_append_new(list, json_stringn(at, len));
-        at += len;
-    }
-    return list;
-}
-
 CLI_COMMAND(
     cmd_except, struct timed_args, a, (.name = "except", .formats = CLI_JSON, .max = 1),
     "usage: skein except [--key FILE] --without WHAT --for TIME --reason TEXT VM\n"
@@ -312,7 +295,7 @@ CLI_COMMAND(
         return rc;
     json_t *command = timed("except", "include", seconds);
     if (!a.ends)
-        json_object_set_new(command, "without", words_of(a.without));
+        json_object_set_new(command, "without", names_split(a.without, NAMES_COMMAS));
     if (order_vm(cli, &a.sign, command, "/v1/exceptions", &answer, err) < 0)
         return cli_failed(err);
     _cleanup_(freep) char *what =

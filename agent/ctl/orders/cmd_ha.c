@@ -4,6 +4,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/vm_find.h"
+#include "agent/ctl/orders/cmd_cluster.h"
 #include "agent/ctl/orders/ha.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_list.h"
@@ -415,5 +416,6 @@ int cmd_ha(int argc, char **argv)
         {"definition", "Print the stored libvirt XML of a VM", cmd_definition},
         {"forget", "Delete the VMs of a scrapped host from the inventory", cmd_forget},
     };
-    return commands_run("skein ha", commands, ARRAY_SIZE(commands), NULL, argc, argv);
+    return commands_run("skein ha", commands, ARRAY_SIZE(commands), "\n" START_ORDER_HELP, argc,
+                        argv);
 }

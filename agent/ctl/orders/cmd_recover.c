@@ -1,33 +1,12 @@
 /* skein recover: other voters, when most of those that were are lost. The work is done by the
  * agent's own program, which knows its store; here is the word for it. */
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "agent/ctl/common/agent_program.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "proto/base/util.h"
-
-#define ARGUMENTS_MAX 12
-
-static int become_agent(const char *const *options, const char *const *values, bool yes)
-{
-    _cleanup_(freep) char *program = agent_program();
-    const char *args[ARGUMENTS_MAX] = {program, "--recover"};
-    size_t n = 2;
-    if (program == NULL)
-        return 3;
-    for (size_t i = 0; options[i] != NULL; i++)
-        if (values[i] != NULL) {
-            args[n++] = options[i];
-            args[n++] = values[i];
-        }
-    args[n] = yes ? "--yes" : NULL;
-    execv(program, (char *const *)(uintptr_t)args);
-    perror("error: skein-agent");
-    return 3;
-}
 
 struct recover_args {
     const char *config, *out, *from, *reason;
@@ -58,17 +37,27 @@ CLI_COMMAND(
         "  6. On every other new voter:  skein recover --from log.db --yes --reason \"...\"\n"
         "  7. Start all agents, and check the interrupted plans with skein plan list.\n\n"
         "If no voter survives, start the agents and use skein cluster restore. If the voters then\n"
-        "report that they cannot vote, stop all agents, delete consensus.db in the state\n"
-        "directory of every host, and start the agents again.\n"),
+        "report that they cannot vote, stop all agents, delete the files\n"
+        "/var/lib/skein/agent/consensus.db* on every host, and start the agents again.\n"),
     OPTION_OR("-c, --config FILE", a.config, "/etc/skein/agent.conf", NULL),
     EXAMPLES("  skein recover\n"
              "  skein recover --out log.db --yes --reason \"fire in rack 7\"\n"))
 {
-    static const char *const names[] = {"-c", "--out", "--from", "--reason", NULL};
     if (a.out != NULL && a.from != NULL)
         return cli_usage(cli, "--out cannot be used with --from");
     if (a.yes && a.reason == NULL)
         return cli_usage(cli, "--yes requires --reason TEXT, which is recorded in the audit log");
-    const char *values[] = {a.config, a.out, a.from, a.reason};
-    return become_agent(names, values, a.yes);
+    _cleanup_(freep) char *program = agent_program();
+    if (program == NULL)
+        return 3;
+    const char *args[12] = {program, "--recover", "-c", a.config};
+    const char *const options[][2] = {{"--out", a.out}, {"--from", a.from}, {"--reason", a.reason}};
+    size_t n = 4;
+    for (size_t i = 0; i < ARRAY_SIZE(options); i++)
+        for (size_t k = 0; k < 2 && options[i][1] != NULL; k++)
+            args[n++] = options[i][k];
+    args[n] = a.yes ? "--yes" : NULL;
+    execv(program, (char *const *)(uintptr_t)args);
+    perror("error: skein-agent");
+    return 3;
 }

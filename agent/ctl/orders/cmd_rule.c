@@ -5,6 +5,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/common/rename.h"
@@ -19,6 +20,7 @@
 #include "proto/canon.h"
 
 #define SUSPEND_MAX_S (365 * 86400)
+#define REPAIR_POLICY "enforce_rules"
 #define STATE_TRIES 30 /* polls, 100 ms apart, until the leader has checked a changed rule */
 
 /* ---- list ---- */
@@ -39,22 +41,17 @@ static char *about(const json_t *one)
         buf_addf(&b, "%sno tag %s", b.len > 0 ? " and " : "", json_string_value(item));
     if (json_is_string(json_object_get(rule, "each")))
         buf_addf(&b, "%sfor each %s", b.len > 0 ? ", " : "", text_or(rule, "each", ""));
-    const char *joint = " apart from ";
-    JSON_EACH_MEMBER (key, item, json_object_get(rule, "apart_from")) {
-        buf_addf(&b, "%s%s=%s", joint, key, json_string_value(item));
-        joint = " and ";
-    }
+    size_t start = b.len;
+    JSON_EACH_MEMBER (key, item, json_object_get(rule, "apart_from"))
+        buf_addf(&b, "%s%s=%s", b.len > start ? " and " : " apart from ", key,
+                 json_string_value(item));
     JSON_EACH_AT (i, item, json_object_get(rule, "hosts"))
         buf_addf(&b, "%s%s", i > 0 ? ", " : " : ", json_string_value(item));
-    const char *between = " : ";
-    JSON_EACH_MEMBER (key, item, json_object_get(rule, "select_hosts")) {
-        buf_addf(&b, "%s%s=%s", between, key, json_string_value(item));
-        between = " and ";
-    }
-    JSON_EACH (item, json_object_get(rule, "hosts_without_tags")) {
-        buf_addf(&b, "%sno tag %s", between, json_string_value(item));
-        between = " and ";
-    }
+    start = b.len;
+    JSON_EACH_MEMBER (key, item, json_object_get(rule, "select_hosts"))
+        buf_addf(&b, "%s%s=%s", b.len > start ? " and " : " : ", key, json_string_value(item));
+    JSON_EACH (item, json_object_get(rule, "hosts_without_tags"))
+        buf_addf(&b, "%sno tag %s", b.len > start ? " and " : " : ", json_string_value(item));
     return b.data != NULL ? buf_take(&b) : xstrdup("-");
 }
 
@@ -102,6 +99,26 @@ static CLI_PLAIN_COMMAND(cmd_rule_show,
     return listing_print_one(cli, &rule_listing, "rule");
 }
 
+/* Returns the command that leads to the repair of a violated rule. The caller frees it. */
+static char *repair_command(const struct cli *cli, const char *name)
+{
+    _cleanup_json_ json_t *doc = fetch_optional(cli, "/v1/policies");
+    const json_t *policy =
+        json_find_object_by_string(json_at(doc, "policies"), "name", REPAIR_POLICY);
+    bool is_manual = json_path_equals(policy, "mode", "manual");
+    if (!is_manual && !json_path_equals(policy, "mode", "auto"))
+        return xstrdup("skein policy manual " REPAIR_POLICY);
+    for (int i = 0; i < STATE_TRIES && is_manual; i++) {
+        _cleanup_json_ json_t *status = fetch_optional(cli, "/v1/status");
+        const json_t *plan =
+            json_find_object_by_string(json_at(status, "waiting"), "policy", REPAIR_POLICY);
+        if (strstr(text_of(plan, "reason"), name) != NULL)
+            return xstrdup(SHELL("skein plan approve %s", text_of(plan, "id")));
+        usleep(100000);
+    }
+    return xstrdup(SHELL("skein why rule/%s", name));
+}
+
 /* Warns if a rule that was just changed is violated, selects nothing or blocks drains. */
 static void warn_of_state(const struct cli *cli, const char *name)
 {
@@ -111,9 +128,11 @@ static void warn_of_state(const struct cli *cli, const char *name)
         if (cli_get(cli, "/v1/rules", &doc, &ignored) < 0)
             return;
         const json_t *one = json_find_object_by_string(json_at(doc, "rules"), "name", name);
-        if (strcmp(text_of(one, "state"), "violated") == 0)
-            fprintf(stderr, "warning: rule %s is violated now: %s; try: %s\n", name,
-                    text_of(one, "message"), SHELL("skein why rule/%s", name));
+        if (strcmp(text_of(one, "state"), "violated") == 0) {
+            _cleanup_(freep) char *repair = repair_command(cli, name);
+            fprintf(stderr, "warning: rule %s is violated now: %s; to repair it, try: %s\n", name,
+                    text_of(one, "message"), repair);
+        }
         if (strcmp(text_of(one, "state"), "unknown") != 0)
             break;
         usleep(100000);
@@ -145,6 +164,8 @@ static int set_vms(const struct cli *cli, json_t *rule, const char *text, struct
     JSON_EACH (word, words) {
         if ((rc = vm_find_in(doc, json_string_value(word), &vm, err)) < 0)
             return rc;
+        if (json_list_contains(uuids, text_of(vm, "uuid")))
+            return err_set(err, ERR_INVALID, "--vms names %.64s twice", json_string_value(word));
         json_array_append(uuids, json_object_get(vm, "uuid"));
     }
     json_object_set(rule, "vms", uuids);
@@ -216,13 +237,13 @@ static int members_of(const struct cli *cli, const struct rule_args *a, json_t *
     return 0;
 }
 
-static int check_args(const struct cli *cli, const struct rule_args *a)
+/* The agents accept these options for any type of rule, but ignore them. */
+static int check_bounds(const struct rule_args *a, const char *type, struct err *err)
 {
-    if (a->type == NULL)
-        return cli_usage(cli, "--type is missing");
-    bool by_tags = a->select != NULL || a->without != NULL;
-    if (a->vms != NULL ? by_tags : !by_tags && a->each == NULL)
-        return cli_usage(cli, "specify either --vms or --select");
+    if (a->minimum != NULL && strcmp(type, "spread") != 0)
+        return err_set(err, ERR_INVALID, "--minimum applies only to a spread rule");
+    if (a->maximum != NULL && strcmp(type, "at-most") != 0)
+        return err_set(err, ERR_INVALID, "--maximum applies only to an at-most rule");
     return 0;
 }
 
@@ -231,8 +252,8 @@ static CLI_COMMAND(
     (.name = "rule add", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein rule add --type TYPE (--vms LIST | --select TAGS) [OPTION]... NAME\n\n"
     "Add a placement rule, which applies to all later plans. Adding a rule does not migrate the\n"
-    "VMs that already violate it; the policy enforce_rules proposes plans for them. Requires the\n"
-    "operator or admin role.\n\n",
+    "VMs that already violate it; the policy enforce_rules proposes a plan for them, which you\n"
+    "approve. skein setup activates that policy. Requires the operator or admin role.\n\n",
     OPTION("--type TYPE", args.type,
            "anti-affinity, affinity, run-on, not-on, spread, at-most,\n"
            "exclusive, keep, separate (two groups share no host), or\n"
@@ -277,11 +298,15 @@ static CLI_COMMAND(
 {
     _cleanup_json_ json_t *answer = NULL;
     json_t *rule = NULL;
-    int rc;
-    if ((rc = check_args(cli, &args)) != 0 ||
-        (rc = args.dry_run ? sign_check_values(cli, &args.sign) : sign_check(cli, &args.sign)) != 0)
+    bool by_tags = args.select != NULL || args.without != NULL;
+    if (args.type == NULL)
+        return cli_usage(cli, "--type is missing");
+    if (args.vms != NULL ? by_tags : !by_tags && args.each == NULL)
+        return cli_usage(cli, "specify either --vms or --select");
+    int rc = args.dry_run ? sign_check_values(cli, &args.sign) : sign_check(cli, &args.sign);
+    if (rc != 0)
         return rc;
-    if (members_of(cli, &args, &rule, err) < 0)
+    if (check_bounds(&args, args.type, err) < 0 || members_of(cli, &args, &rule, err) < 0)
         return cli_failed(err);
     json_object_set_new(rule, "enforcement", json_string(args.should ? "should" : "must"));
     json_t *command = json_pack("{s:s, s:o}", "type", "rule-add", "rule", rule);
@@ -351,6 +376,8 @@ static int set_rule(const struct cli *cli, const struct rule_args *a, json_t *ch
     if (current == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no rule \"%.64s\"; try: skein rule list",
                        name);
+    if (check_bounds(a, text_of(current, "rule.type"), err) < 0)
+        return -(int)err->code;
     json_t *command = set_command(a, current, changes, seconds);
     if (json_at(command, "suspend") == NULL)
         ha_risk_warn_for_rule(cli, json_at(command, "rule"));

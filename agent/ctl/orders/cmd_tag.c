@@ -2,6 +2,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/subject.h"
+#include "agent/ctl/orders/cmd_cluster.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_key.h"
@@ -271,7 +272,7 @@ CLI_COMMAND(
 CLI_COMMAND(cmd_vm_tag, struct tag_args, a,
             (.name = "vm tag", .formats = CLI_JSON, .max = OPERANDS_MAX),
             "usage: skein vm tag [--remove KEY]... [VM]... [KEY=VALUE]...\n\n"
-            "List, set or remove the tags of VMs.\n" TAG_HELP,
+            "List, set or remove the tags of VMs.\n" TAG_HELP START_ORDER_HELP "\n",
             TAG_OPTIONS(a),
             EXAMPLES("  skein vm tag db1 db2 role=db\n"
                      "  skein vm tag db1 --remove role\n"))

@@ -118,9 +118,12 @@ CLI_COMMAND(
     return vote(cli, &verbs[0], &a, err);
 }
 
-/* The approval options. Other plan commands accept them only to print a helpful error. */
-#define APPROVAL_OPTIONS(a)                                                                        \
-    OPTION("--rollback", (a).rollback, NULL), OPTION("--ticket TEXT", (a).ticket, NULL)
+/* The options of the other votes. They accept the approval options only to print a helpful error.
+ */
+#define VOTE_OPTIONS(a, wait_option)                                                               \
+    SIGNING_OPTIONS((a).sign), wait_option((a).wait),                                              \
+        HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),     \
+        OPTION("--rollback", (a).rollback, NULL), OPTION("--ticket TEXT", (a).ticket, NULL)
 
 CLI_COMMAND(
     cmd_plan_reject, struct vote_args, a,
@@ -128,9 +131,7 @@ CLI_COMMAND(
     "usage: skein plan reject [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
     "Reject a plan, so that it never runs. One rejection is enough. Requires the approver or\n"
     "admin role.\n\n",
-    SIGNING_OPTIONS(a.sign), WAIT_END_OPTION(a.wait),
-    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
-    APPROVAL_OPTIONS(a),
+    VOTE_OPTIONS(a, WAIT_END_OPTION),
     EXAMPLES("  skein plan reject --reason \"backup is running\" 3f2a9c1b7d10\n"))
 {
     return vote(cli, &verbs[1], &a, err);
@@ -144,9 +145,7 @@ CLI_COMMAND(
     "safe. Requires the operator, approver or admin role.\n\n"
     "The policy or drain that proposed the plan can propose a new one. To end a drain, run skein\n"
     "cordon or skein restore.\n\n",
-    SIGNING_OPTIONS(a.sign), WAIT_END_OPTION(a.wait),
-    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
-    APPROVAL_OPTIONS(a), EXAMPLES("  skein plan cancel --wait 3f2a9c1b7d10\n"))
+    VOTE_OPTIONS(a, WAIT_END_OPTION), EXAMPLES("  skein plan cancel --wait 3f2a9c1b7d10\n"))
 {
     return vote(cli, &verbs[2], &a, err);
 }
@@ -157,9 +156,8 @@ CLI_COMMAND(
     "usage: skein plan pause [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
     "Pause a running plan, so that it starts no new migrations until you resume it. Running\n"
     "migrations finish. Requires the operator, approver or admin role.\n\n",
-    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
-    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
-    APPROVAL_OPTIONS(a), EXAMPLES("  skein plan pause --reason \"backup window\" 3f2a9c1b7d10\n"))
+    VOTE_OPTIONS(a, WAIT_OPTION),
+    EXAMPLES("  skein plan pause --reason \"backup window\" 3f2a9c1b7d10\n"))
 {
     return vote(cli, &verbs[3], &a, err);
 }
@@ -170,9 +168,7 @@ CLI_COMMAND(
     "usage: skein plan resume [--key FILE] [--cert FILE] [--yes] [--reason TEXT] PLAN\n\n"
     "Resume a paused plan. The plan continues only if its approvals have not expired. Requires\n"
     "the operator, approver or admin role.\n\n",
-    SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
-    HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
-    APPROVAL_OPTIONS(a), EXAMPLES("  skein plan resume --wait 3f2a9c1b7d10\n"))
+    VOTE_OPTIONS(a, WAIT_OPTION), EXAMPLES("  skein plan resume --wait 3f2a9c1b7d10\n"))
 {
     return vote(cli, &verbs[4], &a, err);
 }

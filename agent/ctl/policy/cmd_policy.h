@@ -44,7 +44,7 @@ int policy_explain_vm(const struct cli *cli, const char *vm, const char *host, j
 /* Prints what skein policy list says below its table about the level and updates of a policy. */
 void policy_print_automation(const json_t *policy);
 
-/* --param NAME=VALUE, any number of times: {"param", CLI_MANY, NULL, P.texts} in the options. */
+/* --param NAME=VALUE, any number of times. */
 
 struct policy_params {
     const char *texts[CLI_MANY_MAX + 1];

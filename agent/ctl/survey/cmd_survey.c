@@ -85,23 +85,6 @@ static int look(const struct options *o, char **ret, size_t *ret_len, json_t **r
     return canon_dump(snapshot, ret, ret_len, err);
 }
 
-static int write_whole(FILE *f, const char *path, struct err *err)
-{
-    bool whole = ferror(f) == 0;
-    if (fclose(f) != 0 || !whole)
-        return err_set(err, ERR_IO, "%s could not be written completely: %m", path);
-    return 0;
-}
-
-static int save(const char *path, const char *text, size_t len, struct err *err)
-{
-    FILE *f = output_open(path);
-    if (f == NULL)
-        return err_set(err, ERR_IO, "%s: %m", path);
-    fwrite(text, 1, len, f);
-    return write_whole(f, path, err);
-}
-
 /* ---- what to say of it ---- */
 
 static int write_page(const char *path, const struct survey *s, struct err *err)
@@ -110,7 +93,10 @@ static int write_page(const char *path, const struct survey *s, struct err *err)
     if (f == NULL)
         return err_set(err, ERR_IO, "%s: %m", path);
     survey_page(f, s);
-    return write_whole(f, path, err);
+    bool whole = ferror(f) == 0;
+    if (fclose(f) != 0 || !whole)
+        return err_set(err, ERR_IO, "%s could not be written completely: %m", path);
+    return 0;
 }
 
 static void print_silent(FILE *to, const json_t *silent)
@@ -220,7 +206,7 @@ static int survey(const struct cli *cli, const struct options *o, struct err *er
     int rc = o->snapshot != NULL ? file_read_text(o->snapshot, SNAPSHOT_MAX, &text, &len, err)
                                  : look(o, &text, &len, &silent, err);
     if (rc == 0 && o->save != NULL)
-        rc = save(o->save, text, len, err);
+        rc = output_write(o->save, text, len, err);
     if (rc == 0 && cli->format == CLI_JSON)
         fwrite(text, 1, len, stdout);
     if (rc == 0 && (cli->format != CLI_JSON || o->page != NULL))

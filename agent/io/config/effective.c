@@ -298,15 +298,16 @@ static void describe(struct effective *e, const struct shared *s, const struct c
                             json_string(own(e, text_label(text, CODEC_NAME_MAX))));
 }
 
-/* These settings exist only in the cluster, and prometheus.c reads them from the store. */
-static void describe_prometheus(struct effective *e, json_t *values, struct err *problem)
+/* Shows the settings of Prometheus and of sites, which their modules read from the store. */
+static void describe_module_settings(struct effective *e, json_t *values, struct err *problem)
 {
     JSON_EACH_MEMBER (key, value, values) {
         const char *text = json_string_value(value);
         struct err err;
-        if (text == NULL || !prometheus_is_setting(key))
+        if (text == NULL || (!prometheus_is_setting(key) && !sites_is_setting(key)))
             continue;
-        if (prometheus_check_setting(key, text, &err) < 0)
+        if ((sites_is_setting(key) ? sites_check_setting : prometheus_check_setting)(key, text,
+                                                                                     &err) < 0)
             *problem = problem->code == ERR_OK ? err : *problem;
         else if (strcmp(key, PROMETHEUS_TOKEN) == 0)
             show(e, key, json_string(HIDDEN), "cluster", true);
@@ -317,31 +318,14 @@ static void describe_prometheus(struct effective *e, json_t *values, struct err 
     }
 }
 
-static void describe_sites(struct effective *e, json_t *values, struct err *problem)
+/* Checks only the syntax of the name, because the policy can be activated later. */
+static int check_policy_name(const char *key, const char *name, struct err *err)
 {
-    JSON_EACH_MEMBER (key, value, values) {
-        struct err err;
-        if (!json_is_string(value) || !sites_is_setting(key))
-            continue;
-        if (sites_check_setting(key, json_string_value(value), &err) == 0)
-            show(e, key, json_incref(value), "cluster", false);
-        else if (problem->code == ERR_OK)
-            *problem = err;
-    }
-}
-
-/* Shows the setting policies.drain. Only the syntax of the policy name is checked here. */
-static void describe_drain_policy(struct effective *e, json_t *values, struct err *problem)
-{
-    const char *name = json_string_value(json_object_get(values, LEADER_DRAIN_SETTING));
-    if (name == NULL)
-        show(e, LEADER_DRAIN_SETTING, json_string(""), "default", false);
-    else if (name[0] != '\0' && name[strspn(name, NAME_CHARACTERS)] == '\0' &&
-             strstr(name, ".lua") == NULL)
-        show(e, LEADER_DRAIN_SETTING, json_string(name), "cluster", false);
-    else if (problem->code == ERR_OK)
-        err_set(problem, ERR_INVALID, "%s: must be the name of a policy; try: skein policy list",
-                LEADER_DRAIN_SETTING);
+    if (name[0] != '\0' && name[strspn(name, NAME_CHARACTERS)] == '\0' &&
+        strstr(name, ".lua") == NULL)
+        return 0;
+    return err_set(err, ERR_INVALID, "%s: must be the name of a policy; try: skein policy list",
+                   key);
 }
 
 /* Settings that exist only in the replicated state and have no equivalent in agent.conf. */
@@ -349,7 +333,8 @@ static const struct {
     const char *key, *fallback;
     int (*check)(const char *key, const char *text, struct err *err);
 } stored[] = {
-    {STORAGE_LOCAL_KEY, "stay", storage_validate_setting_value},
+    {LEADER_DRAIN_SETTING, "", check_policy_name},
+    {STORAGE_LOCAL_KEY, "", storage_validate_setting_value}, /* unset is like none of its values */
     {STORAGE_UNLOCKED_KEY, "refuse", storage_validate_setting_value},
     {HA_CRASH_RESTARTS_KEY, HA_CRASH_RESTARTS_DEFAULT, ha_validate_failure_setting},
     {HA_ON_PANIC_KEY, HA_ON_PANIC_DEFAULT, ha_validate_failure_setting},
@@ -409,10 +394,8 @@ struct effective *effective_new(const struct config *file, json_t *values, struc
         e->config.notices.smtp_password_file = (char *)"";
     for (size_t i = 0; i < ARRAY_SIZE(shared); i++)
         describe(e, &shared[i], file, accepted);
-    describe_prometheus(e, values, problem);
-    describe_sites(e, values, problem);
+    describe_module_settings(e, values, problem);
     describe_stored(e, values, problem);
-    describe_drain_policy(e, values, problem);
     _cleanup_(freep) char *params = json_dumps(file->policies_params, JSON_SORT_KEYS);
     json_object_set_new(e->compared, "policies.params",
                         count_and_checksum(json_array_size(file->policies_params), "group",
@@ -450,15 +433,13 @@ json_t *effective_compared(const struct effective *e)
 
 static int check_key(const char *key, struct err *err)
 {
-    const char *names[ARRAY_SIZE(shared) + ARRAY_SIZE(stored) + 2] = {LEADER_DRAIN_SETTING};
+    const char *names[ARRAY_SIZE(shared) + ARRAY_SIZE(stored) + 1] = {NULL};
     for (size_t i = 0; i < ARRAY_SIZE(stored); i++) {
         if (strcmp(key, stored[i].key) == 0)
             return 0;
-        names[i + 1] = stored[i].key;
+        names[i] = stored[i].key;
     }
-    if (starts_with(key, SETTINGS_TAG_PREFIX)) /* tag keys are validated separately */
-        return 0;
-    if (shared_of(key) != NULL || strcmp(key, LEADER_DRAIN_SETTING) == 0)
+    if (shared_of(key) != NULL || starts_with(key, SETTINGS_TAG_PREFIX)) /* checked separately */
         return 0;
     if (sites_is_setting(key))
         return sites_check_setting(key, NULL, err);
@@ -470,7 +451,7 @@ static int check_key(const char *key, struct err *err)
                        "(/etc/skein/agent.conf by default), then restart the agents",
                        (int)strspn(key, NAME_CHARACTERS "[]"), key);
     for (size_t i = 0; i < ARRAY_SIZE(shared); i++)
-        names[i + 1 + ARRAY_SIZE(stored)] = shared[i].name;
+        names[i + ARRAY_SIZE(stored)] = shared[i].name;
     const char *near = nearest_word(key, names);
     /* What follows the name could be a secret in the wrong place. */
     return err_set(err, ERR_NOT_FOUND, "there is no setting \"%.*s%s\"; %s%s%s",

@@ -15,7 +15,7 @@
 #define COMMAND_PATIENCE 120000 /* ms that a command may take, then it is killed */
 #define WAKE_PORT 9             /* discard: nobody listens, cards do */
 #define WAKE_PACKETS 3          /* one may be lost */
-#define SUSPEND "/usr/bin/systemctl"
+#define SYSTEMCTL "/usr/bin/systemctl"
 
 struct power_driver {
     char *driver, *command, *broadcast, *mesh;
@@ -44,57 +44,37 @@ void power_driver_free(struct power_driver *p)
 
 /* ---- commands ---- */
 
-/* In a session of its own, so that it goes on when this agent is stopped, and can be killed with
- * all that it started. */
-static int spawn(char *const *argv, int said, pid_t *ret, struct err *err)
+/* Runs "program action [host [mac]]". The program has its own session, so that it continues if this
+ * agent stops, and can be killed with its children. An error contains its last line of stderr. */
+static int run(const char *program, const char *action, const char *host, const char *mac,
+               struct err *err)
 {
-    const int files[] = {PROCESS_NULL, PROCESS_NULL, said};
-    const struct process_conf conf = {.argv = (const char *const *)argv,
-                                      .path = argv[0],
+    int said[2], status = 0;
+    pid_t pid;
+    char text[512] = "";
+    if (pipe2(said, O_CLOEXEC | O_NONBLOCK) < 0)
+        return err_set(err, ERR_IO, "no pipe: %m");
+    _cleanup_(closep) int output = said[0];
+    const int files[] = {PROCESS_NULL, PROCESS_NULL, said[1]};
+    const struct process_conf conf = {.argv = (const char *[]){program, action, host, mac, NULL},
+                                      .path = program,
                                       .files = files,
                                       .n_files = ARRAY_SIZE(files),
                                       .close_others = true,
                                       .group = PROCESS_NEW_SESSION,
                                       .signals = PROCESS_SIGNALS_RESET_PIPE};
-    int rc = process_spawn(&conf, ret);
-    return rc == 0 ? 0 : err_set(err, ERR_IO, "%s: %s", argv[0], strerror(rc));
-}
-
-/* The last line of what it said. */
-static void read_said(int fd, char *ret, size_t size)
-{
-    char text[512];
-    ssize_t n = read(fd, text, sizeof text - 1);
-    text[MAX(n, (ssize_t)0)] = '\0';
-    snprintf(ret, size, "%s", process_last_line(text));
-}
-
-static int run(char *const *argv, struct err *err)
-{
-    int said[2], status = 0;
-    pid_t pid;
-    char text[200];
-    if (pipe2(said, O_CLOEXEC | O_NONBLOCK) < 0)
-        return err_set(err, ERR_IO, "no pipe: %m");
-    int rc = spawn(argv, said[1], &pid, err);
+    int error = process_spawn(&conf, &pid);
     close(said[1]);
-    if (rc == 0 && !process_wait_within(pid, COMMAND_PATIENCE, &status))
-        rc = err_set(err, ERR_TIMEOUT, "%s %s did not finish within %d s", argv[0], argv[1],
-                     COMMAND_PATIENCE / 1000);
-    read_said(said[0], text, sizeof text);
-    close(said[0]);
-    if (rc == 0 && (!WIFEXITED(status) || WEXITSTATUS(status) != 0))
-        rc = err_set(err, ERR_HYPERVISOR, "%s %s failed%s%s", argv[0], argv[1],
-                     text[0] != '\0' ? ": " : "", text);
-    return rc;
-}
-
-static int run_command(const struct power_driver *p, const char *what, const char *host,
-                       const char *mac, struct err *err)
-{
-    char *const argv[] = {p->command, (char *)(uintptr_t)what, (char *)(uintptr_t)host,
-                          (char *)(uintptr_t)mac, NULL};
-    return run(argv, err);
+    if (error != 0)
+        return err_set(err, ERR_IO, "%s: %s", program, strerror(error));
+    if (!process_wait_within(pid, COMMAND_PATIENCE, &status))
+        return err_set(err, ERR_TIMEOUT, "%s %s did not finish within %d s", program, action,
+                       COMMAND_PATIENCE / 1000);
+    if (WIFEXITED(status) && WEXITSTATUS(status) == 0)
+        return 0;
+    const char *line = read(output, text, sizeof text - 1) > 0 ? process_last_line(text) : "";
+    return err_set(err, ERR_HYPERVISOR, "%s %s failed%s%.199s", program, action,
+                   line[0] != '\0' ? ": " : "", line);
 }
 
 /* ---- wake-on-LAN ---- */
@@ -161,26 +141,24 @@ static int no_driver(struct err *err)
 
 int power_driver_standby(const struct power_driver *p, const char *host, struct err *err)
 {
-    static char *const suspend[] = {(char *)(uintptr_t)SUSPEND, (char *)(uintptr_t) "suspend",
-                                    NULL};
     bool suspends = strcmp(p->driver, "suspend") == 0;
     if (!suspends && strcmp(p->driver, "command") != 0)
         return no_driver(err);
     if (suspends && p->command[0] == '\0')
-        return run(suspend, err);
-    return run_command(p, "standby", host, NULL, err);
+        return run(SYSTEMCTL, "suspend", NULL, NULL, err);
+    return run(p->command, "standby", host, NULL, err);
 }
 
 int power_driver_power_off(const struct power_driver *p, const char *host, bool owns_machine,
                            struct err *err)
 {
-    static char *const poweroff[] = {(char *)(uintptr_t)SUSPEND, (char *)(uintptr_t) "poweroff",
-                                     NULL};
     if (strcmp(p->driver, "command") == 0)
-        return run_command(p, "off", host, NULL, err);
+        return run(p->command, "off", host, NULL, err);
     if (!owns_machine)
-        return err_set(err, ERR_UNSUPPORTED, "this host runs no libvirt, and has no power.command");
-    return run(poweroff, err);
+        return err_set(
+            err, ERR_UNSUPPORTED,
+            "this host runs no libvirt, so it can power off only if power.driver is \"command\"");
+    return run(SYSTEMCTL, "poweroff", NULL, NULL, err);
 }
 
 int power_driver_wake(const struct power_driver *p, const char *host, const char *mac,
@@ -188,7 +166,7 @@ int power_driver_wake(const struct power_driver *p, const char *host, const char
 {
     unsigned char binary[6], packet[POWER_DRIVER_PACKET];
     if (strcmp(p->driver, "command") == 0)
-        return run_command(p, "wake", host, mac, err);
+        return run(p->command, "wake", host, mac, err);
     if (strcmp(p->driver, "suspend") != 0)
         return no_driver(err);
     if (power_driver_mac(mac, binary, err) < 0)

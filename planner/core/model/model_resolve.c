@@ -466,6 +466,16 @@ static void warn_of_similar_domains(struct parser *p)
                 domains[i - 1], domains[i]);
 }
 
+/* The planner and the policies compare the values of the tag "standby" in lower case. */
+static void normalise_standby_tag(struct model_tags *tags)
+{
+    static const char *const values[] = {"never", "keep"};
+    for (int i = 0; i < tags->n; i++)
+        for (size_t k = 0; k < ARRAY_SIZE(values) && text_is(tags->items[i].key, "standby"); k++)
+            if (strcasecmp(tags->items[i].value, values[k]) == 0)
+                tags->items[i].value = values[k];
+}
+
 int model_resolve(struct parser *p)
 {
     int rc = sort_and_copy(p);
@@ -487,5 +497,7 @@ int model_resolve(struct parser *p)
     if (rc == 0)
         rc = resolve_reservations(p, &names);
     name_table_done(&names.first);
+    for (int h = 0; h < p->m->n_hosts; h++) /* after the rules have matched the tags as written */
+        normalise_standby_tag(&p->m->hosts[h].tags);
     return rc;
 }

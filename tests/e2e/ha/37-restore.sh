@@ -28,7 +28,14 @@ check "a backup is made" skein cluster backup "$SIM_FOLDER/backup.json" $(as adm
 sim agent kill "${voters[@]}"
 for host in "${voters[@]}"; do as_user rm -r "$SIM_FOLDER/clusters/test/hosts/$host/state"; done
 sim power "$failed" off
+sim ctl hang "${voters[1]}" on
 sim agent start "${voters[@]}"
-check "the backup is restored" wait_until 40 skein cluster restore --yes "$SIM_FOLDER/backup.json" $(as admin)
+check "the backup is restored, although one voter's hypervisor hangs" \
+    wait_until 40 skein cluster restore --yes "$SIM_FOLDER/backup.json" $(as admin)
+sim ctl hang "${voters[1]}" off
 check "the failed host is confirmed" wait_until 40 skein ha confirm --yes "$failed" $(as operator)
 check "its VM restarts" wait_until 30 ha_shows '[.vms[] | select(.availability == "running")] | length == 5'
+check "high availability is disabled" skein ha disable --yes $(as admin)
+check "a restore warns that it undoes this" prints "the restore enables high availability" \
+    skein cluster restore --dry-run --replace "$SIM_FOLDER/backup.json"
+check "which it does" eval 'skein cluster restore --yes --replace "$SIM_FOLDER/backup.json" $(as admin) && wait_until 10 ha_shows .enabled'

@@ -36,7 +36,7 @@ why() { # TEXT COMMAND SUBJECT...
 held() { skein vm holds -o json | jq -e --arg vm "$1" --arg s "$2" '.all | any(.vm == $vm and .source == $s)'; }
 
 # ---- policy states
-check "a policy is automatic" admin policy auto --param limit=70 --moves-per-hour 7 thermal_relief
+check "a policy is automatic" admin policy auto --param limit=70C --moves-per-hour 7 thermal_relief
 check "it is switched off" admin policy off thermal_relief
 check "and is not evaluated" wait_until 10 policy_is thermal_relief '.mode == "off" and .run == null and .shadow_run == null'
 check "without a warning" wait_until 10 healthy
@@ -57,6 +57,7 @@ check "a power policy warns that no host can sleep" prints "no host can enter st
 check "why a host is awake" why "it is a voter" "skein host show hv1" hv1
 check "a start time beside windows gets a warning" prints '"from" has no effect' \
     admin policy auto --param windows=22:00-05:00 --param from=23:00 night_consolidation
+check "times can have am and pm" admin policy auto --param 'windows=10pm-5am, sat 1pm-3:30 pm' --param from=11pm night_consolidation
 check "a new version suspends the automation" admin policy promote --param windows= night_consolidation.lua
 check "why says how to resume it" wait_until 10 why "" "skein policy auto night_consolidation" night_consolidation
 check "that policy is switched off" admin policy off night_consolidation
@@ -71,6 +72,9 @@ check "vm list selects a host" test "$(skein vm list --host hv2 -o name | paste 
 check "and refuses an unknown one" prints "no host" exits 1 skein vm list --host hv9
 check "a new rule is violated" prints "db1 runs on hv1, db2 runs on hv1" admin rule add --type anti-affinity --select role=db apart
 check "which is a finding" finding SKEIN_RULE_VIOLATED
+check "a change of the rule offers the repair plan" wait_until 10 prints "try: skein plan approve" admin rule set apart --must
+check "a limit of another rule type is refused" prints "only to an at-most rule" exits 1 admin rule set apart --maximum 2
+check "and so is a repeated VM" prints "names web1 twice" exits 1 admin rule set apart --vms web1,web1
 check "the plan names the rule" wait_until 20 prints "repairs apart" skein plan list
 check "why offers the plan" why "violated" "skein plan approve" apart
 check "the policies are paused" admin policy pause
@@ -133,6 +137,18 @@ check "after an approval" approve user
 check "and has its tag" wait_until 10 prints "role=cache" skein vm show db4
 check "the history names the tagged VM" eval 'skein history db4 | has " tag  *db4 "'
 
+# ---- settings and files
+check "an unknown drain policy gets a warning" prints "no policy nosuch is active" admin config set policies.drain nosuch
+check "the shipped one does not" fails prints "warning" admin config set policies.drain maintenance_drain
+check "an unset storage.local has no value" test -z "$(skein config get storage.local)"
+check "a needless wake-up is refused" prints "already awake" exits 1 admin host wake hv2 --yes
+check "and is no event" fails prints " wake " skein history hv2
+as_user cp "$SIM_FOLDER/clusters/test/people/admin.key" "$SIM_FOLDER/my.key"
+check "a backup does not replace a key" prints "is not a backup" exits 1 admin cluster backup "$SIM_FOLDER/my.key"
+check "nor does a snapshot" prints "would overwrite the private key" exits 2 skein status --save "$SIM_FOLDER/my.key"
+check "so the key is intact" cmp "$SIM_FOLDER/clusters/test/people/admin.key" "$SIM_FOLDER/my.key"
+check "a backup replaces an earlier one" eval 'admin cluster backup "$SIM_FOLDER/b.json" && admin cluster backup "$SIM_FOLDER/b.json"'
+
 # ---- local disks
 check "why offers the storage tag" why "no drain or policy moves it" "skein vm tag files storage.local=drain" files
 check "which is set" admin vm tag files storage.local=drain
@@ -154,9 +170,11 @@ opens=$(date -u -d '+5 hours' +%H)
 printf '[{"name":"night","classes":["user"],"windows":["%s:00-%s:30"]}]' "$opens" "$opens" >"$SIM_FOLDER/gates.json"
 chmod 644 "$SIM_FOLDER/gates.json"
 check "an approval rule has a time window" skein roster set --directory "$pki" --gates "$SIM_FOLDER/gates.json"
+check "a user is added" skein cert issue --directory "$pki" --person carla --roles viewer --out "$SIM_FOLDER/carla"
 as_user cp "$pki/roster.json" "$pki/../hosts/hv1/pki/skein/roster.json"
 as_user kill -HUP "$(cut -d ' ' -f 1 "$pki/../hosts/hv1/agent")"
 check "the plan shows when it opens" wait_until 20 prints "T$opens:00:00Z, because the time window" skein plan show "$(cat "$WORK/plan")"
+check "the history names the user and the signer" eval 'skein history | has " roster .* admin .*user carla added"'
 check "an unused policy shows its parameters" prints "parameter values" skein policy show consolidation
 
 skein history --limit 200 >"$WORK/history"

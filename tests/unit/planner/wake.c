@@ -256,6 +256,7 @@ static void add_empty_hosts(struct fleet *f)
     add_host_with(f, "long-up", "up", 64, 100, "", ",'woken_at':'2026-11-24T22:30:00Z'", "");
     add_host_with(f, "needed", "up", 64, 100, "", ",'needed_for':'plan'", "");
     add_host_with(f, "never", "up", 64, 100, "", "", ",'tags':{'standby':'never'}");
+    add_host_with(f, "never-too", "up", 64, 100, "", "", ",'tags':{'standby':'Never'}");
     add_host_with(f, "once", "up", 64, 100, "", ",'wakes_24h':1", "");
     add_host_with(f, "twice", "up", 64, 100, "", ",'wakes_24h':2", "");
     add_host_with(f, "woken", "up", 64, 100, "", ",'woken_at':'2026-11-24T22:31:00Z'", "");

@@ -565,6 +565,9 @@ static void test_usage(void **unused _unused_)
     expect_error("plan shwo", 2, "did you mean \"show\"?");
     expect_error("plan show", 2, "an argument is missing");
     expect_error("plan show abc def", 2, "unexpected argument \"def\"");
+    expect_error("plan approve abc def", 2, "run it once for each");
+    expect_error("rule set --vms web5 web13 apart", 2, "with commas: --vms web5,web13");
+    expect_error("vm hold --until 2099-01-01 web1", 2, "write --for ");
     expect_error("plan show ../status", 2, "is not a plan ID");
     expect_error("plan show ABC", 2, "is not a plan ID");
     expect_error("status --sokcet x", 2, "did you mean --socket?");
