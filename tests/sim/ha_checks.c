@@ -2,7 +2,8 @@
  * do, and by the state of all committed entries.
  *
  *   H1  No VM runs on two hosts.
- *   H2  A VM starts on a host only after the voters have recorded that host as a holder.
+ *   H2  A VM starts on a host only after the voters have recorded that host as a holder. A VM
+ *       that has moved since a restored backup is a new VM once all hosts have reported.
  *   H3  No agent destroys a running VM.
  *   H4  Skein does not start a VM whose shutdown the voters have recorded.
  *   H5  No fencer powers off a host that the voters reach, or whose libvirt answers the fencer.
@@ -16,6 +17,7 @@
  *   H12 Skein starts a VM only after the VM before it in the start order, or after its timeout.
  *   H13, H14  Priorities and warnings if capacity is short (ha_shortage.c). */
 #include "agent/core/ha/failures.h"
+#include "agent/core/ha/whole.h"
 #include "tests/sim/ha.h"
 
 /* A host must have been well for this long to count as well. The time covers frames that the
@@ -132,12 +134,22 @@ void ha_check_committed(struct sim *s, const struct state_change *change)
     }
 }
 
+static bool have_all_reported(const struct sim *s)
+{
+    FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, state_ha(s->witness))
+        if (ha_awaits_host_report(host))
+            return false;
+    return !ha_is_state_lost(s);
+}
+
 void ha_check_started(struct sim *s, int host, int vm, bool by_skein)
 {
     struct ha_sim_vm *v = &s->ha->vms[vm];
     const Skein__VmRecord *record = record_of(s, vm);
     bool was_granted = v->held_at_loss[host] && s->now - s->ha->state_lost_at < GRANTED_FOR_MS;
-    if (!was_granted && (record == NULL || ha_holder(record, s->hosts[host].name) == NULL))
+    bool is_new = v->is_outdated && (record == NULL || !record->protect) && have_all_reported(s);
+    if (!was_granted && !is_new &&
+        (record == NULL || ha_holder(record, s->hosts[host].name) == NULL))
         sim_fail(s, "invariant H2 is broken: %s starts on %s, which is not its holder",
                  s->vm_names[vm], s->hosts[host].name);
     if (by_skein && v->must_wait && s->now - v->waits_since < HA_AFTER_TIMEOUT_S * 1000)

@@ -1,5 +1,7 @@
 #include "agent/core/ha/protection.h"
 
+#include <strings.h>
+
 #include "proto/base/texts.h"
 
 static const struct ha_obstacle obstacles[] = {
@@ -47,7 +49,7 @@ bool ha_accepts_fresh_nvram(const Skein__VmDetail *vm)
     for (size_t i = 0; i < vm->n_tags; i++) {
         const Skein__Tag *tag = vm->tags[i];
         if (tag->key != NULL && tag->value != NULL && strcmp(tag->key, HA_TAG_FRESH_NVRAM) == 0)
-            return strcmp(tag->value, "yes") == 0 || strcmp(tag->value, "true") == 0;
+            return strcasecmp(tag->value, "yes") == 0 || strcasecmp(tag->value, "true") == 0;
     }
     return false;
 }

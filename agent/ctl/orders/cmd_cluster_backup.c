@@ -199,6 +199,10 @@ CLI_COMMAND(
         fputs("warning: the restore enables high availability again; to keep it disabled, run "
               "afterwards: skein ha disable\n",
               stderr);
+    if (json_path_is_true(file, "backup.contents.ha_enabled") && !a.replace)
+        fputs("warning: if a VM has migrated since the backup and is now shut off, you must start "
+              "it yourself\n",
+              stderr);
     if (a.dry_run)
         return cli_print_result(cli, json_at(file, "backup"), "Nothing was restored.\n");
     if ((rc = sign_prompt_for_confirmation(cli, &a.sign, "Restore this backup?")) != 0)
