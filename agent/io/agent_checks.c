@@ -15,6 +15,7 @@
 #include "agent/io/host/unapplied_edits.h"
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/integrations/prometheus.h"
+#include "agent/io/integrations/publish.h"
 #include "agent/io/mesh.h"
 #include "proto/base/clock.h"
 #include "proto/canon.h"
@@ -71,16 +72,14 @@ static void report_users(const struct agent *a, Skein__HostChecks *checks)
 
 static void report_crl(const struct agent_checks *c, msec wall, Skein__HostChecks *checks)
 {
-    char at[TIME_TEXT_SIZE];
     if (c->crl_expires_at == 0)
         return;
-    time_format(c->crl_expires_at, at);
     health_report(checks, CHECK_CRL_EXPIRES, "crl",
                   c->crl_expires_at > wall
                       ? "the certificate revocation list expires at %s; after that, no migration "
                         "can start"
                       : "the certificate revocation list expired at %s, so no migration can start",
-                  at);
+                  TIME_TEXT(c->crl_expires_at));
 }
 
 /* Notes that a host lags in some respect. True once that has lasted too long to be a delay. */
@@ -268,6 +267,7 @@ static void report(struct agent *a)
     read_files(a, wall);
     agent_settings_report(a, checks);
     notifier_report(a->notifier, checks);
+    publish_report(checks);
     poll_prometheus(a, checks);
     renewer_report(a->renewer, checks);
     report_crl(a->checks, wall, checks);

@@ -141,6 +141,8 @@
       "start the agent on @, or check that the host is powered off and run: skein ha confirm @")   \
     X(BACKUP_FAILS, "warning", "a voter cannot write its automatic backup",                        \
       "let the agent write to the directory that the message names, and check its free space")     \
+    X(ANCHOR_FAILS, "warning", "an audit anchor does not accept checkpoints",                      \
+      "find the cause in the agent's log on that host: journalctl -u skein-agent -g anchor")       \
     X(AGENT_IS_ROOT, "info", "an upgraded agent still runs as root",                               \
       "on the host, run /usr/lib/skein/single-process, which lists the reasons and the next "      \
       "steps")                                                                                     \

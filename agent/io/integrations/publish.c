@@ -2,9 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <jansson.h>
 #include <stdatomic.h>
-#include <string.h>
 #include <syslog.h>
 #include <unistd.h>
 
@@ -13,12 +11,15 @@
 #include "proto/base/file_read.h"
 #include "proto/base/log.h"
 #include "proto/base/util.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 
 #define FILE_PREFIX "file:"
 #define WEBHOOK_MS 10000
 #define AT_ONCE 32 /* further ones are not sent */
 
 static atomic_int under_way;
+static atomic_ullong failing; /* a bit for each anchor whose last delivery has failed */
 
 int publish_check(const char *what, const char *anchor, struct err *err)
 {
@@ -31,10 +32,28 @@ int publish_check(const char *what, const char *anchor, struct err *err)
         what, anchor);
 }
 
+static void note_result(size_t index, int rc, const struct err *err)
+{
+    if (rc < 0) {
+        log_warn("cannot publish a checkpoint to an audit anchor: %s", err->msg);
+        atomic_fetch_or(&failing, 1ULL << index % 64);
+    } else {
+        atomic_fetch_and(&failing, ~(1ULL << index % 64));
+    }
+}
+
+void publish_report(Skein__HostChecks *checks)
+{
+    if (atomic_load(&failing) != 0)
+        health_report(checks, CHECK_ANCHOR_FAILS, "audit.anchors",
+                      "cannot publish checkpoints to an audit anchor");
+}
+
 /* ---- in a thread of its own: a URL may be slow, and a network's disk may hang ---- */
 
 struct message {
     char *anchor, *checkpoint;
+    size_t index; /* of the anchor */
 };
 
 static int to_file(const char *path, const char *checkpoint, struct err *err)
@@ -48,7 +67,11 @@ static int to_file(const char *path, const char *checkpoint, struct err *err)
         error = errno;
     if (fd >= 0)
         close(fd);
-    return error == 0 ? 0 : err_set(err, ERR_IO, "%s: %s", path, strerror(error));
+    return error == 0 ? 0
+                      : err_set(err, ERR_IO, "%s: %s%s", path, strerror(error),
+                                error == EACCES ? " (skein-hostd opens the file, so root must own "
+                                                  "the file and its directory)"
+                                                : "");
 }
 
 static void send_message(void *arg)
@@ -59,8 +82,7 @@ static void send_message(void *arg)
     int rc = webhook_url_ok(m->anchor)
                  ? webhook_ask(NULL, m->anchor, m->checkpoint, WEBHOOK_MS, &answer, &err)
                  : to_file(m->anchor + sizeof FILE_PREFIX - 1, m->checkpoint, &err);
-    if (rc < 0)
-        log_warn("cannot publish a checkpoint to an audit anchor: %s", err.msg);
+    note_result(m->index, rc, &err);
 }
 
 static void message_free(void *arg)
@@ -72,7 +94,7 @@ static void message_free(void *arg)
     atomic_fetch_sub(&under_way, 1);
 }
 
-static int start(const char *anchor, const char *checkpoint, struct err *err)
+static int start(const char *anchor, size_t index, const char *checkpoint, struct err *err)
 {
     const struct background_conf conf = {.run = send_message, .drop = message_free};
     struct background *sender;
@@ -80,8 +102,7 @@ static int start(const char *anchor, const char *checkpoint, struct err *err)
         return err_set(err, ERR_LIMIT, "%s: %d checkpoints are already waiting to be published",
                        anchor, AT_ONCE);
     struct message *m = xcalloc(1, sizeof *m);
-    m->anchor = xstrdup(anchor);
-    m->checkpoint = xstrdup(checkpoint);
+    *m = (struct message){xstrdup(anchor), xstrdup(checkpoint), index};
     atomic_fetch_add(&under_way, 1);
     int rc = background_start(&conf, m, &sender, err);
     if (rc >= 0)
@@ -93,15 +114,10 @@ static int start(const char *anchor, const char *checkpoint, struct err *err)
 
 static void to_syslog(const char *checkpoint)
 {
-    json_t *doc = json_loads(checkpoint, 0, NULL), *body = json_object_get(doc, "body");
-    const char *host = json_string_value(json_object_get(body, "host"));
-    const char *root = json_string_value(json_object_get(body, "root"));
-    const char *at = json_string_value(json_object_get(body, "at"));
-    long long size = json_integer_value(json_object_get(body, "size"));
-    if (host != NULL && root != NULL && at != NULL)
-        syslog(LOG_AUTHPRIV | LOG_NOTICE, "skein audit checkpoint host=%s size=%lld root=%s at=%s",
-               host, size, root, at);
-    json_decref(doc);
+    _cleanup_json_ json_t *doc = json_loads(checkpoint, 0, NULL);
+    syslog(LOG_AUTHPRIV | LOG_NOTICE, "skein audit checkpoint host=%s size=%lld root=%s at=%s",
+           text_of(doc, "body.host"), (long long)json_integer_value(json_at(doc, "body.size")),
+           text_of(doc, "body.root"), text_of(doc, "body.at"));
 }
 
 void publish(const char *const *anchors, size_t n, const char *checkpoint)
@@ -110,6 +126,6 @@ void publish(const char *const *anchors, size_t n, const char *checkpoint)
     for (size_t i = 0; i < n; i++)
         if (strcmp(anchors[i], "syslog") == 0)
             to_syslog(checkpoint);
-        else if (start(anchors[i], checkpoint, &err) < 0)
-            log_warn("cannot publish a checkpoint to an audit anchor: %s", err.msg);
+        else if (start(anchors[i], i, checkpoint, &err) < 0)
+            note_result(i, -1, &err);
 }

@@ -6,11 +6,13 @@
 
 #include <stddef.h>
 
+#include "agent/core/base/health_report.h"
 #include "proto/base/err.h"
 
 /* "file:/PATH", "syslog", "http://..." or "https://..."; what names it in the error. */
 int publish_check(const char *what, const char *anchor, struct err *err);
 
 void publish(const char *const *anchors, size_t n, const char *checkpoint);
+void publish_report(Skein__HostChecks *checks); /* adds a finding while an anchor fails */
 
 #endif

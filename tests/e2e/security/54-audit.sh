@@ -24,6 +24,7 @@ move() { # shellcheck disable=SC2046
     ask_for prey "$1" hv1 && wait_until 10 plan_waits hv1 &&
         skein_on hv1 plan approve "$(cat "$WORK/plan")" --yes --wait=60 $(as approver)
 }
+check "hv2's anchor becomes unwritable" lab exec hv2 ln -sf /nowhere/anchors /var/lib/skein/anchors
 check "a move from hv1 to hv2" move hv2
 saw() { jq -se --arg e "$1" --arg h "$2" 'any(.[]; .record.event == $e and .host == $h)' "$WORK/events" >/dev/null; }
 check "events -f on hv3 shows the source's move" wait_until 10 saw move.succeeded hv1
@@ -37,6 +38,9 @@ check "so is hv2's" wait_until 20 cosigned hv2
 committed() { skein_on hv1 audit export | sed -n 1p | jq -e --arg h "$1" 'any(.heads[]; .body.host == $h)' >/dev/null; }
 check "hv2's head is in the replicated state" wait_until 20 committed hv2
 check "checkpoints are anchored in a file" eval 'lab exec hv1 cat /var/lib/skein/anchors >"$WORK/auditor/anchors" && [ -s "$WORK/auditor/anchors" ]'
+anchor_fails() { skein_on hv1 status -o json | jq -e 'any(.health[]; .code == "SKEIN_ANCHOR_FAILS")'; }
+check "the status reports hv2's anchor" wait_until 30 anchor_fails
+lab exec hv2 rm /var/lib/skein/anchors
 check "the agent finds its own log intact" prints intact skein_on hv1 audit verify
 check "an auditor finds the exports intact" eval 'export_of hv1 && export_of hv2 && verify --cosigned 1 --anchors anchors hv1 hv2'
 check "also from standard input" eval 'cat "$WORK/auditor/hv1" | verify -'
