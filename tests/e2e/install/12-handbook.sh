@@ -194,7 +194,8 @@ check "packages are installed anew on hv2" page "apt install" hv2
 check "status is OK" wait_until 30 healthy hv2
 check "a guest runs on hv4" machines guest hv4 last1
 check "somebody has enabled the timers there" on hv4 systemctl enable --now skein-report.timer skein-report-keep.timer
-check "hv4 is purged" page "apt purge"
+purge() { page "apt purge" 2>&1; }
+check "hv4 is purged, with a warning about its libvirt key" prints "clientkey.pem controls libvirt on every host" purge
 nothing_left() {
     on hv4 sh -ec '
         left=$(find / -xdev \( -path /root -o -path /proc -o -path /var/log -o -path /var/cache/apt \) -prune -o -name "*skein*" -print)
