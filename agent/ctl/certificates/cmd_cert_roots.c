@@ -134,7 +134,7 @@ static int follow(const struct args *args, int64_t number, bool renewal, struct 
                 ? xasprintf("%zu of %zu hosts have the update, %zu have renewed their certificates",
                             s.hold, s.hosts, s.renewed)
                 : xasprintf("%zu of %zu hosts have the update", s.hold, s.hosts);
-        bool quiet = args->reachable_only && (second < 5 || missing->len == 0);
+        bool quiet = args->reachable_only && said == NULL && (second < 5 || missing->len == 0);
         if (!quiet && (said == NULL || strcmp(said, line) != 0))
             fprintf(args->to, "%s%s%s\n", line, missing->len > 0 ? "; waiting for: " : "",
                     missing->len > 0 ? missing->data : "");

@@ -87,7 +87,5 @@ int run_program(const char *const argv[], const char *input, char **ret_out, str
 
 bool run_succeeds(const char *const argv[])
 {
-    struct run run;
-    struct err err;
-    return run_start(argv, NULL, 0, &run, &err) == 0 && run_end(&run, NULL, NULL) == 0;
+    return run_program(argv, NULL, NULL, &(struct err){0}) == 0;
 }

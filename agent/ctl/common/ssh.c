@@ -6,6 +6,7 @@
 #include <wordexp.h>
 
 #include "agent/ctl/common/run.h"
+#include "proto/base/process.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 
@@ -24,10 +25,12 @@ int ssh_open(struct ssh *ret, struct err *err)
 
 void ssh_close(struct ssh *ssh)
 {
+    /* A master connection would outlive its socket, and keep a root session open. */
+    static const char script[] =
+        "for s in \"$0\"/*; do ssh -F none -S \"$s\" -O exit any; done; rm -rf \"$0\"";
     if (ssh->folder != NULL)
-        run_succeeds((const char *const[]){"rm", "-rf", "--", ssh->folder, NULL});
-    free(ssh->folder);
-    ssh->folder = NULL;
+        run_succeeds((const char *const[]){"sh", "-c", script, ssh->folder, NULL});
+    free(TAKE_PTR(ssh->folder));
 }
 
 struct arguments {
@@ -41,6 +44,14 @@ static void add(struct arguments *a, const char *word)
         a->list[a->n++] = word;
 }
 
+static void add_option(struct arguments *a, const char *option, const char *value)
+{
+    if (value != NULL) {
+        add(a, option);
+        add(a, value);
+    }
+}
+
 static void start(const struct ssh *ssh, const char *remote, bool quiet, struct ssh_task *t,
                   struct run *run)
 {
@@ -49,32 +60,16 @@ static void start(const struct ssh *ssh, const char *remote, bool quiet, struct 
     _cleanup_(freep) char *control = xasprintf("ControlPath=%s/%%C", ssh->folder);
     _cleanup_(freep) char *to =
         h->user != NULL ? xasprintf("%s@%s", h->user, address) : xstrdup(address);
-    struct arguments a = {.n = 0};
+    struct arguments a = {.list = {"ssh"}, .n = 1};
     wordexp_t words = {0};
     struct err err = {0};
-    const char *const first[] = {"ssh",
-                                 "-o",
-                                 "ControlMaster=auto",
-                                 "-o",
-                                 control,
-                                 "-o",
-                                 "ControlPersist=60",
-                                 "-o",
-                                 "ConnectTimeout=15"};
-    for (size_t i = 0; i < ARRAY_SIZE(first); i++)
-        add(&a, first[i]);
-    if (quiet) {
-        add(&a, "-o");
-        add(&a, "BatchMode=yes");
-    }
-    if (h->port != NULL) {
-        add(&a, "-p");
-        add(&a, h->port);
-    }
-    if (h->key != NULL) {
-        add(&a, "-i");
-        add(&a, h->key);
-    }
+    add_option(&a, "-o", "ControlMaster=auto");
+    add_option(&a, "-o", control);
+    add_option(&a, "-o", "ControlPersist=60");
+    add_option(&a, "-o", "ConnectTimeout=15");
+    add_option(&a, "-o", quiet ? "BatchMode=yes" : NULL);
+    add_option(&a, "-p", h->port);
+    add_option(&a, "-i", h->key);
     bool split = h->options != NULL && wordexp(h->options, &words, WRDE_NOCMD) == 0;
     for (size_t i = 0; split && i < words.we_wordc; i++)
         add(&a, words.we_wordv[i]);
@@ -99,37 +94,27 @@ static void end(struct ssh_task *t, struct run *run)
         memmove(t->out, answer + sizeof BEGINS, strlen(answer + sizeof BEGINS) + 1);
 }
 
-/* `before`, and the text as one word of a shell. To be freed. */
-static char *with_word(const char *before, const char *text)
-{
-    struct buf to = {0};
-    buf_adds(&to, before);
-    shell_append_quoted_printf(&to, " %s", text);
-    return buf_take(&to);
-}
-
 void ssh_task_done(struct ssh_task *task)
 {
-    free(task->out);
-    free(task->errors);
-    task->out = task->errors = NULL;
+    free(TAKE_PTR(task->out));
+    free(TAKE_PTR(task->errors));
     task->status = 0;
 }
 
 /* First all at once, without questions; then, one after the other, those that have some. */
 void ssh_all(const struct ssh *ssh, const char *command, struct ssh_task *tasks, size_t n)
 {
-    _cleanup_(freep) char *as_root =
-        with_word("echo " BEGINS "; sudo=; [ \"$(id -u)\" = 0 ] || sudo=\"sudo -n\"; "
-                  "exec $sudo env SKEIN_REACHED=\"$SSH_CONNECTION\" sh -c",
-                  command);
-    _cleanup_(freep) char *remote = with_word("exec sh -c", as_root); /* whatever the login shell */
+    _cleanup_(buf_done) struct buf as_root = {0}, line = {0};
+    buf_adds(&as_root, "echo " BEGINS "; sudo=; [ \"$(id -u)\" = 0 ] || sudo=\"sudo -n\"; "
+                       "exec $sudo env SKEIN_REACHED=\"$SSH_CONNECTION\" sh -c");
+    shell_append_quoted_printf(&as_root, " %s", command);
+    shell_append_quoted_printf(&line, "exec sh -c %s", as_root.data); /* whatever the login shell */
     struct run runs[AT_ONCE];
     for (size_t from = 0; from < n; from += AT_ONCE) {
         size_t some = MIN(n - from, (size_t)AT_ONCE);
         for (size_t i = 0; i < some; i++) {
             ssh_task_done(&tasks[from + i]);
-            start(ssh, remote, true, &tasks[from + i], &runs[i]);
+            start(ssh, line.data, true, &tasks[from + i], &runs[i]);
         }
         for (size_t i = 0; i < some; i++)
             end(&tasks[from + i], &runs[i]);
@@ -137,20 +122,16 @@ void ssh_all(const struct ssh *ssh, const char *command, struct ssh_task *tasks,
     for (size_t i = 0; i < n && isatty(STDIN_FILENO); i++)
         if (tasks[i].status == 255) {
             ssh_task_done(&tasks[i]);
-            start(ssh, remote, false, &tasks[i], &runs[0]);
+            start(ssh, line.data, false, &tasks[i], &runs[0]);
             end(&tasks[i], &runs[0]);
         }
 }
 
 const char *ssh_complaint(struct ssh_task *task)
 {
-    char *text = is_nonempty(task->errors) ? task->errors : task->out != NULL ? task->out : NULL;
-    size_t n = text != NULL ? strlen(text) : 0;
-    while (n > 0 && strchr("\r\n ", text[n - 1]) != NULL)
-        text[--n] = '\0';
-    if (n == 0)
+    char *text = is_nonempty(task->errors) ? task->errors : task->out;
+    const char *line = text != NULL ? process_last_line(text) : "";
+    if (line[0] == '\0')
         return "the command failed without an error message";
-    const char *line = strrchr(text, '\n');
-    line = line != NULL ? line + 1 : text;
     return starts_with(line, "error: ") ? line + 7 : line; /* of a skein there */
 }
