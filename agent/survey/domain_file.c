@@ -6,6 +6,7 @@
 #include "agent/io/base/module.h"
 #include "agent/io/definition/xml.h"
 #include "agent/io/definition/xml_placement.h"
+#include "agent/io/definition/xml_privileges.h"
 #include "tls/pki/file.h"
 
 /* A version 4 UUID (RFC 4122), to be freed. */
@@ -29,4 +30,11 @@ int domain_file_read(const char *path, json_t **ret, struct err *err)
         (rc = module_symbol(LIBVIRT_MODULE, "xml_placement_read", (void **)&read_xml, err)) < 0)
         return rc;
     return read_xml(text, uuid, ret, err) < 0 ? err_wrap(err, "%s", path) : 0;
+}
+
+int domain_list_host_access(const char *definition, json_t *found, struct err *err)
+{
+    xml_host_access_checker *check;
+    int rc = module_symbol(LIBVIRT_MODULE, "xml_check_host_access", (void **)&check, err);
+    return rc < 0 ? rc : check(definition, NULL, found, err);
 }

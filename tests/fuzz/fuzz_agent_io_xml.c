@@ -46,7 +46,7 @@ static void as_domain(const char *text)
     backup_xml_parse_hold_and_overlays(text, 1800000000000, &backup, &err);
     replica_make(text, text, &replica, &err);
     xml_placement_read(text, "00000000-0000-4000-8000-000000000001", &placement, &err);
-    xml_reject_host_privileged_elements(text, &host, &err);
+    xml_check_host_access(text, &host, NULL, &err);
     free(state_nvram_path(text));
 }
 

@@ -65,13 +65,25 @@ function cautions(action) {
   ].filter(Boolean).join(' ')
 }
 
+/** The elements of a new VM's XML that can give access to the host: at least those that xml_privileges.c finds. @param {string} xml */
+function hostAccess(xml) {
+  const kinds = `script, downscript, bootloader, filesystem, hostdev, redirdev, shmem, emulator, kernel, initrd, dtb, shim, loader, nvram, table, path, database, source[volume], :not(interface) > source[dev], source[dev*='/'],
+    domain > seclabel, [type=hostdev], [type=nvme], [type=passthrough], [file], [dir], [path], [socket], [template], [evdev], [tap], [vhost], [logFile], [rendernode], [keyfile]`
+  /** @param {Element} one @returns {string[]} */
+  const find = (one) => (one.namespaceURI || one.matches(kinds) || [...one.attributes, ...one.childNodes].some((part) => part.nodeValue?.trim().startsWith('/')) ? [one.outerHTML]
+    : [...one.children].filter((child) => child.namespaceURI || !child.matches('domain > metadata')).flatMap(find))
+  const found = find(new DOMParser().parseFromString(xml, 'text/xml').documentElement)
+  return [found.length > 0 && h('div', {}, h('p', { class: 'warning' }, 'These elements can give the VM access to the host:'), h('pre', {}, found.join('\n'))),
+    h('details', {}, h('summary', {}, 'The whole definition'), h('pre', {}, xml))]
+}
+
 /** @param {Plan} plan @param {Action} action */
 function move(plan, action) {
   const what = action.type === 'migrate' ? [vmLink(action.vm, action.uuid), ' from ', hostLink(action.from), ' to ', hostLink(action.to)]
     : [`${action.type} `, action.host ? hostLink(action.host) : vmLink(action.vm, action.uuid)]
   const caution = cautions(action)
   return h('li', {}, h('strong', {}, what), action.carrier && `, carried out by ${action.carrier}`, h('p', {}, action.reason),
-    caution && h('p', { class: 'warning' }, caution), outcome(plan, action), whyThere(action))
+    caution && h('p', { class: 'warning' }, caution), action.definition && hostAccess(action.definition), outcome(plan, action), whyThere(action))
 }
 
 /** @param {number | null} before @param {number | null} after */

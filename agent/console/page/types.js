@@ -43,6 +43,7 @@
  * @property {string} from
  * @property {string} to
  * @property {string} [host]
+ * @property {string} [definition] the XML of a new VM
  * @property {string} [carrier] the manager that is asked for it
  * @property {string} reason
  * @property {{ms: number, downtime_ms: number, mib: number}} [estimate]

@@ -144,7 +144,13 @@ int leader_held_back(const struct leader *d, const struct step *s, const struct 
             return -(int)err->code;
         }
     }
-    return leader_validation_holds(d, p, err);
+    if (leader_validation_holds(d, p, err) < 0)
+        return -(int)err->code;
+    for (const struct run *r = d->runs; r < d->runs + d->n_runs; r++)
+        if (r->limit != NULL && strcmp(r->plan, p->body->id) == 0)
+            return err_set(err, ERR_UNAVAILABLE, "%s is held back by %s",
+                           plan_item(p, r->action)->move->vm, r->limit);
+    return 0;
 }
 
 void leader_hv(struct leader *d, struct step *s, const struct hv_result *result)

@@ -69,6 +69,7 @@ struct run {
     msec blocked_since;        /* mono; 0: nothing is in the way */
     msec manager_since;        /* mono: it first waited for its VM's manager; 0: never */
     struct err invalid;        /* why validation holds the action back; ERR_OK: it does not */
+    const char *limit;         /* the limit on concurrent migrations that it waits for, or NULL */
     msec invalid_since;        /* mono; 0: not refused */
     msec next_validation;      /* mono */
     Skein__Progress *progress; /* owned */

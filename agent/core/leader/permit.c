@@ -104,8 +104,7 @@ static bool is_in_place(const struct drive *v)
         snprintf(text, sizeof text, "the VM is not on %s any more", v->i->move->from);
     else
         snprintf(text, sizeof text, "the VM is on %s already", host);
-    /* A host that was to be relieved or emptied has its end; who asked for this very move has not.
-     */
+    /* Only a user's request depends on the destination. Other plans relieve the source. */
     bool missed = place != PLACE_DESTINATION && strcmp(v->p->body->class, "user") == 0;
     leader_found(v, missed ? FAILED : SKIPPED, place == PLACE_DESTINATION ? ERR_OK : ERR_CONFLICT,
                  text, "");
@@ -128,8 +127,7 @@ static bool hosts_reachable(const struct drive *v)
                                 : reachable(v, m->from) && reachable(v, m->to);
 }
 
-/* Places that permits take: of committed ones until their action has ended, and of proposed ones.
- */
+/* Migrations that count against the limits: those with a committed or proposed permit. */
 struct places {
     unsigned total, out, in;
     unsigned ending;    /* outgoing migrations that will end before a new one can send data */
@@ -203,12 +201,7 @@ static unsigned moved_by_hand(const struct drive *v, const struct view_host *to,
     return n;
 }
 
-static unsigned arrivals_by_hand(const struct drive *v)
-{
-    return moved_by_hand(v, view_find(v->view, v->i->move->to), NULL);
-}
-
-/* Where they go to tells it: their own host shows them running, as all others. */
+/* Only the destination shows such a migration. The source reports the VM as running. */
 static unsigned departures_by_hand(const struct drive *v)
 {
     unsigned n = 0;
@@ -269,23 +262,28 @@ static bool rolling_step_has_room(const struct drive *v, struct places n)
     return n.total < slots && n.out - n.ending < MIGRATION_COPYING(slots);
 }
 
-static bool has_room(const struct drive *v)
+/* Returns the limit that keeps the action from starting now, or NULL. */
+static const char *reached_limit(const struct drive *v)
 {
-    if (v->i->move->type == PLAN_START)
-        return start_has_room(v);
-    const struct node_conf *c = v->d->conf;
-    struct places n = count_places(v);
+    if (v->i->move->type == PLAN_START && !start_has_room(v))
+        return "the limit of concurrent starts on its host";
     if (v->i->move->type != PLAN_MIGRATE) /* no link is taken */
-        return true;
-    if (!drain_has_room(v) || !leader_link_has_room(v))
-        return false;
+        return NULL;
+    const struct node_conf *c = v->d->conf;
     const struct migration_choice *how = &v->i->move->how;
-    if (how->concurrent > 0 && !rolling_step_has_room(v, n))
-        return false;
-    unsigned outflow = concurrency_effective_limit(c, c->limit_outflow, how);
-    return n.total < concurrency_effective_limit(c, c->limit_total, how) && n.out < outflow &&
-           n.in + arrivals_by_hand(v) < concurrency_effective_limit(c, c->limit_inflow, how) &&
-           n.out + departures_by_hand(v) < outflow;
+    struct places n = count_places(v);
+    if (!drain_has_room(v) || (how->concurrent > 0 && !rolling_step_has_room(v, n)))
+        return "the concurrency of its drain or step";
+    if (!leader_link_has_room(v))
+        return "the budget or time window of the link between the sites";
+    if (n.out + departures_by_hand(v) >= concurrency_effective_limit(c, c->limit_outflow, how))
+        return "limits.outflow_per_host, because other VMs are leaving its host";
+    n.in += moved_by_hand(v, view_find(v->view, v->i->move->to), NULL);
+    if (n.in >= concurrency_effective_limit(c, c->limit_inflow, how))
+        return "limits.inflow_per_host, because other VMs are migrating to its destination";
+    if (n.total >= concurrency_effective_limit(c, c->limit_total, how))
+        return "limits.total, because other VMs are migrating";
+    return NULL;
 }
 
 static void propose_permit(const struct drive *v)
@@ -482,6 +480,7 @@ void leader_drive_pending(const struct drive *v)
     const struct plan_item *earlier = rests_on(v);
     struct gate_verdict verdict;
     struct err err;
+    v->run->limit = NULL;
     if (v->p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING)
         leader_found(v, CANCELLED, ERR_CANCELLED, "the plan was cancelled", "");
     else if (earlier != NULL) {
@@ -504,7 +503,8 @@ void leader_drive_pending(const struct drive *v)
         wait_for_hosts(v);
     else {
         v->run->blocked_since = 0;
-        if (!waits_for_manager(v) && has_room(v) && hooks_allow(v) && leader_validate(v))
+        if (!waits_for_manager(v) && (v->run->limit = reached_limit(v)) == NULL && hooks_allow(v) &&
+            leader_validate(v))
             propose_permit(v);
     }
 }

@@ -50,14 +50,6 @@ static int dump_snapshot(const json_t *doc, char **ret, size_t *ret_len, struct 
     return canon_dump_sets(doc, sets, ret, ret_len, err);
 }
 
-static void add_shut_off(json_t *snapshot, json_t *vm, const char *host)
-{
-    json_t *copy = json_copy(vm);
-    json_put_string(copy, "host", host);
-    json_put_string(copy, "state", "stopped");
-    json_array_append_new(json_object_get(snapshot, "vms"), copy);
-}
-
 static void add_wakes(const struct model *m, const json_t *names, const struct model_vm *vm,
                       struct planner_action *ret)
 {
@@ -95,9 +87,12 @@ static int make_body(const struct model *m, const Skein__RequestRecord *request,
     actions[n] = (struct planner_action){
         .type = PLAN_START, .vm = vm, .from = to, .to = to, .step = steps++};
     snprintf(actions[n].reason, sizeof actions[n].reason,
-             "%s with %" PRId64 " vCPU%s and %" PRId64 " MiB",
+             "%s with %" PRId64 " vCPU%s and %" PRId64 " MiB%s",
              source != NULL ? "define and start a new VM" : "start the VM", v->vcpus,
-             v->vcpus == 1 ? "" : "s", v->memory_mib);
+             v->vcpus == 1 ? "" : "s", v->memory_mib,
+             json_path_is_true(command, "privileged")
+                 ? "; PRIVILEGED: its definition gives access to the host"
+                 : "");
     _cleanup_(freep) struct planner_forecast *none = xcalloc((size_t)m->n_hosts + 1, sizeof *none);
     const struct planner_result result = {.actions = actions,
                                           .n_actions = n + 1,
@@ -166,8 +161,12 @@ int leader_start_plan(struct leader *d, struct step *s, const struct view *view,
                              view, d->conf, VIEW_SPEAKS_POWER_REQUESTS, "waking a host for a start",
                              "wake the host with skein drill", err)) < 0)
         return rc;
-    if (placement != NULL)
-        add_shut_off(doc, vm, request->to);
+    if (placement != NULL) { /* the plan treats the new VM as shut off on its host */
+        json_t *copy = json_copy(vm);
+        json_put_string(copy, "host", request->to);
+        json_put_string(copy, "state", "stopped");
+        json_array_append_new(json_object_get(doc, "vms"), copy);
+    }
     if ((rc = dump_snapshot(doc, &q->snapshot, &q->snapshot_len, err)) < 0 ||
         (rc = model_parse(q->snapshot, q->snapshot_len, &m, err)) < 0 ||
         (rc = make_body(m, request, e, signed_request.command, wake, ret, err)) < 0)

@@ -93,11 +93,8 @@ static int read_request(const json_t *command, struct gate_vote *v, struct err *
         return -(int)err->code;
     if (!uuid_is_valid(v->uuid))
         return err_set(err, ERR_INVALID, "command: \"uuid\" is not a UUID");
-    int rc;
-    if (start_request_in(command))
-        rc = start_request_read(command, v->parameters, err);
-    else
-        rc = read_how(command, v, err);
+    int rc = start_request_in(command) ? start_request_read(command, v->parameters, err)
+                                       : read_how(command, v, err);
     return rc < 0 ? rc : read_group(command, v, err);
 }
 
@@ -112,9 +109,8 @@ static int read_command(const json_t *command, struct gate_vote *v, struct err *
     if (v->verb == GATE_ORDER_REMOVE)
         return command_text(command, "order", true, v->digest, sizeof v->digest, err);
     if (command_flag(command, "rollback", &v->rollback, err) < 0 ||
-        command_text(command, "ticket", false, v->ticket, sizeof v->ticket, err) < 0)
-        return -(int)err->code;
-    if (command_text(command, "plan", true, v->plan, sizeof v->plan, err) < 0 ||
+        command_text(command, "ticket", false, v->ticket, sizeof v->ticket, err) < 0 ||
+        command_text(command, "plan", true, v->plan, sizeof v->plan, err) < 0 ||
         command_text(command, "digest", true, v->digest, sizeof v->digest, err) < 0)
         return -(int)err->code;
     return 0;
@@ -220,9 +216,8 @@ static bool counts(const struct gate_vote *v, const struct plan_body *body, msec
         return start_request_matches(v->parameters, v->uuid, v->to, body);
     if (v->verb == GATE_MIGRATE)
         return gate_plan_matches_migration_request(v, body);
-    struct err why;
     if (v->verb == GATE_ORDER)
-        return order_covers(&v->order, body, wall, &why) == 0;
+        return order_covers(&v->order, body, wall, &(struct err){0}) == 0;
     if (gate_verb_is_wake_standby_or_wake_test(v->verb))
         return gate_plan_matches_power_command(gate_verb_name(v->verb), body, v->to);
     if (v->verb == GATE_ROLLBACK) /* that it names the moves is seen to elsewhere */
@@ -288,23 +283,15 @@ static void add_approval(struct ballots *b, const struct gate_vote *v)
     b->yes[b->n++] = v;
 }
 
-/* An order approves alone; of several, the one that lasts longest is charged. */
-static void add_order(struct ballots *b, const struct gate_vote *v)
-{
-    if (b->order == NULL || v->expires_at > b->order->expires_at)
-        b->order = v;
-}
-
-/* Why the first order among the votes does not cover the plan, where there is one. */
-static int why_not_ordered(const struct plan_body *body, const struct gate_vote *votes, size_t n,
-                           msec wall, struct err *err)
+/* Sets err to the reason of the first standing order that does not cover the plan, if any. */
+static void explain_uncovered_order(const struct plan_body *body, const struct gate_vote *votes,
+                                    size_t n, msec wall, struct err *err)
 {
     struct err why;
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = n; i-- > 0;)
         if (votes[i].verb == GATE_ORDER && wall < votes[i].expires_at &&
             order_covers(&votes[i].order, body, wall, &why) < 0)
-            return err_set(err, ERR_DENIED, "plan %s: %s", body->id, why.msg);
-    return 0;
+            err_set(err, ERR_DENIED, "plan %s: %s", body->id, why.msg);
 }
 
 /* ---- rules ---- */
@@ -444,24 +431,28 @@ static int judge_rules(const struct gate_rules *rules, const struct gate_facts *
     return rc;
 }
 
-/* Checks whether enough admins have signed the plan. A requester who is an admin counts too. */
+/* Checks whether enough admins have signed a privileged request, including the requester. Without
+ * that flag, an approval grants no access to the host, because the plan carries no warning. The
+ * verdict counts the admins unless an approval rule lacks more signatures. */
 static int judge_threshold(const struct gate_rules *rules, const struct gate_vote *author,
                            const struct plan_body *body, const struct ballots *b,
                            struct gate_verdict *ret, struct err *err)
 {
     unsigned threshold = rules != NULL ? rules->threshold : 1;
-    unsigned admins = author != NULL && (author->roles & TRUST_ADMIN) != 0;
-    for (size_t i = 0; i < b->n; i++)
-        admins += (b->yes[i]->roles & TRUST_ADMIN) != 0 &&
-                  (author == NULL || !same_person(b->yes[i], author));
-    ret->has_threshold = threshold <= 1 || admins >= threshold;
+    ret->has_threshold = threshold <= 1;
     if (ret->has_threshold || author == NULL || !author->privileged)
         return 0;
-    ret->approvals = (unsigned)b->n;
-    ret->needed = MAX(ret->needed, ret->approvals + threshold - admins);
-    ret->open_until = 0;
+    unsigned admins = (author->roles & TRUST_ADMIN) != 0;
+    for (size_t i = 0; i < b->n; i++)
+        admins += (b->yes[i]->roles & TRUST_ADMIN) != 0 && !same_person(b->yes[i], author);
+    ret->has_threshold = admins >= threshold;
+    if (ret->has_threshold || ret->needed + admins > threshold + ret->approvals)
+        return 0;
+    ret->approvals = admins;
+    ret->needed = threshold;
     return err_set(err, ERR_DENIED,
-                   "plan %s defines a privileged VM, and only %u of %u admins have signed it",
+                   "plan %s defines a privileged VM, and only %u of %u admins have signed it; "
+                   "another admin must approve it",
                    body->id, admins, threshold);
 }
 
@@ -486,14 +477,6 @@ static bool asked_for_it(const struct gate_vote *v, const struct gate_facts *fac
             same_person(v, &votes[i]))
             return true;
     return gate_ordered_by(v, facts, body);
-}
-
-/* No approval was enough, and one was left out: that is what its signer wants to know. */
-static int explain_left_out(const struct gate_vote *v, struct err *err)
-{
-    struct err why = *err;
-    return err_set(err, ERR_DENIED, "%s; %s requested the plan and cannot approve it", why.msg,
-                   v->person);
 }
 
 bool gate_one_person(const struct gate_rules *rules, const struct gate_facts *facts)
@@ -523,9 +506,10 @@ int gate_judge(const struct gate_rules *rules, const struct gate_facts *facts,
         ret->cancelled = ret->cancelled || v->verb == GATE_CANCEL;
         if (v->verb == GATE_REJECT || v->verb == GATE_CANCEL)
             no = v;
-        else if (v->verb == GATE_ORDER && !user)
-            add_order(&ballots, v);
-        else if (v->verb == GATE_APPROVE) {
+        else if (v->verb == GATE_ORDER && !user) {
+            if (ballots.order == NULL || v->expires_at > ballots.order->expires_at)
+                ballots.order = v; /* the order that lasts longest is charged */
+        } else if (v->verb == GATE_APPROVE) {
             bool own = asked_for_it(v, facts, body, votes, n, wall);
             if (own && !alone)
                 left_out = v;
@@ -543,17 +527,17 @@ int gate_judge(const struct gate_rules *rules, const struct gate_facts *facts,
         return err_set(err, ERR_DENIED,
                        "plan %s has class %s, but no valid signed request covers its migrations",
                        body->id, body->class);
-    if (judge_rules(rules, facts, body, &ballots, ret, err) < 0) {
+    int rc = judge_rules(rules, facts, body, &ballots, ret, err);
+    if (judge_threshold(rules, author, body, &ballots, ret, err) < 0 || rc < 0) {
+        struct err why = *err;
         ret->open_until = 0;
-        if (left_out != NULL)
-            return explain_left_out(left_out, err);
-        return ballots.n == 0 && ballots.order == NULL &&
-                       why_not_ordered(body, votes, n, wall, err) < 0
-                   ? -(int)err->code
-                   : -(int)ERR_DENIED;
-    }
-    if (judge_threshold(rules, author, body, &ballots, ret, err) < 0)
+        if (left_out != NULL) /* the signer wants to know why the approval did not count */
+            return err_set(err, ERR_DENIED, "%s; %s requested the plan and cannot approve it",
+                           why.msg, left_out->person);
+        if (ballots.n == 0 && ballots.order == NULL)
+            explain_uncovered_order(body, votes, n, wall, err);
         return -(int)ERR_DENIED;
+    }
     if (author != NULL)
         ret->open_until = MIN(ret->open_until, author->expires_at);
     ret->open = true;

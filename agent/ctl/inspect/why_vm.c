@@ -65,18 +65,13 @@ static json_t *find_home(const struct why *w, const char *uuid)
     return NULL;
 }
 
-/* Returns a new reference to the VM's action in the plan, or NULL. */
-static json_t *action_in(const struct why *w, const char *id, const char *uuid)
+static const json_t *action_in(const json_t *plan, const char *uuid)
 {
-    _cleanup_json_ json_t *plan = NULL;
-    struct err ignored;
-    json_t *action = NULL;
-    cli_http_get_json(w->cli, &plan, &ignored, "/v1/plans/%s", id);
-    const json_t *steps = json_at(plan, "body.steps");
-    for (size_t i = 0; action == NULL && i < json_array_size(steps); i++)
-        action =
-            json_find_object_by_string(json_at(json_array_get(steps, i), "actions"), "uuid", uuid);
-    return json_incref(action);
+    JSON_EACH (step, json_at(plan, "body.steps"))
+        JSON_EACH (action, json_at(step, "actions"))
+            if (json_path_equals(action, "uuid", uuid))
+                return action;
+    return NULL;
 }
 
 /* Prints the open plan that moves the VM, and returns false if there is none. */
@@ -86,7 +81,9 @@ static bool say_plan(struct why *w, const struct subject *s)
     for (size_t k = 0; k < ARRAY_SIZE(lists); k++) {
         JSON_EACH (plan, json_at(w->status, lists[k])) {
             const char *id = text_of(plan, "id");
-            _cleanup_json_ json_t *action = action_in(w, id, s->uuid);
+            _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", id);
+            _cleanup_json_ json_t *doc = fetch_optional(w->cli, path);
+            const json_t *action = action_in(doc, s->uuid);
             if (action == NULL)
                 continue;
             const char *reason = text_or(action, "reason", text_of(plan, "reason"));
@@ -95,6 +92,8 @@ static bool say_plan(struct why *w, const struct subject *s)
                 reason = text_or(plan, "reason", reason);
             why_add_line(w, "Plan %s (%s) moves it to %s: %s", id, text_of(plan, "state"),
                          text_to(action, "?"), reason);
+            if (json_path_is_true(doc, "gate.open") && text_at(doc, "gate.message") != NULL)
+                why_add_line(w, "The plan waits: %s", text_at(doc, "gate.message"));
             if (json_array_size(json_at(w->status, "freezes")) > 0)
                 why_add_line_if_frozen_or_paused(w);
             if (strcmp(lists[k], "waiting") == 0)
@@ -122,12 +121,6 @@ static bool say_holds(struct why *w, const struct subject *s)
             why_suggest_command(w, SHELL("skein vm release %s", s->argument));
     }
     return held;
-}
-
-static bool is_about_waiting(const json_t *refusal)
-{
-    const char *code = text_of(refusal, "code");
-    return strcmp(code, "HOLD") == 0 || strcmp(code, "BACK_OFF") == 0;
 }
 
 /* Returns true if storage.local lets policies copy the VM's disks. Otherwise prints why not. */
@@ -172,11 +165,12 @@ static int say_hosts(struct why *w, const struct subject *s, bool is_return, str
         if (s->destination != NULL && strcmp(text_of(place, "host"), s->destination) != 0)
             continue;
         asked++;
-        if (text_at(place, "code") == NULL || is_about_waiting(place))
+        const char *code = text_at(place, "code");
+        if (code == NULL || text_is(code, "HOLD") || text_is(code, "BACK_OFF"))
             possible++;
-        else if (json_path_equals(place, "code", "LOCAL_DISK"))
+        else if (text_is(code, "LOCAL_DISK"))
             need_copy++;
-        else if (json_find_object_by_string(refusals, "code", text_at(place, "code")) == NULL)
+        else if (json_find_object_by_string(refusals, "code", code) == NULL)
             json_array_append(refusals, place);
     }
     if (asked == 0 && s->destination != NULL)
@@ -214,8 +208,7 @@ static int say_return(struct why *w, struct subject s, const json_t *home, struc
 /* Returns true if a policy's outcome means that the policy has nothing to do. */
 static bool is_idle(const char *outcome)
 {
-    return strstr(outcome, "not triggered") == outcome ||
-           strstr(outcome, "every rule holds") != NULL ||
+    return starts_with(outcome, "not triggered") || strstr(outcome, "every rule holds") != NULL ||
            strstr(outcome, "there are no rules") != NULL;
 }
 

@@ -5,6 +5,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/plan/wait.h"
@@ -33,7 +34,7 @@ static json_t *command_json(const struct verb *verb, const struct vote_args *arg
                             const char *digest)
 {
     char id[PLAN_ID_SIZE];
-    snprintf(id, sizeof id, "%.*s", PLAN_ID_SIZE - 1, digest);
+    plan_id(digest, id);
     json_t *o = json_pack("{s:s, s:s, s:s}", "type", verb->type, "plan", id, "digest", digest);
     if (strcmp(verb->type, "approve") == 0)
         json_object_set_new(o, "rollback", json_boolean(args->rollback));
@@ -50,8 +51,7 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
     int rc = plan_fetch_verified(cli, cli->operands[0], &doc, ret_digest, err);
     if (rc < 0)
         return rc;
-    *ret_drain =
-        json_path_equals(doc, "body.class", "drain"); /* a drain proposes its next plan itself */
+    *ret_drain = json_path_equals(doc, "body.class", "drain");
     plan_view(cli->format == CLI_JSON ? stderr : stdout, doc, true);
     fflush(stdout);
     if ((rc = sign_open(cli, &args->sign, &signer, err)) < 0)
@@ -75,6 +75,11 @@ static void say_done(const struct cli *cli, const struct verb *verb, bool drain,
     const char *plan = text_or(tidy, "plan", "?"), *state = text_or(tidy, "state", "?");
     printf("%s by %s: plan %s is %s", verb->done, text_or(tidy, "person", "?"), plan, state);
     printf(plan_has_ended(state) ? "\n" : "; try: %s\n", SHELL("skein plan show -f %s", plan));
+    _cleanup_(freep) char *path = xasprintf("/v1/plans/%s", plan);
+    _cleanup_json_ json_t *doc =
+        strcmp(state, "PENDING_APPROVAL") == 0 ? fetch_optional(cli, path) : NULL;
+    if (text_at(doc, "gate.message") != NULL)
+        printf("waiting: %s\n", text_at(doc, "gate.message"));
     if (drain && strcmp(verb->type, "cancel") == 0)
         printf("the drain continues with a new plan; to end it, run skein cordon HOST or skein "
                "restore HOST\n");

@@ -3,6 +3,7 @@
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
+#include "agent/survey/domain_file.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
@@ -128,9 +129,9 @@ static void set_predictions(struct table *t, const json_t *action)
         table_set(t, MOVE_PAUSE, cell);
 }
 
-static void add_parameters(struct table *t, const json_t *action)
+static char *parameters_text(const json_t *action)
 {
-    _cleanup_(buf_done) struct buf b = {0};
+    struct buf b = {0};
     const char *carrier = text_at(action, "carrier");
     if (carrier != NULL)
         buf_addf(&b, "by %s", carrier);
@@ -142,19 +143,17 @@ static void add_parameters(struct table *t, const json_t *action)
                                           : json_dumps(value, JSON_ENCODE_ANY | JSON_COMPACT);
         buf_addf(&b, "%s%s %s", b.len > 0 ? ", " : "", key, text);
     }
-    table_line(t);
-    table_set(t, MOVE_REASON, b.data);
+    return buf_take(&b);
 }
 
-/* "ACCEPTS LOSS OF a, b ", or "". The caller frees it. */
-static char *accepted_losses(const json_t *action)
+/* Adds a line below an action unless the text is empty, and frees the text. */
+static void add_detail(struct table *t, char *text)
 {
-    struct buf b = {0};
-    JSON_EACH_AT (i, item, json_at(action, "parameters.accept_loss"))
-        buf_addf(&b, "%s%s", i == 0 ? "ACCEPTS LOSS OF " : ", ",
-                 json_is_string(item) ? json_string_value(item) : "?");
-    buf_adds(&b, b.len > 0 ? " " : "");
-    return buf_take(&b);
+    if (text[0] != '\0') {
+        table_line(t);
+        table_set(t, MOVE_REASON, text);
+    }
+    free(text);
 }
 
 /* Returns a description of the action's compression, or "". The caller frees the text. */
@@ -183,28 +182,46 @@ static void add_action(struct table *t, const json_t *doc, const json_t *action,
     const char *why = text_of(action, "reason");
     bool plain = json_is_false(json_at(action, "parameters.tls"));
     _cleanup_(freep) char *asks = plan_asks_of(json_object_get(doc, "body"), text_of(action, "id"));
-    _cleanup_(freep) char *losses = accepted_losses(action);
-    _cleanup_(freep) char *reason = xasprintf(
-        "%s%s%s%s%s%s%s", losses, plain ? "NOT ENCRYPTED " : "", why[0] != '\0' ? "(" : "", why,
-        why[0] != '\0' ? ")" : "", asks[0] != '\0' ? " " : "", asks);
+    _cleanup_(freep) char *losses = json_join(json_at(action, "parameters.accept_loss"), ", ");
+    _cleanup_(buf_done) struct buf reason = {0};
+    if (losses[0] != '\0')
+        buf_addf(&reason, "ACCEPTS LOSS OF %s ", losses);
+    buf_adds(&reason, plain ? "NOT ENCRYPTED " : "");
+    if (why[0] != '\0')
+        buf_addf(&reason, "(%s)", why);
+    if (asks[0] != '\0')
+        buf_addf(&reason, " %s", asks);
     table_line(t);
     table_set(t, MOVE_VM, vm);
     table_set(t, MOVE_WAY, text_at(action, "to") != NULL ? way : text_of(action, "from"));
     set_predictions(t, action);
     table_set(t, MOVE_STATE, plan_action_text(doc, action, state));
-    table_set(t, MOVE_REASON, reason);
-    _cleanup_(freep) char *files = plan_describe_file_transfers(action);
-    if (files[0] != '\0') {
-        table_line(t);
-        table_set(t, MOVE_REASON, files);
-    }
-    _cleanup_(freep) char *transfer = transfer_text(action);
-    if (full) {
-        add_parameters(t, action);
-    } else if (transfer[0] != '\0') {
-        table_line(t);
-        table_set(t, MOVE_REASON, transfer);
-    }
+    table_set(t, MOVE_REASON, reason.data);
+    add_detail(t, plan_describe_file_transfers(action));
+    add_detail(t, full ? parameters_text(action) : transfer_text(action));
+}
+
+/* Lists the elements of a new VM's definition that can give access to the host. The list is derived
+ * here from the signed XML, so that neither the requester nor the leader can shorten it. */
+static void view_host_access(FILE *to, const json_t *action)
+{
+    _cleanup_(freep) char *xml = xstrdup(text_of(action, "definition"));
+    _cleanup_json_ json_t *found = json_array();
+    struct err err;
+    for (char *at = xml; (at = strstr(at, "\\u000")) != NULL; at++)
+        if (at[5] != '\0' &&
+            strchr("9ad", at[5]) != NULL) /* white space that was escaped for printing */
+            memset(at, ' ', 6);
+    if (xml[0] != '\0' && domain_list_host_access(xml, found, &err) < 0)
+        json_array_append_new(found,
+                              json_sprintf("UNKNOWN, so read the XML with -o json: %s", err.msg));
+    text_tidy_json(&found);
+    JSON_EACH_AT (i, element, found)
+        fprintf(to, "%s    %s\n",
+                i == 0 ? "  elements that give access to the host, unless they name a pool's file "
+                         "or libvirt's emulator:\n"
+                       : "",
+                json_string_value(element));
 }
 
 static void view_steps(FILE *to, const json_t *doc, bool full)
@@ -221,6 +238,8 @@ static void view_steps(FILE *to, const json_t *doc, bool full)
         JSON_EACH (action, actions)
             add_action(t, doc, action, full);
         table_print(t, to);
+        JSON_EACH (action, actions)
+            view_host_access(to, action);
     }
 }
 
@@ -256,14 +275,11 @@ static void view_hosts(FILE *to, const json_t *doc)
 static const struct table_column refusal_columns[] = {
     {.name = NULL}, {.name = ""}, {.name = ""}, {.name = "", .wrap = true}};
 
-static bool is_of_whole(const json_t *refusal)
-{
-    return text_at(refusal, "vm") == NULL && text_at(refusal, "host") == NULL;
-}
-
+/* A refusal without a VM and a host concerns every VM. */
 bool plan_view_concerns(const json_t *refusal, const char *vm)
 {
-    return vm == NULL || is_of_whole(refusal) || json_path_equals(refusal, "vm", vm);
+    return vm == NULL || json_path_equals(refusal, "vm", vm) ||
+           (text_at(refusal, "vm") == NULL && text_at(refusal, "host") == NULL);
 }
 
 static void add_refusal(struct table *t, const json_t *refusal)
@@ -348,7 +364,7 @@ static void view_approvals(FILE *to, const json_t *doc)
     if (gate != NULL && (json_array_size(json_at(doc, "gate.rules")) > 0 ||
                          json_array_size(json_at(doc, "body.approvals_required")) > 0))
         fprintf(to, "gate: %s\n", gate);
-    else if (gate != NULL && json_path_is_true(doc, "gate.open"))
+    else if (gate != NULL && !ends_with(gate, " approvals")) /* the count is shown above */
         fprintf(to, "waiting: %s\n", gate);
     if (text_at(doc, "gate.delay.until") != NULL)
         fprintf(to, "cannot start before %.19sZ, because %s\n", text_at(doc, "gate.delay.until"),
@@ -375,21 +391,18 @@ static size_t count_left_behind(const json_t *doc)
 
 static void view_sum(FILE *to, const json_t *doc)
 {
-    size_t i, moves = 0;
-    const json_t *step;
+    size_t steps = json_array_size(json_at(doc, "body.steps")), moves = 0;
     const char *word = "move";
     int64_t mib = 0;
-    json_array_foreach(json_at(doc, "body.steps"), i, step)
-    {
+    JSON_EACH (step, json_at(doc, "body.steps"))
         JSON_EACH (action, json_object_get(step, "actions")) {
             moves++;
             word = text_is_move(action) ? word : "action";
             mib = sat_add(mib, MAX(number_at(action, "estimate.mib"), 0));
         }
-    }
     int64_t span = number_at(doc, "body.predicted.makespan_ms");
-    fprintf(to, "\n%zu %s%s in %zu step%s", moves, word, moves == 1 ? "" : "s", i,
-            i == 1 ? "" : "s");
+    fprintf(to, "\n%zu %s%s in %zu step%s", moves, word, moves == 1 ? "" : "s", steps,
+            steps == 1 ? "" : "s");
     if (mib > 0)
         fprintf(to, ", %s", MIB_TEXT(mib));
     if (span > 0)

@@ -67,8 +67,8 @@ static int check_path(node_t element, const char *attribute, const char *path,
 {
     _xml_text_ format = format_of(element);
     bool is_plain = path[0] == '/' && strstr(path, "/..") == NULL && strcmp(attribute, "dir") != 0;
-    if (is_plain &&
-        (is_harmless(element, attribute, path) || host->file_is_in_pool(host->arg, path, format)))
+    if (is_plain && (is_harmless(element, attribute, path) ||
+                     (host != NULL && host->file_is_in_pool(host->arg, path, format))))
         return 0;
     _cleanup_(freep) char *shown = xml_clean(path);
     return err_set(err, ERR_DENIED,
@@ -117,7 +117,8 @@ static int check_volume(node_t source, const struct privileges_host *host, struc
     _xml_text_ pool = xml_attr(source, "pool");
     _xml_text_ volume = xml_attr(source, "volume");
     _xml_text_ format = format_of(source);
-    if (pool == NULL || volume == NULL || host->volume_is_in_pool(host->arg, pool, volume, format))
+    if (pool == NULL || volume == NULL ||
+        (host != NULL && host->volume_is_in_pool(host->arg, pool, volume, format)))
         return 0;
     return err_set(err, ERR_DENIED,
                    "a volume that is missing, or that refers to a file outside the storage pools");
@@ -144,7 +145,7 @@ static int check_element(node_t element, const struct privileges_host *host, str
         return err_set(err, ERR_DENIED, "a disabled or static security label (<seclabel>)");
     if (xml_is(element, "emulator")) {
         _xml_text_ path = xml_content(element);
-        if (path != NULL && !host->has_emulator(host->arg, path))
+        if (path != NULL && (host == NULL || !host->has_emulator(host->arg, path)))
             return err_set(err, ERR_DENIED, "an emulator that libvirt does not offer (<emulator>)");
         return 0;
     }
@@ -153,25 +154,32 @@ static int check_element(node_t element, const struct privileges_host *host, str
     return check_paths(element, host, err);
 }
 
-/* Checks all descendants except <metadata>. The XML parser limits the recursion depth. */
+/* Checks all descendants except <metadata>. With `found`, lists the elements instead of failing.
+ * The XML parser limits the recursion depth. */
 /* NOLINTNEXTLINE(misc-no-recursion) */
-static int check_children(node_t parent, const struct privileges_host *host, struct err *err)
+static int check_children(node_t parent, const struct privileges_host *host, json_t *found,
+                          struct err *err)
 {
     for (node_t n = parent->children; n != NULL; n = n->next) {
         if (n->type != XML_ELEMENT_NODE ||
             (xml_is(parent, "domain") && n->ns == NULL && xml_is(n, "metadata")))
             continue;
-        if (check_element(n, host, err) < 0 || check_children(n, host, err) < 0)
+        int rc = check_element(n, host, err);
+        if (rc < 0 && found != NULL) {
+            _cleanup_(freep) char *element = xml_dump(n);
+            json_array_append_new(found, json_string(element));
+        } else if (rc < 0 || check_children(n, host, found, err) < 0) {
             return -ERR_DENIED;
+        }
     }
     return 0;
 }
 
-int xml_reject_host_privileged_elements(const char *text, const struct privileges_host *host,
-                                        struct err *err)
+int xml_check_host_access(const char *text, const struct privileges_host *host, json_t *found,
+                          struct err *err)
 {
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
     if (xml_parse("domain", text, "domain", &doc, err) < 0)
         return -(int)err->code;
-    return check_children(xmlDocGetRootElement(doc), host, err);
+    return check_children(xmlDocGetRootElement(doc), host, found, err);
 }

@@ -6,6 +6,7 @@
 #ifndef SKEIN_AGENT_IO_DEFINITION_XML_PRIVILEGES_H
 #define SKEIN_AGENT_IO_DEFINITION_XML_PRIVILEGES_H
 
+#include <jansson.h>
 #include <stdbool.h>
 
 #include "proto/base/err.h"
@@ -20,8 +21,10 @@ struct privileges_host {
 };
 
 /* Returns ERR_DENIED if the definition gives access to the host. The message is a noun phrase for
- * the first such element, for example "a script (<script>)". */
-int xml_reject_host_privileged_elements(const char *text, const struct privileges_host *host,
-                                        struct err *err);
+ * the first such element, for example "a script (<script>)". If `found` is an array, the XML of
+ * each such element is appended to it instead. Without `host`, no pool or emulator is known. */
+typedef int xml_host_access_checker(const char *text, const struct privileges_host *host,
+                                    json_t *found, struct err *err);
+xml_host_access_checker xml_check_host_access;
 
 #endif

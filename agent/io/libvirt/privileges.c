@@ -92,7 +92,7 @@ int libvirt_reject_host_privileged_xml(virConnectPtr conn, const char *vm, const
         return libvirt_error(err, "reading the host's capabilities");
     if (host_pools_read(conn, &known.pools, err) < 0)
         return -(int)err->code;
-    int rc = xml_reject_host_privileged_elements(definition, &host, &found);
+    int rc = xml_check_host_access(definition, &host, NULL, &found);
     host_pools_done(&known.pools);
     if (rc != -ERR_DENIED)
         return rc == 0 ? 0 : err_set(err, found.code, "%s", found.msg);

@@ -109,4 +109,37 @@ own_policy_is_automatic() {
     skein policy list | has '^mine .* auto '
 }
 check "one command activates an own policy and makes it automatic" own_policy_is_automatic
+
+sim ctl fate web1 stuck >/dev/null
+check "a migration does not converge" skein migrate --yes -o json web1 hv4 $(as admin)
+slow=$(skein plan list -o json | jq -r '.plans[0].id')
+skein plan approve --yes "$slow" $(as admin) >/dev/null
+check "and occupies its destination" wait_until 20 guest_moves web1
+queued=$(skein migrate --yes db1 hv4 $(as admin))
+skein plan approve --yes "$queued" $(as admin) >/dev/null
+check "a second migration says what it waits for" wait_until 10 prints "db1 is held back by limits.inflow_per_host" skein why db1
+for plan in "$queued" "$slow"; do skein plan cancel --yes --wait=60 "$plan" $(as admin) >/dev/null; done
 check "no VM was restarted or duplicated" all_guests_well
+
+require_two_admins() {
+    as_user "$SKEIN" cert issue --directory "$cluster/pki" --person boss --roles admin --out "$PEOPLE"
+    as_user "$SKEIN" roster set --directory "$cluster/pki" --threshold 2 --key "$PEOPLE/admin.key"
+    as_user "$SKEIN" roster sign --directory "$cluster/pki" --key "$PEOPLE/boss.key"
+    skein cert publish --directory "$cluster/pki"
+}
+sim power hv3 on
+check "the roster requires two admins" require_two_admins
+cat >"$SIM_FOLDER/qa.xml" <<'XML'
+<domain type='kvm' xmlns:qemu='http://libvirt.org/schemas/domain/qemu/1.0'>
+  <name>qa1</name><memory unit='MiB'>32</memory><os><type>hvm</type></os>
+  <qemu:commandline>
+    <qemu:arg value='-no-reboot'/>
+  </qemu:commandline>
+</domain>
+XML
+plan=$(skein vm start --xml "$SIM_FOLDER/qa.xml" --host hv1 --privileged --yes $(as admin))
+check "a privileged plan says so" prints PRIVILEGED skein plan show "$plan"
+check "and counts the admins" prints "approvals: 1 of 2" skein plan show "$plan"
+check "an approver sees the QEMU argument" prints '<qemu:arg value="-no-reboot"/>' skein plan approve --yes "$plan" $(as approver)
+check "the requester's approval is not enough" prints "another admin must approve it" eval 'skein plan approve --yes "$plan" $(as admin) | tail -n 1'
+check "a second admin's is" eval 'skein plan approve --yes -o json "$plan" $(as boss) | jq -e ".state != \"PENDING_APPROVAL\""'

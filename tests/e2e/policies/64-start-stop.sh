@@ -59,6 +59,8 @@ new_vm chained "$SHARED/chained.qcow2" qcow2
 new_vm plain "$SHARED/plain.qcow2" qcow2
 check "one admin starts a VM whose disk is in a pool" start --host hv1 --xml /run/plain.xml
 check "but none whose backing file is outside" prints "with --privileged" fails start --host hv1 --xml /run/chained.xml
+plan=$(skein start -o json --host hv1 --xml /run/chained.xml $(as admin) | jq -er .plan)
+check "not even with a second admin who was not warned" prints "with --privileged" fails skein plan approve --yes --wait "$plan" $(as boss)
 check "nothing is defined" fails virsh_on hv1 domstate chained
 plan=$(skein start -o json --privileged --host hv1 --xml /run/chained.xml $(as admin) | jq -er .plan)
 skein plan approve --yes "$plan" $(as approver) >/dev/null

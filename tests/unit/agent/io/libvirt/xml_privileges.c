@@ -2,6 +2,8 @@
 #include "agent/io/definition/xml_privileges.h"
 
 #include "proto/base/util.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 #include "tests/lib/test.h"
 
 /* The pool is /pool. Its image chained.qcow2 has a backing file outside the pool. */
@@ -26,7 +28,7 @@ static int check(const char *body, struct err *err)
 {
     const struct privileges_host host = {NULL, file_is_in_pool, volume_is_in_pool, has_emulator};
     _cleanup_(freep) char *text = xasprintf("<domain type='kvm'><name>a</name>%s</domain>", body);
-    return xml_reject_host_privileged_elements(text, &host, err);
+    return xml_check_host_access(text, &host, NULL, err);
 }
 
 #define DEVICE(xml) "<devices>" xml "</devices>"
@@ -86,11 +88,29 @@ static void every_way_to_the_host_is_found(void **state _unused_)
         assert_err(check(cases[i][0], &err), &err, ERR_DENIED, cases[i][1]);
 }
 
+static void all_elements_are_listed(void **state _unused_)
+{
+    _cleanup_json_ json_t *found = json_array();
+    struct err err = {0};
+    assert_ok(xml_check_host_access(
+                  "<domain><name>a</name><q:commandline xmlns:q='urn:q'><q:arg "
+                  "value='-S'/></q:commandline>"
+                  "<devices><serial><log file='/var/log/libvirt/qemu/a.log'/><source "
+                  "path='/var/log/libvirt/qemu/a.console'/></serial></devices></domain>",
+                  NULL, found, &err),
+              &err);
+    _cleanup_(freep) char *text = json_join(found, "|");
+    assert_string_equal(text,
+                        "<q:commandline xmlns:q=\"urn:q\"><q:arg value=\"-S\"/></q:commandline>|"
+                        "<source path=\"/var/log/libvirt/qemu/a.console\"/>");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_usual_definition_is_accepted),
         cmocka_unit_test(every_way_to_the_host_is_found),
+        cmocka_unit_test(all_elements_are_listed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
