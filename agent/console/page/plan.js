@@ -58,6 +58,7 @@ function cautions(action) {
   const { parameters: how = {}, overrides = [], carrier } = action
   return [
     !carrier && how.tls === false && 'Not encrypted.',
+    how.rdma && 'RDMA bypasses the firewall.',
     how.mode?.startsWith('postcopy') && 'Post-copy: if either host fails after the switchover, the VM crashes.',
     !carrier && copiedFiles(action),
     how.accept_loss && `The request accepts the loss of: ${how.accept_loss.join(', ')}.`,

@@ -149,7 +149,7 @@ static int check_disks(const struct api_context *c, const Skein__VmDetail *vm,
         return err_wrap(err, "%s", err->cause);
     how.between_sites = site_mapping_crosses(&facts, from->name, to->name);
     const struct disk_move move = {vm, &how, to->name, &map};
-    if (disk_check_choice(&move, to->capability, err) < 0 ||
+    if (migration_check(&how, err) < 0 || disk_check_choice(&move, to->capability, err) < 0 ||
         shared_files_check_return(c->view, &move, err) < 0)
         return -(int)err->code;
     return disk_check_move(&move, to->capability, to->vms, to->n_vms, err);
@@ -222,6 +222,9 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
     if (how.accepted != 0 && !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_LOSSES))
         return err_set(err, ERR_UNAVAILABLE,
                        "not all voters support --accept-loss yet; upgrade their agents");
+    if (how.rdma && view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_RDMA,
+                                                    "RDMA", "omit --rdma", err) < 0)
+        return -(int)err->code;
     if (check_no_backup(vm, err) < 0)
         return -(int)err->code;
     if (how.mode == MIGRATE_STORAGE)

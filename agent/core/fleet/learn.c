@@ -40,7 +40,7 @@ static void add_plan(struct lessons *l, const struct plan *p)
                         r->has_transferred_mib && r->has_downtime_ms && r->started_at_ms != 0 &&
                         r->ended_at_ms > r->started_at_ms;
         if (!measured || p->body->moves[i].how.mode == MIGRATE_OFFLINE ||
-            p->body->moves[i].type != PLAN_MIGRATE)
+            p->body->moves[i].type != PLAN_MIGRATE || p->body->moves[i].how.rdma)
             continue;
         ARRAY_APPEND(l->items, l->n, l->cap,
                      (struct lesson){.move = &p->body->moves[i],

@@ -116,6 +116,7 @@ const Skein__VmDetail *view_active_vm(const struct view_host *host);
 #define VIEW_SPEAKS_HA_RULES 14       /* Entry.with_ha_rules */
 #define VIEW_SPEAKS_THRESHOLDS 14     /* "token-approve", and "privileged" VM starts */
 #define VIEW_SPEAKS_CLUSTER 14        /* the "cluster-" commands, and freezes with "keep_ha" */
+#define VIEW_SPEAKS_RDMA 14           /* migrations with "rdma" */
 #define VIEW_SPEAKS_SEALS 14          /* VmDefinition.seal */
 #define VIEW_SPEAKS_ROLL_FALLBACKS 14 /* rolling updates with "fallback" or "fallbacks" */
 bool view_voters_speak(const struct view *view, const struct node_conf *conf, unsigned version);

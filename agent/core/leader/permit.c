@@ -16,8 +16,6 @@
 #define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
 
 #define STARTS_PER_HOST 4
-/* Upper bound on the time from a permit to the start of the data transfer, even on busy hosts. */
-#define PREPARATION_MS 3000
 
 enum place leader_find_vm(const struct drive *v, const char **ret_host)
 {
@@ -138,14 +136,14 @@ static bool is_ending(const Skein__Progress *p)
 {
     return p != NULL && p->remaining_mib < p->total_mib &&
            (double)p->elapsed_ms * (double)p->remaining_mib <=
-               PREPARATION_MS * (double)(p->total_mib - p->remaining_mib);
+               MIGRATION_PREPARATION_MS * (double)(p->total_mib - p->remaining_mib);
 }
 
 static bool is_preparing(const struct drive *v, const Skein__Permit *permit,
                          const Skein__Progress *p)
 {
     return (p == NULL || p->total_mib == 0) && permit != NULL &&
-           v->s->now.wall - (msec)permit->issued_at_ms < PREPARATION_MS;
+           v->s->now.wall - (msec)permit->issued_at_ms < MIGRATION_PREPARATION_MS;
 }
 
 static struct places count_places(const struct drive *v)

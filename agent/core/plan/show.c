@@ -187,6 +187,8 @@ static void add_migration(struct buf *b, const struct plan_move *m)
     if (!offline)
         buf_adds(b, m->how.plain ? " --abort-on-error" : " --tls --abort-on-error");
     buf_adds(b, " --persistent --undefinesource");
+    if (m->how.rdma) /* the destination's migration.address */
+        buf_adds(b, " --migrateuri \"rdma://$ADDRESS\" --listen-address \"$ADDRESS\"");
     add_how(b, &m->how);
     if (m->how.bandwidth_mib_s > 0)
         buf_addf(b, " --bandwidth %u", m->how.bandwidth_mib_s);

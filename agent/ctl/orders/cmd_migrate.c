@@ -22,7 +22,7 @@
 struct how_args {
     const char *mode, *parallel, *bandwidth, *downtime, *deadline, *storage, *disks, *place;
     const char *losses;
-    bool xbzrle, steady, copies, plain;
+    bool xbzrle, steady, copies, plain, rdma;
 };
 
 /* Of a VM that leaves its host. */
@@ -30,7 +30,7 @@ static bool way_given(const struct how_args *a)
 {
     return a->mode != NULL || a->parallel != NULL || a->bandwidth != NULL || a->downtime != NULL ||
            a->deadline != NULL || a->disks != NULL || a->xbzrle || a->steady || a->copies ||
-           a->plain;
+           a->plain || a->rdma;
 }
 
 /* 1 to max; *ret stays where the option was not given. */
@@ -78,7 +78,8 @@ static int how_read(const struct how_args *a, struct migration_choice *c, struct
 {
     if (a->place != NULL)
         return place_read(a, c, err);
-    *c = (struct migration_choice){.xbzrle = a->xbzrle, .plain = a->plain};
+    *c = (struct migration_choice){
+        .xbzrle = a->xbzrle, .plain = a->plain || a->rdma, .rdma = a->rdma};
     if (a->mode != NULL && !migrate_mode_find(a->mode, &c->mode))
         return err_set(err, ERR_INVALID, "--mode: \"%s\" is not a migration mode", a->mode);
     c->auto_converge =
@@ -221,7 +222,7 @@ CLI_COMMAND(
     (.name = "migrate", .formats = CLI_JSON, .min = 1, .max = 2),
     "usage: skein migrate [--key FILE] [--cert FILE] [--reason TEXT] [--wait[=SECONDS]]\n"
     "                     [--mode MODE] [--xbzrle] [--parallel N] [--no-auto-converge]\n"
-    "                     [--bandwidth MIB] [--downtime MS] [--deadline TIME] [--no-tls]\n"
+    "                     [--bandwidth MIB] [--downtime MS] [--deadline TIME] [--no-tls] [--rdma]\n"
     "                     [--copy-storage[=WHICH]] [--disks LIST] [--accept-loss LIST] VM [HOST]\n"
     "       skein migrate [...] --storage DISK=POOL VM\n\n"
     "Migrate one VM, or print the reason why it cannot migrate. The plan must satisfy every rule.\n"
@@ -250,6 +251,8 @@ CLI_COMMAND(
     OPTION("--disks LIST", a.args.disks, "copy only these disks, for example vda,vdb"),
     OPTION("--no-tls", a.args.plain,
            "send the VM's memory unencrypted; requires an admin's exception"),
+    OPTION("--rdma", a.args.rdma,
+           "send the memory over RDMA, on a trusted network; implies --no-tls"),
     OPTION("--accept-loss LIST", a.args.losses,
            "migrate although these items are lost, for example snapshots;\n"
            "a refusal names the item. The plan shows the list to the approver"),

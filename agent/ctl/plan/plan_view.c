@@ -156,7 +156,7 @@ static void add_detail(struct table *t, char *text)
     free(text);
 }
 
-/* Returns a description of the action's compression, or "". The caller frees the text. */
+/* Returns a description of how the action sends memory, or "". The caller frees the text. */
 static char *transfer_text(const json_t *action)
 {
     struct buf b = {0};
@@ -168,6 +168,8 @@ static char *transfer_text(const json_t *action)
         buf_addf(&b, " on %lld connections", (long long)connections);
     if (text_at(action, "parameters.compression") != NULL)
         buf_adds(&b, "compresses resent pages with xbzrle");
+    if (json_path_is_true(action, "parameters.rdma"))
+        buf_adds(&b, "sends memory over RDMA, which bypasses the firewall");
     return buf_take(&b);
 }
 

@@ -152,10 +152,9 @@ static int admit(struct libvirt *lv, virConnectPtr conn, Skein__HostCapability *
     if (admit_identity(conn, move, vm->name != NULL ? vm->name : move->vm, err) < 0 ||
         admit_needs(cap, vm, move, err) < 0 || host_admit_devices(conn, vm, err) < 0 ||
         admit_copies(cap, vm, move, err) < 0 ||
-        (move->how.mode != MIGRATE_OFFLINE && admit_memory(lv, conn, cap, vm, err) < 0))
+        (move->how.mode != MIGRATE_OFFLINE && admit_memory(lv, conn, cap, vm, err) < 0) ||
+        libvirt_check_transport(move, cap, "server", err) < 0)
         return -(int)err->code;
-    if (!move->how.plain && libvirt_check_tls("server", err) < 0)
-        return err_wrap(err, "NO_TLS");
     return disks_prepare(conn, &pools, cap, vm, move, err);
 }
 

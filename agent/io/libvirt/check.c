@@ -15,11 +15,12 @@
 #include "planner/core/model/storage_rule.h"
 #include "proto/base/clock.h"
 #include "proto/codec.h"
+#include "tls/pki/file.h"
 #include "tls/pki/pki.h"
 
 /* ---- pre-check, at the source: errors begin with the doctor's code ---- */
 
-int libvirt_check_tls(const char *end, struct err *err)
+static int check_tls(const char *end, struct err *err)
 {
     char directory[256], path[512];
     msec from, to, now = clock_wall();
@@ -38,6 +39,38 @@ int libvirt_check_tls(const char *end, struct err *err)
     if (now < from || now >= to) /* a new one may be on its way */
         return err_set(err, ERR_UNAVAILABLE, "QEMU's certificate %s %s", path,
                        now < from ? "is not valid yet" : "has expired");
+    return 0;
+}
+
+int libvirt_check_transport(const struct hv_move *move, const Skein__HostCapability *host,
+                            const char *end, struct err *err)
+{
+    const char *lack = NULL;
+    if (!move->how.plain && check_tls(end, err) < 0)
+        return err_wrap(err, "NO_TLS");
+    if (!move->how.rdma)
+        return 0;
+    if (!file_exists("/sys/class/misc/rdma_cm"))
+        lack = "the kernel module rdma_ucm (modprobe rdma_ucm)";
+    else if (strverscmp(or_empty(host->qemu), "8.0") < 0) /* QEMU commit a5382214d8 */
+        lack = "QEMU 8.0 or later";
+    return lack == NULL ? 0
+                        : err_set_cause(err, ERR_INCOMPATIBLE, "NO_RDMA",
+                                        "NO_RDMA: RDMA requires %s on both hosts", lack);
+}
+
+/* RDMA locks the guest's memory, which libvirt allows only up to the VM's hard limit. */
+static int check_rdma(const struct subject *subject, const struct hv_move *move, struct err *err)
+{
+    if (move->how.rdma && strstr(subject->text, "<hard_limit ") == NULL)
+        return err_set_cause(err, ERR_INCOMPATIBLE, "NO_RDMA",
+                             "NO_RDMA: VM \"%s\" has no hard memory limit; set one well above its "
+                             "memory size (virsh memtune --hard-limit)",
+                             move->vm);
+    if (move->how.rdma && move->migration_address[0] == '\0')
+        return err_set_cause(
+            err, ERR_INCOMPATIBLE, "NO_RDMA",
+            "NO_RDMA: set migration.address on %s to the address of its RDMA interface", move->to);
     return 0;
 }
 
@@ -239,10 +272,10 @@ int libvirt_precheck(struct hypervisor *hv, const struct hv_move *move, struct e
     if (libvirt_check_name("host", move->to, "", err) < 0 || libvirt_begin(lv, &call, err) < 0 ||
         libvirt_domain(call.conn, move->uuid, &dom, err) < 0 || check_leaving(dom, move, err) < 0 ||
         transfer_check_none_pending(lv, move, err) < 0 || subject_read(dom, &subject, err) < 0 ||
-        check_definition(&subject, move, err) < 0 || disks_precheck(&subject, move, err) < 0)
+        check_definition(&subject, move, err) < 0 || disks_precheck(&subject, move, err) < 0 ||
+        check_rdma(&subject, move, err) < 0 ||
+        libvirt_check_transport(move, subject.host, "client", err) < 0)
         return -(int)err->code;
-    if (!move->how.plain && libvirt_check_tls("client", err) < 0)
-        return err_wrap(err, "NO_TLS");
     return check_both(lv, dom, &subject, move, err);
 }
 
@@ -357,7 +390,7 @@ int libvirt_examine(struct hypervisor *hv, const struct hv_move *move, struct hv
         return -(int)err->code;
     examine_definition(move, &subject, ret);
     disks_examine(&subject, ret);
-    if (libvirt_check_tls("client", &refused) < 0)
+    if (check_tls("client", &refused) < 0)
         finding_add(ret, "NO_TLS", NULL, "%s", refused.msg);
     if (libvirt_compare(lv, dom, &subject, move, ret, &refused) < 0) {
         bool distrust = refused.code == ERR_TLS || refused.code == ERR_DENIED ||

@@ -166,8 +166,9 @@ int libvirt_examine(struct hypervisor *hv, const struct hv_move *move, struct hv
 void libvirt_examine_host(virConnectPtr conn, struct sensors *sensors, struct hv_findings *ret);
 int libvirt_baseline(struct hypervisor *hv, const struct hv_move *move, struct baseline *ret,
                      struct err *err);
-/* Has QEMU its key and certificates? end: "client", "server". */
-int libvirt_check_tls(const char *end, struct err *err);
+/* Checks that this host has what TLS or RDMA requires. end: "client" or "server". */
+int libvirt_check_transport(const struct hv_move *move, const Skein__HostCapability *host,
+                            const char *end, struct err *err);
 int libvirt_admit(struct hypervisor *hv, const struct hv_move *move, const Skein__VmDetail *vm,
                   struct err *err);
 int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv_stats *ret,

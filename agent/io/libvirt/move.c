@@ -229,11 +229,15 @@ static int migrate_params(const struct hv_move *move, const struct libvirt_disks
     int rc = 0;
     bool has_address = move->migration_address[0] != '\0';
     /* libvirt must not choose an address that is not shaped. */
-    if (has_address || is_shaped) {
+    if (has_address || is_shaped || move->how.rdma) {
         const char *address = has_address ? move->migration_address : move->to;
         bool six = strchr(address, ':') != NULL;
-        _cleanup_(freep) char *uri = xasprintf(six ? "tcp://[%s]" : "tcp://%s", address);
+        _cleanup_(freep) char *uri =
+            xasprintf(six ? "%s://[%s]" : "%s://%s", move->how.rdma ? "rdma" : "tcp", address);
         rc |= virTypedParamsAddString(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_URI, uri);
+        if (move->how.rdma) /* QEMU finds the RDMA device by this address */
+            rc |= virTypedParamsAddString(&p->items, &p->n, &p->max,
+                                          VIR_MIGRATE_PARAM_LISTEN_ADDRESS, address);
         /* the address is not what the certificate is made out for */
         if (!move->how.plain)
             rc |= virTypedParamsAddString(&p->items, &p->n, &p->max,

@@ -59,8 +59,9 @@ int libvirt_check_ports(const struct hv_move *move, virConnectPtr there, struct 
                                       ? xstrdup(move->migration_address)
                                   : there != NULL ? virConnectGetHostname(there)
                                                   : NULL;
-    if (name == NULL || sscanf(move->migration_ports, "%5u-%5u", &first, &last) != 2)
-        return 0; /* not known */
+    if (name == NULL || move->how.rdma ||
+        sscanf(move->migration_ports, "%5u-%5u", &first, &last) != 2)
+        return 0; /* not known, or not TCP */
     bool two = move->how.storage != MIGRATE_STORAGE_NONE && first < last;
     int rc = check_port(name, first, move->to, err);
     return rc == 0 && two ? check_port(name, first + 1, move->to, err) : rc;

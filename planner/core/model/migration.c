@@ -34,6 +34,8 @@ static const char no_memory[] = "an offline migration does not transfer memory";
 static const char no_move[] = "moving a disk to another pool does not transfer memory";
 static const char one_disk[] = "moving a disk to another pool always copies the whole disk";
 static const char no_multifd[] = "QEMU does not support post-copy over parallel connections";
+static const char no_rdma[] = "QEMU supports only plain pre-copy on one connection over RDMA";
+static const char tcp_only[] = "QEMU copies disks over TCP only";
 static const char no_mirror[] = "a network failure after the switch to post-copy would leave disks "
                                 "and memory on different hosts";
 
@@ -69,6 +71,15 @@ static const struct {
     {MIGRATION_ZSTD, MIGRATION_POSTCOPY_AFTER_PRECOPY, no_multifd},
     {MIGRATION_ZSTD, MIGRATION_OFFLINE, no_memory},
     {MIGRATION_ZSTD, MIGRATION_STORAGE, no_move},
+    {MIGRATION_RDMA, MIGRATION_POSTCOPY, no_rdma},
+    {MIGRATION_RDMA, MIGRATION_POSTCOPY_AFTER_PRECOPY, no_rdma},
+    {MIGRATION_RDMA, MIGRATION_XBZRLE, no_rdma},
+    {MIGRATION_RDMA, MIGRATION_PARALLEL, no_rdma},
+    {MIGRATION_RDMA, MIGRATION_ZSTD, no_rdma},
+    {MIGRATION_RDMA, MIGRATION_OFFLINE, no_memory},
+    {MIGRATION_RDMA, MIGRATION_STORAGE, no_move},
+    {MIGRATION_RDMA, MIGRATION_STORAGE_ALL, tcp_only},
+    {MIGRATION_RDMA, MIGRATION_STORAGE_INCREMENTAL, tcp_only},
     {MIGRATION_STORAGE_ALL, MIGRATION_STORAGE_INCREMENTAL,
      "a disk is copied either whole or incrementally"},
 };
@@ -134,6 +145,7 @@ static unsigned features_of(const struct migration_choice *c)
     set |= c->xbzrle ? 1u << MIGRATION_XBZRLE : 0;
     set |= c->parallel > 1 ? 1u << MIGRATION_PARALLEL : 0;
     set |= c->zstd_level > 0 ? 1u << MIGRATION_ZSTD : 0;
+    set |= c->rdma ? 1u << MIGRATION_RDMA : 0;
     set |= c->storage == MIGRATE_STORAGE_ALL ? 1u << MIGRATION_STORAGE_ALL : 0;
     set |= c->storage == MIGRATE_STORAGE_INCREMENTAL ? 1u << MIGRATION_STORAGE_INCREMENTAL : 0;
     return set;
@@ -175,6 +187,10 @@ int migration_check(const struct migration_choice *c, struct err *err)
     if (c->disks[0] != '\0' && c->storage == MIGRATE_STORAGE_NONE && c->mode != MIGRATE_STORAGE)
         return err_set(err, ERR_INVALID,
                        "a list of disks requires a storage copy (--copy-storage)");
+    if (c->rdma && !c->plain)
+        return err_set(err, ERR_UNSUPPORTED, "RDMA cannot be encrypted, so tls must be false");
+    if (c->rdma && c->between_sites)
+        return err_set(err, ERR_UNSUPPORTED, "RDMA is not supported between sites");
     if (c->deadline_s > MIGRATION_DEADLINE_MAX_S)
         return err_set(err, ERR_INVALID, "the deadline must be at most %d days",
                        MIGRATION_DEADLINE_MAX_S / 86400);
@@ -210,7 +226,7 @@ bool migration_keeps_to(const struct migration_choice *c, const struct migration
     return c->mode == asked->mode && c->storage == asked->storage &&
            c->auto_converge == asked->auto_converge && c->xbzrle == asked->xbzrle &&
            c->parallel == asked->parallel && c->zstd_level == asked->zstd_level &&
-           c->plain == asked->plain && c->accepted == asked->accepted &&
+           c->plain == asked->plain && c->rdma == asked->rdma && c->accepted == asked->accepted &&
            within(c->bandwidth_mib_s, asked->bandwidth_mib_s) &&
            within(c->downtime_ms, asked->downtime_ms) && within(c->deadline_s, asked->deadline_s) &&
            strcmp(c->disks, asked->disks) == 0 && strcmp(c->pool, asked->pool) == 0;
@@ -307,10 +323,21 @@ static int read_number(const json_t *o, const char *place, const char *key, uint
     return 0;
 }
 
+static int read_flag(const json_t *o, const char *place, const char *key, bool *ret,
+                     struct err *err)
+{
+    const json_t *v = json_object_get(o, key);
+    if (v == NULL || json_is_null(v))
+        return 0;
+    *ret = json_is_true(v);
+    return json_is_boolean(v)
+               ? 0
+               : err_set(err, ERR_INVALID, "%s.%s: must be true or false", place, key);
+}
+
 static int read_numbers(const json_t *o, const char *place, struct migration_choice *c,
                         struct err *err)
 {
-    const json_t *throttle = json_object_get(o, "auto_converge");
     if (read_number(o, place, "parallel", 255, &c->parallel, err) < 0 ||
         read_number(o, place, "zstd_level", MIGRATION_ZSTD_LEVEL_MAX, &c->zstd_level, err) < 0 ||
         read_number(o, place, "concurrent", UINT32_MAX, &c->concurrent, err) < 0 ||
@@ -319,11 +346,6 @@ static int read_numbers(const json_t *o, const char *place, struct migration_cho
         read_number(o, place, "downtime_ms", UINT32_MAX, &c->downtime_ms, err) < 0 ||
         read_number(o, place, "deadline_s", UINT32_MAX, &c->deadline_s, err) < 0)
         return -(int)err->code;
-    if (throttle != NULL && !json_is_null(throttle)) {
-        if (!json_is_boolean(throttle))
-            return err_set(err, ERR_INVALID, "%s.auto_converge: must be true or false", place);
-        c->auto_converge = json_is_true(throttle);
-    }
     return 0;
 }
 
@@ -367,6 +389,8 @@ int migration_read(const json_t *parameters, const char *place, struct migration
     c.between_sites = json_is_true(json_object_get(parameters, "between_sites"));
     if (read_words(parameters, place, &c, err) < 0 ||
         read_numbers(parameters, place, &c, err) < 0 ||
+        read_flag(parameters, place, "auto_converge", &c.auto_converge, err) < 0 ||
+        read_flag(parameters, place, "rdma", &c.rdma, err) < 0 ||
         read_disks(parameters, place, &c, err) < 0 ||
         read_answers(parameters, place, &c, err) < 0 ||
         read_accepted(parameters, place, &c, err) < 0)
@@ -414,6 +438,8 @@ void migration_write(const struct migration_choice *c, json_t *parameters)
     /* Older agents refuse an unknown value of "compression", but they ignore an unknown key. */
     if (c->zstd_level > 0)
         put(parameters, "zstd_level", json_integer(c->zstd_level));
+    if (c->rdma)
+        put(parameters, "rdma", json_true());
     if (c->concurrent > 0)
         put(parameters, "concurrent", json_integer(c->concurrent));
     if (c->storage != MIGRATE_STORAGE_NONE)

@@ -55,6 +55,11 @@ bool migrate_is_postcopy(enum migrate_mode mode); /* it may be switched to post-
 /* How many of a drain's concurrent migrations may send data from one host at once. The remaining
  * slots let the next migrations be prepared while the link is still busy. */
 #define MIGRATION_COPYING(concurrent) ((concurrent) > 4 ? (concurrent) / 2 : ((concurrent) + 1) / 2)
+/* Upper bound on the time from a permit to the start of the data transfer, even on busy hosts. */
+#define MIGRATION_PREPARATION_MS 3000
+/* The time for the connection, the TLS handshake and the device state on ordinary hosts. Forecasts
+ * assume it until migrations have been measured. */
+#define MIGRATION_SETUP_MS 800
 #define MIGRATION_DISKS_SIZE 128
 #define MIGRATION_POOL_SIZE 128
 #define MIGRATION_ANSWERS_SIZE 256
@@ -67,6 +72,7 @@ struct migration_choice {
     bool xbzrle;                      /* pages sent again are sent as differences */
     uint32_t parallel;                /* connections (multifd); 0, 1: one ordinary */
     bool plain;                       /* without TLS: only where an admin has excepted the VM */
+    bool rdma;                        /* the memory is sent over RDMA, which requires `plain` */
     uint32_t bandwidth_mib_s;         /* at most; 0: not said */
     uint32_t downtime_ms;             /* the guest stands still so long at most; 0: not said */
     uint32_t deadline_s;              /* so long after it began it has ended; 0: not said */
@@ -97,6 +103,7 @@ struct migration_choice {
     X(XBZRLE, "xbzrle")                                                                            \
     X(PARALLEL, "multifd")                                                                         \
     X(ZSTD, "zstd")                                                                                \
+    X(RDMA, "RDMA")                                                                                \
     X(STORAGE_ALL, "storage copy")                                                                 \
     X(STORAGE_INCREMENTAL, "incremental storage copy")
 
@@ -121,7 +128,7 @@ int migration_add_answer(struct migration_choice *c, const char *endpoint, struc
 
 /* Parses and validates an action's parameters: mode, tls, auto_converge, compression, parallel,
  * bandwidth_mib_s, downtime_ms, deadline_s, copy_storage, disks, pool, answers, accept_loss,
- * zstd_level and concurrent. Absent ones keep their value in *ret. `place` prefixes errors. */
+ * zstd_level, concurrent, rdma. Absent ones keep their value in *ret. `place` prefixes errors. */
 int migration_read(const json_t *parameters, const char *place, struct migration_choice *ret,
                    struct err *err);
 /* Does a migration done like this keep to what was asked for? It may take less bandwidth, a shorter

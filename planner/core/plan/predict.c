@@ -7,9 +7,6 @@
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
-/* Connection, TLS handshake, device state and the pause at the end, on ordinary hosts: until moves
- * have shown what they take. */
-#define SETUP_MS 800
 #define SWITCH_MS 40
 #define SITE_SWITCH_MS 300 /* more between sites, for the round trips while the guest is paused */
 /* TLS and framing leave about nine tenths of a link. */
@@ -121,7 +118,7 @@ static int64_t setup_ms(const struct model *m, int from, int to)
     int64_t measured = m->hosts[from].measured_setup_ms;
     if (m->hosts[from].site != m->hosts[to].site)
         return site_setup_ms(round_trip_ms(m, from, to));
-    return measured == QUANTITY_UNKNOWN ? SETUP_MS : measured;
+    return measured == QUANTITY_UNKNOWN ? MIGRATION_SETUP_MS : measured;
 }
 
 struct api_client {

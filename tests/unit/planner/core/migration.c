@@ -6,20 +6,21 @@
 #include "tests/lib/test.h"
 
 /* Row by row as the features are declared: '.' goes together, 'x' does not, '-' is itself.
- *                              Pre Post After Off Alone Auto Xb Par Zstd All Inc
+ *                              Pre Post After Off Alone Auto Xb Par Zstd RDMA All Inc
  */
 static const char *const cells[MIGRATION_FEATURE_COUNT] = {
-    [MIGRATION_PRECOPY] = "-xxxx......",
-    [MIGRATION_POSTCOPY] = "x-xxx..xxxx",
-    [MIGRATION_POSTCOPY_AFTER_PRECOPY] = "xx-xxxxxxxx",
-    [MIGRATION_OFFLINE] = "xxx-xxxxxxx",
-    [MIGRATION_STORAGE] = "xxxx-xxxxxx",
-    [MIGRATION_AUTO_CONVERGE] = "..xxx-.....",
-    [MIGRATION_XBZRLE] = "..xxx.-xx..",
-    [MIGRATION_PARALLEL] = ".xxxx.x-...",
-    [MIGRATION_ZSTD] = ".xxxx.x.-..",
-    [MIGRATION_STORAGE_ALL] = ".xxxx....-x",
-    [MIGRATION_STORAGE_INCREMENTAL] = ".xxxx....x-",
+    [MIGRATION_PRECOPY] = "-xxxx.......",
+    [MIGRATION_POSTCOPY] = "x-xxx..xxxxx",
+    [MIGRATION_POSTCOPY_AFTER_PRECOPY] = "xx-xxxxxxxxx",
+    [MIGRATION_OFFLINE] = "xxx-xxxxxxxx",
+    [MIGRATION_STORAGE] = "xxxx-xxxxxxx",
+    [MIGRATION_AUTO_CONVERGE] = "..xxx-......",
+    [MIGRATION_XBZRLE] = "..xxx.-xxx..",
+    [MIGRATION_PARALLEL] = ".xxxx.x-.x..",
+    [MIGRATION_ZSTD] = ".xxxx.x.-x..",
+    [MIGRATION_RDMA] = ".xxxx.xxx-xx",
+    [MIGRATION_STORAGE_ALL] = ".xxxx....x-x",
+    [MIGRATION_STORAGE_INCREMENTAL] = ".xxxx....xx-",
 };
 
 static void set(struct migration_choice *c, enum migration_feature f)
@@ -38,6 +39,8 @@ static void set(struct migration_choice *c, enum migration_feature f)
                                        .xbzrle = c->xbzrle,
                                        .parallel = c->parallel,
                                        .zstd_level = c->zstd_level,
+                                       .plain = c->plain,
+                                       .rdma = c->rdma,
                                        .disks = "vda",
                                        .pool = "fast"};
         break;
@@ -52,6 +55,9 @@ static void set(struct migration_choice *c, enum migration_feature f)
         break;
     case MIGRATION_ZSTD:
         c->zstd_level = 3;
+        break;
+    case MIGRATION_RDMA:
+        c->rdma = c->plain = true;
         break;
     case MIGRATION_STORAGE_ALL:
         c->storage = MIGRATE_STORAGE_ALL;
@@ -185,6 +191,13 @@ static void what_is_wrong_is_named(void **state)
     assert_err(read_text("{\"tls\":0}", &c, &err), &err, ERR_INVALID, "here.tls");
     assert_ok(read_text("{\"tls\":false}", &c, &err), &err);
     assert_true(c.plain); /* whether it may is for an admin to say */
+    assert_err(read_text("{\"rdma\":true}", &c, &err), &err, ERR_UNSUPPORTED, "tls must be false");
+    assert_err(read_text("{\"rdma\":1}", &c, &err), &err, ERR_INVALID, "here.rdma");
+    assert_err(read_text("{\"rdma\":true,\"tls\":false,\"between_sites\":true}", &c, &err), &err,
+               ERR_UNSUPPORTED, "between sites");
+    assert_ok(read_text("{\"rdma\":true,\"tls\":false}", &c, &err), &err);
+    assert_true(c.rdma);
+    assert_false(migration_keeps_to(&c, &(struct migration_choice){.plain = true}));
     assert_err(read_text("{\"parallel\":256}", &c, &err), &err, ERR_INVALID, "here.parallel");
     assert_err(read_text("{\"auto_converge\":1}", &c, &err), &err, ERR_INVALID, "auto_converge");
     assert_err(read_text("{\"compression\":\"zlib\"}", &c, &err), &err, ERR_UNSUPPORTED, "xbzrle");

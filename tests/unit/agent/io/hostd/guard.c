@@ -157,10 +157,12 @@ static void a_migration_gets_its_parameters_from_the_plan(void **state _unused_)
     refused(RUN(.kind = HV_MIGRATE, .action = approved(ARRIVES)), ERR_DENIED, "does not include");
     refused(RUN(.kind = HV_SUSPEND, .action = approved(LEAVES)), ERR_DENIED, "does not include");
     assert_ok(RUN(.kind = HV_MIGRATE, .action = approved(LEAVES), .move.to = "elsewhere",
-                  .move.how.plain = true, .move.map.directories = "/pool=/etc"),
+                  .move.how.plain = true, .move.how.rdma = true,
+                  .move.map.directories = "/pool=/etc"),
               &err);
     assert_string_equal(host.move.to, "hv2");
     assert_false(host.move.how.plain);
+    assert_false(host.move.how.rdma);
     assert_string_equal(host.move.map.directories, "");
 }
 
