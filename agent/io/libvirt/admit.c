@@ -1,5 +1,4 @@
 /* libvirt/admit.c - may a VM arrive? What the destination checks before it reserves. */
-#include <stdio.h>
 
 #include "agent/core/base/hv_needs.h"
 #include "agent/core/base/memory.h"

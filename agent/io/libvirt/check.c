@@ -50,10 +50,10 @@ int libvirt_check_transport(const struct hv_move *move, const Skein__HostCapabil
         return err_wrap(err, "NO_TLS");
     if (!move->how.rdma)
         return 0;
-    if (!file_exists("/sys/class/misc/rdma_cm"))
-        lack = "the kernel module rdma_ucm (modprobe rdma_ucm)";
-    else if (strverscmp(or_empty(host->qemu), "8.0") < 0) /* QEMU commit a5382214d8 */
+    if (strverscmp(or_empty(host->qemu), "8.0") < 0) /* QEMU commit a5382214d8 */
         lack = "QEMU 8.0 or later";
+    else if (!file_exists("/sys/class/misc/rdma_cm"))
+        lack = "the kernel module rdma_ucm (modprobe rdma_ucm)";
     return lack == NULL ? 0
                         : err_set_cause(err, ERR_INCOMPATIBLE, "NO_RDMA",
                                         "NO_RDMA: RDMA requires %s on both hosts", lack);
@@ -181,16 +181,17 @@ static int check_definition(const struct subject *subject, const struct hv_move 
     return rc == 0 ? check_disks(&subject->d, &subject->pools, move, err) : rc;
 }
 
-static int add_disks(const struct domain_xml *d, const struct host_pools *pools,
-                     const struct hv_move *move, struct libvirt_disks *ret, struct err *err)
+int libvirt_copied_disks(const struct subject *s, const struct hv_move *move,
+                         struct libvirt_disks *ret, struct err *err)
 {
+    const struct domain_xml *d = &s->d;
     char name[CODEC_NAME_MAX + 1];
     size_t named = move->how.disks[0] != '\0';
     for (const char *c = move->how.disks; *c != '\0'; c++)
         named += *c == ',';
     for (size_t i = 0; i < d->n_disks; i++) {
         bool shared;
-        host_disk_place(pools, &d->disks[i], name, sizeof name, &shared);
+        host_disk_place(&s->pools, &d->disks[i], name, sizeof name, &shared);
         if (!shared && is_copied(move, &d->disks[i]))
             strings_add(&ret->targets, &ret->n, d->disks[i].target);
     }
@@ -202,19 +203,6 @@ static int add_disks(const struct domain_xml *d, const struct host_pools *pools,
         return err_set(err, ERR_INVALID, "VM \"%s\" has no local disk; leave out --copy-storage",
                        move->vm);
     return 0;
-}
-
-int libvirt_copied_disks(virDomainPtr dom, const struct hv_move *move, struct libvirt_disks *ret,
-                         struct err *err)
-{
-    struct subject subject = {0};
-    if (move->how.storage == MIGRATE_STORAGE_NONE)
-        return 0;
-    int rc = subject_read(dom, &subject, err);
-    if (rc == 0)
-        rc = add_disks(&subject.d, &subject.pools, move, ret, err);
-    subject_done(&subject);
-    return rc;
 }
 
 void libvirt_disks_done(struct libvirt_disks *d)

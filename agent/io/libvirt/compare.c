@@ -5,7 +5,6 @@
  * it does not tell is not held against it here. Its agent judges once more, when the VM is to come.
  */
 #include <net/if.h>
-#include <stdio.h>
 
 #include "agent/core/fleet/judge.h"
 #include "agent/io/definition/needs.h"
@@ -155,7 +154,7 @@ static int find_there(struct libvirt *lv, virDomainPtr dom, const struct subject
     _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
     _cleanup_(freep) char *key = xasprintf("%s of %s", move->to, move->uuid);
     Skein__HostCapability *there = NULL;
-    int rc = libvirt_peer_begin(lv, move->to, key, LIBVIRT_PEER_ASK, &peer, err);
+    int rc = libvirt_peer_begin(lv, move->to, key, libvirt_peer_use_for(move), &peer, err);
     if (rc == 0)
         rc = ask_there(peer.conn, s, &there, err);
     if (rc < 0)

@@ -42,10 +42,10 @@ int disks_precheck(struct subject *s, const struct hv_move *move, struct err *er
 void disks_examine(struct subject *s, struct hv_findings *f);
 /* On the source: records the files that the migration will leave behind, and uploads each read-only
  * file for which the destination has created an empty placeholder. */
-int disks_leaving(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
-                  struct err *err);
+int disks_leaving(struct libvirt *lv, virDomainPtr dom, struct subject *s,
+                  const struct hv_move *move, struct err *err);
 /* On the source: adds the migration parameters with which QEMU keeps raw images sparse. */
-int disks_add_sparse_params(virDomainPtr dom, const struct hv_move *move,
+int disks_add_sparse_params(const struct subject *s, const struct hv_move *move,
                             virTypedParameterPtr *params, int *n, int *max, struct err *err);
 /* Source: the migration has failed. Drops those records if the VM still runs here. */
 void disks_stayed(virDomainPtr dom, const struct hv_move *move);

@@ -138,35 +138,26 @@ static int send_files(struct libvirt *lv, virDomainPtr dom, const struct subject
     return 0;
 }
 
-int disks_leaving(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move, struct err *err)
+int disks_leaving(struct libvirt *lv, virDomainPtr dom, struct subject *s,
+                  const struct hv_move *move, struct err *err)
 {
-    _cleanup_(subject_done) struct subject s = {0};
-    if (move->how.storage == MIGRATE_STORAGE_NONE || move->recover)
-        return 0;
-    if (subject_read(dom, &s, err) < 0 || disks_precheck(&s, move, err) < 0)
-        return -(int)err->code;
-    if (leftovers_lock(err) < 0)
+    if (disks_precheck(s, move, err) < 0 || leftovers_lock(err) < 0)
         return -(int)err->code;
     int rc = 0;
     close_earlier_records(move->uuid);
-    for (size_t i = 0; i < s.d.vm->n_disks && rc == 0; i++)
-        if (disk_is_copied(s.d.vm->disks[i], &move->how))
-            rc = record_disk(s.d.vm, s.d.vm->disks[i], move, err);
+    for (size_t i = 0; i < s->d.vm->n_disks && rc == 0; i++)
+        if (disk_is_copied(s->d.vm->disks[i], &move->how))
+            rc = record_disk(s->d.vm, s->d.vm->disks[i], move, err);
     leftovers_unlock();
-    return rc < 0 ? rc : send_files(lv, dom, &s, move, err);
+    return rc < 0 ? rc : send_files(lv, dom, s, move, err);
 }
 
-int disks_add_sparse_params(virDomainPtr dom, const struct hv_move *move,
+int disks_add_sparse_params(const struct subject *s, const struct hv_move *move,
                             virTypedParameterPtr *params, int *n, int *max, struct err *err)
 {
-    _cleanup_(subject_done) struct subject s = {0};
-    if (move->how.storage == MIGRATE_STORAGE_NONE || move->recover)
-        return 0;
-    if (subject_read(dom, &s, err) < 0)
-        return -(int)err->code;
-    for (size_t i = 0; i < s.d.vm->n_disks && migration_qemu_allocates_sparse_holes(s.host->qemu);
+    for (size_t i = 0; i < s->d.vm->n_disks && migration_qemu_allocates_sparse_holes(s->host->qemu);
          i++) {
-        const Skein__DiskImage *disk = s.d.vm->disks[i];
+        const Skein__DiskImage *disk = s->d.vm->disks[i];
         if (disk_is_copied(disk, &move->how) && disk_is_raw_file(disk) && !disk->fills_holes &&
             virTypedParamsAddString(params, n, max, DISKS_DETECT_ZEROES, disk->target) < 0)
             return libvirt_error(err, "cannot pass the sparse disks to libvirt");

@@ -238,15 +238,12 @@ DEFINE_TEXT_ORDER(compare_pools, Skein__Pool *, ->name)
 static int read_pools(virConnectPtr conn, Skein__HostCapability *cap, struct host_pools *pools,
                       struct err *err)
 {
-    virStoragePoolPtr *list = NULL;
-    int n = virConnectListAllStoragePools(conn, &list, VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE);
-    if (n < 0 && !pools->far && virGetLastErrorCode() != VIR_ERR_NO_SUPPORT)
+    LIBVIRT_LIST(virStoragePool, list, virConnectListAllStoragePools, conn,
+                 VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE);
+    if (list.n < 0 && !pools->far && virGetLastErrorCode() != VIR_ERR_NO_SUPPORT)
         return libvirt_error(err, "cannot list the storage pools");
-    for (int i = 0; i < n; i++) {
-        add_pool(list[i], cap, pools);
-        virStoragePoolFree(list[i]);
-    }
-    free(list);
+    for (int i = 0; i < list.n; i++)
+        add_pool(list.items[i], cap, pools);
     return 0;
 }
 
@@ -279,28 +276,22 @@ static void add_own_links(Skein__HostCapability *cap)
 /* Another host's bridges and cards, where its libvirt knows them. */
 static void add_far_links(virConnectPtr conn, Skein__HostCapability *cap)
 {
-    virInterfacePtr *list = NULL;
-    int n = virConnectListAllInterfaces(conn, &list, VIR_CONNECT_LIST_INTERFACES_ACTIVE);
-    for (int i = 0; i < n; i++) {
-        const char *name = virInterfaceGetName(list[i]);
+    LIBVIRT_EACH (virInterface, link, virConnectListAllInterfaces, conn,
+                  VIR_CONNECT_LIST_INTERFACES_ACTIVE) {
+        const char *name = virInterfaceGetName(link);
         if (name != NULL && strcmp(name, "lo") != 0 && strncmp(name, "vnet", 4) != 0)
             add_network(cap, name);
-        virInterfaceFree(list[i]);
     }
-    free(list);
 }
 
 static int read_networks(virConnectPtr conn, bool far, Skein__HostCapability *cap, struct err *err)
 {
-    virNetworkPtr *list = NULL;
-    int n = virConnectListAllNetworks(conn, &list, VIR_CONNECT_LIST_NETWORKS_ACTIVE);
-    if (n < 0 && !far && virGetLastErrorCode() != VIR_ERR_NO_SUPPORT)
+    LIBVIRT_LIST(virNetwork, list, virConnectListAllNetworks, conn,
+                 VIR_CONNECT_LIST_NETWORKS_ACTIVE);
+    if (list.n < 0 && !far && virGetLastErrorCode() != VIR_ERR_NO_SUPPORT)
         return libvirt_error(err, "cannot list the networks");
-    for (int i = 0; i < n; i++) {
-        add_network(cap, virNetworkGetName(list[i]));
-        virNetworkFree(list[i]);
-    }
-    free(list);
+    for (int i = 0; i < list.n; i++)
+        add_network(cap, virNetworkGetName(list.items[i]));
     if (far)
         add_far_links(conn, cap);
     else

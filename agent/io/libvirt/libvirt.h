@@ -122,9 +122,14 @@ struct libvirt_peer {
 };
 
 enum libvirt_peer_use {
-    LIBVIRT_PEER_LOOK, /* reads only */
-    LIBVIRT_PEER_ASK,  /* asks what libvirt answers only to those who may change things */
+    LIBVIRT_PEER_LOOK,  /* reads only */
+    LIBVIRT_PEER_ASK,   /* asks what libvirt answers only to those who may change things */
+    LIBVIRT_PEER_REUSE, /* like ASK, but may take a connection that was opened a few seconds ago */
 };
+
+/* Returns REUSE for a migration that is one of many, and ASK otherwise. */
+enum libvirt_peer_use libvirt_peer_use_for(const struct hv_move *move);
+char *libvirt_peer_uri(const struct libvirt *lv, const char *host); /* the caller frees it */
 
 /* Of equal keys only one is open at a time: a libvirtd that hangs there holds one thread here. */
 int libvirt_peer_begin(struct libvirt *lv, const char *host, const char *key,
@@ -203,8 +208,8 @@ struct libvirt_disks {
 
 /* Those that the move names, else all that are on this host only and are written; libvirt itself
  * would copy disks on shared storage onto themselves. ERR_INVALID: one named is not such a disk. */
-int libvirt_copied_disks(virDomainPtr dom, const struct hv_move *move, struct libvirt_disks *ret,
-                         struct err *err);
+int libvirt_copied_disks(const struct subject *s, const struct hv_move *move,
+                         struct libvirt_disks *ret, struct err *err);
 void libvirt_disks_done(struct libvirt_disks *d);
 
 /* ---- cleanup ---- */

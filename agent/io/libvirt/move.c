@@ -2,12 +2,7 @@
  * What is checked before it: libvirt/check.c. */
 #include <ctype.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <libvirt/libvirt-qemu.h>
-#include <netdb.h>
-#include <poll.h>
-#include <stdio.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "agent/io/libvirt/disks.h"
@@ -21,7 +16,6 @@
 #include "proto/base/log.h"
 #include "proto/codec.h"
 
-#define CONNECT_PATIENCE 3000    /* of a look at another host, until its libvirtd accepts */
 #define COMPLETED_PATIENCE 500   /* for libvirt's event with a migration's figures */
 #define ABORT_PATIENCE 5000      /* for a migration that was told to start but has not begun */
 #define ABORT_INTERVAL 100000000 /* ns */
@@ -70,106 +64,6 @@ int libvirt_check_name(const char *what, const char *name, const char *also, str
     return 0;
 }
 
-static char *peer_uri(const struct libvirt *lv, const char *host)
-{
-    const char *at = strstr(lv->peer_uri, "HOST");
-    return xasprintf("%.*s%s%s", (int)(at - lv->peer_uri), lv->peer_uri, host, at + 4);
-}
-
-static int connect_error(const char *host, const char *why, struct err *err)
-{
-    return err_set(err, ERR_UNAVAILABLE, "libvirt at %s is not responding: %s", host, why);
-}
-
-static int try_connect(const struct addrinfo *a, const char *host, struct err *err)
-{
-    int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), status = 0;
-    socklen_t len = sizeof status;
-    if (fd < 0)
-        return connect_error(host, strerror(errno), err);
-    struct pollfd p = {.fd = fd, .events = POLLOUT};
-    if (connect(fd, a->ai_addr, a->ai_addrlen) < 0 && errno != EINPROGRESS)
-        status = errno;
-    else if (poll(&p, 1, CONNECT_PATIENCE) == 0)
-        status = ETIMEDOUT;
-    else
-        getsockopt(fd, SOL_SOCKET, SO_ERROR, &status, &len);
-    close(fd);
-    return status == 0 ? 0 : connect_error(host, strerror(status), err);
-}
-
-/* libvirt itself would wait for minutes for a host that is switched off, here and, when it
- * migrates, in libvirtd, where nothing can be aborted before it is connected. */
-int libvirt_check_reachable(const struct libvirt *lv, const char *host, struct err *err)
-{
-    if (strncmp(lv->peer_uri, "qemu+tls://HOST/", 16) != 0)
-        return 0; /* another port or transport: unknown to us */
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
-    int rc = getaddrinfo(host, LIBVIRT_TLS_PORT, &hints, &list);
-    if (rc != 0)
-        return connect_error(host, gai_strerror(rc), err);
-    rc = try_connect(list, host, err);
-    for (const struct addrinfo *a = list->ai_next; rc < 0 && a != NULL; a = a->ai_next)
-        rc = try_connect(a, host, err); /* a dual-stack host may listen on only one address */
-    freeaddrinfo(list);
-    return rc;
-}
-
-static int peer_reserve(struct libvirt *lv, const char *host, const char *key, size_t *ret_slot,
-                        struct err *err)
-{
-    size_t slot = LIBVIRT_LOOKS;
-    bool twice = false;
-    pthread_mutex_lock(&lv->lock);
-    for (size_t i = 0; i < LIBVIRT_LOOKS; i++) {
-        if (lv->looking[i] == NULL)
-            slot = i;
-        else
-            twice = twice || strcmp(lv->looking[i], key) == 0;
-    }
-    if (!twice && slot < LIBVIRT_LOOKS)
-        lv->looking[slot] = xstrdup(key);
-    pthread_mutex_unlock(&lv->lock);
-    *ret_slot = slot;
-    if (twice)
-        return err_set(err, ERR_UNAVAILABLE,
-                       "an earlier request to libvirt on %s has not returned yet", host);
-    return slot < LIBVIRT_LOOKS
-               ? 0
-               : err_set(err, ERR_LIMIT, "too many connections to libvirt on other hosts");
-}
-
-int libvirt_peer_begin(struct libvirt *lv, const char *host, const char *key,
-                       enum libvirt_peer_use use, struct libvirt_peer *ret, struct err *err)
-{
-    _cleanup_(libvirt_peer_end) struct libvirt_peer peer = {0};
-    _cleanup_(freep) char *uri = peer_uri(lv, host);
-    if (peer_reserve(lv, host, key, &peer.slot, err) < 0)
-        return -(int)err->code;
-    peer.lv = lv;
-    if (libvirt_check_reachable(lv, host, err) < 0)
-        return -(int)err->code;
-    peer.conn = use == LIBVIRT_PEER_LOOK ? virConnectOpenReadOnly(uri) : virConnectOpen(uri);
-    if (peer.conn == NULL)
-        return libvirt_error(err, "connecting to %s", uri);
-    virConnectSetKeepAlive(peer.conn, 2, 3);
-    *ret = peer;
-    peer.lv = NULL;
-    return 0;
-}
-
-void libvirt_peer_end(struct libvirt_peer *peer)
-{
-    struct libvirt *lv = TAKE_PTR(peer->lv);
-    if (lv == NULL)
-        return;
-    if (peer->conn != NULL)
-        virConnectClose(peer->conn);
-    pthread_mutex_lock(&lv->lock);
-    free(TAKE_PTR(lv->looking[peer->slot]));
-    pthread_mutex_unlock(&lv->lock);
-}
-
 /* Refuses a peer that is this host under another name. Otherwise the local VM could be mistaken for
  * a copy on the peer. */
 static int check_other_host(virConnectPtr peer, const char *name, struct err *err)
@@ -211,6 +105,11 @@ static void params_done(struct params *p)
     virTypedParamsFree(p->items, p->n);
 }
 
+static int add_text(struct params *p, const char *name, const char *value)
+{
+    return virTypedParamsAddString(&p->items, &p->n, &p->max, name, value);
+}
+
 /* libvirt refuses post-copy for a paused VM, which converges in one pass anyway. */
 static bool uses_postcopy(const struct hv_move *move, int state)
 {
@@ -234,14 +133,12 @@ static int migrate_params(const struct hv_move *move, const struct libvirt_disks
         bool six = strchr(address, ':') != NULL;
         _cleanup_(freep) char *uri =
             xasprintf(six ? "%s://[%s]" : "%s://%s", move->how.rdma ? "rdma" : "tcp", address);
-        rc |= virTypedParamsAddString(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_URI, uri);
+        rc |= add_text(p, VIR_MIGRATE_PARAM_URI, uri);
         if (move->how.rdma) /* QEMU finds the RDMA device by this address */
-            rc |= virTypedParamsAddString(&p->items, &p->n, &p->max,
-                                          VIR_MIGRATE_PARAM_LISTEN_ADDRESS, address);
+            rc |= add_text(p, VIR_MIGRATE_PARAM_LISTEN_ADDRESS, address);
         /* the address is not what the certificate is made out for */
         if (!move->how.plain)
-            rc |= virTypedParamsAddString(&p->items, &p->n, &p->max,
-                                          VIR_MIGRATE_PARAM_TLS_DESTINATION, move->to);
+            rc |= add_text(p, VIR_MIGRATE_PARAM_TLS_DESTINATION, move->to);
     }
     if (move->bandwidth_mib_s > 0)
         rc |= virTypedParamsAddULLong(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_BANDWIDTH,
@@ -254,26 +151,16 @@ static int migrate_params(const struct hv_move *move, const struct libvirt_disks
             virTypedParamsAddInt(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_PARALLEL_CONNECTIONS,
                                  (int)MIN(MAX(move->how.parallel, 1u), 255u));
     if (move->how.zstd_level > 0) {
-        rc |= virTypedParamsAddString(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_COMPRESSION,
-                                      "zstd");
+        rc |= add_text(p, VIR_MIGRATE_PARAM_COMPRESSION, "zstd");
         rc |= virTypedParamsAddInt(&p->items, &p->n, &p->max,
                                    VIR_MIGRATE_PARAM_COMPRESSION_ZSTD_LEVEL,
                                    (int)move->how.zstd_level);
     }
     if (move->how.xbzrle)
-        rc |= virTypedParamsAddString(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_COMPRESSION,
-                                      "xbzrle");
+        rc |= add_text(p, VIR_MIGRATE_PARAM_COMPRESSION, "xbzrle");
     for (size_t i = 0; i < disks->n; i++)
-        rc |= virTypedParamsAddString(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_MIGRATE_DISKS,
-                                      disks->targets[i]);
+        rc |= add_text(p, VIR_MIGRATE_PARAM_MIGRATE_DISKS, disks->targets[i]);
     return rc < 0 ? libvirt_error(err, "the migration's parameters") : 0;
-}
-
-static unsigned storage_flag(enum migrate_storage storage)
-{
-    return storage == MIGRATE_STORAGE_ALL           ? VIR_MIGRATE_NON_SHARED_DISK
-           : storage == MIGRATE_STORAGE_INCREMENTAL ? VIR_MIGRATE_NON_SHARED_INC
-                                                    : 0;
 }
 
 static unsigned migrate_flags(const struct hv_move *move, const struct libvirt_disks *disks,
@@ -302,7 +189,8 @@ static unsigned migrate_flags(const struct hv_move *move, const struct libvirt_d
         flags |= VIR_MIGRATE_POSTCOPY_RESUME;
     /* Set the copy flag only if disks are listed, or libvirt would copy shared disks too. */
     if (disks->n > 0)
-        flags |= storage_flag(move->how.storage);
+        flags |= move->how.storage == MIGRATE_STORAGE_ALL ? VIR_MIGRATE_NON_SHARED_DISK
+                                                          : VIR_MIGRATE_NON_SHARED_INC;
     return flags;
 }
 
@@ -347,11 +235,11 @@ bool libvirt_is_cancelled(struct libvirt *lv, const char *uuid)
     return cancelled;
 }
 
-static bool in_postcopy(virDomainPtr dom)
+static bool is_in_state(virDomainPtr dom, int state, int reason)
 {
-    int state, reason;
-    return virDomainGetState(dom, &state, &reason, 0) == 0 && state == VIR_DOMAIN_PAUSED &&
-           (reason == VIR_DOMAIN_PAUSED_POSTCOPY || reason == VIR_DOMAIN_PAUSED_POSTCOPY_FAILED);
+    int has_state, has_reason;
+    return virDomainGetState(dom, &has_state, &has_reason, 0) == 0 && has_state == state &&
+           has_reason == reason;
 }
 
 /* An abort of ours shows as whatever it broke first: "canceled by client", or a channel that QEMU
@@ -360,18 +248,21 @@ static int migrate_failed(struct libvirt *lv, virDomainPtr dom, const struct hv_
                           struct err *err)
 {
     libvirt_error(err, "migrating VM \"%s\" to %s", move->vm, move->to);
-    if (err->code == ERR_HYPERVISOR && libvirt_is_cancelled(lv, move->uuid) && !in_postcopy(dom))
+    if (err->code == ERR_HYPERVISOR && libvirt_is_cancelled(lv, move->uuid) &&
+        !is_in_state(dom, VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_POSTCOPY) &&
+        !is_in_state(dom, VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_POSTCOPY_FAILED))
         err->code = ERR_CANCELLED;
     return -(int)err->code;
 }
 
-static int migrate(struct libvirt *lv, virDomainPtr dom, const struct hv_move *move, bool is_shaped,
-                   struct err *err)
+/* `s` describes the VM if the migration copies disks. */
+static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
+                   const struct hv_move *move, bool is_shaped, struct err *err)
 {
     int state, reason;
     struct params params __attribute__((cleanup(params_done))) = {0};
     struct libvirt_disks disks __attribute__((cleanup(libvirt_disks_done))) = {0};
-    _cleanup_(freep) char *uri = peer_uri(lv, move->to);
+    _cleanup_(freep) char *uri = libvirt_peer_uri(lv, move->to);
     if (virDomainGetState(dom, &state, &reason, 0) < 0)
         return libvirt_error(err, "VM \"%s\"", move->vm);
     bool running = state != VIR_DOMAIN_SHUTOFF;
@@ -381,9 +272,11 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, const struct hv_move *m
                                : "is shut off; use --mode offline");
     if (libvirt_check_reachable(lv, move->to, err) < 0 ||
         (running && libvirt_check_ports(move, NULL, err) < 0) ||
-        libvirt_copied_disks(dom, move, &disks, err) < 0 || disks_leaving(lv, dom, move, err) < 0 ||
+        (move->how.storage != MIGRATE_STORAGE_NONE &&
+         (libvirt_copied_disks(s, move, &disks, err) < 0 ||
+          disks_leaving(lv, dom, s, move, err) < 0 ||
+          disks_add_sparse_params(s, move, &params.items, &params.n, &params.max, err) < 0)) ||
         migrate_params(move, &disks, state, is_shaped, &params, err) < 0 ||
-        disks_add_sparse_params(dom, move, &params.items, &params.n, &params.max, err) < 0 ||
         site_move_add_definitions(lv, dom, move, &disks, &params.items, &params.n, &params.max,
                                   err) < 0 ||
         (!move->recover && transfer_begin(lv, dom, move, err) < 0))
@@ -407,6 +300,7 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     struct libvirt_move self = {.uuid = move->uuid};
     _cleanup_call_ struct libvirt_call call = {0};
     _cleanup_dom_ virDomainPtr dom = NULL;
+    _cleanup_(subject_done) struct subject s = {0};
     if (libvirt_check_name("host", move->to, "", err) < 0 ||
         (move->migration_address[0] != '\0' &&
          libvirt_check_name("migration address", move->migration_address, ":", err) < 0) ||
@@ -416,10 +310,12 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     _cleanup_(handover_done) struct handover handover = {0};
     handover_prepare_before_migration(lv, dom, move, &handover);
     msec start = clock_mono();
-    const struct site_link_disks disks = site_link_measure_disks(dom, move);
-    int rc = site_link_begin(lv, &self, move, err);
+    int rc = move->how.storage != MIGRATE_STORAGE_NONE ? subject_read(dom, &s, err) : 0;
+    const struct site_link_disks disks = site_link_measure_disks(&s, move);
     if (rc == 0)
-        rc = migrate(lv, dom, move, self.shaped != NULL, err);
+        rc = site_link_begin(lv, &self, move, err);
+    if (rc == 0)
+        rc = migrate(lv, dom, &s, move, self.shaped != NULL, err);
     int resumed = rc == 0 ? handover_resume_vm_on_destination(lv, &handover, move, err) : 0;
     msec took = clock_mono() - start;
     move_end(lv, &self, rc == 0);
@@ -524,15 +420,6 @@ static bool move_cancel(struct libvirt *lv, const char *uuid)
     return found;
 }
 
-static unsigned abort_flags(virDomainPtr dom)
-{
-    int state, reason;
-    return virDomainGetState(dom, &state, &reason, 0) == 0 && state == VIR_DOMAIN_PAUSED &&
-                   reason == VIR_DOMAIN_PAUSED_POSTCOPY
-               ? VIR_DOMAIN_ABORT_JOB_POSTCOPY
-               : 0;
-}
-
 /* libvirt refuses to abort what has not begun; a migration of ours that is about to begin is waited
  * for. One of an earlier life of this agent is libvirt's alone: it runs or it does not. */
 int libvirt_abort(struct hypervisor *hv, const char *uuid, struct err *err)
@@ -545,7 +432,8 @@ int libvirt_abort(struct hypervisor *hv, const char *uuid, struct err *err)
         return -(int)err->code;
     for (;;) {
         bool ours = move_cancel(lv, uuid);
-        if (virDomainAbortJobFlags(dom, abort_flags(dom)) == 0)
+        bool is_postcopy = is_in_state(dom, VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_POSTCOPY);
+        if (virDomainAbortJobFlags(dom, is_postcopy ? VIR_DOMAIN_ABORT_JOB_POSTCOPY : 0) == 0)
             return 0;
         libvirt_error(err, "aborting the migration of VM %s", uuid);
         if (!ours || err->code != ERR_CONFLICT || clock_mono() >= end)
@@ -600,13 +488,6 @@ static int check_halted(virDomainPtr dom, const char *uuid, struct err *err)
     return 0;
 }
 
-static bool goes_on_again(virDomainPtr dom)
-{
-    int state, reason;
-    return virDomainGetState(dom, &state, &reason, 0) == 0 && state == VIR_DOMAIN_RUNNING &&
-           reason == VIR_DOMAIN_RUNNING_UNPAUSED;
-}
-
 /* When a migration is cancelled while QEMU (7.2) hands over the disks, the VM may go on here
  * without them: QEMU dies when the guest writes, or at the next migration
  * ("bdrv_inactivate_recurse: Assertion"). To continue takes them back, and changes nothing else
@@ -628,7 +509,7 @@ int libvirt_resume(struct hypervisor *hv, const char *uuid, struct err *err)
     if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
         libvirt_domain(call.conn, uuid, &dom, err) < 0)
         return -(int)err->code;
-    if (goes_on_again(dom))
+    if (is_in_state(dom, VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_UNPAUSED))
         return take_disks_back(dom, uuid, err);
     if (check_halted(dom, uuid, err) < 0)
         return -(int)err->code;

@@ -635,19 +635,17 @@ static void sum_up(Skein__HostDetail *detail)
 /* No event reports a change of the autostart flag. */
 static void refresh_autostart(struct observer *o, virConnectPtr conn, Skein__HostDetail *detail)
 {
-    virDomainPtr *list = NULL;
-    int n = virConnectListAllDomains(conn, &list, VIR_CONNECT_LIST_DOMAINS_AUTOSTART);
-    for (size_t i = 0; n >= 0 && i < detail->n_vms; i++)
+    LIBVIRT_LIST(virDomain, list, virConnectListAllDomains, conn,
+                 VIR_CONNECT_LIST_DOMAINS_AUTOSTART);
+    for (size_t i = 0; list.n >= 0 && i < detail->n_vms; i++)
         detail->vms[i]->autostart = 0;
-    for (int k = 0; k < n; k++) {
+    for (int k = 0; k < list.n; k++) {
         char uuid[VIR_UUID_STRING_BUFLEN] = "";
-        virDomainGetUUIDString(list[k], uuid);
-        virDomainFree(list[k]);
+        virDomainGetUUIDString(list.items[k], uuid);
         for (size_t i = 0; i < detail->n_vms; i++)
             if (strcmp(detail->vms[i]->uuid, uuid) == 0)
                 detail->vms[i]->autostart = 1;
     }
-    free(list);
     for (size_t i = 0; i < detail->n_vms; i++)
         known_find(o, detail->vms[i]->uuid, true)->autostart = detail->vms[i]->autostart;
 }

@@ -112,16 +112,13 @@ uint64_t site_link_libvirt_limit(const struct hv_move *move, bool is_shaped, siz
     return MAX(move->bandwidth_mib_s / n_disks, (size_t)1);
 }
 
-struct site_link_disks site_link_measure_disks(virDomainPtr dom, const struct hv_move *move)
+struct site_link_disks site_link_measure_disks(const struct subject *s, const struct hv_move *move)
 {
-    _cleanup_(subject_done) struct subject s = {0};
     struct site_link_disks sum = {0};
-    struct err ignored;
-    if (!move->how.between_sites || move->how.storage == MIGRATE_STORAGE_NONE ||
-        subject_read(dom, &s, &ignored) < 0)
+    if (!move->how.between_sites || s->d.vm == NULL)
         return sum;
-    for (size_t i = 0; i < s.d.vm->n_disks; i++) {
-        const Skein__DiskImage *disk = s.d.vm->disks[i];
+    for (size_t i = 0; i < s->d.vm->n_disks; i++) {
+        const Skein__DiskImage *disk = s->d.vm->disks[i];
         uint64_t capacity = disk->capacity_bytes >> 20;
         if (!disk_is_copied(disk, &move->how))
             continue;

@@ -23,6 +23,6 @@ struct site_link_disks {
     uint64_t capacity_mib, holes_mib;
 };
 
-struct site_link_disks site_link_measure_disks(virDomainPtr dom, const struct hv_move *move);
+struct site_link_disks site_link_measure_disks(const struct subject *s, const struct hv_move *move);
 
 #endif

@@ -223,8 +223,10 @@ void site_move_baseline(virDomainPtr dom, const struct hv_move *move, struct bas
     struct err ignored; /* the migration then fails for the same reason */
     char mapped[SITE_MAP_NAME_SIZE];
     bool is_destination = move->to[0] == '\0';
-    if (move->map.directories[0] != '\0')
-        libvirt_copied_disks(dom, move, &copied, &ignored);
+    _cleanup_(subject_done) struct subject s = {0};
+    if (move->map.directories[0] != '\0' && move->how.storage != MIGRATE_STORAGE_NONE &&
+        subject_read(dom, &s, &ignored) == 0)
+        libvirt_copied_disks(&s, move, &copied, &ignored);
     for (size_t i = 0, n = b->n; i < n; i++) {
         const char *line = b->lines[i], *source = strstr(line, SOURCE);
         if (source == NULL)

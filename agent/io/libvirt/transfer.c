@@ -57,7 +57,8 @@ static int connect_peer(struct transfer *t, struct err *err)
     _cleanup_(freep) char *key = xasprintf("transfer of %s", t->move->uuid);
     if (t->peer.lv != NULL)
         return 0;
-    return libvirt_peer_begin(t->lv, t->move->to, key, LIBVIRT_PEER_ASK, &t->peer, err);
+    return libvirt_peer_begin(t->lv, t->move->to, key, libvirt_peer_use_for(t->move), &t->peer,
+                              err);
 }
 
 /* ---- the record ---- */

@@ -1,6 +1,7 @@
-/* A migration's destination is reachable if any of its addresses accepts a connection. */
+/* How a migration reaches its destination: addresses, reused connections and RDMA. */
 #include <arpa/inet.h>
 #include <netdb.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "agent/io/libvirt/libvirt.h"
@@ -50,8 +51,50 @@ static void the_second_address_is_tried(void **state _unused_)
     close(second);
 }
 
+static void a_drain_reuses_only_idle_connections(void **state _unused_)
+{
+    int node = memfd_create("node", 0); /* an empty host for libvirt's test driver */
+    _cleanup_(freep) char *uri = xasprintf("test:///proc/self/fd/%d?host=HOST", node);
+    struct libvirt lv = {.peer_uri = uri, .lock = PTHREAD_MUTEX_INITIALIZER};
+    const enum libvirt_peer_use drain =
+        libvirt_peer_use_for(&(struct hv_move){.how.concurrent = 8});
+    struct libvirt_peer peers[5];
+    struct err err = {0};
+    assert_int_equal(write(node, "<node/>", 7), 7);
+    assert_ok(libvirt_peer_begin(&lv, "hv2", "a", drain, &peers[0], &err), &err);
+    virConnectPtr first = peers[0].conn;
+    libvirt_peer_end(&peers[0]);
+    assert_ok(libvirt_peer_begin(&lv, "hv3", "b", drain, &peers[1], &err), &err);
+    assert_ok(libvirt_peer_begin(&lv, "hv2", "c", libvirt_peer_use_for(&(struct hv_move){0}),
+                                 &peers[2], &err),
+              &err);
+    assert_ok(libvirt_peer_begin(&lv, "hv2", "d", drain, &peers[3], &err), &err);
+    assert_ok(libvirt_peer_begin(&lv, "hv2", "e", drain, &peers[4], &err), &err);
+    for (size_t i = 1; i < ARRAY_SIZE(peers); i++) {
+        assert_int_equal(peers[i].conn == first, i == 3);
+        libvirt_peer_end(&peers[i]);
+    }
+    close(node);
+}
+
+static void rdma_is_refused_with_an_old_qemu(void **state _unused_)
+{
+    const Skein__HostCapability host = {.qemu = (char *)"7.2.22"};
+    struct hv_move move = {.how.plain = true};
+    struct err err = {0};
+    assert_ok(libvirt_check_transport(&move, &host, "server", &err), &err);
+    move.how.rdma = true;
+    assert_err(libvirt_check_transport(&move, &host, "server", &err), &err, ERR_INCOMPATIBLE,
+               "QEMU 8.0");
+    assert_string_equal(err.cause, "NO_RDMA");
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_second_address_is_tried)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_second_address_is_tried),
+        cmocka_unit_test(a_drain_reuses_only_idle_connections),
+        cmocka_unit_test(rdma_is_refused_with_an_old_qemu),
+    };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
