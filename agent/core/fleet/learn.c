@@ -22,6 +22,7 @@
 
 /* One move that succeeded and was measured. */
 struct lesson {
+    const struct plan *plan;
     const struct plan_move *move;
     uint64_t ended, ms, mib;
     uint32_t downtime_ms;
@@ -30,6 +31,7 @@ struct lesson {
 struct lessons {
     struct lesson *items;
     size_t n, cap;
+    uint64_t setup_ms; /* 0: not known */
 };
 
 static void add_plan(struct lessons *l, const struct plan *p)
@@ -43,7 +45,8 @@ static void add_plan(struct lessons *l, const struct plan *p)
             p->body->moves[i].type != PLAN_MIGRATE || p->body->moves[i].how.rdma)
             continue;
         ARRAY_APPEND(l->items, l->n, l->cap,
-                     (struct lesson){.move = &p->body->moves[i],
+                     (struct lesson){.plan = p,
+                                     .move = &p->body->moves[i],
                                      .ended = r->ended_at_ms,
                                      .ms = r->ended_at_ms - r->started_at_ms,
                                      .mib = r->transferred_mib,
@@ -110,14 +113,36 @@ static uint64_t carried_mib(const struct lessons *l, size_t at, bool out)
     return sum;
 }
 
+/* Returns the rate at one end of a rolling step, over the time in which any of its migrations ran.
+ * As in the forecast, only the first migration's setup is not overlapped by other migrations. */
+static uint64_t rolling_mbps(const struct lessons *l, size_t at, bool out)
+{
+    const struct lesson *x = &l->items[at];
+    uint64_t mib = 0, ms = 0, earliest = UINT64_MAX;
+    for (size_t i = at - MIN(at, (size_t)NEIGHBOURS); i < MIN(l->n, at + NEIGHBOURS); i++) {
+        const struct lesson *y = &l->items[i];
+        if (y->plan != x->plan || y->move->step != x->move->step ||
+            strcmp(end_of(x, out), end_of(y, out)) != 0)
+            continue;
+        uint64_t until = MIN(y->ended, earliest);
+        earliest = MIN(earliest, y->ended - y->ms);
+        ms += until - earliest;
+        mib += MIN(y->mib, (uint64_t)INT32_MAX);
+    }
+    if (ms < LEAST_MS)
+        return 0;
+    return mib * 8389 / (ms - MIN(ms / 2, l->setup_ms > 0 ? l->setup_ms : MIGRATION_SETUP_MS));
+}
+
 /* Returns the rate of the migration's busier host, which was the bottleneck. The rate applies to
  * both hosts, because the other host could have carried at least as much. */
-static uint64_t rate_mbps(const struct lessons *l, size_t at, uint64_t setup)
+static uint64_t rate_mbps(const struct lessons *l, size_t at)
 {
+    if (l->items[at].move->how.concurrent > 0)
+        return MAX(rolling_mbps(l, at, true), rolling_mbps(l, at, false));
+    uint64_t setup = l->setup_ms > 0 ? l->setup_ms : SETUP_MS;
     if (l->items[at].move->how.between_sites)
         setup = SITE_SETUP_MS;
-    else if (l->items[at].move->how.concurrent > 0) /* setup overlapped other migrations */
-        setup = 0;
     uint64_t took = l->items[at].ms, ms = MAX(took - MIN(took, setup), took / 2);
     uint64_t mib = MAX(carried_mib(l, at, true), carried_mib(l, at, false));
     return mib * 8389 / MAX(ms, (uint64_t)1); /* 2^20 * 8 / 1000 */
@@ -138,15 +163,15 @@ static bool may_be_cpu_bound(const struct lesson *x)
 
 /* The fastest of the newest in this direction; 0: one was as fast as it might be, or none counts.
  */
-static uint64_t fastest(const struct lessons *l, const char *host, bool out, uint64_t setup)
+static uint64_t fastest(const struct lessons *l, const char *host, bool out)
 {
     uint64_t best = 0;
     unsigned n = 0;
     for (size_t i = 0; i < l->n && n < LEARN_LINKS; i++) {
         const struct lesson *x = &l->items[i];
-        if (x->ms < LEAST_MS || strcmp(end_of(x, out), host) != 0)
+        if ((x->ms < LEAST_MS && x->move->how.concurrent == 0) || strcmp(end_of(x, out), host) != 0)
             continue;
-        uint64_t mbps = rate_mbps(l, i, setup);
+        uint64_t mbps = rate_mbps(l, i);
         if (as_allowed(x, mbps))
             return 0;
         if (may_be_cpu_bound(x)) /* a CPU-bound zstd rate would understate the link speed */
@@ -202,11 +227,10 @@ void learn(const struct state *state, struct learnt *ret)
         ret->vms[i].mib /= MAX(ret->vms[i].n, 1u);
         ret->vms[i].zstd_mib /= MAX(ret->vms[i].n_zstd, 1u);
     }
-    ret->setup_ms = setup_of(&l);
-    uint64_t setup = ret->setup_ms > 0 ? ret->setup_ms : SETUP_MS;
+    ret->setup_ms = l.setup_ms = setup_of(&l);
     for (size_t i = 0; i < ret->n_links; i++) {
-        ret->links[i].out_mbps = fastest(&l, ret->links[i].host, true, setup);
-        ret->links[i].in_mbps = fastest(&l, ret->links[i].host, false, setup);
+        ret->links[i].out_mbps = fastest(&l, ret->links[i].host, true);
+        ret->links[i].in_mbps = fastest(&l, ret->links[i].host, false);
     }
     free(l.items);
 }

@@ -13,7 +13,7 @@ struct fixture {
     uint64_t index, seed;
     msec now;
     int nonce;
-    int zstd_level; /* of the next moves */
+    int zstd_level, concurrent; /* of the next moves */
 };
 
 static void apply(struct fixture *f, Skein__Entry *e)
@@ -23,34 +23,36 @@ static void apply(struct fixture *f, Skein__Entry *e)
     skein_entry_free(e);
 }
 
-/* One move of this VM that took so long and sent so much. */
-static void moved(struct fixture *f, int vm, const char *from, const char *to, msec ms,
-                  uint64_t mib)
+/* Starts a plan of one step. Its migrations get the fixture's parameters. */
+static const struct plan *start(struct fixture *f, const struct test_move *moves, size_t n)
 {
-    const struct test_move m = {0, vm, from, to};
     struct plan *const *plans;
     size_t len;
-    _cleanup_(freep) char *body = test_body("p", "optimise", ++f->seed, NULL, &m, 1, &len);
-    if (f->zstd_level > 0) {
-        _cleanup_json_ json_t *doc = json_loadb(body, len, 0, NULL);
-        json_t *step = json_array_get(json_object_get(doc, "steps"), 0);
-        json_t *action = json_array_get(json_object_get(step, "actions"), 0);
-        json_object_set_new(json_object_get(action, "parameters"), "zstd_level",
-                            json_integer(f->zstd_level));
-        free(body);
-        body = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);
-        len = strlen(body);
-    }
-    apply(f, test_put(f->now, body, len, NULL, NULL));
+    _cleanup_(freep) char *plain = test_body("p", "optimise", ++f->seed, NULL, moves, n, &len);
+    _cleanup_json_ json_t *doc = json_loadb(plain, len, 0, NULL);
+    json_t *actions = json_object_get(json_array_get(json_object_get(doc, "steps"), 0), "actions");
+    for (size_t i = 0; i < n; i++)
+        json_object_update_new(
+            json_object_get(json_array_get(actions, i), "parameters"),
+            json_pack("{s:i, s:i}", "zstd_level", f->zstd_level, "concurrent", f->concurrent));
+    _cleanup_(freep) char *body = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);
+    apply(f, test_put(f->now, body, strlen(body), NULL, NULL));
     const struct plan *p = (state_plans(f->st, &plans), plans[state_plans(f->st, &plans) - 1]);
     apply(f,
           test_said(f->now, test_envelope("anna", TRUST_APPROVER, ++f->nonce, f->now + 60 * MINUTE,
                                           test_vote("approve", p->body->digest))));
     apply(f, test_change(f->now, p->body->id, SKEIN__PLAN_STATE__PLAN_ONGOING));
-    apply(f, test_permit(f->now, p, "s1-0", 3, 1));
-    apply(f, test_report(f->now, p->body->id, "s1-0", SKEIN__ACTION_STATE__ACTION_RUNNING));
+    return p;
+}
+
+/* Reports a migration that starts now. */
+static void succeed(struct fixture *f, const struct plan *p, const char *action, msec ms,
+                    uint64_t mib)
+{
+    apply(f, test_permit(f->now, p, action, 3, 1));
+    apply(f, test_report(f->now, p->body->id, action, SKEIN__ACTION_STATE__ACTION_RUNNING));
     Skein__Entry *e =
-        test_report(f->now, p->body->id, "s1-0", SKEIN__ACTION_STATE__ACTION_SUCCEEDED);
+        test_report(f->now, p->body->id, action, SKEIN__ACTION_STATE__ACTION_SUCCEEDED);
     Skein__ActionReport *r = e->report;
     r->has_started_at_ms = r->has_ended_at_ms = r->has_downtime_ms = r->has_transferred_mib = 1;
     r->started_at_ms = (uint64_t)f->now;
@@ -58,6 +60,14 @@ static void moved(struct fixture *f, int vm, const char *from, const char *to, m
     r->downtime_ms = (uint32_t)(ms / 100);
     r->transferred_mib = mib;
     apply(f, e);
+}
+
+/* One move of this VM that took so long and sent so much. */
+static void moved(struct fixture *f, int vm, const char *from, const char *to, msec ms,
+                  uint64_t mib)
+{
+    const struct plan *p = start(f, &(struct test_move){0, vm, from, to}, 1);
+    succeed(f, p, "s1-0", ms, mib);
     apply(f, test_change(f->now, p->body->id, plan_outcome(p)));
     f->now += ms + 1000;
 }
@@ -163,11 +173,31 @@ static void a_fast_compressed_move_does_not_show_the_limit_of_its_link(void **st
     state_free(f.st);
 }
 
+static void a_rolling_step_counts_one_setup_and_no_pause(void **state _unused_)
+{
+    static const struct test_move moves[] = {
+        {0, 1, "hv1", "hv2"}, {0, 2, "hv1", "hv3"}, {0, 3, "hv1", "hv2"}};
+    struct fixture f = {.st = state_new(&conf), .now = NOW, .concurrent = 8};
+    struct learnt l;
+    const struct plan *p = start(&f, moves, ARRAY_SIZE(moves));
+    succeed(&f, p, "s1-0", 2500, 40);
+    f.now += 1000;
+    succeed(&f, p, "s1-1", 2500, 40);
+    f.now += MINUTE;
+    succeed(&f, p, "s1-2", 2300, 40);
+    learn(f.st, &l);
+    assert_int_equal(learnt_link(&l, "hv1")->out_mbps, 201); /* 120 MiB in 3.5 + 2.3 - 0.8 s */
+    assert_int_equal(learnt_link(&l, "hv3")->in_mbps, 201);
+    learnt_done(&l);
+    state_free(f.st);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_measured_is_learnt),
         cmocka_unit_test(what_moves_take_besides_copying_is_told_apart),
+        cmocka_unit_test(a_rolling_step_counts_one_setup_and_no_pause),
         cmocka_unit_test(moves_at_once_share_a_link),
         cmocka_unit_test(a_fast_compressed_move_does_not_show_the_limit_of_its_link),
     };
