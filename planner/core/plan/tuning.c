@@ -199,7 +199,8 @@ static int64_t complete_step(const struct planner_problem *p, struct planner_act
 }
 
 /* Chooses the step's concurrency. More slots hide the gaps between migrations, but a VM that gets
- * less bandwidth has to resend more pages. */
+ * less bandwidth has to resend more pages. FEWEST_SLOTS hides the gaps only if each copy lasts as
+ * long as the preparation of the next migration. */
 static int64_t choose_slots(const struct planner_problem *p, const struct planner_action *step,
                             int n)
 {
@@ -210,6 +211,8 @@ static int64_t choose_slots(const struct planner_problem *p, const struct planne
             continue;
         _cleanup_(freep) struct planner_action *tried = xmemdup(step, (size_t)n * sizeof *step);
         int64_t ms = complete_step(p, tried, n, choices[i]);
+        if (choices[i] == FEWEST_SLOTS && ms / n < MIGRATION_PREPARATION_MS)
+            continue;
         shortest_ms = MIN(shortest_ms, ms);
         if (sat_mul(ms, 100) <= sat_mul(shortest_ms, MORE_SLOTS_PERCENT))
             chosen = choices[i];

@@ -189,6 +189,13 @@ static void busy_vms_copy_one_at_a_time(void **state _unused_)
     assert_in_range(busy.ms, 350000, 360000); /* 32,768 MiB at 107 - 15 MiB/s */
 }
 
+static void short_migrations_of_busy_vms_still_overlap(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(8);
+    update_all(doc, "vms", "{'dirty_mib_s':15,'wset_mib':256,'memory_mib':200}");
+    assert_true(drain(doc).how.concurrent > 2); /* each copy would take only 2 s */
+}
+
 static int steps_with_two_busy_vms(int n_vms)
 {
     _cleanup_json_ json_t *doc = fleet(n_vms);
@@ -309,6 +316,7 @@ int main(void)
         cmocka_unit_test(sharing_a_link_does_not_exceed_the_downtime_limit),
         cmocka_unit_test(a_guessed_link_is_shared_only_by_quiet_vms),
         cmocka_unit_test(busy_vms_copy_one_at_a_time),
+        cmocka_unit_test(short_migrations_of_busy_vms_still_overlap),
         cmocka_unit_test(busy_vms_do_not_slow_down_many_idle_ones),
         cmocka_unit_test(a_rolling_step_lasts_as_long_as_its_data_needs),
         cmocka_unit_test(an_assumed_link_speed_is_no_limit),
