@@ -88,6 +88,9 @@ add_guest() { # NUMBER
     virsh_on hv1 pool-refresh local >/dev/null
 }
 
+# The CPU usage of many booting guests would exceed the destinations' limits.
+guests_have_booted() { skein_on hv2 vms -o json | jq -e '[.vms[].cpu_used_cores] | all(. != null) and add < 2' >/dev/null; }
+
 add_guests() { # every scenario has an even number of guests
     local i
     for ((i = 1; i <= guests; i += 2)); do
@@ -97,6 +100,7 @@ add_guests() { # every scenario has an even number of guests
     done
     wait_until 20 guests_seen "$guests" hv2
     sleep 1 # the last guests are still loading their data
+    ((guests <= 8)) || wait_until 60 guests_have_booted
 }
 
 remove_guests() {
@@ -135,6 +139,8 @@ prepare_skein() {
     wait_until 20 plan_waits hv1
     plan=$(cat "$WORK/plan")
     skein_on hv1 plan show "$plan" -o json >"$WORK/plan.json"
+    [ "$(jq '[.body.steps[].actions[]] | length' "$WORK/plan.json")" = "$guests" ] ||
+        { skein_on hv1 plan show "$plan" >&2 && return 1; }
     forecast_ms=$(jq .body.predicted.makespan_ms "$WORK/plan.json")
     note "plan: $(jq -c '[.body.steps[].actions | [length, (.[0].parameters | {concurrent, zstd_level, compression, parallel} | del(..|nulls))]]' "$WORK/plan.json")"
     command=(skein plan approve "$plan" --yes --wait $(as approver))
@@ -207,7 +213,7 @@ measure() {
         >>"$WORK/results"
     note "$(tail -n 1 "$WORK/results")"
     remove_guests
-    [ "$2" != skein ] || skein_on hv1 restore hv1 $(as operator) >/dev/null
+    [ "$2" != skein ] || skein_on hv1 restore --no-return hv1 $(as operator) >/dev/null
 }
 
 fastest_setting() { jq -rs 'min_by(.s).setting' "$WORK/results"; }
@@ -265,7 +271,7 @@ run_scenario() {
     echo 'policies = { active = [ ]; }; capacity = { cpu_overcommit = 8.0; };' >"$WORK/settings"
     lab up --hosts 3 --agents --hostd --agent-config "$WORK/settings" --debian13 "${debian13#none}"
     wait_until 20 has_planner hv1
-    ((disk == 0)) || skein_on hv1 config set storage.local drain $(as admin) >/dev/null
+    ((disk == 0)) || wait_until 20 skein_on hv1 config set storage.local drain $(as admin) >/dev/null
     for host in hv1 hv2 hv3; do
         ((mbps == 0)) || lab link $host "${mbps}mbit" --net migration
     done
