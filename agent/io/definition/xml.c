@@ -36,22 +36,14 @@ static void read_network_source(struct domain_disk *disk, node_t source)
 static void read_disk_source(struct domain_disk *disk, node_t n)
 {
     node_t source = xml_child(n, "source");
-    _xml_text_ type = xml_attr(n, "type");
-    if (text_is(type, "file")) {
-        disk->kind = DISK_FILE;
-        disk->path = xml_clean_attr(source, "file");
-    } else if (text_is(type, "block")) {
-        disk->kind = DISK_BLOCK;
-        disk->path = xml_clean_attr(source, "dev");
-    } else if (text_is(type, "volume")) {
-        disk->kind = DISK_VOLUME;
+    disk->kind = xml_disk_kind(n);
+    if (disk->kind == DISK_FILE || disk->kind == DISK_BLOCK) {
+        disk->path = xml_clean_attr(source, disk->kind == DISK_FILE ? "file" : "dev");
+    } else if (disk->kind == DISK_VOLUME) {
         disk->pool = xml_clean_attr(source, "pool");
         disk->volume = xml_clean_attr(source, "volume");
-    } else if (text_is(type, "network")) {
-        disk->kind = DISK_NETWORK;
+    } else if (disk->kind == DISK_NETWORK) {
         read_network_source(disk, source);
-    } else {
-        disk->kind = DISK_OTHER;
     }
 }
 
@@ -223,13 +215,8 @@ uint32_t xml_hugepages_kib(node_t domain)
     node_t huge = xml_child(xml_child(domain, "memoryBacking"), "hugepages");
     if (huge == NULL)
         return 0;
-    uint64_t kib = 2048;
-    node_t page = xml_child(huge, "page");
-    _xml_text_ unit = xml_attr(page, "unit");
-    _xml_text_ size = xml_attr(page, "size");
-    uint64_t scale = xml_unit_to_bytes(unit != NULL ? unit : "KiB"), value;
-    if (scale != 0 && xml_parse_number(size, XML_BYTES_MAX / scale, &value))
-        kib = value * scale / 1024;
+    uint64_t bytes;
+    uint64_t kib = xml_bytes(xml_child(huge, "page"), "size", &bytes) ? bytes / 1024 : 2048;
     return kib > 0 && kib <= 16u << 20 ? (uint32_t)kib : 2048;
 }
 

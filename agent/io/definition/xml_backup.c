@@ -23,14 +23,6 @@ static bool read_until(node_t element, msec *ret)
            quantity_parse_time(text, (struct time_rules){.date_means_end = true}, ret, NULL) == 0;
 }
 
-/* Reads a numeric attribute, or returns 0 if it is missing. libvirt's indexes start at 1. */
-static uint64_t read_number(node_t element, const char *name)
-{
-    uint64_t number;
-    _xml_text_ text = xml_attr(element, name);
-    return xml_parse_number(text, UINT32_MAX, &number) ? number : 0;
-}
-
 /* Reads the local hold. If its expiry time cannot be parsed, it lasts until it is released. */
 static void read_hold(node_t root, msec now, struct backup_xml *ret)
 {
@@ -54,15 +46,16 @@ static uint64_t last_ignored_index(node_t root, msec now)
     node_t ignore = find_metadata(root, LOCAL_OVERLAYS_URI);
     if (!read_until(ignore, &until) || until <= now)
         return 0;
-    return read_number(ignore, "last_index");
+    return xml_attr_number(ignore, "last_index");
 }
 
-/* Returns libvirt's index of the image in `layer`, which is a <disk> or a <backingStore>. */
+/* Returns libvirt's index of the image in `layer`, which is a <disk> or a <backingStore>.
+ * The indexes start at 1, and 0 means that there is none. */
 static uint64_t index_of(node_t layer)
 {
     if (xml_is(layer, "disk"))
-        return read_number(xml_child(layer, "source"), "index");
-    return read_number(layer, "index");
+        return xml_attr_number(xml_child(layer, "source"), "index");
+    return xml_attr_number(layer, "index");
 }
 
 static char *path_of(node_t layer)

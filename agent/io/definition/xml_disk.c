@@ -1,8 +1,7 @@
 #include "agent/io/definition/xml_disk.h"
 
-#include <stdio.h>
-
 #include "agent/io/definition/xml_priv.h"
+#include "proto/base/format.h"
 #include "proto/base/texts.h"
 
 /* The settings of <disk> describe the guest's device, and stay when the source is replaced. */
@@ -24,11 +23,8 @@ static const char *const encryption_children[] = {"cipher", "ivgen", "secret", N
 __attribute__((format(printf, 2, 3))) static void set_unsupported(struct disk_chain *chain,
                                                                   const char *fmt, ...)
 {
-    va_list ap;
-    va_start(ap, fmt);
     if (chain->unsupported[0] == '\0')
-        vsnprintf(chain->unsupported, sizeof chain->unsupported, fmt, ap);
-    va_end(ap);
+        FORMAT_ARGS(chain->unsupported, sizeof chain->unsupported, fmt);
 }
 
 static void check_known(struct disk_chain *chain, node_t n, const char *const *attributes,
@@ -51,7 +47,7 @@ static char *attribute(node_t n, const char *name)
     return text != NULL && text[0] != '\0' ? xstrdup(text) : NULL;
 }
 
-static enum disk_kind kind_of(node_t n)
+enum disk_kind xml_disk_kind(node_t n)
 {
     static const char *const names[] = {[DISK_FILE] = "file",
                                         [DISK_BLOCK] = "block",
@@ -89,7 +85,7 @@ static void read_layer(struct disk_chain *chain, node_t n, node_t format)
 {
     node_t source = xml_child(n, "source");
     struct disk_layer *layer = add_layer(chain);
-    layer->kind = kind_of(n);
+    layer->kind = xml_disk_kind(n);
     layer->path = local_path(source);
     layer->pool = attribute(source, "pool");
     layer->volume = attribute(source, "volume");
@@ -151,7 +147,7 @@ static void read_disk(struct disk_chain *chain, node_t disk)
 static bool is_empty_drive(node_t disk)
 {
     _cleanup_(freep) char *path = local_path(xml_child(disk, "source"));
-    return kind_of(disk) <= DISK_BLOCK && path == NULL;
+    return xml_disk_kind(disk) <= DISK_BLOCK && path == NULL;
 }
 
 int disk_chains_parse(const char *text, struct disk_chains *ret, struct err *err)

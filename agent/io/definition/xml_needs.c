@@ -9,13 +9,6 @@
 
 #define CPUS_MAX 65536
 
-static uint32_t mtu_of(node_t n)
-{
-    uint64_t mtu;
-    _xml_text_ size = xml_attr(xml_child(n, "mtu"), "size");
-    return xml_parse_number(size, UINT32_MAX, &mtu) ? (uint32_t)mtu : 0;
-}
-
 /* ---- networks ---- */
 
 int net_xml_parse(const char *text, struct host_net *ret, struct err *err)
@@ -27,7 +20,7 @@ int net_xml_parse(const char *text, struct host_net *ret, struct err *err)
     struct host_net net = {.name = xml_clean_content(xml_child(root, "name"))};
     if (net.name == NULL)
         return err_set(err, ERR_INVALID, "network: its name is missing or invalid");
-    net.mtu = mtu_of(root);
+    net.mtu = xml_attr_number(xml_child(root, "mtu"), "size");
     net.virtualport = xml_empty_if_null(xml_clean_attr(xml_child(root, "virtualport"), "type"));
     foreach (group, root, "portgroup")
         xml_add_attr(&net.portgroups, &net.n_portgroups, group, "name");
@@ -180,7 +173,7 @@ static void read_nic(struct vm_needs *n, node_t nic)
         add_line(n, "portgroup", "", of);
     }
     n->nics = xrealloc(n->nics, n->n_nics + 1, sizeof *n->nics);
-    n->nics[n->n_nics++] = (struct need_nic){.source = name, .mtu = mtu_of(nic)};
+    n->nics[n->n_nics++] = (struct need_nic){name, xml_attr_number(xml_child(nic, "mtu"), "size")};
 }
 
 char *needs_host_name(char *name)

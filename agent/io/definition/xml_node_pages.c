@@ -46,12 +46,10 @@ struct part {
 static struct part part_of_cell(node_t cell, node_t tune)
 {
     _xml_text_ id = xml_attr(cell, "id");
-    _xml_text_ memory = xml_attr(cell, "memory");
-    _xml_text_ unit = xml_attr(cell, "unit");
-    uint64_t scale = xml_unit_to_bytes(unit != NULL ? unit : "KiB"), amount;
+    uint64_t bytes;
     struct part p = {.mask = binding_of(xml_child(tune, "memory"))};
-    if (scale != 0 && xml_parse_number(memory, XML_BYTES_MAX / scale, &amount))
-        p.kib = amount * scale / 1024;
+    if (xml_bytes(cell, "memory", &bytes))
+        p.kib = bytes / 1024;
     foreach (own, tune, "memnode")
         if (id != NULL && xml_attr_is(own, "cellid", id))
             p.mask = binding_of(own);

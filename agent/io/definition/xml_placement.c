@@ -39,12 +39,9 @@ static uint64_t numa_kib(node_t root)
 {
     uint64_t sum = 0, amount;
     foreach (cell, xml_child(xml_child(root, "cpu"), "numa"), "cell") {
-        _xml_text_ unit = xml_attr(cell, "unit");
-        _xml_text_ memory = xml_attr(cell, "memory");
-        uint64_t scale = xml_unit_to_bytes(unit != NULL ? unit : "KiB");
-        if (scale == 0 || !xml_parse_number(memory, XML_BYTES_MAX / scale, &amount))
+        if (!xml_bytes(cell, "memory", &amount))
             return 0;
-        sum = MIN(sum + (amount * scale + 1023) / 1024, XML_BYTES_MAX);
+        sum = MIN(sum + (amount + 1023) / 1024, XML_BYTES_MAX);
     }
     foreach (device, xml_child(root, "devices"), "memory")
         if (sum > 0 && xml_kib(xml_child(xml_child(device, "target"), "size"), &amount))

@@ -43,7 +43,9 @@ static inline void xml_text_freep(char **p)
 bool xml_attr_is(node_t n, const char *name, const char *want);
 /* Reads an unsigned decimal number of at most limit. */
 bool xml_parse_number(const char *text, uint64_t limit, uint64_t *ret);
-uint64_t xml_unit_to_bytes(const char *unit); /* in bytes; 0: not known */
+uint32_t xml_attr_number(node_t n, const char *name); /* 0 if it is missing or invalid */
+/* Reads a size in n's unit from an attribute, or from n's content if `attribute` is NULL. */
+bool xml_bytes(node_t n, const char *attribute, uint64_t *ret);
 /* <x unit='KiB'>N</x> in KiB, rounded up. */
 bool xml_kib(node_t n, uint64_t *ret);
 
@@ -56,6 +58,8 @@ char *xml_clean(const char *text);
 char *xml_clean_attr(node_t n, const char *name);
 char *xml_clean_content(node_t n);
 char *xml_empty_if_null(char *text); /* returns text, or a new "" if text is NULL */
+
+enum disk_kind xml_disk_kind(node_t n); /* of a <disk> or a <backingStore> */
 
 /* A node as text; the caller frees it. */
 char *xml_dump(node_t n);

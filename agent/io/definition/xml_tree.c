@@ -152,8 +152,15 @@ bool xml_parse_number(const char *text, uint64_t limit, uint64_t *ret)
     return true;
 }
 
+uint32_t xml_attr_number(node_t n, const char *name)
+{
+    uint64_t number;
+    _xml_text_ text = xml_attr(n, name);
+    return xml_parse_number(text, UINT32_MAX, &number) ? (uint32_t)number : 0;
+}
+
 /* Returns the unit's size in bytes, or 0 if it is invalid, as libvirt's virScaleInteger() does. */
-uint64_t xml_unit_to_bytes(const char *unit)
+static uint64_t unit_to_bytes(const char *unit)
 {
     static const char prefixes[] = "kmgtpe";
     if (strcasecmp(unit, "b") == 0 || strcasecmp(unit, "byte") == 0 ||
@@ -171,14 +178,23 @@ uint64_t xml_unit_to_bytes(const char *unit)
     return bytes;
 }
 
-bool xml_kib(node_t n, uint64_t *ret)
+bool xml_bytes(node_t n, const char *attribute, uint64_t *ret)
 {
     _xml_text_ unit = xml_attr(n, "unit");
-    _xml_text_ text = xml_content(n);
-    uint64_t value, scale = xml_unit_to_bytes(unit != NULL ? unit : "KiB");
+    _xml_text_ text = attribute != NULL ? xml_attr(n, attribute) : xml_content(n);
+    uint64_t value, scale = unit_to_bytes(unit != NULL ? unit : "KiB");
     if (scale == 0 || !xml_parse_number(text, XML_BYTES_MAX / scale, &value))
         return false;
-    *ret = (value * scale + 1023) / 1024;
+    *ret = value * scale;
+    return true;
+}
+
+bool xml_kib(node_t n, uint64_t *ret)
+{
+    uint64_t bytes;
+    if (!xml_bytes(n, NULL, &bytes))
+        return false;
+    *ret = (bytes + 1023) / 1024;
     return true;
 }
 
