@@ -89,7 +89,4 @@ void xml_add_host_feature(Skein__HostCapability *cap, const char *kind, const ch
 /* The names of the features that a <cpu> requires, sorted. */
 void xml_add_features(char ***items, size_t *n, node_t cpu);
 
-/* definition/xml_node_pages.c: adds the needs of planner/core/constraints/physical_memory.h. */
-void xml_read_node_pages(node_t root, char ***lines, size_t *n_lines);
-
 #endif
