@@ -151,12 +151,9 @@ __attribute__((format(printf, 4, 5))) static int here(struct err *err, const con
     return err_set(err, ERR_INVALID, "%s:%u: %s", path, line, inner.msg);
 }
 
-static bool group_exists(const char *group)
+static bool group_exists(const char *name)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        if (strcmp(keys[i].group, group) == 0)
-            return true;
-    return strcmp(group, "tags") == 0;
+    return FIND_BY_TEXT(keys, ARRAY_SIZE(keys), group, name) != NULL || strcmp(name, "tags") == 0;
 }
 
 static const struct key *key_find(const char *group, const char *name)
