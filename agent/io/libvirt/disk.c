@@ -15,42 +15,22 @@
 
 /* ---- pools ---- */
 
-struct places {
-    Skein__HostCapability *cap;
-    struct host_pools pools;
-};
-
-static void places_done(struct places *p)
-{
-    host_pools_done(&p->pools);
-    skein__host_capability__free_unpacked(p->cap, NULL);
-}
-
-static int places_read(virConnectPtr conn, struct places *ret, struct err *err)
-{
-    ret->cap = codec_new_message(&skein__host_capability__descriptor);
-    return host_storage(conn, NULL, ret->cap, &ret->pools, err);
-}
-
 /* Only such whose volumes are files: a copy must not need to know where a device may be written. */
-static int find_pool(const struct places *p, const char *name, const struct host_pool **ret,
+static int find_pool(const struct host_pools *pools, const char *name, const struct host_pool **ret,
                      struct err *err)
 {
     static const char *const types[] = {"dir", "fs", "netfs"};
-    for (size_t i = 0; i < p->pools.n; i++) {
-        const struct host_pool *pool = &p->pools.items[i];
-        if (strcmp(pool->xml.name, name) != 0)
-            continue;
-        if (texts_contain_n(types, ARRAY_SIZE(types), pool->xml.type) &&
-            strpbrk(pool->xml.path, "<>&'\"") == NULL) {
-            *ret = pool;
-            return 0;
-        }
+    const struct host_pool *pool = FIND_BY_TEXT(pools->items, pools->n, xml.name, name);
+    if (pool == NULL)
+        return err_set(err, ERR_INCOMPATIBLE, "pool \"%.128s\" is not active on the VM's host",
+                       name);
+    if (!texts_contain_n(types, ARRAY_SIZE(types), pool->xml.type) ||
+        strpbrk(pool->xml.path, "<>&'\"") != NULL)
         return err_set(err, ERR_UNSUPPORTED,
                        "pool %s is of type %s, but a disk can only move to a dir, fs or netfs pool",
                        name, pool->xml.type);
-    }
-    return err_set(err, ERR_INCOMPATIBLE, "pool \"%.128s\" is not active on the VM's host", name);
+    *ret = pool;
+    return 0;
 }
 
 static bool is_below(const char *path, const char *directory)
@@ -62,7 +42,8 @@ static bool is_below(const char *path, const char *directory)
 /* ---- the disk as it is ---- */
 
 struct disk_state {
-    struct places places;
+    Skein__HostCapability *cap;
+    struct host_pools pools;
     const struct host_pool *pool;
     struct disk_xml xml;
     char *copy; /* path */
@@ -71,7 +52,8 @@ struct disk_state {
 
 static void state_done(struct disk_state *s)
 {
-    places_done(&s->places);
+    host_pools_done(&s->pools);
+    skein__host_capability__free_unpacked(s->cap, NULL);
     disk_xml_done(&s->xml);
     free(s->copy);
 }
@@ -88,10 +70,11 @@ static int read_disk(virDomainPtr dom, unsigned flags, const char *target, struc
 static int state_read(virConnectPtr conn, virDomainPtr dom, const struct hv_move *move,
                       struct disk_state *ret, struct err *err)
 {
+    ret->cap = codec_new_message(&skein__host_capability__descriptor);
     if (libvirt_check_name("disk", move->how.disks, "", err) < 0 ||
         libvirt_check_name("copy", move->copy[0] != '\0' ? move->copy : "none", "", err) < 0 ||
-        places_read(conn, &ret->places, err) < 0 ||
-        find_pool(&ret->places, move->how.pool, &ret->pool, err) < 0 ||
+        host_storage(conn, NULL, ret->cap, &ret->pools, err) < 0 ||
+        find_pool(&ret->pools, move->how.pool, &ret->pool, err) < 0 ||
         read_disk(dom, 0, move->how.disks, &ret->xml, err) < 0)
         return -(int)err->code;
     ret->active = virDomainIsActive(dom) == 1;
@@ -147,15 +130,15 @@ static int describe_copy(virDomainPtr dom, const struct disk_state *s, const str
 {
     _cleanup_(subject_done) struct subject subject = {0};
     _cleanup_(disk_chains_done) struct disk_chains chains = {0};
-    if (mounts_verify(s->places.pools.mounts, s->copy, err) < 0 ||
-        subject_read(dom, &subject, err) < 0 || disks_verify_mounts(subject.d.vm, err) < 0 ||
+    if (mounts_verify(s->pools.mounts, s->copy, err) < 0 || subject_read(dom, &subject, err) < 0 ||
+        disks_verify_mounts(subject.d.vm, err) < 0 ||
         disk_chains_parse(subject.text, &chains, err) < 0)
         return -(int)err->code;
     const struct disk_move check = {subject.d.vm, &move->how, move->to, NULL};
     const struct disk_chain *chain = disk_chains_find(&chains, move->how.disks);
     if (chain == NULL || subject.d.vm->n_disks == 0)
         return err_set(err, ERR_NOT_FOUND, "VM %s has no disk %s", move->vm, move->how.disks);
-    if (disk_check_move(&check, s->places.cap, NULL, 0, err) < 0)
+    if (disk_check_move(&check, s->cap, NULL, 0, err) < 0)
         return -(int)err->code;
     *ret = xasprintf("<disk type='file'><driver name='qemu' type='%s'/>"
                      "<source file='%s'>%s</source></disk>",
@@ -239,7 +222,7 @@ static void inspect_old_file(const struct disk_state *s, struct file_record *rec
     struct image image;
     struct file_record backing;
     struct err err;
-    const char *mounts = s->places.pools.mounts;
+    const char *mounts = s->pools.mounts;
     if (probe_is_shared(mounts, record->path))
         return;
     if (!image_read(record->path, s->xml.format, 0, &image))
@@ -280,7 +263,7 @@ static int tidy(virConnectPtr conn, const struct disk_state *s, const struct hv_
     file_record_seal(&record);
     if (pivoted)
         inspect_old_file(s, &record);
-    rc = leftovers_remove(conn, &s->places.pools, &record, err);
+    rc = leftovers_remove(conn, &s->pools, &record, err);
     leftovers_unlock();
     return rc;
 }
