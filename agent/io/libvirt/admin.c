@@ -14,6 +14,8 @@
  * virtproxyd listens on libvirtd's admin socket. */
 static const char *const uris[] = {"libvirtd:///system", "virtproxyd:///system"};
 
+LIBVIRT_DEFINE_LIST(virAdmClient)
+
 /* "O=dc1,OU=libvirt,CN=hv4": the name, if it is that of a libvirt of ours. */
 static bool host_of(const char *dn, char *ret, size_t size)
 {
@@ -43,32 +45,24 @@ static bool is_revoked(virAdmClientPtr client, const struct revoked *revoked, ch
 
 static int end_sessions(virAdmServerPtr server, const struct revoked *revoked, struct err *err)
 {
-    virAdmClientPtr *clients = NULL;
     char host[HV_NAME_MAX];
-    int n = virAdmServerListClients(server, &clients, 0);
-    if (n < 0)
+    LIBVIRT_LIST(virAdmClient, clients, virAdmServerListClients, server, 0);
+    if (clients.n < 0)
         return libvirt_error(err, "listing libvirtd's clients");
-    for (int i = 0; i < n; i++) {
-        if (is_revoked(clients[i], revoked, host, sizeof host) &&
-            virAdmClientClose(clients[i], 0) == 0)
+    for (int i = 0; i < clients.n; i++)
+        if (is_revoked(clients.items[i], revoked, host, sizeof host) &&
+            virAdmClientClose(clients.items[i], 0) == 0)
             printf(REVOKER_ENDED "%s\n", host);
-        virAdmClientFree(clients[i]);
-    }
-    free(clients);
     return 0;
 }
 
 /* IDs rise with each connection. Returns 0 if there is no TLS client. */
 static unsigned long long newest_tls_client(virAdmServerPtr server)
 {
-    virAdmClientPtr *clients = NULL;
     unsigned long long newest = 0;
-    for (int i = virAdmServerListClients(server, &clients, 0); i-- > 0;) {
-        if (virAdmClientGetTransport(clients[i]) == VIR_CLIENT_TRANS_TLS)
-            newest = MAX(newest, virAdmClientGetID(clients[i]));
-        virAdmClientFree(clients[i]);
-    }
-    free(clients);
+    LIBVIRT_EACH (virAdmClient, client, virAdmServerListClients, server, 0)
+        if (virAdmClientGetTransport(client) == VIR_CLIENT_TRANS_TLS)
+            newest = MAX(newest, virAdmClientGetID(client));
     return newest;
 }
 

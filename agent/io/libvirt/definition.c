@@ -2,8 +2,7 @@
 
 #include "agent/core/ha/protection.h"
 #include "agent/io/definition/replica.h"
-#include "agent/io/host/probe.h"
-#include "agent/io/libvirt/host.h"
+#include "agent/io/libvirt/state.h"
 #include "proto/codec.h"
 
 /* For a transient VM, libvirt returns the live XML without its runtime parts. */
@@ -37,13 +36,11 @@ void libvirt_digest_definition(virDomainPtr dom, const char *live, Skein__VmDeta
 static int is_local(virConnectPtr conn, const char *path, struct err *err)
 {
     _cleanup_(host_pools_done) struct host_pools pools = {0};
-    struct probe_mount mount;
     if (path == NULL)
         return 0;
     if (host_pools_read(conn, &pools, err) < 0)
         return -(int)err->code;
-    _cleanup_(freep) char *real = host_follow(&pools, path);
-    return !probe_mount_of(pools.mounts, real, &mount) || !mount.shared;
+    return !state_is_shared(&pools, path);
 }
 
 static int has_local_tpm(virConnectPtr conn, const char *xml, struct err *err)

@@ -168,12 +168,11 @@ static void offer_links(Skein__HostCapability *cap)
     size_t n;
     _cleanup_(freep) struct link *links = links_read(&n);
     for (size_t i = 0; i < n; i++) {
-        char text[IF_NAMESIZE + 16];
         if (!link_is_bridge(&links[i]) || links[i].mtu == 0)
             continue;
-        snprintf(text, sizeof text, "%s %u", links[i].name,
-                 link_takes_any_mtu(&links[i], links, n) ? NEEDS_MTU_ANY : links[i].mtu);
-        xml_add_host_feature(cap, "mtu", text);
+        unsigned mtu = link_takes_any_mtu(&links[i], links, n) ? NEEDS_MTU_ANY : links[i].mtu;
+        xml_string_list_append_printf(&cap->offers, &cap->n_offers, "mtu:%s %u", links[i].name,
+                                      mtu);
     }
 }
 

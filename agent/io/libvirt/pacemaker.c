@@ -13,22 +13,14 @@
 #define CIB "/var/lib/pacemaker/cib/cib.xml"
 #define STATES "/run/resource-agents"
 
-static char *read_file(const char *path)
-{
-    char *text = NULL;
-    size_t len = 0;
-    if (file_read(path, LIBVIRT_XML_MAX, &text, &len, &(struct err){0}) == 0 && len == 0)
-        free(TAKE_PTR(text));
-    return text;
-}
-
 /* The resource's file says which VM it is; without it the file's own name does. */
 static char *name_of(const char *config)
 {
     struct err err;
     _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
-    _cleanup_(freep) char *text = read_file(config);
-    if (text != NULL && xml_parse("domain", text, "domain", &doc, &err) == 0)
+    _cleanup_(freep) char *text = NULL;
+    if (file_read(config, LIBVIRT_XML_MAX, &text, NULL, &err) == 0 &&
+        xml_parse("domain", text, "domain", &doc, &err) == 0)
         return xml_clean_content(xml_child(xmlDocGetRootElement(doc), "name"));
     const char *file = strrchr(config, '/') != NULL ? strrchr(config, '/') + 1 : config;
     size_t n = strlen(file), end = n > 4 && strcmp(file + n - 4, ".xml") == 0 ? n - 4 : n;
@@ -101,8 +93,8 @@ void pacemaker_read(struct pacemaker *p)
     pacemaker_done(p);
     p->cib = cib;
     p->states = states;
-    _cleanup_(freep) char *text = cib != 0 ? read_file(CIB) : NULL;
-    if (text != NULL)
+    _cleanup_(freep) char *text = NULL;
+    if (cib != 0 && file_read(CIB, LIBVIRT_XML_MAX, &text, NULL, NULL) == 0)
         pacemaker_parse(text, p);
     read_states(p);
 }
