@@ -124,14 +124,10 @@ bool needs_may_be_chosen(const struct vm_needs *n)
 
 void needs_drop_chosen(struct vm_needs *n, const struct vm_needs *travels)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < n->n_lines; i++)
-        if (!may_be_chosen(n->lines[i]) ||
-            texts_contain_n(travels->lines, travels->n_lines, n->lines[i]))
-            n->lines[kept++] = n->lines[i];
-        else
-            free(n->lines[i]);
-    n->n_lines = kept;
+    for (size_t i = n->n_lines; i-- > 0;)
+        if (may_be_chosen(n->lines[i]) &&
+            !texts_contain_n(travels->lines, travels->n_lines, n->lines[i]))
+            strings_remove(n->lines, &n->n_lines, i);
 }
 
 void needs_tell(const struct vm_needs *n, const Skein__HostCapability *home, needs_file file,

@@ -129,6 +129,7 @@ void pool_xml_done(struct pool_xml *p);
 /* ---- repeated strings of messages ---- */
 
 void strings_add(char ***items, size_t *n, const char *text); /* copies; equal ones only once */
+void strings_remove(char **items, size_t *n, size_t at);      /* frees it, and keeps the order */
 void strings_sort(char **items, size_t n);
 
 #endif

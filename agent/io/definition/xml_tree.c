@@ -229,6 +229,13 @@ void strings_add(char ***items, size_t *n, const char *text)
     (*items)[(*n)++] = xstrdup(text);
 }
 
+void strings_remove(char **items, size_t *n, size_t at)
+{
+    free(items[at]);
+    --*n;
+    memmove(&items[at], &items[at + 1], (*n - at) * sizeof *items);
+}
+
 void strings_sort(char **items, size_t n)
 {
     ARRAY_SORT(items, n, compare_texts);

@@ -287,13 +287,9 @@ static bool shares_folders(const struct host_pools *pools, struct domain_xml *d)
 static void drop_doubted(struct domain_xml *d)
 {
     Skein__VmDetail *vm = d->vm;
-    size_t kept = 0;
-    for (size_t i = 0; i < vm->n_blockers; i++)
+    for (size_t i = vm->n_blockers; i-- > 0;)
         if (texts_contain_n(d->doubted, d->n_doubted, vm->blockers[i]))
-            free(vm->blockers[i]);
-        else
-            vm->blockers[kept++] = vm->blockers[i];
-    vm->n_blockers = kept;
+            strings_remove(vm->blockers, &vm->n_blockers, i);
 }
 
 static void describe_devices(virDomainPtr dom, const struct host_pools *pools, struct domain_xml *d,

@@ -71,14 +71,10 @@ bool state_has_managed_save(virDomainPtr dom, bool local)
 /* The file is copied before the migration, so the destination needs only its directory. */
 static void require_nvram_directory(Skein__VmDetail *vm)
 {
-    size_t kept = 0;
-    for (size_t i = 0; i < vm->n_needs; i++)
+    for (size_t i = vm->n_needs; i-- > 0;)
         if (starts_with(vm->needs[i], "present@nvram:") ||
             starts_with(vm->needs[i], "present@+nvram:"))
-            free(vm->needs[i]);
-        else
-            vm->needs[kept++] = vm->needs[i];
-    vm->n_needs = kept;
+            strings_remove(vm->needs, &vm->n_needs, i);
     const char *slash = strrchr(vm->nvram_path, '/');
     _cleanup_(freep) char *need =
         xasprintf("present@nvram:%.*s", (int)MAX(slash - vm->nvram_path, 1), vm->nvram_path);
