@@ -3,9 +3,8 @@
 #include <stdio.h>
 
 #include "agent/core/ha/restart.h"
+#include "agent/core/orders/storage.h"
 #include "agent/core/orders/tags.h"
-#include "agent/core/permits/power_policy.h"
-#include "agent/core/permits/storage_check.h"
 
 static int check_permit_form(const Skein__Permit *p, struct err *err)
 {
@@ -111,6 +110,68 @@ static int check_hold(const struct step *s, const struct admin *orders,
     return err_set(err, ERR_DENIED, "plan %s: VM %s is held until %s", body->id,
                    vm->name != NULL ? vm->name : vm->uuid,
                    TIME_TEXT((msec)MIN(ends, (uint64_t)TIME_MAX)));
+}
+
+/* A signed tag replaces the tag in the VM's metadata. */
+static const char *power_policy_of(const struct settings *settings, const Skein__VmDetail *vm)
+{
+    const char *value = tags_get(settings, TAG_VM, vm->uuid, TAG_POWER_POLICY);
+    for (size_t i = 0; value == NULL && i < vm->n_tags; i++)
+        if (vm->tags[i]->key != NULL && strcmp(vm->tags[i]->key, TAG_POWER_POLICY) == 0)
+            value = vm->tags[i]->value;
+    return value;
+}
+
+int power_policy_check(const struct settings *settings, const struct plan_body *body,
+                       const struct plan_move *move, const Skein__VmDetail *vm, struct err *err)
+{
+    if (!plan_move_is_policy_power(body, move))
+        return 0;
+    if (move->definition != NULL || move->definition_digest != NULL)
+        return err_set(err, ERR_DENIED, "policy %s may not define VM %s", body->policy, move->vm);
+    if (vm == NULL)
+        return err_set(err, ERR_UNAVAILABLE, "cannot read the tags of VM %s on %s", move->vm,
+                       move->to);
+    const char *allowed = power_policy_of(settings, vm);
+    if (allowed == NULL || strcmp(allowed, body->policy) != 0)
+        return err_set(err, ERR_DENIED, "policy %s may not %s VM %s: the VM lacks the tag %s=%s",
+                       body->policy, move->type == PLAN_START ? "start" : "shut down", move->vm,
+                       TAG_POWER_POLICY, body->policy);
+    return 0;
+}
+
+/* Returns true if a user signed a request for the plan: a migration, rollback or site drain. */
+static bool is_requested(const struct plan_body *body, const struct plan_move *move)
+{
+    if (body->policy[0] != '\0')
+        return false;
+    return strcmp(body->class, "user") == 0 || strcmp(body->class, "rollback") == 0 ||
+           (strcmp(body->class, "drain") == 0 && move->how.between_sites);
+}
+
+int storage_check_settings_allow_migration(const struct step *s, const struct admin *orders,
+                                           const struct plan_body *body,
+                                           const struct plan_move *move, const Skein__VmDetail *vm,
+                                           struct err *err)
+{
+    if (move->type != PLAN_MIGRATE)
+        return 0;
+    const struct storage_job job = {
+        .class = body->class, .is_urgent = body->urgent, .asks_to_copy = true};
+    enum storage_local rule = storage_get_local_disk_rule(s->conf->settings, vm);
+    if (move->how.storage != MIGRATE_STORAGE_NONE && !is_requested(body, move) &&
+        !storage_local_allows_copy(rule, &job))
+        return err_set_cause(err, ERR_DENIED, "LOCAL_DISK",
+                             "LOCAL_DISK: a plan of the class %s may not copy the disks of VM %s, "
+                             "because " STORAGE_LOCAL_KEY " is %s",
+                             body->class, move->vm, storage_local_disk_rule_to_string(rule));
+    if (vm != NULL && vm->unlocked && strcmp(move->to, s->conf->host) == 0 &&
+        !storage_allows_migration_without_locks(s->conf->settings, orders, vm, s->now.wall))
+        return err_set_cause(err, ERR_DENIED, "NO_DISK_LOCK",
+                             "NO_DISK_LOCK: no lock guards the disks of VM %s, and %s does not "
+                             "allow that; try: " STORAGE_COMMAND_UNLOCKED,
+                             move->vm, s->conf->host);
+    return 0;
 }
 
 /* The approvals without the standing orders that this host knows to be revoked; to be freed. */

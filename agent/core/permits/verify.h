@@ -6,6 +6,7 @@
 #include "agent/core/base/step.h"
 #include "agent/core/fleet/view.h"
 #include "agent/core/orders/gate.h"
+#include "agent/core/orders/settings.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/state.h"
 
@@ -31,6 +32,20 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
                   const Skein__Permit *permit, const struct verify_facts *known,
                   struct gate_verdict *ret_verdict, struct plan_body **ret_body,
                   const struct plan_move **ret_move, struct err *err);
+
+/* A host lets a policy shut down or start a VM only if the VM's tag TAG_POWER_POLICY names that
+ * policy. The voters do not know a VM's metadata, so this check on the VM's host is the one that
+ * limits a faulty leader. Returns 0 for any other kind of action. settings and vm may be NULL. */
+int power_policy_check(const struct settings *settings, const struct plan_body *body,
+                       const struct plan_move *move, const Skein__VmDetail *vm, struct err *err);
+
+/* Returns ERR_DENIED if storage.local forbids the disk copy of the move, or if this host is the
+ * destination and storage.unlocked forbids the move. The source checks the locks in its pre-check,
+ * from the VM's current definition. orders and vm may be NULL. */
+int storage_check_settings_allow_migration(const struct step *s, const struct admin *orders,
+                                           const struct plan_body *body,
+                                           const struct plan_move *move, const Skein__VmDetail *vm,
+                                           struct err *err);
 
 /* Do the operators' orders, as this host knows them, allow the move? Only a voter that has seen the
  * permit refuses for good. Any other host may be behind, and answers ERR_UNAVAILABLE. */

@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "agent/core/orders/order.h"
-#include "agent/core/permits/power_policy.h"
+#include "agent/core/permits/verify.h"
 
 static int check(const struct plan_move *move, const char *tag_value)
 {

@@ -2,7 +2,7 @@
 #include "tests/lib/test.h"
 
 #include "agent/core/orders/storage.h"
-#include "agent/core/permits/storage_check.h"
+#include "agent/core/permits/verify.h"
 #include "proto/canon.h"
 
 #define UUID "00000000-0000-4000-8000-000000000001"
