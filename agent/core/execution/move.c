@@ -88,7 +88,7 @@ static bool tick_confirm(struct exec *e, struct action *a, struct step *s)
 
 /* ---- LOOK, PRECHECK ---- */
 
-static bool prechecked(struct exec *e, struct action *a, struct step *s, const struct err *err);
+static void prechecked(struct exec *e, struct action *a, struct step *s, const struct err *err);
 
 /* A backup or dump ends by itself. The VM is looked at again for as long as the permit lasts. */
 static void wait_for_job(const struct exec *e, struct action *a, struct step *s, const char *job)
@@ -126,17 +126,17 @@ static int choose_lock_handling(const struct exec *e, struct action *a, const st
     return 0;
 }
 
-/* True: forgotten. */
-static bool looked(struct exec *e, struct action *a, struct step *s, const struct hv_seen *seen)
+/* May free a. */
+static void looked(struct exec *e, struct action *a, struct step *s, const struct hv_seen *seen)
 {
     struct err err = {0};
     if (!seen->present) {
         settle_begin(a, s, "the VM is not on this host");
-        return false;
+        return;
     }
     if (seen->job && seen->job_name[0] != '\0' && !a->cancelled) {
         wait_for_job(e, a, s, seen->job_name);
-        return false;
+        return;
     }
     if (!a->cancelled)
         a->outcome = (struct err){0};
@@ -154,7 +154,7 @@ static bool looked(struct exec *e, struct action *a, struct step *s, const struc
                 seen->reason[0] != '\0' ? ")" : "");
     if (err.code != ERR_OK || choose_lock_handling(e, a, s, seen, &err) < 0) {
         action_undone(a, s, &err);
-        return false;
+        return;
     }
     a->autostart = seen->autostart;
     a->record->has_paused = a->record->paused = hv_paused_by_user(seen);
@@ -164,9 +164,9 @@ static bool looked(struct exec *e, struct action *a, struct step *s, const struc
     action_goto(a, s, EXEC_PRECHECK,
                 offline ? "the VM is defined on this host" : "the VM runs on this host");
     if (carry_choose(e, a, s, &err) < 0 || carry_is(a)) /* its manager checks by itself */
-        return prechecked(e, a, s, &err);
-    main_job(a, s, HV_PRECHECK);
-    return false;
+        prechecked(e, a, s, &err);
+    else
+        main_job(a, s, HV_PRECHECK);
 }
 
 bool move_ask_hooks(const struct exec *e, struct action *a, struct step *s)
@@ -200,22 +200,18 @@ static void keep_baseline(Skein__JournalRecord *r, const struct baseline *b)
         r->before[i] = xstrdup(b->lines[i]);
 }
 
-/* True: forgotten. */
-static bool prechecked(struct exec *e, struct action *a, struct step *s, const struct err *err)
+/* May free a. */
+static void prechecked(struct exec *e, struct action *a, struct step *s, const struct err *err)
 {
-    if (err->code == ERR_OK && move_ask_hooks(e, a, s))
-        return false;
-    if (err->code == ERR_OK) {
-        action_goto(a, s, EXEC_RESERVE, "it may leave");
-        action_progress(e, a, s, "reserve");
-        return move_tick(e, a, s);
-    }
     if (may_pass(err->code)) {
         action_forget(e, s, a, err);
-        return true;
+    } else if (err->code != ERR_OK) {
+        action_undone(a, s, err);
+    } else if (!move_ask_hooks(e, a, s)) {
+        action_goto(a, s, EXEC_RESERVE, "it may leave");
+        action_progress(e, a, s, "reserve");
+        move_tick(e, a, s);
     }
-    action_undone(a, s, err);
-    return false;
 }
 
 /* ---- RESERVE ---- */
@@ -645,22 +641,21 @@ bool move_tick(struct exec *e, struct action *a, struct step *s)
     return false;
 }
 
-/* The state's own job came back. True: forgotten. */
-static bool job_done(struct exec *e, struct action *a, struct step *s,
+/* The state's own job came back. May free a. */
+static void job_done(struct exec *e, struct action *a, struct step *s,
                      const struct hv_result *result)
 {
     a->job = 0;
     if (a->state == EXEC_PRECHECK && result->kind == HV_PRECHECK)
         keep_baseline(a->record, &result->baseline);
     if (a->state == EXEC_PRECHECK)
-        return prechecked(e, a, s, &result->err);
-    if (a->state == EXEC_TIDY && result->err.code == ERR_OK)
+        prechecked(e, a, s, &result->err);
+    else if (a->state == EXEC_TIDY && result->err.code == ERR_OK)
         action_done(a, s, "");
     else if (a->state == EXEC_LOOK && result->err.code == ERR_OK)
-        return looked(e, a, s, &result->seen);
+        looked(e, a, s, &result->seen);
     else
         a->retry_mono = s->now.mono + EXEC_RETRY;
-    return false;
 }
 
 /* Between sites, libvirt starts with the limit for one disk. Once the disk copies run, a new limit
