@@ -6,34 +6,12 @@
 #define DESTROY_DELAY 3000
 #define RETRY 10000
 
-struct copy {
+struct obsolete_copy {
     struct hv_move move; /* uuid, vm and forget; to is the host of the VM's record */
     uint64_t job;
     msec due_mono;
     bool found; /* in this tick */
 };
-
-struct obsolete {
-    const struct view *view;
-    const struct reporter *reporter;
-    struct copy *copies;
-    size_t n, cap;
-};
-
-struct obsolete *obsolete_new(const struct view *view, const struct reporter *reporter)
-{
-    struct obsolete *o = xcalloc(1, sizeof *o);
-    o->view = view;
-    o->reporter = reporter;
-    return o;
-}
-
-void obsolete_free(struct obsolete *o)
-{
-    if (o != NULL)
-        free(o->copies);
-    free(o);
-}
 
 static enum hv_forget judge(const Skein__VmRecord *record, const Skein__VmDetail *vm,
                             const char *host)
@@ -67,36 +45,37 @@ static void note_copy(struct obsolete *o, const struct step *s, const Skein__VmR
             return;
         }
     ARRAY_RESERVE(o->copies, o->cap, o->n + 1);
-    struct copy *c = &o->copies[o->n++];
-    *c = (struct copy){.move.forget = forget,
-                       .due_mono =
-                           s->now.mono + (forget == HV_FORGET_DEFINITION ? 0 : DESTROY_DELAY),
-                       .found = true};
+    struct obsolete_copy *c = &o->copies[o->n++];
+    *c = (struct obsolete_copy){.move.forget = forget,
+                                .due_mono = s->now.mono +
+                                            (forget == HV_FORGET_DEFINITION ? 0 : DESTROY_DELAY),
+                                .found = true};
     snprintf(c->move.uuid, sizeof c->move.uuid, "%s", record->uuid);
     snprintf(c->move.vm, sizeof c->move.vm, "%s",
              record->name != NULL ? record->name : record->uuid);
     snprintf(c->move.to, sizeof c->move.to, "%s", record->host);
 }
 
-void obsolete_tick(struct obsolete *o, struct step *s)
+void obsolete_tick(struct obsolete *o, struct step *s, const struct view *view,
+                   const struct reporter *reporter)
 {
-    const struct view_host *own = view_find(o->view, s->conf->host);
+    const struct view_host *own = view_find(view, s->conf->host);
     for (size_t i = 0; own != NULL && i < own->n_vms; i++) {
         const Skein__VmDetail *vm = own->vms[i];
         const Skein__VmRecord *record =
-            vm->uuid != NULL && vm->has_state ? reporter_record(o->reporter, vm->uuid) : NULL;
+            vm->uuid != NULL && vm->has_state ? reporter_record(reporter, vm->uuid) : NULL;
         enum hv_forget forget =
             record != NULL ? judge(record, vm, s->conf->host) : HV_FORGET_NOTHING;
         if (forget != HV_FORGET_NOTHING)
             note_copy(o, s, record, forget);
     }
     for (size_t i = o->n; i-- > 0;) {
-        struct copy *c = &o->copies[i];
+        struct obsolete_copy *c = &o->copies[i];
         if (!c->found && c->job == 0) {
             *c = o->copies[--o->n];
             continue;
         }
-        if (c->job == 0 && s->now.mono >= c->due_mono && reporter_is_current(o->reporter)) {
+        if (c->job == 0 && s->now.mono >= c->due_mono && reporter_is_current(reporter)) {
             struct hv_job job = {
                 .kind = HV_FORGET, .move = c->move, .begin_by_mono = s->now.mono + DESTROY_DELAY};
             c->job = effect_job(s, OWNER_GATE, &job);
@@ -111,7 +90,7 @@ void obsolete_hv(struct obsolete *o, struct step *s, const struct hv_result *res
                                           [HV_FORGET_COPY] = "second copy",
                                           [HV_FORGET_MIGRATION] = "incomplete migration",
                                           [HV_FORGET_PANIC] = "panicked guest"};
-    for (struct copy *c = o->copies; c < o->copies + o->n; c++) {
+    for (struct obsolete_copy *c = o->copies; c < o->copies + o->n; c++) {
         if (c->job != result->job)
             continue;
         c->job = 0;
@@ -124,9 +103,4 @@ void obsolete_hv(struct obsolete *o, struct step *s, const struct hv_result *res
             effect_notice(s, "cannot remove the obsolete copy of VM %s: %s", c->move.vm,
                           result->err.msg);
     }
-}
-
-bool obsolete_waits(const struct obsolete *o)
-{
-    return o->n > 0;
 }

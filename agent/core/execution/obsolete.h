@@ -12,12 +12,14 @@
 
 #include "agent/core/fleet/reporter.h"
 
-struct obsolete; /* opaque */
+/* Initialise it with zeros. */
+struct obsolete {
+    struct obsolete_copy *copies; /* owned */
+    size_t n, cap;
+};
 
-struct obsolete *obsolete_new(const struct view *view, const struct reporter *reporter);
-void obsolete_free(struct obsolete *o);
-void obsolete_tick(struct obsolete *o, struct step *s);
+void obsolete_tick(struct obsolete *o, struct step *s, const struct view *view,
+                   const struct reporter *reporter);
 void obsolete_hv(struct obsolete *o, struct step *s, const struct hv_result *result);
-bool obsolete_waits(const struct obsolete *o);
 
 #endif

@@ -21,9 +21,10 @@ struct request {
 };
 
 struct start_gate {
+    const struct view *view;
     const struct state *state;
     struct reporter *reporter;
-    struct obsolete *obsolete;
+    struct obsolete obsolete;
     struct boot_starts boot;
     struct parking parking;
     struct request *requests;
@@ -41,9 +42,9 @@ struct start_gate *start_gate_new(const struct view *view, const struct state *s
                                   struct reporter *reporter)
 {
     struct start_gate *g = xcalloc(1, sizeof *g);
+    g->view = view;
     g->state = state;
     g->reporter = reporter;
-    g->obsolete = obsolete_new(view, reporter);
     return g;
 }
 
@@ -51,7 +52,7 @@ void start_gate_free(struct start_gate *g)
 {
     if (g == NULL)
         return;
-    obsolete_free(g->obsolete);
+    free(g->obsolete.copies);
     free(g->boot.vms);
     parking_done(&g->parking);
     free(g->requests);
@@ -182,7 +183,7 @@ void start_gate_tick(struct start_gate *g, struct step *s)
         if (decide(g, s, &g->requests[i]))
             g->requests[i] = g->requests[--g->n];
     keep_list_stored(g, s);
-    obsolete_tick(g->obsolete, s);
+    obsolete_tick(&g->obsolete, s, g->view, g->reporter);
     parking_advance_cluster_shutdown(&g->parking, s, g->reporter);
     if (reporter_is_synced(g->reporter))
         boot_starts_tick(&g->boot, s, g->reporter);
@@ -194,10 +195,10 @@ void start_gate_hv(struct start_gate *g, struct step *s, const struct hv_result 
         list_stored(g, s, &result->err);
     else if (!boot_starts_hv(&g->boot, s, result) &&
              !parking_on_shutdown_job_result(&g->parking, s, result))
-        obsolete_hv(g->obsolete, s, result);
+        obsolete_hv(&g->obsolete, s, result);
 }
 
 bool start_gate_waits(const struct start_gate *g)
 {
-    return g->n > 0 || g->boot.n > 0 || g->parking.index != 0 || obsolete_waits(g->obsolete);
+    return g->n > 0 || g->boot.n > 0 || g->parking.index != 0 || g->obsolete.n > 0;
 }
