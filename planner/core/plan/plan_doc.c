@@ -35,11 +35,6 @@ static json_t *words(const char *s)
     return json_string(or_empty(b.data));
 }
 
-static json_t *text_or_null(const char *s)
-{
-    return s == NULL ? json_null() : json_string(s);
-}
-
 /* New references are stolen; a missing one would be a defect. */
 static void put(json_t *object, const char *key, json_t *value)
 {
@@ -100,12 +95,10 @@ static void put_files(json_t *o, const struct model *m, const struct planner_act
         const struct model_file *file = &vm->files[i];
         if (!copies_file(m, a, file))
             continue;
-        json_t *item = json_object();
-        put(item, "disk", words(file->disk));
-        put(item, "path", words(file->path));
-        put(item, "mib", json_integer(file->mib));
-        put(item, "deleted", json_boolean(file->deleted == TRI_YES && !keeps));
-        append(json_put_array(o, "files"), item);
+        append(json_put_array(o, "files"),
+               json_pack("{s:o, s:o, s:I, s:b}", "disk", words(file->disk), "path",
+                         words(file->path), "mib", (json_int_t)file->mib, "deleted",
+                         file->deleted == TRI_YES && !keeps));
     }
 }
 
@@ -137,7 +130,7 @@ static json_t *alternatives_json(const struct model *m, const struct planner_act
 static void put_vm(json_t *o, const struct model *m, const struct planner_action *a)
 {
     put(o, "vm", json_string(vm_label(&m->vms[a->vm])));
-    put(o, "uuid", text_or_null(m->vms[a->vm].uuid));
+    put(o, "uuid", json_pack("s?", m->vms[a->vm].uuid));
     put(o, "from", json_string(m->hosts[a->from].name));
     put(o, "to", json_string(m->hosts[a->to].name));
     if (m->vms[a->vm].carried)
@@ -224,12 +217,9 @@ static json_t *refused_json(const struct model *m, const struct planner_result *
 
 static json_t *forecast_json(const struct planner_forecast *f)
 {
-    json_t *o = json_object();
-    put(o, "vms", json_integer(f->vms));
-    put(o, "memory_mib", json_integer(f->memory_mib));
-    put(o, "vcpus", json_integer(f->vcpus));
-    put(o, "used_cores", json_milli(f->used_cores));
-    return o;
+    return json_pack("{s:I, s:I, s:I, s:o}", "vms", (json_int_t)f->vms, "memory_mib",
+                     (json_int_t)f->memory_mib, "vcpus", (json_int_t)f->vcpus, "used_cores",
+                     json_milli(f->used_cores));
 }
 
 /* Hosts that the plan changes; the others stay as the snapshot shows them. */
@@ -241,12 +231,9 @@ static json_t *hosts_json(const struct model *m, const struct planner_result *r)
         if (b->vms == a->vms && b->memory_mib == a->memory_mib && b->vcpus == a->vcpus &&
             b->used_cores == a->used_cores && b->load == a->load)
             continue;
-        json_t *o = json_object();
-        put(o, "host", json_string(m->hosts[h].name));
-        put(o, "before", forecast_json(b));
-        put(o, "after", forecast_json(a));
-        put(o, "load_change", json_quantity(a->load - b->load));
-        append(list, o);
+        append(list, json_pack("{s:s, s:o, s:o, s:o}", "host", m->hosts[h].name, "before",
+                               forecast_json(b), "after", forecast_json(a), "load_change",
+                               json_quantity(a->load - b->load)));
     }
     return list;
 }
@@ -259,10 +246,9 @@ static json_t *pair_json(int64_t before, int64_t after)
 static json_t *predicted_json(const struct model *m, const struct planner_result *r)
 {
     json_t *o = json_object();
-    json_t *imbalance = json_object();
-    put(imbalance, "before", canon_milli(r->imbalance_before));
-    put(imbalance, "after", canon_milli(r->imbalance_after));
-    put(o, "imbalance_pct", imbalance);
+    put(o, "imbalance_pct",
+        json_pack("{s:o, s:o}", "before", canon_milli(r->imbalance_before), "after",
+                  canon_milli(r->imbalance_after)));
     put(o, "hosts_used", pair_json(r->hosts_used_before, r->hosts_used_after));
     put(o, "violations", pair_json(r->violations_before, r->violations_after));
     put(o, "cost", pair_json(r->cost_before, r->cost_after));
@@ -296,12 +282,10 @@ int plan_body_new(const struct model *m, const struct planner_result *r,
 {
     if (origin->class == NULL)
         return err_set(err, ERR_INTERNAL, "the plan has no class");
-    json_t *body = json_object(), *policy = json_object();
-    put(policy, "name", text_or_null(origin->policy_name));
-    put(policy, "digest", text_or_null(origin->policy_digest));
-    if (origin->tzdata != NULL)
-        put(policy, "tzdata", json_string(origin->tzdata));
-    put(body, "policy", policy);
+    json_t *body = json_object();
+    put(body, "policy",
+        json_pack("{s:s?, s:s?, s:s*}", "name", origin->policy_name, "digest",
+                  origin->policy_digest, "tzdata", origin->tzdata));
     put(body, "snapshot_digest", json_string(m->digest));
     put(body, "seed", json_integer((json_int_t)(origin->seed & INT64_MAX)));
     put(body, "effort", json_integer(r->effort));
