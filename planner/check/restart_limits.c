@@ -50,7 +50,7 @@ static bool span(const struct world *w, const struct w_rule *r, const int *hosts
 
 static int64_t minimum_of(const struct world *w, const struct w_rule *r)
 {
-    return MIN(r->minimum, rule_running(w, r, 0, r->n_vms));
+    return MIN(r->minimum, rule_count_running_vms(w, r, 0, r->n_vms));
 }
 
 static bool can_be_kept(const struct world *w, const struct w_rule *r, int64_t k)
@@ -62,18 +62,18 @@ static bool can_be_kept(const struct world *w, const struct w_rule *r, int64_t k
         return allowed > k;
     }
     if (rule_is(r, "keep") || r->n_vms < (rule_is(r, "exclusive") ? 1 : 2) ||
-        rule_running(w, r, 0, r->n_vms) == 0)
+        rule_count_running_vms(w, r, 0, r->n_vms) == 0)
         return false;
     if (rule_is(r, "anti-affinity"))
-        return span(w, r, NULL, w->n_hosts, rule_running(w, r, 0, r->n_vms) + spare);
+        return span(w, r, NULL, w->n_hosts, rule_count_running_vms(w, r, 0, r->n_vms) + spare);
     if (rule_is(r, "separate"))
-        return rule_running(w, r, 0, r->n_first) > 0 &&
-               rule_running(w, r, r->n_first, r->n_vms) > 0 &&
+        return rule_count_running_vms(w, r, 0, r->n_first) > 0 &&
+               rule_count_running_vms(w, r, r->n_first, r->n_vms) > 0 &&
                span(w, r, NULL, w->n_hosts, 2 + spare);
     if (rule_is(r, "spread"))
         return span(w, r, NULL, w->n_hosts, minimum_of(w, r) + spare);
-    return !rule_is(r, "depends-on") ||
-           (rule_running(w, r, 0, 1) > 0 && rule_running(w, r, 1, r->n_vms) > 0);
+    return !rule_is(r, "depends-on") || (rule_count_running_vms(w, r, 0, 1) > 0 &&
+                                         rule_count_running_vms(w, r, 1, r->n_vms) > 0);
 }
 
 static void append(struct rule_list *list, const struct w_rule *r)

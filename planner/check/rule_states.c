@@ -52,7 +52,7 @@ static bool is_violated(const struct world *w, const struct w_rule *r)
     }
     /* Cap the minimum: two running VMs can never be spread over three domains. */
     struct w_rule attainable = *r;
-    attainable.minimum = MIN(r->minimum, rule_running(w, r, 0, r->n_vms));
+    attainable.minimum = MIN(r->minimum, rule_count_running_vms(w, r, 0, r->n_vms));
     return world_violations(w, &attainable, NULL) > 0;
 }
 
@@ -79,7 +79,7 @@ static json_t *describe_violation(const struct world *w, const struct w_rule *r)
 static bool has_no_spare_host(const struct world *w, const struct w_rule *r)
 {
     return r->must && rule_is(r, "anti-affinity") && w->n_hosts > 1 &&
-           rule_running(w, r, 0, r->n_vms) == w->n_hosts;
+           rule_count_running_vms(w, r, 0, r->n_vms) == w->n_hosts;
 }
 
 json_t *rule_states_compute(json_t *snapshot)

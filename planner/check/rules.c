@@ -45,7 +45,7 @@ static int64_t members_in(const struct world *w, const struct w_rule *r, int hos
     return n;
 }
 
-int64_t rule_running(const struct world *w, const struct w_rule *r, int first, int end)
+int64_t rule_count_running_vms(const struct world *w, const struct w_rule *r, int first, int end)
 {
     int64_t n = 0;
     for (int i = first; i < end; i++)
@@ -161,7 +161,7 @@ int64_t world_violations(const struct world *w, const struct w_rule *r, const in
     if (strcmp(r->type, "anti-affinity") == 0)
         return sum;
     if (strcmp(r->type, "affinity") == 0)
-        return rule_running(w, r, 0, r->n_vms) - most;
+        return rule_count_running_vms(w, r, 0, r->n_vms) - most;
     if (strcmp(r->type, "spread") == 0)
         return MAX(r->minimum - distinct, 0);
     return 0;

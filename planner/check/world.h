@@ -97,7 +97,7 @@ int world_copy_target(const json_t *vm, const json_t *storages);
 int world_find_target_pool(const json_t *file, const json_t *host);
 
 /* Counts the running VMs among r->vms[first] to r->vms[end - 1]. */
-int64_t rule_running(const struct world *w, const struct w_rule *r, int first, int end);
+int64_t rule_count_running_vms(const struct world *w, const struct w_rule *r, int first, int end);
 
 /* Violations of one rule, with every VM at w->vms[].at; to, where given, is [n_vms] the hosts that
  * VMs are also at (-1: none), because they are on their way: rules that hold on both ends. */

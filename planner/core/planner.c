@@ -167,7 +167,7 @@ static bool policy_accepts(const struct lower *l, const struct sequence *q)
     return !v.reject;
 }
 
-/* Replaces the plan by steps to the target, in which each VM moves at most once, except to park.
+/* Replaces the plan with one that moves each VM directly to its target, or via a temporary host.
  * If there is no safe order, returns false and sets the state to `reached`. */
 static bool merge(struct run *run, const int *target, const int *reached, bool asks_policy)
 {

@@ -50,8 +50,8 @@ struct survive {
     int64_t turns;
     int *chosen;         /* [k] hosts lost just now */
     int *worst, n_worst; /* [k] whose loss was last found too much: looked at first */
-    /* [vm] caches whether the VM is tied (survive.h): 0 if not yet computed, 1 if not, and 2 if it
-     * is. The pointer is NULL if the reserve excludes no VM. */
+    /* [vm] caches whether the VM is tied to its host (survive.h): 0 is unknown, 1 is no, and 2 is
+     * yes. The pointer is NULL if the reserve excludes no VM. */
     uint8_t *tied;
     uint8_t **by_class;      /* [class][host] used instead of `answers`, or NULL */
     struct answers *answers; /* [vm]; NULL: too many */

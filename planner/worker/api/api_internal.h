@@ -145,7 +145,7 @@ void l_fill_storage(lua_State *L, const struct model_host *h);
 /* Raise: index 2 is no field of a `what`; the nearest of names was perhaps meant. */
 int l_no_such_field(lua_State *L, const char *what, const char *const *names);
 /* Pushes a metatable under which an absent field is nil if names lists it, and else an error. */
-void l_push_named_class(lua_State *L, const char *what, const char *const *names);
+void l_push_checked_metatable(lua_State *L, const char *what, const char *const *names);
 
 /* ---- api/parts.c: host.cpu, host.mem, host.temp, host.power, and the same in projections */
 

@@ -291,7 +291,7 @@ void l_set_part_classes(struct api *a)
         a->part_names[i] = l_keep_name(L, parts[i].name);
         for (size_t k = 0; k < FIELDS_MAX && parts[i].fields[k].name != NULL; k++)
             a->field_names[i][k] = l_keep_name(L, parts[i].fields[k].name);
-        l_push_named_class(L, parts[i].name, part_fields[i]);
+        l_push_checked_metatable(L, parts[i].name, part_fields[i]);
         a->ref_part[i] = luaL_ref(L, LUA_REGISTRYINDEX);
     }
     luaL_ref(L, LUA_REGISTRYINDEX);

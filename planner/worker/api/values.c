@@ -113,7 +113,7 @@ static int l_missing_name(lua_State *L)
     return l_no_such_field(L, lua_touserdata(L, lua_upvalueindex(1)), names);
 }
 
-void l_push_named_class(lua_State *L, const char *what, const char *const *names)
+void l_push_checked_metatable(lua_State *L, const char *what, const char *const *names)
 {
     lua_createtable(L, 0, 1);
     lua_pushlightuserdata(L, (void *)what);
@@ -124,7 +124,7 @@ void l_push_named_class(lua_State *L, const char *what, const char *const *names
 
 void l_freeze_named(lua_State *L, const char *what, const char *const *names)
 {
-    l_push_named_class(L, what, names);
+    l_push_checked_metatable(L, what, names);
     lua_setmetatable(L, -2);
     l_freeze(L, what, 0);
 }
