@@ -25,7 +25,7 @@ static Skein__FenceReport *list_devices(const struct sim *s, int fencer)
 
 bool ha_libvirt_answers(const struct sim *s, int from, int host)
 {
-    return s->hosts[host].libvirt_down_until <= s->now &&
+    return !s->ha->hosts[host].off && s->hosts[host].libvirt_down_until <= s->now &&
            !network_is_cut(s->net, s->now, from, host) &&
            !network_is_cut(s->net, s->now, host, from);
 }
