@@ -164,9 +164,8 @@ static int set_vms(const struct cli *cli, json_t *rule, const char *text, struct
     JSON_EACH (word, words) {
         if ((rc = vm_find_in(doc, json_string_value(word), &vm, err)) < 0)
             return rc;
-        if (json_list_contains(uuids, text_of(vm, "uuid")))
-            return err_set(err, ERR_INVALID, "--vms names %.64s twice", json_string_value(word));
-        json_array_append(uuids, json_object_get(vm, "uuid"));
+        if (!json_list_contains(uuids, text_of(vm, "uuid")))
+            json_array_append(uuids, json_object_get(vm, "uuid"));
     }
     json_object_set(rule, "vms", uuids);
     return 0;
@@ -306,7 +305,9 @@ static CLI_COMMAND(
     int rc = args.dry_run ? sign_check_values(cli, &args.sign) : sign_check(cli, &args.sign);
     if (rc != 0)
         return rc;
-    if (check_bounds(&args, args.type, err) < 0 || members_of(cli, &args, &rule, err) < 0)
+    if (check_bounds(&args, args.type, err) < 0) /* existing scripts may pass such an option */
+        fprintf(stderr, "warning: %s, and has no effect here\n", err->msg);
+    if (members_of(cli, &args, &rule, err) < 0)
         return cli_failed(err);
     json_object_set_new(rule, "enforcement", json_string(args.should ? "should" : "must"));
     json_t *command = json_pack("{s:s, s:o}", "type", "rule-add", "rule", rule);

@@ -74,7 +74,8 @@ check "a new rule is violated" prints "db1 runs on hv1, db2 runs on hv1" admin r
 check "which is a finding" finding SKEIN_RULE_VIOLATED
 check "a change of the rule offers the repair plan" wait_until 10 prints "try: skein plan approve" admin rule set apart --must
 check "a limit of another rule type is refused" prints "only to an at-most rule" exits 1 admin rule set apart --maximum 2
-check "and so is a repeated VM" prints "names web1 twice" exits 1 admin rule set apart --vms web1,web1
+check "rule add only warns of it, and accepts a repeated VM" prints "warning: --maximum applies only" \
+    admin rule add --dry-run --type anti-affinity --maximum 2 --vms db1,db2,db1 other
 check "the plan names the rule" wait_until 20 prints "repairs apart" skein plan list
 check "why offers the plan" why "violated" "skein plan approve" apart
 check "the policies are paused" admin policy pause
