@@ -95,7 +95,7 @@ power_cycle() {
 booted() { skein hosts -o json | jq -e '[.hosts[] | select(.state == "up" and .hypervisor_ok)] | length == 4'; }
 check "shutdown: the cluster goes down" prints "The cluster is down" step "skein cluster shutdown"
 check "shutdown: no VM runs" runs
-check "shutdown: a host that cannot power off says why" wait_until 20 prints "has no power" skein audit list
+check "shutdown: a host that cannot power off says why" wait_until 20 prints "only if power.driver" skein audit list
 check "shutdown: and is listed" prints "hosts that are powered on: hv1" skein status
 check "shutdown: unfreeze does not end it" fails terminal 'skein unfreeze'
 check "shutdown: all hosts are switched off and on" power_cycle
