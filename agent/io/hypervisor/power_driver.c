@@ -84,6 +84,7 @@ int power_driver_mac(const char *text, unsigned char ret[6], struct err *err)
     unsigned char mac[6];
     int end = 0;
     bool good = strspn(text, "0123456789abcdefABCDEF:") == strlen(text) && strlen(text) == 17 &&
+                /* NOLINTNEXTLINE(cert-err34-c): two hexadecimal digits cannot overflow */
                 sscanf(text, "%2hhx:%2hhx:%2hhx:%2hhx:%2hhx:%2hhx%n", &mac[0], &mac[1], &mac[2],
                        &mac[3], &mac[4], &mac[5], &end) == 6 &&
                 end == 17;
@@ -109,7 +110,7 @@ static void send_on_mesh(const struct power_driver *p, int fd)
     struct sockaddr_in from = {.sin_family = AF_INET};
     char host[INET_ADDRSTRLEN];
     if (sscanf(p->mesh, "%15[0-9.]:", host) == 1 && inet_pton(AF_INET, host, &from.sin_addr) == 1)
-        bind(fd, (struct sockaddr *)&from, sizeof from);
+        (void)bind(fd, (struct sockaddr *)&from, sizeof from);
 }
 
 static int send_packets(const struct power_driver *p, const unsigned char *packet, struct err *err)
