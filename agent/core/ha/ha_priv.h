@@ -69,6 +69,7 @@ void ha_delete(struct ha *ha, Skein__VmRecord *vm, struct ha_time now);
 
 void ha_set_state(Skein__VmRecord *vm, Skein__RecordState state, msec at);
 void ha_drop_holder(Skein__VmRecord *vm, const char *host);
+void ha_add_former_host(Skein__VmRecord *vm, const char *host);
 /* The holder's copy has ended without a shutdown. */
 void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__ProofKind proof,
                   msec at);

@@ -36,7 +36,7 @@ static void add_interruption(Skein__VmRecord *vm, const Skein__HostRecord *host,
     vm->interruptions[vm->n_interruptions++] = (Skein__VmInterruption *)codec_copy(&event.base);
 }
 
-static void add_former_host(Skein__VmRecord *vm, const char *host)
+void ha_add_former_host(Skein__VmRecord *vm, const char *host)
 {
     for (size_t i = 0; i < vm->n_former_hosts; i++)
         if (strcmp(vm->former_hosts[i], host) == 0)
@@ -65,11 +65,11 @@ void ha_interrupt(Skein__VmRecord *vm, const Skein__HostRecord *host, Skein__Pro
 {
     ha_drop_holder(vm, host->host);
     if (vm->protect)
-        add_former_host(vm, host->host);
+        ha_add_former_host(vm, host->host);
     if (vm->state == HA_RECORD(INTERRUPTED) || (vm->state != HA_RECORD(RUNNING) && !vm->protect))
         return;
     if (vm->protect) {
-        add_former_host(vm, vm->host);
+        ha_add_former_host(vm, vm->host);
         add_interruption(vm, host, proof, at);
     }
     set_interrupted(vm, at);
@@ -102,8 +102,8 @@ void ha_handle_vm_crash(struct ha *ha, Skein__VmRecord *vm, const char *host, st
         return;
     void_other_holders(ha, vm, host, now);
     forget_interruptions(vm, INT64_MAX); /* the VM has run since those interruptions */
-    add_former_host(vm, host);
-    add_former_host(vm, vm->host);
+    ha_add_former_host(vm, host);
+    ha_add_former_host(vm, vm->host);
     set_interrupted(vm, now.at);
 }
 
@@ -275,7 +275,7 @@ static int check_vms(const struct ha *ha, const struct ha_command *c, struct err
 void ha_request_restart(struct ha *ha, const char *uuid, struct ha_time now)
 {
     Skein__VmRecord *vm = ha_edit(ha, uuid, NULL, now);
-    add_former_host(vm, vm->host);
+    ha_add_former_host(vm, vm->host);
     add_interruption(vm, &(Skein__HostRecord){.host = vm->host}, HA_PROOF(REQUEST), now.at);
     vm->n_crashes_ms = 0;
     set_interrupted(vm, now.at);

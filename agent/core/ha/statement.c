@@ -218,6 +218,10 @@ static void report_inactive(struct ha *ha, Skein__VmRecord *vm, const char *host
     bool defined = (crashed || r->presence == HA_PRESENCE(STOPPED)) && !ha_is_superseded(vm, host);
     if (crashed && holder != NULL)
         ha_handle_vm_crash(ha, vm, host, now);
+    /* If a restart in place has failed, a restart elsewhere makes this definition obsolete. */
+    if (now.rules != NULL && holder != NULL && defined && vm->protect &&
+        vm->state == HA_RECORD(INTERRUPTED) && strcmp(vm->host, host) == 0)
+        ha_add_former_host(vm, host);
     ha_drop_holder(vm, host);
     if (vm->state != HA_RECORD(RUNNING) || !is_involved)
         return;

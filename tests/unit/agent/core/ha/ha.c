@@ -515,6 +515,17 @@ static void a_crash_of_the_source_of_a_migration_is_restarted(void **arg)
     restart_on(f, "hv1");
 }
 
+static void a_failed_restart_in_place_leaves_no_second_definition(void **arg)
+{
+    struct fixture *f = *arg;
+    use_rules(f);
+    report(f, "hv1", HA_PRESENCE(CRASHED));
+    assert_ok(claim(f, "hv1", HA_CLAIM(RESTART)), &f->err);
+    report(f, "hv1", HA_PRESENCE(STOPPED));
+    restart_on(f, "hv2");
+    assert_true(ha_is_superseded(db1(f), "hv1"));
+}
+
 /* The source has signed a report that the VM runs, and the VM has left since. */
 static void a_late_report_of_the_source_does_not_hide_a_crash(void **arg)
 {
@@ -841,6 +852,7 @@ int main(void)
         TEST(a_crash_in_a_migration_is_restarted_beyond_the_limit),
         TEST(a_late_report_of_the_source_does_not_hide_a_crash),
         TEST(a_restarting_vm_stops_with_the_cluster),
+        TEST(a_failed_restart_in_place_leaves_no_second_definition),
         TEST(only_a_panic_is_restarted_and_only_by_setting),
         TEST(commands_need_their_role),
         TEST(unprotected_vms_leave_space_for_protected_ones),
