@@ -45,6 +45,10 @@ bool libvirt_paused_by_user(int state, int reason)
            (reason == VIR_DOMAIN_PAUSED_USER || reason == VIR_DOMAIN_PAUSED_FROM_SNAPSHOT);
 }
 
+/* VIR_DOMAIN_PAUSED_API_ERROR. Since version 9.2, libvirt reports this reason instead of
+ * "migration" if the source cannot resume, for example because the destination holds the locks. */
+#define PAUSED_API_ERROR 14
+
 static const char *reason_text(int state, int reason)
 {
     static const struct {
@@ -63,6 +67,7 @@ static const char *reason_text(int state, int reason)
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_WATCHDOG, "watchdog"},
         {VIR_DOMAIN_PMSUSPENDED, VIR_DOMAIN_PMSUSPENDED_UNKNOWN, "suspended by the guest"},
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_MIGRATION, HV_REASON_MIGRATING},
+        {VIR_DOMAIN_PAUSED, PAUSED_API_ERROR, HV_REASON_MIGRATING},
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_SAVE, "saving"},
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_IOERROR, "I/O error"},
         {VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_STARTING_UP, "starting up"},
