@@ -16,7 +16,7 @@
 #define LOOK_EVERY_US 20000
 #define PAUSE_MAX_S 30u /* between two tries */
 
-/* Signals' handlers reach nothing else. Only its owner may enter the folder. */
+/* These are static because signal handlers use them. Only the owner may enter the directory. */
 static char folder[] = "/tmp/skein-console-XXXXXX";
 static char here[sizeof folder + sizeof "/agent.sock"];
 

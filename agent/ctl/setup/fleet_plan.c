@@ -12,7 +12,7 @@
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"
 
-#define LASTS_MS (30 * 86400000LL)        /* a certificate that ends sooner is made anew */
+#define LASTS_MS (30 * 86400000LL)        /* a certificate that expires sooner is reissued */
 #define ISSUER_LASTS_MS (90 * 86400000LL) /* likewise for the certificate of an issuer */
 #define VOTERS_MAX 5
 
