@@ -71,3 +71,23 @@ run_part() {
 flaky="FLAKY tests, which passed only on their second try. Find the cause in the output above: broken"
 diff <(run_part 1/2) <(printf %s "Skipped tests: part 2/2 has not run: other, third $flaky 2 passed, 0 failed, 2 skipped ")
 diff <(run_part 2/2) <(printf %s "Skipped tests: part 1/2 has not run: unlisted $flaky 4 passed, 0 failed, 1 skipped ")
+
+# ---- a signal in the middle of two stages, one of which runs in the background with a lower priority
+rm -r "$work/results"
+mkdir "$work/results" "$work/background"
+# The script's output has no reader, as after the end of CTest.
+script 4-lab.sh 'take_down() { note "the last lines of a log"; sleep 0.3; rm lab; }
+    at_exit take_down; exec > >(true) 2>&1; wait $!; touch lab; sleep 600'
+printf 'add_test(%s)\n' 'first true' 'lab bash 4-lab.sh' >"$work/CTestTestfile.cmake"
+echo 'add_test(long flock . sh -c "touch started; sleep 600")' >"$work/background/CTestTestfile.cmake"
+stages() {
+    "$tests/lib/background" 5 ctest --test-dir "$work/background" >/dev/null &
+    ctest --test-dir "$work" --repeat until-pass:2 --output-junit "$work/results/release.all.xml" | tee "$work/results/release.all.log"
+}
+. "$tests/lib/interruptible.sh"
+(until [ -e "$work/lab" ] && [ -e "$work/background/started" ]; do sleep 0.1; done && kill -TERM $$) &
+interruptible stages >/dev/null
+[ ! -e "$work/lab" ] || { echo "summary: an interrupted script left its lab running" && exit 1; }
+flock --wait 10 "$work/background" true || { echo "summary: a background test survived the interruption" && exit 1; }
+diff <("$tests/lib/nightly.py" "$work/results" unlisted "release=$work") <(printf 'release\tfirst\tpassed in an earlier invocation\n')
+diff <("$tests/lib/summary.py" "$work/results" | tail -n 4) <(printf 'FAILED tests:\n    stage release.all\n\n1 passed, 1 failed, 0 skipped\n')

@@ -122,6 +122,8 @@ trap '[ "${FUNCNAME[0]-}" = _run ] || _broke="line $LINENO: $BASH_COMMAND"' ERR
 _finish() {
     local status=$? command
     trap - EXIT ERR
+    # The clean-up must finish although the run is interrupted and the reader of the output is gone.
+    trap '' TERM PIPE
     set +e
     for command in "${_cleanups[@]}"; do
         eval "$command" || note "at the end failed: $command"
@@ -138,4 +140,4 @@ _finish() {
     exit 0
 }
 trap _finish EXIT
-trap 'exit 130' INT TERM
+trap 'exit 130' INT TERM PIPE # without a trap, SIGPIPE after another signal skips the clean-up
