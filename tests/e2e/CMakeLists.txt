@@ -44,30 +44,35 @@ function(prerequisite name)
         ENVIRONMENT SKEIN_BUILD=${CMAKE_BINARY_DIR})
     set_property(TEST ${ARGN} APPEND PROPERTY FIXTURES_REQUIRED ${name})
 endfunction()
-prerequisite(browser e2e.39-pages e2e.40-console e2e.41-passkeys)
+prerequisite(browser e2e.39-pages e2e.40-console e2e.40-daily e2e.41-passkeys e2e.42-chromium e2e.42-firefox)
 prerequisite(0.3.0 e2e.15-from-released e2e.39-upgrade)
 prerequisite(openstack e2e.42-nova e2e.43-nova-libvirt)
 prerequisite(kubernetes e2e.44-kubevirt)
 prerequisite(0.2.0 e2e.39-upgrade)
 prerequisite(0.1.0 e2e.39-upgrade)
 
-set_tests_properties(e2e.44-kubevirt PROPERTIES TIMEOUT 1200) # every end at night
+# At night, the scripts share the CPUs with the long simulations. CTest kills a script at its limit, which leaves its lab running.
+set_tests_properties(e2e.44-kubevirt PROPERTIES TIMEOUT 2400) # every end at night
 # The first of them makes Debian's roots, and compiles for Debian 13 or the released version.
 set_tests_properties(e2e.11-packages e2e.12-handbook e2e.13-setup e2e.15-from-released e2e.39-upgrade PROPERTIES TIMEOUT 1800)
 set_tests_properties(e2e.14-debian13 PROPERTIES TIMEOUT 3600) # two fleets
 set_tests_properties(e2e.17-modular e2e.18-rpm e2e.19-release PROPERTIES TIMEOUT 1800) # they compile, at night
 set_tests_properties(e2e.60-faults e2e.60-faults-zstd e2e.68-mixed e2e.69-differential e2e.69-differential-zstd
-    PROPERTIES TIMEOUT 9000) # hundreds of moves at night
+    PROPERTIES TIMEOUT 21600) # hundreds of migrations at night
 set_tests_properties(e2e.16-roll e2e.39-roll PROPERTIES TIMEOUT 2400) # real reboots at night, and 120 guests
 set_tests_properties(e2e.60-faults-restart PROPERTIES TIMEOUT 1800) # ten hosts fail and return
 set_tests_properties(e2e.79-sites-wan PROPERTIES TIMEOUT 3000) # 7 GiB at 100 Mbit/s, at night
-set_tests_properties(e2e.75-incidents PROPERTIES TIMEOUT 2700) # all incidents at night
+set_tests_properties(e2e.75-incidents PROPERTIES TIMEOUT 3600) # all incidents at night
 set_tests_properties(e2e.42-year e2e.43-breakages PROPERTIES TIMEOUT 1800) # every week and every breakage at night
 set_tests_properties(e2e.80-kvm e2e.81-kvm-debian13 PROPERTIES TIMEOUT 10800 RESOURCE_LOCK machines) # emulated hosts
 set_tests_properties(e2e.82-selinux PROPERTIES TIMEOUT 5400 RESOURCE_LOCK machines) # an emulated host, at night
 set_tests_properties(e2e.67-tuning e2e.69-drills PROPERTIES TIMEOUT 1200)
-set_tests_properties(e2e.42-nova e2e.43-nova-libvirt PROPERTIES TIMEOUT 1500) # may have to make OpenStack's databases
-set_tests_properties(e2e.39-pages e2e.40-console e2e.41-passkeys PROPERTIES TIMEOUT 1200) # Lighthouse at night
+set_tests_properties(e2e.42-nova e2e.43-nova-libvirt PROPERTIES TIMEOUT 2400) # may have to make OpenStack's databases
+set_tests_properties(e2e.39-pages e2e.40-console e2e.40-daily e2e.41-passkeys PROPERTIES TIMEOUT 2400) # Lighthouse at night
+set_tests_properties(e2e.42-chromium e2e.42-firefox PROPERTIES TIMEOUT 2400) # every task at two widths
+set_tests_properties(e2e.31-quickstart-sim e2e.36-insider e2e.45-ovirt e2e.70-scenarios e2e.71-fence e2e.73-storage
+    PROPERTIES TIMEOUT 1800) # further rounds and faults at night
+set_tests_properties(e2e.72-witness PROPERTIES TIMEOUT 1800) # may have to make Debian's root
 
 # Programs that the scripts drive.
 add_executable(hv-driver programs/hv-driver.c)

@@ -8,12 +8,12 @@ set_target_properties(simulate PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINAR
 foreach(part 0 1)
     add_test(NAME sim.seeds-${part}
         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> ${part} 2)
-    set_tests_properties(sim.seeds-${part} PROPERTIES LABELS sim TIMEOUT 3600
+    set_tests_properties(sim.seeds-${part} PROPERTIES LABELS sim TIMEOUT 14400
         ENVIRONMENT "SKEIN_SANITIZED=${SKEIN_SANITIZE}")
 endforeach()
 add_test(NAME sim.ha-seeds COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/seeds $<TARGET_FILE:simulate> 0 1 --ha)
 add_test(NAME sim.ha-incidents COMMAND simulate --scenario all --seeds 3)
-set_tests_properties(sim.ha-seeds sim.ha-incidents PROPERTIES LABELS sim TIMEOUT 3600
+set_tests_properties(sim.ha-seeds sim.ha-incidents PROPERTIES LABELS sim TIMEOUT 14400
     ENVIRONMENT "SKEIN_SANITIZED=${SKEIN_SANITIZE}")
 # One test for each mutant. tests/schedule.txt says when the mutants run.
 if(NOT SKEIN_SANITIZE AND NOT SKEIN_COVERAGE)

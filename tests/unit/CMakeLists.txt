@@ -50,3 +50,7 @@ target_link_libraries(test_agent_sim_server PRIVATE skein_agent_io)
 # Left out by tests/run --quick alone: many RSA keys, real Ansible, many random fleets.
 set_tests_properties(unit.test_agent_io_renewer unit.test_agent_ctl_inventory_ansible unit.test_planner_survive PROPERTIES LABELS "unit;lengthy")
 set_tests_properties(unit.test_planner_survive PROPERTIES TIMEOUT 1500) # several minutes with the sanitizers
+# The nightly form has 13 to 100 times as many seeds, and the sanitizers multiply the time by up to eight.
+set_tests_properties(unit.test_agent_core_gossip_random unit.test_planner_exact unit.test_planner_random
+    unit.test_planner_recheck_random PROPERTIES TIMEOUT 10800)
+set_tests_properties(unit.test_agent_core_hostile PROPERTIES TIMEOUT 36000)
