@@ -204,7 +204,10 @@ static int64_t complete_step(const struct planner_problem *p, struct planner_act
 static int64_t choose_slots(const struct planner_problem *p, const struct planner_action *step,
                             int n)
 {
-    const int64_t choices[] = {FEWEST_SLOTS, p->model->limits.total, tuning_get_max_concurrency(p)};
+    int64_t most = tuning_get_max_concurrency(p);
+    while (most > p->model->limits.total && !allows_slots(p, step, n, most))
+        most--;
+    const int64_t choices[] = {FEWEST_SLOTS, p->model->limits.total, most};
     int64_t chosen = FEWEST_SLOTS, shortest_ms = INT64_MAX;
     for (size_t i = 0; i < ARRAY_SIZE(choices); i++) {
         if (choices[i] > FEWEST_SLOTS && !allows_slots(p, step, n, choices[i]))

@@ -162,6 +162,8 @@ static void sharing_a_link_does_not_exceed_the_downtime_limit(void **state _unus
     _cleanup_json_ json_t *doc = fleet(8);
     update_all(doc, "hosts", "{'migration_mbps':200}");
     assert_int_equal(drain(doc).how.concurrent, 8);
+    update_all(doc, "vms", "{'max_downtime_ms':400}");
+    assert_int_equal(drain(doc).how.concurrent, 7); /* 1 MiB at a seventh of the link: 327 ms */
     update_all(doc, "vms", "{'max_downtime_ms':300}");
     assert_int_equal(drain(doc).how.concurrent, 5);
     update_all(doc, "hosts", "{'migration_mbps':50}");
