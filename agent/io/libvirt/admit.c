@@ -191,7 +191,7 @@ int libvirt_admit(struct hypervisor *hv, const struct hv_move *move, const Skein
     if (rc == 0 && move->how.storage != MIGRATE_STORAGE_NONE && vm->n_disks == 0)
         refresh_pools(call.conn, vm);
     if (rc == 0)
-        rc = host_capability(call.conn, &cap, err);
+        rc = host_recent_capability(call.conn, &cap, err);
     if (rc == 0)
         rc = admit(lv, call.conn, cap, move, vm, err);
     skein__host_capability__free_unpacked(cap, NULL);

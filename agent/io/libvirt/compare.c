@@ -99,7 +99,7 @@ static void assume_untold(virConnectPtr here, const struct subject *s, Skein__Ho
 static int ask_there(virConnectPtr there, const struct subject *s, Skein__HostCapability **ret,
                      struct err *err)
 {
-    int rc = host_capability(there, ret, err);
+    int rc = host_recent_capability(there, ret, err);
     if (rc < 0)
         return rc;
     networks_there(there, s->d.vm, *ret);

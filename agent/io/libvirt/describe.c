@@ -403,7 +403,7 @@ int subject_read(virDomainPtr dom, struct subject *ret, struct err *err)
     int rc = s.text != NULL ? domain_xml_parse(s.text, &s.d, err)
                             : libvirt_error(err, "the VM's definition");
     if (rc == 0)
-        rc = host_capability(conn, &s.host, err);
+        rc = host_recent_capability(conn, &s.host, err);
     if (rc == 0)
         rc = host_resources(conn, NULL, s.host, &s.pools, err);
     if (rc < 0) {

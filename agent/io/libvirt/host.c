@@ -11,6 +11,7 @@
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/state.h"
 #include "planner/core/constraints/physical_memory.h"
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/base/order.h"
 #include "proto/codec.h"
@@ -18,6 +19,8 @@
 #define CELLS_MAX 256
 #define MOUNTS_MAX 64
 #define NETWORKS_MAX 512
+#define RECENT_HOSTS 8
+#define RECENT_MS 5000
 
 static void skein_capability_drop(Skein__HostCapability **p)
 {
@@ -131,6 +134,38 @@ int host_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err 
         return rc;
     read_versions(conn, cap);
     *ret = TAKE_PTR(cap);
+    return 0;
+}
+
+int host_recent_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err *err)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+
+    static struct {
+        char *uri;
+        Skein__HostCapability *cap;
+        msec expires_at;
+    } cache[RECENT_HOSTS];
+
+    static size_t next;
+    _cleanup_(freep) char *uri = virConnectGetURI(conn);
+    *ret = NULL;
+    pthread_mutex_lock(&lock);
+    for (size_t i = 0; i < RECENT_HOSTS && *ret == NULL && uri != NULL; i++)
+        if (text_is(cache[i].uri, uri) && clock_mono() < cache[i].expires_at)
+            *ret = CODEC_COPY(cache[i].cap);
+    pthread_mutex_unlock(&lock);
+    if (*ret != NULL)
+        return 0;
+    if (host_capability(conn, ret, err) < 0)
+        return -(int)err->code;
+    pthread_mutex_lock(&lock);
+    size_t i = next++ % RECENT_HOSTS;
+    replace_copy(&cache[i].uri, uri);
+    skein_capability_drop(&cache[i].cap);
+    cache[i].cap = CODEC_COPY(*ret);
+    cache[i].expires_at = clock_mono() + RECENT_MS;
+    pthread_mutex_unlock(&lock);
     return 0;
 }
 

@@ -28,6 +28,8 @@ char *host_follow(const struct host_pools *pools, const char *path);
 /* What changes with an upgrade only: architecture, CPU, machine types, sizes of memory, versions.
  * Some 100 ms. The caller frees it. */
 int host_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err *err);
+/* Like host_capability(), but the checks of concurrent migrations share a result for 5 s. */
+int host_recent_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err *err);
 
 /* What the host at that end calls itself; NULL: it does not say. The caller frees it. */
 char *host_name(virConnectPtr conn);

@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "tests/lib/test.h"
 
@@ -77,6 +78,34 @@ static void a_drain_reuses_only_idle_connections(void **state _unused_)
     close(node);
 }
 
+static unsigned capability_reads;
+
+/* Replaces libvirt's function, to count the calls. */
+char *virConnectGetCapabilities(virConnectPtr conn _unused_)
+{
+    capability_reads++;
+    return xstrdup("<capabilities><host><cpu><arch>x86_64</arch></cpu></host></capabilities>");
+}
+
+static void concurrent_checks_share_the_capabilities_of_each_host(void **state _unused_)
+{
+    static const char *const hosts[] = {"hv2", "hv3", "hv2", "hv3"};
+    int node = memfd_create("node", 0);
+    assert_int_equal(write(node, "<node/>", 7), 7);
+    for (size_t i = 0; i < ARRAY_SIZE(hosts); i++) {
+        _cleanup_(freep) char *uri = xasprintf("test:///proc/self/fd/%d?host=%s", node, hosts[i]);
+        virConnectPtr conn = virConnectOpen(uri);
+        Skein__HostCapability *cap = NULL;
+        struct err err = {0};
+        assert_ok(host_recent_capability(conn, &cap, &err), &err);
+        assert_string_equal(cap->arch, "x86_64");
+        assert_int_equal(capability_reads, MIN(i + 1, (size_t)2));
+        skein__host_capability__free_unpacked(cap, NULL);
+        virConnectClose(conn);
+    }
+    close(node);
+}
+
 static void rdma_is_refused_with_an_old_qemu(void **state _unused_)
 {
     const Skein__HostCapability host = {.qemu = (char *)"7.2.22"};
@@ -94,6 +123,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_second_address_is_tried),
         cmocka_unit_test(a_drain_reuses_only_idle_connections),
+        cmocka_unit_test(concurrent_checks_share_the_capabilities_of_each_host),
         cmocka_unit_test(rdma_is_refused_with_an_old_qemu),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
