@@ -41,7 +41,7 @@ struct voter {
 struct journal {
     char plan[PLAN_ID_SIZE], action[PLAN_ACTION_ID_MAX], permit[40];
     int source, vm, to;
-    msec ends; /* mono */
+    msec began, ends; /* mono */
     bool succeeds, ended, reported, forgotten;
     msec next_report;
 };

@@ -30,7 +30,8 @@ static void fill_report(const struct world *w, const struct journal *j, Skein__A
     if (j->ended && !j->succeeds)
         r->code = (char *)w->faults.failure_code;
     if (j->ended) {
-        r->has_ended_at_ms = 1;
+        r->has_started_at_ms = r->has_ended_at_ms = 1;
+        r->started_at_ms = (uint64_t)(NOW + j->began);
         r->ended_at_ms = (uint64_t)(NOW + MIN(j->ends, w->now));
     }
 }
@@ -109,6 +110,7 @@ static void begin(struct world *w, const struct message *m, const Skein__StartAc
     snprintf(j->plan, sizeof j->plan, "%s", body->id);
     snprintf(j->action, sizeof j->action, "%s", move->id);
     snprintf(j->permit, sizeof j->permit, "%s", start->permit->id);
+    j->began = w->now;
     j->ends = w->now + 1000 + rnd(w, 15000);
     j->succeeds = !chance(w, w->faults.failure);
     w->vm_moves_to[vm] = j->to;

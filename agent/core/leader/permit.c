@@ -16,6 +16,7 @@
 #define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
 
 #define STARTS_PER_HOST 4
+#define PREPARATION_CPU_MS 500 /* how long the preparation of a migration occupies a CPU core */
 
 enum place leader_find_vm(const struct drive *v, const char **ret_host)
 {
@@ -129,7 +130,7 @@ static bool hosts_reachable(const struct drive *v)
 struct places {
     unsigned total, out, in;
     unsigned ending;    /* outgoing migrations that will end before a new one can send data */
-    unsigned preparing; /* outgoing migrations that do not send data yet */
+    unsigned preparing; /* outgoing migrations whose preparation still occupies a CPU core */
 };
 
 static bool is_ending(const Skein__Progress *p)
@@ -143,7 +144,7 @@ static bool is_preparing(const struct drive *v, const Skein__Permit *permit,
                          const Skein__Progress *p)
 {
     return (p == NULL || p->total_mib == 0) && permit != NULL &&
-           v->s->now.wall - (msec)permit->issued_at_ms < MIGRATION_PREPARATION_MS;
+           v->s->now.wall - (msec)permit->issued_at_ms < PREPARATION_CPU_MS;
 }
 
 static struct places count_places(const struct drive *v)
@@ -248,13 +249,28 @@ static bool start_has_room(const struct drive *v)
     return starting < STARTS_PER_HOST;
 }
 
+/* Returns true if a migration of similar size has left the same host in this step, and has taken so
+ * little time that the link cannot be the bottleneck. */
+static bool is_known_to_be_short(const struct drive *v)
+{
+    const struct plan_move *m = v->i->move;
+    for (const struct plan_item *o = v->p->items; o < v->p->items + v->p->body->n_moves; o++)
+        if (plan_item_state(o) == SUCCEEDED && o->move->step == m->step &&
+            strcmp(o->move->from, m->from) == 0 && m->estimate_mib / 2 <= o->move->estimate_mib &&
+            o->report->ended_at_ms - o->report->started_at_ms < MIGRATION_PREPARATION_MS)
+            return true;
+    return false;
+}
+
 /* Returns true if the step may start another migration. Preparing a migration occupies a CPU core,
- * so the source prepares at most one per core, and one more while another migration sends data. */
+ * so the source prepares at most one per core, and one more while earlier migrations run. */
 static bool rolling_step_has_room(const struct drive *v, struct places n)
 {
     unsigned slots = v->i->move->how.concurrent;
     const struct view_host *from = view_find(v->view, v->i->move->from);
     unsigned cores = from != NULL && from->summary != NULL ? from->summary->cores : 0;
+    if (is_known_to_be_short(v))
+        return n.total < slots;
     if (cores > 0 && n.preparing >= cores + (n.out > n.preparing))
         return false;
     return n.total < slots && n.out - n.ending < MIGRATION_COPYING(slots);

@@ -92,6 +92,29 @@ static void a_rolling_step_prepares_a_migration_while_another_ends(void **state 
     assert_int_equal(w.starts, 4);
 }
 
+/* Ends the step's first migration after this time, while all others go on copying. */
+static unsigned starts_after_a_migration_of(msec duration)
+{
+    WITH_WORLD(10);
+    approve_rolling_step(&w);
+    for (int tick = 0; tick < 20 && w.starts == 0; tick++)
+        world_tick(&w);
+    w.journals[0].ends = w.journals[0].began + duration;
+    while (plan_item_state(&newest(&w)->items[0]) != A(SUCCEEDED)) {
+        for (size_t i = 1; i < w.n_journals; i++)
+            w.journals[i].ends = w.now + 2000;
+        world_tick(&w);
+    }
+    keep_copying(&w, 50);
+    return w.starts;
+}
+
+static void short_migrations_use_all_slots(void **state _unused_)
+{
+    assert_int_equal(starts_after_a_migration_of(5000), 3);
+    assert_int_equal(starts_after_a_migration_of(2000), 4);
+}
+
 /* The link into a host is shared with those who move VMs by virsh. */
 static void what_comes_by_hand_takes_a_place(void **state)
 {
@@ -715,6 +738,7 @@ int main(void)
         cmocka_unit_test(limits_hold_and_steps_are_barriers),
         cmocka_unit_test(a_rolling_step_prepares_one_migration_for_each_core),
         cmocka_unit_test(a_rolling_step_prepares_a_migration_while_another_ends),
+        cmocka_unit_test(short_migrations_use_all_slots),
         cmocka_unit_test(what_comes_by_hand_takes_a_place),
         cmocka_unit_test(what_leaves_by_hand_takes_a_place),
         cmocka_unit_test(a_busy_manager_is_waited_for),
