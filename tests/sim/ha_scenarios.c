@@ -2,6 +2,7 @@
  * docs/development/ha-incidents.md. Every host has a fence device that has passed its drill, and VM
  * number N runs on host N modulo the number of hosts. The invariants apply throughout, and all VMs
  * must run at the end. */
+#include "agent/core/fleet/view.h"
 #include "agent/core/state/cluster.h"
 #include "tests/sim/ha.h"
 
@@ -314,6 +315,23 @@ static void fence_after_restore(struct sim *s)
     expect_restarts(s, last_host(s), 1);
 }
 
+/* The leader's gossip reports a host as dead, while the host closes each loss with a statement. The
+ * host then really fails. */
+static void gossip_disagrees(struct sim *s)
+{
+    int host = (s->agreement.leader + 1) % s->n_hosts;
+    struct view *view = (struct view *)node_view(s->hosts[s->agreement.leader].node);
+    uint64_t before = s->counts->losses;
+    for (msec until = s->now + 25000; s->now < until; sim_wait(s, 10))
+        view_member(view, s->hosts[host].name, &(struct view_member){.gone = true});
+    SIM_TRACE(s, "%llu losses in 25 s", (unsigned long long)(s->counts->losses - before));
+    expect(s, s->counts->losses - before == 3, "the leader records one loss every 10 s");
+    expect_untouched(s, -1);
+    ha_power_off(s, &s->hosts[host], HA_FOR_GOOD);
+    expect_all_run(s, 20000, "the host's VMs run again within 20 s of its failure");
+    expect_restarts(s, host, 1);
+}
+
 static const struct ha_scenario scenarios[] = {
     {"01-stalled-voters", 6, .play = stalled_voters},
     {"02-restarting-agents", 4, .play = restarting_agents},
@@ -333,6 +351,7 @@ static const struct ha_scenario scenarios[] = {
     {"migration-to-outdated-gate", 4, .play = migration_to_outdated_gate, .voters = 3},
     {"cancelled-shutdown", 4, .play = cancelled_shutdown},
     {"fence-after-restore", 4, .play = fence_after_restore, .voters = 3},
+    {"gossip-disagrees", 4, .play = gossip_disagrees, .voters = 3},
 };
 
 const struct ha_scenario *ha_scenario_at(size_t i)

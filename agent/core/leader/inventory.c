@@ -9,6 +9,9 @@
 #define LOSSES_PER_ENTRY 256
 /* A new leader waits this long for a host that it has never heard of. */
 #define UNHEARD_HOST_MS 10000
+/* If a host closes its loss while gossip still reports the host as unreachable, the leader waits
+ * this long before it opens another loss. The host would otherwise close each new one at once. */
+#define RETURNED_HOST_MS 10000
 /* Leaves room in the Raft queue for plans when a large cluster reports all at once. */
 #define PROPOSALS_MAX 256
 /* A period without a leader counts as an outage if it lasts this long. Elections take less time. */
@@ -94,6 +97,9 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
         reply_synced(s, state, host, id, sync);
         return;
     }
+    const struct view_host *seen = view_find(view, host);
+    if (ha_is_lost(ha_host(state_ha(state), host)) && (seen == NULL || !view_reachable(seen)))
+        json_object_set_new(d->next_losses, host, json_integer(s->now.mono + RETURNED_HOST_MS));
     Skein__Entry entry = entry_with_rules(d, s, view, state);
     entry.kind_case = SKEIN__ENTRY__KIND_STATEMENT;
     entry.statement = sync->statement;
@@ -126,6 +132,8 @@ static bool is_dead(const struct leader *d, const struct step *s, const struct v
 {
     const struct view_host *h = view_find(view, host);
     if (strcmp(host, d->conf->host) == 0 || (h != NULL && view_reachable(h)))
+        return false;
+    if (s->now.mono < json_integer_value(json_object_get(d->next_losses, host)))
         return false;
     return (h != NULL && h->member && h->gone) || s->now.mono - d->began >= UNHEARD_HOST_MS;
 }

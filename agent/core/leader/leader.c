@@ -17,6 +17,7 @@ struct leader *leader_new(const struct node_conf *conf)
     leader_evaluators_new(d);
     snprintf(d->idle, sizeof d->idle, "no leader is known yet");
     d->start_order = start_order_new();
+    d->next_losses = json_object();
     return d;
 }
 
@@ -39,6 +40,7 @@ void leader_free(struct leader *d)
         return;
     forget_term(d);
     leader_evaluators_free(d);
+    json_decref(d->next_losses);
     json_decref(d->recovery.waiting);
     reservations_free(d->reservations);
     json_decref(d->recovery.vetoes);

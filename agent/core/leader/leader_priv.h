@@ -268,6 +268,7 @@ struct leader {
 
     json_t *vm_hosts;     /* owned; the host of each running VM, by UUID (leader/origins.c) */
     msec manual_moves_at; /* mono: the next search for migrations outside Skein */
+    json_t *next_losses;  /* owned; {host: monotonic time before which no new loss is opened} */
     struct leader_recovery recovery;
     struct start_order *start_order;
     struct leader_protection *protection; /* the HA restart check; NULL before its first run */
