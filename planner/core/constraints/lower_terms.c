@@ -190,7 +190,9 @@ struct owned {
 static int by_owner(const void *a, const void *b)
 {
     const struct owned *x = a, *y = b;
-    int c = strcmp(x->owner != NULL ? x->owner : "", y->owner != NULL ? y->owner : "");
+    int c = (x->owner != NULL) - (y->owner != NULL); /* "" is an owner, and NULL is none */
+    if (x->owner != NULL && y->owner != NULL)
+        c = strcmp(x->owner, y->owner);
     return c != 0 ? c : x->vm - y->vm;
 }
 

@@ -35,11 +35,11 @@ struct scene {
     struct state *s;
 };
 
-static void scene_init(struct scene *x, const struct planner_weights *weights)
+static void scene_read(struct scene *x, const char *snapshot, const struct planner_weights *weights)
 {
     struct err err;
     *x = (struct scene){0};
-    assert_ok(model_parse(world, strlen(world), &x->m, &err), &err);
+    assert_ok(model_parse(snapshot, strlen(snapshot), &x->m, &err), &err);
     x->p = (struct planner_problem){.model = x->m,
                                     .mode = PLANNER_BALANCE,
                                     .now = x->m->taken_at,
@@ -48,6 +48,11 @@ static void scene_init(struct scene *x, const struct planner_weights *weights)
     verdicts_init(&x->verdicts, &x->p);
     x->l = lower_new(&x->p, &x->verdicts);
     x->s = search_state_new(&x->l->in);
+}
+
+static void scene_init(struct scene *x, const struct planner_weights *weights)
+{
+    scene_read(x, world, weights);
 }
 
 static void scene_done(struct scene *x)
@@ -96,6 +101,27 @@ static void the_owner_with_most_moves_counts(void **state)
     move(&x, "a2", H3);
     assert_int_equal(delta(&x, "a2", H1), -7);
     assert_int_equal(x.s->cost, 14);
+}
+
+/* A snapshot file can have an empty owner, which rules with "each" also treat as one owner. */
+static void an_empty_owner_is_one_owner(void **state _unused_)
+{
+    static const char snapshot[] =
+        "{\"schema\":\"skein.snapshot/1\",\"taken_at\":\"2026-11-22T01:30:00Z\",\"hosts\":["
+        "{\"name\":\"h1\",\"state\":\"up\",\"cpu\":{\"cores\":16},\"memory\":{\"total_mib\":8192}},"
+        "{\"name\":\"h2\",\"state\":\"up\",\"cpu\":{\"cores\":16},\"memory\":{\"total_mib\":8192}}]"
+        ","
+        "\"vms\":["
+        "{\"name\":\"a\",\"owner\":\"\",\"host\":\"h1\",\"state\":\"running\",\"vcpus\":1,"
+        "\"memory_mib\":1024},"
+        "{\"name\":\"b\",\"host\":\"h1\",\"state\":\"running\",\"vcpus\":1,\"memory_mib\":1024},"
+        "{\"name\":\"c\",\"owner\":\"\",\"host\":\"h1\",\"state\":\"running\",\"vcpus\":1,"
+        "\"memory_mib\":1024}]}";
+    _cleanup_(scene_done) struct scene x;
+    scene_read(&x, snapshot, &(struct planner_weights){.owner_moves = 7});
+    move(&x, "a", H2);
+    assert_int_equal(delta(&x, "b", H2), 0);
+    assert_int_equal(delta(&x, "c", H2), 7);
 }
 
 static void hosts_in_use_cost_by_count_and_watts(void **state)
@@ -148,6 +174,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(distance_is_counted_in_levels),
         cmocka_unit_test(the_owner_with_most_moves_counts),
+        cmocka_unit_test(an_empty_owner_is_one_owner),
         cmocka_unit_test(hosts_in_use_cost_by_count_and_watts),
         cmocka_unit_test(free_vcpus_want_memory),
         cmocka_unit_test(defaults_leave_them_out),
