@@ -170,14 +170,44 @@ static const struct hv_finding *find(const struct hv_result *r, const char *code
     return NULL;
 }
 
-/* libvirt's own, until the VM is to have no state. */
+/* libvirt's own, until the VM is to have no state, or is to be paused for the given reason. */
 static bool stateless;
+static int paused_reason;
 
 int virDomainGetState(virDomainPtr dom, int *state, int *reason, unsigned flags)
 {
     int (*real)(virDomainPtr, int *, int *, unsigned) = NULL;
     *(void **)&real = dlsym(RTLD_NEXT, "virDomainGetState");
-    return stateless ? -1 : real(dom, state, reason, flags);
+    if (paused_reason == 0)
+        return stateless ? -1 : real(dom, state, reason, flags);
+    *state = VIR_DOMAIN_PAUSED;
+    *reason = paused_reason;
+    return 0;
+}
+
+/* The agent resumes or removes a paused source only if a migration has paused it. */
+static void a_source_that_failed_to_resume_is_paused_by_migration(void **state _unused_)
+{
+    static const struct {
+        int reason;
+        const char *text;
+    } cases[] = {
+        {VIR_DOMAIN_PAUSED_MIGRATION, HV_REASON_MIGRATING},
+        {14, HV_REASON_MIGRATING}, /* VIR_DOMAIN_PAUSED_API_ERROR, since libvirt 9.2 */
+        {VIR_DOMAIN_PAUSED_USER, HV_REASON_USER},
+        {VIR_DOMAIN_PAUSED_IOERROR, "I/O error"},
+    };
+    struct hypervisor *hv = open_uri("libvirt:test:///default");
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        paused_reason = cases[i].reason;
+        struct hv_result r = call(hv, HV_LOOK, "6695eb01-f6a4-8304-79aa-97f2502e193f");
+        paused_reason = 0;
+        assert_int_equal(r.err.code, ERR_OK);
+        assert_int_equal(r.seen.state, SKEIN__VM_STATE__VM_PAUSED);
+        assert_string_equal(r.seen.reason, cases[i].text);
+        hv_result_done(&r);
+    }
+    hypervisor_close(hv);
 }
 
 static void the_doctor_examines(void **state)
@@ -327,6 +357,7 @@ int main(void)
         cmocka_unit_test(test_driver_is_observed),
         cmocka_unit_test(a_vm_on_huge_pages_uses_all_its_memory),
         cmocka_unit_test(looks_and_refusals),
+        cmocka_unit_test(a_source_that_failed_to_resume_is_paused_by_migration),
         cmocka_unit_test(the_doctor_examines),
         cmocka_unit_test(what_was_to_move_live_does_not_move_shut_off),
         cmocka_unit_test(names_never_become_uris),
