@@ -1,5 +1,6 @@
 #include "planner/trace/ring.h"
 
+#include <dirent.h>
 #include <endian.h>
 #include <zstd.h>
 
@@ -143,8 +144,8 @@ void ring_reader_done(struct ring_reader *r)
     r->text = NULL;
 }
 
-bool ring_is_name(const char *name)
+int ring_is_file(const struct dirent *entry)
 {
-    size_t len = strlen(name), tail = strlen(RING_ENDING);
-    return len > tail && strcmp(name + len - tail, RING_ENDING) == 0;
+    size_t len = strlen(entry->d_name), tail = strlen(RING_ENDING);
+    return len > tail && strcmp(entry->d_name + len - tail, RING_ENDING) == 0;
 }

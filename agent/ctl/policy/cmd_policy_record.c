@@ -72,15 +72,10 @@ static int export_file(struct exporter *x, const char *path, struct err *err)
     return rc < 0 ? err_wrap(err, "%s", path) : 0;
 }
 
-static int is_ring(const struct dirent *e)
-{
-    return ring_is_name(e->d_name);
-}
-
 static int export_folder(struct exporter *x, const char *folder, struct err *err)
 {
     struct dirent **list;
-    int n = scandir(folder, &list, is_ring, alphasort), rc = 0;
+    int n = scandir(folder, &list, ring_is_file, alphasort), rc = 0;
     if (n < 0)
         return err_set(err, ERR_NOT_FOUND, "%s: %m", folder);
     for (int i = 0; i < n; i++) {

@@ -63,11 +63,6 @@ void recorder_free(struct recorder *r)
     free(r);
 }
 
-static int is_ring(const struct dirent *e)
-{
-    return ring_is_name(e->d_name);
-}
-
 /* Names are times of the same length: the newest first. */
 static int newest_first(const struct dirent **a, const struct dirent **b)
 {
@@ -78,7 +73,7 @@ static int newest_first(const struct dirent **a, const struct dirent **b)
 static void drop_old(const struct recorder *r, msec wall)
 {
     struct dirent **files;
-    int n = scandir(r->directory, &files, is_ring, newest_first);
+    int n = scandir(r->directory, &files, ring_is_file, newest_first);
     uint64_t sum = 0;
     for (int i = 0; i < n; i++) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", r->directory, files[i]->d_name);

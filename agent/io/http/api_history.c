@@ -104,16 +104,11 @@ static void read_file(struct reading *r, const char *path, msec ends)
     }
 }
 
-static int is_ring(const struct dirent *e)
-{
-    return ring_is_name(e->d_name);
-}
-
 json_t *api_history_read(const char *directory, msec from, msec until, const char *host)
 {
     struct reading r = {.span = until - from, .next = from, .points = json_array(), .host = host};
     struct dirent **files = NULL;
-    int n = scandir(directory, &files, is_ring, alphasort); /* named by when they begin */
+    int n = scandir(directory, &files, ring_is_file, alphasort); /* named by when they begin */
     for (int i = 0; i < n; i++) {
         _cleanup_(freep) char *path = xasprintf("%s/%s", directory, files[i]->d_name);
         read_file(&r, path, i + 1 < n ? strtoll(files[i + 1]->d_name, NULL, 10) : until + 1);
