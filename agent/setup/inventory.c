@@ -1,7 +1,6 @@
 #include "agent/setup/inventory.h"
 
 #include <ctype.h>
-#include <stdio.h>
 
 #include "agent/setup/inventory_limit.h"
 #include "proto/base/util.h"

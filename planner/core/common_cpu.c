@@ -1,7 +1,5 @@
 #include "planner/core/common_cpu.h"
 
-#include <string.h>
-
 #include "planner/core/constraints/processor.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"

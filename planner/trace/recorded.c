@@ -1,5 +1,4 @@
 #include <math.h>
-#include <string.h>
 
 #include "planner/core/model/model.h"
 #include "planner/trace/trace.h"

@@ -1,7 +1,6 @@
 #include "proto/base/quantity.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <strings.h>
 
 #include "proto/base/texts.h"

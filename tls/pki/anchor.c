@@ -1,7 +1,6 @@
 #include "tls/pki/anchor.h"
 
 #include <pthread.h>
-#include <stdio.h>
 
 #include "tls/pki/file.h"
 #include "tls/pki/handles.h"

@@ -1,7 +1,5 @@
 #include "tls/pki/handles.h"
 
-#include <stdio.h>
-
 #include "proto/base/format.h"
 #include "tls/pki/file.h"
 

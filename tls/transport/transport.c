@@ -1,6 +1,5 @@
 #include "tls/transport/transport.h"
 
-#include <stdio.h>
 #include <sys/resource.h>
 #include <zmq.h>
 

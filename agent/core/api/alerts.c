@@ -1,7 +1,6 @@
 /* api/alerts.c - Alertmanager's webhook (version 4), and the alerts that fire.
  * It comes over HTTPS with a person's certificate, and counts where a standing order names that
  * person. Alertmanager sends again after a status of 5xx, and never after one of 4xx. */
-#include <stdio.h>
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/fleet/label_index.h"

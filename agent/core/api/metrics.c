@@ -1,7 +1,5 @@
 #include "agent/core/api/metrics.h"
 
-#include <stdio.h>
-
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
 #include "agent/core/fleet/snapshot.h"

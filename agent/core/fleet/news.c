@@ -1,7 +1,5 @@
 #include "agent/core/fleet/news.h"
 
-#include <string.h>
-
 #include "agent/core/base/memory.h"
 #include "agent/core/fleet/disk_check.h"
 #include "planner/core/model/metrics.h"

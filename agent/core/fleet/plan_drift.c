@@ -1,7 +1,5 @@
 #include "agent/core/fleet/plan_drift.h"
 
-#include <stdio.h>
-
 #include "proto/json_read.h"
 
 /* Several moves may stand on one fact. */

@@ -1,6 +1,5 @@
 /* leader/evaluate.c - when a policy is asked, and the frozen snapshot that goes with each question.
  */
-#include <stdio.h>
 
 #include "agent/core/fleet/snapshot_text.h"
 #include "agent/core/leader/leader_priv.h"

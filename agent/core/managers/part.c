@@ -1,6 +1,5 @@
 #include "agent/core/managers/part.h"
 
-#include <stdio.h>
 #include <strings.h>
 
 #include "planner/core/model/manager.h"

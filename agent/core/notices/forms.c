@@ -1,6 +1,5 @@
 #include "agent/core/notices/forms.h"
 
-#include <stdio.h>
 #include <strings.h>
 
 #include "proto/base/tidy.h"

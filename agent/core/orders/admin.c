@@ -1,7 +1,5 @@
 #include "agent/core/orders/admin_priv.h"
 
-#include <stdio.h>
-
 #include "agent/core/orders/freeze.h"
 #include "proto/base/sorted.h"
 #include "proto/codec.h"

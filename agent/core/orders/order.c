@@ -1,7 +1,5 @@
 #include "agent/core/orders/order.h"
 
-#include <stdio.h>
-
 #include "agent/core/orders/admin.h"
 #include "agent/core/orders/site_drain.h"
 #include "proto/canon.h"

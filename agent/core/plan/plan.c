@@ -1,7 +1,5 @@
 #include "agent/core/plan/plan.h"
 
-#include <stdio.h>
-
 #include "proto/codec.h"
 
 #define BIT(x) (1u << (x))

@@ -1,7 +1,6 @@
 #include "agent/core/sensors/curve.h"
 
 #include <math.h>
-#include <string.h>
 
 #define EVERY 10000       /* ms between readings that teach: power is a mean over seconds */
 #define STEADY_LOAD 0.04  /* load that has moved by less of late is steady */

@@ -6,7 +6,6 @@
 #include "agent/core/ha/whole.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/state/backup.h"
-#include "agent/core/state/cluster.h"
 #include "agent/core/state/fence.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/shell.h"

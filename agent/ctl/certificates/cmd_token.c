@@ -8,7 +8,6 @@
 #include "agent/ctl/common/listing.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/names.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"

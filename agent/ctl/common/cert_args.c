@@ -1,9 +1,7 @@
 #include "agent/ctl/common/cert_args.h"
 
 #include <pthread.h>
-#include <stdio.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "proto/base/clock.h"

@@ -1,7 +1,5 @@
 #include "agent/ctl/common/plan_args.h"
 
-#include <limits.h>
-
 #include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"
 #include "proto/base/names.h"

@@ -1,6 +1,5 @@
 #include "agent/ctl/common/ssh.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 #include <wordexp.h>

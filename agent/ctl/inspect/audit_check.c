@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 #include "proto/merkle.h"
 #include "tls/pki/handles.h"

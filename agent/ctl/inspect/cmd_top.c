@@ -1,5 +1,4 @@
 /* skein top: status, and the hosts and VMs that use most, again and again. */
-#include <errno.h>
 #include <poll.h>
 #include <signal.h>
 #include <sys/ioctl.h>
@@ -10,7 +9,6 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/inspect/fleet_view.h"
 #include "agent/ctl/inspect/status_view.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 #define ELSEWHERE_LINES 20 /* of hosts, and of VMs, where no screen bounds them */

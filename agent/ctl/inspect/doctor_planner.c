@@ -1,6 +1,5 @@
 #include "agent/ctl/inspect/doctor_planner.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "agent/ctl/common/preview.h"

@@ -7,7 +7,6 @@
 #include "agent/ctl/common/windows.h"
 #include "agent/ctl/orders/host_order.h"
 #include "agent/ctl/show/table.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/tidy.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"

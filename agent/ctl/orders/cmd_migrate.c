@@ -1,7 +1,6 @@
 /* skein migrate VM HOST: a signed request for one move; or for a disk, to another pool. */
 #include <ctype.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "agent/ctl/common/cert_args.h"

@@ -10,7 +10,6 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/run.h"
-#include "agent/ctl/show/text.h"
 #include "planner/core/constraints/fit.h"
 #include "proto/base/fd.h"
 #include "proto/base/shell.h"

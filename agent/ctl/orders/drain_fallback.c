@@ -1,7 +1,6 @@
 /* drain_fallback.c - what becomes of VMs that a drain cannot move: of all, and of single ones. */
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/drain.h"
-#include "agent/ctl/show/text.h"
 #include "proto/canon.h"
 
 static const char *const known[] = {"wait", "skip", "shutdown", "suspend"};

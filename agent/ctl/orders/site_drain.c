@@ -10,7 +10,6 @@
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/show/text.h"
-#include "planner/core/model/sites.h"
 #include "planner/core/site_waves.h"
 #include "proto/base/clock.h"
 #include "proto/base/shell.h"

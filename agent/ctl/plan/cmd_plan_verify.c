@@ -5,10 +5,8 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/whatif.h"
-#include "agent/ctl/policy/cmd_policy.h"
 #include "planner/check/check.h"
 #include "planner/core/model/settings.h"
-#include "planner/worker/worker.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 

@@ -2,8 +2,6 @@
  * asked: no tree of the whole, which would be ten times its size. */
 #include "agent/ctl/plan/whatif.h"
 
-#include <stdio.h>
-
 #include "agent/ctl/common/output.h"
 #include "planner/core/model/jread.h"
 #include "proto/base/failure_domain.h"

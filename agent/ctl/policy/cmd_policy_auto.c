@@ -4,7 +4,6 @@
 #include "agent/ctl/common/saving.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/policy/order_limits.h"
-#include "agent/ctl/show/text.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"

@@ -2,8 +2,6 @@
 #include <dirent.h>
 #include <limits.h>
 #include <stdio.h>
-#include <sys/stat.h>
-#include <time.h>
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"

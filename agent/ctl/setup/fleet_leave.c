@@ -1,5 +1,4 @@
 /* fleet_leave.c - the steps of skein host remove that use ssh and skein setup's host list. */
-#include <stdio.h>
 
 #include "agent/ctl/setup/fleet_priv.h"
 #include "proto/canon.h"

@@ -1,6 +1,5 @@
 /* fleet_packages.c - Skein's packages for the hosts that lack them. */
 #include <glob.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "agent/ctl/common/run.h"

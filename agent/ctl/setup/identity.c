@@ -2,7 +2,6 @@
 
 #include <glob.h>
 #include <grp.h>
-#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

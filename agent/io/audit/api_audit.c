@@ -1,7 +1,5 @@
 #include "agent/io/audit/api_audit.h"
 
-#include <stdio.h>
-
 #include "agent/io/base/background.h"
 #include "agent/io/http/json.h"
 #include "agent/io/http/query.h"

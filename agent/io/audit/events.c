@@ -1,7 +1,6 @@
 #include "agent/io/audit/events.h"
 
 #include <jansson.h>
-#include <stdio.h>
 
 #include "agent/io/http/query.h"
 #include "proto/base/texts.h"

@@ -1,6 +1,5 @@
 #include "agent/io/base/state_file.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>

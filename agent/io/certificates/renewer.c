@@ -1,7 +1,5 @@
 #include "agent/io/certificates/renewer.h"
 
-#include <stdio.h>
-
 #include "agent/core/base/health_report.h"
 #include "agent/core/base/renew.h"
 #include "agent/io/base/background.h"

@@ -1,6 +1,5 @@
 #include "agent/io/certificates/revoker.h"
 
-#include <stdio.h>
 #include <unistd.h>
 
 #include "agent/io/base/background.h"

@@ -1,8 +1,6 @@
 #include "agent/io/config/check_values.h"
 
 #include <arpa/inet.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <strings.h>
 #include <sys/un.h>
 

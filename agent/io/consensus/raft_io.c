@@ -1,7 +1,6 @@
 /* The life of raft_io.h's backend: what libraft calls first and last. */
 #include "agent/io/consensus/raft_backend.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "proto/base/hash.h"

@@ -1,5 +1,4 @@
 /* definition/xml.c - a VM's definition. */
-#include <stdio.h>
 
 #include "agent/io/definition/xml_priv.h"
 #include "planner/core/model/model.h"

@@ -1,6 +1,5 @@
 /* definition/xml_baseline.c - a running VM's definition as lines that both ends of a move
  * say alike: its live XML, without what each start makes anew (aliases, labels, numbers). */
-#include <stdio.h>
 
 #include "agent/io/definition/xml_priv.h"
 #include "proto/base/texts.h"

@@ -1,7 +1,6 @@
 #include "agent/io/effects/evaluate.h"
 
 #include <malloc.h>
-#include <stdio.h>
 
 #include "planner/core/model/settings.h"
 #include "planner/core/plan_request.h"

@@ -1,7 +1,6 @@
 #include "agent/io/effects/jobs.h"
 
 #include <pthread.h>
-#include <stdio.h>
 
 #include "proto/base/clock.h"
 #include "proto/base/util.h"

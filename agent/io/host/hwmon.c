@@ -1,6 +1,5 @@
 #include "agent/io/host/hwmon.h"
 
-#include <dirent.h>
 #include <math.h>
 #include <pthread.h>
 #include <sensors/error.h>

@@ -1,6 +1,5 @@
 #include "agent/io/host/rapl.h"
 
-#include <stdio.h>
 #include <unistd.h>
 
 #include "proto/base/util.h"

@@ -1,6 +1,5 @@
 #include "agent/io/host/readers.h"
 
-#include <dirent.h>
 #include <limits.h>
 #include <unistd.h>
 

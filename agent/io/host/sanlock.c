@@ -1,6 +1,5 @@
 #include "agent/io/host/sanlock.h"
 
-#include <stdio.h>
 #include <unistd.h>
 
 #include "agent/io/base/command_run.h"

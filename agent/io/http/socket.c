@@ -1,7 +1,6 @@
 #include "agent/io/http/socket.h"
 
 #include <netdb.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>

@@ -1,6 +1,5 @@
 #include "agent/io/hypervisor/fence_driver.h"
 
-#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -1,7 +1,6 @@
 #include "agent/io/hypervisor/power_driver.h"
 
 #include <arpa/inet.h>
-#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +9,6 @@
 
 #include "proto/base/fd.h"
 #include "proto/base/process.h"
-#include "proto/base/units.h"
 
 #define COMMAND_PATIENCE 120000 /* ms that a command may take, then it is killed */
 #define WAKE_PORT 9             /* discard: nobody listens, cards do */

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <glob.h>
 #include <signal.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #include "agent/io/host/boot.h"

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "planner/core/constraints/physical_memory.h"
-#include "planner/core/model/blocker.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 

@@ -1,7 +1,6 @@
 #include "planner/core/model/jread.h"
 
 #include <endian.h>
-#include <errno.h>
 #include <math.h>
 #include <stdio.h>
 #include <string.h>

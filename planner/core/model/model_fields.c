@@ -1,7 +1,6 @@
 #include "planner/core/model/model_fields.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "proto/base/failure_domain.h"
 

@@ -1,5 +1,4 @@
 /* What the planner and the policy say of single pairs. */
-#include <stdio.h>
 
 #include "planner/core/constraints/places.h"
 #include "planner/worker/evaluate/evaluate_priv.h"

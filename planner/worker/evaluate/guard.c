@@ -1,7 +1,5 @@
 #include "planner/worker/evaluate/guard.h"
 
-#include <stdio.h>
-
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 

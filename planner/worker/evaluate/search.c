@@ -1,7 +1,6 @@
 /* evaluate/search.c - searches, with the policy's filter, score and permit asked about what comes
  * of it. */
 #include <stdio.h>
-#include <time.h>
 
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/plan/predict.h"

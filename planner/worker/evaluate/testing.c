@@ -2,7 +2,6 @@
 #include "planner/worker/evaluate/handlers.h"
 
 #include <lauxlib.h>
-#include <math.h>
 #include <stdio.h>
 
 #include "planner/check/check.h"

@@ -1,7 +1,6 @@
 #include "agent/io/managers/nova/session.h"
 
 #include <pthread.h>
-#include <stdio.h>
 #include <strings.h>
 #include <sys/stat.h>
 
