@@ -38,6 +38,9 @@ static inline uint64_t by_form(uint64_t quick, uint64_t full, uint64_t nightly)
     const char *form = getenv("SKEIN_TEST_FORM");
     if (form != NULL && strcmp(form, "quick") == 0)
         return quick;
+#ifdef __SANITIZE_ADDRESS__ /* The sanitizers are up to ten times slower. */
+    nightly = nightly / 10 > full ? nightly / 10 : full;
+#endif
     return form != NULL && strcmp(form, "nightly") == 0 ? nightly : full;
 }
 
