@@ -20,7 +20,13 @@ only_foreign_certificates_remain() {
 
 purge() { on "$1" dpkg --purge skein-agent skein; }
 
-blames_apparmor() { shows 'any(.findings[]; tostring | contains("AppArmor"))' doctor "$1"; }
+# The doctor runs on the host, because version 0.2.0 has created no context on the desk.
+blames_apparmor() {
+    # shellcheck disable=SC2317 # `shows` calls it
+    skein() { on "$host" skein "$@"; }
+    local host=$1
+    shows 'any(.findings[]; tostring | contains("AppArmor"))' doctor
+}
 
 # Reads a certificate on hv2 under the AppArmor profile of web1.
 guest_reads_certificate() {
