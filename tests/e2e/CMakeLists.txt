@@ -54,9 +54,11 @@ prerequisite(0.1.0 e2e.39-upgrade)
 # At night, the scripts share the CPUs with the long simulations. CTest kills a script at its limit, which leaves its lab running.
 set_tests_properties(e2e.44-kubevirt PROPERTIES TIMEOUT 2400) # every end at night
 # The first of them makes Debian's roots, and compiles for Debian 13 or the released version.
-set_tests_properties(e2e.11-packages e2e.12-handbook e2e.13-setup e2e.15-from-released e2e.39-upgrade PROPERTIES TIMEOUT 1800)
-set_tests_properties(e2e.14-debian13 PROPERTIES TIMEOUT 3600) # two fleets
-set_tests_properties(e2e.17-modular e2e.18-rpm e2e.19-release PROPERTIES TIMEOUT 1800) # they compile, at night
+set_tests_properties(e2e.11-packages e2e.12-handbook e2e.13-setup e2e.39-upgrade PROPERTIES TIMEOUT 1800)
+set_tests_properties(e2e.14-debian13 PROPERTIES TIMEOUT 5400) # two fleets
+set_tests_properties(e2e.15-from-released PROPERTIES TIMEOUT 5400) # every release, at night
+set_tests_properties(e2e.17-modular e2e.18-rpm PROPERTIES TIMEOUT 3600) # they compile, at night
+set_tests_properties(e2e.19-release PROPERTIES TIMEOUT 7200) # compiles twice, at night
 set_tests_properties(e2e.60-faults e2e.60-faults-zstd e2e.68-mixed e2e.69-differential e2e.69-differential-zstd
     PROPERTIES TIMEOUT 21600) # hundreds of migrations at night
 set_tests_properties(e2e.16-roll e2e.39-roll PROPERTIES TIMEOUT 2400) # real reboots at night, and 120 guests
