@@ -1,6 +1,8 @@
 #include "proto/canon.h"
 
+#include <errno.h>
 #include <math.h>
+#include <stdio.h>
 
 #include "proto/base/order.h"
 #include "proto/base/units.h"

@@ -1,5 +1,7 @@
 #include "proto/codec.h"
 
+#include <stdio.h>
+
 #include "proto/base/tidy.h"
 
 /* An allocator with a budget: unpacking fails when peer bytes ask for more. */

@@ -1,5 +1,7 @@
 #include "proto/gates.h"
 
+#include <stdio.h>
+
 #include "proto/base/pattern.h"
 #include "proto/base/suggest.h"
 #include "proto/base/texts.h"

@@ -1,6 +1,8 @@
 /* skein-sim: the simulated world. */
+#include <errno.h>
 #include <getopt.h>
 #include <stdio.h>
+#include <time.h>
 
 #include "agent/sim/ctl.h"
 #include "agent/sim/server.h"

@@ -1,6 +1,7 @@
 #include "agent/sim/server.h"
 
 #include <signal.h>
+#include <stdio.h>
 #include <sys/queue.h>
 #include <sys/resource.h>
 #include <sys/stat.h>

@@ -5,6 +5,9 @@
  * which load and heat are reckoned. How often world_step() is called makes no difference. */
 #include "agent/sim/world.h"
 
+#include <math.h>
+#include <stdio.h>
+
 #include "agent/sim/world_priv.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"

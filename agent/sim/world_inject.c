@@ -1,5 +1,6 @@
 /* world_inject.c - what happens to the world, and how it looks from above. */
 #include <math.h>
+#include <stdio.h>
 
 #include "agent/sim/world_priv.h"
 #include "proto/codec.h"

@@ -11,6 +11,7 @@
  * then, the guest waits, broken, until a recovery, and with either host it is lost. Local disks go
  * before the memory. */
 #include <math.h>
+#include <stdio.h>
 
 #include "agent/sim/world_priv.h"
 #include "proto/base/texts.h"

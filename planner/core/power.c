@@ -1,6 +1,7 @@
 #include "planner/core/power.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "planner/core/constraints/survive.h"
 #include "planner/core/gaps.h"

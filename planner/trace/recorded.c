@@ -1,4 +1,5 @@
 #include <math.h>
+#include <string.h>
 
 #include "planner/core/model/model.h"
 #include "planner/trace/trace.h"

@@ -5,6 +5,7 @@
 #include "planner/trace/planetlab_model.h"
 #include "planner/trace/replay_parts.h"
 #include "proto/base/order.h"
+#include "proto/canon.h"
 #include "proto/json_read.h"
 
 #define MOVING_COSTS 0.1   /* of a VM's processor, while it is copied (CloudSim's figure) */

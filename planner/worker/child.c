@@ -1,5 +1,7 @@
 /* The program's side of worker/fork_server.h: a copy for each run. The copy takes the request, puts
  * up the walls, answers, ends. */
+#include <errno.h>
+#include <fcntl.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>

@@ -1,5 +1,6 @@
 /* The parent's reading of an answer. Whoever wrote it may be an attacker: counted before it is
  * parsed, bounded in depth, no text that could steer a terminal, every field of its type. */
+#include <stdio.h>
 
 #include "planner/core/plan/plan_doc.h"
 #include "planner/worker/request.h"
