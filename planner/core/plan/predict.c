@@ -17,6 +17,7 @@
 /* Data that QEMU counts as sent but that still waits in socket buffers, which adds to downtime.
  * Measured with one to eight migrations on links of 50 and 200 Mbit/s. */
 #define QUEUED_KIB 1024
+#define QUEUED_WITH_DISKS_KIB 3072 /* the switchover also waits for the disk mirrors to flush */
 #define MAX_ROUNDS 30
 /* A VM converges slowly if the data sent exceeds this multiple of its memory (1 if idle). */
 #define HARDLY_CONVERGES_COPIES 3
@@ -503,7 +504,8 @@ bool predict_converges(const struct model *m, const struct planner_action *a, in
     const struct model_vm *vm = &m->vms[a->vm];
     const struct route r = route_of(m, a->from, a->to, sharing, sharing);
     int64_t kib_s = capped(share_kib_s(r), &a->how);
-    if (sharing > 1 && ms_for(QUEUED_KIB, kib_s) + SWITCH_MS > a->how.downtime_ms)
+    int64_t queued = a->how.storage != MIGRATE_STORAGE_NONE ? QUEUED_WITH_DISKS_KIB : QUEUED_KIB;
+    if (sharing > 1 && ms_for(queued, kib_s) + SWITCH_MS > a->how.downtime_ms)
         return false;
     if (a->how.zstd_level > 0) {
         int64_t ratio = zstd_ratio(vm, guest_of(vm, 0).memory_kib / 1024, a->how.zstd_level);

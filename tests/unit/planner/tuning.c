@@ -170,6 +170,17 @@ static void sharing_a_link_does_not_exceed_the_downtime_limit(void **state _unus
     assert_int_equal(drain(doc).steps, 8);
 }
 
+static void disk_copies_share_a_slow_link_less(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(8);
+    json_object_set_new(doc, "storage_local", json_string("drain"));
+    update_all(doc, "hosts", "{'storage':[{'name':'own','shared':false,'free_mib':90000}]}");
+    update_all(doc, "vms", "{'storage':['own'],'local_disk_mib':100}");
+    assert_int_equal(drain(doc).how.concurrent, 8);
+    update_all(doc, "hosts", "{'migration_mbps':200}");
+    assert_int_equal(drain(doc).how.concurrent, 2); /* 3 MiB at a fifth of the link: 700 ms */
+}
+
 static void a_guessed_link_is_shared_only_by_quiet_vms(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(4);
@@ -316,6 +327,7 @@ int main(void)
         cmocka_unit_test(a_low_concurrency_keeps_the_ordinary_steps),
         cmocka_unit_test(a_vm_that_needs_the_whole_link_moves_alone),
         cmocka_unit_test(sharing_a_link_does_not_exceed_the_downtime_limit),
+        cmocka_unit_test(disk_copies_share_a_slow_link_less),
         cmocka_unit_test(a_guessed_link_is_shared_only_by_quiet_vms),
         cmocka_unit_test(busy_vms_copy_one_at_a_time),
         cmocka_unit_test(short_migrations_of_busy_vms_still_overlap),
