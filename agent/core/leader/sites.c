@@ -145,10 +145,10 @@ json_t *leader_next_site_drain(struct leader *d, const struct step *s, const str
     struct requests *r = &d->requests;
     if (s->now.mono < r->wave_at || leader_busy(d, LEADER_WAVE_KEY))
         return NULL;
-    r->wave_at = s->now.mono + WAVE_CHECK_MS;
     _cleanup_json_ json_t *drains = sites_drains(state, s->now.wall);
     if (json_object_size(drains) == 0 || !leader_knows_fleet(d, s, view))
         return NULL;
+    r->wave_at = s->now.mono + WAVE_CHECK_MS;
     /* Several drains take turns, so that one with blocked VMs does not delay the others. */
     void *at = json_object_iter(drains);
     for (size_t i = r->wave_turn++ % json_object_size(drains); i > 0; i--)
