@@ -253,7 +253,7 @@ static void on_job_completed(virConnectPtr conn _unused_, virDomainPtr dom,
             continue;
         m->completed = true;
         m->stats.downtime_ms = (uint32_t)MIN(downtime, UINT32_MAX);
-        m->stats.transferred_mib = bytes >> 20;
+        m->stats.transferred_mib = (bytes + (1 << 19)) >> 20; /* to the nearest MiB */
         m->disk_mib = MIN(disk_bytes, bytes) >> 20;
         m->stats.elapsed_ms = elapsed;
     }
