@@ -84,7 +84,7 @@ static void assume_untold(virConnectPtr here, const struct subject *s, Skein__Ho
     const Skein__HostCapability *has = s->host;
     Skein__HostCapability *told = codec_new_message(&skein__host_capability__descriptor);
     networks_there(here, vm, told);
-    host_offers(here, told);
+    host_offers(here, vm, told);
     for (size_t i = 0; i < vm->n_networks; i++)
         if (if_nametoindex(vm->networks[i]) != 0 &&
             !texts_contain_n(told->networks, told->n_networks, vm->networks[i]))
@@ -104,7 +104,7 @@ static int ask_there(virConnectPtr there, const struct subject *s, Skein__HostCa
         return rc;
     networks_there(there, s->d.vm, *ret);
     host_free_pages(there, *ret);
-    host_offers(there, *ret);
+    host_offers(there, s->d.active ? s->d.vm : NULL, *ret); /* find_at_start() has more needs */
     return 0;
 }
 

@@ -32,12 +32,15 @@ static void offer_all(Skein__HostCapability *cap, const char *kind, struct state
 
 /* ---- filters and networks ---- */
 
-static void offer_filters(virConnectPtr conn, Skein__HostCapability *cap)
+void contents_offer_filters(virConnectPtr conn, Skein__HostCapability *cap)
 {
     LIBVIRT_LIST(virNWFilter, filters, virConnectListAllNWFilters, conn, 0);
     struct state_strings texts = {.items = xcalloc((size_t)MAX(filters.n, 0) + 1, sizeof(char *))};
     struct state_strings digests = {0};
+    if (filters.n >= 0)
+        xml_add_host_feature(cap, "filter", NULL);
     for (int i = 0; i < filters.n; i++) {
+        xml_add_host_feature(cap, "filter", virNWFilterGetName(filters.items[i]));
         char *text = virNWFilterGetXMLDesc(filters.items[i], 0);
         if (text != NULL)
             texts.items[texts.n++] = text;
@@ -47,20 +50,15 @@ static void offer_filters(virConnectPtr conn, Skein__HostCapability *cap)
     offer_all(cap, "rules", &digests);
 }
 
-static void offer_networks(virConnectPtr conn, Skein__HostCapability *cap)
+void contents_offer_network(const char *xml, Skein__HostCapability *cap)
 {
     struct state_strings digests = {0};
-    LIBVIRT_EACH (virNetwork, network, virConnectListAllNetworks, conn,
-                  VIR_CONNECT_LIST_NETWORKS_ACTIVE) {
-        _cleanup_(freep) char *text = virNetworkGetXMLDesc(network, 0);
-        if (text != NULL)
-            state_network_digests(text, &digests);
-    }
+    state_network_digests(xml, &digests);
     offer_all(cap, "segment", &digests);
 }
 
 /* libvirt never reveals the value of a private secret, so it has no digest. */
-static void offer_private_secrets(virConnectPtr conn, Skein__HostCapability *cap)
+void contents_offer_private_secrets(virConnectPtr conn, Skein__HostCapability *cap)
 {
     struct state_strings names = {0};
     LIBVIRT_EACH (virSecret, secret, virConnectListAllSecrets, conn,
@@ -72,13 +70,6 @@ static void offer_private_secrets(virConnectPtr conn, Skein__HostCapability *cap
             strings_add(&names.items, &names.n, virSecretGetUsageID(secret));
     }
     offer_all(cap, "private", &names);
-}
-
-void contents_offer(virConnectPtr conn, Skein__HostCapability *cap)
-{
-    offer_private_secrets(conn, cap);
-    offer_filters(conn, cap);
-    offer_networks(conn, cap);
 }
 
 /* ---- secrets ---- */

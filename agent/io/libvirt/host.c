@@ -418,7 +418,7 @@ int host_resources(virConnectPtr conn, const char *far_mounts, Skein__HostCapabi
     read_cells(conn, cap);
     if (host_storage(conn, far_mounts, cap, ret, err) < 0)
         return -(int)err->code;
-    host_offers(conn, cap);
+    host_offers(conn, NULL, cap);
     if (far_mounts == NULL) {
         host_offers_own(ret, cap);
         contents_offer_own(conn, ret, cap);

@@ -57,8 +57,9 @@ int host_resources(virConnectPtr conn, const char *far_mounts, Skein__HostCapabi
                    struct host_pools *ret, struct err *err);
 
 /* What else VMs may want of it: as its libvirt says, also to others; and what only this very host
- * knows of itself. */
-void host_offers(virConnectPtr conn, Skein__HostCapability *cap);
+ * knows of itself. Each query of another host takes a round trip, so secrets, filters and pools are
+ * left out if vm is not NULL and needs none of them. */
+void host_offers(virConnectPtr conn, const Skein__VmDetail *vm, Skein__HostCapability *cap);
 void host_offers_own(const struct host_pools *pools, Skein__HostCapability *cap);
 
 /* Adds to d->vm what it needs beyond what its definition says by itself. home: what this host has.

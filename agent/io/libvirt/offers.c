@@ -40,15 +40,7 @@ static void offer_secrets(virConnectPtr conn, Skein__HostCapability *cap)
         if (virSecretGetUsageType(secrets.items[i]) != VIR_SECRET_USAGE_TYPE_NONE)
             xml_add_host_feature(cap, "secret", virSecretGetUsageID(secrets.items[i]));
     }
-}
-
-static void offer_filters(virConnectPtr conn, Skein__HostCapability *cap)
-{
-    LIBVIRT_LIST(virNWFilter, filters, virConnectListAllNWFilters, conn, 0);
-    if (filters.n >= 0)
-        xml_add_host_feature(cap, "filter", NULL);
-    for (int i = 0; i < filters.n; i++)
-        xml_add_host_feature(cap, "filter", virNWFilterGetName(filters.items[i]));
+    contents_offer_private_secrets(conn, cap);
 }
 
 static void offer_pools(virConnectPtr conn, Skein__HostCapability *cap)
@@ -66,7 +58,10 @@ static void offer_network(virNetworkPtr network, Skein__HostCapability *cap)
     struct err err;
     struct host_net net;
     _cleanup_(freep) char *text = virNetworkGetXMLDesc(network, 0);
-    if (text == NULL || net_xml_parse(text, &net, &err) < 0)
+    if (text == NULL)
+        return;
+    contents_offer_network(text, cap);
+    if (net_xml_parse(text, &net, &err) < 0)
         return;
     xml_string_list_append_printf(&cap->offers, &cap->n_offers, "port:%s %s", net.name,
                                   net.virtualport[0] != '\0' ? net.virtualport : "plain");
@@ -95,14 +90,24 @@ static void offer_labels(virConnectPtr conn, Skein__HostCapability *cap)
         xml_add_host_feature(cap, "label", strcmp(model.model, "none") != 0 ? model.model : NULL);
 }
 
-void host_offers(virConnectPtr conn, Skein__HostCapability *cap)
+static bool may_need(const Skein__VmDetail *vm, const char *prefix)
 {
-    offer_secrets(conn, cap);
-    offer_filters(conn, cap);
-    offer_pools(conn, cap);
+    for (size_t i = 0; vm != NULL && i < vm->n_needs; i++)
+        if (starts_with(vm->needs[i], prefix))
+            return true;
+    return vm == NULL;
+}
+
+void host_offers(virConnectPtr conn, const Skein__VmDetail *vm, Skein__HostCapability *cap)
+{
+    if (may_need(vm, "secret"))
+        offer_secrets(conn, cap);
+    if (may_need(vm, "filter"))
+        contents_offer_filters(conn, cap);
+    if (may_need(vm, "pool"))
+        offer_pools(conn, cap);
     offer_networks(conn, cap);
     offer_labels(conn, cap);
-    contents_offer(conn, cap);
     offer_amount(cap, "processors", (size_t)MAX(virNodeGetCPUMap(conn, NULL, NULL, 0), 0));
     offer_amount(cap, "nodes", cap->n_numa);
 }

@@ -40,9 +40,9 @@ void libvirt_compare_pins(virDomainPtr dom, const char *to, virConnectPtr there,
 {
     struct pins mine, other;
     int cpus = virNodeGetCPUMap(virDomainGetConnect(dom), NULL, NULL, 0);
-    int cpus_there = virNodeGetCPUMap(there, NULL, NULL, 0), shared = -1;
     if (!has_its_own(dom, cpus, &mine))
         return;
+    int cpus_there = virNodeGetCPUMap(there, NULL, NULL, 0), shared = -1;
     LIBVIRT_EACH (virDomain, vm, virConnectListAllDomains, there, VIR_CONNECT_LIST_DOMAINS_ACTIVE)
         if (shared < 0 && has_its_own(vm, cpus_there, &other) &&
             (shared = first_shared(&mine, &other)) >= 0)

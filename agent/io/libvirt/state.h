@@ -43,8 +43,11 @@ void state_find_stale_definition(virDomainPtr dom, const char *to, virConnectPtr
 /* ---- libvirt/contents.c: objects that hosts know by name, but must have with equal contents ----
  */
 
-/* Adds the digests of the host's network filters and networks to cap's offers. */
-void contents_offer(virConnectPtr conn, Skein__HostCapability *cap);
+/* These add to cap's offers: the host's network filters with their digests, the digests of one
+ * network, and the names of the private secrets. */
+void contents_offer_filters(virConnectPtr conn, Skein__HostCapability *cap);
+void contents_offer_network(const char *xml, Skein__HostCapability *cap);
+void contents_offer_private_secrets(virConnectPtr conn, Skein__HostCapability *cap);
 /* Adds what only the host itself can report: digests of secrets, lock manager and save images. */
 void contents_offer_own(virConnectPtr conn, const struct host_pools *pools,
                         Skein__HostCapability *cap);

@@ -1,11 +1,14 @@
 /* How a migration reaches its destination: addresses, reused connections and RDMA. */
 #include <arpa/inet.h>
 #include <netdb.h>
+#include <stdio.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "proto/base/texts.h"
+#include "proto/codec.h"
 #include "tests/lib/test.h"
 
 static struct sockaddr_in addresses[2];
@@ -106,6 +109,33 @@ static void concurrent_checks_share_the_capabilities_of_each_host(void **state _
     close(node);
 }
 
+static bool offers(const Skein__VmDetail *vm, const char *offer)
+{
+    int node = memfd_create("node", 0);
+    dprintf(node, "<node><network><name>lan</name></network><pool type='dir'><name>images</name>"
+                  "<target><path>/images</path></target></pool></node>");
+    _cleanup_(freep) char *uri = xasprintf("test:///proc/self/fd/%d", node);
+    virConnectPtr conn = virConnectOpen(uri);
+    Skein__HostCapability *cap = codec_new_message(&skein__host_capability__descriptor);
+    host_offers(conn, vm, cap);
+    bool found = texts_contain_n(cap->offers, cap->n_offers, offer);
+    skein__host_capability__free_unpacked(cap, NULL);
+    virConnectClose(conn);
+    close(node);
+    return found;
+}
+
+static void a_host_is_asked_only_for_what_the_vm_needs(void **state _unused_)
+{
+    char *needs[] = {(char *)"filter:clean-traffic", (char *)"pool@vda:images"};
+    const Skein__VmDetail without_pool = {.needs = needs, .n_needs = 1};
+    const Skein__VmDetail with_pool = {.needs = needs, .n_needs = 2};
+    assert_true(offers(NULL, "pool:images"));
+    assert_true(offers(&with_pool, "pool:images"));
+    assert_false(offers(&without_pool, "pool:images"));
+    assert_true(offers(&without_pool, "mtu:lan 1500"));
+}
+
 static void rdma_is_refused_with_an_old_qemu(void **state _unused_)
 {
     const Skein__HostCapability host = {.qemu = (char *)"7.2.22"};
@@ -124,6 +154,7 @@ int main(void)
         cmocka_unit_test(the_second_address_is_tried),
         cmocka_unit_test(a_drain_reuses_only_idle_connections),
         cmocka_unit_test(concurrent_checks_share_the_capabilities_of_each_host),
+        cmocka_unit_test(a_host_is_asked_only_for_what_the_vm_needs),
         cmocka_unit_test(rdma_is_refused_with_an_old_qemu),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
