@@ -88,7 +88,8 @@ add_executable(insider programs/insider.c)
 target_link_libraries(insider PRIVATE skein_tls)
 add_executable(impostor programs/impostor.c)
 target_link_libraries(impostor PRIVATE skein_agent_io)
-set_target_properties(hv-driver liar hostile insider impostor PROPERTIES
+add_executable(delay-line programs/delay-line.c)
+set_target_properties(hv-driver liar hostile insider impostor delay-line PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
 
 # Preloaded into agents that a script stops at a state of their journal, and into libvirtd.
@@ -102,7 +103,7 @@ endforeach()
 # Everything that the scripts run or package. tests/run starts the scripts as soon as this target is built.
 add_custom_target(e2e-programs)
 add_dependencies(e2e-programs skein skein-agent skein-sim skein-libvirt skein-curl
-                 hv-driver liar hostile insider impostor invariants journal-stop finish-stop asleep watchdog)
+                 hv-driver liar hostile insider impostor delay-line invariants journal-stop finish-stop asleep watchdog)
 if(TARGET skein-bmc)
     add_dependencies(e2e-programs skein-bmc)
 endif()

@@ -27,15 +27,12 @@ delay_network() {
 link add name far-$2 up type bridge
 tuntap add dev near-$2 mode tap
 tuntap add dev tap-$2 mode tap
-link set near-$2 master $1 up
-link set tap-$2 master far-$2 up
+link set near-$2 master $1 txqueuelen 10000 up
+link set tap-$2 master far-$2 txqueuelen 10000 up
 link set $2-hv3 master far-$2
 link set $2-hv4 master far-$2
 END
-    in_net vde_switch --daemon --hub --tap "near-$2" --sock "$WORK/vde-$2" --pidfile "$WORK/vde-$2.pid" </dev/null >>"$WORK/vde.log" 2>&1
-    wait_until 10 test -s "$WORK/vde-$2.pid"
-    at_exit kill "$(cat "$WORK/vde-$2.pid")"
-    nsenter -t "$lab_pid" -n wirefilter -v "$WORK/vde-$2:tap://tap-$2" -d $((ROUND_TRIP_MS / 2)) <&8 >>"$WORK/vde.log" 2>&1 &
+    nsenter -t "$lab_pid" -n "${SKEIN_BUILD:-$REPO/build}/tests/delay-line" "near-$2" "tap-$2" $((ROUND_TRIP_MS / 2)) &
     at_exit kill $!
 }
 set_link() { for prefix in mesh mig; do in_net ip link set "tap-$prefix" "$1"; done; }
@@ -92,8 +89,6 @@ drain_is_done() { skein status -o json | jq -e '.site_drains[0].state == "done"'
 a_guest_is_halfway() { skein status -o json | jq -e 'any(.in_flight[]; .percent > 30 and .percent < 80)'; }
 holds() { jq -ne "$1"; }
 
-mkfifo "$WORK/stdin" # wirefilter exits at the end of its input
-exec 8<>"$WORK/stdin"
 delay_network mesh mesh
 delay_network migration mig
 in_net tc qdisc replace dev near-mig root pfifo limit 10000
@@ -106,14 +101,14 @@ at_exit kill $!
 # ---- undisturbed
 check "the forecast covers all guests" wait_until 60 eval 'skein drain --site old --to-site new --dry-run -o json |
     jq -e ".vms == $GUESTS and .predicted.mib > $GUESTS * $DISK_MIB"'
-began=$SECONDS
+began=$EPOCHREALTIME
 skein drain --site old --to-site new --yes -o json $(as admin) >"$WORK/forecast" 2>/dev/null
 check "the drain ends" skein drain --site old --follow --wait=$((GUESTS * (DISK_MIB / 5 + 30)))
-took=$((SECONDS - began))
+took=$(jq -n "($EPOCHREALTIME - $began) * 10 | round / 10")
 forecast=$(jq '[.ends_at, .at] | map(sub("\\.[0-9]*"; "") | fromdate) | .[0] - .[1]' "$WORK/forecast")
 mib=$(report | jq .measured.mib)
-needed=$(jq -n "$mib * 8.388608 / $BUDGET_MBIT | round")
-note "took $took s; forecast $forecast s; $mib MiB need $needed s; busiest second $(peak_mbit) Mbit/s; load $(cut -d' ' -f2 /proc/loadavg)"
+needed=$(jq -n "$mib * 83.88608 / $BUDGET_MBIT | round / 10")
+note "took $took s; forecast $forecast s; $mib MiB need $needed s; $(link_mib) MiB with headers; busiest second $(peak_mbit) Mbit/s; load $(cut -d' ' -f2 /proc/loadavg)"
 note "$(skein drain --site old --report)"
 check "the guests have arrived with their data, without a restart" arrived_intact "$GUESTS"
 check "the report has the amount of data that crossed the link" holds "$mib / $(link_mib) | . > 0.9 and . <= 1"
