@@ -6,6 +6,7 @@
 #include "agent/core/fleet/site_refusals.h"
 #include "agent/core/fleet/sites.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/orders/site_drain.h"
 #include "planner/core/model/sites.h"
 
 /* ---- links ---- */
@@ -138,6 +139,9 @@ int leader_check_link(const struct drive *v, struct err *err)
 
 #define WAVE_CHECK_MS 1000
 #define WAVE_WATCH_MS 200 /* poll interval during a wave; short, to keep the link busy */
+/* A new leader cannot report the end of a drain until the hosts have sent their details again. The
+ * leader and the voters therefore leave the site only this long after the last wave. */
+#define VACATE_DELAY_MS 3000
 
 json_t *leader_next_site_drain(struct leader *d, const struct step *s, const struct view *view,
                                const struct state *state)
@@ -181,6 +185,12 @@ bool leader_site_is_vacated(const struct leader *d, const struct step *s, const 
                             const struct state *state, const json_t *drains, const char *host)
 {
     const json_t *drain = sites_drain_of(drains, host);
-    return drain != NULL && leader_knows_fleet(d, s, view) &&
-           sites_vms_left(drain, view, state, d->conf) == 0;
+    if (drain == NULL)
+        return false;
+    FOR_EACH_PLAN (p, state)
+        if (site_drain_is_wave(p->body) &&
+            sites_drain_of(drains, p->body->moves[0].from) == drain &&
+            (plan_state_running(p->state) || s->now.wall - p->changed_at < VACATE_DELAY_MS))
+            return false;
+    return leader_knows_fleet(d, s, view) && sites_vms_left(drain, view, state, d->conf) == 0;
 }
