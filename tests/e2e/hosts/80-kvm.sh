@@ -16,9 +16,10 @@ set -eu
 . "$E2E/hosts/80-kvm.d/setup.sh"
 . "$E2E/hosts/80-kvm.d/guests.sh"
 . "$E2E/hosts/80-kvm.d/power.sh"
+. "$E2E/hosts/80-kvm.d/rdma.sh"
 . "$REPO/deploy/labs/shared.d/root.sh"
 
-STEPS=(repair setup migrate drain pressure standby fence ha thermal hugepages roll disk lvm linux outage)
+STEPS=(repair setup migrate drain pressure standby fence ha thermal hugepages roll disk lvm linux outage rdma)
 
 usage() {
     echo "80-kvm.sh: $*" >&2
@@ -60,6 +61,7 @@ main() {
         [[ " ${STEPS[*]} " == *" $step "* ]] || usage "unknown step '$step'; the steps are: ${STEPS[*]}"
     done
     [ "$suite" = bookworm ] || STEPS=("${STEPS[@]:1}") # the packages of version 0.2.0 are built for Debian 12 only
+    [ "$suite" = trixie ] || unset 'STEPS[-1]'           # RDMA requires the QEMU of Debian 13
     [ $# -gt 0 ] || set -- "${STEPS[@]}"
     PACKAGES=${SKEIN_PACKAGES:-$WORK/packages}/$suite
 
