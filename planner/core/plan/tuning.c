@@ -16,8 +16,8 @@
 /* A setting that costs CPU time must cut the predicted duration to at most this percentage. */
 #define WORTHWHILE_PERCENT 97
 #define CLEARLY_FASTER_PERCENT 60 /* like WORTHWHILE_PERCENT, for a hot or overloaded source */
-/* A higher zstd level requires this much idle CPU. The value is high because the measured CPU usage
- * includes only the VMs. */
+/* A higher zstd level requires this much idle CPU, or half of a small host's CPUs. The value is
+ * high because the measured CPU usage includes only the VMs. */
 #define HIGHER_LEVEL_IDLE_MILLICORES 4000
 /* xbzrle helps only if pages are resent, and if its single thread can keep up with the link. */
 #define XBZRLE_FROM_PERCENT 150 /* predicted transfer, as a percentage of the VM's memory */
@@ -135,7 +135,7 @@ static void try_settings(const struct model *m, const struct planner_action *ste
 static bool has_idle_cores(const struct model_host *h)
 {
     return h->cores != QUANTITY_UNKNOWN && h->used_cores != QUANTITY_UNKNOWN &&
-           h->cores - h->used_cores >= HIGHER_LEVEL_IDLE_MILLICORES;
+           h->cores - h->used_cores >= MIN(h->cores / 2, (milli)HIGHER_LEVEL_IDLE_MILLICORES);
 }
 
 static void choose_zstd(const struct planner_problem *p, const struct planner_action *step, int n,

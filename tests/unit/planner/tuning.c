@@ -295,6 +295,8 @@ static void a_busy_source_uses_the_lowest_level(void **state _unused_)
     json_object_update_new(json_array_get(json_object_get(doc, "hosts"), 0),
                            parse("{'cpu':{'cores':16,'used_cores':14}}"));
     assert_int_equal(drain(doc).how.zstd_level, 1);
+    update_all(doc, "hosts", "{'cpu':{'cores':2,'used_cores':0.1}}");
+    assert_int_equal(drain(doc).how.zstd_level, 3);
 }
 
 static void each_migration_gets_a_share_of_a_saturated_source(void **state _unused_)
