@@ -88,8 +88,8 @@ add_guest() { # NUMBER
     virsh_on hv1 pool-refresh local >/dev/null
 }
 
-# The CPU usage of many booting guests would exceed the destinations' limits.
-guests_have_booted() { skein_on hv2 vms -o json | jq -e '[.vms[].cpu_used_cores] | all(. != null) and add < 2' >/dev/null; }
+# The agents average the CPU usage over about 10 s. Until the boot has left that average, the source counts as busy.
+guests_have_booted() { skein_on hv2 vms -o json | jq -e '[.vms[].cpu_used_cores] | all(. != null) and add < 0.9' >/dev/null; }
 
 add_guests() { # every scenario has an even number of guests
     local i
@@ -100,7 +100,6 @@ add_guests() { # every scenario has an even number of guests
     done
     wait_until 20 guests_seen "$guests" hv2
     sleep 1 # the last guests are still loading their data
-    ((guests <= 8)) || wait_until 60 guests_have_booted
 }
 
 remove_guests() {
@@ -135,6 +134,7 @@ prepare_virsh() { # AT_ONCE:OPTION
 # The agents measure one guest after another, which they would have done long before a real drain.
 prepare_skein() {
     wait_until 30 dirty_rates_known hv1
+    wait_until 90 guests_have_booted
     skein_on hv1 drain hv1 $(as operator) >/dev/null
     wait_until 20 plan_waits hv1
     plan=$(cat "$WORK/plan")
