@@ -113,9 +113,9 @@ static uint64_t carried_mib(const struct lessons *l, size_t at, bool out)
     return sum;
 }
 
-/* Returns the rate at one end of a rolling step, over the time in which any of its migrations ran.
+/* Returns the rate at one end of a step, over the time in which any of its migrations ran.
  * As in the forecast, only the first migration's setup is not overlapped by other migrations. */
-static uint64_t rolling_mbps(const struct lessons *l, size_t at, bool out)
+static uint64_t step_mbps(const struct lessons *l, size_t at, bool out)
 {
     const struct lesson *x = &l->items[at];
     uint64_t mib = 0, ms = 0, earliest = UINT64_MAX;
@@ -138,10 +138,11 @@ static uint64_t rolling_mbps(const struct lessons *l, size_t at, bool out)
  * both hosts, because the other host could have carried at least as much. */
 static uint64_t rate_mbps(const struct lessons *l, size_t at)
 {
-    if (l->items[at].move->how.concurrent > 0)
-        return MAX(rolling_mbps(l, at, true), rolling_mbps(l, at, false));
+    const struct migration_choice *how = &l->items[at].move->how;
+    if (how->concurrent > 0 || (l->items[at].plan->body->n_moves > 1 && !how->between_sites))
+        return MAX(step_mbps(l, at, true), step_mbps(l, at, false));
     uint64_t setup = l->setup_ms > 0 ? l->setup_ms : SETUP_MS;
-    if (l->items[at].move->how.between_sites)
+    if (how->between_sites)
         setup = SITE_SETUP_MS;
     uint64_t took = l->items[at].ms, ms = MAX(took - MIN(took, setup), took / 2);
     uint64_t mib = MAX(carried_mib(l, at, true), carried_mib(l, at, false));

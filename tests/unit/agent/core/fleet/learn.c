@@ -192,6 +192,20 @@ static void a_rolling_step_counts_one_setup_and_no_pause(void **state _unused_)
     state_free(f.st);
 }
 
+static void unequal_shares_do_not_overstate_the_link(void **state _unused_)
+{
+    static const struct test_move moves[] = {{0, 1, "hv1", "hv2"}, {0, 2, "hv1", "hv3"}};
+    struct fixture f = {.st = state_new(&conf), .now = NOW};
+    struct learnt l;
+    const struct plan *p = start(&f, moves, ARRAY_SIZE(moves));
+    succeed(&f, p, "s1-0", 4800, 76);
+    succeed(&f, p, "s1-1", 7600, 76);
+    learn(f.st, &l);
+    assert_int_equal(learnt_link(&l, "hv1")->out_mbps, 187); /* 152 MiB in 7.6 - 0.8 s */
+    learnt_done(&l);
+    state_free(f.st);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -199,6 +213,7 @@ int main(void)
         cmocka_unit_test(what_moves_take_besides_copying_is_told_apart),
         cmocka_unit_test(a_rolling_step_counts_one_setup_and_no_pause),
         cmocka_unit_test(moves_at_once_share_a_link),
+        cmocka_unit_test(unequal_shares_do_not_overstate_the_link),
         cmocka_unit_test(a_fast_compressed_move_does_not_show_the_limit_of_its_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
