@@ -1,10 +1,14 @@
 #include "planner/core/common_cpu.h"
 
 #include "planner/core/constraints/processor.h"
-#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 #define VMS_NAMED 10 /* maximum number of VMs named in the advice */
+
+static bool reports_cpu(const struct model_host *h)
+{
+    return h->usable_models.known ? h->usable_models.n > 0 : h->cpu_model != NULL;
+}
 
 /* Selects one host per CPU class, because hosts with the same model and features are equivalent. */
 static int distinct_hosts(const struct model *m, const struct model_host **ret)
@@ -14,33 +18,34 @@ static int distinct_hosts(const struct model *m, const struct model_host **ret)
         int i = 0;
         while (i < n && (h->cpu_class == MODEL_NONE || ret[i]->cpu_class != h->cpu_class))
             i++;
-        if (i == n && h->usable_models.n > 0)
+        if (i == n && reports_cpu(h))
             ret[n++] = h;
     }
     return n;
 }
 
-/* Returns true if every host that reports CPU models supports this model. */
 static bool is_usable_everywhere(const struct model *m, const char *model)
 {
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
-        if (h->usable_models.n > 0 &&
-            !texts_contain_n(h->usable_models.items, h->usable_models.n, model))
+        if (reports_cpu(h) && !processor_supports_model(h, model))
             return false;
     return true;
 }
 
-static const char *best_model(const struct model *m, const struct model_strings *candidates)
+/* The candidates are each host's own model and the models that the host lists. */
+static const char *best_model(const struct model *m, const struct model_host *const *hosts, int n)
 {
     const char *best = NULL;
     int best_rank = 0;
-    for (int i = 0; i < candidates->n; i++) {
-        int rank = processor_get_cpu_generation_rank(candidates->items[i]);
-        if (rank > best_rank && is_usable_everywhere(m, candidates->items[i])) {
-            best = candidates->items[i];
-            best_rank = rank;
+    for (int i = 0; i < n; i++)
+        for (int k = -1; k < hosts[i]->usable_models.n; k++) {
+            const char *model = k < 0 ? hosts[i]->cpu_model : hosts[i]->usable_models.items[k];
+            int rank = model != NULL ? processor_get_cpu_generation_rank(model) : 0;
+            if (rank > best_rank && is_usable_everywhere(m, model)) {
+                best = model;
+                best_rank = rank;
+            }
         }
-    }
     return best;
 }
 
@@ -60,7 +65,7 @@ json_t *common_cpu_recommend_baseline_model(const struct model *m)
     _cleanup_(freep) const struct model_host **hosts =
         xcalloc((size_t)m->n_hosts + 1, sizeof *hosts);
     int n = distinct_hosts(m, hosts);
-    const char *model = n > 1 ? best_model(m, &hosts[0]->usable_models) : NULL;
+    const char *model = n > 1 ? best_model(m, hosts, n) : NULL;
     json_t *vms = json_array();
     for (const struct model_vm *vm = m->vms; model != NULL && vm < m->vms + m->n_vms; vm++)
         if (is_refused(m, vm, hosts, n))

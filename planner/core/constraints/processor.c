@@ -185,18 +185,21 @@ static enum fit_code check_whole(const struct model_vm *vm, const struct model_h
     return f == NULL ? check_features(vm, h, ret) : refuse_feature(vm, h, &lacks, ret);
 }
 
+bool processor_supports_model(const struct model_host *h, const char *model)
+{
+    if (h->usable_models.known)
+        return contains(&h->usable_models, model);
+    return h->cpu_model == model || is_common(model) || is_later_of_line(h->cpu_model, model);
+}
+
 static enum fit_code check_named(const struct model_vm *vm, const struct model_host *h,
                                  const struct lacks *lacks, struct fit_refusal *ret)
 {
-    bool usable;
     if (!h->usable_models.known && h->cpu_model == NULL)
         return fit_refuse(ret, FIT_UNKNOWN_CPU_MODEL, "the CPU model of %s is not known", h->name);
-    if (h->usable_models.known)
-        usable = contains(&h->usable_models, vm->cpu_model);
-    else
-        usable = h->cpu_model == vm->cpu_model || is_common(vm->cpu_model) ||
-                 is_later_of_line(h->cpu_model, vm->cpu_model);
-    return usable ? check_features(vm, h, ret) : refuse_model(vm, h, vm->cpu_model, lacks, ret);
+    return processor_supports_model(h, vm->cpu_model)
+               ? check_features(vm, h, ret)
+               : refuse_model(vm, h, vm->cpu_model, lacks, ret);
 }
 
 enum fit_code processor_check(const struct model *m, const struct model_vm *vm,

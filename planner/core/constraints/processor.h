@@ -12,6 +12,10 @@
 /* Is it all that its host's processor has, whatever that is? "host-passthrough" and the like. */
 bool processor_is_hosts(const char *cpu_model);
 
+/* Returns true if the host can run this CPU model. The host's own model or its list must be known.
+ * Without a list, as in a read-only survey, the result follows from the CPU generations. */
+bool processor_supports_model(const struct model_host *h, const char *model);
+
 /* Ranks an x86 CPU model by age. A newer model has a higher rank, and an unknown one has 0. */
 int processor_get_cpu_generation_rank(const char *model);
 

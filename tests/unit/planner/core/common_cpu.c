@@ -47,6 +47,21 @@ static void another_vendor_leaves_an_old_model(void **state _unused_)
     assert_string_equal(json_string_value(json_object_get(advice, "model")), "Westmere");
 }
 
+static void a_survey_without_lists_of_models_compares_generations(void **state _unused_)
+{
+    static const char text[] =
+        "{\"schema\":\"skein.snapshot/1\",\"hosts\":["
+        "{\"name\":\"a\",\"state\":\"up\",\"cpu\":{\"model\":\"Skylake-Server\"}},"
+        "{\"name\":\"b\",\"state\":\"up\",\"cpu\":{\"model\":\"Broadwell\"}}],\"vms\":["
+        "{\"name\":\"db\",\"host\":\"a\",\"state\":\"running\",\"cpu_model\":\"host-passthrough\"}]"
+        "}";
+    struct err err = {0};
+    _cleanup_(model_freep) struct model *m = NULL;
+    assert_ok(model_parse(text, strlen(text), &m, &err), &err);
+    _cleanup_json_ json_t *advice = common_cpu_recommend_baseline_model(m);
+    assert_string_equal(json_string_value(json_object_get(advice, "model")), "Broadwell");
+}
+
 static void equal_hosts_need_no_advice(void **state _unused_)
 {
     assert_null(advice_for("'model':'Skylake-Server','features':['aes','avx512f'],"
@@ -58,6 +73,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_the_newest_common_model_and_its_vms),
         cmocka_unit_test(another_vendor_leaves_an_old_model),
+        cmocka_unit_test(a_survey_without_lists_of_models_compares_generations),
         cmocka_unit_test(equal_hosts_need_no_advice),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
