@@ -288,6 +288,14 @@ static uint32_t planned_bandwidth(const struct exec *e, const struct action *a)
     return MIN(how->bandwidth_mib_s, MAX(site_budget_mib_s(how->link_mbps) / connections, 1u));
 }
 
+/* QEMU checks its bandwidth limit every 100 ms, but a multifd connection sends packets of 512 KiB
+ * and counts them only afterwards. Returns the rate by which the migration can exceed that limit.
+ */
+static uint32_t multifd_excess_mib_s(const struct migration_choice *how)
+{
+    return 5 * (how->parallel > 1 ? how->parallel : how->zstd_level > 0);
+}
+
 /* What this host allows its migrations together is shared by those that are under way. True: its
  * part has changed. */
 static bool share_bandwidth(const struct exec *e, struct action *a, const struct step *s)
@@ -299,7 +307,8 @@ static bool share_bandwidth(const struct exec *e, struct action *a, const struct
         n += e->actions[i]->type == PLAN_MIGRATE &&
              (e->actions[i]->state == EXEC_RUNNING || e->actions[i]->state == EXEC_ADOPTED);
     if (limit > 0) {
-        uint32_t part = MAX(limit / MAX(n, 1u), 1u);
+        uint32_t part = limit / MAX(n, 1u), excess = multifd_excess_mib_s(&a->move.how);
+        part = part > excess ? part - excess : 1;
         a->move.bandwidth_mib_s = planned == 0 ? part : MIN(planned, part);
     } else if (sends_shaped_data(a)) {
         a->move.bandwidth_mib_s = planned;
@@ -324,6 +333,10 @@ static void start(struct exec *e, struct action *a, struct step *s)
     action_audit(a, s, "move.started");
     if (carry_is(a)) /* its holder is asked from the next tick on */
         return;
+    uint32_t senders = MAX(MIGRATION_COPYING(a->move.how.concurrent), s->conf->limit_outflow);
+    if (s->conf->limit_mib_s > 0 &&
+        s->conf->limit_mib_s <= senders * multifd_excess_mib_s(&a->move.how))
+        a->move.how.zstd_level = 0; /* QEMU cannot keep such a low limit with multifd */
     share_bandwidth(e, a, s);
     a->migrate = action_job(a, s, HV_MIGRATE);
     a->migrating = true;

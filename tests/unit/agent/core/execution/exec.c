@@ -152,6 +152,37 @@ static void migrations_share_what_their_host_allows(void **state)
     assert_true(seen[1] > 0 && seen[2] > 0);
 }
 
+/* Returns the settings with which a migration that was planned with zstd starts. */
+static struct hv_move start_with_zstd(uint32_t host_limit_mib_s)
+{
+    struct world w;
+    struct hv_move move = {0};
+    world_init(&w, 1);
+    w.hosts[0].conf.limit_mib_s = host_limit_mib_s;
+    run(&w, 2000);
+    world_begin(&w);
+    for (int i = 0; i < 20000 && move.bandwidth_mib_s == 0; i++) {
+        const struct exec *e = w.hosts[0].exec;
+        for (size_t k = 0; k < e->n; k++)
+            if (e->actions[k]->state == EXEC_RUNNING)
+                move = e->actions[k]->move;
+            else
+                e->actions[k]->move.how.zstd_level = 1;
+        run(&w, 1);
+    }
+    world_done(&w);
+    return move;
+}
+
+static void zstd_keeps_the_bandwidth_limit_of_the_host(void **state _unused_)
+{
+    struct hv_move fast = start_with_zstd(100), slow = start_with_zstd(3);
+    assert_int_equal(fast.how.zstd_level, 1);
+    assert_int_equal(fast.bandwidth_mib_s, 95);
+    assert_int_equal(slow.how.zstd_level, 0);
+    assert_int_equal(slow.bandwidth_mib_s, 3);
+}
+
 static const struct action *action_of(const struct world *w, int vm)
 {
     for (int i = 0; i < HOSTS; i++)
@@ -710,6 +741,7 @@ int main(void)
         cmocka_unit_test(the_table_of_transitions_has_no_way_back),
         cmocka_unit_test(a_quiet_day_moves_what_fits),
         cmocka_unit_test(migrations_share_what_their_host_allows),
+        cmocka_unit_test(zstd_keeps_the_bandwidth_limit_of_the_host),
         cmocka_unit_test(what_changed_by_the_move_is_told),
         cmocka_unit_test(a_migration_call_that_never_returns_needs_an_operator),
         cmocka_unit_test(what_is_not_compared_still_needs_an_operator),
