@@ -293,7 +293,8 @@ static uint32_t planned_bandwidth(const struct exec *e, const struct action *a)
  */
 static uint32_t multifd_excess_mib_s(const struct migration_choice *how)
 {
-    return 5 * (how->parallel > 1 ? how->parallel : how->zstd_level > 0);
+    uint32_t connections = MAX(how->parallel, 1u);
+    return connections > 1 || how->zstd_level > 0 ? 5 * (connections + 1) : 0; /* one is queued */
 }
 
 /* What this host allows its migrations together is shared by those that are under way. True: its
@@ -689,7 +690,9 @@ bool move_hv(struct exec *e, struct action *a, struct step *s, const struct hv_r
         a->progress_job = 0;
         if (result->err.code == ERR_OK && !action_is_terminal(a)) {
             char phase[64];
-            if (needs_memory_limit(a, &result->progress))
+            /* When the data begins, libvirt replaces a share that was set in the meantime. */
+            bool has_begun = a->progress.total_mib == 0 && result->progress.total_mib > 0;
+            if (needs_memory_limit(a, &result->progress) || (has_begun && s->conf->limit_mib_s > 0))
                 action_job(a, s, HV_TUNE);
             a->progress = result->progress;
             climb(a, s);

@@ -178,7 +178,7 @@ static void zstd_keeps_the_bandwidth_limit_of_the_host(void **state _unused_)
 {
     struct hv_move fast = start_with_zstd(100), slow = start_with_zstd(3);
     assert_int_equal(fast.how.zstd_level, 1);
-    assert_int_equal(fast.bandwidth_mib_s, 95);
+    assert_int_equal(fast.bandwidth_mib_s, 90);
     assert_int_equal(slow.how.zstd_level, 0);
     assert_int_equal(slow.bandwidth_mib_s, 3);
 }
