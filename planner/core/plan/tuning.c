@@ -205,10 +205,7 @@ static int64_t choose_slots(const struct planner_problem *p, const struct planne
                             int n)
 {
     int64_t most = tuning_get_max_concurrency(p);
-    /* Only queued data limits the slots of disk copies, so any allowed number of slots helps. */
-    int64_t least =
-        step->how.storage != MIGRATE_STORAGE_NONE ? FEWEST_SLOTS : p->model->limits.total;
-    while (most > least && !allows_slots(p, step, n, most))
+    while (most > p->model->limits.total && !allows_slots(p, step, n, most))
         most--;
     const int64_t choices[] = {FEWEST_SLOTS, p->model->limits.total, most};
     int64_t chosen = FEWEST_SLOTS, shortest_ms = INT64_MAX;

@@ -178,7 +178,7 @@ static void disk_copies_share_a_slow_link_less(void **state _unused_)
     update_all(doc, "vms", "{'storage':['own'],'local_disk_mib':100}");
     assert_int_equal(drain(doc).how.concurrent, 8);
     update_all(doc, "hosts", "{'migration_mbps':200}");
-    assert_int_equal(drain(doc).how.concurrent, 3); /* 3 MiB at a third of the link: 420 ms */
+    assert_int_equal(drain(doc).how.concurrent, 2); /* 3 MiB at a fifth of the link: 700 ms */
 }
 
 static void a_guessed_link_is_shared_only_by_quiet_vms(void **state _unused_)
