@@ -16,7 +16,7 @@ lab link hv1 40mbit --net migration
 { seq 2500000 && head -c ${MIB}M /dev/zero; } >"$WORK/contents"
 truncate -s ${MIB}M "$WORK/contents"
 for guest in "${GUESTS[@]}"; do
-    lab guest add "$guest" --host hv1 --memory 48 --meta max_downtime_ms=2000 --contents "$WORK/contents"
+    lab guest add "$guest" --host hv1 --memory 48 --meta max_downtime_ms=4000 --contents "$WORK/contents"
 done
 DISK=/var/lib/libvirt/images/g4.raw
 lab exec hv1 dd if=/dev/urandom of=$DISK bs=1M count=2 status=none
