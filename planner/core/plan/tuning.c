@@ -146,16 +146,12 @@ static void choose_zstd(const struct planner_problem *p, const struct planner_ac
     /* Try a higher zstd level only with idle CPUs: it saves little data and can double the time. */
     bool spares_cpu = is_relief || !has_idle_cores(&p->model->hosts[a->from]);
     struct planner_action best = *a, tried = *a;
-    for (size_t i = 0; i < ARRAY_SIZE(levels); i++) {
+    for (size_t i = 0; i < (spares_cpu ? 1 : ARRAY_SIZE(levels)); i++)
         for (size_t k = 0; k < ARRAY_SIZE(connections); k++) {
             tried.how.zstd_level = levels[i];
             tried.how.parallel = connections[k];
             try_settings(p->model, step, n, &tried, WORTHWHILE_PERCENT, &best);
         }
-        /* Between short migrations, the preparations need the CPUs. */
-        if (spares_cpu || best.estimate.ms < MIGRATION_SETUP_MS + MIGRATION_PREPARATION_MS)
-            break;
-    }
     if (!is_relief ||
         sat_mul(best.estimate.ms, 100) <= sat_mul(a->estimate.ms, CLEARLY_FASTER_PERCENT))
         *a = best;

@@ -297,8 +297,6 @@ static void a_busy_source_uses_the_lowest_level(void **state _unused_)
     assert_int_equal(drain(doc).how.zstd_level, 1);
     update_all(doc, "hosts", "{'cpu':{'cores':2,'used_cores':0.1}}");
     assert_int_equal(drain(doc).how.zstd_level, 3);
-    update_all(doc, "vms", "{'memory_mib':64}"); /* the copy takes 2 s */
-    assert_int_equal(drain(doc).how.zstd_level, 1);
 }
 
 static void each_migration_gets_a_share_of_a_saturated_source(void **state _unused_)
