@@ -505,9 +505,10 @@ void leader_drive_pending(const struct drive *v)
             err_set(&err, ERR_CONFLICT, "VM %s stayed on %s", earlier->move->vm,
                     earlier->move->from);
         leader_found(v, CANCELLED, ERR_CONFLICT, err.msg, "");
-    } else if (v->p->state != SKEIN__PLAN_STATE__PLAN_ONGOING)
+    }
+    if (v->p->state != SKEIN__PLAN_STATE__PLAN_ONGOING || earlier != NULL)
         return;
-    else if (state_gate(v->state, v->p, v->s->now.wall, &verdict, &err) < 0)
+    if (state_gate(v->state, v->p, v->s->now.wall, &verdict, &err) < 0)
         leader_found(v, CANCELLED, ERR_EXPIRED, err.msg, "");
     else if (leader_action_busy(v) || is_frozen(v) || !retry_due(v) || !is_time(v))
         return;
