@@ -2,12 +2,11 @@
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
-#include "agent/core/fleet/disk_check.h"
+#include "agent/core/execution/bandwidth.h"
 #include "agent/core/fleet/site_mapping.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/permits/hook.h"
 #include "agent/core/state/state.h"
-#include "planner/core/model/sites.h"
 #include "proto/codec.h"
 
 #define CONFIRM_PATIENCE 15000  /* ms to get the voters' word; the planner asks again */
@@ -257,66 +256,6 @@ static void ask_reserve(struct exec *e, struct action *a, struct step *s)
     move_request_dest_reservation(a, s, &fresh, s->conf->source_addresses);
 }
 
-static bool sends_shaped_data(const struct action *a)
-{
-    return a->state == EXEC_RUNNING && a->progress.shaped && a->progress.total_mib > 0;
-}
-
-/* One for each copied disk, or one for the memory. */
-static uint32_t count_connections(const struct exec *e, const struct action *a)
-{
-    const Skein__VmDetail *vm = view_vm_on(e->view, a->record->from, a->record->uuid);
-    uint32_t n = 0;
-    for (size_t i = 0; vm != NULL && i < vm->n_disks; i++)
-        n += disk_is_copied(vm->disks[i], &a->move.how);
-    return MAX(n, 1u);
-}
-
-/* A shaper gives each connection an equal share. QEMU must not send the memory faster than that,
- * because the excess would wait in the socket and prolong the downtime. */
-static uint32_t planned_bandwidth(const struct exec *e, const struct action *a)
-{
-    const struct migration_choice *how = &a->move.how;
-    uint32_t connections = 1;
-    for (size_t i = 0; sends_shaped_data(a) && i < e->n; i++) {
-        const struct action *other = e->actions[i];
-        if (other != a && sends_shaped_data(other) && other->move.how.link_mbps == how->link_mbps)
-            connections += count_connections(e, other);
-    }
-    if (connections == 1)
-        return how->bandwidth_mib_s;
-    return MIN(how->bandwidth_mib_s, MAX(site_budget_mib_s(how->link_mbps) / connections, 1u));
-}
-
-/* QEMU checks its bandwidth limit every 100 ms, but a multifd connection sends packets of 512 KiB
- * and counts them only afterwards. Returns the rate by which the migration can exceed that limit.
- */
-static uint32_t multifd_excess_mib_s(const struct migration_choice *how)
-{
-    uint32_t connections = MAX(how->parallel, 1u);
-    return connections > 1 || how->zstd_level > 0 ? 5 * (connections + 1) : 0; /* one is queued */
-}
-
-/* What this host allows its migrations together is shared by those that are under way. True: its
- * part has changed. */
-static bool share_bandwidth(const struct exec *e, struct action *a, const struct step *s)
-{
-    uint32_t limit = s->conf->limit_mib_s, n = exec_moved_by_hand(e, s),
-             planned = planned_bandwidth(e, a);
-    uint32_t had = a->move.bandwidth_mib_s;
-    for (size_t i = 0; i < e->n; i++)
-        n += e->actions[i]->type == PLAN_MIGRATE &&
-             (e->actions[i]->state == EXEC_RUNNING || e->actions[i]->state == EXEC_ADOPTED);
-    if (limit > 0) {
-        uint32_t part = limit / MAX(n, 1u), excess = multifd_excess_mib_s(&a->move.how);
-        part = part > excess ? part - excess : 1;
-        a->move.bandwidth_mib_s = planned == 0 ? part : MIN(planned, part);
-    } else if (sends_shaped_data(a)) {
-        a->move.bandwidth_mib_s = planned;
-    }
-    return a->move.bandwidth_mib_s != had;
-}
-
 /* Journal first: the shell makes it durable before it gives the job to the hypervisor. */
 static void start(struct exec *e, struct action *a, struct step *s)
 {
@@ -334,11 +273,7 @@ static void start(struct exec *e, struct action *a, struct step *s)
     action_audit(a, s, "move.started");
     if (carry_is(a)) /* its holder is asked from the next tick on */
         return;
-    uint32_t senders = MAX(MIGRATION_COPYING(a->move.how.concurrent), s->conf->limit_outflow);
-    if (s->conf->limit_mib_s > 0 &&
-        s->conf->limit_mib_s <= senders * multifd_excess_mib_s(&a->move.how))
-        a->move.how.zstd_level = 0; /* QEMU cannot keep such a low limit with multifd */
-    share_bandwidth(e, a, s);
+    bandwidth_choose_initial(e, a, s);
     a->migrate = action_job(a, s, HV_MIGRATE);
     a->migrating = true;
     action_progress(e, a, s, a->move.how.mode == MIGRATE_OFFLINE ? "offline" : "pre-copy");
@@ -634,7 +569,7 @@ bool move_tick(struct exec *e, struct action *a, struct step *s)
     case EXEC_RESERVE:
         return tick_before_start(e, a, s);
     case EXEC_RUNNING:
-        if (share_bandwidth(e, a, s))
+        if (bandwidth_update_share(e, a, s))
             action_job(a, s, HV_TUNE);
         tick_running(a, s);
         break;
@@ -672,16 +607,6 @@ static void job_done(struct exec *e, struct action *a, struct step *s,
         a->retry_mono = s->now.mono + EXEC_RETRY;
 }
 
-/* Between sites, libvirt starts with the limit for one disk. Once the disk copies run, a new limit
- * affects only the memory. It is set again when the memory starts, in case the first call failed.
- */
-static bool needs_memory_limit(const struct action *a, const struct hv_progress *now)
-{
-    return a->move.how.between_sites && a->move.how.storage != MIGRATE_STORAGE_NONE &&
-           ((now->shaped && a->progress.total_mib == 0 && now->total_mib > 0) ||
-            (a->progress.iteration == 0 && now->iteration > 0));
-}
-
 bool move_hv(struct exec *e, struct action *a, struct step *s, const struct hv_result *result)
 {
     if (a->migrate != 0 && a->migrate == result->job) {
@@ -690,9 +615,7 @@ bool move_hv(struct exec *e, struct action *a, struct step *s, const struct hv_r
         a->progress_job = 0;
         if (result->err.code == ERR_OK && !action_is_terminal(a)) {
             char phase[64];
-            /* When the data begins, libvirt replaces a share that was set in the meantime. */
-            bool has_begun = a->progress.total_mib == 0 && result->progress.total_mib > 0;
-            if (needs_memory_limit(a, &result->progress) || (has_begun && s->conf->limit_mib_s > 0))
+            if (bandwidth_must_be_set_again(a, s, &result->progress))
                 action_job(a, s, HV_TUNE);
             a->progress = result->progress;
             climb(a, s);

@@ -169,7 +169,7 @@ static void add_how(struct buf *b, const struct migration_choice *how)
         buf_adds(b, " --compressed --comp-methods xbzrle");
     if (how->zstd_level > 0)
         buf_addf(b, " --compressed --comp-methods zstd --comp-zstd-level %u", how->zstd_level);
-    if (how->parallel > 1 || how->zstd_level > 0)
+    if (migration_uses_multifd(how))
         buf_addf(b, " --parallel --parallel-connections %u", MAX(how->parallel, 1u));
     if (how->storage != MIGRATE_STORAGE_NONE)
         buf_adds(b, how->storage == MIGRATE_STORAGE_ALL ? " --copy-storage-all"

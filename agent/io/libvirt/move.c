@@ -116,12 +116,6 @@ static bool uses_postcopy(const struct hv_move *move, int state)
     return migrate_is_postcopy(move->how.mode) && (state != VIR_DOMAIN_PAUSED || move->recover);
 }
 
-/* Returns true if the migration uses multifd, which zstd requires even for one connection. */
-static bool uses_multifd(const struct migration_choice *how)
-{
-    return how->parallel > 1 || how->zstd_level > 0;
-}
-
 static int migrate_params(const struct hv_move *move, const struct libvirt_disks *disks, int state,
                           bool is_shaped, struct params *p, struct err *err)
 {
@@ -146,7 +140,7 @@ static int migrate_params(const struct hv_move *move, const struct libvirt_disks
     if (move->bandwidth_mib_s > 0 && uses_postcopy(move, state))
         rc |= virTypedParamsAddULLong(&p->items, &p->n, &p->max,
                                       VIR_MIGRATE_PARAM_BANDWIDTH_POSTCOPY, move->bandwidth_mib_s);
-    if (uses_multifd(&move->how))
+    if (migration_uses_multifd(&move->how))
         rc |=
             virTypedParamsAddInt(&p->items, &p->n, &p->max, VIR_MIGRATE_PARAM_PARALLEL_CONNECTIONS,
                                  (int)MIN(MAX(move->how.parallel, 1u), 255u));
@@ -177,7 +171,7 @@ static unsigned migrate_flags(const struct hv_move *move, const struct libvirt_d
         flags |= VIR_MIGRATE_TLS;
     if (move->how.auto_converge)
         flags |= VIR_MIGRATE_AUTO_CONVERGE;
-    if (uses_multifd(&move->how))
+    if (migration_uses_multifd(&move->how))
         flags |= VIR_MIGRATE_PARALLEL;
     if (move->how.xbzrle || move->how.zstd_level > 0)
         flags |= VIR_MIGRATE_COMPRESSED;

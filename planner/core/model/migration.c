@@ -151,6 +151,18 @@ static unsigned features_of(const struct migration_choice *c)
     return set;
 }
 
+bool migration_uses_multifd(const struct migration_choice *c)
+{
+    return c->parallel > 1 || c->zstd_level > 0;
+}
+
+/* QEMU checks its bandwidth limit every 100 ms, but a multifd connection sends packets of 512 KiB
+ * and counts them only afterwards. One more packet is queued. */
+uint32_t migration_multifd_excess_mib_s(const struct migration_choice *c)
+{
+    return migration_uses_multifd(c) ? 5 * (MAX(c->parallel, 1u) + 1) : 0;
+}
+
 /* "vda,sdb": targets as a guest sees them, no commas at the ends. */
 static bool disks_ok(const char *disks)
 {

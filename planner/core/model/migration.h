@@ -123,6 +123,9 @@ const char *migration_conflict(enum migration_feature a, enum migration_feature 
  * and has no deadline. */
 int migration_check(const struct migration_choice *c, struct err *err);
 enum inventory_mode migration_inventory_mode(const struct migration_choice *c);
+bool migration_uses_multifd(const struct migration_choice *c); /* zstd always requires multifd */
+/* The rate by which the migration can exceed the bandwidth limit that QEMU is given. */
+uint32_t migration_multifd_excess_mib_s(const struct migration_choice *c);
 /* Adds one to answers. ERR_INVALID: it is no address with a port; ERR_LIMIT. */
 int migration_add_answer(struct migration_choice *c, const char *endpoint, struct err *err);
 

@@ -153,7 +153,7 @@ struct world {
     bool asked_finally[VMS]; /* the last question was after the permit's end */
     uint64_t planner_token;
     /* what was seen */
-    unsigned migrate_calls[VMS], abort_calls, audits_refused, ended[VMS];
+    unsigned migrate_calls[VMS], tune_calls[VMS], abort_calls, audits_refused, ended[VMS];
     bool autostart; /* what send_reserve() says of its VM */
     unsigned autostarts;
     unsigned autostart_refused; /* so often at first */

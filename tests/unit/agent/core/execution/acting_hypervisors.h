@@ -435,6 +435,8 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
         disk_call(w, job, r);
         break;
     case HV_TUNE:
+        w->tune_calls[vm]++;
+        break;
     case HV_POSTCOPY: /* these plans do not allow it */
         break;
     case HV_STANDBY:

@@ -183,6 +183,28 @@ static void zstd_keeps_the_bandwidth_limit_of_the_host(void **state _unused_)
     assert_int_equal(slow.bandwidth_mib_s, 3);
 }
 
+/* The migration is alone on its host, so its share never changes. */
+static unsigned count_tune_calls(uint32_t host_limit_mib_s)
+{
+    struct world w;
+    world_init(&w, 1);
+    w.hosts[0].conf.limit_mib_s = host_limit_mib_s;
+    w.hosts[0].conf.limit_outflow = 1;
+    run(&w, 2000);
+    world_begin(&w);
+    run(&w, 120000);
+    assert_int_equal(w.end_state[1], EXEC_DONE);
+    unsigned n = w.tune_calls[1];
+    world_done(&w);
+    return n;
+}
+
+static void a_bandwidth_share_is_set_again_when_the_data_begins(void **state _unused_)
+{
+    assert_int_equal(count_tune_calls(100), 1);
+    assert_int_equal(count_tune_calls(0), 0);
+}
+
 static const struct action *action_of(const struct world *w, int vm)
 {
     for (int i = 0; i < HOSTS; i++)
@@ -741,6 +763,7 @@ int main(void)
         cmocka_unit_test(the_table_of_transitions_has_no_way_back),
         cmocka_unit_test(a_quiet_day_moves_what_fits),
         cmocka_unit_test(migrations_share_what_their_host_allows),
+        cmocka_unit_test(a_bandwidth_share_is_set_again_when_the_data_begins),
         cmocka_unit_test(zstd_keeps_the_bandwidth_limit_of_the_host),
         cmocka_unit_test(what_changed_by_the_move_is_told),
         cmocka_unit_test(a_migration_call_that_never_returns_needs_an_operator),

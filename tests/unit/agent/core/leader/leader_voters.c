@@ -30,6 +30,36 @@ static void an_emptied_planner_hands_over(void **state)
     assert_string_equal(w.yielded, "hv1"); /* restored */
 }
 
+static char *plan_wave(struct world *w _unused_, const struct evaluation *e, size_t *ret_len,
+                       const char **ret_nothing)
+{
+    const struct test_move move = {0, 0, "hv1", "hv3"};
+    if (e->policy == NULL)
+        return test_body("", "drain", e->seed, e->snapshot_digest, &move, 1, ret_len);
+    *ret_nothing = "no host is hot";
+    return NULL;
+}
+
+static void the_leader_leaves_a_drained_site_3_s_after_the_last_wave(void **state _unused_)
+{
+    WITH_WORLD(44);
+    w.worker = plan_wave;
+    for (int i = 1; i < VMS; i++)
+        w.vm_at[i] = 1;
+    world_run(&w, 2000);
+    say(&w, "anna", TRUST_ADMIN,
+        json_pack("{s:s, s:s, s:s, s:[s], s:[s]}", "type", "site-drain", "site", "ams", "to_site",
+                  "fra", "hosts", "hv1", "to_hosts", "hv3"));
+    run_until(&w, S(PENDING_APPROVAL), 10000);
+    say(&w, "bert", TRUST_APPROVER, test_vote("approve", newest(&w)->body->digest));
+    run_until(&w, S(SUCCEEDED), 30000);
+    msec ended = newest(&w)->changed_at;
+    while (w.n_yielded == 0 && wall(&w) < ended + MINUTE)
+        world_tick(&w);
+    assert_in_range(wall(&w) - ended, 3000, 3500); /* the leader checks every 500 ms */
+    assert_string_equal(w.yielded, "hv2");
+}
+
 static void nobody_is_asked_to_plan_who_is_away_or_emptied(void **state)
 {
     (void)state;
@@ -238,6 +268,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_emptied_planner_hands_over),
+        cmocka_unit_test(the_leader_leaves_a_drained_site_3_s_after_the_last_wave),
         cmocka_unit_test(a_restored_host_is_needed_before_its_plan_exists),
         cmocka_unit_test(nobody_is_asked_to_plan_who_is_away_or_emptied),
         cmocka_unit_test(a_planner_whose_clock_is_off_hands_over),

@@ -1,0 +1,80 @@
+#include "agent/core/execution/bandwidth.h"
+
+#include "agent/core/fleet/disk_check.h"
+#include "planner/core/model/sites.h"
+
+static bool sends_shaped_data(const struct action *a)
+{
+    return a->state == EXEC_RUNNING && a->progress.shaped && a->progress.total_mib > 0;
+}
+
+/* One for each copied disk, or one for the memory. */
+static uint32_t count_connections(const struct exec *e, const struct action *a)
+{
+    const Skein__VmDetail *vm = view_vm_on(e->view, a->record->from, a->record->uuid);
+    uint32_t n = 0;
+    for (size_t i = 0; vm != NULL && i < vm->n_disks; i++)
+        n += disk_is_copied(vm->disks[i], &a->move.how);
+    return MAX(n, 1u);
+}
+
+/* A shaper gives each connection an equal share. QEMU must not send the memory faster than that,
+ * because the excess would wait in the socket and prolong the downtime. */
+static uint32_t planned_bandwidth(const struct exec *e, const struct action *a)
+{
+    const struct migration_choice *how = &a->move.how;
+    uint32_t connections = 1;
+    for (size_t i = 0; sends_shaped_data(a) && i < e->n; i++) {
+        const struct action *other = e->actions[i];
+        if (other != a && sends_shaped_data(other) && other->move.how.link_mbps == how->link_mbps)
+            connections += count_connections(e, other);
+    }
+    if (connections == 1)
+        return how->bandwidth_mib_s;
+    return MIN(how->bandwidth_mib_s, MAX(site_budget_mib_s(how->link_mbps) / connections, 1u));
+}
+
+bool bandwidth_update_share(const struct exec *e, struct action *a, const struct step *s)
+{
+    uint32_t limit = s->conf->limit_mib_s, n = exec_moved_by_hand(e, s),
+             planned = planned_bandwidth(e, a);
+    uint32_t had = a->move.bandwidth_mib_s;
+    for (size_t i = 0; i < e->n; i++)
+        n += e->actions[i]->type == PLAN_MIGRATE &&
+             (e->actions[i]->state == EXEC_RUNNING || e->actions[i]->state == EXEC_ADOPTED);
+    if (limit > 0) {
+        uint32_t part = limit / MAX(n, 1u), excess = migration_multifd_excess_mib_s(&a->move.how);
+        part = part > excess ? part - excess : 1;
+        a->move.bandwidth_mib_s = planned == 0 ? part : MIN(planned, part);
+    } else if (sends_shaped_data(a)) {
+        a->move.bandwidth_mib_s = planned;
+    }
+    return a->move.bandwidth_mib_s != had;
+}
+
+void bandwidth_choose_initial(const struct exec *e, struct action *a, const struct step *s)
+{
+    uint32_t senders = MAX(MIGRATION_COPYING(a->move.how.concurrent), s->conf->limit_outflow);
+    if (s->conf->limit_mib_s > 0 &&
+        s->conf->limit_mib_s <= senders * migration_multifd_excess_mib_s(&a->move.how))
+        a->move.how.zstd_level = 0; /* QEMU cannot keep such a low limit with multifd */
+    bandwidth_update_share(e, a, s);
+}
+
+/* Between sites, libvirt starts with the limit for one disk. Once the disk copies run, a new limit
+ * affects only the memory. It is set again when the memory starts, in case the first call failed.
+ */
+static bool needs_memory_limit(const struct action *a, const struct hv_progress *now)
+{
+    return a->move.how.between_sites && a->move.how.storage != MIGRATE_STORAGE_NONE &&
+           ((now->shaped && a->progress.total_mib == 0 && now->total_mib > 0) ||
+            (a->progress.iteration == 0 && now->iteration > 0));
+}
+
+bool bandwidth_must_be_set_again(const struct action *a, const struct step *s,
+                                 const struct hv_progress *now)
+{
+    /* When the data begins, libvirt replaces a share that was set in the meantime. */
+    bool has_begun = a->progress.total_mib == 0 && now->total_mib > 0;
+    return needs_memory_limit(a, now) || (has_begun && s->conf->limit_mib_s > 0);
+}
