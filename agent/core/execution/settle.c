@@ -585,6 +585,28 @@ static bool call_is_stuck(const struct action *a, const struct step *s)
     return a->migrating && s->now.mono - a->agreed_mono >= EXEC_ABORT_GRACE;
 }
 
+static void report_stuck_call(struct action *a, struct step *s)
+{
+    action_needs_operator(a, s,
+                          "the VM is still on the source, but libvirt's migration call has not "
+                          "returned; restart libvirtd on the source");
+}
+
+/* The destination is unreachable. Without disk locks, that host may be using the VM's disks. */
+static void conclude_alone(struct action *a, struct step *s, bool sure)
+{
+    bool is_stuck = call_is_stuck(a, s);
+    if (a->move.handover) {
+        if (has_its_disks(a, s) && (is_stuck || (sure && is_restored(a, s))))
+            stayed_with_paused_copy(a, s);
+    } else if (is_stuck && !a->move.unlocked) {
+        report_stuck_call(a, s);
+    } else if (is_stuck ||
+               ((a->move.unlocked || has_its_disks(a, s)) && sure && is_restored(a, s))) {
+        stayed_alone(a, s);
+    }
+}
+
 static void conclude(struct action *a, struct step *s)
 {
     if (a->move.handover && action_has_started(a))
@@ -606,19 +628,13 @@ static void conclude(struct action *a, struct step *s)
         if ((!action_has_started(a) || has_its_disks(a, s)) && sure && is_restored(a, s))
             stayed(a, s);
         else if (call_is_stuck(a, s))
-            action_needs_operator(a, s,
-                                  "the VM is still on the source, but libvirt's migration call has "
-                                  "not returned; restart libvirtd on the source");
+            report_stuck_call(a, s);
         break;
     case SETTLED_HANDOVER:
         hand_over(a, s);
         break;
-    case SETTLED_ALONE: /* without disk locks, the destination may be using the disks */
-        if (a->move.handover) {
-            if (has_its_disks(a, s) && sure && is_restored(a, s))
-                stayed_with_paused_copy(a, s);
-        } else if ((a->move.unlocked || has_its_disks(a, s)) && sure && is_restored(a, s))
-            stayed_alone(a, s);
+    case SETTLED_ALONE:
+        conclude_alone(a, s, sure);
         break;
     case SETTLED_STOPPED:
         if (sure && is_restored(a, s))
@@ -723,6 +739,9 @@ void settle_watch(struct action *a, struct step *s)
     keep_evidence(a);
     hand_over(a, s);
     const struct hv_seen *here = &a->here.seen, *there = &a->there.seen;
+    bool has_locks = a->migrate != 0 && !a->move.unlocked && !a->move.handover;
+    if (has_locks && a->here.known && !here->job && !a->there.known)
+        has_its_disks(a, s); /* after a stuck call, the VM must not wait for the destination */
     bool known = a->here.known && a->there.known && !here->job && !there->job;
     bool moved = known && is_on(a, &a->there, here);
     bool idle = known && !a->migrating && !carry_is_pending(a, s);

@@ -693,6 +693,53 @@ static void a_migration_call_that_never_returns_needs_an_operator(void **state)
     world_done(&w);
 }
 
+/* Reports that the VM is running on the source, and that the destination is unreachable. */
+static void observe_alone(struct world *w, struct action *a, const char *reason, msec duration)
+{
+    struct hv_seen here = {.present = true, .state = SKEIN__VM_STATE__VM_RUNNING};
+    struct effects out = {0};
+    snprintf(here.reason, sizeof here.reason, "%s", reason);
+    for (msec end = w->now + duration; w->now < end; w->now += 500) {
+        struct step s = step_of(w, &w->hosts[0], &out);
+        a->round = true;
+        a->here = (struct glance){.done = true, .known = true, .seen = here};
+        a->there = (struct glance){.done = true};
+        (a->state == EXEC_SETTLE ? settle_tick : settle_watch)(a, &s);
+        effects_clear(&out);
+    }
+}
+
+static void a_stuck_call_is_reported_while_the_destination_is_down(void **state _unused_)
+{
+    const struct {
+        bool unlocked, handover, restores_disks;
+        const char *reason, *message;
+    } cases[] = {{false, false, false, "", "restart libvirtd on the source"},
+                 {false, false, true, HV_REASON_UNPAUSED, "restart libvirtd on the source"},
+                 {true, false, false, HV_REASON_UNPAUSED, "may have a second copy"},
+                 {true, true, false, "", "may have a paused copy"}};
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct world w;
+        world_init(&w, 1);
+        struct action *a = settling_action(7);
+        a->journaled = a->migrating = true;
+        a->move.unlocked = cases[i].unlocked;
+        a->move.handover = cases[i].handover;
+        observe_alone(&w, a, cases[i].reason, 29000);
+        assert_int_equal(a->state, EXEC_SETTLE);
+        observe_alone(&w, a, cases[i].reason, 2000);
+        assert_int_equal(a->state, EXEC_NEEDS_OPERATOR);
+        assert_non_null(strstr(a->record->message, cases[i].message));
+        assert_int_equal(a->disks_job, 0);
+        a->migrating = false; /* libvirtd has restarted */
+        observe_alone(&w, a, cases[i].reason, 1000);
+        assert_int_equal(a->disks_job != 0, cases[i].restores_disks);
+        action_free(a);
+        world_done(&w);
+    }
+}
+
 /* An order of an earlier life may still be on its way: it shows nowhere. */
 static void a_definition_that_may_be_on_its_way_is_waited_for(void **state)
 {
@@ -767,6 +814,7 @@ int main(void)
         cmocka_unit_test(zstd_keeps_the_bandwidth_limit_of_the_host),
         cmocka_unit_test(what_changed_by_the_move_is_told),
         cmocka_unit_test(a_migration_call_that_never_returns_needs_an_operator),
+        cmocka_unit_test(a_stuck_call_is_reported_while_the_destination_is_down),
         cmocka_unit_test(what_is_not_compared_still_needs_an_operator),
         cmocka_unit_test(a_vm_gets_its_disks_back_before_its_move_ends),
         cmocka_unit_test(cancel_works_in_every_state),
