@@ -91,16 +91,6 @@ static int subtree(const struct source *src, uint64_t first, uint64_t n, uint8_t
     return 0;
 }
 
-int merkle_root_at(merkle_get *get, void *arg, uint64_t size, uint8_t ret[HASH_SIZE],
-                   struct err *err)
-{
-    struct source src = {get, arg};
-    if (size > 0)
-        return subtree(&src, 0, size, ret, err);
-    hash_sha256("", 0, ret);
-    return 0;
-}
-
 static int proof_add(const struct source *src, uint64_t first, uint64_t n,
                      struct merkle_proof *proof, struct err *err)
 {

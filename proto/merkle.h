@@ -46,9 +46,6 @@ struct merkle_proof {
     size_t n;
 };
 
-/* The root over the first size leaves. */
-int merkle_root_at(merkle_get *get, void *arg, uint64_t size, uint8_t ret[HASH_SIZE],
-                   struct err *err);
 /* Leaf index (from 0) is among the first size; ERR_INVALID when it cannot be. */
 int merkle_inclusion(merkle_get *get, void *arg, uint64_t index, uint64_t size,
                      struct merkle_proof *ret, struct err *err);

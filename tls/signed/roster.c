@@ -45,16 +45,6 @@ int roles_parse(const char *text, roles *ret, struct err *err)
     return 0;
 }
 
-void roles_format(roles set, char ret[ROLES_TEXT_SIZE])
-{
-    size_t n = 0;
-    ret[0] = '\0';
-    for (unsigned i = 0; role_names[i] != NULL; i++)
-        if ((set & 1u << i) != 0)
-            n += (size_t)snprintf(ret + n, ROLES_TEXT_SIZE - n, "%s%s", n > 0 ? "," : "",
-                                  role_names[i]);
-}
-
 void roster_free(struct roster *roster)
 {
     if (roster == NULL)

@@ -39,10 +39,9 @@ enum role {
 
 typedef unsigned roles; /* a set of enum role */
 
-/* "approver,operator" <-> set; ERR_INVALID names the word that is no role, and the nearest. */
+/* Parses a list such as "approver,operator". ERR_INVALID names the word that is no role, and the
+ * nearest. */
 int roles_parse(const char *text, roles *ret, struct err *err);
-#define ROLES_TEXT_SIZE 48
-void roles_format(roles set, char ret[ROLES_TEXT_SIZE]);
 json_t *roles_json(roles set); /* a list of names; new reference */
 
 struct roster_person {

@@ -325,12 +325,9 @@ int transport_reload(struct transport *t, struct err *err)
 
 static struct transport_link describe(const struct link *link)
 {
-    struct transport_link out = {.id = link->id,
-                                 .state = link->state,
-                                 .dialled = link->dialled,
+    struct transport_link out = {.state = link->state,
                                  .peer = link->peer,
                                  .expires_wall = QUANTITY_UNKNOWN,
-                                 .since = link->since,
                                  .rtt_ms = link->rtt,
                                  .frames_out = link->frames_out,
                                  .bytes_out = link->bytes_out};

@@ -127,14 +127,11 @@ enum transport_link_state {
 };
 
 struct transport_link {
-    uint64_t id; /* unique in this transport's life */
     enum transport_link_state state;
-    bool dialled;                         /* by us */
     char address[TRANSPORT_ADDRESS_SIZE]; /* dialled, or the caller's IP */
     struct transport_peer peer;           /* zero before the state is UP */
     char key[HASH_HEX_SIZE];              /* SPKI SHA-256 of its certificate; "" before TLS */
     msec expires_wall;                    /* its certificate's end; QUANTITY_UNKNOWN before */
-    msec since;                           /* when it came into this state */
     msec rtt_ms;                          /* of the last ping; QUANTITY_UNKNOWN before */
     size_t queued;                        /* bytes */
     uint64_t frames_out, bytes_out;       /* bytes on the wire */

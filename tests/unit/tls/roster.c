@@ -69,10 +69,8 @@ static void roles_are_words(void **state)
     (void)state;
     struct err err = {0};
     roles set;
-    char text[ROLES_TEXT_SIZE];
     assert_ok(roles_parse("admin,viewer,approver,operator", &set, &err), &err);
-    roles_format(set, text);
-    assert_string_equal(text, "viewer,operator,approver,admin");
+    assert_int_equal(set, ROLE_VIEWER | ROLE_OPERATOR | ROLE_APPROVER | ROLE_ADMIN);
     assert_ok(roles_parse("approver", &set, &err), &err);
     assert_int_equal(set, ROLE_APPROVER);
     assert_err(roles_parse("aprover", &set, &err), &err, ERR_INVALID, "did you mean \"approver\"");
