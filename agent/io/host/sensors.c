@@ -24,12 +24,11 @@
 
 struct sensors {
     bool hwmon;
-    char *names[PLACE_N];     /* patterns or NULL */
-    milli inlet_max, cpu_max; /* 0: as the chip says */
-    pthread_mutex_t lock;     /* holds what follows */
-    bool had[PLACE_N];        /* ever, or named */
-    bool incomplete;          /* at the last reading one of those was not there */
-    msec looked;              /* for chips, because of that; monotonic */
+    char *names[PLACE_N]; /* patterns or NULL */
+    pthread_mutex_t lock; /* holds what follows */
+    bool had[PLACE_N];    /* ever, or named */
+    bool incomplete;      /* at the last reading one of those was not there */
+    msec looked;          /* for chips, because of that; monotonic */
     struct steady cpu, inlet, outlet;
     unsigned disks; /* HWMON_DISKS where one is named */
     struct patient chips;
@@ -63,8 +62,6 @@ int sensors_open(const struct sensors_conf *conf, struct sensors **ret, struct e
                        conf->source);
     struct sensors *s = xcalloc(1, sizeof *s);
     *s = (struct sensors){.hwmon = hwmon,
-                          .inlet_max = conf->inlet_max_millicelsius,
-                          .cpu_max = conf->cpu_max_millicelsius,
                           .lock = PTHREAD_MUTEX_INITIALIZER,
                           .chips = {.patience = CHIPS_PATIENCE, .fresh = CHIPS_FRESH},
                           .cpu = STEADY(CPU_LEAP),
@@ -144,10 +141,6 @@ static void read_now(struct sensors *s, struct sensor_list *list, struct sensors
     }
     sensors_judge(list->items, list->n, &names, ret);
     note_missing(s, ret);
-    if (ret->inlet != QUANTITY_UNKNOWN && s->inlet_max != 0)
-        ret->inlet_max = s->inlet_max;
-    if (ret->cpu != QUANTITY_UNKNOWN && s->cpu_max != 0)
-        ret->cpu_max = s->cpu_max;
 }
 
 void sensors_list(struct sensors *s, struct sensor_list *list, struct sensors_reading *ret)

@@ -15,8 +15,7 @@
 struct sensors_conf {
     const char *source; /* "hwmon", or "none" */
     const char *inlet, *outlet, *cpu, *watts;
-    milli inlet_max_millicelsius, cpu_max_millicelsius; /* 0: as the chip says */
-    struct bmc_conf bmc;                                /* its bmc NULL: off */
+    struct bmc_conf bmc;   /* its bmc NULL: off */
     const char *directory; /* where the power curve is remembered; NULL: nowhere */
 };
 

@@ -31,7 +31,7 @@ static void none_is_unknown(void **state)
     struct err err = {0};
     struct sensors *s;
     struct sensors_reading r;
-    struct sensors_conf conf = {.source = "none", .inlet = "", .inlet_max_millicelsius = 35000};
+    struct sensors_conf conf = {.source = "none", .inlet = ""};
     assert_ok(sensors_open(&conf, &s, &err), &err);
     sensors_read(s, &r);
     assert_true(r.inlet == QUANTITY_UNKNOWN && r.inlet_max == QUANTITY_UNKNOWN);
