@@ -22,7 +22,7 @@ int node_new(const struct node_conf *conf, uint64_t seed,
         membership_new(node->view, seed ^ conf->incarnation, node_news_arrived, node);
     node->state = state_new(conf);
     node->duty = leader_new(conf);
-    node->reporter = reporter_new(node->view, node->state);
+    node->reporter = reporter_new(node->view);
     node->exec = exec_new(node->view, node->state);
     exec_reporter(node->exec, node->reporter);
     node->gate = start_gate_new(node->view, node->state, node->reporter);

@@ -101,9 +101,8 @@ void agent_audit_recorded(struct agent_audit *a, const json_t *record)
     Skein__AuditEvent event = SKEIN__AUDIT_EVENT__INIT;
     Skein__Frame frame = SKEIN__FRAME__INIT;
     size_t len = strlen(text);
-    event.has_seq = event.has_record = 1;
-    event.seq = ++a->seq;
-    event.record = (ProtobufCBinaryData){len, (uint8_t *)text};
+    CODEC_SET(&event, seq, ++a->seq);
+    CODEC_SET(&event, record, (ProtobufCBinaryData){len, (uint8_t *)text});
     frame.kind_case = SKEIN__FRAME__KIND_EVENT;
     frame.event = &event;
     if (len <= EVENTS_RECORD_MAX)

@@ -26,8 +26,7 @@ void agent_read_cluster_membership_file(struct agent *a)
 {
     _cleanup_(freep) char *path = xasprintf("%s/" MEMBER_FILE, a->config->tls_directory);
     _cleanup_(freep) char *uuid = NULL;
-    struct err err;
-    a->backups.is_marked = file_read(path, UUID_SIZE, &uuid, NULL, &err) == 0 &&
+    a->backups.is_marked = file_read(path, UUID_SIZE, &uuid, NULL, NULL) == 0 &&
                            strcmp(uuid, a->node_conf->cluster_uuid) == 0;
     Skein__HostCapability *own = a->node_conf->own->capability;
     own->has_was_member = own->was_member = a->backups.is_marked;

@@ -63,9 +63,8 @@ static void report_users(const struct agent *a, Skein__HostChecks *checks)
             continue;
         Skein__UserCertificate *u = codec_new_message(&skein__user_certificate__descriptor);
         u->person = xstrdup(name);
-        u->has_since_ms = u->has_expires_at_ms = 1;
-        u->since_ms = (uint64_t)json_integer_value(json_array_get(life, 0));
-        u->expires_at_ms = (uint64_t)json_integer_value(json_array_get(life, 1));
+        CODEC_SET(u, since_ms, (uint64_t)json_integer_value(json_array_get(life, 0)));
+        CODEC_SET(u, expires_at_ms, (uint64_t)json_integer_value(json_array_get(life, 1)));
         checks->users[checks->n_users++] = u;
     }
 }

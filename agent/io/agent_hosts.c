@@ -39,8 +39,7 @@ void agent_keep_hosts(struct agent *a)
         json_array_remove(list, i);
     }
     char digest[HASH_HEX_SIZE];
-    struct err err;
-    if (canon_digest("skein.hosts/1", doc, digest, &err) < 0 || strcmp(digest, a->hosts_kept) == 0)
+    if (canon_digest("skein.hosts/1", doc, digest, NULL) < 0 || strcmp(digest, a->hosts_kept) == 0)
         return;
     memcpy(a->hosts_kept, digest, sizeof digest);
     state_file_write(a->config->state_dir, STATE_FILE_HOSTS, doc);

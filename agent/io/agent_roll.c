@@ -42,9 +42,8 @@ static void answer(void *arg, void *work)
     Skein__Frame frame = SKEIN__FRAME__INIT;
     struct err err;
     size_t len;
-    said.has_since_ms = said.has_answer = 1;
-    said.since_ms = l->task.since_ms;
-    said.answer = l->answer;
+    CODEC_SET(&said, since_ms, l->task.since_ms);
+    CODEC_SET(&said, answer, l->answer);
     said.message = (char *)(uintptr_t)l->words.msg;
     frame.kind_case = SKEIN__FRAME__KIND_ROLL_SAID;
     frame.roll_said = &said;

@@ -65,10 +65,9 @@ static bool remaining(const char *directory, const char *server, const char *cli
 {
     _cleanup_(freep) char *one = xasprintf("%s/%s", directory, server);
     _cleanup_(freep) char *other = xasprintf("%s/%s", directory, client);
-    struct err err = {0};
     msec end, other_end;
-    if (pki_certificate_end(one, &end, &err) < 0 ||
-        pki_certificate_end(other, &other_end, &err) < 0)
+    if (pki_certificate_end(one, &end, NULL) < 0 ||
+        pki_certificate_end(other, &other_end, NULL) < 0)
         return false;
     *ret_seconds = (double)(MIN(end, other_end) - wall) / 1e3;
     return true;
@@ -92,9 +91,8 @@ void api_metrics_hypervisor(struct buf *b, const char *libvirt, const char *pki,
 static void authority(struct buf *b, const char *name, const char *path, const char *labels,
                       msec wall)
 {
-    struct err err = {0};
     msec end;
-    if (pki_certificate_end(path, &end, &err) == 0)
+    if (pki_certificate_end(path, &end, NULL) == 0)
         metrics_sample(b, name, labels, (double)(end - wall) / 1e3);
 }
 

@@ -7,9 +7,7 @@
 
 void show_table(const Skein__SimStatus *s, FILE *out)
 {
-    char at[TIME_TEXT_SIZE];
     unsigned lost = 0, doubled = 0, moving = 0;
-    time_format((msec)s->at_ms / 1000 * 1000, at);
     fprintf(out, "%-10s %-8s %6s %14s %15s %7s %7s %6s  %s\n", "HOST", "POWER", "GUESTS", "CORES",
             "MEMORY GiB", "CPU C", "INLET C", "WATT", "TROUBLE");
     for (size_t i = 0; i < s->n_hosts; i++) {
@@ -26,7 +24,7 @@ void show_table(const Skein__SimStatus *s, FILE *out)
         moving += s->guests[i]->moving_to != NULL;
     }
     fprintf(out, "%s: %zu guests, %u moving, %u not running, %u running twice; %.3f kWh so far\n",
-            at, s->n_guests, moving, lost, doubled, s->kwh);
+            TIME_TEXT((msec)s->at_ms / 1000 * 1000), s->n_guests, moving, lost, doubled, s->kwh);
 }
 
 static json_t *host_json(const Skein__SimHostStatus *h)
@@ -63,15 +61,13 @@ static json_t *guest_json(const Skein__SimGuestStatus *g)
 
 void show_json(const Skein__SimStatus *s, FILE *out)
 {
-    char at[TIME_TEXT_SIZE];
     json_t *hosts = json_array(), *guests = json_array();
-    time_format((msec)s->at_ms, at);
     for (size_t i = 0; i < s->n_hosts; i++)
         json_array_append_new(hosts, host_json(s->hosts[i]));
     for (size_t i = 0; i < s->n_guests; i++)
         json_array_append_new(guests, guest_json(s->guests[i]));
-    json_t *o = json_pack("{s:s, s:f, s:o, s:o}", "at", at, "kwh", s->kwh, "hosts", hosts, "guests",
-                          guests);
+    json_t *o = json_pack("{s:s, s:f, s:o, s:o}", "at", TIME_TEXT((msec)s->at_ms), "kwh", s->kwh,
+                          "hosts", hosts, "guests", guests);
     json_dumpf(o, out, JSON_COMPACT | JSON_SORT_KEYS);
     fputc('\n', out);
     json_decref(o);

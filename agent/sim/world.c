@@ -45,8 +45,7 @@ struct domain *domain_find(const struct host *h, const char *uuid)
 struct domain *domain_add(struct world *w, struct host *h, struct api_client *g,
                           Skein__VmState state, const char *reason)
 {
-    ARRAY_RESERVE(h->domains, h->cap_domains, h->n_domains + 1);
-    struct domain *d = h->domains[h->n_domains++] = xcalloc(1, sizeof *d);
+    struct domain *d = *ARRAY_APPEND(h->domains, h->n_domains, h->cap_domains, xmalloc(sizeof *d));
     *d = (struct domain){
         .next = g->domains, .guest = g, .host = h, .state = state, .reason = reason};
     g->domains = d;

@@ -24,8 +24,7 @@ int domain_file_read(const char *path, json_t **ret, struct err *err)
 {
     _cleanup_(freep) char *text = NULL, *uuid = NULL;
     xml_placement_reader *read_xml;
-    size_t len;
-    int rc = file_read_text(path, LIBVIRT_XML_MAX, &text, &len, err);
+    int rc = file_read_text(path, LIBVIRT_XML_MAX, &text, NULL, err);
     if (rc < 0 || (rc = random_uuid(&uuid, err)) < 0 ||
         (rc = module_symbol(LIBVIRT_MODULE, "xml_placement_read", (void **)&read_xml, err)) < 0)
         return rc;

@@ -99,9 +99,8 @@ static enum fit_code check_new(const struct placing *x, int vm, int host, struct
         return fit_refuse(why, FIT_ARCH, "%s is %s, but %s needs %s", h->name, h->arch, vm_label(v),
                           x->job->arch);
     for (int i = 0; i < v->storage.n && h->storage_known && h->state == HOST_UP; i++) {
-        bool found = fit_mount(&x->m->hosts[v->host], v->storage.items[i]) != NULL;
-        for (int k = 0; k < h->n_storage; k++)
-            found = found || h->storage[k].name == v->storage.items[i];
+        bool found = fit_mount(&x->m->hosts[v->host], v->storage.items[i]) != NULL ||
+                     FIND_BY_VALUE(h->storage, h->n_storage, name, v->storage.items[i]) != NULL;
         if (!found)
             return fit_refuse(why, FIT_STORAGE, "%s lacks storage %s, which %s needs", h->name,
                               v->storage.items[i], vm_label(v));

@@ -285,9 +285,8 @@ static bool are_addresses(const json_t *list)
 
 static bool are_hosts(const json_t *list)
 {
-    struct err err;
     JSON_EACH (item, list)
-        if (!json_is_string(item) || name_check("host", json_string_value(item), &err) < 0)
+        if (!json_is_string(item) || name_check("host", json_string_value(item), NULL) < 0)
             return false;
     return json_is_array(list);
 }

@@ -17,9 +17,8 @@ static void send_part(struct step *s, const struct caller *to, unsigned status, 
 {
     Skein__ApiAnswer answer = SKEIN__API_ANSWER__INIT;
     Skein__Reply reply = SKEIN__REPLY__INIT;
-    answer.has_status = answer.has_body = 1;
-    answer.status = status;
-    answer.body = (ProtobufCBinaryData){.data = (uint8_t *)data, .len = len};
+    CODEC_SET(&answer, status, status);
+    CODEC_SET(&answer, body, (ProtobufCBinaryData){.data = (uint8_t *)data, .len = len});
     answer.has_part = answer.has_parts = parts > 0;
     answer.part = (uint32_t)part;
     answer.parts = (uint32_t)parts;

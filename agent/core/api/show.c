@@ -255,9 +255,8 @@ static const char *ticket_wanted(const struct gate_rules *rules, const struct pl
 {
     for (size_t i = 0; rules != NULL && i < rules->n; i++) {
         const struct gate_rule *rule = &rules->rules[i];
-        bool counts = gate_rule_concerns(rule, body, facts);
-        for (size_t k = 0; k < body->n_asks; k++)
-            counts = counts || strcmp(rule->name, body->asks[k].approvers) == 0;
+        bool counts = gate_rule_concerns(rule, body, facts) ||
+                      FIND_BY_TEXT(body->asks, body->n_asks, approvers, rule->name) != NULL;
         if (counts && rule->ticket != NULL)
             return rule->ticket;
     }

@@ -90,10 +90,8 @@ void evaluation_free(struct evaluation *e)
 static struct effect *effect_add(struct step *s, enum effect_kind kind, const char *key)
 {
     struct effects *out = s->out;
-    ARRAY_RESERVE(out->items, out->cap, out->n + 1);
-    struct effect *e = &out->items[out->n++];
-    *e = (struct effect){.kind = kind, .key = key != NULL ? xstrdup(key) : NULL};
-    return e;
+    return ARRAY_APPEND(out->items, out->n, out->cap,
+                        (struct effect){.kind = kind, .key = key != NULL ? xstrdup(key) : NULL});
 }
 
 static uint64_t token_new(struct step *s, enum owner owner)
@@ -320,10 +318,8 @@ Skein__HostDetail *step_own_detail(const struct step *s, const Skein__HostDetail
 
 bool step_votes(const struct node_conf *conf, const char *host)
 {
-    for (size_t i = 0; i < conf->n_voters; i++)
-        if (strcmp(conf->voters[i], host) == 0)
-            return conf->group.number == 0 || strcmp(host, conf->host) != 0 || conf->seated;
-    return false;
+    return texts_contain_n(conf->voters, conf->n_voters, host) &&
+           (conf->group.number == 0 || strcmp(host, conf->host) != 0 || conf->seated);
 }
 
 /* SplitMix64 (Steele, Lea, Flood, OOPSLA 2014). */

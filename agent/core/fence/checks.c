@@ -26,11 +26,9 @@ size_t fence_report_devices(const Skein__FenceReport *report, const char *host,
 const Skein__FenceDevice *fence_report_find(const Skein__FenceReport *report, const char *host,
                                             const char *id)
 {
-    Skein__FenceDevice *const *devices;
-    size_t n = fence_report_devices(report, host, &devices);
-    for (size_t i = 0; id != NULL && i < n; i++)
-        if (text_is(devices[i]->id, id))
-            return devices[i];
+    FOR_EACH_OF (Skein__FenceDevice, device, fence_report_devices, report, host)
+        if (text_is(device->id, id))
+            return device;
     return NULL;
 }
 

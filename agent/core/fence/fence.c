@@ -185,9 +185,8 @@ static void pinged(const struct fence_context *c, const char *from, const Skein_
                    SHELL("skein drain %s", conf->host));
     else if (own->summary->in_flight > 0)
         fence_text(reason, "a migration to or from %s is in progress", conf->host);
-    pong.has_asked_at = pong.has_incarnation = 1;
-    pong.asked_at = ping->asked_at;
-    pong.incarnation = conf->incarnation;
+    CODEC_SET(&pong, asked_at, ping->asked_at);
+    CODEC_SET(&pong, incarnation, conf->incarnation);
     pong.reason = reason[0] != '\0' ? reason : NULL;
     FENCE_SEND(c->step, from, PONG, pong, &pong);
 }

@@ -12,11 +12,10 @@
 /* The revision covers only records that name this host. The others are requested this often. */
 #define FOREIGN_REFRESH_MS 60000
 
-struct reporter *reporter_new(const struct view *view, const struct state *state)
+struct reporter *reporter_new(const struct view *view)
 {
     struct reporter *r = xcalloc(1, sizeof *r);
     r->view = view;
-    r->state = state;
     r->outdated = true;
     return r;
 }
@@ -223,8 +222,7 @@ static void send_query(struct reporter *r, struct step *s)
 {
     Skein__InventorySync sync = SKEIN__INVENTORY_SYNC__INIT;
     _cleanup_(freep) char **uuids = xcalloc(r->n_vms + 1, sizeof *uuids);
-    sync.has_protected_revision = 1;
-    sync.protected_revision = r->all_revision;
+    CODEC_SET(&sync, protected_revision, r->all_revision);
     sync.uuids = uuids;
     sync.n_uuids = list_foreign(r, s->conf->host, uuids);
     r->request_claim = 0;
@@ -245,9 +243,8 @@ static void send_statement(struct reporter *r, struct step *s, Skein__HostStatem
 {
     struct err err;
     Skein__InventorySync sync = SKEIN__INVENTORY_SYNC__INIT;
-    m->has_sequence = m->has_boot = 1;
-    m->sequence = r->synced->host->sequence + 1;
-    m->boot = s->conf->boot;
+    CODEC_SET(m, sequence, r->synced->host->sequence + 1);
+    CODEC_SET(m, boot, s->conf->boot);
     if (host_signed_make(s->conf->trust, s->conf->host, &m->base, s->now.wall, &sync.statement,
                          &err) < 0) {
         retry_later(r, s, err.msg);
@@ -262,9 +259,8 @@ static void send_claim(struct reporter *r, struct step *s, struct claim *c)
     Skein__VmClaim claim = SKEIN__VM_CLAIM__INIT, *claims[] = {&claim};
     Skein__HostStatement m = SKEIN__HOST_STATEMENT__INIT;
     claim.uuid = c->uuid;
-    claim.has_kind = claim.has_fingerprint = 1;
-    claim.kind = c->kind;
-    claim.fingerprint = c->fingerprint;
+    CODEC_SET(&claim, kind, c->kind);
+    CODEC_SET(&claim, fingerprint, c->fingerprint);
     m.claims = claims;
     m.n_claims = 1;
     r->request_claim = c->handle;

@@ -12,7 +12,7 @@
 
 struct reporter; /* opaque */
 
-struct reporter *reporter_new(const struct view *view, const struct state *state); /* borrowed */
+struct reporter *reporter_new(const struct view *view); /* borrowed */
 void reporter_free(struct reporter *r);
 
 /* ---- for the start gate, restarts and fencing ---- */

@@ -44,7 +44,6 @@ struct claim {
 
 struct reporter {
     const struct view *view;
-    const struct state *state;
     char leader[HV_NAME_MAX];
 
     struct local_vm *vms; /* sorted by UUID */

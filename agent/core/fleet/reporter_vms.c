@@ -208,8 +208,7 @@ static int sign_definition(struct reporter *r, struct local_vm *vm, const struct
 {
     Skein__VmDefinition definition = *read;
     definition.vm = vm->detail;
-    definition.has_at_ms = 1;
-    definition.at_ms = (uint64_t)s->now.wall;
+    CODEC_SET(&definition, at_ms, (uint64_t)s->now.wall);
     if (r->dictionary.data == NULL &&
         host_signed_dictionary(s->conf->trust, s->conf->host, &definition.base, s->now.wall,
                                &r->dictionary, err) < 0)
@@ -338,8 +337,7 @@ static bool describe(const struct reporter *r, const struct step *s, struct loca
     if (same && record->protect == next.protect && texts_equal(record->obstacle, next.obstacle))
         return false;
     bool stored = same && (record->definition != NULL || !next.protect);
-    next.has_fingerprint = 1;
-    next.fingerprint = stored ? record->fingerprint : vm->fingerprint;
+    CODEC_SET(&next, fingerprint, stored ? record->fingerprint : vm->fingerprint);
     next.definition = stored ? NULL : vm->definition;
     vm->offered_at = s->now.mono;
     *report = next;
@@ -423,12 +421,11 @@ static void report_present(struct reporter *r, const struct step *s, struct loca
         return;
     report.uuid = vm->uuid;
     report.name = vm->detail->name;
-    report.has_presence = report.has_vcpus = report.has_memory_mib = 1;
-    report.presence = vm->presence;
+    CODEC_SET(&report, presence, vm->presence);
     report.has_fault = vm->fault != HA_FAULT(NONE);
     report.fault = vm->fault;
-    report.vcpus = vm->detail->vcpus;
-    report.memory_mib = vm->detail->memory_mib;
+    CODEC_SET(&report, vcpus, vm->detail->vcpus);
+    CODEC_SET(&report, memory_mib, vm->detail->memory_mib);
     /* Descriptions wait until all definitions are read, so that they share a statement. */
     bool described = r->job == 0 && *definition_bytes < STATEMENT_DEFINITION_BYTES &&
                      describe(r, s, vm, record, &report);
@@ -444,8 +441,7 @@ static void report_absent(const struct reporter *r, const struct step *s,
     const struct local_vm *vm = reporter_vms_find(r, record->uuid);
     Skein__VmReport report = SKEIN__VM_REPORT__INIT;
     report.uuid = record->uuid;
-    report.has_presence = 1;
-    report.presence = vm != NULL ? vm->presence : HA_PRESENCE(ABSENT);
+    CODEC_SET(&report, presence, vm != NULL ? vm->presence : HA_PRESENCE(ABSENT));
     if ((vm == NULL || vm->detail == NULL) && !is_claimed(r, record->uuid) &&
         absence_differs(s->conf, record, report.presence))
         add_report(m, &report);

@@ -463,11 +463,10 @@ static Skein__Reservation *record_of(const struct reservation *x, struct moment 
 {
     Skein__Reservation *record = codec_new_message(&skein__reservation__descriptor);
     char *vm = json_dumps(x->vm, JSON_COMPACT | JSON_SORT_KEYS);
-    record->has_key = record->has_vm = record->has_expires_at_ms = 1;
-    record->key = x->key;
+    CODEC_SET(record, key, x->key);
     record->host = xstrdup(x->host);
-    record->vm = (ProtobufCBinaryData){.data = (uint8_t *)vm, .len = strlen(vm)};
-    record->expires_at_ms = (uint64_t)(now.wall + (x->until - now.mono));
+    CODEC_SET(record, vm, (ProtobufCBinaryData){.data = (uint8_t *)vm, .len = strlen(vm)});
+    CODEC_SET(record, expires_at_ms, (uint64_t)(now.wall + (x->until - now.mono)));
     return record;
 }
 

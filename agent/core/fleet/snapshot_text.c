@@ -25,10 +25,9 @@ struct vm_writer {
 /* A VM that cannot be written stays an object, for which snapshot_text() reports the error. */
 static json_t *canonical_text(json_t *vm, struct buf *text)
 {
-    struct err ignored;
     text->len = 0;
-    return canon_append(vm, text, &ignored) == 0 ? json_stringn_nocheck(text->data, text->len)
-                                                 : json_incref(vm);
+    return canon_append(vm, text, NULL) == 0 ? json_stringn_nocheck(text->data, text->len)
+                                             : json_incref(vm);
 }
 
 static void take_batch(void *arg, json_t *batch)

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/base/texts.h"
+#include "proto/codec.h"
 
 #define ASK_EVERY_MS 1000
 #define BEGIN_EVERY_MS 200   /* nobody plans until they have begun */
@@ -144,8 +145,7 @@ static uint64_t ask(struct step *s, const char *host)
     Skein__Request request = SKEIN__REQUEST__INIT;
     request.kind_case = SKEIN__REQUEST__KIND_VOTERS;
     request.voters = &ask;
-    ask.has_known = 1;
-    ask.known = s->conf->group.number;
+    CODEC_SET(&ask, known, s->conf->group.number);
     return effect_request(s, OWNER_NODE, host, &request);
 }
 
@@ -197,9 +197,8 @@ void voter_discovery_asked(struct step *s, const char *from, uint64_t id, uint64
     bool knows = known > 1, all = voter_history_fits(s->conf->lineage, SAY_MAX);
     said.groups = voter_history_part(s->conf->lineage, knows ? known : 0, SAY_MAX,
                                      !all && !knows && (step_random(s) & 1) != 0);
-    said.has_begins = said.has_store = 1;
-    said.begins = s->conf->begins;
-    said.store = s->conf->store;
+    CODEC_SET(&said, begins, s->conf->begins);
+    CODEC_SET(&said, store, s->conf->store);
     reply.kind_case = SKEIN__REPLY__KIND_VOTERS;
     reply.voters = &said;
     effect_reply(s, from, id, &reply, NULL);

@@ -28,9 +28,8 @@ void leader_keep_snapshot(const struct leader *d, struct step *s, const struct q
     Skein__SnapshotCopy copy = SKEIN__SNAPSHOT_COPY__INIT;
     Skein__Frame frame = SKEIN__FRAME__INIT;
     copy.digest = (char *)q->snapshot_digest;
-    copy.has_data = copy.has_at_ms = 1;
-    copy.data = (ProtobufCBinaryData){.len = len, .data = packed};
-    copy.at_ms = (uint64_t)s->now.wall;
+    CODEC_SET(&copy, data, (ProtobufCBinaryData){.len = len, .data = packed});
+    CODEC_SET(&copy, at_ms, (uint64_t)s->now.wall);
     frame.kind_case = SKEIN__FRAME__KIND_SNAPSHOT;
     frame.snapshot = &copy;
     for (size_t i = 0; i < d->conf->n_voters; i++)

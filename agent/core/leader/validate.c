@@ -133,9 +133,7 @@ static struct recheck_action *list_actions(const struct leader *d, const struct 
         for (size_t k = 0; o != p && plan_state_running(o->state) && k < o->body->n_moves; k++) {
             if (!is_under_way(d, o, &o->items[k]))
                 continue;
-            ARRAY_RESERVE(list, cap, n + 1);
-            list[n] = action_of(d, o, &o->items[k]);
-            list[n++].of_other_plan = true;
+            ARRAY_APPEND(list, n, cap, action_of(d, o, &o->items[k]))->of_other_plan = true;
         }
     }
     *ret_n = n;

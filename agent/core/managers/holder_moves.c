@@ -37,8 +37,7 @@ struct carriage {
 
 static struct carriage *add(struct holder *h, const Skein__JournalRecord *record)
 {
-    ARRAY_RESERVE(h->carriages, h->cap, h->n + 1);
-    struct carriage *c = h->carriages[h->n++] = xcalloc(1, sizeof *c);
+    struct carriage *c = *ARRAY_APPEND(h->carriages, h->n, h->cap, xcalloc(1, sizeof *c));
     c->record = CODEC_COPY(record);
     return c;
 }

@@ -1,6 +1,7 @@
 #include "agent/core/orders/command.h"
 
 #include "proto/base/texts.h"
+#include "proto/codec.h"
 #include "proto/json_read.h"
 
 int command_open(const struct trust *trust, const char *cluster_uuid, const uint8_t *envelope,
@@ -153,14 +154,13 @@ Skein__Vote command_vote(const char *verdict, const struct command_by *by,
                          const ProtobufCBinaryData *envelope, msec at)
 {
     Skein__Vote v = SKEIN__VOTE__INIT;
-    v.has_envelope = v.has_roles = v.has_at_ms = v.has_expires_at_ms = 1;
-    v.envelope = *envelope;
+    CODEC_SET(&v, envelope, *envelope);
     v.verdict = (char *)(uintptr_t)verdict;
     v.person = (char *)(uintptr_t)by->person;
-    v.roles = by->roles;
+    CODEC_SET(&v, roles, by->roles);
     v.key = (char *)(uintptr_t)by->key;
-    v.at_ms = (uint64_t)at;
-    v.expires_at_ms = (uint64_t)by->expires_at;
+    CODEC_SET(&v, at_ms, (uint64_t)at);
+    CODEC_SET(&v, expires_at_ms, (uint64_t)by->expires_at);
     v.reason = (char *)(uintptr_t)by->reason;
     return v;
 }

@@ -258,9 +258,8 @@ static Skein__PolicyVersion *version_new(const char *digest, const void *source,
 {
     Skein__PolicyVersion v = SKEIN__POLICY_VERSION__INIT;
     v.digest = (char *)digest;
-    v.has_source = v.has_since_ms = 1;
-    v.source = (ProtobufCBinaryData){.len = len, .data = (uint8_t *)(uintptr_t)source};
-    v.since_ms = (uint64_t)at;
+    CODEC_SET(&v, source, (ProtobufCBinaryData){.len = len, .data = (uint8_t *)(uintptr_t)source});
+    CODEC_SET(&v, since_ms, (uint64_t)at);
     return share_source((Skein__PolicyVersion *)codec_copy(&v.base));
 }
 

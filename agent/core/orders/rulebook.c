@@ -169,8 +169,7 @@ static Skein__Rule *rule_new(const struct rulebook_command *c, const ProtobufCBi
     Skein__Vote v = command_vote(command_get_verb_table(FAMILY_RULEBOOK)[c->verb].type,
                                  COMMAND_BY(c), envelope, at);
     r.name = (char *)c->name;
-    r.has_rule = 1;
-    r.rule = (ProtobufCBinaryData){.len = c->rule_len, .data = (uint8_t *)c->rule};
+    CODEC_SET(&r, rule, (ProtobufCBinaryData){.len = c->rule_len, .data = (uint8_t *)c->rule});
     r.vote = &v;
     r.suspended_to = c->suspend[0] != '\0' ? (char *)c->suspend : NULL;
     r.has_suspended_until_ms = c->until != 0;

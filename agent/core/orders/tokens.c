@@ -1,9 +1,9 @@
 #include "agent/core/orders/tokens.h"
 
-#include <arpa/inet.h>
 #include <stdio.h>
 
 #include "agent/core/base/messages.h"
+#include "proto/base/endpoint.h"
 #include "proto/base/shell.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -48,12 +48,6 @@ static bool is_dns(const char *text)
     return consists_of(text, LETTERS DIGITS ".-_", 253);
 }
 
-static bool is_address(const char *text)
-{
-    uint8_t bytes[16];
-    return inet_pton(AF_INET, text, bytes) == 1 || inet_pton(AF_INET6, text, bytes) == 1;
-}
-
 int tokens_names(const json_t *command, const char *key, const char *ret[TOKENS_NAMES_MAX],
                  size_t *ret_n, struct err *err)
 {
@@ -66,7 +60,7 @@ int tokens_names(const json_t *command, const char *key, const char *ret[TOKENS_
     JSON_EACH_AT (i, item, list) {
         if (!json_is_string(item))
             return err_set(err, ERR_INVALID, "command: %s[%zu] is not a string", key, i);
-        if (dns ? !is_dns(json_string_value(item)) : !is_address(json_string_value(item)))
+        if (dns ? !is_dns(json_string_value(item)) : !address_is_ip(json_string_value(item)))
             return err_set(err, ERR_INVALID, "command: %s[%zu] \"%.60s\" is none", key, i,
                            json_string_value(item));
         ret[(*ret_n)++] = json_string_value(item);

@@ -68,14 +68,13 @@ static int apply_power(struct state *st, const struct trust_command *t,
     Skein__Vote vote = command_vote(command_type(t), &by, envelope, st->last.at);
     Skein__ClusterPower power = SKEIN__CLUSTER_POWER__INIT;
     power.vote = &vote;
-    power.has_stage = power.has_index = power.has_timeout_ms = power.has_force = 1;
-    power.stage = starts ? POWER_STAGE(STARTING) : POWER_STAGE(STOPPING);
-    power.index = st->index;
-    power.timeout_ms = (uint64_t)c->timeout;
+    CODEC_SET(&power, stage, starts ? POWER_STAGE(STARTING) : POWER_STAGE(STOPPING));
+    CODEC_SET(&power, index, st->index);
+    CODEC_SET(&power, timeout_ms, (uint64_t)c->timeout);
     if (starts && state_get_cluster_shutdown_or_start(st)->stage == POWER_STAGE(STOPPING))
         /* Keep the timeout of the interrupted shutdown, because guests may still be stopping. */
         power.timeout_ms = state_get_cluster_shutdown_or_start(st)->timeout_ms;
-    power.force = c->force;
+    CODEC_SET(&power, force, c->force);
     set_power(st, &power);
     admin_set_cluster_shutdown_freeze(st->admin, starts ? NULL : &vote);
     if (!starts)

@@ -73,9 +73,8 @@ static void turn_drains_into_cordons(Skein__StateImage *m)
         Skein__HostAdmin cordon = SKEIN__HOST_ADMIN__INIT;
         cordon.host = h->host;
         cordon.vote = h->vote;
-        cordon.has_state = cordon.has_since_ms = 1;
-        cordon.state = SKEIN__HOST_STATE__HOST_CORDONED;
-        cordon.since_ms = h->since_ms;
+        CODEC_SET(&cordon, state, SKEIN__HOST_STATE__HOST_CORDONED);
+        CODEC_SET(&cordon, since_ms, h->since_ms);
         if (h->state != SKEIN__HOST_STATE__HOST_UP)
             m->hosts[kept++] = (Skein__HostAdmin *)codec_copy(&cordon.base);
         skein__host_admin__free_unpacked(h, NULL);
@@ -215,8 +214,7 @@ static void renew_settings(const struct state *st, Skein__StateImage *m)
     if (m->settings == NULL)
         m->settings = codec_new_message(&skein__settings__descriptor);
     Skein__Settings *next = m->settings;
-    next->has_changed_ms = 1;
-    next->changed_ms = (uint64_t)MAX(st->last.at, settings_changed_at(st->settings) + 1);
+    CODEC_SET(next, changed_ms, (uint64_t)MAX(st->last.at, settings_changed_at(st->settings) + 1));
     next->revoked =
         xrealloc(next->revoked, next->n_revoked + current->n_revoked + 1, sizeof *next->revoked);
     for (size_t i = 0; i < current->n_revoked; i++)

@@ -53,10 +53,7 @@ void state_free(struct state *st)
 
 struct plan *state_find_plan(const struct state *st, const char *id)
 {
-    for (size_t i = 0; id != NULL && i < st->n_plans; i++)
-        if (strcmp(st->plans[i]->body->id, id) == 0)
-            return st->plans[i];
-    return NULL;
+    return id != NULL ? FIND_POINTER_BY_TEXT(st->plans, st->n_plans, body->id, id) : NULL;
 }
 
 int state_need_plan(const struct state *st, const char *id, struct plan **ret, struct err *err)
@@ -95,10 +92,7 @@ size_t state_requests(const struct state *st, Skein__RequestRecord *const **ret)
 
 Skein__RequestRecord *state_find_request(const struct state *st, const char *nonce)
 {
-    for (size_t i = 0; nonce != NULL && i < st->n_requests; i++)
-        if (strcmp(st->requests[i]->nonce, nonce) == 0)
-            return st->requests[i];
-    return NULL;
+    return nonce != NULL ? FIND_POINTER_BY_TEXT(st->requests, st->n_requests, nonce, nonce) : NULL;
 }
 
 const Skein__RequestRecord *state_request(const struct state *st, const char *nonce)

@@ -210,9 +210,7 @@ static int revoke_named(struct authority *a, const struct options *o, struct err
 static int check_ha_signer_of(const struct cli *cli, const char *path, struct err *err)
 {
     char dn[512];
-    struct err unreadable;
-    char *name =
-        pki_certificate_dn(path, dn, sizeof dn, &unreadable) == 0 ? strstr(dn, "CN=") : NULL;
+    char *name = pki_certificate_dn(path, dn, sizeof dn, NULL) == 0 ? strstr(dn, "CN=") : NULL;
     if (name == NULL)
         return 0;
     name[strcspn(name, ",")] = '\0';

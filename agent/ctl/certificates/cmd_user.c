@@ -261,8 +261,7 @@ static int run_remove(struct job *j, struct err *err)
 static bool certifies_same_key(const char *path, const char *certificate)
 {
     _cleanup_(freep) char *text = NULL;
-    struct err err;
-    return path != NULL && file_read(path, PEM_MAX, &text, NULL, &err) == 0 &&
+    return path != NULL && file_read(path, PEM_MAX, &text, NULL, NULL) == 0 &&
            user_same_key(text, certificate);
 }
 

@@ -180,10 +180,8 @@ static void add_option(struct parser *p, const struct cli_row *row)
 
 static const char *value_of(const struct parser *p, const char *name)
 {
-    for (size_t i = 0; i < p->n; i++)
-        if (strcmp(p->names[i], name) == 0)
-            return p->values[i];
-    return NULL;
+    size_t i = INDEX_BY_TEXT(p->names, p->n, , name);
+    return i < p->n ? p->values[i] : NULL;
 }
 
 static int wrong_option(const struct cli *cli, const struct parser *p, char **argv, int answer)

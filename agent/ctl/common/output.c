@@ -37,9 +37,8 @@ static bool is_irreplaceable(const char *path)
 {
     _cleanup_(freep) char *text = NULL;
     struct stat st;
-    size_t len;
     return stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
-           file_read(path, (size_t)st.st_size, &text, &len, &(struct err){0}) == 0 &&
+           file_read(path, (size_t)st.st_size, &text, NULL, &(struct err){0}) == 0 &&
            (strstr(text, "PRIVATE KEY-----") != NULL || strstr(text, "\"skein.backup/") != NULL);
 }
 

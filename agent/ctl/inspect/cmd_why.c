@@ -5,6 +5,7 @@
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/inspect/why.h"
 #include "agent/ctl/plan/plan_view.h"
+#include "proto/base/format.h"
 
 #define REASONS_MAX 9   /* the output has ten lines, including the suggested command */
 #define DETAILS_MAX 3   /* maximum lines from one list, such as a plan's refusals */
@@ -15,10 +16,7 @@
 void why_add_line(struct why *w, const char *format, ...)
 {
     char line[1024];
-    va_list ap;
-    va_start(ap, format);
-    vsnprintf(line, sizeof line, format, ap);
-    va_end(ap);
+    FORMAT_ARGS(line, sizeof line, format);
     text_cut(line, sizeof line - 8);
     if (json_array_size(w->lines) < REASONS_MAX)
         json_array_append_new(w->lines, json_string(line));

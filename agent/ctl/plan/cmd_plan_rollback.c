@@ -3,6 +3,7 @@
 
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/site_command.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
@@ -65,10 +66,7 @@ static bool leaves_drained_site(const json_t *doc, const json_t *order)
 
 static bool warn_of_site_drain(const struct cli *cli, const json_t *doc)
 {
-    _cleanup_json_ json_t *answer = NULL;
-    struct err ignored;
-    if (cli_get(cli, "/v1/orders", &answer, &ignored) < 0)
-        return false;
+    _cleanup_json_ json_t *answer = fetch_optional(cli, "/v1/orders");
     text_tidy_json(&answer);
     const json_t *orders = json_object_get(answer, "orders");
     for (size_t i = json_array_size(orders); i-- > 0;) {
@@ -95,10 +93,7 @@ static bool is_at_destination(const json_t *item, const json_t *moves)
 
 static void warn_of_closed_hosts(const struct cli *cli, const json_t *moves)
 {
-    _cleanup_json_ json_t *answer = NULL;
-    struct err ignored;
-    if (cli_get(cli, "/v1/maintenance", &answer, &ignored) < 0)
-        return;
+    _cleanup_json_ json_t *answer = fetch_optional(cli, "/v1/maintenance");
     text_tidy_json(&answer);
     JSON_EACH (record, json_at(answer, "hosts")) {
         const char *host = text_of(record, "host"), *state = text_of(record, "state");

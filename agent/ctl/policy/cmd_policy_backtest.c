@@ -74,11 +74,10 @@ static msec day_of(const char *dir)
     const char *name = basename(copy);
     char text[TIME_TEXT_SIZE] = "2011-03-03T00:00:00Z";
     msec start = 0;
-    struct err err;
     if (strlen(name) == 8 && strspn(name, "0123456789") == 8)
         snprintf(text, sizeof text, "%.4s-%.2s-%.2sT00:00:00Z", name, name + 4, name + 6);
-    if (time_parse(text, &start, &err) < 0)
-        time_parse("2011-03-03T00:00:00Z", &start, &err);
+    if (time_parse(text, &start, NULL) < 0)
+        time_parse("2011-03-03T00:00:00Z", &start, NULL);
     return start;
 }
 

@@ -42,10 +42,8 @@ static char *policy_path(const char *operand)
 /* A pattern such as *.lua names both a policy and its test file. */
 static bool is_repeated(const struct cli *cli, int operand, const char *policy)
 {
-    for (int i = 0; i < cli->n_operands && strcmp(cli->operands[operand], policy) != 0; i++)
-        if (strcmp(cli->operands[i], policy) == 0)
-            return true;
-    return false;
+    return strcmp(cli->operands[operand], policy) != 0 &&
+           texts_contain_n(cli->operands, cli->n_operands, policy);
 }
 
 static char *path_beside(const char *policy, const char *name)

@@ -151,8 +151,7 @@ static char *own_name(void)
     const char *sudo = getenv("SUDO_USER");
     const struct passwd *own = getpwuid(getuid());
     const char *name = sudo != NULL ? sudo : own != NULL ? own->pw_name : "admin";
-    struct err err;
-    return xstrdup(strcmp(name, "root") == 0 || name_check("person", name, &err) < 0 ? "admin"
+    return xstrdup(strcmp(name, "root") == 0 || name_check("person", name, NULL) < 0 ? "admin"
                                                                                      : name);
 }
 

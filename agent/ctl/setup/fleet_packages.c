@@ -59,12 +59,11 @@ static const char from_new_repository[] = DETECT
 static int read_repository(const struct fleet_options *o, struct buf *ret, struct err *err)
 {
     _cleanup_(freep) char *key = NULL;
-    size_t len;
     if (strstr(o->repository, ":/") == NULL || strpbrk(o->repository, " \t\r\n") != NULL)
         return err_set(err, ERR_INVALID,
                        "--repository must be a URL without spaces, such as "
                        "https://apt.example.org/skein");
-    if (file_read_text(o->repository_key, KEY_FILE_MAX, &key, &len, err) < 0)
+    if (file_read_text(o->repository_key, KEY_FILE_MAX, &key, NULL, err) < 0)
         return err_wrap(err, "--repository-key must be the output of gpg --armor --export");
     char *rest = strstr(key, "-----BEGIN PGP PUBLIC KEY BLOCK-----");
     if (rest == NULL || strstr(key, "PRIVATE KEY BLOCK") != NULL)

@@ -138,9 +138,8 @@ int undo_ports(struct undo *u, json_t *change, struct err *err)
 static bool digest_of(const char *path, char ret[HASH_HEX_SIZE])
 {
     _cleanup_(freep) char *text = NULL;
-    struct err err;
     size_t len;
-    if (file_read(path, FILE_MAX, &text, &len, &err) < 0)
+    if (file_read(path, FILE_MAX, &text, &len, NULL) < 0)
         return false;
     hash_sha256_hex(text, len, ret);
     return true;

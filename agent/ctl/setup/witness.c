@@ -12,9 +12,8 @@
 bool witness_is_configured(void)
 {
     _cleanup_(freep) char *text = NULL;
-    struct err err;
     regex_t setting;
-    if (file_read(HOST_AGENT_CONF, CONF_MAX, &text, NULL, &err) < 0 ||
+    if (file_read(HOST_AGENT_CONF, CONF_MAX, &text, NULL, NULL) < 0 ||
         regcomp(&setting, "^([^#/]*;)?[ \t]*hypervisor[ \t]*[=:][ \t]*\"none\"",
                 REG_EXTENDED | REG_NEWLINE | REG_NOSUB) != 0)
         return false;

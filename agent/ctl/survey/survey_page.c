@@ -187,10 +187,9 @@ static bool is_shown(const struct section *section, const struct survey *s)
 
 void survey_page(FILE *to, const struct survey *s)
 {
-    char at[TIME_TEXT_SIZE];
+    const char *at = TIME_TEXT(s->model->taken_at);
     _cleanup_(freep) char *styles = xasprintf("%s%s", survey_picture_style, style);
     const struct section *end = sections + ARRAY_SIZE(sections);
-    time_format(s->model->taken_at, at);
     html_begin(to, "Fleet survey", styles);
     fprintf(to,
             "<main>\n<h1>Your fleet</h1>\n<p class=\"why\">Surveyed on %.10s at %.5s UTC. Nothing "

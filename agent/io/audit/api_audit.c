@@ -71,14 +71,13 @@ DEFINE_CLEANUP(struct waiting, wait_free)
 /* The record is JSON that this agent wrote; one that is not is shown as text. */
 static json_t *entry_json(const struct store_audit_entry *e)
 {
-    char at[TIME_TEXT_SIZE], hash[HASH_HEX_SIZE];
-    time_format(e->at_wall, at);
+    char hash[HASH_HEX_SIZE];
     hash_hex(e->hash, hash);
     json_t *record = json_loads(e->record, 0, NULL);
     if (record == NULL)
         record = json_string(e->record);
-    return json_pack("{s:I,s:s,s:s,s:o,s:s}", "seq", (json_int_t)e->seq, "at", at, "hash", hash,
-                     "record", record, "text", e->record);
+    return json_pack("{s:I,s:s,s:s,s:o,s:s}", "seq", (json_int_t)e->seq, "at",
+                     TIME_TEXT(e->at_wall), "hash", hash, "record", record, "text", e->record);
 }
 
 static void listed(void *arg, const struct err *err, const struct store_audit_entry *entries,
@@ -118,9 +117,8 @@ static void list(struct api_audit *a, uint64_t token, const char *query)
 /* Size and root of a checkpoint that was verified when it came: no need to do so again. */
 static bool read_checkpoint(const char *text, size_t len, struct audit_expect *ret)
 {
-    struct err err;
     _cleanup_json_ json_t *doc = NULL;
-    if (canon_parse(text, len, "checkpoint", &doc, &err) < 0)
+    if (canon_parse(text, len, "checkpoint", &doc, NULL) < 0)
         return false;
     const json_t *body = json_object_get(doc, "body");
     const char *root = json_string_value(json_object_get(body, "root"));

@@ -7,6 +7,7 @@
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
 #include "tls/signed/voucher.h"
+#include "proto/codec.h"
 
 #define ROUND_MS 4000  /* a round's patience with voters that do not answer */
 #define AGAIN_MS 1000  /* between two questions to one */
@@ -160,9 +161,8 @@ static void send_ask(struct notary *n, size_t voter, const struct merkle_proof *
     Skein__CosignAsk ask = SKEIN__COSIGN_ASK__INIT;
     Skein__AuditFrame frame = SKEIN__AUDIT_FRAME__INIT;
     ProtobufCBinaryData hashes[MERKLE_PROOF_MAX];
-    ask.has_checkpoint = ask.has_from_size = 1;
-    ask.checkpoint = (ProtobufCBinaryData){strlen(n->bare), (uint8_t *)n->bare};
-    ask.from_size = n->voters[voter].known;
+    CODEC_SET(&ask, checkpoint, (ProtobufCBinaryData){strlen(n->bare), (uint8_t *)n->bare});
+    CODEC_SET(&ask, from_size, n->voters[voter].known);
     for (size_t i = 0; proof != NULL && i < proof->n; i++)
         hashes[i] = (ProtobufCBinaryData){HASH_SIZE, (uint8_t *)(uintptr_t)proof->hashes[i]};
     ask.proof = hashes;
@@ -225,9 +225,8 @@ static void commit(struct notary *n)
 {
     Skein__AuditHead head = SKEIN__AUDIT_HEAD__INIT;
     head.host = (char *)n->conf.host;
-    head.has_size = head.has_document = 1;
-    head.size = n->head.size;
-    head.document = (ProtobufCBinaryData){strlen(n->bare), (uint8_t *)n->bare};
+    CODEC_SET(&head, size, n->head.size);
+    CODEC_SET(&head, document, (ProtobufCBinaryData){strlen(n->bare), (uint8_t *)n->bare});
     n->conf.commit(n->conf.arg, &head);
     n->conf.publish(n->conf.arg, n->text);
 }

@@ -115,9 +115,8 @@ static void cosign(const struct cosigning *c, struct err *err)
     if (cosignature_sign(c->checkpoint, strlen(c->checkpoint), n->conf.host, n->identity, c->wall,
                          &text, err) < 0)
         return;
-    a.has_size = a.has_cosignature = 1;
-    a.size = c->size;
-    a.cosignature = (ProtobufCBinaryData){strlen(text), (uint8_t *)text};
+    CODEC_SET(&a, size, c->size);
+    CODEC_SET(&a, cosignature, (ProtobufCBinaryData){strlen(text), (uint8_t *)text});
     answer(n, c->host, &a);
 }
 

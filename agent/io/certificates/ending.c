@@ -65,9 +65,8 @@ const char *ending_find(const struct config *config, msec wall, msec *ret_end)
     const char *first = NULL;
     for (size_t i = 0; i < ARRAY_SIZE(all); i++) {
         _cleanup_(freep) char *path = xasprintf("%s%s", all[i].directory, all[i].file);
-        struct err err;
         msec from, to;
-        if (!all[i].used || pki_certificate_life(path, &from, &to, &err) < 0 ||
+        if (!all[i].used || pki_certificate_life(path, &from, &to, NULL) < 0 ||
             !is_near(from, to, wall) || (first != NULL && to >= *ret_end))
             continue;
         first = all[i].whose;

@@ -15,11 +15,10 @@
 int libvirt_conf_read(const char *directory, const char *file, struct virconf *ret, struct err *err)
 {
     _cleanup_(freep) char *path = xasprintf("%s/%s", directory, file), *text = NULL;
-    size_t len;
     *ret = (struct virconf){0};
     if (!file_exists(path))
         return 0;
-    int rc = file_read(path, CONF_MAX, &text, &len, err);
+    int rc = file_read(path, CONF_MAX, &text, NULL, err);
     if (rc == 0 && (rc = virconf_parse(text, ret, err)) < 0)
         return err_wrap(err, "%s", path);
     return rc;

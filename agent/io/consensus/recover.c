@@ -184,8 +184,7 @@ static void write_log(const struct recover *r, struct store_batch *b, uint64_t t
 static int write_audit(struct recover *r, uint64_t term, struct err *err)
 {
     const struct recover_conf *conf = r->conf;
-    char at[TIME_TEXT_SIZE];
-    time_format(conf->wall, at);
+    const char *at = TIME_TEXT(conf->wall);
     _cleanup_(freep) char *after = voters_named(r->encoded.base, r->encoded.len);
     _cleanup_json_ json_t *record =
         json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:s, s:I, s:I, s:b}", "event", "voters.recovered",

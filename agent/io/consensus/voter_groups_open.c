@@ -1,6 +1,7 @@
 /* Opening a council, and what it has on the disk: this store's number, the groups that are known,
  * and what was configured. */
 #include "agent/io/consensus/voter_groups_impl.h"
+#include "proto/codec.h"
 
 #include <string.h>
 
@@ -33,8 +34,7 @@ int voter_groups_keep(struct voter_groups *c, struct store_batch *b, struct err 
 {
     const struct raft_disk *disk = &c->seams.raft.disk;
     size_t len;
-    c->lineage->has_seated = 1;
-    c->lineage->seated = c->seated;
+    CODEC_SET(c->lineage, seated, c->seated);
     _cleanup_(freep) uint8_t *bytes = voter_history_pack(c->lineage, &len);
     if (b == NULL)
         b = store_batch_new();

@@ -241,9 +241,8 @@ static int read_size(Skein__VmDetail *vm, node_t root, struct err *err)
         return err_set(err, ERR_INVALID, "domain \"%s\": no valid <memory>", vm->name);
     if (!xml_parse_number(current != NULL ? current : maximum, 65536, &vcpus) || vcpus == 0)
         return err_set(err, ERR_INVALID, "domain \"%s\": no valid <vcpu>", vm->name);
-    vm->has_memory_mib = vm->has_vcpus = 1;
-    vm->memory_mib = (kib + 1023) / 1024;
-    vm->vcpus = (uint32_t)vcpus;
+    CODEC_SET(vm, memory_mib, (kib + 1023) / 1024);
+    CODEC_SET(vm, vcpus, (uint32_t)vcpus);
     return 0;
 }
 

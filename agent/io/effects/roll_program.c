@@ -29,7 +29,6 @@ static const char runner[] =
 struct program {
     const struct roll_program_conf *conf;
     const struct roll_task *task;
-    const char *step; /* "needed", "run", "well" */
     char path[2 * HV_PATH_MAX], folder[HV_PATH_MAX + 8], base[2 * HV_PATH_MAX];
 };
 
@@ -52,7 +51,7 @@ static void program_init(struct program *p, const struct roll_program_conf *conf
                          const struct roll_task *task, const char *step)
 {
     bool main_one = strcmp(step, "run") == 0;
-    *p = (struct program){.conf = conf, .task = task, .step = step};
+    *p = (struct program){.conf = conf, .task = task};
     snprintf(p->path, sizeof p->path, "%s/roll/%s%s%s", conf->hooks, task->program,
              main_one ? "" : ".", main_one ? "" : step);
     snprintf(p->folder, sizeof p->folder, "%s/roll", conf->state_dir);
@@ -64,8 +63,7 @@ static char *read_part(const struct program *p, const char *suffix)
 {
     _cleanup_(freep) char *path = xasprintf("%s.%s", p->base, suffix);
     char *text = NULL;
-    struct err none;
-    file_read(path, SMALL, &text, NULL, &none);
+    file_read(path, SMALL, &text, NULL, NULL);
     return text;
 }
 
@@ -73,8 +71,7 @@ static struct progress progress_of(const struct program *p)
 {
     _cleanup_(freep) char *status = read_part(p, "status"), *then = read_part(p, "begun");
     _cleanup_(freep) char *now = NULL;
-    struct err none;
-    file_read(p->conf->boot_id, SMALL, &now, NULL, &none);
+    file_read(p->conf->boot_id, SMALL, &now, NULL, NULL);
     return (struct progress){.begun = then != NULL,
                              .rebooted = is_nonempty(then) && now != NULL && strcmp(then, now) != 0,
                              .status = status != NULL ? (int)strtol(status, NULL, 10) : -1};
@@ -236,8 +233,7 @@ static int keep_findings(const struct program *p, const struct hv_findings *f, s
 static const struct hv_finding *find_new(const struct program *p, const struct hv_findings *f)
 {
     _cleanup_(freep) char *path = findings_path(p), *before = NULL;
-    struct err none;
-    file_read(path, SMALL, &before, NULL, &none);
+    file_read(path, SMALL, &before, NULL, NULL);
     for (size_t i = 0; i < f->n; i++) {
         _cleanup_(freep) char *line = xasprintf("\n%s\n", f->items[i].code);
         if (!f->items[i].advice && (before == NULL || strstr(before, line) == NULL))

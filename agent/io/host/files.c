@@ -231,11 +231,10 @@ Skein__DiskFile *files_describe(const char *path)
     Skein__DiskFile *file = codec_new_message(&skein__disk_file__descriptor);
     file->path = xstrdup(path);
     file->format = xstrdup(image.format);
-    file->has_capacity_bytes = file->has_allocated_mib = file->has_encrypted = file->has_blank = 1;
-    file->capacity_bytes = image.capacity;
-    file->allocated_mib = image.allocated >> 20;
-    file->encrypted = image.encrypted;
-    file->blank = image.blank;
+    CODEC_SET(file, capacity_bytes, image.capacity);
+    CODEC_SET(file, allocated_mib, image.allocated >> 20);
+    CODEC_SET(file, encrypted, image.encrypted);
+    CODEC_SET(file, blank, image.blank);
     if (image.backing[0] != '\0')
         file->backing = xstrdup(codec_text_ok(image.backing, CODEC_NAME_MAX) ? image.backing : "?");
     bool is_volume = strncmp(path, "/dev/", 5) == 0;

@@ -106,8 +106,7 @@ static int take_start(const struct check *c, const struct plan_body *body,
     struct hv_job *job = c->job;
     if (plan_class_is_ha(body->class))
         return take_restart(c, move, err);
-    free(job->definition);
-    job->definition = copy_or_null(move->definition);
+    replace_copy(&job->definition, move->definition);
     job->move.restarts = job->move.console_password = false;
     job->move.autostart = move->autostart;
     job->move.privileged = verdict->has_threshold && plan_class_is_asked_for(body->class);

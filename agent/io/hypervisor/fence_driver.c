@@ -12,6 +12,7 @@
 #include "proto/base/tidy.h"
 #include "proto/fence.pb-c.h"
 #include "tls/pki/file.h"
+#include "proto/codec.h"
 
 #define OUTPUT_MAX 8192
 #define MESSAGE_MAX 400
@@ -38,11 +39,9 @@ static int load(const char *directory, const char *host, struct fence_devices *r
 static Skein__FenceDevice *add_device(Skein__FenceReport *report, size_t *cap, const char *host,
                                       uint64_t version)
 {
-    Skein__FenceDevice *device = xmalloc(sizeof *device);
-    skein__fence_device__init(device);
+    Skein__FenceDevice *device = codec_new_message(&skein__fence_device__descriptor);
     device->host = xstrdup(host);
-    device->has_version = 1;
-    device->version = version;
+    CODEC_SET(device, version, version);
     ARRAY_APPEND(report->devices, report->n_devices, *cap, device);
     return device;
 }
@@ -68,10 +67,9 @@ static void list_host(const char *directory, const char *host, Skein__FenceRepor
 
 static Skein__FenceReport *list(const char *directory)
 {
-    Skein__FenceReport *report = xmalloc(sizeof *report);
+    Skein__FenceReport *report = codec_new_message(&skein__fence_report__descriptor);
     char **hosts = NULL;
     size_t n = 0, cap_hosts = 0, cap = 0;
-    skein__fence_report__init(report);
     FOR_EACH_DIR_ENTRY (entry, dir, directory) {
         _cleanup_(freep) char *host = xstrdup(entry->d_name);
         char *suffix = strrchr(host, '.');

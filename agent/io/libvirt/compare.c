@@ -137,9 +137,8 @@ static int find_at_start(const struct subject *s, const char *to,
     vm.n_cpu_features = s->d.vm->n_cpu_features;
     vm.networks = s->d.vm->networks;
     vm.n_networks = s->d.vm->n_networks;
-    vm.has_vcpus = vm.has_memory_mib = 1;
-    vm.vcpus = s->d.vm->vcpus;
-    vm.memory_mib = s->d.vm->memory_mib;
+    CODEC_SET(&vm, vcpus, s->d.vm->vcpus);
+    CODEC_SET(&vm, memory_mib, s->d.vm->memory_mib);
     vm.has_hugepages_kib = s->d.vm->has_hugepages_kib;
     vm.hugepages_kib = s->d.vm->hugepages_kib;
     vm.needs = s->start;

@@ -86,10 +86,9 @@ void host_tell_devices(const struct domain_xml *d, Skein__VmDetail *vm)
         b->pool = copy_or_null(disk->pool);
         b->volume = copy_or_null(disk->volume);
         b->device = xstrdup(disk->device->id);
-        b->has_sectors = b->has_shared = b->has_locked = 1;
-        b->sectors = disk->device->sectors;
-        b->shared = disk->device->shared;
-        b->locked = disk->device_locked && !d->locked_by_lease;
+        CODEC_SET(b, sectors, disk->device->sectors);
+        CODEC_SET(b, shared, disk->device->shared);
+        CODEC_SET(b, locked, disk->device_locked && !d->locked_by_lease);
         vm->block_disks = xrealloc(vm->block_disks, vm->n_block_disks + 1, sizeof b);
         vm->block_disks[vm->n_block_disks++] = b;
     }

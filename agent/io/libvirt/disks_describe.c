@@ -188,10 +188,9 @@ static void take_sizes(const struct image *image, Skein__DiskImage *disk)
 {
     if (!image->readable)
         return;
-    disk->has_capacity_bytes = disk->has_allocated_mib = disk->has_snapshots = 1;
-    disk->capacity_bytes = image->capacity;
-    disk->allocated_mib = to_mib(image->allocated);
-    disk->snapshots = image->snapshots;
+    CODEC_SET(disk, capacity_bytes, image->capacity);
+    CODEC_SET(disk, allocated_mib, to_mib(image->allocated));
+    CODEC_SET(disk, snapshots, image->snapshots);
     set_unsupported(&disk->unsupported, image->unsupported);
 }
 
@@ -202,9 +201,8 @@ static void add_read(const struct context *c, const struct disk_layer *layer, bo
     Skein__DiskLayer *read = codec_new_message(&skein__disk_layer__descriptor);
     read->path = xml_clean(layer->path);
     read->format = xml_clean(layer->format);
-    read->has_shared = read->has_backing = 1;
-    read->shared = backing ? is_shared(c, layer->path) : disk->shared;
-    read->backing = backing;
+    CODEC_SET(read, shared, backing ? is_shared(c, layer->path) : disk->shared);
+    CODEC_SET(read, backing, backing);
     read->pool = xml_clean(layer->pool);
     if (c->d->active && !read->shared && read->path != NULL && stat(read->path, &st) == 0 &&
         S_ISREG(st.st_mode))
@@ -294,11 +292,10 @@ static Skein__DiskImage *describe_disk(const struct context *c, const struct dom
     Skein__DiskImage *disk = codec_new_message(&skein__disk_image__descriptor);
     host_disk_place(c->pools, known, storage, sizeof storage, &shared);
     disk->target = xstrdup(chain->target);
-    disk->has_shared = disk->has_read_only = disk->has_shareable = disk->has_flattens = 1;
-    disk->shared = shared;
-    disk->read_only = known->readonly || known->medium;
-    disk->shareable = known->shareable;
-    disk->flattens = !shared && !disk->read_only;
+    CODEC_SET(disk, shared, shared);
+    CODEC_SET(disk, read_only, known->readonly || known->medium);
+    CODEC_SET(disk, shareable, known->shareable);
+    CODEC_SET(disk, flattens, !shared && !disk->read_only);
     disk->has_capacity_bytes = known->device != NULL;
     disk->capacity_bytes = known->device != NULL ? known->device->sectors * 512 : 0;
     describe_layers(c, chain, disk);

@@ -116,20 +116,13 @@ static void *grown(struct arena *a, const void *items, int n, int more, size_t s
     return to;
 }
 
-static const struct raw_rule *find_raw_rule(const struct model_base *b, const char *name)
-{
-    for (size_t i = 0; i < b->shared.n_rules; i++)
-        if (b->shared.rules[i].rule.name == name)
-            return &b->shared.rules[i];
-    return NULL;
-}
-
 /* The members of a depends-on rule are ordered, and the rule is empty without the first member.
  * The rule is therefore resolved again as a whole. */
 static void resolve_dependency(struct model *m, const struct model *added, const int *position,
                                const struct model_base *b, struct model_rule *r)
 {
-    const struct raw_rule *raw = find_raw_rule(b, r->name);
+    const struct raw_rule *raw =
+        FIND_BY_VALUE(b->shared.rules, b->shared.n_rules, rule.name, r->name);
     bool affected = false;
     for (int i = 0; raw != NULL && i < raw->vm_names.n; i++)
         affected = affected || model_find_vm(added, raw->vm_names.items[i]) != MODEL_NONE;

@@ -229,9 +229,8 @@ static int keep_member(struct parser *p, const char *key, const struct jnode *v)
     struct buf b = {0};
     bool hashed = v != NULL && p->shared == NULL; /* only a digest needs the text */
     int rc = hashed ? jnode_canon(v, &b, p->c.err) : 0;
-    ARRAY_RESERVE(p->members, p->cap_members, p->n_members + 1);
-    p->members[p->n_members++] =
-        (struct member){.key = xstrdup(key), .text = hashed ? buf_take(&b) : NULL};
+    ARRAY_APPEND(p->members, p->n_members, p->cap_members,
+                 (struct member){.key = xstrdup(key), .text = hashed ? buf_take(&b) : NULL});
     return rc < 0 ? err_wrap(p->c.err, "snapshot: %s", key) : 0;
 }
 

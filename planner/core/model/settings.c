@@ -26,7 +26,6 @@ int settings_read(const char *text, size_t len, json_t **ret, size_t *ret_len, s
 {
     size_t at = len >= BOM_LEN && memcmp(text, bom, BOM_LEN) == 0 ? BOM_LEN : 0;
     _cleanup_json_ json_t *params = NULL;
-    struct err why;
     *ret = NULL;
     if (ret_len != NULL)
         *ret_len = at;
@@ -35,7 +34,7 @@ int settings_read(const char *text, size_t len, json_t **ret, size_t *ret_len, s
     at += BEGIN_LEN;
     const char *stop = memmem(text + at, MIN(len - at, SETTINGS_TEXT_MAX), end, END_LEN);
     if (stop == NULL ||
-        canon_parse(text + at, (size_t)(stop - text) - at, "parameters", &params, &why) < 0 ||
+        canon_parse(text + at, (size_t)(stop - text) - at, "parameters", &params, NULL) < 0 ||
         !is_params(params))
         return err_set(err, ERR_POLICY,
                        "the parameter block at the start of the policy source is malformed");

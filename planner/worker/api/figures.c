@@ -57,7 +57,6 @@ void figures_of_host(const struct model *m, int host, struct figures *ret)
             continue;
         ret->memory_mib = add(ret->memory_mib, vm->memory_mib);
         ret->vcpus = add(ret->vcpus, vm->vcpus);
-        ret->vms++;
     }
 }
 
@@ -69,7 +68,6 @@ void figures_move(struct figures *f, const struct model_vm *vm, milli heat, int 
     f->memory_needed_mib = move(f->memory_needed_mib, vm->memory_used_mib, sign);
     f->vcpus = move(f->vcpus, vm->vcpus, sign);
     f->cpu_celsius = move(f->cpu_celsius, heat, sign);
-    f->vms += sign;
     if (f->used_cores != QUANTITY_UNKNOWN)
         f->used_cores = MAX(f->used_cores, (int64_t)0);
     if (f->memory_used_mib != QUANTITY_UNKNOWN)

@@ -13,7 +13,6 @@ struct figures {
     int64_t memory_needed_mib; /* of it: what is no cache that the host would give back */
     int64_t vcpus;             /* committed */
     milli cpu_celsius;
-    int64_t vms; /* that hold resources */
 };
 
 void figures_of_host(const struct model *m, int host, struct figures *ret);

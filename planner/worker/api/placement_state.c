@@ -36,12 +36,9 @@ static bool upvalues_have_state(struct walk *w)
 static bool is_state(struct walk *w, bool is_globals)
 {
     const void *value = lua_topointer(w->L, -1);
-    bool known = lua_iscfunction(w->L, -1);
     if (!is_globals && !lua_isfunction(w->L, -1))
         return true;
-    for (size_t i = 0; i < w->n_seen; i++)
-        known = known || w->seen[i] == value;
-    if (!known) {
+    if (!lua_iscfunction(w->L, -1) && !ARRAY_CONTAINS(w->seen, w->n_seen, value)) {
         if (w->n_seen == FUNCTIONS_MAX || !lua_checkstack(w->L, 4))
             return true;
         w->seen[w->n_seen++] = value;

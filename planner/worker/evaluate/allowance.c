@@ -38,10 +38,9 @@ static int64_t usual(const struct model *m)
 /* Of the last hour; *ret_at: when. */
 static bool is_recent(const json_t *move, msec now, msec *ret_at)
 {
-    struct err err;
     const char *at = json_string_value(json_object_get(move, "at"));
     *ret_at = now;
-    return at == NULL || (time_parse(at, ret_at, &err) == 0 && *ret_at > now - HOUR);
+    return at == NULL || (time_parse(at, ret_at, NULL) == 0 && *ret_at > now - HOUR);
 }
 
 struct allowance allowance_of(const struct policy *p, const struct model *m, msec now)
