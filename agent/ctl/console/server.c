@@ -18,12 +18,6 @@
 #define BODY_MAX ((size_t)1 << 20)
 #define KEY_HEADER "X-Skein-Key"
 
-/* As of the agents' own door (agent/io/http/http.c). */
-#define CONTENT_POLICY                                                                             \
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src "        \
-    "'self'; "                                                                                     \
-    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
-
 typedef char key[HASH_HEX_SIZE];
 
 struct console_server {

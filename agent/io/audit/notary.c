@@ -6,8 +6,8 @@
 #include "agent/io/consensus/consensus.h"
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
-#include "tls/signed/voucher.h"
 #include "proto/codec.h"
+#include "tls/signed/voucher.h"
 
 #define ROUND_MS 4000  /* a round's patience with voters that do not answer */
 #define AGAIN_MS 1000  /* between two questions to one */

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/console/assets.h"
 #include "agent/io/http/connection_limit.h"
 #include "agent/io/http/plain.h"
 #include "agent/io/http/socket.h"
@@ -14,12 +15,6 @@
 
 /* A name that browsers take only over TLS, for this host alone, from this host alone. */
 #define COOKIE "__Host-skein"
-
-/* Pages run what this host serves, and ask this host alone; nobody may frame them. */
-#define CONTENT_POLICY                                                                             \
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src "        \
-    "'self'; "                                                                                     \
-    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 /* One request, from its first line to its last byte answered. */
 struct exchange {

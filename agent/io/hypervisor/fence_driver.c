@@ -10,9 +10,9 @@
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
+#include "proto/codec.h"
 #include "proto/fence.pb-c.h"
 #include "tls/pki/file.h"
-#include "proto/codec.h"
 
 #define OUTPUT_MAX 8192
 #define MESSAGE_MAX 400
