@@ -16,11 +16,12 @@ static bool is_refused(const json_t *findings, const char *code)
     return false;
 }
 
-static void append(const char *code, const struct fit_refusal *why, json_t *findings)
+static void append(json_t *findings, const char *code, const char *evidence, const char *remedy,
+                   bool advice)
 {
-    const char *remedy = why->relax[0] != '\0' ? why->relax : "choose another host";
-    json_array_append_new(findings, json_pack("{s:s, s:s, s:s, s:b}", "code", code, "evidence",
-                                              why->message, "remedy", remedy, "advice", 0));
+    json_array_append_new(
+        findings, json_pack("{s:s, s:s, s:s, s:b}", "code", code, "evidence", evidence, "remedy",
+                            remedy[0] != '\0' ? remedy : "choose another host", "advice", advice));
 }
 
 /* The planner names one reason; all that the other host lacks is to be known. What the hypervisors
@@ -37,7 +38,7 @@ static void add_lacks(const struct model *m, const struct planner_move *move, js
     bool copies = fit_has_local_disk(&m->vms[move->vm], &m->hosts[from]);
     for (enum fit_code c; (c = fit_next(m, move->vm, from, move->to, copies, &at, &why)) != FIT_OK;)
         if (strncmp(fit_code_name(c), "UNKNOWN_", 8) != 0 && !is_refused(told, fit_code_name(c)))
-            append(fit_code_name(c), &why, findings);
+            append(findings, fit_code_name(c), why.message, why.relax, false);
 }
 
 /* The snapshot without the rests of VMs whose moves failed: a person's request does not wait for
@@ -57,17 +58,6 @@ static json_t *without_back_off(const json_t *snapshot, const char *uuid, const 
     return doc;
 }
 
-static void add_rest(const char *why, json_t *findings)
-{
-    if (why != NULL && json_find_object_by_string(findings, "code", "BACK_OFF") == NULL)
-        json_array_append_new(
-            findings,
-            json_pack("{s:s, s:s, s:s, s:b}", "code", "BACK_OFF", "evidence", why, "remedy",
-                      "run skein report to see why the migrations failed; policies skip the VM "
-                      "until the backoff ends, but skein migrate still works",
-                      "advice", 1));
-}
-
 /* Previews skein migrate for the VM, with a copy of its local disks. For a shut-off VM, the preview
  * is an offline migration, which moves only the definition. */
 static int add_refusals(const struct cli *cli, const json_t *snapshot, const struct model_vm *vm,
@@ -81,14 +71,11 @@ static int add_refusals(const struct cli *cli, const json_t *snapshot, const str
     if (preview_plan_from_snapshot(cli, snapshot, request, &preview, err) < 0)
         return -(int)err->code;
     JSON_EACH (one, json_object_get(preview, "refused")) {
-        struct fit_refusal why = {0};
-        snprintf(why.message, sizeof why.message, "%s", text_or(one, "message", ""));
-        snprintf(why.relax, sizeof why.relax, "%s", text_or(one, "relax", ""));
         const char *code = text_of(one, "code");
         enum fit_code c = fit_code_from_name(code);
         /* The rest both hypervisors tell better, and of what is not known a move will tell. */
         if (c != FIT_COUNT && (refusal_get(c)->by & PASSED_ON) != 0 && !is_refused(findings, code))
-            append(code, &why, findings);
+            append(findings, code, text_of(one, "message"), text_of(one, "relax"), false);
     }
     return 0;
 }
@@ -134,7 +121,11 @@ int doctor_add_planners(const struct cli *cli, const json_t *snapshot, const cha
     if ((rc = add_refusals(cli, doc, &m->vms[move.vm], to, findings, err)) < 0)
         return rc;
     add_lacks(m, &move, findings);
-    add_rest(rest, findings);
+    if (rest != NULL && json_find_object_by_string(findings, "code", "BACK_OFF") == NULL)
+        append(findings, "BACK_OFF", rest,
+               "run skein report to see why the migrations failed; policies skip the VM until the "
+               "backoff ends, but skein migrate still works",
+               true);
     if (is_refused(findings, "BACKUP"))
         keep_only_jobs(findings);
     return 0;
