@@ -116,7 +116,7 @@ enum refusal_by {
     X(NO_TLS, OF_VM, FINAL, BY_SOURCE | BY_DESTINATION,                                            \
       "QEMU's TLS certificate for migration is missing or has expired",                            \
       "reissue the host's certificates (skein cert issue --host)")                                 \
-    X(NO_RDMA, OF_VM, FINAL, BY_SOURCE | BY_DESTINATION,                                           \
+    X(NO_RDMA, OF_VM, FINAL, BY_PRECHECK | BY_DESTINATION,                                         \
       "a host or the VM is not prepared for a migration over RDMA",                                \
       "add what the message names, or migrate without --rdma")                                     \
     X(RULE_KEEP, OF_VM, FINAL, BY_PLANNER | PASSED_ON,                                             \

@@ -4,6 +4,7 @@
 #include "agent/core/api/ha.h"
 #include "agent/core/fleet/defined_twice.h"
 #include "agent/core/fleet/disk_check.h"
+#include "agent/core/fleet/judge.h"
 #include "agent/core/fleet/shared_files.h"
 #include "agent/core/fleet/site_mapping.h"
 #include "agent/core/fleet/snapshot.h"
@@ -29,7 +30,6 @@ static void audit_refusal(struct api_context *c, const struct caller *caller,
                  null_if_empty(caller->host));
 }
 
-/* The command is what this path is for. */
 /* ---- checks that need a view of the whole fleet, which only the leader has ---- */
 
 /* Refuses time windows with a zone until every agent can evaluate them. */
@@ -217,6 +217,7 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
     if (vm == NULL)
         return err_set(err, ERR_NOT_FOUND, "VM %s (%s) is not on any known host; try: skein vms",
                        vote->vm[0] != '\0' ? vote->vm : "?", vote->uuid);
+    const char *name = vote->vm[0] != '\0' ? vote->vm : vote->uuid;
     struct migration_choice how;
     gate_how(vote->parameters, &how);
     if (how.accepted != 0 && !view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_LOSSES))
@@ -235,17 +236,21 @@ static int check_request(const struct api_context *c, const struct gate_vote *vo
         return err_set(
             err, ERR_DENIED,
             "VM %s must migrate over TLS, unless an admin grants an exception (skein except)",
-            vote->vm[0] != '\0' ? vote->vm : vote->uuid);
+            name);
     const struct view_host *to = view_find(c->view, vote->to);
     if (to == NULL)
         return err_set(err, ERR_NOT_FOUND, "there is no host \"%s\"; try: skein hosts", vote->to);
     if (from == to && has_just_left(c, vote->uuid, to->name))
         return 0;
     if (from == to)
-        return err_set(err, ERR_CONFLICT, "VM %s runs on %s already",
-                       vote->vm[0] != '\0' ? vote->vm : vote->uuid, vote->to);
+        return err_set(err, ERR_CONFLICT, "VM %s runs on %s already", name, vote->to);
     if (how.mode == MIGRATE_OFFLINE &&
         duplicate_vm_check_offline_move(c->view, state_ha(c->state), vote->uuid, to->name, err) < 0)
+        return -(int)err->code;
+    const Skein__HostCapability *source = from->capability, *dest = to->capability;
+    if (how.rdma && source != NULL && dest != NULL &&
+        (judge_rdma(from->name, source, NULL, err) < 0 ||
+         judge_rdma(to->name, dest, or_empty(dest->migration_address), err) < 0))
         return -(int)err->code;
     return check_mode(vm, &how, err) < 0 ? -(int)err->code
                                          : check_disks(c, vm, &how, from, to, err);

@@ -28,4 +28,11 @@ typedef void (*judge_found)(void *arg, const char *code, const char *message, co
 /* Tells of each. ERR_INVALID: what the hosts say cannot be understood. */
 int judge_pair(const struct judge_pair *pair, judge_found found, void *arg, struct err *err);
 
+#define JUDGE_RDMA_OFFER "module:rdma_ucm" /* a host offers this while the module is loaded */
+
+/* Fails with NO_RDMA if the host cannot use RDMA. address is the destination's migration address,
+ * or NULL if it is not to be checked. */
+int judge_rdma(const char *name, const Skein__HostCapability *host, const char *address,
+               struct err *err);
+
 #endif

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "agent/core/fleet/disk_check.h"
+#include "agent/core/fleet/judge.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
@@ -15,7 +16,6 @@
 #include "planner/core/model/storage_rule.h"
 #include "proto/base/clock.h"
 #include "proto/codec.h"
-#include "tls/pki/file.h"
 #include "tls/pki/pki.h"
 
 /* ---- pre-check, at the source: errors begin with the doctor's code ---- */
@@ -45,18 +45,10 @@ static int check_tls(const char *end, struct err *err)
 int libvirt_check_transport(const struct hv_move *move, const Skein__HostCapability *host,
                             const char *end, struct err *err)
 {
-    const char *lack = NULL;
     if (!move->how.plain && check_tls(end, err) < 0)
         return err_wrap(err, "NO_TLS");
-    if (!move->how.rdma)
-        return 0;
-    if (strverscmp(or_empty(host->qemu), "8.0") < 0) /* QEMU commit a5382214d8 */
-        lack = "QEMU 8.0 or later";
-    else if (!file_exists("/sys/class/misc/rdma_cm"))
-        lack = "the kernel module rdma_ucm (modprobe rdma_ucm)";
-    return lack == NULL ? 0
-                        : err_set_cause(err, ERR_INCOMPATIBLE, "NO_RDMA",
-                                        "NO_RDMA: RDMA requires %s on both hosts", lack);
+    const char *address = strcmp(end, "client") == 0 ? move->migration_address : NULL;
+    return move->how.rdma ? judge_rdma("both hosts", host, address, err) : 0;
 }
 
 /* RDMA locks the guest's memory, which libvirt allows only up to the VM's hard limit. */
@@ -67,10 +59,6 @@ static int check_rdma(const struct subject *subject, const struct hv_move *move,
                              "NO_RDMA: VM \"%s\" has no hard memory limit; set one well above its "
                              "memory size (virsh memtune --hard-limit)",
                              move->vm);
-    if (move->how.rdma && move->migration_address[0] == '\0')
-        return err_set_cause(
-            err, ERR_INCOMPATIBLE, "NO_RDMA",
-            "NO_RDMA: set migration.address on %s to the address of its RDMA interface", move->to);
     return 0;
 }
 
@@ -260,8 +248,8 @@ int libvirt_precheck(struct hypervisor *hv, const struct hv_move *move, struct e
     if (libvirt_check_name("host", move->to, "", err) < 0 || libvirt_begin(lv, &call, err) < 0 ||
         libvirt_domain(call.conn, move->uuid, &dom, err) < 0 || check_leaving(dom, move, err) < 0 ||
         transfer_check_none_pending(lv, move, err) < 0 || subject_read(dom, &subject, err) < 0 ||
-        check_definition(&subject, move, err) < 0 || disks_precheck(&subject, move, err) < 0 ||
-        check_rdma(&subject, move, err) < 0 ||
+        check_rdma(&subject, move, err) < 0 || check_definition(&subject, move, err) < 0 ||
+        disks_precheck(&subject, move, err) < 0 ||
         libvirt_check_transport(move, subject.host, "client", err) < 0)
         return -(int)err->code;
     return check_both(lv, dom, &subject, move, err);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "agent/core/fleet/judge.h"
 #include "agent/io/definition/needs.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/files.h"
@@ -222,4 +223,6 @@ void host_offers_own(const struct host_pools *pools, Skein__HostCapability *cap)
     offer_ports(cap);
     offer_devices(cap);
     offer_tpm(cap);
+    if (access("/sys/class/misc/rdma_cm", F_OK) == 0)
+        strings_add(&cap->offers, &cap->n_offers, JUDGE_RDMA_OFFER);
 }

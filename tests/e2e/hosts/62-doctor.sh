@@ -280,9 +280,7 @@ check "nor over RDMA" prints "must migrate over TLS" eval 'skein_on hv3 migrate 
 lab exec hv2 mv /etc/pki/qemu/client-cert.pem /etc/pki/qemu/away.pem
 check "which its host cannot do any more" eval '{ skein_on hv2 doctor unlocked hv1 -o json || :; } | jq -e "any(.findings[]; .code == \"NO_TLS\")"'
 check "an admin excepts it from that, too" excepted disk-lock,tls admin
-check "RDMA needs more than the exception" fails moves_to hv1 --rdma
-check "the plan shows RDMA" prints "over RDMA" skein_on hv3 plan show "$(cat "$WORK/plan")"
-check "and names the missing memory limit" prints "has no hard memory limit" skein_on hv3 plan show "$(cat "$WORK/plan")"
+check "a host that cannot use RDMA is refused before the approval" prints "NO_RDMA: RDMA requires" eval 'skein_on hv3 migrate unlocked hv1 --rdma $(as operator) 2>&1 || :'
 check "the guest moves in the clear" moves_to hv1 --no-tls
 check "which the report says" eval 'skein_on hv3 report "$(cat "$WORK/plan")" -o json | jq -e ".moves[0].virsh | contains(\"--tls\") | not"'
 lab exec hv2 mv /etc/pki/qemu/away.pem /etc/pki/qemu/client-cert.pem

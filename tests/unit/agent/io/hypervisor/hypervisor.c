@@ -130,6 +130,12 @@ static void looks_and_refusals(void **state)
     assert_int_equal(r.err.code, ERR_INCOMPATIBLE);
     if (strstr(r.err.msg, "on this host only") == NULL)
         fail_msg("%s", r.err.msg);
+    const struct hv_job rdma = {
+        .kind = HV_PRECHECK,
+        .move = {.uuid = "6695eb01-f6a4-8304-79aa-97f2502e193f", .to = "there", .how.rdma = true}};
+    hypervisor_call(hv, &rdma, &r);
+    assert_string_equal(r.err.cause, "NO_RDMA");
+    assert_non_null(strstr(r.err.msg, "has no hard memory limit"));
     r = call(hv, HV_PRECHECK, "00000000-0000-4000-8000-000000000001");
     assert_int_equal(r.err.code, ERR_NOT_FOUND);
     r = call(hv, HV_ADMIT, "00000000-0000-4000-8000-000000000001");

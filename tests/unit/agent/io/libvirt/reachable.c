@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "agent/core/fleet/judge.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "proto/base/texts.h"
@@ -148,6 +149,20 @@ static void rdma_is_refused_with_an_old_qemu(void **state _unused_)
     assert_string_equal(err.cause, "NO_RDMA");
 }
 
+static void rdma_requires_the_module_and_an_address(void **state _unused_)
+{
+    char *module[] = {(char *)JUDGE_RDMA_OFFER};
+    Skein__HostCapability host = {.qemu = (char *)"10.0.2", .offers = module};
+    struct hv_move move = {.how.plain = true, .how.rdma = true};
+    struct err err = {0};
+    assert_err(judge_rdma("hv2", &host, NULL, &err), &err, ERR_INCOMPATIBLE, "rdma_ucm) on hv2");
+    host.n_offers = 1;
+    assert_ok(libvirt_check_transport(&move, &host, "server", &err), &err);
+    assert_err(libvirt_check_transport(&move, &host, "client", &err), &err, ERR_INCOMPATIBLE,
+               "migration.address");
+    assert_ok(judge_rdma("hv2", &host, "192.0.2.7", &err), &err);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -156,6 +171,7 @@ int main(void)
         cmocka_unit_test(concurrent_checks_share_the_capabilities_of_each_host),
         cmocka_unit_test(a_host_is_asked_only_for_what_the_vm_needs),
         cmocka_unit_test(rdma_is_refused_with_an_old_qemu),
+        cmocka_unit_test(rdma_requires_the_module_and_an_address),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
