@@ -17,7 +17,7 @@ const ago = (hours) => new Date(Date.now() - hours * HOUR).toISOString()
 /** Three VMs leave hv2; the first is on its way. @param {ReturnType<typeof fleetOf>} fleet */
 async function planOf({ vms, hosts }) {
   const actions = vms.slice(10, 13).map((vm, i) => ({ id: `s1-${i}`, type: 'migrate', vm: vm.name, uuid: vm.uuid, from: 'hv2', to: `hv${i === 0 ? 1 : Math.min(hosts.length, 30 * i)}`,
-    ...(i === 2 && { carrier: 'OpenStack Nova' }), reason: 'hv2 is too hot', parameters: { downtime_ms: 300, tls: i !== 1 }, estimate: { ms: 9000, downtime_ms: 60, mib: 8192 } }))
+    ...(i === 2 && { carrier: 'OpenStack Nova' }), reason: 'hv2 is too hot', parameters: { downtime_ms: 300, tls: i !== 1, zstd_level: 3, parallel: 4 }, estimate: { ms: 9000, downtime_ms: 60, mib: 8192 } }))
   const body = { class: 'thermal', reason: 'hv2 at 82.6 °C (limit 75)', policy: { name: 'thermal_relief' }, steps: [{ actions }], refused: [], predicted: { makespan_ms: 18000 } }
   const own = hex(await digest('skein.plan/1', body))
   return { id: own.slice(0, 12), digest: own, body, state: 'ONGOING', made_at: ago(0.1), changed_at: ago(0), approvals: [{ person: 'anna', verdict: 'approve', at: ago(0) }],
@@ -158,6 +158,7 @@ await run({
     await page.click('text=Show progress')
     await shows(page, '.steps', '40 % · 512 MiB left · about 4 s · expected downtime 60 ms, 300 ms at most')
     await shows(page, '.steps', 'carried out by OpenStack Nova')
+    await shows(page, '.steps', 'Migration settings: zstd level 3, 4 connections.')
     await shows(page, '.steps .warning', 'Not encrypted')
     await looks(page, 'running plan')
     const plan = Object.values(answers).find((one) => one.digest)

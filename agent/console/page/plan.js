@@ -53,6 +53,12 @@ function copiedFiles({ files, from, parameters: how = {} }) {
   return `Skein copies ${size} of disk data, then deletes ${deleted.join(', ') || 'no file'} on ${from}.`
 }
 
+/** @param {Action} action */
+function transfer({ parameters: { zstd_level: level, compression, parallel = 0 } = {} }) {
+  const settings = [level && `zstd level ${level}`, compression, parallel > 1 && `${parallel} connections`].filter(Boolean)
+  return settings.length > 0 && h('p', { class: 'small' }, `Migration settings: ${settings.join(', ')}.`)
+}
+
 /** What whoever signs has to know of the way in which it moves. @param {Action} action */
 function cautions(action) {
   const { parameters: how = {}, overrides = [], carrier } = action
@@ -83,7 +89,7 @@ function move(plan, action) {
   const what = action.type === 'migrate' ? [vmLink(action.vm, action.uuid), ' from ', hostLink(action.from), ' to ', hostLink(action.to)]
     : [`${action.type} `, action.host ? hostLink(action.host) : vmLink(action.vm, action.uuid)]
   const caution = cautions(action)
-  return h('li', {}, h('strong', {}, what), action.carrier && `, carried out by ${action.carrier}`, h('p', {}, action.reason),
+  return h('li', {}, h('strong', {}, what), action.carrier && `, carried out by ${action.carrier}`, h('p', {}, action.reason), !action.carrier && transfer(action),
     caution && h('p', { class: 'warning' }, caution), action.definition && hostAccess(action.definition), outcome(plan, action), whyThere(action))
 }
 

@@ -49,7 +49,7 @@
  * @property {{ms: number, downtime_ms: number, mib: number}} [estimate]
  * @property {{host: string, cost?: number, message?: string}[]} [alternatives]
  * @property {number} [hosts_fit]
- * @property {{downtime_ms?: number | null, tls?: boolean, rdma?: boolean, mode?: string, copy_storage?: string | null, concurrent?: number, accept_loss?: string[]}} [parameters]
+ * @property {{downtime_ms?: number | null, tls?: boolean, rdma?: boolean, zstd_level?: number, compression?: string | null, parallel?: number, mode?: string, copy_storage?: string | null, concurrent?: number, accept_loss?: string[]}} [parameters]
  * @property {{disk: string, path: string, mib: number, deleted: boolean}[]} [files]
  * @property {string[]} [overrides]
  *

@@ -1,6 +1,7 @@
 /* api/timeline.c - GET /v1/timeline: the timeline and the actions of the retained plans. */
 #include "agent/core/state/timeline.h"
 #include "agent/core/api/api_priv.h"
+#include "proto/base/quantity.h"
 #include "proto/canon.h"
 
 #define LIMIT_DEFAULT 100
@@ -9,7 +10,7 @@
 struct filter {
     char *vm, *host, *user;
     uint64_t since_ms;
-    uint64_t limit;
+    int64_t limit;
 };
 
 static void filter_done(struct filter *f)
@@ -19,17 +20,13 @@ static void filter_done(struct filter *f)
     free(f->user);
 }
 
-static int read_number(const char *query, const char *key, uint64_t max, uint64_t *ret,
+static int read_number(const char *query, const char *key, int64_t max, int64_t *ret,
                        struct err *err)
 {
     _cleanup_(freep) char *text = api_query_text(query, key);
-    char *end = NULL;
-    if (text == NULL)
-        return 0;
-    *ret = strtoull(text, &end, 10);
-    if (text[0] < '0' || text[0] > '9' || *end != '\0' || *ret < 1 || *ret > max)
-        return err_set(err, ERR_INVALID, "%s: expected a number from 1 to %llu", key,
-                       (unsigned long long)max);
+    if (text != NULL && !quantity_parse_count(text, 1, max, ret))
+        return err_set(err, ERR_INVALID, "%s: expected a number from 1 to %lld", key,
+                       (long long)max);
     return 0;
 }
 
@@ -52,15 +49,15 @@ static char *read_name(const char *query, const char *key)
 static int read_filter(const struct api_context *c, const char *query, struct filter *f,
                        struct err *err)
 {
-    uint64_t seconds = 0, now = (uint64_t)c->step->now.wall;
+    int64_t seconds = 0, now = c->step->now.wall;
     f->vm = read_name(query, "vm");
     f->host = read_name(query, "host");
     f->user = read_name(query, "user");
     f->limit = LIMIT_DEFAULT;
-    if (read_number(query, "limit", (uint64_t)10 * TIMELINE_MAX, &f->limit, err) < 0 ||
+    if (read_number(query, "limit", (int64_t)10 * TIMELINE_MAX, &f->limit, err) < 0 ||
         read_number(query, "seconds", INT32_MAX, &seconds, err) < 0)
         return -(int)err->code;
-    f->since_ms = seconds > 0 ? now - MIN(seconds * 1000, now) : 0;
+    f->since_ms = seconds > 0 ? (uint64_t)(now - MIN(seconds * 1000, now)) : 0;
     return 0;
 }
 
@@ -88,37 +85,44 @@ static bool matches(const struct filter *f, const Skein__TimelineRecord *r)
            (is_either(f->user, r->person, NULL) || is_approver(f->user, r->approvers));
 }
 
-static json_t *record_json(const struct view *view, const Skein__TimelineRecord *r)
+struct match {
+    Skein__TimelineRecord *record;
+    size_t position;              /* keeps the order of records with the same time */
+    const struct plan_item *item; /* if set, the record was made from this action and is owned */
+};
+
+static json_t *record_json(const struct view *view, const struct match *match)
 {
+    const Skein__TimelineRecord *r = match->record;
+    const struct plan_item *i = match->item;
+    /* A manager migrates with its own settings. */
+    bool ran = i != NULL && r->to != NULL && i->report != NULL && i->report->started_at_ms != 0 &&
+               i->report->holder == NULL;
     /* Look up the VM's name, because a command that sets tags contains only the UUID. */
     const Skein__VmDetail *vm =
         r->vm == NULL && r->uuid != NULL ? view_vm(view, r->uuid, NULL) : NULL;
     return json_pack(
         "{s:o, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, s:s?, "
-        "s:s?, s:s?, s:o}",
+        "s:s?, s:s?, s:o, s:o?}",
         "at", canon_time(r->at_ms), "event", r->event, "vm", vm != NULL ? vm->name : r->vm, "uuid",
         r->uuid, "host", r->host, "to", r->to, "state", r->state, "person", r->person, "approvers",
         r->approvers, "cause", r->cause, "reason", r->reason, "plan", r->plan, "policy", r->policy,
         "roll", r->roll, "message", r->message, "downtime_ms",
-        r->has_downtime_ms ? json_integer(r->downtime_ms) : json_null());
+        r->has_downtime_ms ? json_integer(r->downtime_ms) : json_null(), "parameters",
+        ran ? migration_request(&i->move->how) : NULL);
 }
-
-struct match {
-    Skein__TimelineRecord *record;
-    size_t position; /* keeps the order of records with the same time */
-    bool owned;
-};
 
 struct matches {
     struct match *items;
     size_t n, cap;
 };
 
-static void collect(struct matches *m, const struct filter *f, Skein__TimelineRecord *r, bool owned)
+static void collect(struct matches *m, const struct filter *f, Skein__TimelineRecord *r,
+                    const struct plan_item *item)
 {
     if (r != NULL && matches(f, r)) {
-        ARRAY_APPEND(m->items, m->n, m->cap, (struct match){r, m->n, owned});
-    } else if (r != NULL && owned) {
+        ARRAY_APPEND(m->items, m->n, m->cap, (struct match){r, m->n, item});
+    } else if (r != NULL && item != NULL) {
         skein__timeline_record__free_unpacked(r, NULL);
     }
 }
@@ -139,17 +143,17 @@ int api_show_timeline(const struct api_context *c, const struct api_request *r, 
     if (read_filter(c, r->query, &filter, err) < 0)
         return -(int)err->code;
     FOR_EACH_OF (Skein__TimelineRecord, record, timeline_records, state_timeline(c->state))
-        collect(&found, &filter, record, false);
+        collect(&found, &filter, record, NULL);
     FOR_EACH_PLAN (p, c->state)
         for (size_t k = 0; k < p->body->n_moves; k++)
-            collect(&found, &filter, timeline_record_of(p, &p->items[k]), true);
+            collect(&found, &filter, timeline_record_of(p, &p->items[k]), &p->items[k]);
     if (found.n > 0)
         qsort(found.items, found.n, sizeof *found.items, by_time);
     json_t *list = json_array();
     for (size_t i = 0; i < found.n; i++) {
-        if (found.n - i <= filter.limit)
-            json_array_append_new(list, record_json(c->view, found.items[i].record));
-        if (found.items[i].owned)
+        if (found.n - i <= (size_t)filter.limit)
+            json_array_append_new(list, record_json(c->view, &found.items[i]));
+        if (found.items[i].item != NULL)
             skein__timeline_record__free_unpacked(found.items[i].record, NULL);
     }
     free(found.items);

@@ -6,6 +6,7 @@
 #include "agent/core/plan/plan.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
+#include "proto/json_read.h"
 #include "proto/json_write.h"
 
 static json_t *text_json(const char *text)
@@ -35,18 +36,6 @@ json_t *plan_signer(const Skein__Vote *v)
         json_loadb((const char *)v->envelope.data, v->envelope.len, 0, NULL);
     json_t *certificate = json_object_get(envelope, "certificate");
     return certificate != NULL ? json_incref(certificate) : json_null();
-}
-
-/* With the certificates: for who looks below which root they stand. */
-static json_t *signed_votes_json(const struct plan *p)
-{
-    json_t *list = json_array();
-    for (size_t i = 0; i < p->n_votes; i++) {
-        json_t *vote = vote_json(p->votes[i]);
-        json_object_set_new(vote, "certificate", plan_signer(p->votes[i]));
-        json_array_append_new(list, vote);
-    }
-    return list;
 }
 
 static json_t *votes_json(const struct plan *p, const char *verdict)
@@ -118,9 +107,12 @@ json_t *plan_doc(const struct plan *p)
     struct err err;
     const char *bytes = (const char *)p->put->body.data;
     REQUIRE(canon_parse(bytes, p->put->body.len, "plan", &body, &err) == 0); /* parsed before */
+    json_t *votes = votes_json(p, NULL);
+    JSON_EACH_AT (i, vote, votes) /* so that a client can see which CA issued each certificate */
+        json_object_set_new(vote, "certificate", plan_signer(p->votes[i]));
     json_t *o = json_pack("{s:s, s:s, s:o, s:o, s:o, s:o}", "schema", PLAN_SCHEMA, "digest",
-                          p->body->digest, "body", body, "approvals", signed_votes_json(p),
-                          "results", results_json(p), "health", health_json(p));
+                          p->body->digest, "body", body, "approvals", votes, "results",
+                          results_json(p), "health", health_json(p));
     set_life(p, o);
     return o;
 }
@@ -260,6 +252,7 @@ static json_t *move_json(const struct plan *p, const struct plan_item *i,
     json_object_set_new(o, "step", json_integer(m->step));
     json_object_set_new(o, "reason", text_json(m->reason));
     json_object_set_new(o, "mode", json_string(migrate_mode_name(m->how.mode)));
+    json_put_integer(o, "parallel", m->how.parallel);
     migration_write(&m->how, o);
     if (m->map != NULL)
         site_map_write(m->map, o);

@@ -4,6 +4,7 @@
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/inspect/doctor_planner.h"
+#include "agent/ctl/plan/placement.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/common_cpu.h"
@@ -22,6 +23,7 @@ static int find_vm(const struct cli *cli, const char *name, const char *to, char
     const char *host = text_or(vm, "host", "?");
     if (strcmp(host, to) == 0)
         return err_set(err, ERR_CONFLICT, "%s is on %s already", name, to);
+    placement_warn_of_tags(name, json_object_get(vm, "tags"));
     snprintf(uuid, UUID_SIZE, "%s", text_or(vm, "uuid", ""));
     *ret_path = strcmp(text_or(status, "host", host), host) == 0
                     ? xasprintf("/v1/doctor/%s?to=%s", uuid, to)
@@ -39,14 +41,18 @@ static void add_planners(const struct cli *cli, const char *uuid, const char *to
         fprintf(stderr, "skein doctor: skipped the checks that need the leader: %s\n", err.msg);
 }
 
-/* Adds advice on a CPU model that all hosts support. Does nothing if there is no leader. */
-static void add_common_cpu(const struct cli *cli, json_t *answer)
+/* Adds advice on a CPU model that all hosts support, and warns of mistyped tags of the VMs on the
+ * host, unless host is NULL. Does nothing if there is no leader. */
+static void add_advice(const struct cli *cli, const char *host, json_t *answer)
 {
     _cleanup_json_ json_t *snapshot = NULL;
     _cleanup_(model_freep) struct model *m = NULL;
     struct err ignored;
     if (cli_get(cli, "/v1/snapshot", &snapshot, &ignored) < 0)
         return;
+    JSON_EACH (vm, json_at(snapshot, "vms"))
+        if (host != NULL && json_path_equals(vm, "host", host))
+            placement_warn_of_tags(text_of(vm, "name"), json_object_get(vm, "tags"));
     _cleanup_(freep) char *text = json_dumps(snapshot, JSON_COMPACT);
     if (text != NULL && model_parse(text, strlen(text), &m, &ignored) == 0)
         json_object_update_new(
@@ -169,7 +175,7 @@ CLI_COMMAND(
     if (vm != NULL)
         add_planners(cli, uuid, to, answer);
     if (vm == NULL || has_cpu_finding(answer))
-        add_common_cpu(cli, answer);
+        add_advice(cli, vm == NULL ? text_at(answer, "host") : NULL, answer);
     _cleanup_(freep) char *none =
         vm != NULL ? xasprintf("nothing is in the way of moving %s to %s", vm, to)
                    : xasprintf("nothing is wrong with %s", text_or(answer, "host", "?"));

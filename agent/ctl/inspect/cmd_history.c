@@ -5,6 +5,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/subject.h"
+#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
 #include "proto/canon.h"
 
@@ -26,9 +27,10 @@ static char *host_cell(const json_t *record)
 
 static char *why_cell(const json_t *record)
 {
-    if (text_at(record, "message") == NULL)
-        return xstrdup(text_of(record, "reason"));
-    return xasprintf("%s (%s)", text_of(record, "reason"), text_at(record, "message"));
+    const char *reason = text_of(record, "reason"), *message = text_at(record, "message");
+    _cleanup_(freep) char *why =
+        message != NULL ? xasprintf("%s (%s)", reason, message) : xstrdup(reason);
+    return plan_describe_transfer(why, json_at(record, "parameters"));
 }
 
 static const struct table_column columns[] = {

@@ -32,20 +32,6 @@ static bool way_given(const struct how_args *a)
            a->plain || a->rdma;
 }
 
-/* 1 to max; *ret stays where the option was not given. */
-static int number_read(const char *option, const char *text, uint32_t max, uint32_t *ret,
-                       struct err *err)
-{
-    int64_t n;
-    if (text == NULL)
-        return 0;
-    if (!quantity_parse_count(text, 1, max, &n))
-        return err_set(err, ERR_INVALID, "%s: \"%s\" is not a number from 1 to %u", option, text,
-                       max);
-    *ret = (uint32_t)n;
-    return 0;
-}
-
 static int quantity_read(const char *option, const char *text, enum quantity_unit unit, int max,
                          uint32_t *ret, struct err *err)
 {
@@ -93,7 +79,8 @@ static int how_read(const struct how_args *a, struct migration_choice *c, struct
         return err_set(err, ERR_LIMIT, "--disks: the list is too long");
     if (a->disks != NULL)
         snprintf(c->disks, sizeof c->disks, "%s", a->disks);
-    if (number_read("--parallel", a->parallel, 255, &c->parallel, err) < 0 ||
+    int parallel = 0;
+    if ((a->parallel != NULL && args_number("--parallel", a->parallel, 255, &parallel, err) < 0) ||
         quantity_read("--bandwidth", a->bandwidth, UNIT_MIB, 1000000, &c->bandwidth_mib_s, err) <
             0 ||
         quantity_read("--downtime", a->downtime, UNIT_MILLISECONDS, MIGRATION_PAUSE_MAX_MS,
@@ -101,6 +88,7 @@ static int how_read(const struct how_args *a, struct migration_choice *c, struct
         quantity_read("--deadline", a->deadline, UNIT_SECONDS, MIGRATION_DEADLINE_MAX_S,
                       &c->deadline_s, err) < 0)
         return -(int)err->code;
+    c->parallel = (uint32_t)parallel;
     return migration_check(c, err);
 }
 
@@ -184,6 +172,7 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
         (rc = sign_open(cli, args, signer, err)) < 0)
         return rc;
     warn_of_holds(cli, vm);
+    placement_warn_of_tags(text_of(vm, "name"), json_object_get(vm, "tags"));
     const char *to = cli->n_operands > 1 ? cli->operands[1] : text_or(vm, "host", "");
     _cleanup_(freep) char *chosen = NULL;
     if (cli->n_operands > 1 && choice->mode == MIGRATE_OFFLINE)

@@ -3,6 +3,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/orders/cmd_cluster.h"
+#include "agent/ctl/plan/placement.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/model/tag_key.h"
@@ -205,6 +206,11 @@ static int change_tags(const struct cli *cli, const struct sign_args *sign, cons
         return err_set(err, ERR_LIMIT, "one command can change at most %d tags", CHANGES_MAX);
     JSON_EACH (subject, subjects) {
         enum tag_kind kind = json_is_true(json_object_get(subject, "is_host")) ? TAG_HOST : TAG_VM;
+        if (kind == TAG_VM)
+            placement_warn_of_tags(text_of(subject, "name"), changes);
+        else if (json_is_string(json_object_get(changes, WAY_TAG)))
+            fputs("warning: the tag " WAY_TAG " has an effect only on a VM, not on a host\n",
+                  stderr);
         JSON_EACH_MEMBER (key, value, changes) {
             _cleanup_(freep) char *setting = tag_setting(kind, text_or(subject, "id", ""), key);
             if (json_is_null(value) &&

@@ -9,6 +9,7 @@
 #include "agent/survey/domain_file.h"
 #include "planner/core/model/tag_key.h"
 #include "planner/core/model/tag_list.h"
+#include "planner/core/model/way.h"
 #include "planner/core/place.h"
 #include "planner/worker/worker.h"
 #include "proto/base/shell.h"
@@ -25,6 +26,16 @@ static void warn(const char *text)
     _cleanup_json_ json_t *line = json_pack("[s]", text);
     text_tidy_json(&line);
     fprintf(stderr, "warning: %s\n", json_string_value(json_array_get(line, 0)));
+}
+
+void placement_warn_of_tags(const char *vm, json_t *tags)
+{
+    struct err err;
+    JSON_EACH_MEMBER (key, value, tags)
+        if (json_is_string(value) && way_check_tag(key, json_string_value(value), &err) < 0) {
+            err_wrap(&err, "%s", vm);
+            warn(err.msg);
+        }
 }
 
 int placement_read_xml(const char *path, json_t **ret, struct err *err)
@@ -49,6 +60,7 @@ int placement_add_tags_to_request(json_t *request, const char *const *lists, str
     JSON_EACH_MEMBER (key, value, tags)
         if (tag_check(key, json_string_value(value), err) < 0)
             return err_wrap(err, "--tag");
+    placement_warn_of_tags("--tag", tags);
     json_object_update_missing(tags, json_object_get(request, "tags"));
     return json_object_set(request, "tags", tags);
 }

@@ -156,21 +156,22 @@ static void add_detail(struct table *t, char *text)
     free(text);
 }
 
-/* Returns a description of how the action sends memory, or "". The caller frees the text. */
-static char *transfer_text(const json_t *action)
+char *plan_describe_transfer(const char *remark, const json_t *parameters)
 {
-    struct buf b = {0};
-    int64_t level = number_at(action, "parameters.zstd_level");
-    int64_t connections = number_at(action, "parameters.parallel");
+    _cleanup_(buf_done) struct buf b = {0};
+    int64_t level = number_at(parameters, "zstd_level");
+    int64_t connections = number_at(parameters, "parallel");
     if (level > 0)
         buf_addf(&b, "compresses memory with zstd level %lld", (long long)level);
-    if (level > 0 && connections > 1)
-        buf_addf(&b, " on %lld connections", (long long)connections);
-    if (text_at(action, "parameters.compression") != NULL)
+    if (connections > 1)
+        buf_addf(&b, "%s on %lld connections", level > 0 ? "" : "sends memory",
+                 (long long)connections);
+    if (text_at(parameters, "compression") != NULL)
         buf_adds(&b, "compresses resent pages with xbzrle");
-    if (json_path_is_true(action, "parameters.rdma"))
+    if (json_path_is_true(parameters, "rdma"))
         buf_adds(&b, "sends memory over RDMA, which bypasses the firewall");
-    return buf_take(&b);
+    return xasprintf("%s%s%s", remark, remark[0] != '\0' && b.len > 0 ? "; " : "",
+                     or_empty(b.data));
 }
 
 static void add_action(struct table *t, const json_t *doc, const json_t *action, bool full)
@@ -200,7 +201,8 @@ static void add_action(struct table *t, const json_t *doc, const json_t *action,
     table_set(t, MOVE_STATE, plan_action_text(doc, action, state));
     table_set(t, MOVE_REASON, reason.data);
     add_detail(t, plan_describe_file_transfers(action));
-    add_detail(t, full ? parameters_text(action) : transfer_text(action));
+    add_detail(t, full ? parameters_text(action)
+                       : plan_describe_transfer("", json_at(action, "parameters")));
 }
 
 /* Lists the elements of a new VM's definition that can give access to the host. The list is derived

@@ -23,11 +23,12 @@ void plan_view_refusals(FILE *to, const json_t *doc, const char *vm);
 const char *plan_failure_code(const json_t *result);
 
 bool plan_has_ended(const char *state);
-/* Whose approval the policy asks for before that action of the body, as words to be freed; else "".
- */
+/* Describes whose approval the policy requires for the action, or "". The caller frees it. */
 char *plan_asks_of(const json_t *body, const char *action);
 /* Describes the data that an action copies and deletes, or returns "". The caller frees it. */
 char *plan_describe_file_transfers(const json_t *action);
+/* Returns the remark, followed by how a migration sends memory. The caller frees the text. */
+char *plan_describe_transfer(const char *remark, const json_t *parameters);
 /* What came of one action, or how far it is: "RUNNING  62 %  1.2 GiB, ~8 s left". */
 #define PLAN_ACTION_TEXT_SIZE 2400 /* a message of the longest, and what was seen */
 const char *plan_action_text(const json_t *doc, const json_t *action,

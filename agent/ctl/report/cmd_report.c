@@ -48,14 +48,14 @@ static char *remark_cell(const json_t *move)
 {
     const char *code = plan_failure_code(move), *reason = text_of(move, "reason");
     if (text_at(move, "code") == NULL)
-        return xstrdup(reason);
-    struct buf remark = {0};
+        return plan_describe_transfer(reason, move);
+    _cleanup_(buf_done) struct buf remark = {0};
     if (code != NULL)
         buf_addf(&remark, "%s: ", code);
     buf_adds(&remark, text_of(move, "message"));
     if (reason[0] != '\0')
         buf_addf(&remark, " (planned for: %s)", reason);
-    return buf_take(&remark);
+    return plan_describe_transfer(or_empty(remark.data), move);
 }
 
 static const struct table_column columns[] = {

@@ -1,5 +1,6 @@
 #include "agent/ctl/report/report_html.h"
 
+#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/report/page.h"
 #include "agent/ctl/show/html.h"
 #include "agent/ctl/show/text.h"
@@ -99,9 +100,8 @@ static void put_bar(FILE *to, const json_t *report, const json_t *move)
 
 static void put_line(FILE *to, const char *what, const char *text)
 {
-    if (text == NULL)
-        return;
-    html_printf(to, "%s: %s<br>", what, text);
+    if (text != NULL)
+        html_printf(to, "%s: %s<br>", what, text);
 }
 
 /* Below what did not succeed: what was said and seen, the usual cause, and the remedy. */
@@ -133,7 +133,8 @@ static void put_move(FILE *to, const json_t *report, const json_t *move)
     page_figure(to, MIB_TEXT(number_at(move, "transferred_mib")),
                 MIB_TEXT(number_at(move, "predicted.transferred_mib")));
     page_cell(to, text_or(move, "approvers", "-"));
-    page_cell(to, text_or(move, "reason", ""));
+    _cleanup_(freep) char *remark = plan_describe_transfer(text_of(move, "reason"), move);
+    page_cell(to, remark);
     fputs("</tr>\n", to);
     if (told)
         put_failure(to, move);

@@ -6,7 +6,7 @@
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/reach.h"
 #include "planner/core/model/manager.h"
-#include "planner/core/model/migration.h"
+#include "planner/core/model/way.h"
 #include "proto/base/endpoint.h"
 #include "proto/base/order.h"
 #include "proto/base/quantity.h"
@@ -59,6 +59,9 @@ static void metadata_tag(struct domain_xml *d, node_t n)
         warn(d, "tag", "tags after the 64th are ignored");
         return;
     }
+    struct err err;
+    if (strcmp(name, WAY_TAG) == 0 && way_check_tag(name, value, &err) < 0)
+        warn(d, "tag", err.msg);
     vm->tags = xrealloc(vm->tags, vm->n_tags + 1, sizeof *vm->tags);
     vm->tags[vm->n_tags++] = codec_new_tag(name, value);
 }

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "proto/base/quantity.h"
 #include "proto/base/util.h"
 
 #define BETWEEN ", \t\r\n"
@@ -9,13 +10,10 @@
 
 static int read_amount(const char *word, uint32_t max, uint32_t *ret, struct err *err)
 {
-    const char *digits = strchr(word, '=') + 1, *c = digits;
-    uint32_t n = 0;
-    for (; *c >= '0' && *c <= '9' && n <= max; c++)
-        n = n * 10 + (uint32_t)(*c - '0');
-    if (*c != '\0' || n < 1 || n > max)
+    int64_t n;
+    if (!quantity_parse_count(strchr(word, '=') + 1, 1, max, &n))
         return err_set(err, ERR_INVALID, "\"%s\": expected a number from 1 to %u", word, max);
-    *ret = n;
+    *ret = (uint32_t)n;
     return 0;
 }
 
@@ -74,6 +72,22 @@ int way_read(const char *text, struct migration_choice *ret, struct err *err)
         return -(int)err->code;
     *ret = c;
     return 0;
+}
+
+int way_check_tag(const char *key, const char *value, struct err *err)
+{
+    bool valid = way_read(value, &(struct migration_choice){0}, err) == 0;
+    if (strcmp(key, WAY_TAG) == 0)
+        return valid ? 0 : err_wrap(err, "the tag " WAY_TAG " is ignored");
+    /* Users may choose any key, so one sign of a mistake is not enough. */
+    int signs = valid + (strcasestr(key, "skein") != NULL) +
+                (strcasestr(key, "migr") != NULL || strcasestr(key, "compress") != NULL);
+    if (signs < 2 || strlen(key) >= WORD_SIZE)
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "the tag %s is not a migration setting; write, for example, " WAY_TAG
+                   "=zstd,parallel=4",
+                   key);
 }
 
 void way_write(const struct migration_choice *way, char ret[WAY_SIZE])

@@ -15,6 +15,8 @@
 /* ERR_INVALID names the word; ERR_UNSUPPORTED: two that do not go together. What the words cannot
  * say is zero in *ret. */
 int way_read(const char *text, struct migration_choice *ret, struct err *err);
+/* Fails if a VM's tag seems to be meant as migration settings, but the planner ignores the tag. */
+int way_check_tag(const char *key, const char *value, struct err *err);
 /* The fewest words that way_read reads as this way; "precopy" where it needs none. */
 void way_write(const struct migration_choice *way, char ret[WAY_SIZE]);
 

@@ -5,6 +5,7 @@
 
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_sites.h"
+#include "planner/core/model/way.h"
 #include "planner/core/plan/rule_changes.h"
 #include "proto/base/sorted.h"
 #include "proto/base/tidy.h"
@@ -150,6 +151,20 @@ static void put_vm(json_t *o, const struct model *m, const struct planner_action
     }
 }
 
+/* Returns the action's reason, followed by a warning if the VM has a mistyped migration tag. */
+static json_t *reason_json(const struct model *m, const struct planner_action *a)
+{
+    _cleanup_(buf_done) struct buf text = {0};
+    struct err err;
+    buf_adds(&text, a->reason);
+    for (int i = 0; a->type == PLAN_MIGRATE && i < m->vms[a->vm].tags.n; i++) {
+        const struct model_tag *tag = &m->vms[a->vm].tags.items[i];
+        if (way_check_tag(tag->key, tag->value, &err) < 0)
+            buf_addf(&text, "; warning: %s", err.msg);
+    }
+    return words(or_empty(text.data));
+}
+
 static json_t *action_json(const struct model *m, const struct planner_action *a, int number)
 {
     char id[32];
@@ -161,7 +176,7 @@ static json_t *action_json(const struct model *m, const struct planner_action *a
         put(o, "host", json_string(m->hosts[a->to].name));
     else
         put_vm(o, m, a);
-    put(o, "reason", words(a->reason));
+    put(o, "reason", reason_json(m, a));
     put(o, "estimate", estimate_json(&a->estimate));
     return o;
 }

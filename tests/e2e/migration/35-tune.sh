@@ -97,3 +97,23 @@ printf '#!/bin/sh\ncat >"$HOME/mail"\n' >"$SIM_FOLDER/bin/sendmail"
 chmod 755 "$SIM_FOLDER/bin/sendmail"
 check "it is handed to sendmail" eval 'PATH=$SIM_FOLDER/bin:$PATH skein report --month --mail ops@example.org'
 check "with page and tables" test "$(grep -c -e '^To: ops@example.org$' -e 'attachment; filename=' "$SIM_FOLDER/mail")" = 4
+
+# ---- the tag with the settings
+check "a misspelt value is refused" exits 2 skein vm tag db1 skein.migration=zsdt $(as operator)
+check "a misspelt key is set with a warning" prints "warning: db1: the tag skein.migrations is not" skein vm tag db1 skein.migrations=xbzrle $(as operator)
+check "so is the tag of a host" prints "only on a VM" skein host tag hv1 skein.migration=xbzrle $(as operator)
+doctor() { skein doctor "$@" || [ $? = 1 ]; }
+check "the doctor warns for the VM" wait_until 10 prints "the tag skein.migrations is not" doctor db1 hv2
+check "and for its host" prints "the tag skein.migrations is not" doctor hv1
+skein vm tag db1 skein.migration=parallel=4 $(as operator) >/dev/null
+sim ctl fate db1 none >/dev/null
+check "a request warns" prints "the tag skein.migrations is not" skein migrate db1 hv2 $(as operator)
+wait_until 20 plan_waits user
+plan=$(<"$WORK/plan")
+check "the plan warns" prints "warning: the tag skein.migrations is not" skein plan show "$plan"
+skein plan approve --yes $(as approver) "$plan" >/dev/null
+check "the VM migrates" wait_until 30 plan_is "$plan" SUCCEEDED
+check "the report shows the settings" prints "sends memory on 4 connections" skein report "$plan"
+check "so does the history" prints "sends memory on 4 connections" skein history db1
+check "the report has them in JSON" eval 'skein report "$plan" -o json | jq -e ".moves[0].parallel == 4"'
+check "so has the history" eval 'skein history db1 -o json | jq -e ".records[-1].parameters.parallel == 4"'

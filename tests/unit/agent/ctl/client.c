@@ -183,6 +183,15 @@ static void test_plan_show(void **unused _unused_)
                   "digest %s\n",
                   digest, digest);
     expect(line, 0, want, "");
+
+    json_t *body = body_json("by hand");
+    json_t *action =
+        json_array_get(json_at(json_array_get(json_at(body, "steps"), 0), "actions"), 0);
+    json_object_set_new(action, "parameters", json_pack("{s:b, s:b}", "tls", 0, "rdma", 1));
+    can_plan(plan_json(body, "PENDING_APPROVAL", digest), digest, path);
+    _cleanup_(freep) char *show_rdma = xasprintf("plan show %.12s", digest);
+    assert_int_equal(skein(show_rdma), 0);
+    assert_says("sends memory over RDMA");
 }
 
 /* In any locale: tables measure characters, not bytes. */
@@ -318,6 +327,14 @@ static void test_report(void **unused _unused_)
                 "\"deadline_s\":300,\"predicted\":{\"duration_ms\":14000}}]}");
     assert_int_equal(skein("report"), 0);
     assert_says("5 min (14 s, at most 5 min)");
+    answer_with("GET", "/v1/report", 200,
+                "{\"moves\":[{\"reason\":\"drain\",\"zstd_level\":3,\"parallel\":4},"
+                "{\"code\":\"TIMEOUT\",\"message\":\"slow\",\"rdma\":true}]}");
+    assert_int_equal(skein("report"), 0);
+    assert_says("drain; compresses memory with zstd level 3 on 4 connections");
+    assert_says("TIMEOUT: slow; sends memory over RDMA");
+    assert_int_equal(skein("report -o html"), 0);
+    assert_says("<td>drain; compresses memory with zstd level 3 on 4 connections</td>");
 }
 
 /* What guests and policies are called makes no markup. */

@@ -85,12 +85,39 @@ static void a_vm_moves_in_its_own_way_where_it_may(void **state _unused_)
     planned("postcopy", true, true, "bandwidth=120");
 }
 
+static void mistyped_tags_are_explained(void **state _unused_)
+{
+    static const char *const cases[][3] = {
+        {WAY_TAG, "zsdt", "is ignored: unknown migration option \"zsdt\": expected precopy,"},
+        {WAY_TAG, "zstd=99", "from 1 to 20"},
+        {"skein.migrations", "zsdt", "for example, " WAY_TAG "=zstd"},
+        {"Skein.Migration", "zstd", "the tag Skein.Migration is not a migration setting"},
+        {"skein.mgration", "parallel=4", "not a migration setting"},
+        {"skein.migration.zstd", "3", "not a migration setting"},
+        {"migration", "xbzrle", "not a migration setting"},
+        {"compression", "zstd", "not a migration setting"},
+        {WAY_TAG, "zstd=3,parallel=4", NULL},
+        {"migration", "wave-3", NULL},
+        {"skein.owner", "shop", NULL},
+        {"backup", "zstd", NULL},
+    };
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        struct err err = {0};
+        int rc = way_check_tag(cases[i][0], cases[i][1], &err);
+        if (cases[i][2] == NULL)
+            assert_ok(rc, &err);
+        else
+            assert_err(rc, &err, ERR_INVALID, cases[i][2]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(words_are_read_as_people_type_them),
         cmocka_unit_test(what_is_no_way_is_named),
         cmocka_unit_test(a_vm_moves_in_its_own_way_where_it_may),
+        cmocka_unit_test(mistyped_tags_are_explained),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -185,6 +185,7 @@ static void bad_metadata_is_a_warning(void **state)
         {META("<s:tag name='a'/>"), "<tag>"},
         {META("<s:tag name='' value='x'/>"), "<tag>"},
         {META("<s:tag name='a' value='1'/><s:tag name='a' value='2'/>"), "the same name"},
+        {META("<s:tag name='skein.migration' value='zsdt'/>"), "parallel=N or bandwidth=MIB"},
         {META("<s:owner/>"), "<owner>"},
         {META("<s:postcopy_allowed>maybe</s:postcopy_allowed>"), "<postcopy_allowed>"},
         {META("<s:max_downtime_ms>1e9</s:max_downtime_ms>"), "<max_downtime_ms>"},
