@@ -550,8 +550,9 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     vm->has_migrated = state == VIR_DOMAIN_RUNNING && reason == VIR_DOMAIN_RUNNING_MIGRATED;
     vm->migrated = vm->has_migrated;
     vm->has_in_postcopy = vm->in_postcopy =
-        state == VIR_DOMAIN_RUNNING &&
-        (reason == VIR_DOMAIN_RUNNING_POSTCOPY || reason == VIR_DOMAIN_RUNNING_POSTCOPY_FAILED);
+        state == VIR_DOMAIN_SHUTDOWN ||
+        (state == VIR_DOMAIN_RUNNING &&
+         (reason == VIR_DOMAIN_RUNNING_POSTCOPY || reason == VIR_DOMAIN_RUNNING_POSTCOPY_FAILED));
     vm->has_leaving = vm->leaving = is_leaving(k, r->dom);
     vm->has_crashed = vm->crashed =
         state == VIR_DOMAIN_SHUTOFF && reason == VIR_DOMAIN_SHUTOFF_CRASHED;

@@ -111,6 +111,37 @@ static void a_vm_on_huge_pages_uses_all_its_memory(void **state _unused_)
     hypervisor_close(hv);
 }
 
+/* If set, this state replaces the state in libvirt's statistics of the first VM. */
+static int stats_state;
+
+int virConnectGetAllDomainStats(virConnectPtr conn, unsigned stats, virDomainStatsRecordPtr **ret,
+                                unsigned flags)
+{
+    int (*real)(virConnectPtr, unsigned, virDomainStatsRecordPtr **, unsigned) = NULL;
+    *(void **)&real = dlsym(RTLD_NEXT, "virConnectGetAllDomainStats");
+    int n = real(conn, stats, ret, flags);
+    if (n > 0 && stats_state != 0)
+        virTypedParamsGet((*ret)[0]->params, (*ret)[0]->nparams, "state.state")->value.i =
+            stats_state;
+    return n;
+}
+
+/* libvirt reports "in shutdown" while it destroys a paused or panicked guest. If that state counted
+ * as running, the voters would take the guest's end for a shutdown and would not restart the VM. */
+static void a_vm_whose_qemu_is_exiting_is_in_transition(void **state _unused_)
+{
+    struct hypervisor *hv = open_uri("libvirt:test:///default");
+    for (int exits = 1; exits >= 0; exits--) {
+        stats_state = exits ? VIR_DOMAIN_SHUTDOWN : 0;
+        struct hv_result r = call(hv, HV_OBSERVE, "");
+        assert_int_equal(r.err.code, ERR_OK);
+        assert_int_equal(r.detail->vms[0]->state, SKEIN__VM_STATE__VM_RUNNING);
+        assert_int_equal(r.detail->vms[0]->in_postcopy, exits);
+        hv_result_done(&r);
+    }
+    hypervisor_close(hv);
+}
+
 static void looks_and_refusals(void **state)
 {
     (void)state;
@@ -362,6 +393,7 @@ int main(void)
         cmocka_unit_test(uris_are_checked),
         cmocka_unit_test(test_driver_is_observed),
         cmocka_unit_test(a_vm_on_huge_pages_uses_all_its_memory),
+        cmocka_unit_test(a_vm_whose_qemu_is_exiting_is_in_transition),
         cmocka_unit_test(looks_and_refusals),
         cmocka_unit_test(a_source_that_failed_to_resume_is_paused_by_migration),
         cmocka_unit_test(the_doctor_examines),
