@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "agent/ctl/certificates/cmd_cert.h"
-#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/rename.h"

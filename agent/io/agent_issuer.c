@@ -3,8 +3,6 @@
 #include "agent/core/state/state.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/certificates/issuer.h"
-#include "agent/io/certificates/trust_store.h"
-#include "agent/io/effects/performer.h"
 #include "agent/io/http/http.h"
 #include "agent/io/http/json.h"
 #include "proto/base/clock.h"

@@ -5,7 +5,6 @@
 #include "agent/core/base/hv_needs.h"
 #include "agent/core/base/memory.h"
 #include "agent/sim/world_priv.h"
-#include "proto/base/hash.h"
 #include "proto/base/order.h"
 #include "proto/codec.h"
 

@@ -133,8 +133,7 @@ static void set_counts(const struct plan *p, json_t *o)
 
     json_object_set_new(o, "actions", json_integer((json_int_t)p->body->n_moves));
     for (size_t i = 0; i < ARRAY_SIZE(counts); i++)
-        json_object_set_new(o, counts[i].key,
-                            json_integer((json_int_t)plan_count(p, counts[i].state)));
+        json_put_integer(o, counts[i].key, (json_int_t)plan_count(p, counts[i].state));
 }
 
 json_t *plan_summary(const struct plan *p)

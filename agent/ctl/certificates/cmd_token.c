@@ -2,7 +2,6 @@
 #include <strings.h>
 #include <sys/random.h>
 
-#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/listing.h"

@@ -1,7 +1,6 @@
 #include "agent/ctl/plan/placement.h"
 
 #include "agent/ctl/common/fetch.h"
-#include "agent/ctl/common/plan_args.h"
 #include "agent/ctl/common/shipped.h"
 #include "agent/ctl/common/shortfall.h"
 #include "agent/ctl/show/table.h"

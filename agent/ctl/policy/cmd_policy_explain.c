@@ -1,6 +1,5 @@
 /* skein policy explain: why a VM is where it is, and why it does not go elsewhere; of the running
  * cluster with its active policies, or of a snapshot with one. */
-#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/params.h"
 #include "agent/ctl/common/shipped.h"

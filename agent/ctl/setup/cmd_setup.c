@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"

@@ -62,12 +62,6 @@ static void undo_step(struct worker *w, int first, msec elapsed_ms)
 
 /* ---- choosing ---- */
 
-static bool at_target(const struct worker *w, int b)
-{
-    int vm = block_members(w->l, b)[0];
-    return w->s->at[vm] == w->target[vm];
-}
-
 static void fill_step(struct worker *w)
 {
     int64_t most = w->limits->total, concurrency = tuning_get_max_concurrency(w->l->p);
@@ -85,9 +79,11 @@ static void fill_step(struct worker *w)
 static void drop_arrived(struct worker *w)
 {
     int n = 0;
-    for (int i = 0; i < w->n_pending; i++)
-        if (!at_target(w, w->pending[i]))
+    for (int i = 0; i < w->n_pending; i++) {
+        int vm = block_members(w->l, w->pending[i])[0];
+        if (w->s->at[vm] != w->target[vm])
             w->pending[n++] = w->pending[i];
+    }
     w->n_pending = n;
 }
 
@@ -161,14 +157,6 @@ static void leave_out(struct worker *w, int b, const struct fit_refusal *why)
     }
 }
 
-static void refuse_n_plus(struct worker *w, int b)
-{
-    struct fit_refusal why;
-    int vm = block_members(w->l, b)[0];
-    lower_refuse_n_plus(w->l, vm, w->target[vm], w->n_plus, &why);
-    leave_out(w, b, &why);
-}
-
 /* One at a time; what endangers N+k alone is given up. */
 static bool step_of_one(struct worker *w)
 {
@@ -183,7 +171,9 @@ static bool step_of_one(struct worker *w)
         if (survivable(w))
             return true;
         undo_step(w, first, elapsed_ms);
-        refuse_n_plus(w, b);
+        struct fit_refusal why;
+        lower_refuse_n_plus(w->l, block_members(w->l, b)[0], to, w->n_plus, &why);
+        leave_out(w, b, &why);
         memmove(&w->pending[i], &w->pending[i + 1],
                 (size_t)(w->n_pending - i - 1) * sizeof *w->pending);
         w->n_pending--;
