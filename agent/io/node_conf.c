@@ -1,16 +1,12 @@
 #include "agent/io/node_conf.h"
 
 #include <math.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
 
 #include "agent/core/fleet/view.h"
-#include "agent/io/config/libvirt_conf.h"
+#include "agent/io/config/devices.h"
 #include "agent/io/config/policy_files.h"
 #include "agent/io/host/boot.h"
 #include "agent/io/managers/drivers.h"
-#include "proto/base/log.h"
 #include "proto/base/sorted.h"
 #include "proto/base/util.h"
 #include "proto/codec.h"
@@ -40,26 +36,10 @@ static void set_power(Skein__HostCapability *c, const struct config *config)
     c->has_can_wake = 1;
     c->can_wake =
         command || (suspend && config->power_mac[0] != '\0' && config->power_segment[0] != '\0');
-    if (command || suspend || strcmp(config->power_standby, "never") == 0) {
-        c->has_standby_allowed = 1;
-        c->standby_allowed = strcmp(config->power_standby, "never") != 0;
-    }
-    if (config->power_mac[0] != '\0')
-        c->wake_mac = xstrdup(config->power_mac);
-    if (config->power_segment[0] != '\0')
-        c->segment = xstrdup(config->power_segment);
-}
-
-/* libvirt's own setting holds where the agent has none; "" where neither says it. */
-static char *migration_address(const struct config *config)
-{
-    char host[256];
-    bool libvirt = strncmp(config->hypervisor, "libvirt:", 8) == 0;
-    if (config->migration_address[0] != '\0' || !libvirt ||
-        !libvirt_setting(LIBVIRT_CONF_DIRECTORY, "qemu.conf", "migration_host", host, sizeof host))
-        return xstrdup(config->migration_address);
-    bool bracket = host[0] == '[';
-    return xasprintf("%.*s", (int)strcspn(host + bracket, "]"), host + bracket);
+    if (command || suspend || strcmp(config->power_standby, "never") == 0)
+        CODEC_SET(c, standby_allowed, strcmp(config->power_standby, "never") != 0);
+    c->wake_mac = copy_or_null(null_if_empty(config->power_mac));
+    c->segment = copy_or_null(null_if_empty(config->power_segment));
 }
 
 /* An agent that listens on all addresses is reached by its name. */
@@ -76,19 +56,18 @@ static Skein__HostCapability *own_capability(const struct config *config, const 
 {
     Skein__HostCapability *c = codec_new_message(&skein__host_capability__descriptor);
     c->host = xstrdup(config->host);
-    if (config->failure_domain[0] != '\0')
-        c->failure_domain = xstrdup(config->failure_domain);
+    c->failure_domain = copy_or_null(null_if_empty(config->failure_domain));
     c->tags = xcalloc(config->n_tags, sizeof *c->tags);
     for (size_t i = 0; i < config->n_tags; i++)
         c->tags[c->n_tags++] = codec_new_tag(config->tags[i].key, config->tags[i].value);
-    if (config->migration_mbps > 0) {
+    if (config->migration_bandwidth_mib_s > 0)
+        CODEC_SET(c, migration_limit_mib_s, (uint32_t)config->migration_bandwidth_mib_s);
+    if (config->migration_mbps > 0)
         CODEC_SET(c, migration_mbps, (uint32_t)config->migration_mbps);
-    } else if (config->migration_bandwidth_mib_s > 0) {
+    else if (config->migration_bandwidth_mib_s > 0)
         CODEC_SET(c, migration_mbps, (uint32_t)(config->migration_bandwidth_mib_s * 8.388608));
-    }
     set_power(c, config);
-    if (address[0] != '\0')
-        c->migration_address = xstrdup(address);
+    c->migration_address = copy_or_null(null_if_empty(address));
     c->migration_ports = xstrdup(config->migration_ports);
     c->mesh_address = xstrdup(config->mesh_listen);
     c->api_url = api_url(config);
@@ -105,47 +84,6 @@ static Skein__HostSummary *own_summary(const struct config *config, uint64_t inc
     CODEC_SET(s, memory_overcommit_milli,
               (uint32_t)lround(config->capacity_memory_overcommit * 1000));
     return s;
-}
-
-static bool is_loopback(const struct sockaddr *a)
-{
-    const struct sockaddr_in *four = (const struct sockaddr_in *)(const void *)a;
-    const struct sockaddr_in6 *six = (const struct sockaddr_in6 *)(const void *)a;
-    return a->sa_family == AF_INET ? ntohl(four->sin_addr.s_addr) >> 24 == IN_LOOPBACKNET
-                                   : IN6_IS_ADDR_LOOPBACK(&six->sin6_addr);
-}
-
-/* What a firewall understands of an address that may be a name; "" where it is unknown. Debian's
- * /etc/hosts maps a host's own name to 127.0.1.1, from which nothing comes. */
-static char *numeric(const char *address)
-{
-    char text[NI_MAXHOST] = "";
-    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
-    int rc = address[0] != '\0' ? getaddrinfo(address, NULL, &hints, &list) : 0;
-    const struct addrinfo *one = list;
-    while (one != NULL && is_loopback(one->ai_addr))
-        one = one->ai_next;
-    if (one != NULL)
-        rc = getnameinfo(one->ai_addr, one->ai_addrlen, text, sizeof text, NULL, 0, NI_NUMERICHOST);
-    else if (list != NULL)
-        rc = EAI_NONAME;
-    if (list != NULL)
-        freeaddrinfo(list);
-    if (rc != 0)
-        log_warn("cannot resolve migration address %s: %s; other hosts' firewalls will accept "
-                 "migrations only from this host's mesh address",
-                 address, gai_strerror(rc));
-    return xstrdup(text);
-}
-
-/* The migrations' own, and the mesh's: which one is taken, the routes say. */
-static char *source_addresses(const struct config *config, const char *address)
-{
-    _cleanup_(freep) char *own = numeric(address);
-    const char *mesh = config->mesh_listen, *colon = strrchr(mesh, ':');
-    bool bracket = mesh[0] == '[';
-    int len = (int)(colon - mesh) - 2 * bracket;
-    return xasprintf("%s%s%.*s", own, own[0] != '\0' ? " " : "", len, mesh + bracket);
 }
 
 static struct node_manager manager_of(const struct config *config)
@@ -203,7 +141,7 @@ struct node_conf *node_conf_new(const struct config *config, const struct trust_
 {
     struct node_conf *conf = xcalloc(1, sizeof *conf);
     Skein__HostDetail *own = xmalloc(sizeof *own);
-    char *address = migration_address(config);
+    char *address = config_migration_address(config);
     skein__host_detail__init(own);
     own->summary = own_summary(config, incarnation);
     own->capability = own_capability(config, address);
@@ -219,7 +157,7 @@ struct node_conf *node_conf_new(const struct config *config, const struct trust_
         .migration_address = address,
         .migration_ports = config->migration_ports,
         .mesh_address = config->mesh_listen,
-        .source_addresses = source_addresses(config, address),
+        .source_addresses = config_source_addresses(config),
         .firewall = strcmp(config->firewall, "nft") == 0,
         .fences = true,
         .seeds = (const char *const *)config->mesh_seeds,

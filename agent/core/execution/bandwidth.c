@@ -54,10 +54,9 @@ bool bandwidth_update_share(const struct exec *e, struct action *a, const struct
 
 void bandwidth_choose_initial(const struct exec *e, struct action *a, const struct step *s)
 {
-    uint32_t senders = MAX(MIGRATION_COPYING(a->move.how.concurrent), s->conf->limit_outflow);
-    if (s->conf->limit_mib_s > 0 &&
-        s->conf->limit_mib_s <= senders * migration_multifd_excess_mib_s(&a->move.how))
-        a->move.how.zstd_level = 0; /* QEMU cannot keep such a low limit with multifd */
+    /* The planner applies the same rule, but the limit may have changed since then. */
+    if (!migration_can_keep_limit(&a->move.how, s->conf->limit_mib_s, s->conf->limit_outflow))
+        a->move.how.zstd_level = 0;
     bandwidth_update_share(e, a, s);
 }
 

@@ -77,7 +77,7 @@ static void take_parameters(struct action *a, const struct plan_move *m)
     a->move.how = m->how;
     a->move.map = m->map != NULL ? *m->map : (struct site_map){0};
     a->move.bandwidth_mib_s = m->how.bandwidth_mib_s;
-    a->estimate_ms = m->estimate_ms;
+    a->estimate_ms = m->slow_estimate_ms;
     a->move.autostart = m->autostart;
     a->move.restarts = m->definition_digest != NULL;
     a->restart.in_place = plan_move_restarts_in_place(m);

@@ -162,25 +162,26 @@ static bool may_be_cpu_bound(const struct lesson *x)
            mbps / MAX(x->move->how.parallel, 1u) >= ZSTD_CPU_BOUND_MBPS;
 }
 
-/* The fastest of the newest in this direction; 0: one was as fast as it might be, or none counts.
- */
+/* Returns the highest rate of the newest migrations in this direction. Returns 0 if none counts, or
+ * if all had a bandwidth limit and one reached it, so that the link may be faster. */
 static uint64_t fastest(const struct lessons *l, const char *host, bool out)
 {
     uint64_t best = 0;
     unsigned n = 0;
+    bool reached_limit = false, all_limited = true;
     for (size_t i = 0; i < l->n && n < LEARN_LINKS; i++) {
         const struct lesson *x = &l->items[i];
         if ((x->ms < LEAST_MS && x->move->how.concurrent == 0) || strcmp(end_of(x, out), host) != 0)
             continue;
         uint64_t mbps = rate_mbps(l, i);
-        if (as_allowed(x, mbps))
-            return 0;
+        reached_limit = reached_limit || as_allowed(x, mbps);
+        all_limited = all_limited && x->move->how.bandwidth_mib_s > 0;
         if (may_be_cpu_bound(x)) /* a CPU-bound zstd rate would understate the link speed */
             mbps *= 2;
         best = MAX(best, mbps);
         n++;
     }
-    return best;
+    return reached_limit && all_limited ? 0 : best;
 }
 
 /* What a move takes besides its copying: where the line through the newest ones, by how long their

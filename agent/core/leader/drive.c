@@ -304,7 +304,7 @@ static bool overdue(const struct drive *v)
         return true;
     if (v->i->move->type == PLAN_COPY_STORAGE && !source_silent(v))
         return false;
-    msec allowed = MAX(v->d->conf->action_timeout, 4 * v->i->move->estimate_ms);
+    msec allowed = MAX(v->d->conf->action_timeout, 4 * v->i->move->slow_estimate_ms);
     return now - (msec)v->i->permit->issued_at_ms >= allowed + 2 * LEADER_UNKNOWN_MS;
 }
 

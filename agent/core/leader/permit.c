@@ -8,6 +8,7 @@
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/backoff.h"
 #include "planner/core/model/manager.h"
+#include "planner/core/plan/predict.h"
 
 #define PERMITTED SKEIN__ACTION_STATE__ACTION_PERMITTED
 #define SUCCEEDED SKEIN__ACTION_STATE__ACTION_SUCCEEDED
@@ -16,7 +17,6 @@
 #define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
 
 #define STARTS_PER_HOST 4
-#define PREPARATION_CPU_MS 500 /* how long the preparation of a migration occupies a CPU core */
 
 enum place leader_find_vm(const struct drive *v, const char **ret_host)
 {
@@ -133,8 +133,13 @@ struct places {
     unsigned preparing; /* outgoing migrations whose preparation still occupies a CPU core */
 };
 
-static bool is_ending(const Skein__Progress *p)
+/* QEMU reports a disk copy in bursts of 16 MiB, which is too late for a short migration. If the
+ * next one starts after a third of the estimate, the two end far enough apart to keep the link
+ * busy. */
+static bool is_ending(const struct plan_move *m, const Skein__Progress *p)
 {
+    if (m->how.storage != MIGRATE_STORAGE_NONE && m->estimate_ms <= 2 * MIGRATION_PREPARATION_MS)
+        return p != NULL && p->total_mib > 0 && (msec)p->elapsed_ms >= m->estimate_ms / 3;
     return p != NULL && p->remaining_mib < p->total_mib &&
            (double)p->elapsed_ms * (double)p->remaining_mib <=
                MIGRATION_PREPARATION_MS * (double)(p->total_mib - p->remaining_mib);
@@ -144,7 +149,7 @@ static bool is_preparing(const struct drive *v, const Skein__Permit *permit,
                          const Skein__Progress *p)
 {
     return (p == NULL || p->total_mib == 0) && permit != NULL &&
-           v->s->now.wall - (msec)permit->issued_at_ms < PREPARATION_CPU_MS;
+           v->s->now.wall - (msec)permit->issued_at_ms < PREDICT_PREPARATION_CPU_MS;
 }
 
 static struct places count_places(const struct drive *v)
@@ -161,7 +166,7 @@ static struct places count_places(const struct drive *v)
                 const Skein__Progress *progress =
                     leader_progress_of(v->d, p->body->id, item->move->id);
                 n.out++;
-                n.ending += is_ending(progress);
+                n.ending += is_ending(item->move, progress);
                 n.preparing += is_preparing(v, item->permit, progress);
             }
             n.in += strcmp(item->move->to, m->to) == 0 && !leader_shares_shaper(item->move, m);

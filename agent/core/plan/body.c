@@ -5,7 +5,8 @@
 #include "proto/canon.h"
 #include "proto/codec.h"
 
-#define N_PLUS_MAX 1000          /* the most that an objective may ask for */
+#define N_PLUS_MAX 1000 /* the most that an objective may ask for */
+#define GIGABIT_MS_PER_MIB 9
 #define MS_MAX (30LL * 86400000) /* a prediction longer than a month is nonsense */
 
 /* A place in the body, for messages: "plan: steps[0].actions[2]". */
@@ -75,6 +76,7 @@ static int get_array(const struct place *at, const char *key, const json_t **ret
     return 0;
 }
 
+/* Without a bandwidth limit, the estimate may rely on the nominal speed of an interface. */
 static int read_estimate(const struct place *at, struct plan_move *m, struct err *err)
 {
     int64_t ms, downtime, mib;
@@ -82,7 +84,11 @@ static int read_estimate(const struct place *at, struct plan_move *m, struct err
         get_count(at, "downtime_ms", UINT32_MAX, &downtime, err) < 0 ||
         get_count(at, "mib", INT64_MAX, &mib, err) < 0)
         return -(int)err->code;
-    m->estimate_ms = ms;
+    m->estimate_ms = m->slow_estimate_ms = ms;
+    if (m->type == PLAN_MIGRATE && m->how.bandwidth_mib_s == 0) {
+        int64_t sharing = MAX(MIGRATION_COPYING(m->how.concurrent), 1u);
+        m->slow_estimate_ms = MIN(MAX(ms, sat_mul(mib, sharing * GIGABIT_MS_PER_MIB)), MS_MAX);
+    }
     m->estimate_downtime_ms = (uint32_t)downtime;
     m->estimate_mib = (uint64_t)mib;
     return 0;
@@ -298,17 +304,6 @@ static bool is_allowed(const struct plan_body *b, const struct plan_move *m)
     return !restarts;
 }
 
-static int check_restarts(const struct plan_body *b, struct err *err)
-{
-    for (size_t i = 0; i < b->n_moves; i++) {
-        const struct plan_move *m = &b->moves[i];
-        if (!is_allowed(b, m))
-            return err_set(err, ERR_INVALID, "plan: action %s is not allowed in a plan of class %s",
-                           m->id, b->class);
-    }
-    return 0;
-}
-
 static int read_body(const json_t *json, struct plan_body *b, struct err *err)
 {
     struct place at = {.object = json, .path = "plan"};
@@ -327,8 +322,10 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
         if (read_step(b, &cap, step, (unsigned)i, err) < 0)
             return -(int)err->code;
     b->n_steps = (unsigned)json_array_size(steps);
-    if (check_restarts(b, err) < 0)
-        return -(int)err->code;
+    for (const struct plan_move *m = b->moves; m < b->moves + b->n_moves; m++)
+        if (!is_allowed(b, m))
+            return err_set(err, ERR_INVALID, "plan: action %s is not allowed in a plan of class %s",
+                           m->id, b->class);
     /* Not strict: voters of all versions must accept the same bodies. */
     const json_t *predicted = json_object_get(json, "predicted");
     const json_t *reserve = json_object_get(predicted, "n_plus");

@@ -41,8 +41,9 @@ struct plan_move {
     msec down_since;
     unsigned step; /* from 0; a step begins when the earlier ones have ended */
     struct migration_choice how;
-    struct site_map *map; /* of a migration between sites; NULL: nothing is mapped */
-    msec estimate_ms;     /* predictions; 0: none */
+    struct site_map *map;  /* of a migration between sites; NULL: nothing is mapped */
+    msec estimate_ms;      /* predictions; 0: none */
+    msec slow_estimate_ms; /* for timeouts: also allows for a path that is slower than expected */
     uint32_t estimate_downtime_ms;
     uint64_t estimate_mib;
 };

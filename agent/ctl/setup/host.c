@@ -1,8 +1,5 @@
 #include "agent/ctl/setup/host.h"
 
-#include <arpa/inet.h>
-#include <ifaddrs.h>
-#include <net/if.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
@@ -18,6 +15,7 @@
 #include "proto/base/fd.h"
 #include "proto/base/version.h"
 #include "proto/canon.h"
+#include "proto/interfaces.h"
 #include "proto/json_read.h"
 #include "tls/pki/beside.h"
 #include "tls/pki/file.h"
@@ -231,25 +229,13 @@ int host_undo(enum host_consent consent, struct err *err)
 
 static json_t *addresses(void)
 {
-    struct ifaddrs *list = NULL;
+    _cleanup_json_ json_t *interfaces = interfaces_by_address();
     json_t *found = json_array();
-    if (getifaddrs(&list) < 0)
-        return found;
-    for (const struct ifaddrs *i = list; i != NULL; i = i->ifa_next) {
-        char text[INET6_ADDRSTRLEN];
-        const void *at = NULL;
-        if (i->ifa_addr == NULL || (i->ifa_flags & IFF_LOOPBACK) != 0 ||
-            strncmp(i->ifa_name, "virbr", 5) == 0) /* the same on all hosts */
-            continue;
-        if (i->ifa_addr->sa_family == AF_INET)
-            at = &((const struct sockaddr_in *)(const void *)i->ifa_addr)->sin_addr;
-        else if (i->ifa_addr->sa_family == AF_INET6)
-            at = &((const struct sockaddr_in6 *)(const void *)i->ifa_addr)->sin6_addr;
-        if (at != NULL && inet_ntop(i->ifa_addr->sa_family, at, text, sizeof text) != NULL &&
-            strncmp(text, "fe80:", 5) != 0)
-            json_array_append_new(found, json_string(text));
+    JSON_EACH_MEMBER (address, interface, interfaces) {
+        const char *name = json_string_value(interface);
+        if (strcmp(name, "lo") != 0 && !starts_with(name, "virbr")) /* the same on all hosts */
+            json_array_append_new(found, json_string(address));
     }
-    freeifaddrs(list);
     return found;
 }
 

@@ -1,8 +1,6 @@
 #include "agent/ctl/setup/open_ports.h"
 
 #include <arpa/inet.h>
-#include <ifaddrs.h>
-#include <netdb.h>
 #include <stdio.h>
 
 #include "agent/ctl/common/run.h"
@@ -12,6 +10,7 @@
 #include "agent/setup/virconf.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
+#include "proto/interfaces.h"
 #include "tls/pki/file.h"
 
 #define CONF_MAX (10u << 20)
@@ -19,26 +18,6 @@
 static int run(const char *const argv[], char **ret, struct err *err)
 {
     return run_program(argv, NULL, ret, err);
-}
-
-/* Returns the allocated name of the interface that has the address, or "". */
-static char *interface_with(const char *address)
-{
-    struct ifaddrs *list = NULL;
-    const char *name = "";
-    if (getifaddrs(&list) < 0)
-        return xstrdup(name);
-    for (const struct ifaddrs *i = list; i != NULL; i = i->ifa_next) {
-        char text[NI_MAXHOST];
-        if (i->ifa_addr != NULL &&
-            getnameinfo(i->ifa_addr, sizeof(struct sockaddr_in6), text, sizeof text, NULL, 0,
-                        NI_NUMERICHOST) == 0 &&
-            strcmp(text, address) == 0)
-            name = i->ifa_name;
-    }
-    char *copy = strndup(name, strcspn(name, ":")); /* "eth0:1" is an alias of eth0 */
-    freeifaddrs(list);
-    return copy;
 }
 
 static json_t *migration_ports(void)
@@ -94,7 +73,8 @@ int open_ports_find(const json_t *order, json_t *changes, struct err *err)
 {
     if (!file_exists(FIREWALLD_RUNNING))
         return 0;
-    _cleanup_(freep) char *interface = interface_with(text_of(order, "address"));
+    _cleanup_json_ json_t *interfaces = interfaces_by_address();
+    const char *interface = json_string_by_key(interfaces, text_of(order, "address"));
     _cleanup_json_ json_t *peers = peers_of(order), *for_hosts = json_object();
     _cleanup_json_ json_t *for_users = json_object(), *all = json_object();
     if (firewalld_zones_for(run, interface, peers, for_hosts, err) < 0 ||

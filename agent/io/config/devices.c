@@ -1,6 +1,53 @@
 #include "agent/io/config/devices.h"
 
+#include <netdb.h>
+
+#include "agent/io/config/libvirt_conf.h"
+#include "proto/base/log.h"
 #include "proto/base/texts.h"
+
+char *config_migration_address(const struct config *config)
+{
+    char host[256];
+    bool libvirt = starts_with(config->hypervisor, "libvirt:");
+    if (config->migration_address[0] != '\0' || !libvirt ||
+        !libvirt_setting(LIBVIRT_CONF_DIRECTORY, "qemu.conf", "migration_host", host, sizeof host))
+        return xstrdup(config->migration_address);
+    bool bracket = host[0] == '[';
+    return xasprintf("%.*s", (int)strcspn(host + bracket, "]"), host + bracket);
+}
+
+/* What a firewall understands of an address that may be a name; "" where it is unknown. Debian's
+ * /etc/hosts maps a host's own name to 127.0.1.1, from which nothing comes. */
+static char *numeric(const char *address)
+{
+    char text[NI_MAXHOST] = "";
+    struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *list = NULL;
+    int rc = address[0] != '\0' ? getaddrinfo(address, NULL, &hints, &list) : 0;
+    for (const struct addrinfo *a = list; a != NULL && text[0] == '\0'; a = a->ai_next) {
+        rc = getnameinfo(a->ai_addr, a->ai_addrlen, text, sizeof text, NULL, 0, NI_NUMERICHOST);
+        if (starts_with(text, "127.") || strcmp(text, "::1") == 0) {
+            text[0] = '\0';
+            rc = EAI_NONAME;
+        }
+    }
+    if (list != NULL)
+        freeaddrinfo(list);
+    if (rc != 0)
+        log_warn("cannot resolve migration address %s: %s; other hosts' firewalls will accept "
+                 "migrations only from this host's mesh address",
+                 address, gai_strerror(rc));
+    return xstrdup(text);
+}
+
+char *config_source_addresses(const struct config *config)
+{
+    _cleanup_(freep) char *address = config_migration_address(config), *own = numeric(address);
+    const char *mesh = config->mesh_listen, *colon = strrchr(mesh, ':');
+    bool bracket = mesh[0] == '[';
+    int len = (int)(colon - mesh) - 2 * bracket;
+    return xasprintf("%s%s%.*s", own, own[0] != '\0' ? " " : "", len, mesh + bracket);
+}
 
 struct sensors_conf sensors_conf_of(const struct config *c)
 {
@@ -18,6 +65,8 @@ int config_open_hypervisor(const struct config *config, struct manager_driver *m
                            struct hypervisor **ret, struct err *err)
 {
     _cleanup_(freep) char *names = xasprintf("%s/bmc", config->host_dir);
+    _cleanup_(freep) char *addresses = config_source_addresses(config);
+    addresses[strcspn(addresses, " ")] = '\0';
     struct sensors_conf sensors_conf = sensors_conf_of(config);
     sensors_conf.bmc.cache = names;
     sensors_conf.directory = config->host_dir;
@@ -31,6 +80,7 @@ int config_open_hypervisor(const struct config *config, struct manager_driver *m
         .hooks = config->gates_hooks,
         .fence_directory = config->fence_directory,
         .state_dir = config->host_dir,
+        .migration_ip = addresses,
         .firewall_ports = strcmp(config->firewall, "nft") == 0 ? config->migration_ports : NULL,
         .manager = manager,
     };

@@ -6,43 +6,15 @@
 
 /* ---- network ---- */
 
-enum { COLUMN_RECEIVED = 0, COLUMN_SENT = 8 }; /* of /proc/net/dev */
-
-static int64_t interface_bytes(const char *net_dev, const char *name)
-{
-    size_t len = strlen(name);
-    for (const char *line = net_dev; line != NULL; line = strchr(line, '\n')) {
-        line += strspn(line, "\n ");
-        if (strncmp(line, name, len) != 0 || line[len] != ':')
-            continue;
-        int64_t bytes = 0;
-        const char *at = line + len + 1;
-        for (int column = 0; column <= COLUMN_SENT; column++) {
-            char *end;
-            long long value = strtoll(at, &end, 10);
-            if (end == at || value < 0)
-                return QUANTITY_UNKNOWN;
-            if (column == COLUMN_RECEIVED || column == COLUMN_SENT)
-                bytes = sat_add(bytes, value);
-            at = end;
-        }
-        return bytes;
-    }
-    return QUANTITY_UNKNOWN;
-}
-
-static int64_t bytes_of_kind(const char *net_dev, const struct link *links, size_t n,
-                             const char *kind, uint64_t *ret_uplinks)
+static int64_t bytes_of_kind(const struct link *links, size_t n, const char *kind,
+                             uint64_t *ret_uplinks)
 {
     int64_t total = QUANTITY_UNKNOWN;
     *ret_uplinks = 0;
-    for (const struct link *l = links; l < links + n; l++) {
+    for (const struct link *l = links; l != NULL && l < links + n; l++) {
         if (l->loopback || strcmp(l->kind, kind) != 0)
             continue;
-        int64_t bytes = interface_bytes(net_dev, l->name);
-        if (bytes == QUANTITY_UNKNOWN)
-            continue;
-        total = total == QUANTITY_UNKNOWN ? bytes : sat_add(total, bytes);
+        total = sat_add(MAX(total, 0), l->bytes);
         *ret_uplinks = *ret_uplinks * 31 + l->index;
     }
     return total;
@@ -50,12 +22,10 @@ static int64_t bytes_of_kind(const char *net_dev, const struct link *links, size
 
 /* Bridges, bonds, VLANs and taps would count the same packets again. A host in a container has no
  * physical interface, so its veth devices count instead. */
-int64_t host_load_uplink_bytes(const char *net_dev, const struct link *links, size_t n,
-                               uint64_t *ret_uplinks)
+int64_t host_load_uplink_bytes(const struct link *links, size_t n, uint64_t *ret_uplinks)
 {
-    int64_t bytes = bytes_of_kind(net_dev, links, n, "", ret_uplinks);
-    return bytes != QUANTITY_UNKNOWN ? bytes
-                                     : bytes_of_kind(net_dev, links, n, "veth", ret_uplinks);
+    int64_t bytes = bytes_of_kind(links, n, "", ret_uplinks);
+    return bytes != QUANTITY_UNKNOWN ? bytes : bytes_of_kind(links, n, "veth", ret_uplinks);
 }
 
 static void sample_network(struct host_load *load)
@@ -63,9 +33,7 @@ static void sample_network(struct host_load *load)
     size_t n = 0;
     uint64_t uplinks = 0;
     _cleanup_(freep) struct link *links = links_read(&n);
-    _cleanup_(freep) char *text = probe_read_text("/proc/net/dev");
-    int64_t bytes = links != NULL && text != NULL ? host_load_uplink_bytes(text, links, n, &uplinks)
-                                                  : QUANTITY_UNKNOWN;
+    int64_t bytes = host_load_uplink_bytes(links, n, &uplinks);
     if (uplinks != load->uplinks)
         load->net_bytes = (struct counter_rate){0};
     load->uplinks = uplinks;

@@ -16,9 +16,8 @@ struct host_load {
 /* Sets the metrics in the summary. A metric that cannot be read stays absent. */
 void host_load_read(struct host_load *load, msec now, Skein__HostSummary *summary);
 
-/* The bytes that the uplinks have received and sent according to the text of /proc/net/dev, or
- * QUANTITY_UNKNOWN without an uplink. *ret_uplinks changes when the set of uplinks changes. */
-int64_t host_load_uplink_bytes(const char *net_dev, const struct link *links, size_t n,
-                               uint64_t *ret_uplinks);
+/* The bytes that the uplinks have received and sent, or QUANTITY_UNKNOWN without an uplink.
+ * *ret_uplinks changes when the set of uplinks changes. */
+int64_t host_load_uplink_bytes(const struct link *links, size_t n, uint64_t *ret_uplinks);
 
 #endif

@@ -1,79 +1,97 @@
 #include "agent/io/host/links.h"
 
+#include <linux/ethtool.h>
 #include <linux/if_link.h>
+#include <linux/pkt_sched.h>
 #include <linux/rtnetlink.h>
+#include <linux/sockios.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
 
 #include "proto/base/fd.h"
 #include "proto/base/texts.h"
-#include "proto/base/util.h"
+#include "proto/interfaces.h"
+#include "proto/json_read.h"
 
 #define ANSWER_MAX (64u << 10)
 #define PATIENCE_S 2
+#define DEPTH_MAX 8 /* the kernel's limit for stacked devices */
 
-static bool is_whole(const struct rtattr *a, size_t left)
+/* A list of netlink attributes, or the payload of one. An absent attribute has the length 0. */
+struct payload {
+    const char *data;
+    size_t len;
+};
+
+static struct payload find_attribute(struct payload list, unsigned type)
 {
-    return left >= sizeof *a && a->rta_len >= sizeof *a && a->rta_len <= left;
+    for (size_t at = 0; at + sizeof(struct rtattr) <= list.len;) {
+        const struct rtattr *a = (const void *)(list.data + at);
+        if (a->rta_len < sizeof *a || a->rta_len > list.len - at)
+            break;
+        if ((a->rta_type & (unsigned)NLA_TYPE_MASK) == type)
+            return (struct payload){RTA_DATA(a), RTA_PAYLOAD(a)};
+        at += RTA_ALIGN(a->rta_len);
+    }
+    return (struct payload){"", 0};
 }
 
-static const struct rtattr *next_of(const struct rtattr *a, size_t *left)
+/* Copies as much of an attribute as fits. The rest of *ret keeps its value. */
+static void copy_attribute(struct payload list, unsigned type, void *ret, size_t size)
 {
-    size_t n = MIN((size_t)RTA_ALIGN(a->rta_len), *left);
-    *left -= n;
-    return (const struct rtattr *)(const void *)((const char *)a + n);
-}
-
-/* An attribute's text, cut to size. */
-static void copy_text(const struct rtattr *a, char *ret, size_t size)
-{
-    size_t n = MIN((size_t)RTA_PAYLOAD(a), size - 1);
-    memcpy(ret, RTA_DATA(a), n);
-    ret[n] = '\0';
-}
-
-static uint32_t number_of(const struct rtattr *a)
-{
-    uint32_t value = 0;
-    if (RTA_PAYLOAD(a) >= sizeof value)
-        memcpy(&value, RTA_DATA(a), sizeof value);
-    return value;
-}
-
-static void read_kind(const struct rtattr *info, struct link *ret)
-{
-    size_t left = RTA_PAYLOAD(info);
-    for (const struct rtattr *a = RTA_DATA(info); is_whole(a, left); a = next_of(a, &left))
-        if (a->rta_type == IFLA_INFO_KIND)
-            copy_text(a, ret->kind, sizeof ret->kind);
+    struct payload value = find_attribute(list, type);
+    memcpy(ret, value.data, MIN(value.len, size));
 }
 
 static void read_link(const struct nlmsghdr *h, struct link *ret)
 {
     const struct ifinfomsg *m = NLMSG_DATA(h);
-    size_t left = IFLA_PAYLOAD(h);
+    const struct payload list = {(const char *)IFLA_RTA(m), IFLA_PAYLOAD(h)};
     *ret = (struct link){.index = (uint32_t)m->ifi_index,
                          .loopback = (m->ifi_flags & IFF_LOOPBACK) != 0};
-    for (const struct rtattr *a = IFLA_RTA(m); is_whole(a, left); a = next_of(a, &left))
-        switch (a->rta_type & NLA_TYPE_MASK) {
-        case IFLA_IFNAME:
-            copy_text(a, ret->name, sizeof ret->name);
-            break;
-        case IFLA_MTU:
-            ret->mtu = number_of(a);
-            break;
-        case IFLA_MASTER:
-            ret->master = number_of(a);
-            break;
-        case IFLA_LINKINFO:
-            read_kind(a, ret);
-            break;
-        default:
-            break;
+    copy_attribute(list, IFLA_IFNAME, ret->name, sizeof ret->name - 1);
+    copy_attribute(list, IFLA_MTU, &ret->mtu, sizeof ret->mtu);
+    copy_attribute(list, IFLA_MASTER, &ret->master, sizeof ret->master);
+    copy_attribute(find_attribute(list, IFLA_LINKINFO), IFLA_INFO_KIND, ret->kind,
+                   sizeof ret->kind - 1);
+    struct rtnl_link_stats64 stats = {0};
+    copy_attribute(list, IFLA_STATS64, &stats, sizeof stats);
+    ret->bytes = (int64_t)((stats.rx_bytes + stats.tx_bytes) & INT64_MAX);
+    bool is_stacked = strcmp(ret->kind, "vlan") == 0 || strcmp(ret->kind, "macvlan") == 0;
+    if (is_stacked && find_attribute(list, IFLA_LINK_NETNSID).len == 0)
+        copy_attribute(list, IFLA_LINK, &ret->parent, sizeof ret->parent);
+}
+
+/* Reads a root qdisc, or a root class of htb. The kernel reports rates in bytes per second. */
+static void read_shaper(const struct nlmsghdr *h, struct link *links, size_t n)
+{
+    const struct tcmsg *m = NLMSG_DATA(h);
+    const struct payload list = {(const char *)TCA_RTA(m), TCA_PAYLOAD(h)};
+    const struct payload options = find_attribute(list, TCA_OPTIONS);
+    char kind[16] = "";
+    struct tc_tbf_qopt tbf = {0};
+    struct tc_htb_glob htb = {0};
+    struct tc_htb_opt htb_class = {0};
+    uint64_t cake_rate = 0;
+    copy_attribute(list, TCA_KIND, kind, sizeof kind - 1);
+    if (strcmp(kind, "tbf") == 0) {
+        copy_attribute(options, TCA_TBF_PARMS, &tbf, sizeof tbf);
+    } else if (strcmp(kind, "cake") == 0) {
+        copy_attribute(options, TCA_CAKE_BASE_RATE64, &cake_rate, sizeof cake_rate);
+    } else if (strcmp(kind, "htb") == 0) {
+        copy_attribute(options, TCA_HTB_INIT, &htb, sizeof htb);
+        copy_attribute(options, TCA_HTB_PARMS, &htb_class, sizeof htb_class);
+    }
+    uint64_t rate = cake_rate + tbf.rate.rate + htb_class.ceil.rate; /* only one is set */
+    for (struct link *l = links; l < links + n; l++)
+        if (l->index == (uint32_t)m->tcm_ifindex && m->tcm_parent == TC_H_ROOT) {
+            l->shaped_mbps = MAX(l->shaped_mbps, (uint32_t)((rate + 124999) / 125000));
+            l->has_default_class |= htb.defcls != 0;
         }
 }
 
@@ -83,6 +101,9 @@ bool links_parse(const void *bytes, size_t len, struct link **ret, size_t *ret_n
     for (const struct nlmsghdr *h = bytes; NLMSG_OK(h, left); h = NLMSG_NEXT(h, left)) {
         if (h->nlmsg_type == NLMSG_DONE || h->nlmsg_type == NLMSG_ERROR)
             return false;
+        if ((h->nlmsg_type == RTM_NEWQDISC || h->nlmsg_type == RTM_NEWTCLASS) &&
+            h->nlmsg_len >= NLMSG_LENGTH(sizeof(struct tcmsg)))
+            read_shaper(h, *ret, *ret_n);
         if (h->nlmsg_type != RTM_NEWLINK || h->nlmsg_len < NLMSG_LENGTH(sizeof(struct ifinfomsg)))
             continue;
         if (*ret_n == LINKS_MAX)
@@ -94,37 +115,81 @@ bool links_parse(const void *bytes, size_t len, struct link **ret, size_t *ret_n
     return true;
 }
 
-static bool ask(int fd)
+/* Requests all links, all qdiscs, or the classes of one device, and adds the answers to *links. */
+static bool dump(uint16_t type, uint32_t index, struct link **links, size_t *n)
 {
+    size_t size = type == RTM_GETLINK ? sizeof(struct ifinfomsg) : sizeof(struct tcmsg);
+
     const struct {
         struct nlmsghdr h;
-        struct ifinfomsg m;
-    } request = {.h = {.nlmsg_len = sizeof request,
-                       .nlmsg_type = RTM_GETLINK,
+        struct tcmsg m; /* with index 0, its bytes are also an empty ifinfomsg */
+    } request = {.h = {.nlmsg_len = (uint32_t)NLMSG_LENGTH(size),
+                       .nlmsg_type = type,
                        .nlmsg_flags = NLM_F_REQUEST | NLM_F_DUMP},
-                 .m = {.ifi_family = AF_UNSPEC}};
+                 .m = {.tcm_ifindex = (int)index}};
 
     const struct timeval patience = {.tv_sec = PATIENCE_S};
-    return setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) == 0 &&
-           send(fd, &request, sizeof request, 0) == (ssize_t)sizeof request;
+    _cleanup_(closep) int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+    _cleanup_(freep) char *answer = xmalloc(ANSWER_MAX);
+    if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) < 0)
+        return false;
+    ssize_t got = send(fd, &request, request.h.nlmsg_len, 0);
+    for (bool more = got > 0; more;) {
+        got = recv(fd, answer, ANSWER_MAX, 0);
+        more = got > 0 && links_parse(answer, (size_t)got, links, n);
+    }
+    return got > 0;
 }
 
 struct link *links_read(size_t *ret_n)
 {
-    struct link *links = xcalloc(1, sizeof *links);
+    _cleanup_(freep) struct link *links = xcalloc(1, sizeof *links);
     *ret_n = 0;
-    _cleanup_(closep) int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
-    _cleanup_(freep) char *answer = xmalloc(ANSWER_MAX);
-    ssize_t got = fd >= 0 && ask(fd) ? 1 : -1;
-    for (bool more = got > 0; more;) {
-        got = recv(fd, answer, ANSWER_MAX, 0);
-        more = got > 0 && links_parse(answer, (size_t)got, &links, ret_n);
-    }
-    if (got > 0)
-        return links;
-    free(links);
+    if (dump(RTM_GETLINK, 0, &links, ret_n))
+        return TAKE_PTR(links);
     *ret_n = 0;
     return NULL;
+}
+
+static uint32_t reported_mbps(const struct link *l)
+{
+    struct ethtool_cmd settings = {.cmd = ETHTOOL_GSET};
+    struct ifreq request = {.ifr_data = (void *)&settings};
+    _cleanup_(closep) int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    memcpy(request.ifr_name, l->name, sizeof l->name);
+    if (strcmp(l->kind, "tun") == 0 || ioctl(fd, SIOCETHTOOL, &request) < 0)
+        return 0; /* tun and tap devices report an arbitrary speed */
+    uint32_t mbps = ethtool_cmd_speed(&settings);
+    return mbps == (uint32_t)SPEED_UNKNOWN ? 0 : mbps;
+}
+
+/* The kernel's own speed of a bridge includes the guests' ports, and that of a bond is the sum of
+ * its ports, although a connection uses only one. So this function takes the fastest uplink. */
+static uint32_t device_mbps(struct link *l, struct link *all, size_t n, int depth)
+{
+    bool is_stacked =
+        l->parent != 0 || strcmp(l->kind, "bridge") == 0 || strcmp(l->kind, "bond") == 0;
+    uint32_t mbps = is_stacked ? 0 : reported_mbps(l);
+    for (struct link *below = all; is_stacked && depth < DEPTH_MAX && below < all + n; below++) {
+        bool is_guest = strcmp(below->kind, "tun") == 0 || strcmp(below->kind, "veth") == 0;
+        if (below->index == l->parent || (below->master == l->index && !is_guest))
+            mbps = MAX(mbps, device_mbps(below, all, n, depth + 1));
+    }
+    if (l->has_default_class)
+        dump(RTM_GETTCLASS, l->index, &all, &n);
+    return mbps == 0 || l->shaped_mbps == 0 ? MAX(mbps, l->shaped_mbps) : MIN(mbps, l->shaped_mbps);
+}
+
+uint32_t links_mbps(const char *address)
+{
+    size_t n;
+    _cleanup_json_ json_t *interfaces = interfaces_by_address();
+    _cleanup_(freep) struct link *links = links_read(&n);
+    for (size_t i = 0; i < n; i++)
+        if (strcmp(json_string_by_key(interfaces, address), links[i].name) == 0 &&
+            dump(RTM_GETQDISC, 0, &links, &n))
+            return device_mbps(&links[i], links, n, 0);
+    return 0;
 }
 
 /* Open vSwitch in user space (DPDK) shows a bridge as a tap device; it has a socket for each. */

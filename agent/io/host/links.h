@@ -14,7 +14,11 @@ struct link {
     uint32_t mtu;  /* 0: not said */
     uint32_t index;
     uint32_t master; /* the index of the bridge or bond that it is a part of; 0: of none */
+    uint32_t parent; /* the index of the device below a VLAN or macvlan; otherwise 0 */
+    int64_t bytes;   /* received and sent */
     bool loopback;
+    bool has_default_class; /* its root qdisc is htb, and also shapes unclassified traffic */
+    uint32_t shaped_mbps;   /* the rate of its root qdisc; 0: no limit, or not read */
 };
 
 #define LINKS_MAX 4096
@@ -25,6 +29,10 @@ bool links_parse(const void *bytes, size_t len, struct link **ret, size_t *ret_n
 
 /* The caller frees the array; NULL: the kernel does not say. */
 struct link *links_read(size_t *ret_n);
+
+/* Returns the speed in Mbit/s at which one connection can leave the device that has this numeric
+ * address, or 0 if that is unknown, as with virtio. Needs no privileges. */
+uint32_t links_mbps(const char *address);
 
 /* Guests' tap devices can be put on it. One of a bridge is there whether up or not: so are Open
  * vSwitch's, where only the ports matter. */

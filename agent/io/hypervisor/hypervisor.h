@@ -31,7 +31,8 @@ struct hypervisor_conf {
     const char *far_mounts;
     const char *hooks;           /* folder of the gate rules' hooks; NULL: HOOKS_DIRECTORY */
     const char *fence_directory; /* of the fence devices; NULL: FENCE_DIRECTORY */
-    const char *state_dir; /* for the records of unfinished transfers; NULL: none can be kept */
+    const char *state_dir;    /* for the records of unfinished transfers; NULL: none can be kept */
+    const char *migration_ip; /* this host's address on the migration network; NULL: unknown */
     const struct hypervisor_ops *ops; /* if set, overrides the driver that uri selects */
     const char *firewall_ports; /* to be closed to all but reserved sources; NULL: no firewall */
     struct sensors *sensors;    /* temperatures; taken, also on failure; NULL: none known */

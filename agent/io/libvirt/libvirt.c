@@ -116,6 +116,7 @@ static void lv_unref(void *arg)
     free(lv->peer_uri);
     free(lv->far_mounts);
     free(lv->state_dir);
+    free(lv->migration_ip);
     free(lv);
 }
 
@@ -507,6 +508,7 @@ static int lv_open(const struct hypervisor_conf *conf, const char *uri, struct h
     lv->peer_uri = xstrdup(peer);
     lv->far_mounts = conf->far_mounts != NULL ? xstrdup(conf->far_mounts) : NULL;
     lv->state_dir = conf->state_dir != NULL ? xstrdup(conf->state_dir) : NULL;
+    lv->migration_ip = conf->migration_ip != NULL ? xstrdup(conf->migration_ip) : NULL;
     lv->sensors = conf->sensors;
     lv->observer = observer_new();
     lv->refs = 1;

@@ -48,8 +48,9 @@ struct libvirt_move {
 struct libvirt {
     struct hypervisor base;
     char *uri, *peer_uri;
-    char *far_mounts; /* see hypervisor_conf */
-    char *state_dir;  /* likewise */
+    char *far_mounts;   /* see hypervisor_conf */
+    char *state_dir;    /* likewise */
+    char *migration_ip; /* likewise */
     struct sensors *sensors;
 
     pthread_mutex_t lock;

@@ -13,6 +13,7 @@
 #include "agent/io/host/cpu_rate.h"
 #include "agent/io/host/host_load.h"
 #include "agent/io/host/last_run.h"
+#include "agent/io/host/links.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/backup.h"
@@ -261,9 +262,10 @@ static int64_t read_huge_pools_kib(void)
     return at != NULL ? strtoll(at + sizeof key - 1, NULL, 10) : 0;
 }
 
-static int refresh_host(struct observer *o, virConnectPtr conn, const char *far_mounts,
+static int refresh_host(const struct libvirt *lv, struct observer *o, virConnectPtr conn,
                         struct err *err)
 {
+    const char *far_mounts = lv->far_mounts;
     msec now = clock_mono();
     int64_t huge_pools_kib = far_mounts == NULL ? read_huge_pools_kib() : 0;
     if (o->capability == NULL || o->capability_at == 0 || huge_pools_kib != o->huge_pools_kib ||
@@ -292,6 +294,8 @@ static int refresh_host(struct observer *o, virConnectPtr conn, const char *far_
         pacemaker_read(&o->pacemaker);
     }
     host_add_devices(&o->devices, cap);
+    cap->interface_mbps = o->local && lv->migration_ip != NULL ? links_mbps(lv->migration_ip) : 0;
+    cap->has_interface_mbps = cap->interface_mbps > 0;
     host_pools_done(&o->pools);
     o->pools = pools;
     capability_drop(&o->current);
@@ -692,8 +696,8 @@ static int observe(struct libvirt *lv, struct observer *o, virConnectPtr conn,
     edits_save_xml_edits_of_migrating_vms(lv, conn);
     if (o->local)
         host_load_read(&o->load, clock_mono(), detail->summary);
-    if (refresh_host(o, conn, lv->far_mounts, err) < 0 ||
-        fill_host(lv, conn, detail->summary, err) < 0 || observe_domains(o, conn, detail, err) < 0)
+    if (refresh_host(lv, o, conn, err) < 0 || fill_host(lv, conn, detail->summary, err) < 0 ||
+        observe_domains(o, conn, detail, err) < 0)
         return -(int)err->code;
     if (virConnectIsAlive(conn) ==
         0) /* what was asked since then has no answer, and looks absent */

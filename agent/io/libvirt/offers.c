@@ -1,8 +1,6 @@
 /* libvirt/offers.c - what a host has that single VMs want (planner/core/constraints/needs.h): for
  * its own agent, and, as far as its libvirt tells others, for the source of a move. */
-#include <arpa/inet.h>
 #include <glob.h>
-#include <ifaddrs.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -16,6 +14,8 @@
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/state.h"
 #include "proto/codec.h"
+#include "proto/interfaces.h"
+#include "proto/json_read.h"
 
 #define ADDRESSES_MAX 128
 #define PORTS_MAX 512
@@ -117,27 +117,17 @@ void host_offers(virConnectPtr conn, const Skein__VmDetail *vm, Skein__HostCapab
 
 static void offer_addresses(Skein__HostCapability *cap)
 {
-    struct ifaddrs *list = NULL;
-    char text[INET6_ADDRSTRLEN], name[CODEC_NAME_MAX + 1] = "";
+    _cleanup_json_ json_t *interfaces = interfaces_by_address();
+    char name[CODEC_NAME_MAX + 1] = "";
     size_t n = 0;
-    if (getifaddrs(&list) < 0)
+    if (json_object_size(interfaces) == 0)
         return;
     xml_add_host_feature(cap, "address", NULL);
     if (gethostname(name, sizeof name - 1) == 0)
         xml_add_host_feature(cap, "address", needs_host_name(name));
-    for (const struct ifaddrs *a = list; a != NULL && n < ADDRESSES_MAX; a = a->ifa_next) {
-        int family = a->ifa_addr != NULL ? a->ifa_addr->sa_family : AF_UNSPEC;
-        const void *address =
-            family == AF_INET    ? (void *)&((struct sockaddr_in *)a->ifa_addr)->sin_addr
-            : family == AF_INET6 ? (void *)&((struct sockaddr_in6 *)a->ifa_addr)->sin6_addr
-                                 : NULL;
-        if (address == NULL || inet_ntop(family, address, text, sizeof text) == NULL ||
-            starts_with(text, "127.") || strcmp(text, "::1") == 0 || starts_with(text, "fe80:"))
-            continue;
-        xml_add_host_feature(cap, "address", text);
-        n++;
-    }
-    freeifaddrs(list);
+    JSON_EACH_MEMBER (address, interface, interfaces)
+        if (!starts_with(address, "127.") && strcmp(address, "::1") != 0 && n++ < ADDRESSES_MAX)
+            xml_add_host_feature(cap, "address", address);
 }
 
 static void offer_files(const struct host_pools *pools, Skein__HostCapability *cap)

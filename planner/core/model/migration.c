@@ -163,6 +163,13 @@ uint32_t migration_multifd_excess_mib_s(const struct migration_choice *c)
     return migration_uses_multifd(c) ? 5 * (MAX(c->parallel, 1u) + 1) : 0;
 }
 
+bool migration_can_keep_limit(const struct migration_choice *c, int64_t limit_mib_s,
+                              int64_t outflow)
+{
+    int64_t senders = MAX((int64_t)MIGRATION_COPYING(c->concurrent), outflow);
+    return limit_mib_s <= 0 || limit_mib_s > sat_mul(senders, migration_multifd_excess_mib_s(c));
+}
+
 /* "vda,sdb": targets as a guest sees them, no commas at the ends. */
 static bool disks_ok(const char *disks)
 {

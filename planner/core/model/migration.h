@@ -126,6 +126,10 @@ enum inventory_mode migration_inventory_mode(const struct migration_choice *c);
 bool migration_uses_multifd(const struct migration_choice *c); /* zstd always requires multifd */
 /* The rate by which the migration can exceed the bandwidth limit that QEMU is given. */
 uint32_t migration_multifd_excess_mib_s(const struct migration_choice *c);
+/* Returns false if that excess alone could use up the source's limit (0: none), when as many such
+ * migrations send as their step or the source's limit of `outflow` migrations allows. */
+bool migration_can_keep_limit(const struct migration_choice *c, int64_t limit_mib_s,
+                              int64_t outflow);
 /* Adds one to answers. ERR_INVALID: it is no address with a port; ERR_LIMIT. */
 int migration_add_answer(struct migration_choice *c, const char *endpoint, struct err *err);
 

@@ -6,6 +6,7 @@
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_sites.h"
 #include "planner/core/model/way.h"
+#include "planner/core/plan/predict.h"
 #include "planner/core/plan/rule_changes.h"
 #include "proto/base/sorted.h"
 #include "proto/base/tidy.h"
@@ -53,26 +54,12 @@ static json_t *parameters_json(const struct model *m, const struct planner_actio
     const struct fit_crossing x = {m, &m->vms[a->vm], &m->hosts[a->from], &m->hosts[a->to],
                                    p->storage != MIGRATE_STORAGE_NONE};
     struct site_map map;
-    struct err ignored; /* the planner has refused such a pair */
-    json_t *o = json_object();
-    put(o, "mode", json_string(migrate_mode_name(p->mode)));
-    put(o, "tls", json_boolean(!p->plain));
-    put(o, "auto_converge", json_boolean(p->auto_converge));
-    put(o, "parallel", json_integer(p->parallel));
+    struct err ignored;               /* the planner has refused such a pair */
+    json_t *o = migration_request(p); /* which omits limits of 0 */
     put(o, "bandwidth_mib_s", json_integer(p->bandwidth_mib_s));
     put(o, "downtime_ms", json_integer(p->downtime_ms));
-    migration_write(p, o);
     if (fit_sites_are_mapped(&x) && fit_sites_map(&x, &map, &ignored) == 0)
         site_map_write(&map, o);
-    return o;
-}
-
-/* What a disk's copy needs: nothing of a migration. */
-static json_t *copy_json(const struct migration_choice *p)
-{
-    json_t *o = json_object();
-    put(o, "mode", json_string(migrate_mode_name(p->mode)));
-    migration_write(p, o);
     return o;
 }
 
@@ -138,8 +125,10 @@ static void put_vm(json_t *o, const struct model *m, const struct planner_action
         put(o, "carrier", json_string(m->vms[a->vm].manager));
     if (a->type == PLAN_MIGRATE)
         put(o, "parameters", parameters_json(m, a));
-    else if (a->type == PLAN_COPY_STORAGE)
-        put(o, "parameters", copy_json(&a->how));
+    if (a->type == PLAN_COPY_STORAGE) { /* a disk's copy needs none of a migration's limits */
+        put(o, "parameters", json_pack("{s:s}", "mode", migrate_mode_name(a->how.mode)));
+        migration_write(&a->how, json_object_get(o, "parameters"));
+    }
     put_files(o, m, a);
     if (a->over_hold)
         append(json_put_array(o, "overrides"), json_string("hold"));
@@ -269,6 +258,8 @@ static json_t *predicted_json(const struct model *m, const struct planner_result
     put(o, "cost", pair_json(r->cost_before, r->cost_after));
     put(o, "makespan_ms", json_integer(r->makespan_ms));
     put(o, "relief_missing", json_integer(r->relief_missing));
+    if (predict_assumes_link_speed(m, r))
+        put(o, "assumed_link_mbps", json_integer(PREDICT_ASSUMED_LINK_MBPS));
     if (r->proven)
         put(o, "proven", json_true());
     if (r->n_plus > 0) {
@@ -482,41 +473,36 @@ static int read_body(struct plan_doc *d, struct err *err)
     struct reading r = {.place = "plan: body", .err = err};
     const json_t *policy = json_object_get(d->body, "policy");
     const json_t *steps = json_object_get(d->body, "steps");
-    int rc = get_text(&r, d->body, "snapshot_digest", true, &d->snapshot_digest);
-    if (rc == 0)
-        rc = get_text(&r, d->body, "class", true, &d->class);
-    if (rc == 0)
-        rc = get_text(&r, d->body, "reason", false, &d->reason);
-    if (rc == 0 && policy != NULL)
-        rc = get_text(&r, policy, "name", false, &d->policy_name);
-    if (rc == 0 && policy != NULL)
-        rc = get_text(&r, policy, "digest", false, &d->policy_digest);
-    if (rc == 0 && !json_is_array(steps))
-        rc = bad(&r, "steps", "must be a list");
+    if (get_text(&r, d->body, "snapshot_digest", true, &d->snapshot_digest) < 0 ||
+        get_text(&r, d->body, "class", true, &d->class) < 0 ||
+        get_text(&r, d->body, "reason", false, &d->reason) < 0 ||
+        get_text(&r, policy, "name", false, &d->policy_name) < 0 ||
+        get_text(&r, policy, "digest", false, &d->policy_digest) < 0)
+        return -ERR_INVALID;
+    if (!json_is_array(steps))
+        return bad(&r, "steps", "must be a list");
     size_t cap = 0;
     JSON_EACH_AT (i, step, steps)
-        if (rc == 0)
-            rc = read_step(d, step, (int)i, &cap, err);
+        if (read_step(d, step, (int)i, &cap, err) < 0)
+            return -(int)err->code;
     d->n_steps = (int)json_array_size(steps);
-    return rc < 0 ? rc : check_ids(d, err);
+    return check_ids(d, err);
 }
 
 static int check_envelope(const struct plan_doc *d, struct err *err)
 {
     const char *id, *digest, *schema;
     struct reading r = {.place = "plan", .err = err};
-    int rc = get_text(&r, d->json, "schema", true, &schema);
-    if (rc == 0 && strcmp(schema, PLAN_SCHEMA) != 0)
-        rc = bad(&r, "schema", "must be \"" PLAN_SCHEMA "\"");
-    if (rc == 0)
-        rc = get_text(&r, d->json, "digest", true, &digest);
-    if (rc == 0)
-        rc = get_text(&r, d->json, "id", true, &id);
-    if (rc == 0 && strcmp(digest, d->digest) != 0)
-        rc = bad(&r, "digest", "does not match the plan's body");
-    if (rc == 0 && strcmp(id, d->id) != 0)
-        rc = bad(&r, "id", "does not match the plan's body");
-    return rc;
+    if (get_text(&r, d->json, "schema", true, &schema) < 0)
+        return -ERR_INVALID;
+    if (strcmp(schema, PLAN_SCHEMA) != 0)
+        return bad(&r, "schema", "must be \"" PLAN_SCHEMA "\"");
+    if (get_text(&r, d->json, "digest", true, &digest) < 0 ||
+        get_text(&r, d->json, "id", true, &id) < 0)
+        return -ERR_INVALID;
+    if (strcmp(digest, d->digest) != 0)
+        return bad(&r, "digest", "does not match the plan's body");
+    return strcmp(id, d->id) == 0 ? 0 : bad(&r, "id", "does not match the plan's body");
 }
 
 int plan_doc_from_json(json_t *doc, struct plan_doc **ret, struct err *err)

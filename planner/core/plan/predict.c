@@ -11,8 +11,6 @@
 #define SITE_SWITCH_MS 300 /* more between sites, for the round trips while the guest is paused */
 /* TLS and framing leave about nine tenths of a link. */
 #define LINK_EFFICIENCY_PCT 90
-/* A link nobody stated: gigabit, the least that is sold. */
-#define UNKNOWN_LINK_MBPS 1000
 #define DEFAULT_DOWNTIME_MS 500
 /* Data that QEMU counts as sent but that still waits in socket buffers, which adds to downtime.
  * Measured with one to eight migrations on links of 50 and 200 Mbit/s. */
@@ -35,34 +33,64 @@
 #define SPARE_MILLICORES_LEAST 500
 #define MIGRATION_MILLICORES_LEAST 250 /* assumed CPU per migration, however many run */
 
-static bool states_link(const struct model_host *h)
-{
-    return h->migration_mbps != QUANTITY_UNKNOWN && h->migration_mbps != 0;
-}
-
+/* In this file, a test for a positive value also excludes QUANTITY_UNKNOWN, which is negative. */
 static int64_t stated_mbps(const struct model_host *h)
 {
-    return states_link(h) ? h->migration_mbps : UNKNOWN_LINK_MBPS;
+    return h->migration_mbps > 0 ? h->migration_mbps : PREDICT_ASSUMED_LINK_MBPS;
 }
 
 bool predict_link_speed_is_known(const struct model *m, const struct planner_action *a)
 {
-    return states_link(&m->hosts[a->from]) || states_link(&m->hosts[a->to]) || a->how.between_sites;
+    return m->hosts[a->from].migration_mbps > 0 || m->hosts[a->to].migration_mbps > 0 ||
+           a->how.between_sites;
 }
 
-static int64_t link_kib_s(const struct model_host *h)
+static bool is_assumed(const struct model_host *h, int64_t measured_mbps)
 {
-    return sat_mul(stated_mbps(h), 1000000 / 8 * LINK_EFFICIENCY_PCT / 100) / 1024;
+    return h->migration_mbps <= 0 && h->interface_mbps <= 0 && measured_mbps <= 0;
 }
 
-/* Returns the host's measured migration rate, capped by the link speed. Without a measurement,
- * returns the link speed. */
-static int64_t measured_kib_s(const struct model_host *h, int64_t measured_mbps)
+bool predict_assumes_link_speed(const struct model *m, const struct planner_result *r)
 {
-    if (measured_mbps == QUANTITY_UNKNOWN || measured_mbps == 0)
-        return link_kib_s(h);
+    for (const struct planner_action *a = r->actions; a < r->actions + r->n_actions; a++)
+        if (a->type == PLAN_MIGRATE && a->how.mode != MIGRATE_OFFLINE && a->how.link_mbps == 0 &&
+            (is_assumed(&m->hosts[a->from], m->hosts[a->from].measured_out_mbps) ||
+             is_assumed(&m->hosts[a->to], m->hosts[a->to].measured_in_mbps)))
+            return true;
+    return false;
+}
+
+/* The path may be slower than the interface, so a cautious speed is at most the assumed one. */
+static int64_t link_kib_s(const struct model_host *h, bool is_cautious)
+{
+    int64_t mbps = stated_mbps(h);
+    if (h->migration_mbps <= 0 && h->interface_mbps > 0)
+        mbps = is_cautious ? MIN(h->interface_mbps, mbps) : h->interface_mbps;
+    return sat_mul(mbps, 1000000 / 8 * LINK_EFFICIENCY_PCT / 100) / 1024;
+}
+
+static uint32_t connections_for(int64_t mib_s)
+{
+    return mib_s >= PARALLEL_FROM_MIB_S ? (uint32_t)MIN(mib_s / 600, 8) : 0;
+}
+
+void predict_remove_assumed_limit(const struct model *m, struct planner_action *a)
+{
+    int64_t mbps = MIN(m->hosts[a->from].interface_mbps, m->hosts[a->to].interface_mbps);
+    a->how.bandwidth_mib_s = 0;
+    if (a->how.mode == MIGRATE_PRECOPY && a->how.parallel == 0 && !a->how.xbzrle && !a->how.rdma &&
+        mbps > 0)
+        a->how.parallel = connections_for(sat_mul(mbps, 1000000 / 8) >> 20);
+}
+
+/* Returns the host's measured migration rate, capped by a configured link speed. Without a
+ * measurement, returns the link speed. */
+static int64_t measured_kib_s(const struct model_host *h, int64_t measured_mbps, bool is_cautious)
+{
+    if (measured_mbps <= 0)
+        return link_kib_s(h, is_cautious);
     int64_t kib_s = sat_mul(measured_mbps, 1000000 / 8) / 1024;
-    return states_link(h) ? MIN(link_kib_s(h), kib_s) : kib_s;
+    return h->migration_mbps > 0 ? MIN(link_kib_s(h, is_cautious), kib_s) : kib_s;
 }
 
 /* What a move may take: all of the links as they are said to be. Those that are under way share
@@ -91,14 +119,15 @@ static struct route route_of(const struct model *m, int from, int to, int64_t ou
 }
 
 /* What it is expected to get. */
-static int64_t share_kib_s(struct route r)
+static int64_t share_kib_s(struct route r, bool is_cautious)
 {
     const struct model *m = r.m;
-    int from = r.from, to = r.to;
-    const struct model_host *f = &m->hosts[from], *t = &m->hosts[to];
-    int64_t a = measured_kib_s(f, f->measured_out_mbps);
-    int64_t b = measured_kib_s(t, t->measured_in_mbps);
-    const struct model_link *link = site_budgeted_link(m, from, to);
+    const struct model_host *f = &m->hosts[r.from], *t = &m->hosts[r.to];
+    int64_t a = measured_kib_s(f, f->measured_out_mbps, is_cautious);
+    int64_t b = measured_kib_s(t, t->measured_in_mbps, is_cautious);
+    if (f->migration_limit_mib_s > 0)
+        a = MIN(a, sat_mul(f->migration_limit_mib_s, 1024));
+    const struct model_link *link = site_budgeted_link(m, r.from, r.to);
     if (link != NULL) { /* such a link carries one migration at a time */
         a = MIN(a, (int64_t)site_budget_mib_s(link->mbps) * 1024);
     } else {
@@ -179,8 +208,7 @@ static struct course precopy(struct api_client g, int64_t kib_s, int64_t downtim
 static int64_t learnt_factor(const struct model_vm *vm, struct api_client g, int64_t downtime_ms,
                              int64_t setup)
 {
-    if (vm->moved_ms == QUANTITY_UNKNOWN || vm->moved_mib == QUANTITY_UNKNOWN ||
-        vm->moved_ms == 0 || vm->moved_mib == 0)
+    if (vm->moved_ms <= 0 || vm->moved_mib <= 0)
         return 1000;
     int64_t ms = MAX(vm->moved_ms - setup, vm->moved_ms / 2);
     int64_t kib = sat_mul(vm->moved_mib, 1024);
@@ -189,34 +217,9 @@ static int64_t learnt_factor(const struct model_vm *vm, struct api_client g, int
     return MAX(MIN(factor, LEARN_MOST), LEARN_LEAST);
 }
 
-static void correct(struct planner_estimate *e, const struct model_vm *vm, int64_t factor,
-                    int64_t setup)
-{
-    if (factor == 1000)
-        return;
-    e->mib = MAX(sat_mul(e->mib, factor) / 1000, 1);
-    e->ms = sat_add(setup, sat_mul(MAX(e->ms - setup, 0), factor) / 1000);
-    if (vm->moved_downtime_ms != QUANTITY_UNKNOWN && vm->moved_downtime_ms > 0)
-        e->downtime_ms = vm->moved_downtime_ms;
-}
-
-static bool has_own_limit(const struct model_vm *vm)
-{
-    return vm->max_downtime_ms != QUANTITY_UNKNOWN && vm->max_downtime_ms > 0;
-}
-
 static int64_t allowed_downtime(const struct model_vm *vm)
 {
-    return has_own_limit(vm) ? vm->max_downtime_ms : DEFAULT_DOWNTIME_MS;
-}
-
-static void predict_postcopy(struct api_client g, int64_t kib_s, int64_t setup,
-                             struct planner_estimate *ret)
-{
-    int64_t ms = sat_add(ms_for(g.memory_kib, kib_s), ms_for(g.wset_kib, kib_s));
-    *ret = (struct planner_estimate){.ms = sat_add(ms, setup),
-                                     .downtime_ms = 2 * SWITCH_MS,
-                                     .mib = (g.memory_kib + g.wset_kib) / 1024};
+    return vm->max_downtime_ms > 0 ? vm->max_downtime_ms : DEFAULT_DOWNTIME_MS;
 }
 
 static void add_storage(const struct model_vm *vm, int64_t kib_s,
@@ -308,9 +311,39 @@ static int64_t capped(int64_t kib_s, const struct migration_choice *how)
     return how->bandwidth_mib_s > 0 ? MIN(kib_s, (int64_t)how->bandwidth_mib_s * 1024) : kib_s;
 }
 
+static int64_t expected_kib_s(struct route r, const struct migration_choice *how)
+{
+    return capped(share_kib_s(r, how->bandwidth_mib_s > 0), how);
+}
+
+int64_t predict_link_mib_s(const struct model *m, const struct planner_action *a)
+{
+    return expected_kib_s(route_of(m, a->from, a->to, 1, 1), &a->how) / 1024;
+}
+
 static bool converges(const struct model_vm *vm, int64_t kib_s, const struct migration_choice *how)
 {
     return precopy(guest_of(vm, kib_s), kib_s, how->downtime_ms, false).converged;
+}
+
+/* Returns the series' estimate for the memory, without corrections. */
+static struct planner_estimate series(struct api_client g, int64_t kib_s, int64_t setup,
+                                      const struct migration_choice *how, bool throttle)
+{
+    struct course c = precopy(g, kib_s, how->downtime_ms, throttle);
+    if (how->mode == MIGRATE_POSTCOPY_AFTER_PRECOPY ||
+        (how->mode == MIGRATE_POSTCOPY && !c.converged)) {
+        int64_t ms = sat_add(ms_for(g.memory_kib, kib_s), ms_for(g.wset_kib, kib_s));
+        return (struct planner_estimate){.ms = sat_add(ms, setup),
+                                         .downtime_ms = 2 * SWITCH_MS,
+                                         .mib = (g.memory_kib + g.wset_kib) / 1024};
+    }
+    if (!c.converged && how->auto_converge)
+        c = precopy(g, kib_s, how->downtime_ms, true);
+    int64_t stop = ms_for(c.rest_kib, kib_s) + SWITCH_MS;
+    return (struct planner_estimate){.ms = sat_add(sat_add(c.ms, stop), setup),
+                                     .downtime_ms = stop,
+                                     .mib = (c.sent_kib + c.rest_kib + 1023) / 1024};
 }
 
 /* Estimates the memory transfer of a live migration at the given rate. */
@@ -318,22 +351,17 @@ static void estimate_memory(const struct model_vm *vm, int64_t kib_s, int64_t se
                             const struct migration_choice *how, struct planner_estimate *ret)
 {
     struct api_client g = guest_of(vm, kib_s);
-    struct course c = precopy(g, kib_s, how->downtime_ms, false);
-    if (how->mode == MIGRATE_POSTCOPY_AFTER_PRECOPY ||
-        (how->mode == MIGRATE_POSTCOPY && !c.converged)) {
-        predict_postcopy(g, kib_s, setup, ret);
-    } else {
-        if (!c.converged && how->auto_converge)
-            c = precopy(g, kib_s, how->downtime_ms, true);
-        int64_t stop = ms_for(c.rest_kib, kib_s) + SWITCH_MS;
-        *ret = (struct planner_estimate){.ms = sat_add(sat_add(c.ms, stop), setup),
-                                         .downtime_ms = stop,
-                                         .mib = (c.sent_kib + c.rest_kib + 1023) / 1024};
-    }
+    *ret = series(g, kib_s, setup, how, false);
     if (how->between_sites)
         ret->downtime_ms = MAX(ret->downtime_ms, MIN(sat_add(ret->downtime_ms, SITE_SWITCH_MS),
                                                      (int64_t)how->downtime_ms));
-    correct(ret, vm, learnt_factor(vm, g, allowed_downtime(vm), setup), setup);
+    int64_t factor = learnt_factor(vm, g, allowed_downtime(vm), setup);
+    if (factor == 1000)
+        return;
+    ret->mib = MAX(sat_mul(ret->mib, factor) / 1000, 1);
+    ret->ms = sat_add(setup, sat_mul(MAX(ret->ms - setup, 0), factor) / 1000);
+    if (vm->moved_downtime_ms > 0)
+        ret->downtime_ms = vm->moved_downtime_ms;
 }
 
 static milli spare_cores(const struct model_host *h)
@@ -388,7 +416,7 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
     const struct model_vm *vm = &m->vms[v];
     const struct model_link *link = site_budgeted_link(m, from, to);
     const struct route r = route_of(m, from, to, out_count, in_count);
-    int64_t kib_s = share_kib_s(r);
+    int64_t kib_s = share_kib_s(r, true);
     *how = (struct migration_choice){
         .mode = MIGRATE_PRECOPY,
         .storage = copy_storage ? MIGRATE_STORAGE_ALL : MIGRATE_STORAGE_NONE,
@@ -397,8 +425,7 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
         .link_mbps = link != NULL ? (uint32_t)MIN(link->mbps, (int64_t)UINT32_MAX) : 0,
         .bandwidth_mib_s = (uint32_t)MIN(allowed_mib_s(m, from, to), (int64_t)UINT32_MAX),
         .downtime_ms = (uint32_t)MIN(allowed_downtime(vm), (int64_t)UINT32_MAX)};
-    if (how->bandwidth_mib_s >= PARALLEL_FROM_MIB_S)
-        how->parallel = MIN(how->bandwidth_mib_s / 600, 8u);
+    how->parallel = connections_for(how->bandwidth_mib_s);
     if (take_own_way(vm, r, how)) {
         kib_s = capped(kib_s, how);
     } else if (how->between_sites) { /* no post-copy: an outage of the link would stop the VM */
@@ -414,7 +441,7 @@ void predict_migration_time_on_shared_link(const struct model *m, int64_t sharin
                                            struct planner_action *a)
 {
     const struct route r = route_of(m, a->from, a->to, sharing, sharing);
-    estimate(&m->vms[a->vm], r, capped(share_kib_s(r), &a->how), &a->how, &a->estimate);
+    estimate(&m->vms[a->vm], r, expected_kib_s(r, &a->how), &a->how, &a->estimate);
 }
 
 static int64_t data_kib(const struct model *m, const struct planner_action *a)
@@ -450,11 +477,11 @@ void predict_again(const struct model *m, const struct planner_action *step, int
                    struct planner_action *a)
 {
     const struct route r = route_in_step(m, step, n, a);
-    estimate(&m->vms[a->vm], r, capped(share_kib_s(r), &a->how), &a->how, &a->estimate);
+    estimate(&m->vms[a->vm], r, expected_kib_s(r, &a->how), &a->how, &a->estimate);
 }
 
-/* Returns the duration of a step whose migrations queue for slots. Either the busiest source or the
- * number of slots is the bottleneck. */
+/* Returns the duration of a step whose migrations queue for slots. The bottleneck is the busiest
+ * source's link or CPUs, or the number of slots. */
 static int64_t rolling_ms(const struct model *m, const struct planner_action *step, int n)
 {
     _cleanup_(freep) int64_t *sending = xcalloc((size_t)m->n_hosts + 1, sizeof *sending);
@@ -462,6 +489,8 @@ static int64_t rolling_ms(const struct model *m, const struct planner_action *st
     for (const struct planner_action *a = step; a < step + n; a++) {
         int64_t setup = setup_ms(m, a->from, a->to);
         int64_t alone = sat_mul(a->estimate.ms - setup, 1000) / route_in_step(m, step, n, a).out;
+        if (m->hosts[a->from].cores > 0)
+            alone = MAX(alone, PREDICT_PREPARATION_CPU_MS * 1000 / m->hosts[a->from].cores);
         sending[a->from] = sat_add(sending[a->from], alone);
         longest = MAX(longest, sat_add(sending[a->from], setup));
         sum = sat_add(sum, a->estimate.ms);
@@ -503,7 +532,7 @@ bool predict_converges(const struct model *m, const struct planner_action *a, in
 {
     const struct model_vm *vm = &m->vms[a->vm];
     const struct route r = route_of(m, a->from, a->to, sharing, sharing);
-    int64_t kib_s = capped(share_kib_s(r), &a->how);
+    int64_t kib_s = capped(share_kib_s(r, true), &a->how);
     int64_t queued = a->how.storage != MIGRATE_STORAGE_NONE ? QUEUED_WITH_DISKS_KIB : QUEUED_KIB;
     if (sharing > 1 && ms_for(queued, kib_s) + SWITCH_MS > a->how.downtime_ms)
         return false;
@@ -521,7 +550,7 @@ bool predict_migration_converges_slowly(const struct model *m, int v)
         vm->postcopy_allowed == TRI_YES)
         return false;
     const struct model_host *host = &m->hosts[vm->host];
-    int64_t kib_s = MAX(measured_kib_s(host, host->measured_out_mbps), 1024);
+    int64_t kib_s = MAX(measured_kib_s(host, host->measured_out_mbps, true), 1024);
     struct api_client g = guest_of(vm, kib_s);
     if (g.dirty_kib_s < kib_s / 2)
         return false;
@@ -538,23 +567,16 @@ void predict_as_asked(const struct model *m, int v, int from, int to,
     chosen.between_sites = how->between_sites;
     chosen.link_mbps = how->link_mbps;
     chosen.bandwidth_mib_s = lower(asked->bandwidth_mib_s, how->bandwidth_mib_s);
-    chosen.downtime_ms = asked->downtime_ms > 0 && !has_own_limit(vm)
+    chosen.downtime_ms = asked->downtime_ms > 0 && vm->max_downtime_ms <= 0
                              ? asked->downtime_ms
                              : lower(asked->downtime_ms, how->downtime_ms);
     *how = chosen;
-    int64_t kib_s = capped(share_kib_s(route_of(m, from, to, 1, 1)), how);
-    struct api_client g = guest_of(vm, kib_s);
-    struct course c = precopy(g, kib_s, how->downtime_ms, how->auto_converge);
-    int64_t stop = ms_for(c.rest_kib, kib_s) + SWITCH_MS, setup = setup_ms(m, from, to);
+    int64_t kib_s = expected_kib_s(route_of(m, from, to, 1, 1), how);
+    int64_t setup = setup_ms(m, from, to);
     if (how->mode == MIGRATE_OFFLINE)
         *ret = (struct planner_estimate){.ms = setup};
-    else if (how->mode == MIGRATE_POSTCOPY_AFTER_PRECOPY ||
-             (how->mode == MIGRATE_POSTCOPY && !c.converged))
-        predict_postcopy(g, kib_s, setup, ret);
     else
-        *ret = (struct planner_estimate){.ms = sat_add(sat_add(c.ms, stop), setup),
-                                         .downtime_ms = stop,
-                                         .mib = (c.sent_kib + c.rest_kib + 1023) / 1024};
+        *ret = series(guest_of(vm, kib_s), kib_s, setup, how, how->auto_converge);
     if (how->storage != MIGRATE_STORAGE_NONE)
         add_storage(vm, kib_s, how, ret);
 }

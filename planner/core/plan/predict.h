@@ -11,6 +11,9 @@
 
 #include "planner/core/constraints/problem.h"
 
+#define PREDICT_ASSUMED_LINK_MBPS 1000 /* if a link's speed is unknown */
+#define PREDICT_PREPARATION_CPU_MS 500 /* how long preparing a migration occupies a CPU core */
+
 /* out_count and in_count: moves of the same step that share the source's and destination's link. */
 void predict_move(const struct model *m, int vm, int from, int to, bool copy_storage,
                   int64_t out_count, int64_t in_count, struct migration_choice *ret_how,
@@ -29,6 +32,13 @@ bool predict_migration_supports_zstd(const struct model *m, const struct model_v
 bool predict_vm_has_migration_settings_tag(const struct model_vm *vm); /* see model/way.h */
 /* Returns false if the action's bandwidth limit comes only from an assumed link speed. */
 bool predict_link_speed_is_known(const struct model *m, const struct planner_action *a);
+/* Removes such a limit. Only estimates without a limit rely on an interface that is faster than
+ * the assumed speed, and predict_converges() never does. */
+void predict_remove_assumed_limit(const struct model *m, struct planner_action *a);
+/* Returns true if a migration uses a link whose speed is not configured, observed or measured. */
+bool predict_assumes_link_speed(const struct model *m, const struct planner_result *r);
+/* Returns the rate that the migration is expected to get if it is alone on its links. */
+int64_t predict_link_mib_s(const struct model *m, const struct planner_action *a);
 
 /* Returns the duration of a step of n > 0 migrations, allowing for migrations that have to queue
  * for a concurrency slot or for a link's bandwidth budget. */

@@ -11,8 +11,8 @@
 #define FEWEST_SLOTS 2
 /* More slots are preferred if the step then takes at most this percentage of the shortest time. */
 #define MORE_SLOTS_PERCENT 110
-/* A link that is neither configured nor measured may be this many times slower than assumed. */
-#define GUESSED_LINK_MARGIN 5
+/* A link that is neither configured nor measured may be as slow as this. */
+#define SLOWEST_GUESSED_LINK_MBPS 200
 /* A setting that costs CPU time must cut the predicted duration to at most this percentage. */
 #define WORTHWHILE_PERCENT 97
 #define CLEARLY_FASTER_PERCENT 60 /* like WORTHWHILE_PERCENT, for a hot or overloaded source */
@@ -38,6 +38,31 @@ int64_t tuning_get_max_concurrency(const struct planner_problem *p)
     return MAX(p->model->limits.drain_concurrency, (int64_t)0);
 }
 
+/* A drain's bandwidth is not capped at a link speed that is only assumed. */
+static void remove_assumed_limit(const struct planner_problem *p, struct planner_action *a)
+{
+    if (tuning_get_max_concurrency(p) > 0 && !predict_link_speed_is_known(p->model, a) &&
+        !predict_vm_has_migration_settings_tag(&p->model->vms[a->vm]))
+        predict_remove_assumed_limit(p->model, a);
+}
+
+static bool keeps_source_limit(const struct model *m, const struct planner_action *a)
+{
+    return migration_can_keep_limit(&a->how, m->hosts[a->from].migration_limit_mib_s,
+                                    m->limits.outflow_per_host);
+}
+
+/* If the link carries a VM within a second, starting and finishing the migrations of a rolling step
+ * takes longer than their data. Compression would take CPU time from that work. Behind a fast
+ * interface the bound is two seconds, because slow hosts also lower the measured rate. */
+static bool may_use_zstd(const struct model *m, const struct planner_action *a)
+{
+    const struct model_vm *vm = &m->vms[a->vm];
+    int64_t seconds = m->hosts[a->from].interface_mbps > PREDICT_ASSUMED_LINK_MBPS ? 2 : 1;
+    return predict_migration_supports_zstd(m, vm, a->from, a->to) && keeps_source_limit(m, a) &&
+           (a->how.concurrent == 0 || vm->memory_mib / seconds > predict_link_mib_s(m, a));
+}
+
 /* Predicts a pre-copy migration on a shared link, with zstd if that is supported and faster. */
 static struct planner_action predict_sharing(const struct planner_problem *p, int vm, int from,
                                              int to, int64_t sharing)
@@ -47,11 +72,14 @@ static struct planner_action predict_sharing(const struct planner_problem *p, in
     predict_move(m, vm, from, to, copy_rule_allows_disk_copy(p, vm), sharing, sharing, &plain.how,
                  &plain.estimate);
     plain.how.mode = MIGRATE_PRECOPY; /* never switch to post-copy because of link sharing */
-    if (!predict_migration_supports_zstd(m, &m->vms[vm], from, to) ||
-        predict_vm_has_migration_settings_tag(&m->vms[vm]))
-        return plain;
+    plain.how.concurrent = (uint32_t)tuning_get_max_concurrency(p); /* the worst case for zstd */
+    if (sharing > 1) /* alone, a VM is judged with the settings for the assumed speed */
+        remove_assumed_limit(p, &plain);
+    predict_migration_time_on_shared_link(m, sharing, &plain);
     struct planner_action compressed = plain;
     compressed.how.zstd_level = 1;
+    if (!may_use_zstd(m, &compressed) || predict_vm_has_migration_settings_tag(&m->vms[vm]))
+        return plain;
     predict_migration_time_on_shared_link(m, sharing, &compressed);
     return compressed.estimate.ms < plain.estimate.ms ? compressed : plain;
 }
@@ -78,9 +106,12 @@ static bool converges_among(const struct planner_problem *p, int vm, int from, i
 {
     const struct model *m = p->model;
     const struct planner_action shared = predict_sharing(p, vm, from, to, sharing);
-    bool is_guess =
-        !predict_link_speed_is_known(m, &shared) && m->hosts[from].measured_out_mbps <= 0;
-    return predict_converges(m, &shared, sharing * (is_guess ? GUESSED_LINK_MARGIN : 1));
+    int64_t mbps = m->hosts[from].interface_mbps;
+    if (mbps <= 0 || mbps > PREDICT_ASSUMED_LINK_MBPS)
+        mbps = PREDICT_ASSUMED_LINK_MBPS;
+    if (!predict_link_speed_is_known(m, &shared) && m->hosts[from].measured_out_mbps <= 0)
+        sharing *= (mbps + SLOWEST_GUESSED_LINK_MBPS - 1) / SLOWEST_GUESSED_LINK_MBPS;
+    return predict_converges(m, &shared, sharing);
 }
 
 static bool is_only_source(const struct planner_problem *p, int host)
@@ -124,12 +155,9 @@ static bool allows_slots(const struct planner_problem *p, const struct planner_a
 
 /* ---- compression ---- */
 
-static void try_settings(const struct model *m, const struct planner_action *step, int n,
-                         struct planner_action *tried, int64_t percent, struct planner_action *best)
+static bool is_faster(const struct planner_action *a, const struct planner_action *b, int percent)
 {
-    predict_again(m, step, n, tried);
-    if (sat_mul(tried->estimate.ms, 100) <= sat_mul(best->estimate.ms, percent))
-        *best = *tried;
+    return sat_mul(a->estimate.ms, 100) <= sat_mul(b->estimate.ms, percent);
 }
 
 static bool has_idle_cores(const struct model_host *h)
@@ -150,10 +178,11 @@ static void choose_zstd(const struct planner_problem *p, const struct planner_ac
         for (size_t k = 0; k < ARRAY_SIZE(connections); k++) {
             tried.how.zstd_level = levels[i];
             tried.how.parallel = connections[k];
-            try_settings(p->model, step, n, &tried, WORTHWHILE_PERCENT, &best);
+            predict_again(p->model, step, n, &tried);
+            if (may_use_zstd(p->model, &tried) && is_faster(&tried, &best, WORTHWHILE_PERCENT))
+                best = tried;
         }
-    if (!is_relief ||
-        sat_mul(best.estimate.ms, 100) <= sat_mul(a->estimate.ms, CLEARLY_FASTER_PERCENT))
+    if (!is_relief || is_faster(&best, a, CLEARLY_FASTER_PERCENT))
         *a = best;
 }
 
@@ -173,7 +202,8 @@ static void choose_compression(const struct planner_problem *p, const struct pla
         return;
     if (predict_migration_supports_zstd(m, &m->vms[a->vm], a->from, a->to))
         choose_zstd(p, step, n, a);
-    else if (is_drain(p) && a->how.bandwidth_mib_s <= XBZRLE_MAX_MIB_S)
+    else if (is_drain(p) && a->how.parallel == 0 &&
+             MAX(a->how.bandwidth_mib_s, predict_link_mib_s(m, a)) <= XBZRLE_MAX_MIB_S)
         a->how.xbzrle = resends_pages(m, a);
 }
 
@@ -187,11 +217,11 @@ static int64_t complete_step(const struct planner_problem *p, struct planner_act
     bool is_automatic = tuning_get_max_concurrency(p) > 0;
     for (struct planner_action *a = step; a < step + n; a++) {
         a->how.concurrent = (uint32_t)slots;
-        /* Do not cap a drain's bandwidth at a link speed that is only assumed. */
-        if (is_automatic && !predict_link_speed_is_known(m, a) &&
-            !predict_vm_has_migration_settings_tag(&m->vms[a->vm]))
-            a->how.bandwidth_mib_s = 0;
-        if (is_automatic)
+        remove_assumed_limit(p, a);
+        bool drops_zstd = a->how.zstd_level > 0 && !keeps_source_limit(m, a); /* from a tag */
+        if (drops_zstd)
+            a->how.zstd_level = 0;
+        if (is_automatic || drops_zstd)
             predict_again(m, step, n, a);
         choose_compression(p, step, n, a);
     }

@@ -65,6 +65,7 @@ struct outcome {
     msec ms;
     struct migration_choice how; /* of the first action */
     bool needs_concurrency;      /* the checker refuses the plan without limits.drain_concurrency */
+    bool assumes_link;           /* the plan says that the link's speed is assumed */
 };
 
 static struct outcome plan(const json_t *doc, enum planner_mode mode)
@@ -91,8 +92,13 @@ static struct outcome plan(const json_t *doc, enum planner_mode mode)
     assert_ok(plan_body_new(m, r, &origin, &body, &err), &err);
     assert_false(exceeds_limit(doc, body));
     json_object_del(strict, "limits");
-    return (struct outcome){r->n_steps, r->actions[0].vm, r->makespan_ms, r->actions[0].how,
-                            exceeds_limit(strict, body)};
+    return (struct outcome){
+        r->n_steps,
+        r->actions[0].vm,
+        r->makespan_ms,
+        r->actions[0].how,
+        exceeds_limit(strict, body),
+        json_object_get(json_object_get(body, "predicted"), "assumed_link_mbps") != NULL};
 }
 
 static struct outcome drain(const json_t *doc)
@@ -319,6 +325,87 @@ static void a_tag_overrides_the_choice(void **state _unused_)
     assert_int_equal(drain(doc).how.zstd_level, 0);
 }
 
+static void the_forecast_uses_the_speed_of_the_interface(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(8);
+    update_all(doc, "hosts", "{'migration_mbps':null}");
+    assert_true(drain(doc).assumes_link);
+    update_all(doc, "hosts", "{'interface_mbps':200}");
+    struct outcome slow = drain(doc);
+    assert_false(slow.assumes_link);
+    assert_in_range(slow.ms, 95000, 97000); /* 2,048 MiB at 21.5 MiB/s */
+    assert_int_equal(slow.how.bandwidth_mib_s, 0);
+    assert_int_equal(slow.how.concurrent, 8);
+    update_all(doc, "hosts", "{'interface_mbps':10000}");
+    assert_in_range(drain(doc).ms, 2600, 2800);
+    update_all(doc, "hosts", "{'measured_out_mbps':900}");
+    assert_in_range(drain(doc).ms, 19500, 20500); /* the path is slower than the interface */
+    update_all(doc, "hosts", "{'measured_out_mbps':null,'migration_mbps':1000}");
+    assert_in_range(drain(doc).ms, 19500, 20500);
+}
+
+static void a_fast_interface_promises_no_convergence(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(4);
+    update_all(doc, "hosts", "{'migration_mbps':null,'interface_mbps':25000}");
+    update_all(doc, "vms", "{'memory_mib':64,'dirty_mib_s':6,'wset_mib':64}");
+    assert_int_equal(drain(doc).how.concurrent, 2);
+    update_all(doc, "vms", "{'memory_mib':256,'dirty_mib_s':70,'wset_mib':200}");
+    assert_int_equal(drain(doc).steps, 4);
+}
+
+static void only_a_drain_relies_on_a_fast_interface(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(1);
+    update_all(doc, "hosts", "{'migration_mbps':null,'interface_mbps':25000}");
+    assert_in_range(plan(doc, PLANNER_RELIEVE).ms, 3100, 3300); /* 256 MiB at 107 MiB/s */
+    update_all(doc, "hosts", "{'interface_mbps':200}");
+    struct outcome slow = plan(doc, PLANNER_RELIEVE);
+    assert_in_range(slow.ms, 12700, 12900);
+    assert_int_equal(slow.how.bandwidth_mib_s, 120);
+}
+
+static void a_fast_interface_gets_connections_instead_of_zstd(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(4);
+    update_all(doc, "hosts", DEBIAN_13);
+    update_all(doc, "hosts", "{'migration_mbps':null,'cpu':{'cores':16,'used_cores':6}}");
+    update_all(doc, "vms", "{'memory_mib':8192}");
+    assert_true(drain(doc).how.zstd_level > 0);
+    update_all(doc, "hosts", "{'interface_mbps':25000}");
+    assert_int_equal(drain(doc).how.zstd_level, 0);
+    assert_int_equal(drain(doc).how.parallel, 4);
+}
+
+static void tiny_vms_are_not_compressed_in_a_rolling_step(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(8);
+    update_all(doc, "hosts", DEBIAN_13);
+    update_all(doc, "vms", "{'memory_mib':64}");
+    assert_int_equal(drain(doc).how.zstd_level, 0);
+    update_all(doc, "hosts", "{'migration_mbps':200}");
+    assert_true(drain(doc).how.zstd_level > 0);
+    update_all(doc, "hosts",
+               "{'migration_mbps':null,'interface_mbps':10000,'measured_out_mbps':350}");
+    assert_int_equal(drain(doc).how.zstd_level, 0);
+    update_all(doc, "vms", "{'memory_mib':1024}");
+    assert_true(drain(doc).how.zstd_level > 0);
+}
+
+static void a_low_bandwidth_limit_rules_out_zstd(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(1);
+    update_all(doc, "hosts", DEBIAN_13);
+    update_all(doc, "hosts", "{'migration_limit_mib_s':21}");
+    assert_true(drain(doc).how.zstd_level > 0);
+    update_all(doc, "hosts", "{'migration_limit_mib_s':20}");
+    assert_int_equal(drain(doc).how.zstd_level, 0);
+    update_all(doc, "vms", "{'tags':{'skein.migration':'zstd'}}");
+    struct outcome tagged = drain(doc);
+    assert_int_equal(tagged.how.zstd_level, 0);
+    assert_in_range(tagged.ms, 13500, 13800); /* 256 MiB at 20 MiB/s */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -341,6 +428,12 @@ int main(void)
         cmocka_unit_test(a_busy_source_uses_the_lowest_level),
         cmocka_unit_test(each_migration_gets_a_share_of_a_saturated_source),
         cmocka_unit_test(a_tag_overrides_the_choice),
+        cmocka_unit_test(the_forecast_uses_the_speed_of_the_interface),
+        cmocka_unit_test(a_fast_interface_promises_no_convergence),
+        cmocka_unit_test(only_a_drain_relies_on_a_fast_interface),
+        cmocka_unit_test(a_fast_interface_gets_connections_instead_of_zstd),
+        cmocka_unit_test(tiny_vms_are_not_compressed_in_a_rolling_step),
+        cmocka_unit_test(a_low_bandwidth_limit_rules_out_zstd),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,6 +14,7 @@ struct fixture {
     msec now;
     int nonce;
     int zstd_level, concurrent; /* of the next moves */
+    bool is_unlimited;          /* the next moves have no bandwidth limit */
 };
 
 static void apply(struct fixture *f, Skein__Entry *e)
@@ -35,6 +36,9 @@ static const struct plan *start(struct fixture *f, const struct test_move *moves
         json_object_update_new(
             json_object_get(json_array_get(actions, i), "parameters"),
             json_pack("{s:i, s:i}", "zstd_level", f->zstd_level, "concurrent", f->concurrent));
+    if (f->is_unlimited)
+        json_object_del(json_object_get(json_array_get(actions, 0), "parameters"),
+                        "bandwidth_mib_s");
     _cleanup_(freep) char *body = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);
     apply(f, test_put(f->now, body, strlen(body), NULL, NULL));
     const struct plan *p = (state_plans(f->st, &plans), plans[state_plans(f->st, &plans) - 1]);
@@ -206,6 +210,22 @@ static void unequal_shares_do_not_overstate_the_link(void **state _unused_)
     state_free(f.st);
 }
 
+static void a_limited_move_does_not_erase_what_a_drain_measured(void **state _unused_)
+{
+    struct fixture f = {.st = state_new(&conf), .now = NOW, .is_unlimited = true};
+    struct learnt l;
+    moved(&f, 0, "hv1", "hv2", 11500, 10000);
+    /* Its estimate of 4 s for 512 MiB may have relied on the speed of an interface. */
+    FOR_EACH_PLAN (p, f.st)
+        assert_int_equal(p->body->moves[0].slow_estimate_ms, 512 * 9);
+    f.is_unlimited = false;
+    moved(&f, 1, "hv1", "hv2", 11500, 10000);
+    learn(f.st, &l);
+    assert_int_equal(learnt_link(&l, "hv1")->out_mbps, 8389);
+    learnt_done(&l);
+    state_free(f.st);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -213,6 +233,7 @@ int main(void)
         cmocka_unit_test(what_moves_take_besides_copying_is_told_apart),
         cmocka_unit_test(a_rolling_step_counts_one_setup_and_no_pause),
         cmocka_unit_test(moves_at_once_share_a_link),
+        cmocka_unit_test(a_limited_move_does_not_erase_what_a_drain_measured),
         cmocka_unit_test(unequal_shares_do_not_overstate_the_link),
         cmocka_unit_test(a_fast_compressed_move_does_not_show_the_limit_of_its_link),
     };

@@ -34,6 +34,22 @@ static char *worker_wants_rolling(struct world *w, const struct evaluation *e, s
     return rolling;
 }
 
+static char *worker_wants_disk_copies(struct world *w, const struct evaluation *e, size_t *ret_len,
+                                      const char **ret_nothing)
+{
+    _cleanup_(freep) char *text = worker_wants_rolling(w, e, ret_len, ret_nothing);
+    if (text == NULL)
+        return NULL;
+    _cleanup_json_ json_t *body = json_loadb(text, *ret_len, 0, NULL);
+    JSON_EACH (action,
+               json_object_get(json_array_get(json_object_get(body, "steps"), 0), "actions"))
+        json_object_set_new(json_object_get(action, "parameters"), "copy_storage",
+                            json_string("all"));
+    char *copies = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
+    *ret_len = strlen(copies);
+    return copies;
+}
+
 /* Reports the progress of every started migration after 10 s, and lets none of them end. */
 static void keep_copying(struct world *w, uint64_t remaining_percent)
 {
@@ -62,7 +78,8 @@ static void approve_rolling_step(struct world *w)
         conf->limit_total = conf->limit_inflow = conf->limit_outflow = 8;
     }
     w->vm_at[1] = 0;
-    w->worker = worker_wants_rolling;
+    if (w->worker != worker_wants_disk_copies)
+        w->worker = worker_wants_rolling;
     want(w, 1, four, 4);
     run_until(w, S(PENDING_APPROVAL), 10000);
     approve(w);
@@ -90,6 +107,15 @@ static void a_rolling_step_prepares_a_migration_while_another_ends(void **state 
     assert_int_equal(w.starts, 3);
     run_until(&w, S(SUCCEEDED), MINUTE);
     assert_int_equal(w.starts, 4);
+}
+
+static void a_short_disk_copy_ends_by_its_estimate(void **state _unused_)
+{
+    WITH_WORLD(10);
+    w.worker = worker_wants_disk_copies;
+    approve_rolling_step(&w);
+    keep_copying(&w, 50);
+    assert_int_equal(w.starts, 3);
 }
 
 /* Ends the step's first migration after this time, while all others go on copying. */
@@ -739,6 +765,7 @@ int main(void)
         cmocka_unit_test(a_rolling_step_prepares_one_migration_for_each_core),
         cmocka_unit_test(a_rolling_step_prepares_a_migration_while_another_ends),
         cmocka_unit_test(short_migrations_use_all_slots),
+        cmocka_unit_test(a_short_disk_copy_ends_by_its_estimate),
         cmocka_unit_test(what_comes_by_hand_takes_a_place),
         cmocka_unit_test(what_leaves_by_hand_takes_a_place),
         cmocka_unit_test(a_busy_manager_is_waited_for),

@@ -29,26 +29,20 @@ static void a_rate_needs_two_valid_samples(void **state)
 
 static void only_uplinks_count(void **state)
 {
-    static const char text[] = "Inter-|   Receive   |  Transmit\n"
-                               "    lo: 7 0 0 0 0 0 0 0 7 0\n"
-                               " eth10: 100 1 0 0 0 0 0 0 20 1\n"
-                               "  eth1:3000 1 0 0 0 0 0 0 400 1\n"
-                               " bond0: 3100 2 0 0 0 0 0 0 420 2\n"
-                               " veth0: 50 1 0 0 0 0 0 0 5 1\n";
     static const struct link links[] = {
-        {.name = "lo", .index = 1, .loopback = true},
-        {.name = "bond0", .kind = "bond", .index = 2},
-        {.name = "veth0", .kind = "veth", .index = 3},
-        {.name = "eth1", .index = 4, .master = 2},
-        {.name = "eth10", .index = 5, .master = 2},
+        {.name = "lo", .index = 1, .loopback = true, .bytes = 14},
+        {.name = "bond0", .kind = "bond", .index = 2, .bytes = 3520},
+        {.name = "veth0", .kind = "veth", .index = 3, .bytes = 55},
+        {.name = "eth1", .index = 4, .master = 2, .bytes = 3400},
+        {.name = "eth10", .index = 5, .master = 2, .bytes = 120},
     };
     uint64_t both, one;
     (void)state;
-    assert_int_equal(host_load_uplink_bytes(text, links, 5, &both), 3520);
-    assert_int_equal(host_load_uplink_bytes(text, links, 4, &one), 3400);
+    assert_int_equal(host_load_uplink_bytes(links, 5, &both), 3520);
+    assert_int_equal(host_load_uplink_bytes(links, 4, &one), 3400);
     assert_true(both != one);
-    assert_int_equal(host_load_uplink_bytes(text, links, 3, &one), 55);
-    assert_true(host_load_uplink_bytes(text, links, 2, &one) == QUANTITY_UNKNOWN);
+    assert_int_equal(host_load_uplink_bytes(links, 3, &one), 55);
+    assert_true(host_load_uplink_bytes(links, 2, &one) == QUANTITY_UNKNOWN);
 }
 
 int main(void)
