@@ -281,6 +281,12 @@ void move_adopt(struct action *a, struct step *s);
  * Returns false if there are no hooks, or if they have already run. */
 bool move_ask_hooks(const struct exec *e, struct action *a, struct step *s);
 
+/* execution/bandwidth.c. bandwidth_update_share() returns true if the share has changed. */
+void bandwidth_choose_initial(const struct exec *e, struct action *a, const struct step *s);
+bool bandwidth_update_share(const struct exec *e, struct action *a, const struct step *s);
+bool bandwidth_must_be_set_again(const struct action *a, const struct step *s,
+                                 const struct hv_progress *now);
+
 /* What people ordered since the voters confirmed, and the time: may it begin now? False: not yet,
  * or a was forgotten and freed. */
 bool action_may_begin(struct exec *e, struct action *a, struct step *s);

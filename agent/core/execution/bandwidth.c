@@ -1,5 +1,5 @@
-#include "agent/core/execution/bandwidth.h"
-
+/* execution/bandwidth.c - shares a host's limit and a link's budget among migrations. */
+#include "agent/core/execution/action.h"
 #include "agent/core/fleet/disk_check.h"
 #include "planner/core/model/sites.h"
 
@@ -8,25 +8,28 @@ static bool sends_shaped_data(const struct action *a)
     return a->state == EXEC_RUNNING && a->progress.shaped && a->progress.total_mib > 0;
 }
 
-/* One for each copied disk, or one for the memory. */
+/* One for each copied disk, and one for the memory. The memory's share is unused during the disk
+ * copy, which lets the other migration empty its socket sooner at the switchover. */
 static uint32_t count_connections(const struct exec *e, const struct action *a)
 {
     const Skein__VmDetail *vm = view_vm_on(e->view, a->record->from, a->record->uuid);
-    uint32_t n = 0;
+    uint32_t n = 1;
     for (size_t i = 0; vm != NULL && i < vm->n_disks; i++)
         n += disk_is_copied(vm->disks[i], &a->move.how);
-    return MAX(n, 1u);
+    return n;
 }
 
 /* A shaper gives each connection an equal share. QEMU must not send the memory faster than that,
- * because the excess would wait in the socket and prolong the downtime. */
+ * because the excess would wait in the socket and prolong the downtime. Another migration counts
+ * from its start, so that the lower limit is in force before its first data. */
 static uint32_t planned_bandwidth(const struct exec *e, const struct action *a)
 {
     const struct migration_choice *how = &a->move.how;
     uint32_t connections = 1;
     for (size_t i = 0; sends_shaped_data(a) && i < e->n; i++) {
         const struct action *other = e->actions[i];
-        if (other != a && sends_shaped_data(other) && other->move.how.link_mbps == how->link_mbps)
+        if (other != a && other->state == EXEC_RUNNING &&
+            other->move.how.link_mbps == how->link_mbps)
             connections += count_connections(e, other);
     }
     if (connections == 1)
@@ -60,20 +63,15 @@ void bandwidth_choose_initial(const struct exec *e, struct action *a, const stru
     bandwidth_update_share(e, a, s);
 }
 
-/* Between sites, libvirt starts with the limit for one disk. Once the disk copies run, a new limit
- * affects only the memory. It is set again when the memory starts, in case the first call failed.
- */
-static bool needs_memory_limit(const struct action *a, const struct hv_progress *now)
-{
-    return a->move.how.between_sites && a->move.how.storage != MIGRATE_STORAGE_NONE &&
-           ((now->shaped && a->progress.total_mib == 0 && now->total_mib > 0) ||
-            (a->progress.iteration == 0 && now->iteration > 0));
-}
-
+/* When the data begins, libvirt replaces a share that was set in the meantime.
+ * Between sites, libvirt starts with the limit for one disk. Once the disk copies run, a new limit
+ * affects only the memory. It is set again when the memory starts, in case that call failed. */
 bool bandwidth_must_be_set_again(const struct action *a, const struct step *s,
                                  const struct hv_progress *now)
 {
-    /* When the data begins, libvirt replaces a share that was set in the meantime. */
-    bool has_begun = a->progress.total_mib == 0 && now->total_mib > 0;
-    return needs_memory_limit(a, now) || (has_begun && s->conf->limit_mib_s > 0);
+    bool copies = a->move.how.between_sites && a->move.how.storage != MIGRATE_STORAGE_NONE;
+    bool data_begins = a->progress.total_mib == 0 && now->total_mib > 0;
+    bool memory_begins = a->progress.iteration == 0 && now->iteration > 0;
+    return (data_begins && s->conf->limit_mib_s > 0) ||
+           (copies && (memory_begins || (data_begins && now->shaped)));
 }

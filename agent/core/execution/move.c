@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
-#include "agent/core/execution/bandwidth.h"
 #include "agent/core/fleet/site_mapping.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/permits/hook.h"
@@ -426,11 +425,6 @@ static void tick_running(struct action *a, struct step *s)
         settle_begin(a, s, "the migration job does not end after the abort");
 }
 
-static bool postcopy_of(const struct hv_seen *here)
-{
-    return strcmp(here->reason, HV_REASON_POSTCOPY) == 0;
-}
-
 void move_adopt(struct action *a, struct step *s)
 {
     action_goto(a, s, EXEC_ADOPTED,
@@ -438,7 +432,7 @@ void move_adopt(struct action *a, struct step *s)
     action_audit(a, s, "move.adopted");
     convergence_init(&a->ladder, a->move.how.downtime_ms, &a->move.how, a->run_until_mono);
     a->adopted_began = a->here.job_began;
-    a->ladder.switched = postcopy_of(&a->here.seen);
+    a->ladder.switched = strcmp(a->here.seen.reason, HV_REASON_POSTCOPY) == 0;
     a->next_round_mono = s->now.mono + EXEC_RETRY;
 }
 

@@ -11,6 +11,9 @@
 
 /* ---- links ---- */
 
+/* The link also idles between a VM's disks and its memory, and the overlap should cover that. */
+#define OVERLAP_MS 2000
+
 struct crossing {
     const json_t *sites, *links, *link;
 };
@@ -29,18 +32,37 @@ static bool uses_link(const struct drive *v, const struct crossing *c, const cha
                            sites_of_host(c->sites, v->view, to)) == c->link;
 }
 
+/* QEMU counts holes and zero pages although it does not send them, and it does not count the memory
+ * until the disks have been copied. The plan's estimate supplies what QEMU's figures lack. */
+static int64_t count_unsent_mib(const struct plan_move *m, const Skein__VmDetail *vm,
+                                const Skein__Progress *p)
+{
+    uint64_t disks =
+        p->iteration > 0 ? p->total_mib - MIN(vm->memory_mib, p->total_mib) : p->total_mib;
+    uint64_t copied = MIN(p->transferred_mib, disks);
+    uint64_t sent = MIN(copied, vm->local_disk_mib) + (p->transferred_mib - copied);
+    uint64_t unsent = (uint64_t)m->estimate_mib - MIN(sent, (uint64_t)m->estimate_mib);
+    return (int64_t)(p->iteration > 0 ? MIN(unsent, p->remaining_mib) : unsent);
+}
+
 /* A host that shapes its traffic keeps the budget with any number of migrations. Its next migration
  * can therefore be prepared while the data of this one still fills the link. A migration that is
  * repeated may have failed to converge, so it keeps the link to itself. */
 static bool may_overlap(const struct drive *v, const struct crossing *c, const struct plan *p,
                         const struct plan_item *o)
 {
-    const struct plan_move *m = v->i->move;
-    const struct run *r = leader_run(v->d, p->body->id, o->move->id);
-    msec after = site_overlap_after_ms(o->move->estimate_ms, number_at(c->link, "round_trip_ms"));
-    return leader_shares_shaper(m, o->move) && r != NULL && r->progress != NULL &&
-           r->progress->shaped && o->permit != NULL && o->permit->attempt <= 1 &&
-           after != QUANTITY_UNKNOWN && v->s->now.wall - (msec)o->permit->issued_at_ms >= after;
+    const struct plan_move *m = o->move;
+    const Skein__Progress *progress = leader_progress_of(v->d, p->body->id, m->id);
+    const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
+    if (!leader_shares_shaper(v->i->move, m) || progress == NULL || !progress->shaped ||
+        vm == NULL || o->permit == NULL || o->permit->attempt > 1)
+        return false;
+    int64_t round_trip = number_at(c->link, "round_trip_ms"), dirty_rate = QUANTITY_UNKNOWN;
+    if (vm->has_dirty_milli_mib_s)
+        dirty_rate = MAX(vm->dirty_milli_mib_s, progress->dirty_milli_mib_s);
+    msec lead_ms = site_check_ms(round_trip) + site_setup_ms(round_trip) + OVERLAP_MS;
+    return site_allows_overlap(m->estimate_ms, m->how.bandwidth_mib_s, dirty_rate, round_trip) &&
+           count_unsent_mib(m, vm, progress) <= lead_ms * m->how.bandwidth_mib_s / 1000;
 }
 
 /* One source host at a time gets the whole budget, so the budget holds without any coordination

@@ -82,6 +82,12 @@ peak_mbit() { # over all intervals of one to two seconds
             if ($3 - before[i] >= 1 && (rate = ($2 - bytes[i]) * 8e-6 / ($3 - before[i])) > peak) peak = rate
         } END { printf "%.1f\n", peak }' "$WORK/samples"
 }
+idle_gaps() { # the periods of 0.5 s or more since TIME in which the link carried less than a tenth of its budget
+    awk -v since="$1" -v budget=$BUDGET_MBIT '
+        function end_gap() { if (gap >= 0.5) printf "%.1f s ", gap; gap = 0 }
+        NR > 1 && $1 > since { if (($2 - bytes) * 8e-6 / ($1 - time) < budget / 10) gap += $1 - time; else end_gap() }
+        { time = $1; bytes = $2 } END { end_gap() }' "$WORK/samples"
+}
 link_mib() { awk 'END { print int($2 / 1048576) }' "$WORK/samples"; }
 nothing_is_shaped() { ! lab exec "$1" sh -c 'ip -o link show type ifb; nft list tables netdev' | grep skein; }
 report() { skein drain --site old --to-site new --report -o json; }
@@ -92,6 +98,8 @@ holds() { jq -ne "$1"; }
 delay_network mesh mesh
 delay_network migration mig
 in_net tc qdisc replace dev near-mig root pfifo limit 10000
+# The lab inherits this machine's TCP congestion control. The hosts use Debian's default instead, unless CONGESTION names another.
+for host in hv1 hv2; do lab exec $host ip route replace 10.78.0.0/24 dev eth1 congctl "${CONGESTION:-cubic}"; done
 add_guests 1 "$GUESTS"
 wait_until 60 guests_seen "$GUESTS" hv3
 check "the sites are defined" wait_until 30 skein config set sites.old.hosts hv1,hv2 sites.new.hosts hv3,hv4 links.old.new.mbps $BUDGET_MBIT $(as admin)
@@ -106,6 +114,7 @@ skein drain --site old --to-site new --yes -o json $(as admin) >"$WORK/forecast"
 check "the drain ends" skein drain --site old --follow --wait=$((GUESTS * (DISK_MIB / 5 + 30)))
 took=$(jq -n "($EPOCHREALTIME - $began) * 10 | round / 10")
 forecast=$(jq '[.ends_at, .at] | map(sub("\\.[0-9]*"; "") | fromdate) | .[0] - .[1]' "$WORK/forecast")
+note "the link idled for: $(idle_gaps "$began")"
 mib=$(report | jq .measured.mib)
 needed=$(jq -n "$mib * 83.88608 / $BUDGET_MBIT | round / 10")
 note "took $took s; forecast $forecast s; $mib MiB need $needed s; $(link_mib) MiB with headers; busiest second $(peak_mbit) Mbit/s; load $(cut -d' ' -f2 /proc/loadavg)"
