@@ -320,9 +320,8 @@ static int fill_host(struct libvirt *lv, virConnectPtr conn, Skein__HostSummary 
         return libvirt_error(err, "the host's processors");
     if (host_memory(conn, local, &memory, err) < 0)
         return -(int)err->code;
-    s->has_observed_at_ms = s->has_hypervisor_ok = 1;
-    s->observed_at_ms = (uint64_t)clock_wall();
-    s->hypervisor_ok = 1;
+    CODEC_SET(s, observed_at_ms, (uint64_t)clock_wall());
+    CODEC_SET(s, hypervisor_ok, 1);
     s->has_cores = node.cpus > 0;
     s->cores = node.cpus;
     s->has_memory_total_mib = s->has_memory_used_mib = memory.total_mib > 0;
@@ -549,7 +548,6 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     else
         vm = detail_unreadable(k, r->dom);
     vm->has_state = state != VIR_DOMAIN_NOSTATE;
-    vm->has_persistent = vm->has_autostart = 1;
     vm->state = libvirt_vm_state(state, reason, is_incoming(k, r->dom, state, reason));
     vm->has_migrated = state == VIR_DOMAIN_RUNNING && reason == VIR_DOMAIN_RUNNING_MIGRATED;
     vm->migrated = vm->has_migrated;
@@ -562,8 +560,8 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
         state == VIR_DOMAIN_SHUTOFF && reason == VIR_DOMAIN_SHUTOFF_CRASHED;
     vm->has_paused_by_io_error = vm->paused_by_io_error =
         state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_IOERROR;
-    vm->persistent = k->persistent;
-    vm->autostart = k->autostart;
+    CODEC_SET(vm, persistent, k->persistent);
+    CODEC_SET(vm, autostart, k->autostart);
     vm->has_paused_by_user = vm->paused_by_user = libvirt_paused_by_user(state, reason);
     if (vm->manager == NULL && texts_contain_n(o->pacemaker.vms, o->pacemaker.n, vm->name))
         vm->manager = xstrdup("Pacemaker");
