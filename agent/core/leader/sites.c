@@ -57,11 +57,9 @@ static bool may_overlap(const struct drive *v, const struct crossing *c, const s
     if (!leader_shares_shaper(v->i->move, m) || progress == NULL || !progress->shaped ||
         vm == NULL || o->permit == NULL || o->permit->attempt > 1)
         return false;
-    int64_t round_trip = number_at(c->link, "round_trip_ms"), dirty_rate = QUANTITY_UNKNOWN;
-    if (vm->has_dirty_milli_mib_s)
-        dirty_rate = MAX(vm->dirty_milli_mib_s, progress->dirty_milli_mib_s);
+    int64_t round_trip = number_at(c->link, "round_trip_ms");
     msec lead_ms = site_check_ms(round_trip) + site_setup_ms(round_trip) + OVERLAP_MS;
-    return site_allows_overlap(m->estimate_ms, m->how.bandwidth_mib_s, dirty_rate, round_trip) &&
+    return site_allows_overlap(m->estimate_ms, round_trip) &&
            count_unsent_mib(m, vm, progress) <= lead_ms * m->how.bandwidth_mib_s / 1000;
 }
 

@@ -10,7 +10,7 @@
 #define PAYLOAD_PERCENT 93
 /* With an MTU of 1500, a frame of 1514 bytes carries 1448 bytes, of which TLS takes a few. */
 #define FRAME_PAYLOAD_PERMILLE 954
-/* A longer migration gains too little from an overlap to risk that its guest is throttled. */
+/* A longer migration gains too little from an overlap to risk a longer downtime. */
 #define OVERLAP_MAX_COPY_MS 60000
 /* Fitted to migrations with round-trip times of 2, 40 and 120 ms. */
 #define CHECK_ROUND_TRIPS 34
@@ -82,13 +82,9 @@ msec site_setup_ms(int64_t round_trip_ms)
     return SITE_SETUP_MS + SETUP_ROUND_TRIPS * extra_round_trip_ms(round_trip_ms);
 }
 
-/* Beside a disk copy, the memory gets a third of the bandwidth. QEMU throttles a guest whose dirty
- * rate is above half of that share. */
-bool site_allows_overlap(msec estimate_ms, uint32_t bandwidth_mib_s, int64_t dirty_rate,
-                         int64_t round_trip_ms)
+bool site_allows_overlap(msec estimate_ms, int64_t round_trip_ms)
 {
-    return estimate_ms - site_setup_ms(round_trip_ms) <= OVERLAP_MAX_COPY_MS ||
-           (dirty_rate != QUANTITY_UNKNOWN && dirty_rate <= (int64_t)bandwidth_mib_s * 1000 / 6);
+    return estimate_ms - site_setup_ms(round_trip_ms) <= OVERLAP_MAX_COPY_MS;
 }
 
 int site_windows_parse(const char *text, struct site_windows *ret, struct err *err)

@@ -46,10 +46,8 @@ int64_t site_budget_kib_s(int64_t mbps);
 msec site_check_ms(int64_t round_trip_ms);
 msec site_setup_ms(int64_t round_trip_ms);
 
-/* Returns true if a migration may share the link with its source's next migration at its end.
- * The VM's dirty rate is in thousandths of MiB/s, or QUANTITY_UNKNOWN. */
-bool site_allows_overlap(msec estimate_ms, uint32_t bandwidth_mib_s, int64_t dirty_rate,
-                         int64_t round_trip_ms);
+/* Returns true if a migration may share the link with its source's next migration at its end. */
+bool site_allows_overlap(msec estimate_ms, int64_t round_trip_ms);
 
 /* Parses windows that are separated by semicolons. A NULL text gives no windows. */
 int site_windows_parse(const char *text, struct site_windows *ret, struct err *err);

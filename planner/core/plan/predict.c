@@ -504,8 +504,7 @@ static int64_t link_turn_ms(const struct model *m, const struct planner_action *
     int64_t round_trip = round_trip_ms(m, a->from, a->to);
     int64_t whole = sat_add(a->estimate.ms, site_check_ms(round_trip));
     if (!is_followed || m->limits.outflow_per_host < 2 || m->limits.total < 2 ||
-        !site_allows_overlap(a->estimate.ms, a->how.bandwidth_mib_s, m->vms[a->vm].dirty_mib_s,
-                             round_trip))
+        !site_allows_overlap(a->estimate.ms, round_trip))
         return whole;
     return MAX(a->estimate.ms - site_setup_ms(round_trip), whole / 2); /* two overlap at most */
 }

@@ -322,7 +322,7 @@ static void disks_share_the_bandwidth(void **state _unused_)
     assert_in_range(estimate.ms, 186000, 188000);
 }
 
-/* VMs of one host follow each other without a gap. A new host or a large, busy VM leaves one. */
+/* Small VMs of one host follow each other without a gap. A new host or a large VM leaves one. */
 static void migrations_of_one_host_overlap(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = two_sites(1);
@@ -335,11 +335,7 @@ static void migrations_of_one_host_overlap(void **state _unused_)
     step[1].from = 1;
     assert_int_equal(predict_step_duration_ms(m, step, 3), 60000 + 2 * gap);
     step[0].estimate.ms += 100000;
-    step[0].how.bandwidth_mib_s = 11;
-    assert_int_equal(predict_step_duration_ms(m, step, 3), 160000 + 2 * gap);
-    update(doc, "vms", 0, "{'dirty_mib_s':2}");
-    _cleanup_(model_freep) struct model *busy = model_of(doc);
-    assert_int_equal(predict_step_duration_ms(busy, step, 3), 160000 + 3 * gap);
+    assert_int_equal(predict_step_duration_ms(m, step, 3), 160000 + 3 * gap);
 }
 
 static void the_bandwidth_stays_within_the_budget(void **state _unused_)

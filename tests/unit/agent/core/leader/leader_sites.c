@@ -102,16 +102,12 @@ static void holes_do_not_count_as_memory(void **state _unused_)
     assert_true(may_start(&w, 1));
 }
 
-static void a_long_migration_overlaps_only_with_a_low_dirty_rate(void **state _unused_)
+static void a_long_migration_does_not_overlap(void **state _unused_)
 {
     WITH_WORLD(3);
-    Skein__VmDetail *vm = start_first_migration(&w, MEMORY_MIB);
+    start_first_migration(&w, MEMORY_MIB);
     report(&w, 1, MEMORY_MIB, 950, 50);
     assert_false(may_start(&w, 1));
-    CODEC_SET(vm, dirty_milli_mib_s, 2000);
-    assert_false(may_start(&w, 1));
-    CODEC_SET(vm, dirty_milli_mib_s, 1000);
-    assert_true(may_start(&w, 1));
 }
 
 int main(void)
@@ -119,7 +115,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_next_migration_waits_for_progress_not_for_time),
         cmocka_unit_test(holes_do_not_count_as_memory),
-        cmocka_unit_test(a_long_migration_overlaps_only_with_a_low_dirty_rate),
+        cmocka_unit_test(a_long_migration_does_not_overlap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
