@@ -25,7 +25,7 @@ static enum hv_forget judge(const Skein__VmRecord *record, const Skein__VmDetail
     if (ha_is_superseded(record, host) && runs && ha_holder(record, record->host) != NULL)
         return HV_FORGET_COPY;
     bool is_whole =
-        (vm->state == SKEIN__VM_STATE__VM_RUNNING && !vm->in_postcopy) || vm->paused_by_user;
+        (vm->state == SKEIN__VM_STATE__VM_RUNNING && !vm->in_transition) || vm->paused_by_user;
     bool is_alone = record->n_holders == 1 && ha_holder(record, host) != NULL;
     if (record->state != HA_RECORD(INTERRUPTED) || !is_alone || is_whole)
         return HV_FORGET_NOTHING;

@@ -78,7 +78,7 @@ static Skein__VmPresence presence_of(const Skein__VmDetail *vm)
         return HA_PRESENCE(ACTIVE);
     if (vm->state == SKEIN__VM_STATE__VM_STOPPED)
         return vm->crashed ? HA_PRESENCE(CRASHED) : HA_PRESENCE(STOPPED);
-    if ((vm->state == SKEIN__VM_STATE__VM_RUNNING && !vm->in_postcopy) || vm->paused_by_user)
+    if ((vm->state == SKEIN__VM_STATE__VM_RUNNING && !vm->in_transition) || vm->paused_by_user)
         return HA_PRESENCE(RUNS);
     return HA_PRESENCE(ACTIVE);
 }
@@ -97,7 +97,7 @@ static Skein__VmDetail without_measurements(const Skein__VmDetail *vm)
     d.has_state = d.has_migrated = d.has_leaving = d.has_paused_by_user = d.has_crashed = 0;
     d.state = SKEIN__VM_STATE__VM_RUNNING;
     d.migrated = d.leaving = d.paused_by_user = d.crashed = 0;
-    d.has_in_postcopy = d.in_postcopy = d.has_paused_by_io_error = d.paused_by_io_error = 0;
+    d.has_in_transition = d.in_transition = d.has_paused_by_io_error = d.paused_by_io_error = 0;
 #define X(member, wire, ...) d.has_##wire = 0;
     VM_METRICS(X)
 #undef X

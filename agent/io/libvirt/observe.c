@@ -551,7 +551,7 @@ static Skein__VmDetail *detail_make(struct observer *o, struct known *k,
     vm->state = libvirt_vm_state(state, reason, is_incoming(k, r->dom, state, reason));
     vm->has_migrated = state == VIR_DOMAIN_RUNNING && reason == VIR_DOMAIN_RUNNING_MIGRATED;
     vm->migrated = vm->has_migrated;
-    vm->has_in_postcopy = vm->in_postcopy =
+    vm->has_in_transition = vm->in_transition =
         state == VIR_DOMAIN_SHUTDOWN ||
         (state == VIR_DOMAIN_RUNNING &&
          (reason == VIR_DOMAIN_RUNNING_POSTCOPY || reason == VIR_DOMAIN_RUNNING_POSTCOPY_FAILED));

@@ -136,7 +136,7 @@ static void a_vm_whose_qemu_is_exiting_is_in_transition(void **state _unused_)
         struct hv_result r = call(hv, HV_OBSERVE, "");
         assert_int_equal(r.err.code, ERR_OK);
         assert_int_equal(r.detail->vms[0]->state, SKEIN__VM_STATE__VM_RUNNING);
-        assert_int_equal(r.detail->vms[0]->in_postcopy, exits);
+        assert_int_equal(r.detail->vms[0]->in_transition, exits);
         hv_result_done(&r);
     }
     hypervisor_close(hv);
