@@ -83,6 +83,7 @@ struct world {
         unsigned proposal_loss;       /* percent of proposals */
         unsigned refusal, failure;    /* percent of starts, of moves */
         const char *failure_code;     /* NULL: none */
+        const char *failure_cause;
     } faults;
 
     /* What the policies want: a body for this evaluation, or NULL with *ret_nothing. */

@@ -27,8 +27,10 @@ static void fill_report(const struct world *w, const struct journal *j, Skein__A
                : j->succeeds ? SKEIN__ACTION_STATE__ACTION_SUCCEEDED
                              : SKEIN__ACTION_STATE__ACTION_FAILED;
     r->permit = (char *)j->permit;
-    if (j->ended && !j->succeeds)
+    if (j->ended && !j->succeeds) {
         r->code = (char *)w->faults.failure_code;
+        r->cause = (char *)w->faults.failure_cause;
+    }
     if (j->ended) {
         r->has_started_at_ms = r->has_ended_at_ms = 1;
         r->started_at_ms = (uint64_t)(NOW + j->began);

@@ -31,9 +31,11 @@ static void hear_not_started(struct run *r, const struct plan_item *item, bool f
 }
 
 /* What hypervisors and networks recover from. Not a refusal, nor a time that was too short. */
-static bool may_recover(const char *code)
+static bool may_recover(const Skein__ActionReport *report)
 {
-    enum err_code c = code != NULL ? err_from_name(code) : ERR_OK;
+    enum err_code c = report->code != NULL ? err_from_name(report->code) : ERR_OK;
+    if (c == ERR_UNAUTHENTICATED) /* the next attempt waits until the manager accepts a token */
+        return text_is(report->cause, CAUSE_MANAGER);
     return c == ERR_UNAVAILABLE || c == ERR_HYPERVISOR || c == ERR_UNKNOWN || c == ERR_IO;
 }
 
@@ -109,7 +111,7 @@ static struct proposal *propose_corrected(struct leader *d, struct step *s, cons
     report.plan = p->body->id;
     report.reporter = (char *)host;
     know_better(s, view, item, &report, text);
-    if (report.state == FAILED && may_recover(report.code) && report.permit != NULL &&
+    if (report.state == FAILED && may_recover(&report) && report.permit != NULL &&
         leader_may_return(p, item))
         report.state = PENDING;
     use_own_clock(s, p, item, &report);

@@ -67,7 +67,7 @@ struct run {
     int astray;                /* pending: where the VM is instead; enum place */
     msec astray_since;         /* mono; 0: it is in its place */
     msec blocked_since;        /* mono; 0: nothing is in the way */
-    msec manager_since;        /* mono: it first waited for its VM's manager; 0: never */
+    msec manager_since;        /* mono: start of the wait for the VM's manager; 0: not waiting */
     struct err invalid;        /* why validation holds the action back; ERR_OK: it does not */
     const char *limit;         /* the limit on concurrent migrations that it waits for, or NULL */
     msec invalid_since;        /* mono; 0: not refused */

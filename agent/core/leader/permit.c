@@ -17,6 +17,9 @@
 #define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
 
 #define STARTS_PER_HOST 4
+/* After a failed attempt, the manager has this time to finish with the VM or correct its records.
+ */
+#define MANAGER_CLEANUP_MS 60000
 
 enum place leader_find_vm(const struct drive *v, const char **ret_host)
 {
@@ -487,11 +490,18 @@ static bool waits_for_manager(const struct drive *v)
     const Skein__VmDetail *vm = view_vm_on(v->view, v->i->move->from, v->i->move->uuid);
     const char *last =
         vm != NULL && vm->carried && vm->n_blockers > 0 ? vm->blockers[vm->n_blockers - 1] : "";
-    if (!starts_with(last, MANAGER_BUSY_BLOCKER) && !starts_with(last, MANAGER_SILENT_BLOCKER))
+    bool is_busy = starts_with(last, MANAGER_BUSY_BLOCKER);
+    if (!is_busy && !starts_with(last, MANAGER_SILENT_BLOCKER)) {
+        v->run->manager_since = 0;
         return false;
+    }
     if (v->run->manager_since == 0)
         v->run->manager_since = MAX(v->s->now.mono, (msec)1);
-    return v->s->now.mono - v->run->manager_since < v->d->conf->action_timeout;
+    msec waited = v->s->now.mono - v->run->manager_since;
+    bool gives_up = is_busy && plan_item_returned(v->i) && waited >= MANAGER_CLEANUP_MS;
+    if (gives_up)
+        stays_failed(v);
+    return gives_up || waited < v->d->conf->action_timeout;
 }
 
 void leader_drive_pending(const struct drive *v)

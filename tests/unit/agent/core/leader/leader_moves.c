@@ -317,6 +317,20 @@ static void a_move_that_always_fails_has_failed(void **state)
     assert_int_equal(w.vm_at[0], 0);
 }
 
+static void only_a_token_that_the_manager_rejected_is_tried_again(void **state _unused_)
+{
+    for (int by_manager = 0; by_manager <= 1; by_manager++) {
+        WITH_WORLD(31);
+        w.faults.failure = 100;
+        w.faults.failure_code = "UNAUTHENTICATED";
+        w.faults.failure_cause = by_manager ? CAUSE_MANAGER : NULL;
+        run_to_start(&w);
+        run_until(&w, S(FAILED), 5 * MINUTE);
+        assert_int_equal(w.starts, by_manager ? LEADER_ATTEMPTS : 1);
+        assert_string_equal(first_item(&w)->report->code, "UNAUTHENTICATED");
+    }
+}
+
 static void a_silent_source_is_looked_around(void **state)
 {
     (void)state;
@@ -778,6 +792,7 @@ int main(void)
         cmocka_unit_test(what_held_a_move_up_is_said),
         cmocka_unit_test(a_move_that_failed_on_the_way_is_tried_again),
         cmocka_unit_test(a_move_that_always_fails_has_failed),
+        cmocka_unit_test(only_a_token_that_the_manager_rejected_is_tried_again),
         cmocka_unit_test(a_silent_source_is_looked_around),
         cmocka_unit_test(a_guest_without_its_definition_has_not_moved),
         cmocka_unit_test(what_cannot_be_decided_needs_an_operator),
