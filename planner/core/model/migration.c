@@ -119,12 +119,6 @@ bool migrate_is_postcopy(enum migrate_mode mode)
     return mode == MIGRATE_POSTCOPY || mode == MIGRATE_POSTCOPY_AFTER_PRECOPY;
 }
 
-const char *migration_feature_name(enum migration_feature f)
-{
-    REQUIRE(f < MIGRATION_FEATURE_COUNT);
-    return features[f];
-}
-
 const char *migration_conflict(enum migration_feature a, enum migration_feature b)
 {
     if (a != b && (unsigned)MAX(a, b) < MIGRATE_MODE_COUNT) /* modes come first */

@@ -115,7 +115,6 @@ enum migration_feature {
         MIGRATION_FEATURE_COUNT
 };
 
-const char *migration_feature_name(enum migration_feature f);
 /* NULL where the two go together; else why not, in a few words. Symmetric. */
 const char *migration_conflict(enum migration_feature a, enum migration_feature b);
 /* 0, or ERR_UNSUPPORTED naming the first two that do not go together; ERR_INVALID: disks are named

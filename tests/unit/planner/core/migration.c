@@ -77,6 +77,9 @@ static bool exclusive(unsigned a, unsigned b)
            (a >= MIGRATION_STORAGE_ALL && b >= MIGRATION_STORAGE_ALL);
 }
 
+#define NAME(feature, text) (text),
+static const char *const names[] = {MIGRATION_FEATURES(NAME)};
+
 static void every_cell(void **state)
 {
     (void)state;
@@ -84,8 +87,7 @@ static void every_cell(void **state)
         for (unsigned b = 0; b < MIGRATION_FEATURE_COUNT; b++) {
             const char *why = migration_conflict(a, b);
             if ((why != NULL) != (cells[a][b] == 'x'))
-                fail_msg("%s with %s: %s", migration_feature_name(a), migration_feature_name(b),
-                         why != NULL ? why : "goes together");
+                fail_msg("%s with %s: %s", names[a], names[b], why != NULL ? why : "goes together");
             assert_true(why == migration_conflict(b, a));
             if (exclusive(a, b))
                 continue;
@@ -97,8 +99,8 @@ static void every_cell(void **state)
                 assert_ok(migration_check(&c, &err), &err);
             } else {
                 assert_err(migration_check(&c, &err), &err, ERR_UNSUPPORTED, why);
-                assert_non_null(strstr(err.msg, migration_feature_name(a)));
-                assert_non_null(strstr(err.msg, migration_feature_name(b)));
+                assert_non_null(strstr(err.msg, names[a]));
+                assert_non_null(strstr(err.msg, names[b]));
             }
         }
 }
