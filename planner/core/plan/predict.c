@@ -416,7 +416,6 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
     const struct model_vm *vm = &m->vms[v];
     const struct model_link *link = site_budgeted_link(m, from, to);
     const struct route r = route_of(m, from, to, out_count, in_count);
-    int64_t kib_s = share_kib_s(r, true);
     *how = (struct migration_choice){
         .mode = MIGRATE_PRECOPY,
         .storage = copy_storage ? MIGRATE_STORAGE_ALL : MIGRATE_STORAGE_NONE,
@@ -426,6 +425,7 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
         .bandwidth_mib_s = (uint32_t)MIN(allowed_mib_s(m, from, to), (int64_t)UINT32_MAX),
         .downtime_ms = (uint32_t)MIN(allowed_downtime(vm), (int64_t)UINT32_MAX)};
     how->parallel = connections_for(how->bandwidth_mib_s);
+    int64_t kib_s = capped(share_kib_s(r, true), how); /* a drain may have measured a higher rate */
     if (take_own_way(vm, r, how)) {
         kib_s = capped(kib_s, how);
     } else if (how->between_sites) { /* no post-copy: an outage of the link would stop the VM */

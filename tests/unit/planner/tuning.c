@@ -363,6 +363,9 @@ static void only_a_drain_relies_on_a_fast_interface(void **state _unused_)
     struct outcome slow = plan(doc, PLANNER_RELIEVE);
     assert_in_range(slow.ms, 12700, 12900);
     assert_int_equal(slow.how.bandwidth_mib_s, 120);
+    update_all(doc, "hosts",
+               "{'interface_mbps':10000,'measured_out_mbps':8400,'measured_in_mbps':8400}");
+    assert_in_range(plan(doc, PLANNER_RELIEVE).ms, 2900, 3100); /* 256 MiB at 120 MiB/s */
 }
 
 static void a_fast_interface_gets_connections_instead_of_zstd(void **state _unused_)
