@@ -53,6 +53,9 @@ function P.permit(c, move) return move.seconds < c.params.each end
 END
 make slow "$tmp/slow.lua" "$tmp/two.snapshot"
 is slow '[.body.steps[].actions[].estimate.ms / 10000 | floor] | tostring' "[4,4]"
+fleet fast 2 '.hosts[].migration_mbps = 25000'
+make fast "$tmp/slow.lua" "$tmp/fast.snapshot"
+is fast '[.body.steps[].actions[].parameters.parallel // 0] | tostring' "[0,0]" # connections would exceed the cap
 make denied "$tmp/slow.lua" "$tmp/two.snapshot" --param each=30
 is denied "$counts" "0 0"
 make late "$tmp/slow.lua" "$tmp/two.snapshot" --param within=60

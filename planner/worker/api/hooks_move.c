@@ -267,6 +267,9 @@ static int l_migration(lua_State *L)
     l_hook_fields(L, "migration", names);
     l_lower(L, "downtime_ms", &p.downtime_ms);
     l_lower(L, "bandwidth_mib_s", &p.bandwidth_mib_s);
+    bool is_lowered = p.bandwidth_mib_s != c->how->bandwidth_mib_s;
+    if (is_lowered && migration_multifd_excess_mib_s(&p) > p.bandwidth_mib_s / 20)
+        p.parallel = p.zstd_level = 0; /* multifd would exceed the limit by more than 5 % */
     l_lower(L, "deadline_s", &p.deadline_s);
     if (lua_getfield(L, -1, "auto_converge") != LUA_TNIL)
         p.auto_converge = lua_toboolean(L, -1);
