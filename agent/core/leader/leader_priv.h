@@ -61,17 +61,18 @@ struct run {
     bool stop;        /* it refused for good */
     struct err err;   /* its last refusal */
     struct side from, to;
-    bool transient;            /* its source, when the VM was last there, had no definition of it */
-    int agreed;                /* what both sides show: Skein__ActionState, or -1 */
-    msec agreed_since;         /* mono */
-    int astray;                /* pending: where the VM is instead; enum place */
-    msec astray_since;         /* mono; 0: it is in its place */
-    msec blocked_since;        /* mono; 0: nothing is in the way */
-    msec manager_since;        /* mono: start of the wait for the VM's manager; 0: not waiting */
-    struct err invalid;        /* why validation holds the action back; ERR_OK: it does not */
-    const char *limit;         /* the limit on concurrent migrations that it waits for, or NULL */
-    msec invalid_since;        /* mono; 0: not refused */
-    msec next_validation;      /* mono */
+    bool transient;       /* its source, when the VM was last there, had no definition of it */
+    int agreed;           /* what both sides show: Skein__ActionState, or -1 */
+    msec agreed_since;    /* mono */
+    int astray;           /* pending: where the VM is instead; enum place */
+    msec astray_since;    /* mono; 0: it is in its place */
+    msec blocked_since;   /* mono; 0: nothing is in the way */
+    msec manager_since;   /* mono: it first waited for its VM's manager; 0: never */
+    msec cleanup_by;      /* mono: a retry stops waiting for a busy manager; 0: it is not busy */
+    struct err invalid;   /* why validation holds the action back; ERR_OK: it does not */
+    const char *limit;    /* the limit on concurrent migrations that it waits for, or NULL */
+    msec invalid_since;   /* mono; 0: not refused */
+    msec next_validation; /* mono */
     Skein__Progress *progress; /* owned */
 };
 

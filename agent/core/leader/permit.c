@@ -491,17 +491,17 @@ static bool waits_for_manager(const struct drive *v)
     const char *last =
         vm != NULL && vm->carried && vm->n_blockers > 0 ? vm->blockers[vm->n_blockers - 1] : "";
     bool is_busy = starts_with(last, MANAGER_BUSY_BLOCKER);
-    if (!is_busy && !starts_with(last, MANAGER_SILENT_BLOCKER)) {
-        v->run->manager_since = 0;
+    msec now = v->s->now.mono;
+    if (!is_busy || v->run->cleanup_by == 0)
+        v->run->cleanup_by = is_busy ? now + MANAGER_CLEANUP_MS : 0;
+    if (!is_busy && !starts_with(last, MANAGER_SILENT_BLOCKER))
         return false;
-    }
     if (v->run->manager_since == 0)
-        v->run->manager_since = MAX(v->s->now.mono, (msec)1);
-    msec waited = v->s->now.mono - v->run->manager_since;
-    bool gives_up = is_busy && plan_item_returned(v->i) && waited >= MANAGER_CLEANUP_MS;
+        v->run->manager_since = MAX(now, (msec)1);
+    bool gives_up = is_busy && plan_item_returned(v->i) && now >= v->run->cleanup_by;
     if (gives_up)
         stays_failed(v);
-    return gives_up || waited < v->d->conf->action_timeout;
+    return gives_up || now - v->run->manager_since < v->d->conf->action_timeout;
 }
 
 void leader_drive_pending(const struct drive *v)
