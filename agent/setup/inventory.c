@@ -103,8 +103,7 @@ static int add(struct inventory *to, json_t *seen, struct inventory_host *h, str
     else if (check_word("host", h->name, err) == 0 && check_word("address", address, err) == 0 &&
              (h->user == NULL || check_word("user", h->user, err) == 0) &&
              (h->port == NULL || check_word("port", h->port, err) == 0)) {
-        to->hosts = xrealloc(to->hosts, to->n + 1, sizeof *to->hosts);
-        to->hosts[to->n++] = *h;
+        ARRAY_APPEND(to->hosts, to->n, to->cap, *h);
         return 0;
     }
     host_done(h);

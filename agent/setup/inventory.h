@@ -19,7 +19,7 @@ struct inventory_host {
 
 struct inventory {
     struct inventory_host *hosts; /* owned; in the order of the file, each once */
-    size_t n;
+    size_t n, cap;
 };
 
 /* text: the file's; what: its name, for messages. only: a pattern (inventory_limit.h); NULL: all.

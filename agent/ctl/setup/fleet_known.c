@@ -48,7 +48,7 @@ void fleet_recall(const json_t *notes, struct inventory *hosts)
                     strcmp(hosts->hosts[i].name, text_of(way, "name")) == 0;
         if (given || json_object_get(json_object_get(notes, "hosts"), name) == NULL)
             continue;
-        hosts->hosts = xrealloc(hosts->hosts, hosts->n + 1, sizeof *hosts->hosts);
+        ARRAY_RESERVE(hosts->hosts, hosts->cap, hosts->n + 1);
         hosts->hosts[hosts->n++] = host_of(way);
     }
 }
