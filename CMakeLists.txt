@@ -23,6 +23,9 @@ if(SKEIN_SANITIZE)
     add_compile_options(-fsanitize=${SKEIN_SANITIZE} -fno-omit-frame-pointer
                         -fno-sanitize-recover=undefined)
     add_link_options(-fsanitize=${SKEIN_SANITIZE})
+    if(SKEIN_FUZZ) # tests/fuzz/null_offset.c decides whether a pointer overflow ends the search.
+        add_compile_options(-fsanitize-recover=pointer-overflow)
+    endif()
 else()
     add_compile_options($<$<NOT:$<CONFIG:Debug>>:-D_FORTIFY_SOURCE=2>)
 endif()
