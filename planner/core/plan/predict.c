@@ -52,8 +52,7 @@ static bool is_assumed(const struct model_host *h, int64_t measured_mbps)
 
 bool predict_assumes_link_speed(const struct model *m, const struct planner_result *r)
 {
-    for (const struct planner_action *a = r->actions; a != NULL && a < r->actions + r->n_actions;
-         a++)
+    for (const struct planner_action *a = r->actions; a < r->actions + r->n_actions; a++)
         if (a->type == PLAN_MIGRATE && a->how.mode != MIGRATE_OFFLINE && a->how.link_mbps == 0 &&
             (is_assumed(&m->hosts[a->from], m->hosts[a->from].measured_out_mbps) ||
              is_assumed(&m->hosts[a->to], m->hosts[a->to].measured_in_mbps)))
@@ -515,8 +514,7 @@ int64_t predict_step_duration_ms(const struct model *m, const struct planner_act
     int64_t longest = step->how.concurrent > 0 ? rolling_ms(m, step, n) : 0;
     for (int i = 0; i < n; i++)
         longest = MAX(longest, step[i].estimate.ms);
-    for (const struct model_link *link = m->links; link != NULL && link < m->links + m->n_links;
-         link++) {
+    for (const struct model_link *link = m->links; link < m->links + m->n_links; link++) {
         _cleanup_(freep) bool *is_followed = xcalloc((size_t)m->n_hosts + 1, sizeof(bool));
         int64_t sum = 0;
         for (int i = n; i-- > 0;) {
