@@ -602,35 +602,6 @@ void exec_arrivals(struct exec *e, size_t n)
     e->arrivals = n;
 }
 
-size_t exec_count(const struct exec *e)
-{
-    return e->n;
-}
-
-void exec_item(const struct exec *e, size_t i, struct exec_item *ret)
-{
-    REQUIRE(i < e->n);
-    const struct action *a = e->actions[i];
-    const Skein__JournalRecord *r = a->record;
-    const char *code = or_empty(r->code);
-    *ret = (struct exec_item){.type = a->type,
-                              .plan = r->plan,
-                              .action = r->action,
-                              .vm = r->vm,
-                              .uuid = r->uuid,
-                              .from = r->from,
-                              .to = r->to,
-                              .state = a->state,
-                              .active = !action_is_terminal(a),
-                              .reported = r->reported,
-                              .code = code[0] != '\0' ? err_from_name(code) : ERR_OK,
-                              .message = or_empty(r->message),
-                              .evidence = or_empty(r->evidence),
-                              .started_at_ms = r->started_at_ms,
-                              .ended_at_ms = r->ended_at_ms,
-                              .progress = a->progress};
-}
-
 bool exec_waits(const struct exec *e)
 {
     for (size_t i = 0; i < e->n; i++) {

@@ -102,21 +102,6 @@ bool exec_is_away(const struct exec *e);
 /* How many VMs are arriving here, as reserve counts them: none may when it is put on standby. */
 void exec_arrivals(struct exec *e, size_t n);
 
-/* For the API and the summary's in_flight. Sorted by plan and action. */
-struct exec_item {
-    enum plan_action_type type;
-    const char *plan, *action, *vm, *uuid, *from, *to; /* borrowed until the next change */
-    enum exec_state state;
-    bool active; /* not terminal */
-    bool reported;
-    enum err_code code;
-    const char *message, *evidence; /* "" when there is none */
-    uint64_t started_at_ms, ended_at_ms;
-    struct hv_progress progress; /* the last seen */
-};
-
-size_t exec_count(const struct exec *e);
-void exec_item(const struct exec *e, size_t i, struct exec_item *ret);
 bool exec_waits(const struct exec *e);    /* for exec_tick: something is not told or not ended */
 size_t exec_active(const struct exec *e); /* moves leaving now */
 

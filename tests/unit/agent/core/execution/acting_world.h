@@ -6,6 +6,7 @@
 #define SKEIN_TESTS_UNIT_AGENT_CORE_EXECUTION_ACTING_WORLD_H
 
 #include "tests/unit/agent/core/execution/acting_agents.h"
+#include "tests/unit/agent/core/execution/inspect.h"
 
 /* ---- what must always hold ---- */
 
