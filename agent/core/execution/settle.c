@@ -190,11 +190,18 @@ static void note_source_end(struct action *a, const struct step *s)
         a->source_end = SOURCE_END_UNPROVEN;
 }
 
+/* A VM that was transient at the start may have been defined on the source since then. */
+static bool has_kept_definition(const struct action *a)
+{
+    bool is_defined_on_source = a->here.seen.persistent && !carry_is(a);
+    return a->there.seen.persistent || !(a->record->persistent || is_defined_on_source);
+}
+
 /* No job runs on either side, and it is not simply here or there. */
 static enum settled decide_odd(const struct action *a, const struct hv_seen *here,
                                const struct hv_seen *there)
 {
-    bool defined = there->persistent || !a->record->persistent;
+    bool defined = has_kept_definition(a);
     if (paused_by_migration(here) && at_rest(there))
         return SETTLED_HALTED;
     if (paused_by_migration(here) && runs(there) && defined)
@@ -231,7 +238,7 @@ enum settled settle_decide(const struct action *a)
         return SETTLED_ALONE;
     if (!a->here.known || !a->there.known)
         return SETTLED_NOT;
-    bool defined = !a->record->persistent || there->persistent;
+    bool defined = has_kept_definition(a);
     if (a->finished) /* it was seen there once; its owner may have stopped it since */
         return there->present && there->state != SKEIN__VM_STATE__VM_INCOMING && defined &&
                        at_rest(here)
@@ -743,7 +750,7 @@ void settle_watch(struct action *a, struct step *s)
     if (has_locks && a->here.known && !here->job && !a->there.known)
         has_its_disks(a, s); /* after a stuck call, the VM must not wait for the destination */
     bool known = a->here.known && a->there.known && !here->job && !there->job;
-    bool moved = known && is_on(a, &a->there, here);
+    bool moved = known && is_on(a, &a->there, here) && has_kept_definition(a);
     bool idle = known && !a->migrating && !carry_is_pending(a, s);
     if (!moved && !(idle && is_on(a, &a->here, there) && has_its_disks(a, s)))
         return;

@@ -625,6 +625,24 @@ static void a_definition_has_moved_when_the_source_has_none(void **state)
     }
 }
 
+static void a_definition_made_during_the_migration_is_kept(void **state)
+{
+    (void)state;
+    Skein__JournalRecord record = SKEIN__JOURNAL_RECORD__INIT; /* the VM was transient */
+    record.state = SKEIN__JOURNAL_STATE__JOURNAL_STARTED;
+    struct action a = {.record = &record, .journaled = true};
+    a.here = a.there = (struct glance){.done = true, .known = true};
+    a.there.seen = (struct hv_seen){.present = true, .state = SKEIN__VM_STATE__VM_RUNNING};
+    assert_int_equal(settle_decide(&a), SETTLED_MOVED);
+
+    a.here.seen =
+        (struct hv_seen){.present = true, .persistent = true, .state = SKEIN__VM_STATE__VM_STOPPED};
+    assert_int_equal(settle_decide(&a), SETTLED_ODD);
+
+    a.there.seen.persistent = true;
+    assert_int_equal(settle_decide(&a), SETTLED_MOVED);
+}
+
 static struct action *settling_action(uint64_t migrate)
 {
     struct action *a = xcalloc(1, sizeof *a);
@@ -827,6 +845,7 @@ int main(void)
         cmocka_unit_test(a_broken_postcopy_needs_its_destination),
         cmocka_unit_test(what_its_owner_did_is_no_riddle),
         cmocka_unit_test(a_definition_has_moved_when_the_source_has_none),
+        cmocka_unit_test(a_definition_made_during_the_migration_is_kept),
         cmocka_unit_test(a_definition_that_may_be_on_its_way_is_waited_for),
         cmocka_unit_test(a_destination_that_is_gone_ends_the_attempt),
         cmocka_unit_test(death_at_every_journal_write),
