@@ -659,6 +659,11 @@ int planner_run(const struct planner_problem *p, struct planner_result **ret, st
             *ret = TAKE_PTR(broken);
             return 0;
         }
+        if (is_done(kept) && !is_done(broken)) { /* a longer search might find a better plan */
+            kept->stopped_by = broken->stopped_by;
+            kept->effort = MAX(kept->effort, broken->effort);
+            kept->proven = kept->cheapest = false;
+        }
     }
     *ret = TAKE_PTR(kept);
     return 0;

@@ -292,6 +292,7 @@ static void every_plan_is_safe(void **state)
     struct tally t = {0};
     for (uint64_t s = first_seed; s < first_seed + n_seeds; s++)
         try_seed(s, &t);
+    try_seed(4194, &t); /* the search that may break a should rule runs out of effort */
     try_seed(4874, &t); /* a restart changes which rules count for the N+2 reserve */
     try_seed(7297, &t); /* consolidation with N+2 can put no host on standby */
     if (t.n_ratios > 0)
