@@ -41,9 +41,11 @@ const struct model_storage *fit_copy_target(const struct model *m, const struct 
     for (int i = 0; i < vm->storage.n; i++)
         if (is_local(h, vm->storage.items[i]))
             return find_storage(h, vm->storage.items[i]);
+    /* All copies of a plan count against the local storage that is emptiest in the snapshot. */
     for (int i = 0; i < h->n_storage; i++) {
         const struct model_storage *s = &h->storage[i];
-        if (s->shared == TRI_NO && (best == NULL || s->free_mib > best->free_mib))
+        if (s->shared == TRI_NO &&
+            (best == NULL || s->free_mib + s->planned_mib > best->free_mib + best->planned_mib))
             best = s;
     }
     return best;

@@ -111,6 +111,7 @@ struct model_storage {
     const char *mount; /* which shared file system, and where; or NULL */
     enum tri shared;
     int64_t free_mib, total_mib;
+    int64_t planned_mib; /* the space that applied_new() has subtracted from free_mib */
 };
 
 #define MODEL_CURVE 11 /* watts at 0, 10, ... 100 % load */

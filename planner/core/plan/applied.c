@@ -54,8 +54,10 @@ static void take_space(const struct model_storage *pool, int64_t mib)
 {
     /* The cast is safe, because the pool belongs to a private copy of the model. */
     struct model_storage *s = (struct model_storage *)pool;
-    if (s != NULL && s->free_mib != QUANTITY_UNKNOWN && mib != QUANTITY_UNKNOWN)
-        s->free_mib = MAX(s->free_mib - mib, 0);
+    if (s == NULL || s->free_mib == QUANTITY_UNKNOWN || mib == QUANTITY_UNKNOWN)
+        return;
+    s->planned_mib += MIN(mib, s->free_mib);
+    s->free_mib -= MIN(mib, s->free_mib);
 }
 
 static void take_disk(const struct model *m, struct model_host *h, const struct model_vm *vm)

@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "planner/check/check.h"
+#include "planner/core/constraints/fit.h"
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/plan/predict.h"
 #include "proto/canon.h"
@@ -174,6 +175,24 @@ static void check(uint64_t seed, const char *snapshot, const char *plan)
     }
 }
 
+/* A disk without a pool of its own counts against the emptiest local pool of the snapshot.
+ * Returns whether the second plan copies a disk to a host whose emptiest pool has changed. */
+static bool uses_another_pool(const struct made *first, const struct made *again)
+{
+    for (int i = 0; i < again->r->n_actions; i++) {
+        const struct planner_action *a = &again->r->actions[i];
+        if (a->type != PLAN_MIGRATE || a->how.storage == MIGRATE_STORAGE_NONE)
+            continue;
+        const struct model_storage *before =
+            fit_copy_target(first->m, &first->m->vms[a->vm], &first->m->hosts[a->to]);
+        const struct model_storage *after =
+            fit_copy_target(again->m, &again->m->vms[a->vm], &again->m->hosts[a->to]);
+        if (before != NULL && after != NULL && strcmp(before->name, after->name) != 0)
+            return true;
+    }
+    return false;
+}
+
 /* Carried out, it leaves nothing to do. Not asked of moves that were asked for: VMs that stay
  * together may have been asked to different hosts; nor where only so many may move, or the effort
  * was not enough. */
@@ -197,7 +216,7 @@ static void plan_again(uint64_t seed, struct dice d, struct cluster *c, const st
     check(seed, snapshot, again.text);
     /* NUMA nodes are counted anew: fewer hosts may be lost then, which allows more. */
     bool looser = again.r->n_plus_kept < first->r->n_plus_kept;
-    if (again.r->n_actions > 0 && !looser) {
+    if (again.r->n_actions > 0 && !looser && !uses_another_pool(first, &again)) {
         fprintf(stderr, "%s\n%s\n%s\n", first->text, snapshot, again.text);
         fail_msg("seed %" PRIu64 ": %s again finds %d moves", seed, planner_mode_name(first->mode),
                  again.r->n_actions);
@@ -292,9 +311,10 @@ static void every_plan_is_safe(void **state)
     struct tally t = {0};
     for (uint64_t s = first_seed; s < first_seed + n_seeds; s++)
         try_seed(s, &t);
-    try_seed(4194, &t); /* the search that may break a should rule runs out of effort */
-    try_seed(4874, &t); /* a restart changes which rules count for the N+2 reserve */
-    try_seed(7297, &t); /* consolidation with N+2 can put no host on standby */
+    try_seed(4194, &t);  /* the search that may break a should rule runs out of effort */
+    try_seed(4874, &t);  /* a restart changes which rules count for the N+2 reserve */
+    try_seed(7297, &t);  /* consolidation with N+2 can put no host on standby */
+    try_seed(26181, &t); /* two rounds copy disks to a host with two local pools */
     if (t.n_ratios > 0)
         qsort(t.ratios, t.n_ratios, sizeof *t.ratios, by_value);
     double median = t.n_ratios > 0 ? t.ratios[t.n_ratios / 2] : 1;
@@ -302,7 +322,8 @@ static void every_plan_is_safe(void **state)
                   " moves; makespan %.3f times the least on the median\n",
                   t.clusters, t.planned, t.moves, median);
     free(t.ratios);
-    assert_true(median <= 1.25);
+    if (n_seeds >= 100) /* the median of a few replayed seeds means nothing */
+        assert_true(median <= 1.25);
 }
 
 int main(int argc, char **argv)
