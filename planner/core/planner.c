@@ -634,6 +634,15 @@ static uint8_t *count_extra_moves(const struct planner_problem *p)
     return extra;
 }
 
+void planner_result_reject_trial(struct planner_result *kept, const struct planner_result *trial)
+{
+    if (!is_done(kept) || is_done(trial))
+        return;
+    kept->stopped_by = trial->stopped_by;
+    kept->effort = MAX(kept->effort, trial->effort);
+    kept->proven = kept->cheapest = false;
+}
+
 int planner_run(const struct planner_problem *p, struct planner_result **ret, struct err *err)
 {
     struct planner_problem with = *p;
@@ -659,11 +668,7 @@ int planner_run(const struct planner_problem *p, struct planner_result **ret, st
             *ret = TAKE_PTR(broken);
             return 0;
         }
-        if (is_done(kept) && !is_done(broken)) { /* a longer search might find a better plan */
-            kept->stopped_by = broken->stopped_by;
-            kept->effort = MAX(kept->effort, broken->effort);
-            kept->proven = kept->cheapest = false;
-        }
+        planner_result_reject_trial(kept, broken);
     }
     *ret = TAKE_PTR(kept);
     return 0;

@@ -11,6 +11,8 @@
 const char *planner_mode_name(enum planner_mode mode);
 
 int planner_run(const struct planner_problem *p, struct planner_result **ret, struct err *err);
+/* If the rejected trial's search ended early, marks the kept plan as one that might be improved. */
+void planner_result_reject_trial(struct planner_result *kept, const struct planner_result *trial);
 void planner_result_free(struct planner_result *r);
 DEFINE_CLEANUP(struct planner_result, planner_result_free)
 

@@ -293,6 +293,8 @@ static int64_t try_plan(void *ctx, const bool *wake, int64_t accepted)
     if (w->rc < 0 || (w->rc = planner_run(&with, &r, w->err)) < 0)
         return INT64_MAX;
     int64_t shortfall = plan_shortfall(w->p, r);
+    if (shortfall > accepted && plan_shortfall(w->p, *w->r) > 0)
+        planner_result_reject_trial(*w->r, r);
     planner_result_free(shortfall <= accepted ? *w->r : r);
     if (shortfall <= accepted)
         *w->r = r;

@@ -144,6 +144,22 @@ static void a_drain_wakes_the_thriftiest_hosts_that_it_uses(void **state _unused
     }
 }
 
+/* Only one VM stays if b wakes. With little effort, the search does not find that placement. */
+static void a_trial_that_ran_out_of_effort_is_reported(void **state _unused_)
+{
+    static const int gib[] = {40, 28, 20, 16, 12, 12};
+    for (int64_t effort = 1; effort <= 5000; effort += 1 + effort / 8) {
+        FLEET(f);
+        add_host(&f, "old", "draining", 512, 100);
+        add_host(&f, "a", "up", 64, 100);
+        add_host(&f, "b", "standby", 24, 100);
+        for (size_t i = 0; i < ARRAY_SIZE(gib); i++)
+            add_vms(&f, "old", 1, gib[i], "");
+        plan(&f, (struct planner_problem){.mode = PLANNER_DRAIN, .effort = effort});
+        assert_true(vms_left(&f) == 1 || strcmp(f.r->stopped_by, "effort") == 0);
+    }
+}
+
 static void no_host_wakes_for_a_vm_that_fits_on_none(void **state _unused_)
 {
     FLEET(f);
@@ -430,6 +446,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_drain_wakes_the_thriftiest_hosts_that_it_uses),
+        cmocka_unit_test(a_trial_that_ran_out_of_effort_is_reported),
         cmocka_unit_test(no_host_wakes_for_a_vm_that_fits_on_none),
         cmocka_unit_test(a_lost_reserve_wakes_a_host),
         cmocka_unit_test(a_drain_wakes_a_host_to_keep_the_reserve),
