@@ -60,6 +60,9 @@ export async function open(url) {
   return page
 }
 
+/** @type {WeakMap<Page, {cdp: import('playwright-core').CDPSession, authenticatorId: string}>} */
+const authenticators = new WeakMap()
+
 /** Gives the page a virtual authenticator, and returns a function that sends commands to it. Chromium only. @param {Page} page */
 export async function authenticator(page) {
   const cdp = await page.context().newCDPSession(page)
@@ -67,7 +70,14 @@ export async function authenticator(page) {
   const { authenticatorId } = await cdp.send('WebAuthn.addVirtualAuthenticator', {
     options: { protocol: 'ctap2', transport: 'internal', hasResidentKey: true, hasUserVerification: true, isUserVerified: true },
   })
-  return (/** @type {string} */ what, more = {}) => cdp.send(`WebAuthn.${what}`, { authenticatorId, ...more })
+  authenticators.set(page, { cdp, authenticatorId })
+  return (/** @type {string} */ what, more = {}) => sendToAuthenticator(page, what, more)
+}
+
+/** @param {Page} page @param {string} command @param {object} [parameters] */
+function sendToAuthenticator(page, command, parameters = {}) {
+  const { cdp, authenticatorId } = authenticators.get(page)
+  return cdp.send(`WebAuthn.${command}`, { authenticatorId, ...parameters })
 }
 
 /** Until the page says so. @param {Page} page @param {string} where a selector @param {string | RegExp} text */
@@ -78,7 +88,13 @@ export const go = (page, hash) => page.evaluate((to) => { location.hash = to }, 
 
 /** @param {Page} page @param {string} what */
 async function scores(page, what) {
+  // Chromium removes a page's virtual authenticator when any debugger session of that page ends, including Lighthouse's.
+  const saved = authenticators.has(page) ? await sendToAuthenticator(page, 'getCredentials') : null
   const { score, failed: audits } = await lighthouse.accessibility(page, lighthouse.port)
+  if (saved) {
+    const send = await authenticator(page)
+    for (const credential of saved.credentials) await send('addCredential', { credential })
+  }
   say(score >= 95, `${what}: Lighthouse gives ${score} for accessibility${audits.length > 0 ? ` (${audits.join(', ')})` : ''}`)
 }
 
