@@ -127,7 +127,7 @@ static int begin_tls(struct caller *c, struct err *err)
         gnutls_datum_t crt = datum_text(c->ask->certificate), key = datum_text(c->ask->key);
         rc = gnutls_certificate_set_x509_key_mem2(c->own, &crt, &key, GNUTLS_X509_FMT_PEM, NULL, 0);
     }
-    if (rc < 0 || (rc = gnutls_init(&c->session, GNUTLS_CLIENT)) < 0 ||
+    if (rc < 0 || (rc = gnutls_init(&c->session, GNUTLS_CLIENT | GNUTLS_NO_SIGNAL)) < 0 ||
         (rc = gnutls_priority_set_direct(c->session, TLS_PRIORITIES, NULL)) < 0 ||
         (rc = gnutls_credentials_set(c->session, GNUTLS_CRD_CERTIFICATE, c->own)) < 0)
         return tls_error(err, rc, "TLS");

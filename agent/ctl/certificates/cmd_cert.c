@@ -5,6 +5,7 @@
 #include <grp.h>
 #include <limits.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "agent/ctl/certificates/user_context.h"
 #include "agent/ctl/common/cert_args.h"
@@ -18,6 +19,7 @@
 #include "tls/pki/file.h"
 
 #define PUBLIC_KEY_MAX 8192
+#define ROTATE_RETRIES 2
 
 struct options {
     const char *directory, *host, *person, *roles, *out, *days, *qemu_group;
@@ -261,6 +263,11 @@ static int run_rotate(struct authority *a _unused_, const struct options *o, str
                               .new_keys = o->new_keys,
                               .now = args_now()};
     int rc = renew(&renewal, err);
+    /* An issuer drops its connections when it loads its own renewed certificate. */
+    for (int i = 0; i < ROTATE_RETRIES && (rc == -ERR_TLS || rc == -ERR_UNAVAILABLE); i++) {
+        sleep(1);
+        rc = renew(&renewal, err);
+    }
     if (rc == 0)
         printf("certificates in %s are renewed; send SIGHUP to the agent to load them\n",
                renewal.out);
