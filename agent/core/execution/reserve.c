@@ -656,19 +656,3 @@ size_t reserve_count(const struct reserve *r)
 {
     return r->n;
 }
-
-void reserve_item(const struct reserve *r, size_t i, struct reserve_item *ret)
-{
-    REQUIRE(i < r->n);
-    const struct hold *h = r->holds[i];
-    *ret = (struct reserve_item){.id = h->id,
-                                 .plan = h->record->plan,
-                                 .action = h->record->action,
-                                 .uuid = h->record->uuid,
-                                 .vm = h->record->vm,
-                                 .from = h->record->from,
-                                 .held = reserve_is_held(h),
-                                 .vcpus = h->record->vcpus,
-                                 .memory_mib = h->record->memory_mib,
-                                 .expires_wall = clamp(h->record->reserved_until_ms)};
-}

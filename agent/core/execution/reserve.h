@@ -40,19 +40,9 @@ void reserve_tick(struct reserve *r, struct step *s);
 /* The newest term heard of (EVENT_ROLE). */
 void reserve_role(struct reserve *r, uint64_t term);
 
-/* Reservations and requests being checked: for the summary's in_flight and the API. */
-struct reserve_item {
-    const char *id, *plan, *action, *uuid, *vm, *from; /* borrowed until the next change */
-    bool held;                                         /* false: still being checked */
-    uint32_t vcpus;
-    uint64_t memory_mib;
-    msec expires_wall;
-};
-
 /* Has this VM been expected here, now or a moment ago? What arrives else came past Skein. */
 bool reserve_expected(const struct reserve *r, const char *uuid, msec now);
 bool reserve_waits(const struct reserve *r); /* for reserve_tick: something is held or looked at */
 size_t reserve_count(const struct reserve *r);
-void reserve_item(const struct reserve *r, size_t i, struct reserve_item *ret);
 
 #endif

@@ -3,12 +3,10 @@
 
 #include "agent/core/execution/reserve_priv.h"
 
-static struct reserve_item held(struct attempt *t)
+static const struct hold *held(struct attempt *t)
 {
-    struct reserve_item item;
     assert_int_equal(reserve_count(t->w.hosts[2].reserve), 1);
-    reserve_item(t->w.hosts[2].reserve, 0, &item);
-    return item;
+    return t->w.hosts[2].reserve->holds[0];
 }
 
 static void reserve_vm2(struct attempt *t)
@@ -26,13 +24,13 @@ static void a_reservation_is_held_answered_again_and_expires(void **state)
     attempt_init(&t);
     reserve_vm2(&t);
     assert_int_equal(t.w.last_reply.code, ERR_OK);
-    struct reserve_item item = held(&t);
-    assert_true(item.held);
-    assert_int_equal(item.memory_mib, VM_MIB);
+    const struct hold *item = held(&t);
+    assert_true(reserve_is_held(item));
+    assert_int_equal(item->record->memory_mib, VM_MIB);
     char id[64];
-    snprintf(id, sizeof id, "%s", item.id);
+    snprintf(id, sizeof id, "%s", item->id);
     reserve_vm2(&t);
-    assert_string_equal(held(&t).id, id);
+    assert_string_equal(held(&t)->id, id);
     run(&t.w, 15000);
     assert_int_equal(reserve_count(t.w.hosts[2].reserve), 1);
     run(&t.w, 4000);
@@ -48,11 +46,11 @@ static void a_restarted_destination_still_holds_it(void **state)
     attempt_init(&t);
     reserve_vm2(&t);
     char id[64];
-    snprintf(id, sizeof id, "%s", held(&t).id);
+    snprintf(id, sizeof id, "%s", held(&t)->id);
     agent_down(&t.w, &t.w.hosts[2]);
     t.w.hosts[2].up_at = t.w.now + 3000;
     run(&t.w, 4000);
-    assert_string_equal(held(&t).id, id);
+    assert_string_equal(held(&t)->id, id);
     run(&t.w, 15000);
     assert_int_equal(reserve_count(t.w.hosts[2].reserve), 0);
     attempt_done(&t);
@@ -103,7 +101,7 @@ static void only_its_source_releases_it(void **state)
     attempt_init(&t);
     reserve_vm2(&t);
     char id[64];
-    snprintf(id, sizeof id, "%s", held(&t).id);
+    snprintf(id, sizeof id, "%s", held(&t)->id);
     send_release(&t, 1, id);
     run(&t.w, 500);
     assert_int_equal(reserve_count(t.w.hosts[2].reserve), 1);
@@ -127,7 +125,7 @@ static void what_starts_with_its_host_does_so_here(void **state)
         t.w.autostart = wanted != 0;
         reserve_vm2(&t);
         char id[64];
-        snprintf(id, sizeof id, "%s", held(&t).id);
+        snprintf(id, sizeof id, "%s", held(&t)->id);
         assert_int_equal(t.w.autostarts, 0);
         agent_down(&t.w, &t.w.hosts[2]);
         t.w.hosts[2].up_at = t.w.now + 3000;
@@ -150,7 +148,7 @@ static void it_is_asked_until_the_hypervisor_agrees(void **state)
     t.w.autostart_refused = 3;
     reserve_vm2(&t);
     char id[64];
-    snprintf(id, sizeof id, "%s", held(&t).id);
+    snprintf(id, sizeof id, "%s", held(&t)->id);
     send_release(&t, 0, id);
     run(&t.w, 1500);
     assert_int_equal(reserve_count(t.w.hosts[2].reserve), 0);
@@ -179,14 +177,14 @@ static void the_firewall_opens_for_it_alone(void **state)
     t.w.hosts[0].conf.source_addresses = "10.78.0.1 10.77.0.1";
     reserve_vm2(&t);
     assert_int_equal(t.w.last_reply.code, ERR_OK);
-    assert_true(held(&t).held);
+    assert_true(reserve_is_held(held(&t)));
     assert_int_equal(t.w.opened, 1);
     assert_int_equal(t.w.closed, 0);
     /* A life later it still knows what it opened. */
     agent_down(&t.w, &t.w.hosts[2]);
     t.w.hosts[2].up_at = t.w.now + 3000;
     run(&t.w, 4000);
-    send_release(&t, 0, held(&t).id);
+    send_release(&t, 0, held(&t)->id);
     run(&t.w, 500);
     assert_int_equal(t.w.closed, 1);
     attempt_done(&t);
