@@ -95,6 +95,17 @@ static bool worsens_in_transit(struct recheck *c, const struct w_rule *r, const 
     return worse;
 }
 
+/* Exchanges the host and the source of each VM that the step moves. A second call undoes this. */
+static void swap_step_sources(struct recheck *c)
+{
+    for (struct item *it = c->items; it < c->items + c->n; it++)
+        if (it->vm >= 0 && it->a->step == c->step && !it->a->of_other_plan) {
+            int at = c->w.vms[it->vm].at;
+            c->w.vms[it->vm].at = it->from;
+            it->from = at;
+        }
+}
+
 static bool breaks_alone(struct recheck *c, const struct w_rule *r, struct item *it)
 {
     if (rule_is(r, "keep"))
@@ -106,8 +117,12 @@ static bool breaks_alone(struct recheck *c, const struct w_rule *r, struct item 
     if (holds_per_step(r))
         return false;
     int64_t before = world_violations(&c->w, r, NULL);
+    /* A broken rule may hold briefly while the VMs of a group move one after the other. */
+    swap_step_sources(c);
+    int64_t before_step = world_violations(&c->w, r, NULL);
+    swap_step_sources(c);
     apply(c, it, true);
-    bool worse = world_violations(&c->w, r, NULL) > before;
+    bool worse = world_violations(&c->w, r, NULL) > MAX(before, before_step);
     apply(c, it, false);
     return worse;
 }

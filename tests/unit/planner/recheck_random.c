@@ -83,6 +83,7 @@ static void an_unchanged_fleet_refuses_nothing(void **state _unused_)
     uint64_t seeds = by_form(200, 1000, 20000), moves = 0;
     for (uint64_t seed = 1; seed <= seeds; seed++)
         moves += (uint64_t)try_seed(seed);
+    try_seed(15724); /* a group moves together while a spread rule for its VMs is broken */
     assert_true(moves > seeds / 2);
 }
 
