@@ -365,7 +365,10 @@ static bool take_round(struct run *run, const struct planner_problem *p)
     bool learnt = false;
     if (found && !merge(run, target, reached, false)) {
         sequence_to(run, l, s, target, run->q.elapsed_ms, &more);
-        found = is_worth(p, &more, before, s->cost) &&
+        /* Part of a consolidation cannot free a host that the exhaustive search left in use. */
+        bool is_futile =
+            p->mode == PLANNER_CONSOLIDATE && run->refined.proven && more.n_left_out > 0;
+        found = !is_futile && is_worth(p, &more, before, s->cost) &&
                 (p->mode == PLANNER_BALANCE || !comes_back(run, &more));
         if (found)
             append(run, &more);

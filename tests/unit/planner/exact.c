@@ -465,6 +465,11 @@ static void no_plan_is_better(void **state)
     struct tally t = {0};
     for (uint64_t seed = first_seed; seed < first_seed + n_seeds; seed++)
         try_seed(seed, &t);
+    if (n_vms == 0 && n_seeds > 1) {
+        struct tally known = {0};
+        try_seed(47076, &known); /* a later round could empty only part of a host */
+        assert_int_equal(known.worse, 0);
+    }
     print_message("%" PRIu64
                   " clusters: %d done, %d with moves, %d with a stop on the way; %d proven,"
                   " %d of them the cheapest; %d worse than the best\n",
