@@ -95,6 +95,14 @@ static bool worsens_in_transit(struct recheck *c, const struct w_rule *r, const 
     return worse;
 }
 
+static bool is_in_group(const struct recheck *c, int vm)
+{
+    for (const struct w_rule *r = c->w.rules; r < c->w.rules + c->w.n_rules; r++)
+        if (holds_per_step(r) && concerns(r, vm))
+            return true;
+    return false;
+}
+
 /* Exchanges the host and the source of each VM that the step moves. A second call undoes this. */
 static void swap_step_sources(struct recheck *c)
 {
@@ -118,11 +126,14 @@ static bool breaks_alone(struct recheck *c, const struct w_rule *r, struct item 
         return false;
     int64_t before = world_violations(&c->w, r, NULL);
     /* A broken rule may hold briefly while the VMs of a group move one after the other. */
-    swap_step_sources(c);
-    int64_t before_step = world_violations(&c->w, r, NULL);
-    swap_step_sources(c);
+    if (is_in_group(c, it->vm)) {
+        swap_step_sources(c);
+        int64_t before_step = world_violations(&c->w, r, NULL);
+        swap_step_sources(c);
+        before = MAX(before, before_step);
+    }
     apply(c, it, true);
-    bool worse = world_violations(&c->w, r, NULL) > MAX(before, before_step);
+    bool worse = world_violations(&c->w, r, NULL) > before;
     apply(c, it, false);
     return worse;
 }
