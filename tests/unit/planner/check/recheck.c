@@ -115,6 +115,17 @@ static void a_group_moves_whole_or_not_at_all(void **state _unused_)
     expect("21", "", plain, both, "AR");
 }
 
+#define SPREAD "{'name':'spread','type':'spread','minimum':2,'vms':['a','b']}"
+
+/* The first migration of the step has satisfied the spread rule, and the second would break it. */
+static void only_a_group_may_break_a_rule_again(void **state _unused_)
+{
+    struct recheck_action both[] = {{MOVE("a", "h1", "h2"), .phase = RECHECK_DONE},
+                                    {MOVE("b", "h1", "h2")}};
+    expect("21", SPREAD "," TOGETHER, plain, both, "AA");
+    expect("21", SPREAD, plain, both, "AR");
+}
+
 static void a_later_step_builds_on_an_earlier_one(void **state _unused_)
 {
     struct recheck_action chain[] = {{MOVE("b", "h2", "h3")}, {MOVE("a", "h1", "h2"), .step = 1}};
@@ -174,6 +185,7 @@ int main(void)
         cmocka_unit_test(the_refusal_names_the_rule),
         cmocka_unit_test(migrations_of_other_plans_count),
         cmocka_unit_test(a_group_moves_whole_or_not_at_all),
+        cmocka_unit_test(only_a_group_may_break_a_rule_again),
         cmocka_unit_test(a_later_step_builds_on_an_earlier_one),
         cmocka_unit_test(standby_needs_the_promised_reserve),
         cmocka_unit_test(standby_keeps_the_reserve_of_the_vms_that_are_not_tied),
