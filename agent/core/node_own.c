@@ -268,9 +268,11 @@ void node_own_observed(struct node *node, struct step *s, const struct hv_result
     msec pause = MAX(node->observe_at - s->now.mono, (msec)OBSERVE_PAUSE_MS);
     node->observe_at = s->now.mono + (node->to_seek ? 0 : MIN(pause, s->conf->observe_every));
     bool ok = result->err.code == ERR_OK && result->detail != NULL;
-    if (ok != node->hypervisor_ok)
-        effect_trace(s, "hypervisor %s%s%s", ok ? "answers" : "does not answer", ok ? "" : ": ",
-                     ok ? "" : result->err.msg);
+    if (!ok && !node->poll_failed)
+        effect_notice(s, "cannot query the hypervisor: %s", result->err.msg);
+    else if (ok && node->poll_failed)
+        effect_notice(s, "the hypervisor responds again");
+    node->poll_failed = !ok;
     node->hypervisor_ok = ok;
     memcpy(node->hung_mount, result->hung_mount, sizeof node->hung_mount);
     if (ok)

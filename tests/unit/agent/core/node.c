@@ -22,6 +22,7 @@ struct one {
     struct one *peer;   /* receives the frames that this node sends to it, or NULL */
     Skein__Frame *sent[64];
     size_t n_sent;
+    char log[256]; /* the messages for the agent's log, one per line */
 };
 
 static bool is_capability(const struct effect *e)
@@ -48,6 +49,8 @@ static void take_effects(struct one *o, struct effects *out)
             o->question = e->token;
             o->at = e->evaluation->at;
         }
+        if (e->kind == EFFECT_NOTICE)
+            snprintf(o->log + strlen(o->log), sizeof o->log - strlen(o->log), "%s\n", e->key);
         if (e->kind == EFFECT_ANSWER)
             o->answer = json_loadb((char *)e->data, e->len, 0, NULL);
     }
@@ -149,6 +152,30 @@ static void nothing_is_planned_before_the_worlds_time_is_known(void **state)
     const json_t *world = json_object_get(after, "world");
     assert_int_equal(json_integer_value(json_object_get(world, "speed")), SPEED);
     assert_string_equal(json_string_value(json_object_get(world, "at")), "2001-09-09T01:51:52Z");
+    node_free(o.node);
+}
+
+static void fail_next_poll(struct one *o)
+{
+    tick_until(o, o->now + 2000);
+    struct hv_result r = {.job = o->observing, .kind = HV_OBSERVE};
+    err_set(&r.err, ERR_TIMEOUT, "timeout");
+    give(o, &(struct event){.kind = EVENT_HV, .result = &r});
+}
+
+static void an_outage_of_the_hypervisor_is_logged_once(void **state _unused_)
+{
+    struct one o;
+    begin(&o);
+    tick_until(&o, 2000);
+    observed(&o, 0);
+    assert_string_equal(o.log, "");
+    fail_next_poll(&o);
+    fail_next_poll(&o);
+    tick_until(&o, o.now + 2000);
+    observed(&o, 0);
+    assert_string_equal(o.log,
+                        "cannot query the hypervisor: timeout\nthe hypervisor responds again\n");
     node_free(o.node);
 }
 
@@ -397,6 +424,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_is_planned_before_the_worlds_time_is_known),
         cmocka_unit_test(the_clock_does_not_waver),
+        cmocka_unit_test(an_outage_of_the_hypervisor_is_logged_once),
         cmocka_unit_test(the_past_keeps_its_time),
         cmocka_unit_test(a_change_during_an_observation_causes_another),
         cmocka_unit_test(at_rest_little_is_due),
