@@ -1,10 +1,3 @@
-# The several hundred test programs link in half the time with gold.
-include(CheckLinkerFlag)
-check_linker_flag(C -fuse-ld=gold SKEIN_HAS_GOLD)
-if(SKEIN_HAS_GOLD AND NOT SKEIN_FUZZ)
-    add_link_options(-fuse-ld=gold)
-endif()
-
 add_subdirectory(lib)
 add_subdirectory(unit)
 
