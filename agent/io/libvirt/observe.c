@@ -480,6 +480,9 @@ static void measure_dirty(struct observer *o, struct known *k, const virDomainSt
     if (!answers || !due || o->pools.far || state != VIR_DOMAIN_RUNNING || k->leaving ||
         status == VIR_DOMAIN_DIRTYRATE_MEASURING || !has_turn)
         return;
+    virDomainJobInfo job;
+    if (virDomainGetJobInfo(r->dom, &job) < 0 || job.type != VIR_DOMAIN_JOB_NONE)
+        return; /* the measurement would wait up to 30 s for a migration or a save to end */
     o->dirty_at = now;
     k->dirty_at = now; /* also where this QEMU cannot: it is tried again much later */
     virDomainStartDirtyRateCalc(r->dom, 1, 0);

@@ -144,6 +144,13 @@ check "one that is aborted at once never begins, or ends" says 'result("migrate"
     hv1 "migrate $HOT hv2 address=10.78.0.2 persistent=1 bandwidth=8 timeout=30000;sleep 20;abort $HOT"
 check "one that takes too long is aborted" says 'result("migrate") | .code == "TIMEOUT" and .ms < 8000' hv1 \
     "migrate $HOT hv2 address=10.78.0.2 persistent=1 bandwidth=8 timeout=2000"
+migrate_by_virsh "$hot" hv1 hv2 --bandwidth 1 >/dev/null 2>&1 &
+manual_migration=$!
+wait_until 20 eval 'virsh_on hv1 domjobinfo "$hot" | has "Data processed"'
+check "a migration that began before the agent does not block the observation" says 'map(.code) == ["OK", "OK", "OK"]' hv1 \
+    "observe;wait;sleep 600;observe;wait;sleep 600;observe"
+virsh_on hv1 domjobabort "$hot"
+wait $manual_migration || :
 check "the guest never noticed" beats_on "$hot"
 virsh_on hv1 suspend "$web" >/dev/null
 virsh_on hv1 resume "$web" >/dev/null
