@@ -149,6 +149,17 @@ tell_facts() {
     } >>"$WORK/facts"
 }
 
+# QEMU can hang when it cancels a migration whose connection has just closed. This is the documented remedy.
+restart_hung_guest() {
+    note "QEMU has not released $guest, so the script restarts the VM"
+    virsh_on "$from" destroy "$guest" >/dev/null || guest_is "$guest" "$from" "shut off"
+    virsh_on "$from" start "$guest" >/dev/null
+    echo "{\"fact\": \"operator\", \"vm\": \"$uuid\"}" >>"$WORK/facts"
+    check "the action no longer needs an operator" wait_until 30 needs_no_operator
+}
+
+needs_no_operator() { skein_on "$third" plan show "$plan" -o json | jq -e 'all(.results[]; .state != "NEEDS_OPERATOR")'; }
+
 one_move() { # NUMBER STATE FAULT
     local n=$1 state=$2 fault=$3 met=yes began took action lasts
     from=$(rows_of "$guest" | cut -d' ' -f1)
@@ -186,6 +197,7 @@ one_move() { # NUMBER STATE FAULT
     tell_facts "$fault"
     echo "$n $state $fault $verdict $where $(intended "$fault" && echo yes || echo no) $took $met" >>"$RESULTS"
     note "move $n: $from -> $to, $fault at $state (met: $met): $verdict on $where after $took ms; ${action}"
+    [[ $verdict != well || $action != NEEDS_OPERATOR*"has not released the VM"* ]] || restart_hung_guest
     [ "$(rows_of settler)" = "hv3 running" ] || virsh_on hv3 start settler >/dev/null
     if [ "$verdict" = well ] && ! guest_is "$guest" "$where"; then
         virsh_on "$where" start "$guest" >/dev/null
