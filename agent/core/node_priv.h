@@ -55,7 +55,7 @@ struct node {
     Skein__Sought *sought; /* what the planner has all hosts look for; NULL: nothing */
     bool to_seek, seeking; /* a new path waits for an observation; for the end of this one */
     bool hypervisor_ok;
-    bool poll_failed;             /* unlike !hypervisor_ok, false before the first poll ends */
+    bool poll_failed;             /* the last poll failed; false until the first poll ends */
     char hung_mount[HV_NAME_MAX]; /* "": all shared mounts respond */
     uint8_t bulletin[HASH_SIZE];  /* digest of the last that was learnt */
     struct hv_clock clock;        /* of the hypervisors' world ... */
