@@ -596,7 +596,8 @@ static void report_stuck_call(struct action *a, struct step *s)
 {
     action_needs_operator(a, s,
                           "the VM is still on the source, but libvirt's migration call has not "
-                          "returned; restart libvirtd on the source");
+                          "returned; restart libvirtd on the source, and restart the VM if it "
+                          "still cannot be migrated");
 }
 
 /* The destination is unreachable. Without disk locks, that host may be using the VM's disks. */
