@@ -119,9 +119,11 @@ cmd_up() {
     for host in "${all[@]}"; do
         # in the lab's namespace, so that it outlives the host's power
         [ -z "$disk" ] || in_lab mount -t tmpfs -o "size=${disk}m" agent "/srv/lab/hosts/$host/var/lib/skein"
+        capabilities_restore "$host"
         host_launch "$host"
     done
     host_wait "${all[@]}"
+    each capabilities_save "${all[@]}"
     [ -z "$agents" ] || each agent_start "${all[@]}"
     trap - EXIT
 }
