@@ -1,3 +1,10 @@
+# The tests are several hundred programs, which lld links in a fraction of the time.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=lld SKEIN_HAS_LLD)
+if(SKEIN_HAS_LLD)
+    add_link_options(-fuse-ld=lld)
+endif()
+
 add_subdirectory(lib)
 add_subdirectory(unit)
 

@@ -1,8 +1,6 @@
 # One cmocka program a file. A test stands where the code does that it tries, and links the library of that folder, or of the
 # nearest one above it: agent/core/gossip/gossip_random.c is test_agent_core_gossip_random, with skein_agent_core.
 pkg_check_modules(cmocka REQUIRED IMPORTED_TARGET cmocka)
-include(CheckLinkerFlag)
-check_linker_flag(C -fuse-ld=gold SKEIN_HAS_GOLD)
 file(GLOB_RECURSE tests CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.c)
 foreach(file ${tests})
     get_filename_component(folder ${file} DIRECTORY)
@@ -22,10 +20,6 @@ foreach(file ${tests})
     # Most tests take longer to optimise than to run. The libraries under test keep the flags of the build.
     if(NOT what MATCHES "random|sim|properties|exact|survive|hostile")
         target_compile_options(${name} PRIVATE $<$<NOT:$<CONFIG:Debug>>:-Og>)
-    endif()
-    # gold links in half the time, but ignores the wildcards with which skein_agent_io exports symbols to its modules.
-    if(SKEIN_HAS_GOLD AND library MATCHES "^(agent_core|planner|proto|tls)")
-        target_link_options(${name} PRIVATE -fuse-ld=gold)
     endif()
     add_test(NAME unit.${name} COMMAND ${name} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_tests_properties(unit.${name} PROPERTIES LABELS unit TIMEOUT 600 SKIP_RETURN_CODE 77)
