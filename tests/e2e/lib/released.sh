@@ -23,13 +23,15 @@ for_releases() {
     exit 0
 }
 
-# Not optimised: that takes a third of the time, and no test measures it.
+# No test measures these programs, so the build saves time with Ninja, fast compression and no optimisation.
 released_build() { # REPO WORK
     local package
     mkdir "$2/skein" "$2/made" "$2/made/bin"
     git -C "$1" archive "$RELEASED" | tar -x -C "$2/skein" &&
         mv "$2/skein/deploy/debian" "$2/skein/debian" &&
+        sed -i 's/--buildsystem=cmake /--buildsystem=cmake+ninja /' "$2/skein/debian/rules" &&
         (cd "$2/skein" && DEB_BUILD_OPTIONS="noopt nostrip" DEB_CFLAGS_STRIP=-g \
+            DPKG_DEB_COMPRESSOR_TYPE=gzip DPKG_DEB_COMPRESSOR_LEVEL=1 \
             "$1/tests/lib/background" 5 dpkg-buildpackage -b -us -uc "-j$(nproc)") || return 1
     for package in "$2"/*.deb; do dpkg -x "$package" "$2/root"; done
     mv "$2"/*.deb "$2/made" && mv "$2"/root/usr/{bin,sbin}/* "$2/made/bin"
