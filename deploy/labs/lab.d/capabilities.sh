@@ -22,10 +22,10 @@ capabilities_save() {
     local shared file temporary
     ! is_witness "$1" || return 0
     shared=$(shared_capabilities "$1")
+    mkdir -p "$shared" 2>/dev/null && [ -w "$shared" ] || return 0 # the lab also works without the cache
     in_host "$1" virsh capabilities >/dev/null
-    mkdir -p "$shared"
     for file in "$(own_capabilities "$1")"/*.xml; do
-        ! cmp -s "$file" "$shared/${file##*/}" || continue
+        [ -e "$file" ] && ! cmp -s "$file" "$shared/${file##*/}" || continue
         temporary=$(mktemp -p "$shared")
         cp "$file" "$temporary"
         mv "$temporary" "$shared/${file##*/}"
