@@ -702,11 +702,31 @@ static void a_migration_call_that_never_returns_needs_an_operator(void **state)
     assert_in_range(observe_until_change(&w, a, running, absent), 30000, 31000);
     assert_int_equal(a->state, EXEC_NEEDS_OPERATOR);
     assert_non_null(strstr(a->record->message, "restart libvirtd on the source"));
+    assert_non_null(strstr(a->record->message, "restart the VM if it still cannot be migrated"));
     observe_until_change(&w, a, running, absent);
     assert_int_equal(a->state, EXEC_NEEDS_OPERATOR);
     a->migrating = false; /* libvirtd has restarted */
     observe_until_change(&w, a, running, absent);
     assert_int_equal(a->state, EXEC_UNDONE);
+    action_free(a);
+    world_done(&w);
+}
+
+static void an_action_needs_an_operator_until_the_destination_has_the_definition(void **state)
+{
+    (void)state;
+    struct world w;
+    struct hv_seen defined = {
+        .present = true, .persistent = true, .state = SKEIN__VM_STATE__VM_STOPPED};
+    struct hv_seen running = {.present = true, .state = SKEIN__VM_STATE__VM_RUNNING};
+    world_init(&w, 1);
+    struct action *a = settling_action(7); /* the VM was transient at the start */
+    a->state = EXEC_NEEDS_OPERATOR;
+    observe_until_change(&w, a, defined, running);
+    assert_int_equal(a->state, EXEC_NEEDS_OPERATOR);
+    running.persistent = true;
+    observe_until_change(&w, a, defined, running);
+    assert_int_equal(a->state, EXEC_DONE);
     action_free(a);
     world_done(&w);
 }
@@ -832,6 +852,7 @@ int main(void)
         cmocka_unit_test(zstd_keeps_the_bandwidth_limit_of_the_host),
         cmocka_unit_test(what_changed_by_the_move_is_told),
         cmocka_unit_test(a_migration_call_that_never_returns_needs_an_operator),
+        cmocka_unit_test(an_action_needs_an_operator_until_the_destination_has_the_definition),
         cmocka_unit_test(a_stuck_call_is_reported_while_the_destination_is_down),
         cmocka_unit_test(what_is_not_compared_still_needs_an_operator),
         cmocka_unit_test(a_vm_gets_its_disks_back_before_its_move_ends),
