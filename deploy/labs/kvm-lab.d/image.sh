@@ -5,7 +5,7 @@
 #   ROOTS/kvm-SUITE/ID.raw  an ext4 image of the tree; ID is a checksum of the inputs
 
 IMAGE_PACKAGES=(busybox-static chrony cpio "fence-agents-ipmilan | fence-agents" initramfs-tools ipmitool linux-image-amd64
-    ibverbs-providers lvm2 "libvirt-daemon-driver-storage-logical | libvirt-daemon" nfs-kernel-server rdma-core zstd)
+    ibverbs-providers lvm2 "libvirt-daemon-driver-storage-logical | libvirt-daemon (<< 10)" nfs-kernel-server rdma-core zstd)
 
 image_directory() { # SUITE
     echo "$ROOTS/kvm-$1"
