@@ -536,6 +536,9 @@ static bool tick_before_start(struct exec *e, struct action *a, struct step *s)
         action_undone(a, s, &err);
         return false;
     }
+    if (s->now.mono >= a->start_by_mono && err.code == ERR_OK && a->state == EXEC_RESERVE)
+        err_set(&err, ERR_EXPIRED, "permit %s expired while waiting for a reservation on %s",
+                a->record->permit->id, a->record->to);
     if (s->now.mono >= a->start_by_mono && err.code == ERR_OK)
         err_set(&err, ERR_EXPIRED, "permit %s expired in state %s", a->record->permit->id,
                 exec_state_name(a->state));

@@ -60,6 +60,25 @@ static void the_source_asks_hooks(void **state)
     attempt_done(&t);
 }
 
+static void count_missing_reservation(struct world *w, const json_t *record)
+{
+    const char *reason = json_string_value(json_object_get(record, "reason"));
+    w->audits_refused += reason != NULL && strstr(reason, "for a reservation on hv3") != NULL;
+}
+
+static void an_expired_permit_names_the_silent_destination(void **state)
+{
+    (void)state;
+    struct attempt t;
+    attempt_init(&t);
+    t.w.on_audit = count_missing_reservation;
+    t.w.cut_until[0][2] = t.w.now + 60000; /* the other two voters confirm the permit */
+    send_start(&t.w, 1, "hv1", &t.permit, &t.body, t.approvals, t.n_approvals, false);
+    run(&t.w, 20000);
+    assert_int_equal(t.w.audits_refused, 1);
+    attempt_done(&t);
+}
+
 /* It is refused because it is there: that is no move that was not needed, as the VM runs here. */
 static void a_second_copy_is_no_success(void **state)
 {
@@ -430,6 +449,7 @@ int main(void)
         cmocka_unit_test(a_definition_that_was_not_read_is_waited_for),
         cmocka_unit_test(moves_by_hand_take_places),
         cmocka_unit_test(the_source_asks_hooks),
+        cmocka_unit_test(an_expired_permit_names_the_silent_destination),
         cmocka_unit_test(a_second_copy_is_no_success),
         cmocka_unit_test(only_what_the_move_brought_is_removed),
         cmocka_unit_test(an_altered_body_is_refused),
