@@ -309,16 +309,18 @@ static int plan_copy(virConnectPtr conn, const struct host_pools *pools,
         own && !disk->device && disk_must_be_saved(move, file) && !kept_disks_is_saved(&record);
     if (copy->must_save)
         copy->kept = record;
-    /* Deriving a LUKS key takes seconds, so an earlier attempt may have timed out after it created
-     * the image. Creating it again would time out again. */
-    if (copy->created && file->encrypted && record.version[0] == '\0' && !record.obsolete &&
-        disk_copy_backing(disk, move->how) == NULL)
+    /* Creating a LUKS image or a logical volume takes seconds, so an earlier attempt may have timed
+     * out after the creation. Creating the target again would time out again. */
+    bool is_recent = copy->created && record.version[0] == '\0' && !record.obsolete;
+    if (is_recent && file->encrypted && disk_copy_backing(disk, move->how) == NULL)
         file->blank = true;
     const struct disk_target target = {file, user, copy->pool != NULL};
     if (disk_check_target(move, disk, &target, &copy->preparation, err) < 0)
         return -(int)err->code;
     if (!disk->device)
         return 0;
+    if (is_recent && check_device(move, disk, &(struct err){0}) == 0)
+        copy->preparation = DISK_REUSE;
     if (copy->preparation == DISK_REUSE)
         return check_device(move, disk, err);
     return check_volume_group(move, copy, err);
@@ -481,7 +483,7 @@ static int prepare_copy(virConnectPtr conn, const struct disk_move *move, const 
     const char *path = copy->disk.path;
     bool reused = copy->preparation == DISK_REUSE;
     struct file_record record;
-    if (copy->disk.device && reused)
+    if (copy->disk.device && reused && !copy->created)
         return 0;
     if (copy->preparation == DISK_REPLACE &&
         leftovers_delete_volume(conn, copy->pool, path, err) < 0)

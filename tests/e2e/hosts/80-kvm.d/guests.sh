@@ -176,12 +176,22 @@ lvm1_is_intact() { # HOST
 
 has_no_volume() { on "$1" sh -c '[ -z "$(lvs --noheadings vg0)" ]'; }
 
+# Makes the creation of a volume outlast a permit, and counts the creations.
+delay_lvcreate() { # HOST
+    # shellcheck disable=SC2016 # expanded on the host
+    printf '%s\n' '#!/bin/sh' 'echo called >>/run/lvcreate.calls' 'sleep 15' 'exec /sbin/lvm lvcreate "$@"' |
+        on "$1" sh -ec 'rm -f /run/lvcreate.calls /sbin/lvcreate; cat >/sbin/lvcreate; chmod 755 /sbin/lvcreate'
+}
+
 step_lvm() {
     check "both hosts have a volume group" on_all create_volume_group
     check "a guest writes to a logical volume on hv2" eval 'start_lvm1; lvm1_is_intact hv2'
     check "the setup lets drains copy local disks" skein setup --yes --storage-local drain "${HOSTS[@]}"
     check "the cluster knows the guest" eval 'on_all warm_up; eventually 300 all_up; eventually 300 is_known lvm1 hv2'
+    check "hv1 creates volumes slowly" delay_lvcreate hv1
     check "a drain empties hv2" skein drain --yes --wait=1200 hv2
+    check "a later attempt has used the first attempt's volume" test "$(on hv1 cat /run/lvcreate.calls)" = called
+    on hv1 ln -sf lvm /sbin/lvcreate
     check "the guest writes to an equal volume on hv1" lvm1_is_intact hv1
     check "the old volume is removed" eventually 180 has_no_volume hv2
     check "the guest returns" skein restore --yes --wait=1200 hv2
