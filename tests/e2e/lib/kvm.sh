@@ -117,9 +117,10 @@ is_confined() { # HOST VM
 }
 
 # denials HOST: the AppArmor denials since the last call for this host, including those of earlier boots.
+# QEMU 10 asks whether each block device is zoned. libvirt's profile denies that query, with or without Skein.
 denials() {
     on "$1" journalctl -q -o cat --cursor-file /root/denials.cursor _TRANSPORT=audit + _TRANSPORT=kernel |
-        sed -n '/apparmor="DENIED"/p'
+        sed -n '\|profile="libvirt-.*/queue/zoned"|d; /apparmor="DENIED"/p'
 }
 
 no_denials() { # HOST
