@@ -48,17 +48,18 @@ image_configure() { # TREE
 
 # image_prepare SUITE DEB...: prints the path of the image, and builds the image if an input has changed.
 image_prepare() {
-    local suite=$1 own image dependencies
+    local suite=$1 own image dependencies keys
+    root_prepare "$suite" >&2 || exit
+    keys=$(root_of "$suite")/root/.ssh # the desk's keys change whenever its root file system is created again
     own=$(image_directory "$suite")
     mapfile -t dependencies < <(image_dependencies "${@:2}")
-    image=$own/$({ echo "${dependencies[*]}" && cat "$HERE/kvm-lab.d/image.sh" &&
+    image=$own/$({ echo "${dependencies[*]}" && cat "$HERE/kvm-lab.d/image.sh" "$keys/authorized_keys" &&
         find "$HERE/kvm-lab.d/files" -type f -print0 | sort -z | xargs -0 cat; } | sha256sum | cut -c1-12).raw
     mkdir -p "$own"
     (
         flock 8
         [ ! -e "$image" ] || exit 0
         echo "building the Debian $suite image in $own"
-        root_prepare "$suite"
         if [ ! -d "$own/tree" ]; then
             rm -rf --one-file-system "$own/partial"
             cp -a "$(root_of "$suite")" "$own/partial"
@@ -66,6 +67,7 @@ image_prepare() {
         fi
         image_install "$own/tree" "${dependencies[@]}" >"$own/log" 2>&1 || die "cannot install the image's packages; see $own/log"
         image_configure "$own/tree"
+        cp -a "$keys" "$own/tree/root/"
         rm -f "$own"/*.raw "$own/partial" # a host's disk keeps a hard link to its image
         mkfs.ext4 -q -d "$own/tree" "$own/partial" 6G
         mv "$own/partial" "$image"
