@@ -2,6 +2,7 @@
 #include "agent/core/gossip/gossip.h"
 #include "agent/core/gossip/wire.h"
 #include "tests/fuzz/fuzz.h"
+#include "tests/lib/gossip_acquaint.h"
 
 static struct gossip_item *member(const char *name)
 {

@@ -204,4 +204,15 @@ static inline size_t count_plans(struct world *w)
     return state_plans(leaders_state(w), &plans);
 }
 
+/* The reason that the status shows. The text is valid until the next call. */
+static inline const char *leader_idle_reason(const struct leader *d)
+{
+    static char reason[512];
+    json_t *status = leader_status(d);
+    const char *text = json_string_value(json_object_get(status, "idle_reason"));
+    snprintf(reason, sizeof reason, "%s", text != NULL ? text : "");
+    json_decref(status);
+    return reason;
+}
+
 #endif

@@ -14,6 +14,7 @@
 #include <stdio.h>
 
 #include "agent/core/gossip/gossip.h"
+#include "tests/lib/gossip_acquaint.h"
 
 #ifndef NET_LATENCY_US
 #define NET_LATENCY_US 250

@@ -70,13 +70,6 @@ void gossip_free(struct gossip *g)
     free(g);
 }
 
-void gossip_acquaint(struct gossip *g, struct gossip_item *const *members, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        if (members_find(g, members[i]->host) == NO_PLACE)
-            members_add(g, members[i], HEARD);
-}
-
 struct gossip_item *gossip_own(const struct gossip *g)
 {
     return g->own;

@@ -189,8 +189,6 @@ void gossip_step(struct gossip *g, const struct gossip_event *event, msec now,
                  struct gossip_out *out);
 msec gossip_deadline(const struct gossip *g); /* mono: when GOSSIP_TICK is due */
 
-/* Know members beforehand, without a word to anybody: where simulations begin. */
-void gossip_acquaint(struct gossip *g, struct gossip_item *const *members, size_t n);
 struct gossip_item *gossip_own(const struct gossip *g); /* own MEMBER item, borrowed */
 
 /* ---- looking at it ---- */

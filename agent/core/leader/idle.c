@@ -4,11 +4,6 @@
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/state/backoff.h"
 
-const char *leader_idle_reason(const struct leader *d)
-{
-    return d->idle;
-}
-
 static void add_policies(const struct leader *d, struct buf *text)
 {
     for (size_t i = 0; i < d->n_evaluators; i++) {

@@ -111,8 +111,6 @@ int leader_build_planning_job(const struct leader *d, struct step *s, const stru
 /* Returns the rule's state (planner/check/rule_states.h), or NULL if it is off or not checked. */
 const json_t *leader_get_rule_state(const struct leader *d, const char *rule);
 
-/* Why nothing is happening, in one line; "" while something is. */
-const char *leader_idle_reason(const struct leader *d);
 /* {"idle_reason", "policies": [{"name", "at", "outcome", "failures", "health"}]}; a new reference.
  */
 json_t *leader_status(const struct leader *d);

@@ -44,11 +44,6 @@ static double exponential_function(double x)
     return sum;
 }
 
-double random_exponential_at(double u)
-{
-    return -natural_log(u);
-}
-
 double random_power(double base, double exponent)
 {
     return exponential_function(natural_log(base) * exponent);

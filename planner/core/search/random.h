@@ -30,9 +30,6 @@ static inline uint32_t random_below(struct random *r, uint32_t n)
     return (uint32_t)((random_bits(r) >> 32) * n >> 32);
 }
 
-/* The quantile u, 0 < u < 1, of the exponential distribution of mean 1. */
-double random_exponential_at(double u);
-
 /* base^exponent for base > 0 and 0 <= exponent <= 1. */
 double random_power(double base, double exponent);
 

@@ -1,5 +1,6 @@
 #include "tests/bench/thorough/walk.h"
 
+#include <math.h>
 #include <string.h>
 
 #include "planner/core/search/random.h"
@@ -469,7 +470,7 @@ struct walk *walk_new(const struct ground *g, struct state *s, uint64_t seed)
     x->best_cost = s->cost;
     x->changed = xcalloc(CHANGES_MAX, sizeof *x->changed);
     for (int i = 0; i < EXPONENTIALS; i++)
-        x->exponential[i] = (float)random_exponential_at((i + 0.5) / EXPONENTIALS);
+        x->exponential[i] = (float)-log((i + 0.5) / EXPONENTIALS);
     return x;
 }
 

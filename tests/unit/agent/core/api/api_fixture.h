@@ -155,11 +155,6 @@ int leader_reject_drain_self_approval(const struct leader *d _unused_,
     return 0;
 }
 
-const char *leader_idle_reason(const struct leader *d _unused_)
-{
-    return "nothing is hot";
-}
-
 const char *leader_site_drain_obstacle(const struct leader *d _unused_, const char *digest _unused_)
 {
     return NULL;
