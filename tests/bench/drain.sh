@@ -134,6 +134,7 @@ prepare_virsh() { # AT_ONCE:OPTION
 # The agents measure one guest after another, which they would have done long before a real drain.
 prepare_skein() {
     wait_until 30 dirty_rates_known hv1
+    ((dirty > 0)) || wait_until 90 guests_are_idle hv1
     wait_until 90 guests_have_booted
     skein_on hv1 drain hv1 $(as operator) >/dev/null
     wait_until 20 plan_waits hv1

@@ -38,9 +38,8 @@
 #define RESOURCE_PERIOD 15000    /* pools and networks change rarely, and cost a call each */
 #define CAPABILITY_PERIOD 600000 /* an upgrade of QEMU is found by then */
 #define DIRTY_MAX 256
-#define DIRTY_PERIOD 600000 /* how fast a guest writes is measured so often, for a second */
-#define DIRTY_APART 500     /* between the beginnings of two such measurements */
-#define QEMU_OWN_MIB 40ull  /* of its resident memory is not the guest's */
+#define DIRTY_APART 500    /* between the starts of two dirty rate measurements */
+#define QEMU_OWN_MIB 40ull /* of its resident memory is not the guest's */
 
 /* What is kept of a domain from one observation to the next. */
 struct known {
@@ -60,7 +59,6 @@ struct known {
     uint64_t stamp;     /* see disks_outdated() */
     struct cpu_rate cpu;
     struct vm_load load;
-    msec dirty_at;    /* when how fast it writes was last measured; 0: never */
     char warned[256]; /* the last warning about its metadata that was logged */
 };
 
@@ -399,7 +397,6 @@ static void known_refresh(struct observer *o, struct known *k, virDomainPtr dom,
         known_note_ports(o, k);
         k->fetch = true;
         k->was_running = k->run_noted = false;
-        k->dirty_at = 0;
         k->cpu = (struct cpu_rate){0};
         k->load = (struct vm_load){0};
         k->id = id;
@@ -465,26 +462,22 @@ static void fill_disks(const struct observer *o, const struct known *k, Skein__V
     disks_refresh(&o->pools, vm);
 }
 
-/* QEMU counts only when it is told to; what somebody else told it long ago is no news. A VM whose
- * statistics came just now does not hang. */
+/* QEMU measures the dirty rate only on request. Each measurement takes one second. */
 static void measure_dirty(struct observer *o, struct known *k, const virDomainStatsRecord *r,
                           int state)
 {
-    int status = VIR_DOMAIN_DIRTYRATE_MEASURING;
     msec now = clock_mono();
-    bool answers =
-        virTypedParamsGetInt(r->params, r->nparams, "dirtyrate.calc_status", &status) == 1;
-    bool due = k->dirty_at == 0 || now - k->dirty_at >= DIRTY_PERIOD;
+    bool due = vm_load_read_dirty_rate(&k->load, r, now);
     /* A VM's first measurement skips the DIRTY_APART delay, as drains need every VM's rate. */
-    bool has_turn = now - o->dirty_at >= DIRTY_APART || (k->dirty_at == 0 && k->cpu.known);
-    if (!answers || !due || o->pools.far || state != VIR_DOMAIN_RUNNING || k->leaving ||
-        status == VIR_DOMAIN_DIRTYRATE_MEASURING || !has_turn)
+    bool has_turn =
+        now - o->dirty_at >= DIRTY_APART || (k->load.dirty_interval == 0 && k->cpu.known);
+    if (!due || o->pools.far || state != VIR_DOMAIN_RUNNING || k->leaving || !has_turn)
         return;
     virDomainJobInfo job;
     if (virDomainGetJobInfo(r->dom, &job) < 0 || job.type != VIR_DOMAIN_JOB_NONE)
         return; /* the measurement would wait up to 30 s for a migration or a save to end */
     o->dirty_at = now;
-    k->dirty_at = now; /* also where this QEMU cannot: it is tried again much later */
+    vm_load_schedule_dirty_rate(&k->load, now); /* even if QEMU refuses the request */
     virDomainStartDirtyRateCalc(r->dom, 1, 0);
 }
 
@@ -492,7 +485,6 @@ static void fill_numbers(const struct known *k, const virDomainStatsRecord *r, S
 {
     unsigned vcpus;
     unsigned long long kib;
-    long long dirty;
     if (virTypedParamsGetUInt(r->params, r->nparams, "vcpu.current", &vcpus) == 1 && vcpus > 0 &&
         vm->has_vcpus)
         vm->vcpus = vcpus;
@@ -502,11 +494,6 @@ static void fill_numbers(const struct known *k, const virDomainStatsRecord *r, S
     } else if (virTypedParamsGetULLong(r->params, r->nparams, "balloon.rss", &kib) == 1) {
         CODEC_SET(vm, memory_used_mib, MAX(kib >> 10, QEMU_OWN_MIB + 1) - QEMU_OWN_MIB);
     }
-    if (k->dirty_at != 0 &&
-        virTypedParamsGetLLong(r->params, r->nparams, "dirtyrate.megabytes_per_second", &dirty) ==
-            1 &&
-        dirty >= 0 && dirty < UINT32_MAX / 1000)
-        CODEC_SET(vm, dirty_milli_mib_s, (uint32_t)dirty * 1000);
     vm->has_cpu_used_millicores = k->cpu.known;
     vm->cpu_used_millicores = cpu_rate_millicores(&k->cpu);
     vm_load_fill(&k->load, vm);

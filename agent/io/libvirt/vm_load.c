@@ -7,6 +7,8 @@
 
 #define BYTES_PER_MIB 1048576.0
 #define NS_PER_PERCENT 1e7 /* of one second */
+#define DIRTY_INTERVAL_MIN_MS 10000
+#define DIRTY_INTERVAL_MAX_MS 600000
 
 /* The sum of the counters PREFIX<number>SUFFIX, or QUANTITY_UNKNOWN if there is none. */
 static int64_t sum_of(const virDomainStatsRecord *r, const char *prefix, const char *suffix,
@@ -105,6 +107,29 @@ void vm_load_sample(struct vm_load *load, const virDomainStatsRecord *record, bo
     load->sampled = true;
 }
 
+/* libvirt omits the rate during a measurement and while QEMU's monitor is busy. A result from
+ * before the agent's first request is ignored, because its age is unknown. */
+bool vm_load_read_dirty_rate(struct vm_load *load, const virDomainStatsRecord *record, msec now)
+{
+    long long mib_s = -1;
+    int status = VIR_DOMAIN_DIRTYRATE_MEASURING;
+    virTypedParamsGetInt(record->params, record->nparams, "dirtyrate.calc_status", &status);
+    virTypedParamsGetLLong(record->params, record->nparams, "dirtyrate.megabytes_per_second",
+                           &mib_s);
+    if (load->dirty_interval > 0 && mib_s >= 0) {
+        load->has_dirty_rate = true;
+        load->dirty_mib_s = sat_mul(mib_s, 1000);
+    }
+    return status != VIR_DOMAIN_DIRTYRATE_MEASURING && now >= load->dirty_due_at;
+}
+
+void vm_load_schedule_dirty_rate(struct vm_load *load, msec now)
+{
+    msec interval = MAX(2 * load->dirty_interval, (msec)DIRTY_INTERVAL_MIN_MS);
+    load->dirty_interval = MIN(interval, (msec)DIRTY_INTERVAL_MAX_MS);
+    load->dirty_due_at = now + load->dirty_interval;
+}
+
 static void set(protobuf_c_boolean *has, uint32_t *field, milli value)
 {
     *has = value != QUANTITY_UNKNOWN;
@@ -113,6 +138,8 @@ static void set(protobuf_c_boolean *has, uint32_t *field, milli value)
 
 void vm_load_fill(const struct vm_load *load, Skein__VmDetail *vm)
 {
+    if (load->has_dirty_rate)
+        set(&vm->has_dirty_milli_mib_s, &vm->dirty_milli_mib_s, load->dirty_mib_s);
     if (!load->sampled)
         return;
     set(&vm->has_io_milli_mib_s, &vm->io_milli_mib_s,

@@ -1,4 +1,4 @@
-/* vm_load.h - a running VM's disk and network throughput, CPU steal and pressure. */
+/* vm_load.h - a running VM's disk and network throughput, CPU steal, pressure and dirty rate. */
 #ifndef SKEIN_AGENT_IO_LIBVIRT_VM_LOAD_H
 #define SKEIN_AGENT_IO_LIBVIRT_VM_LOAD_H
 
@@ -13,12 +13,22 @@ struct vm_load {
     unsigned vcpus; /* that steal_ns counts */
     bool sampled;
     milli pressure_cpu, pressure_memory, pressure_io;
+    msec dirty_interval, dirty_due_at; /* both 0 before the first dirty rate measurement */
+    bool has_dirty_rate;
+    milli dirty_mib_s;
 };
 
 /* The record must have the groups VCPU, INTERFACE and DIRTYRATE. ask_qemu: disk statistics may be
  * requested. local: libvirt runs on this machine, so the VM's cgroup can be read. */
 void vm_load_sample(struct vm_load *load, const virDomainStatsRecord *record, bool ask_qemu,
                     bool local, msec now);
+
+/* Stores the result of a completed measurement. Returns true if the next one should start now. */
+bool vm_load_read_dirty_rate(struct vm_load *load, const virDomainStatsRecord *record, msec now);
+
+/* Call this when a measurement starts. The interval begins short and then doubles, because the rate
+ * during a boot says little about the running guest. */
+void vm_load_schedule_dirty_rate(struct vm_load *load, msec now);
 
 /* Sets the metrics that are known. */
 void vm_load_fill(const struct vm_load *load, Skein__VmDetail *vm);

@@ -76,6 +76,9 @@ guests_seen() { [ "$(skein_on "$2" vms -o json | jq '[.vms[] | select(.state == 
 # dirty_rates_known HOST: that agent knows how fast each VM writes to its memory.
 dirty_rates_known() { skein_on "$1" vms -o json | jq -e 'all(.vms[]; .dirty_mib_s != null)' >/dev/null; }
 
+# guests_are_idle HOST: every VM has been measured after its boot, and writes no memory.
+guests_are_idle() { skein_on "$1" vms -o json | jq -e '.vms != [] and all(.vms[]; .dirty_mib_s == 0)' >/dev/null; }
+
 # plans_in STATE HOST: ids
 plans_in() {
     skein_on "$2" plan list -o json | jq -r --arg s "$1" '.plans[] | select(.state == $s) | .id'

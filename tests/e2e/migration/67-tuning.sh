@@ -25,15 +25,7 @@ virsh_on hv1 pool-refresh local >/dev/null
 disk_digest=$(lab exec hv1 sha256sum $DISK)
 skein_on hv2 config set storage.local drain $(as admin) >/dev/null
 wait_until 20 guests_seen ${#GUESTS[@]} hv2
-wait_until 20 dirty_rates_known hv2
-
-# On a busy machine, the agent measures a guest while it still loads its data. A new agent measures again.
-guests_are_idle() { skein_on hv2 vms -o json | jq -e '.vms != [] and all(.vms[]; .dirty_mib_s == 0)' >/dev/null; }
-if ! guests_are_idle; then
-    lab kill hv1 agent
-    lab start hv1 agent
-    wait_until 40 guests_are_idle
-fi
+wait_until 90 guests_are_idle hv2
 
 host_of() { lab guest list | awk -v name="$1" '$1 == name { print $2 }'; }
 
