@@ -93,7 +93,7 @@ static msec oldest(const struct net *net, uint64_t *ret_missing)
     *ret_missing = 0;
     for (uint32_t i = 0; i < net->n; i++) {
         const struct gossip *g = net->nodes[i].gossip;
-        for (size_t k = 0; g != NULL && k < gossip_count(g); k++) {
+        for (size_t k = 0; g != NULL && k < g->n_members; k++) {
             struct gossip_member m;
             gossip_at(g, k, &m);
             if (m.state != GOSSIP_ALIVE || m.suspected)

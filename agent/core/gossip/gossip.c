@@ -170,11 +170,6 @@ void gossip_step(struct gossip *g, const struct gossip_event *event, msec now,
     g->out = NULL;
 }
 
-size_t gossip_count(const struct gossip *g)
-{
-    return g->n_members;
-}
-
 void gossip_at(const struct gossip *g, size_t i, struct gossip_member *ret)
 {
     const struct member *m = &g->members[i];

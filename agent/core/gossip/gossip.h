@@ -203,7 +203,6 @@ struct gossip_member {
     msec born;                         /* mono; of the summary */
 };
 
-size_t gossip_count(const struct gossip *g); /* all ever known */
 void gossip_at(const struct gossip *g, size_t i, struct gossip_member *ret);
 bool gossip_find(const struct gossip *g, gossip_id id, struct gossip_member *ret);
 

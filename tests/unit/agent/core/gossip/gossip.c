@@ -34,7 +34,7 @@ static void test_everybody_hears_everybody(void **state)
     for (int t = 0; t < 20; t++) {
         net_run(&net, net.now + SECOND);
         for (uint32_t i = 0; i < net.n; i++)
-            for (size_t k = 0; t > 5 && k < gossip_count(net.nodes[i].gossip); k++) {
+            for (size_t k = 0; t > 5 && k < net.nodes[i].gossip->n_members; k++) {
                 struct gossip_member m;
                 gossip_at(net.nodes[i].gossip, k, &m);
                 assert_non_null(m.summary);
