@@ -16,8 +16,8 @@
 /* A setting that costs CPU time must cut the predicted duration to at most this percentage. */
 #define WORTHWHILE_PERCENT 97
 #define CLEARLY_FASTER_PERCENT 60 /* like WORTHWHILE_PERCENT, for a hot or overloaded source */
-/* A higher zstd level requires this much idle CPU, or half of a small host's CPUs. The value is
- * high because the measured CPU usage includes only the VMs. */
+/* A higher zstd level requires this much idle CPU, because the measured usage includes only the
+ * VMs. Half of a small host suffices, unless a rolling step needs the CPUs for its preparations. */
 #define HIGHER_LEVEL_IDLE_MILLICORES 4000
 /* xbzrle helps only if pages are resent, and if its single thread can keep up with the link. */
 #define XBZRLE_FROM_PERCENT 150 /* predicted transfer, as a percentage of the VM's memory */
@@ -160,10 +160,11 @@ static bool is_faster(const struct planner_action *a, const struct planner_actio
     return sat_mul(a->estimate.ms, 100) <= sat_mul(b->estimate.ms, percent);
 }
 
-static bool has_idle_cores(const struct model_host *h)
+static bool has_idle_cores(const struct model_host *h, bool is_rolling)
 {
     return h->cores != QUANTITY_UNKNOWN && h->used_cores != QUANTITY_UNKNOWN &&
-           h->cores - h->used_cores >= MIN(h->cores / 2, (milli)HIGHER_LEVEL_IDLE_MILLICORES);
+           (h->cores - h->used_cores >= HIGHER_LEVEL_IDLE_MILLICORES ||
+            (!is_rolling && h->used_cores <= h->cores / 2));
 }
 
 static void choose_zstd(const struct planner_problem *p, const struct planner_action *step, int n,
@@ -172,7 +173,8 @@ static void choose_zstd(const struct planner_problem *p, const struct planner_ac
     static const uint32_t levels[] = {1, 3}, connections[] = {0, 2, 4, 8};
     bool is_relief = p->mode == PLANNER_RELIEVE;
     /* Try a higher zstd level only with idle CPUs: it saves little data and can double the time. */
-    bool spares_cpu = is_relief || !has_idle_cores(&p->model->hosts[a->from]);
+    bool is_rolling = a->how.concurrent > 0;
+    bool spares_cpu = is_relief || !has_idle_cores(&p->model->hosts[a->from], is_rolling);
     struct planner_action best = *a, tried = *a;
     for (size_t i = 0; i < (spares_cpu ? 1 : ARRAY_SIZE(levels)); i++)
         for (size_t k = 0; k < ARRAY_SIZE(connections); k++) {

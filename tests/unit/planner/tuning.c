@@ -303,6 +303,10 @@ static void a_busy_source_uses_the_lowest_level(void **state _unused_)
     assert_int_equal(drain(doc).how.zstd_level, 1);
     update_all(doc, "hosts", "{'cpu':{'cores':2,'used_cores':0.1}}");
     assert_int_equal(drain(doc).how.zstd_level, 3);
+    _cleanup_json_ json_t *rolling = fleet(8);
+    json_object_set(rolling, "hosts", json_object_get(doc, "hosts"));
+    update_all(rolling, "hosts", "{'cpu':{'cores':4,'used_cores':0.8}}");
+    assert_int_equal(drain(rolling).how.zstd_level, 1);
 }
 
 static void each_migration_gets_a_share_of_a_saturated_source(void **state _unused_)
