@@ -16,6 +16,8 @@
  * Measured with one to eight migrations on links of 50 and 200 Mbit/s. */
 #define QUEUED_KIB 1024
 #define QUEUED_WITH_DISKS_KIB 3072 /* the switchover also waits for the disk mirrors to flush */
+/* QEMU samples 512 pages per GiB for one second, so a dirty rate has this resolution. */
+#define DIRTY_RATE_STEP_KIB_S 2048
 #define MAX_ROUNDS 30
 /* A VM converges slowly if the data sent exceeds this multiple of its memory (1 if idle). */
 #define HARDLY_CONVERGES_COPIES 3
@@ -540,6 +542,8 @@ bool predict_converges(const struct model *m, const struct planner_action *a, in
         int64_t ratio = zstd_ratio(vm, guest_of(vm, 0).memory_kib / 1024, a->how.zstd_level);
         kib_s = MIN(sat_mul(kib_s, 1000) / ratio, zstd_kib_s(r, &a->how));
     }
+    if (sharing > 2 && vm->dirty_mib_s > 0) /* with two slots, only one VM copies at a time */
+        kib_s = MAX(kib_s - DIRTY_RATE_STEP_KIB_S, (int64_t)1);
     return migrate_is_postcopy(a->how.mode) || converges(vm, kib_s, &a->how);
 }
 

@@ -198,6 +198,17 @@ static void a_guessed_link_is_shared_only_by_quiet_vms(void **state _unused_)
     assert_int_equal(drain(doc).how.concurrent, 8);
 }
 
+/* QEMU often reports 4 MiB/s for a guest that writes 6 MiB/s, more than a quarter of the link. */
+static void a_shared_link_has_room_for_an_underestimated_dirty_rate(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(4);
+    update_all(doc, "hosts", "{'migration_mbps':null,'interface_mbps':200}");
+    update_all(doc, "vms", "{'memory_mib':64,'dirty_mib_s':4}");
+    assert_int_equal(drain(doc).how.concurrent, 2);
+    update_all(doc, "vms", "{'dirty_mib_s':0}");
+    assert_int_equal(drain(doc).how.concurrent, 8);
+}
+
 static void busy_vms_copy_one_at_a_time(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(8);
@@ -425,6 +436,7 @@ int main(void)
         cmocka_unit_test(sharing_a_link_does_not_exceed_the_downtime_limit),
         cmocka_unit_test(disk_copies_share_a_slow_link_less),
         cmocka_unit_test(a_guessed_link_is_shared_only_by_quiet_vms),
+        cmocka_unit_test(a_shared_link_has_room_for_an_underestimated_dirty_rate),
         cmocka_unit_test(busy_vms_copy_one_at_a_time),
         cmocka_unit_test(short_migrations_of_busy_vms_still_overlap),
         cmocka_unit_test(busy_vms_do_not_slow_down_many_idle_ones),
