@@ -22,9 +22,9 @@
 #define RECENT_HOSTS 8
 #define RECENT_MS 5000
 
-static void skein_capability_drop(Skein__HostCapability **p)
+void host_capability_drop(Skein__HostCapability **p)
 {
-    skein__host_capability__free_unpacked(*p, NULL);
+    skein__host_capability__free_unpacked(TAKE_PTR(*p), NULL);
 }
 
 /* ---- what stays ---- */
@@ -122,7 +122,7 @@ int host_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err 
     _cleanup_(freep) char *text = virConnectGetCapabilities(conn);
     if (text == NULL)
         return libvirt_error(err, "cannot read the host's capabilities");
-    _cleanup_(skein_capability_drop) Skein__HostCapability *cap =
+    _cleanup_(host_capability_drop) Skein__HostCapability *cap =
         codec_new_message(&skein__host_capability__descriptor);
     struct caps_xml c = {0};
     uint32_t page_kib = (uint32_t)(sysconf(_SC_PAGESIZE) / 1024);
@@ -162,7 +162,7 @@ int host_recent_capability(virConnectPtr conn, Skein__HostCapability **ret, stru
     pthread_mutex_lock(&lock);
     size_t i = next++ % RECENT_HOSTS;
     replace_copy(&cache[i].uri, uri);
-    skein_capability_drop(&cache[i].cap);
+    host_capability_drop(&cache[i].cap);
     cache[i].cap = CODEC_COPY(*ret);
     cache[i].expires_at = clock_mono() + RECENT_MS;
     pthread_mutex_unlock(&lock);
@@ -404,7 +404,7 @@ int host_storage(virConnectPtr conn, const char *far_mounts, Skein__HostCapabili
 
 int host_pools_read(virConnectPtr conn, struct host_pools *ret, struct err *err)
 {
-    _cleanup_(skein_capability_drop) Skein__HostCapability *cap =
+    _cleanup_(host_capability_drop) Skein__HostCapability *cap =
         codec_new_message(&skein__host_capability__descriptor);
     return host_storage(conn, NULL, cap, ret, err);
 }

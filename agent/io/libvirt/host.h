@@ -30,6 +30,7 @@ char *host_follow(const struct host_pools *pools, const char *path);
 int host_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err *err);
 /* Like host_capability(), but the checks of concurrent migrations share a result for 5 s. */
 int host_recent_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err *err);
+void host_capability_drop(Skein__HostCapability **p); /* frees *p and sets it to NULL */
 
 /* What the host at that end calls itself; NULL: it does not say. The caller frees it. */
 char *host_name(virConnectPtr conn);

@@ -108,11 +108,6 @@ struct observer *observer_new(void)
     return o;
 }
 
-static void capability_drop(Skein__HostCapability **p)
-{
-    skein__host_capability__free_unpacked(TAKE_PTR(*p), NULL);
-}
-
 void observer_unref(struct observer *o)
 {
     pthread_mutex_lock(&o->lock);
@@ -123,8 +118,8 @@ void observer_unref(struct observer *o)
     for (size_t i = 0; i < o->n_vms; i++)
         domain_xml_done(&o->vms[i].xml);
     free(o->vms);
-    capability_drop(&o->capability);
-    capability_drop(&o->current);
+    host_capability_drop(&o->capability);
+    host_capability_drop(&o->current);
     host_pools_done(&o->pools);
     host_devices_done(&o->devices);
     pacemaker_done(&o->pacemaker);
@@ -271,7 +266,7 @@ static int refresh_host(const struct libvirt *lv, struct observer *o, virConnect
         Skein__HostCapability *fresh;
         if (host_capability(conn, &fresh, err) < 0)
             return -(int)err->code;
-        capability_drop(&o->capability);
+        host_capability_drop(&o->capability);
         o->capability = fresh;
         o->capability_at = now;
         o->huge_pools_kib = huge_pools_kib;
@@ -283,7 +278,7 @@ static int refresh_host(const struct libvirt *lv, struct observer *o, virConnect
     o->contents_stamp = stamp;
     if (o->current != NULL && o->resources_at != 0 && now - o->resources_at < RESOURCE_PERIOD)
         return 0;
-    _cleanup_(capability_drop) Skein__HostCapability *cap = CODEC_COPY(o->capability);
+    _cleanup_(host_capability_drop) Skein__HostCapability *cap = CODEC_COPY(o->capability);
     struct host_pools pools = {0};
     if (host_resources(conn, far_mounts, cap, &pools, err) < 0)
         return -(int)err->code;
@@ -296,7 +291,7 @@ static int refresh_host(const struct libvirt *lv, struct observer *o, virConnect
     cap->has_interface_mbps = cap->interface_mbps > 0;
     host_pools_done(&o->pools);
     o->pools = pools;
-    capability_drop(&o->current);
+    host_capability_drop(&o->current);
     o->current = TAKE_PTR(cap);
     o->resources_at = now;
     return 0;
