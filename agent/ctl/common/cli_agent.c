@@ -139,6 +139,7 @@ static int set_tls(const struct cli *cli, CURL *curl, struct err *err)
     curl_easy_setopt(curl, CURLOPT_SSLCERT, cli->tls_certificate);
     curl_easy_setopt(curl, CURLOPT_SSLKEY, cli->tls_key);
     curl_easy_setopt(curl, CURLOPT_CAINFO, cli->tls_ca);
+    curl_easy_setopt(curl, CURLOPT_CAPATH, NULL); /* by default, libcurl adds the system's CAs */
     curl_easy_setopt(curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_3);
     if (!is_encrypted(cli->tls_key))
         return 0;

@@ -47,6 +47,15 @@ shown() { echo | openssl s_client -connect "$ADDRESS:7443" 2>/dev/null | openssl
 check "a simulated host's certificate names its address" prints hv3 over_https viewer hosts
 check "a key that does not match the certificate is diagnosed" prints "the certificate belongs to the key" \
     fails over_https viewer hosts --tls-key "$PEOPLE/operator.key"
+# with_system_ca CA: lists the hosts with this --tls-ca, while the system's trust store contains the cluster's CA.
+with_system_ca() {
+    install -D "$CA" "$WORK/system/$(openssl x509 -noout -hash -in "$CA").0"
+    unshare --map-root-user --mount sh -c 'mount --bind "$0" /etc/ssl/certs && exec "$@"' "$WORK/system" \
+        "$SKEIN" hosts --url "https://$ADDRESS:7443" --tls-cert "$WORK/viewer.pem" --tls-key "$WORK/viewer.key" --tls-ca "$WORK/$1"
+}
+cp "$CA" "$PEOPLE"/viewer.{pem,key} "$WORK"
+check "the CA of --tls-ca is trusted" prints hv3 with_system_ca machines.pem
+check "the system's CAs are not trusted" prints "must be the host root CA" fails with_system_ca viewer.pem
 "$SKEIN" cert issue --directory "$STATE/pki" --host hv1 --dns hv1 --agent-only --out "$WORK/name-only" >/dev/null
 cp "$WORK"/name-only/skein/host.{pem,key} "$STATE/hosts/hv1/pki/skein/"
 hup
