@@ -91,7 +91,7 @@ agent_stop() {
 
 # Where the programs are: as last said with --build, or by the environment.
 build_folder() {
-    cat "$STATE/build" 2>/dev/null || readlink -m "$BUILD"
+    first_line "$STATE/build" || readlink -m "$BUILD"
 }
 
 # agent_settings BUILD EXTRA: kept for later starts; empty means as before.

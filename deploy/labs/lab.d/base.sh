@@ -60,7 +60,7 @@ spawn() {
 }
 
 host_count() {
-    cat "$STATE/count" 2>/dev/null || echo 0
+    first_line "$STATE/count" || echo 0
 }
 
 hosts() {

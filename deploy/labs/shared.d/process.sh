@@ -25,30 +25,36 @@ is_number() {
     [[ $1 =~ ^(0|[1-9][0-9]{0,8})$ ]]
 }
 
-# start_time PID: in clock ticks since boot; a number is used again only with another one of these.
-start_time() {
-    local stat
-    { read -r stat <"/proc/$1/stat"; } 2>/dev/null || return 1
-    stat=${stat##*) }
+# first_line FILE: prints the first line without starting a process, or fails silently if the file is missing.
+first_line() {
+    local line
+    { IFS= read -r line <"$1"; } 2>/dev/null && echo "$line"
+}
+
+# identify_process PID: sets `identity` to "PID START BOOT", which no later process has. START is in clock ticks since the boot.
+# Every command checks several processes, so this function uses only builtins and no subshell.
+identify_process() {
+    local stat boot pid=$1
+    identity=$pid
+    { read -r stat <"/proc/$pid/stat"; } 2>/dev/null || return 1
+    read -r boot </proc/sys/kernel/random/boot_id
     # shellcheck disable=SC2086 # the fields of stat
-    set -- $stat
-    echo "${20}"
+    set -- ${stat##*) }
+    identity="$pid ${20} $boot"
 }
 
-boot_id() {
-    cat /proc/sys/kernel/random/boot_id
-}
-
-# record FILE PID: "PID START BOOT", so that the number is never taken for another process's later.
+# record FILE PID: writes the identity of the process, or only its PID if the process has already ended.
 record() {
-    echo "$2 $(start_time "$2") $(boot_id)" >"$1"
+    local identity
+    identify_process "$2" || :
+    echo "$identity" >"$1"
 }
 
 # recorded FILE: the recorded process's number, if that very process still lives.
 recorded() {
-    local pid start boot
-    { read -r pid start boot <"$1"; } 2>/dev/null || return 1
-    [ "$boot" = "$(boot_id)" ] && [ "$(start_time "$pid")" = "$start" ] || return 1
+    local pid rest identity
+    { read -r pid rest <"$1"; } 2>/dev/null || return 1
+    identify_process "$pid" && [ "$identity" = "$pid $rest" ] || return 1
     echo "$pid"
 }
 

@@ -36,7 +36,7 @@ make_root() {
 
 # programs [HOST]: where they are: as last said with --build of the host, or of all, or by the environment.
 programs() {
-    cat "$STATE/hosts/${1-}/build" 2>/dev/null || cat "$STATE/build" 2>/dev/null || readlink -m "$BUILD/bin"
+    first_line "$STATE/hosts/${1-}/build" || first_line "$STATE/build" || readlink -m "$BUILD/bin"
 }
 
 is_up() {

@@ -50,7 +50,7 @@ sim_logs() {
 world() { sim ctl status -o json; }
 hosts_named() { world | jq -r '.hosts[].name'; }
 skein() { # through a proxy, when the exchanges are judged
-    local eye=${EYE:-$(cat "$WORK/eye")}
+    local eye=${EYE:-$(<"$WORK/eye")}
     if [ -n "${SKEIN_API_PROXY-}" ]; then
         ln -sfn "$SIM_FOLDER/clusters/${SKEIN_SIM:-test}/hosts/$eye/agent.sock" "$SKEIN_API_PROXY/agent.sock"
         as_user env SKEIN_SOCKET="$SKEIN_API_PROXY/skein.sock" "${SKEIN_BUILD:-$REPO/build}/bin/skein" "$@"
