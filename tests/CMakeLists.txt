@@ -5,6 +5,10 @@ if(SKEIN_HAS_LLD)
     add_link_options(-fuse-ld=lld)
 endif()
 
+if(SKEIN_SANITIZE AND NOT SKEIN_FUZZ)
+    include(lib/precompiled.cmake)
+endif()
+
 add_subdirectory(lib)
 add_subdirectory(unit)
 

@@ -23,13 +23,14 @@ for_releases() {
     exit 0
 }
 
-# No test measures these programs, so the build saves time with Ninja, fast compression and no optimisation.
+# No test measures these programs, so the build saves time with Ninja, precompiled headers, fast compression and no optimisation.
 released_build() { # REPO WORK
     local package
     mkdir "$2/skein" "$2/made" "$2/made/bin"
     git -C "$1" archive "$RELEASED" | tar -x -C "$2/skein" &&
         mv "$2/skein/deploy/debian" "$2/skein/debian" &&
         sed -i 's/--buildsystem=cmake /--buildsystem=cmake+ninja /' "$2/skein/debian/rules" &&
+        cat "$1/tests/lib/precompiled.cmake" >>"$2/skein/CMakeLists.txt" &&
         (cd "$2/skein" && DEB_BUILD_OPTIONS="noopt nostrip" DEB_CFLAGS_STRIP=-g \
             DPKG_DEB_COMPRESSOR_TYPE=gzip DPKG_DEB_COMPRESSOR_LEVEL=1 \
             "$1/tests/lib/background" 5 dpkg-buildpackage -b -us -uc "-j$(nproc)") || return 1
