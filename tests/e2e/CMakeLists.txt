@@ -34,6 +34,11 @@ foreach(script ${scripts})
     if(row MATCHES "^[^ ]+ +([0-9]+)")
         set_tests_properties(e2e.${name} PROPERTIES COST ${CMAKE_MATCH_1}) # the longest scripts start first
     endif()
+    # Most scripts use the faster jq of "prepare jq". The long tests and the scripts that test the manual's examples, the labs
+    # and the quickstart use the system's jq, as users do.
+    if(NOT row MATCHES "^[^ ]+ +[0-9]+ +[^ ]" AND NOT script MATCHES "/e2e/(docs|labs)/" AND NOT name MATCHES "quickstart")
+        set_tests_properties(e2e.${name} PROPERTIES ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${CMAKE_SOURCE_DIR}/build/jq/bin)
+    endif()
 endforeach()
 
 # prerequisite(NAME TEST...): "prepare NAME" runs before these tests.
