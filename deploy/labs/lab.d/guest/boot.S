@@ -23,15 +23,6 @@ _start:
     hlt
     jmp 2b
 
-    .globl on_timer
-on_timer:
-    pushl %eax
-    incl ticks
-    movb $0x20, %al
-    outb %al, $0x20
-    popl %eax
-    iret
-
     .globl on_fault
 on_fault:
     cli
@@ -47,9 +38,26 @@ gdt_pointer:
     .word 23
     .long gdt
 
-    .bss
-    .align 16
-    .skip 8192
+/* The stack and the tick counter share a page with the timer's handler. QEMU 7.2 can miss a write
+ * during a migration (see forget_pages() in guest.c), but it tracks every write to a page from
+ * which it has translated code (notdirty_write() in cputlb.c). */
+    .section .tracked, "awx", @progbits
+    .balign 4096
+    .skip 4032
 stack_top:
+
+    .globl ticks
+ticks:
+    .long 0
+
+    .balign 16
+    .globl on_timer
+on_timer:
+    pushl %eax
+    incl ticks
+    movb $0x20, %al
+    outb %al, $0x20
+    popl %eax
+    iret
 
     .section .note.GNU-stack, "", @progbits

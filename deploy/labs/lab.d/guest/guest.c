@@ -32,7 +32,7 @@ struct gate {
     uint16_t offset_low, selector, type, offset_high;
 };
 
-volatile uint32_t ticks;
+extern volatile uint32_t ticks; /* defined in boot.S */
 void on_timer(void);
 void on_fault(void);
 void guest_fault(void);

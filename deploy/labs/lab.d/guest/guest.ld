@@ -7,6 +7,8 @@ SECTIONS
     .text : { KEEP(*(.multiboot)) *(.text .text.*) } :all
     .rodata : { *(.rodata .rodata.*) } :all
     .data : { *(.data .data.*) } :all
+    .tracked : { *(.tracked) } :all
     .bss : { *(.bss .bss.* COMMON) } :all
     /DISCARD/ : { *(.note*) *(.comment) *(.eh_frame*) }
 }
+ASSERT(ADDR(.tracked) % 4096 == 0 && SIZEOF(.tracked) <= 4096, "the section .tracked must fit in one page")
