@@ -237,11 +237,13 @@ static int64_t choose_slots(const struct planner_problem *p, const struct planne
                             int n)
 {
     int64_t most = tuning_get_max_concurrency(p);
-    while (most > p->model->limits.total && !allows_slots(p, step, n, most))
+    while (most > FEWEST_SLOTS && !allows_slots(p, step, n, most))
         most--;
     const int64_t choices[] = {FEWEST_SLOTS, p->model->limits.total, most};
     int64_t chosen = FEWEST_SLOTS, shortest_ms = INT64_MAX;
     for (size_t i = 0; i < ARRAY_SIZE(choices); i++) {
+        if (choices[i] < p->model->limits.total && shortest_ms < INT64_MAX)
+            continue; /* FEWEST_SLOTS hides the gaps too, with more margin for the downtime */
         if (choices[i] > FEWEST_SLOTS && !allows_slots(p, step, n, choices[i]))
             continue;
         _cleanup_(freep) struct planner_action *tried = xmemdup(step, (size_t)n * sizeof *step);

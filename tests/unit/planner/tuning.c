@@ -176,6 +176,18 @@ static void sharing_a_link_does_not_exceed_the_downtime_limit(void **state _unus
     assert_int_equal(drain(doc).steps, 8);
 }
 
+/* Slow hosts lower the measured rate, and two slots would lower the next measurement further. */
+static void short_migrations_get_all_slots_that_a_slow_link_allows(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(8);
+    update_all(doc, "hosts", "{'measured_out_mbps':85}");
+    assert_int_equal(drain(doc).how.concurrent, 2); /* each copy takes 25 s */
+    update_all(doc, "vms", "{'memory_mib':16}");
+    assert_int_equal(drain(doc).how.concurrent, 4); /* 1 MiB at a quarter of the link: 395 ms */
+    update_all(doc, "hosts", "{'measured_out_mbps':65}");
+    assert_int_equal(drain(doc).how.concurrent, 3);
+}
+
 static void disk_copies_share_a_slow_link_less(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(8);
@@ -434,6 +446,7 @@ int main(void)
         cmocka_unit_test(a_low_concurrency_keeps_the_ordinary_steps),
         cmocka_unit_test(a_vm_that_needs_the_whole_link_moves_alone),
         cmocka_unit_test(sharing_a_link_does_not_exceed_the_downtime_limit),
+        cmocka_unit_test(short_migrations_get_all_slots_that_a_slow_link_allows),
         cmocka_unit_test(disk_copies_share_a_slow_link_less),
         cmocka_unit_test(a_guessed_link_is_shared_only_by_quiet_vms),
         cmocka_unit_test(a_shared_link_has_room_for_an_underestimated_dirty_rate),
