@@ -240,7 +240,7 @@ int64_t canon_to_milli(const json_t *number)
 
 json_t *canon_time(uint64_t wall)
 {
-    if (wall == 0 || wall > INT64_MAX)
+    if (wall == 0 || wall > (uint64_t)TIME_MAX)
         return json_null();
     return json_string(TIME_TEXT((msec)wall));
 }

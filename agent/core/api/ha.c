@@ -6,13 +6,6 @@
 #include "planner/core/model/tag_list.h"
 #include "proto/canon.h"
 
-static json_t *time_json(uint64_t wall)
-{
-    if (wall == 0 || wall > (uint64_t)TIME_MAX)
-        return json_null();
-    return json_string(TIME_TEXT((msec)wall));
-}
-
 static bool is_old(const struct view_host *host)
 {
     return host != NULL && host->capability != NULL && host->capability->speaks < VIEW_SPEAKS_HA;
@@ -139,7 +132,7 @@ static json_t *vm_json(const struct api_context *c, const Skein__VmRecord *vm)
         vm->protect, "obstacle", obstacle_json(api_ha_obstacle(c, vm)), "holders", holders,
         "has_definition", vm->definition != NULL, "memory_mib",
         (json_int_t)MIN(vm->memory_mib, (uint64_t)INT64_MAX), "down_since",
-        time_json(vm->down_since_ms), "waiting", waits ? api_text(err.msg) : json_null(),
+        canon_time(vm->down_since_ms), "waiting", waits ? api_text(err.msg) : json_null(),
         "storage_delays", storage_delays(c, vm));
 }
 
@@ -186,7 +179,7 @@ static json_t *proof_json(const Skein__LossProof *p)
         return json_null();
     return json_pack("{s:I, s:s, s:s?, s:s?, s:o}", "loss", (json_int_t)p->loss, "kind",
                      ha_proof_name(p->kind), "by", p->by, "message", p->message, "at",
-                     time_json(p->at_ms));
+                     canon_time(p->at_ms));
 }
 
 /* The loss can be recorded much later, for example when high availability is enabled. */
@@ -196,7 +189,7 @@ static json_t *last_seen_json(const struct api_context *c, const Skein__HostReco
     msec silence = seen != NULL && ha_is_lost(h) ? view_silence(seen, c->step->now) : -1;
     if (silence < 0)
         return json_null();
-    return time_json(MIN((uint64_t)(c->step->now.wall - silence), h->lost_at_ms));
+    return canon_time(MIN((uint64_t)(c->step->now.wall - silence), h->lost_at_ms));
 }
 
 static json_t *host_json(const struct api_context *c, const Skein__HostRecord *h)
@@ -206,8 +199,8 @@ static json_t *host_json(const struct api_context *c, const Skein__HostRecord *h
                      seen != NULL && !remembered_host(seen, c->step->conf), "agent_stopped",
                      seen != NULL && seen->left, "loss",
                      ha_is_lost(h) ? json_integer((json_int_t)h->loss) : json_null(), "lost_at",
-                     time_json(h->lost_at_ms), "last_seen_at", last_seen_json(c, h, seen), "proven",
-                     ha_is_proven_lost(h), "last_proof", proof_json(h->proof));
+                     canon_time(h->lost_at_ms), "last_seen_at", last_seen_json(c, h, seen),
+                     "proven", ha_is_proven_lost(h), "last_proof", proof_json(h->proof));
 }
 
 static json_t *names_json(const char (*names)[HA_NAME_SIZE], size_t n)
@@ -227,7 +220,7 @@ static json_t *consent_json(const struct api_context *c)
         return json_null();
     return json_pack(
         "{s:s, s:o, s:s?, s:o, s:o, s:I, s:i, s:b, s:o}", "person", vote->person, "at",
-        time_json(vote->at_ms), "reason", vote->reason, "tags", names_json(k->tags, k->n_tags),
+        canon_time(vote->at_ms), "reason", vote->reason, "tags", names_json(k->tags, k->n_tags),
         "fencers", names_json(k->fencers, k->n_fencers), "fence_timeout_s",
         (json_int_t)(k->fence_timeout / 1000), "fences_per_hour", (int)k->fences_per_hour,
         "power_on", k->power_on, "problem", problem != NULL ? api_text(problem) : json_null());
@@ -277,7 +270,7 @@ int api_show_definition(const struct api_context *c, const struct api_request *r
     if (xml == NULL)
         return err_set(err, ERR_INVALID, "the definition of VM %s is not valid UTF-8", vm->name);
     *ret = json_pack("{s:s, s:s, s:s, s:o, s:b, s:o}", "name", vm->name, "uuid", vm->uuid,
-                     "signed_by", vm->definition->host, "signed_at", time_json(d->at_ms),
+                     "signed_by", vm->definition->host, "signed_at", canon_time(d->at_ms),
                      "had_console_password", d->console_password, "xml", xml);
     return 0;
 }

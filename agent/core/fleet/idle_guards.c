@@ -87,21 +87,11 @@ int misspelt_gate_rule(const struct gate_rules *rules, const struct view *view,
 
 /* ---- placement rules ---- */
 
-static const char *tag_value(const struct settings *settings, enum tag_kind kind, const char *id,
-                             Skein__Tag *const *tags, size_t n, const char *key)
-{
-    const char *value = tags_get(settings, kind, id, key);
-    for (size_t i = 0; value == NULL && i < n; i++)
-        if (tags[i]->key != NULL && strcmp(tags[i]->key, key) == 0)
-            value = tags[i]->value;
-    return value;
-}
-
 static bool selects(json_t *selector, const struct settings *settings, enum tag_kind kind,
                     const char *id, Skein__Tag *const *tags, size_t n)
 {
     JSON_EACH_MEMBER (key, wanted, selector) {
-        const char *value = tag_value(settings, kind, id, tags, n, key);
+        const char *value = tags_get_effective(settings, kind, id, tags, n, key);
         if (!text_is(value, json_string_value(wanted)))
             return false;
     }
@@ -124,7 +114,7 @@ typedef bool vm_test(const json_t *rule, const struct settings *settings,
 
 static bool has_tag(const struct settings *settings, const Skein__VmDetail *vm, const char *key)
 {
-    return key != NULL && tag_value(settings, TAG_VM, vm->uuid, vm->tags, vm->n_tags, key) != NULL;
+    return key != NULL && tags_get_for_vm(settings, vm, key) != NULL;
 }
 
 static bool is_member(const json_t *rule, const struct settings *settings,

@@ -54,20 +54,10 @@ void start_order_free(struct start_order *o)
 
 /* ---- the tags ---- */
 
-/* Returns a tag's value. A tag in the cluster settings overrides one in the stored definition. */
-static const char *tag_of(const struct state *state, const Skein__VmDetail *vm, const char *key)
-{
-    const char *value = tags_get(state_settings(state), TAG_VM, vm->uuid, key);
-    for (size_t i = 0; value == NULL && i < vm->n_tags; i++)
-        if (vm->tags[i]->key != NULL && strcmp(vm->tags[i]->key, key) == 0)
-            value = vm->tags[i]->value;
-    return value;
-}
-
 /* Returns the VM's start order timeout, or the default for an invalid tag. problem may be NULL. */
 static int64_t timeout_s(const struct state *state, const Skein__VmDetail *vm, struct err *problem)
 {
-    const char *text = tag_of(state, vm, START_ORDER_TIMEOUT_TAG);
+    const char *text = tags_get_for_vm(state_settings(state), vm, START_ORDER_TIMEOUT_TAG);
     int64_t seconds;
     if (text == NULL)
         return TIMEOUT_DEFAULT_S;
@@ -94,7 +84,8 @@ static void index_names(struct start_order *o, const struct state *state)
 static json_t *list_named(struct start_order *o, const struct state *state,
                           const Skein__VmDetail *vm, struct err *problem)
 {
-    _cleanup_json_ json_t *words = names_split(tag_of(state, vm, START_ORDER_TAG), NAMES_COMMAS);
+    _cleanup_json_ json_t *words =
+        names_split(tags_get_for_vm(state_settings(state), vm, START_ORDER_TAG), NAMES_COMMAS);
     json_t *uuids = json_array();
     JSON_EACH (item, words) {
         const char *word = json_string_value(item);
@@ -163,7 +154,7 @@ json_t *start_order_describe(struct start_order *o, const struct state *state,
                              const Skein__VmDetail *vm)
 {
     struct err problem = {0};
-    const char *named = tag_of(state, vm, START_ORDER_TAG);
+    const char *named = tags_get_for_vm(state_settings(state), vm, START_ORDER_TAG);
     if (named == NULL)
         return NULL;
     int64_t seconds = timeout_s(state, vm, &problem);

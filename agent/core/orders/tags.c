@@ -13,6 +13,22 @@ const char *tags_get(const struct settings *settings, enum tag_kind kind, const 
     return settings_get(settings, setting);
 }
 
+const char *tags_get_effective(const struct settings *settings, enum tag_kind kind, const char *id,
+                               Skein__Tag *const *own, size_t n_own, const char *key)
+{
+    const char *value = tags_get(settings, kind, id, key);
+    for (size_t i = 0; value == NULL && i < n_own; i++)
+        if (text_is(own[i]->key, key))
+            value = own[i]->value;
+    return value;
+}
+
+const char *tags_get_for_vm(const struct settings *settings, const Skein__VmDetail *vm,
+                            const char *key)
+{
+    return tags_get_effective(settings, TAG_VM, vm->uuid, vm->tags, vm->n_tags, key);
+}
+
 static json_t *member_object(json_t *parent, const char *key)
 {
     if (!json_is_object(json_object_get(parent, key)))

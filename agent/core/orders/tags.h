@@ -21,6 +21,11 @@ Skein__VmDetail *tags_add_to_vm(const struct settings *settings, const Skein__Vm
 /* The value of a signed tag, or NULL. id is a host's name or a VM's UUID, and may be NULL. */
 const char *tags_get(const struct settings *settings, enum tag_kind kind, const char *id,
                      const char *key);
+/* Like tags_get(), but without a signed tag, these return the host's or VM's own tag. */
+const char *tags_get_effective(const struct settings *settings, enum tag_kind kind, const char *id,
+                               Skein__Tag *const *own, size_t n_own, const char *key);
+const char *tags_get_for_vm(const struct settings *settings, const Skein__VmDetail *vm,
+                            const char *key);
 
 /* Does the VM or host have all tags of the approval rule? NULL has no tags. */
 bool tags_vm_matches(const struct settings *settings, const struct gate_rule *rule,

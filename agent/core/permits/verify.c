@@ -112,16 +112,6 @@ static int check_hold(const struct step *s, const struct admin *orders,
                    TIME_TEXT((msec)MIN(ends, (uint64_t)TIME_MAX)));
 }
 
-/* A signed tag replaces the tag in the VM's metadata. */
-static const char *power_policy_of(const struct settings *settings, const Skein__VmDetail *vm)
-{
-    const char *value = tags_get(settings, TAG_VM, vm->uuid, TAG_POWER_POLICY);
-    for (size_t i = 0; value == NULL && i < vm->n_tags; i++)
-        if (vm->tags[i]->key != NULL && strcmp(vm->tags[i]->key, TAG_POWER_POLICY) == 0)
-            value = vm->tags[i]->value;
-    return value;
-}
-
 int power_policy_check(const struct settings *settings, const struct plan_body *body,
                        const struct plan_move *move, const Skein__VmDetail *vm, struct err *err)
 {
@@ -132,7 +122,7 @@ int power_policy_check(const struct settings *settings, const struct plan_body *
     if (vm == NULL)
         return err_set(err, ERR_UNAVAILABLE, "cannot read the tags of VM %s on %s", move->vm,
                        move->to);
-    const char *allowed = power_policy_of(settings, vm);
+    const char *allowed = tags_get_for_vm(settings, vm, TAG_POWER_POLICY);
     if (allowed == NULL || strcmp(allowed, body->policy) != 0)
         return err_set(err, ERR_DENIED, "policy %s may not %s VM %s: the VM lacks the tag %s=%s",
                        body->policy, move->type == PLAN_START ? "start" : "shut down", move->vm,
