@@ -246,16 +246,14 @@ static int64_t missing(const struct planner_result *r)
     return n;
 }
 
-/* Returns the load that must still leave the sources. A VM that found no host does not count if
- * moving other VMs removes enough load. */
-static int64_t missing_relief(const struct planner_problem *p, const struct planner_result *r)
+int64_t wake_missing_relief(const struct planner_problem *p, const struct planner_result *r)
 {
     int64_t sum = 0;
     for (int i = 0; i < p->n_sources && p->host_relief != NULL && p->vm_load != NULL; i++) {
         int64_t need = p->host_relief[p->sources[i]];
         for (const struct planner_action *a = r->actions; a < r->actions + r->n_actions; a++)
             if (a->type == PLAN_MIGRATE && a->from == p->sources[i])
-                need = sat_sub(need, known_or_zero(p->vm_load[a->vm]));
+                need = sat_sub(need, MAX(p->vm_load[a->vm], (int64_t)0));
         sum = sat_add(sum, MAX(need, (int64_t)0));
     }
     return sum;
@@ -273,7 +271,7 @@ struct waking {
  * preserve N+k count too. */
 static int64_t plan_shortfall(const struct planner_problem *p, const struct planner_result *r)
 {
-    int64_t n = p->mode == PLANNER_RELIEVE ? missing_relief(p, r) : missing(r);
+    int64_t n = p->mode == PLANNER_RELIEVE ? wake_missing_relief(p, r) : missing(r);
     bool for_reserve = false;
     for (int i = 0; i < r->n_refusals && p->mode == PLANNER_DRAIN; i++)
         for_reserve = for_reserve || r->refusals[i].why.code == FIT_N_PLUS;

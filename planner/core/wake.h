@@ -28,6 +28,10 @@ int64_t wake_choose_hosts(const struct model *m, int64_t shortfall, wake_trial *
 /* Returns an action that wakes the host in the first step. The action has no reason text yet. */
 struct planner_action wake_make_action(const struct model *m, int host);
 
+/* Returns the load that must still leave the sources. A VM that found no host does not count if
+ * moving other VMs removes enough load. */
+int64_t wake_missing_relief(const struct planner_problem *p, const struct planner_result *r);
+
 /* Replaces *r by a plan that first wakes hosts, if that places more VMs or restores N+k. */
 int wake_replan_with_woken_hosts_if_better(const struct planner_problem *p,
                                            struct planner_result **r, struct err *err);

@@ -15,9 +15,7 @@ static struct model *with_more(const struct headroom_ask *ask, int64_t n)
     *x = *m;
     x->arena = (struct arena){0};
     x->n_vms = m->n_vms + (int)n;
-    x->vms = arena_array(&x->arena, (size_t)x->n_vms, sizeof *x->vms);
-    if (m->n_vms > 0)
-        memcpy(x->vms, m->vms, (size_t)m->n_vms * sizeof *x->vms);
+    x->vms = arena_copy_array(&x->arena, m->vms, m->n_vms, (int)n, sizeof *x->vms);
     for (int v = m->n_vms; v < x->n_vms; v++) {
         x->vms[v] = *ask->like;
         x->vms[v].name = x->vms[v].id = "one more";

@@ -48,6 +48,14 @@ void *arena_array(struct arena *a, size_t n, size_t size)
     return arena_alloc(a, bytes);
 }
 
+void *arena_copy_array(struct arena *a, const void *items, int n, int more, size_t size)
+{
+    void *copy = arena_array(a, (size_t)n + (size_t)more, size);
+    if (n > 0)
+        memcpy(copy, items, (size_t)n * size);
+    return copy;
+}
+
 char *arena_copy(struct arena *a, const char *s, size_t len)
 {
     char *p = take(a, len + 1, 1);

@@ -15,6 +15,8 @@ struct arena {
 /* Zeroed memory, aligned for any type. */
 void *arena_alloc(struct arena *a, size_t size);
 void *arena_array(struct arena *a, size_t n, size_t size);
+/* Returns a copy of n items, followed by `more` zeroed items. */
+void *arena_copy_array(struct arena *a, const void *items, int n, int more, size_t size);
 char *arena_copy(struct arena *a, const char *s, size_t len); /* with a NUL added */
 void arena_reset(struct arena *a);                            /* keeps one block */
 void arena_done(struct arena *a);

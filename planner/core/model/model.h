@@ -343,6 +343,9 @@ static inline void model_freep(struct model **m)
     model_free(*m);
 }
 
+/* Fills each host's list of VMs. All lists must be empty. */
+void model_list_vms_by_host(struct model *m);
+
 /* MODEL_NONE where there is none. A VM is found by uuid, or by its name where that is unique. */
 int model_find_host(const struct model *m, const char *name);
 int model_find_vm(const struct model *m, const char *name_or_uuid);

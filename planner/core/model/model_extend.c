@@ -108,14 +108,6 @@ static int staging_snapshot(const json_t *vms, struct buf *out, struct err *err)
     return rc;
 }
 
-static void *grown(struct arena *a, const void *items, int n, int more, size_t size)
-{
-    void *to = arena_array(a, (size_t)n + (size_t)more, size);
-    if (n > 0)
-        memcpy(to, items, (size_t)n * size);
-    return to;
-}
-
 /* The members of a depends-on rule are ordered, and the rule is empty without the first member.
  * The rule is therefore resolved again as a whole. */
 static void resolve_dependency(struct model *m, const struct model *added, const int *position,
@@ -142,7 +134,7 @@ static void resolve_dependency(struct model *m, const struct model *added, const
 static void add_members(struct model *m, const struct model_rule *more, const int *position,
                         struct model_rule *r)
 {
-    r->vms = grown(&m->arena, r->vms, r->n_vms, more->n_vms, sizeof *r->vms);
+    r->vms = arena_copy_array(&m->arena, r->vms, r->n_vms, more->n_vms, sizeof *r->vms);
     memmove(r->vms + r->n_first + more->n_first, r->vms + r->n_first,
             (size_t)(r->n_vms - r->n_first) * sizeof *r->vms);
     for (int j = 0; j < more->n_vms; j++)
@@ -206,9 +198,9 @@ int model_extend(struct model_base *b, const json_t *vms, struct model **ret, st
     struct model *m = xmemdup(b->model, sizeof *m);
     m->arena = added->arena;
     added->arena = (struct arena){0};
-    m->hosts = grown(&m->arena, m->hosts, m->n_hosts, 1, sizeof *m->hosts);
+    m->hosts = arena_copy_array(&m->arena, m->hosts, m->n_hosts, 1, sizeof *m->hosts);
     m->hosts[m->n_hosts++] = added->hosts[0];
-    m->rules = grown(&m->arena, m->rules, m->n_rules, added->n_rules, sizeof *m->rules);
+    m->rules = arena_copy_array(&m->arena, m->rules, m->n_rules, added->n_rules, sizeof *m->rules);
     append_vms(m, added, vms, position);
     join_rules(m, added, position, b);
     *ret = m;

@@ -133,9 +133,8 @@ static int copy_vms(struct parser *p)
     return 0;
 }
 
-static void list_vms_by_host(struct parser *p)
+void model_list_vms_by_host(struct model *m)
 {
-    struct model *m = p->m;
     _cleanup_(freep) int *host = xcalloc((size_t)m->n_vms + 1, sizeof *host);
     for (int v = 0; v < m->n_vms; v++) {
         PREFETCH_FIELD(m, v, host);
@@ -144,7 +143,7 @@ static void list_vms_by_host(struct parser *p)
             m->hosts[host[v]].n_vms++;
     }
     for (int h = 0; h < m->n_hosts; h++) {
-        m->hosts[h].vms = arena_array(p->c.arena, (size_t)m->hosts[h].n_vms, sizeof(int));
+        m->hosts[h].vms = arena_array(&m->arena, (size_t)m->hosts[h].n_vms, sizeof(int));
         m->hosts[h].n_vms = 0;
     }
     for (int v = 0; v < m->n_vms; v++)
@@ -485,7 +484,7 @@ int model_resolve(struct parser *p)
         rc = copy_vms(p);
     if (rc < 0)
         return rc;
-    list_vms_by_host(p);
+    model_list_vms_by_host(p->m);
     find_processors(p);
     if (!p->c.drops_warnings)
         warn_of_similar_domains(p);

@@ -5,41 +5,17 @@
 #include "planner/core/constraints/fit_files.h"
 #include "proto/base/util.h"
 
-static void *copy_array(struct arena *a, const void *from, int n, size_t size)
-{
-    void *to = arena_array(a, (size_t)n, size);
-    if (n > 0)
-        memcpy(to, from, (size_t)n * size);
-    return to;
-}
-
 static void copy_hosts(struct model *m)
 {
     struct arena *a = &m->arena;
-    m->hosts = copy_array(a, m->hosts, m->n_hosts, sizeof *m->hosts);
+    m->hosts = arena_copy_array(a, m->hosts, m->n_hosts, 0, sizeof *m->hosts);
     for (int i = 0; i < m->n_hosts; i++) {
         struct model_host *h = &m->hosts[i];
-        h->hugepages = copy_array(a, h->hugepages, h->n_hugepages, sizeof *h->hugepages);
-        h->numa = copy_array(a, h->numa, h->n_numa, sizeof *h->numa);
-        h->storage = copy_array(a, h->storage, h->n_storage, sizeof *h->storage);
+        h->hugepages = arena_copy_array(a, h->hugepages, h->n_hugepages, 0, sizeof *h->hugepages);
+        h->numa = arena_copy_array(a, h->numa, h->n_numa, 0, sizeof *h->numa);
+        h->storage = arena_copy_array(a, h->storage, h->n_storage, 0, sizeof *h->storage);
         h->n_vms = 0;
     }
-}
-
-static void list_vms(struct model *m)
-{
-    for (int v = 0; v < m->n_vms; v++)
-        if (m->vms[v].host != MODEL_NONE)
-            m->hosts[m->vms[v].host].n_vms++;
-    for (int h = 0; h < m->n_hosts; h++) {
-        m->hosts[h].vms = arena_array(&m->arena, (size_t)m->hosts[h].n_vms, sizeof(int));
-        m->hosts[h].n_vms = 0;
-    }
-    for (int v = 0; v < m->n_vms; v++)
-        if (m->vms[v].host != MODEL_NONE) {
-            struct model_host *h = &m->hosts[m->vms[v].host];
-            h->vms[h->n_vms++] = v;
-        }
 }
 
 static void add_pages(struct model_host *h, const struct model_vm *vm, int64_t pages)
@@ -121,10 +97,10 @@ struct model *applied_new(const struct model *m, const int *at)
     *x = *m;
     x->arena = (struct arena){0};
     copy_hosts(x);
-    x->vms = copy_array(&x->arena, m->vms, m->n_vms, sizeof *x->vms);
+    x->vms = arena_copy_array(&x->arena, m->vms, m->n_vms, 0, sizeof *x->vms);
     for (int v = 0; at != NULL && v < m->n_vms; v++)
         if (at[v] >= 0 && at[v] != x->vms[v].host)
             move(x, v, at[v]);
-    list_vms(x);
+    model_list_vms_by_host(x);
     return x;
 }

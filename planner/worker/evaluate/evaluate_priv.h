@@ -58,7 +58,7 @@ int evaluation_plan_vm_power(struct evaluation *e, struct err *err);
 int waiting_moves(const struct evaluation *e, struct planner_move **ret);
 
 /* By the measure of the goal, does the old result do no worse than the new? */
-bool waiting_is_as_good(const struct evaluation *e, const struct planner_result *old,
-                        const struct planner_result *new);
+bool waiting_is_as_good(const struct evaluation *e, const struct planner_problem *p,
+                        const struct planner_result *old, const struct planner_result *new);
 
 #endif

@@ -433,7 +433,7 @@ static int keep_waiting(struct evaluation *e, struct err *err)
     evaluation_show(e, NULL);
     if (rc < 0)
         return rc;
-    if (old->n_actions == n && waiting_is_as_good(e, old, found)) {
+    if (old->n_actions == n && waiting_is_as_good(e, &p, old, found)) {
         e->result = old;
         old = found;
         rc = accepts_states(e, err);

@@ -1,5 +1,6 @@
 /* waiting.c - a policy's own proposal that nobody has answered yet: proposed again while it is as
  * good as what a new search finds, so that a plan does not change under its approver's eyes. */
+#include "planner/core/wake.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/canon.h"
 
@@ -28,28 +29,14 @@ int waiting_moves(const struct evaluation *e, struct planner_move **ret)
     return n;
 }
 
-/* How much of what must leave stays, over all sources. */
-static int64_t relief_missing(const struct evaluation *e, const struct planner_result *r)
-{
-    int64_t missing = 0;
-    for (int i = 0; i < e->n_sources && e->host_relief != NULL; i++) {
-        int64_t left = e->host_relief[e->sources[i]];
-        for (int k = 0; k < r->n_actions; k++)
-            if (r->actions[k].type == PLAN_MIGRATE && r->actions[k].from == e->sources[i])
-                left = sat_sub(left, MAX(e->vm_load[r->actions[k].vm], (int64_t)0));
-        missing = sat_add(missing, MAX(left, (int64_t)0));
-    }
-    return missing;
-}
-
 /* By the measure of the goal, does the old do no worse than the new? Balance may be worse by 2 %,
  * so that noise does not decide. */
-bool waiting_is_as_good(const struct evaluation *e, const struct planner_result *old,
-                        const struct planner_result *new)
+bool waiting_is_as_good(const struct evaluation *e, const struct planner_problem *p,
+                        const struct planner_result *old, const struct planner_result *new)
 {
     switch (e->objective.goal) {
     case PLANNER_RELIEVE:
-        return relief_missing(e, old) <= relief_missing(e, new);
+        return wake_missing_relief(p, old) <= wake_missing_relief(p, new);
     case PLANNER_DRAIN:
         return old->n_actions >= new->n_actions;
     case PLANNER_CONSOLIDATE:
