@@ -136,13 +136,14 @@ struct places {
     unsigned preparing; /* outgoing migrations whose preparation still occupies a CPU core */
 };
 
-/* QEMU reports a disk copy in bursts of 16 MiB, which is too late for a short migration. If the
- * next one starts after a third of the estimate, the two end far enough apart to keep the link
- * busy. */
+/* QEMU reports a disk copy in bursts of 16 MiB, so the estimate decides for a short migration. The
+ * next migration starts after a third of the estimate, or after half if copies share the link. An
+ * earlier start would make the migrations end together, which lengthens their downtimes. */
 static bool is_ending(const struct plan_move *m, const Skein__Progress *p)
 {
-    if (m->how.storage != MIGRATE_STORAGE_NONE && m->estimate_ms <= 2 * MIGRATION_PREPARATION_MS)
-        return p != NULL && p->total_mib > 0 && (msec)p->elapsed_ms >= m->estimate_ms / 3;
+    msec divisor = MIGRATION_COPYING(m->how.concurrent) > 1 ? 2 : 3;
+    if (m->how.storage != MIGRATE_STORAGE_NONE && m->estimate_ms <= 3 * MIGRATION_PREPARATION_MS)
+        return p != NULL && p->total_mib > 0 && (msec)p->elapsed_ms >= m->estimate_ms / divisor;
     return p != NULL && p->remaining_mib < p->total_mib &&
            (double)p->elapsed_ms * (double)p->remaining_mib <=
                MIGRATION_PREPARATION_MS * (double)(p->total_mib - p->remaining_mib);

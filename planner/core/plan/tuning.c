@@ -240,6 +240,11 @@ static int64_t choose_slots(const struct planner_problem *p, const struct planne
     while (most > FEWEST_SLOTS && !allows_slots(p, step, n, most))
         most--;
     const int64_t choices[] = {FEWEST_SLOTS, p->model->limits.total, most};
+    /* Creating and mirroring the destination's disks doubles the preparation. */
+    int64_t preparations_ms = 0;
+    for (const struct planner_action *a = step; a < step + n; a++)
+        preparations_ms +=
+            MIGRATION_PREPARATION_MS * (a->how.storage == MIGRATE_STORAGE_NONE ? 1L : 2L);
     int64_t chosen = FEWEST_SLOTS, shortest_ms = INT64_MAX;
     for (size_t i = 0; i < ARRAY_SIZE(choices); i++) {
         if (choices[i] < p->model->limits.total && shortest_ms < INT64_MAX)
@@ -248,7 +253,7 @@ static int64_t choose_slots(const struct planner_problem *p, const struct planne
             continue;
         _cleanup_(freep) struct planner_action *tried = xmemdup(step, (size_t)n * sizeof *step);
         int64_t ms = complete_step(p, tried, n, choices[i]);
-        if (choices[i] == FEWEST_SLOTS && ms / n < MIGRATION_PREPARATION_MS)
+        if (choices[i] == FEWEST_SLOTS && ms < preparations_ms)
             continue;
         shortest_ms = MIN(shortest_ms, ms);
         if (sat_mul(ms, 100) <= sat_mul(shortest_ms, MORE_SLOTS_PERCENT))

@@ -176,7 +176,6 @@ static void sharing_a_link_does_not_exceed_the_downtime_limit(void **state _unus
     assert_int_equal(drain(doc).steps, 8);
 }
 
-/* Slow hosts lower the measured rate, and two slots would lower the next measurement further. */
 static void short_migrations_get_all_slots_that_a_slow_link_allows(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(8);
@@ -197,6 +196,8 @@ static void disk_copies_share_a_slow_link_less(void **state _unused_)
     assert_int_equal(drain(doc).how.concurrent, 8);
     update_all(doc, "hosts", "{'migration_mbps':200}");
     assert_int_equal(drain(doc).how.concurrent, 2); /* 3 MiB at a fifth of the link: 700 ms */
+    update_all(doc, "vms", "{'memory_mib':48,'local_disk_mib':48}");
+    assert_int_equal(drain(doc).how.concurrent, 3); /* two slots would leave gaps */
 }
 
 static void a_guessed_link_is_shared_only_by_quiet_vms(void **state _unused_)

@@ -50,8 +50,8 @@ static char *worker_wants_disk_copies(struct world *w, const struct evaluation *
     return copies;
 }
 
-/* Reports the progress of every started migration after 10 s, and lets none of them end. */
-static void keep_copying(struct world *w, uint64_t remaining_percent)
+/* Reports the progress of every started migration, and lets none of them end. */
+static void keep_copying_at(struct world *w, uint64_t elapsed_ms, uint64_t remaining_percent)
 {
     for (int tick = 0; tick < 20; tick++) {
         for (struct journal *j = w->journals; j < w->journals + w->n_journals; j++) {
@@ -61,12 +61,17 @@ static void keep_copying(struct world *w, uint64_t remaining_percent)
             p.has_total_mib = p.has_remaining_mib = p.has_elapsed_ms = 1;
             p.total_mib = 100;
             p.remaining_mib = remaining_percent;
-            p.elapsed_ms = 10000;
+            p.elapsed_ms = elapsed_ms;
             j->ends = w->now + 2000;
             WITH_STEP(w, 0, leader_progress(me->d, s, me->st, "hv1", &p));
         }
         world_tick(w);
     }
+}
+
+static void keep_copying(struct world *w, uint64_t remaining_percent)
+{
+    keep_copying_at(w, 10000, remaining_percent);
 }
 
 static void approve_rolling_step(struct world *w)
@@ -114,7 +119,9 @@ static void a_short_disk_copy_ends_by_its_estimate(void **state _unused_)
     WITH_WORLD(10);
     w.worker = worker_wants_disk_copies;
     approve_rolling_step(&w);
-    keep_copying(&w, 50);
+    keep_copying_at(&w, 1900, 10); /* the estimate is 4 s */
+    assert_int_equal(w.starts, 2);
+    keep_copying_at(&w, 2000, 90);
     assert_int_equal(w.starts, 3);
 }
 
