@@ -249,6 +249,8 @@ Skein__ActionReport action_report(const struct action *a, const struct step *s)
     report.downtime_ms = r->downtime_ms;
     report.has_transferred_mib = r->has_transferred_mib;
     report.transferred_mib = r->transferred_mib;
+    if (a->has_sent_data)
+        CODEC_SET(&report, setup_ms, (uint64_t)a->setup_ms);
     report.permit = r->permit != NULL ? r->permit->id : NULL;
     report.evidence = r->evidence;
     report.holder = r->holder;

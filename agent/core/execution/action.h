@@ -150,6 +150,8 @@ struct action {
     uint64_t progress_job, abort_job;
     msec progress_mono, abort_mono;
     struct hv_progress progress;
+    bool has_sent_data;
+    msec setup_ms; /* the part of the migration that sent no data; 0 if unknown */
     struct convergence ladder;
     struct carry carry;
     struct state_transfer transfer;

@@ -346,6 +346,16 @@ static void ask_progress(struct action *a, struct step *s)
     a->progress_mono = s->now.mono;
 }
 
+/* The setup lasts until the last poll that shows no data. One more polling interval stands for the
+ * rest of the preparation and for the cleanup after the switchover. */
+static void measure_setup(struct action *a)
+{
+    msec waited = a->progress_mono - a->since_mono;
+    a->has_sent_data = a->has_sent_data || a->progress.total_mib > 0;
+    if (a->state == EXEC_RUNNING && !a->has_sent_data && waited >= EXEC_PROGRESS_EVERY)
+        a->setup_ms = waited + EXEC_PROGRESS_EVERY;
+}
+
 /* The guest goes on at the destination. Refused or lost: the next look asks again. */
 static void switch_over(struct action *a, struct step *s)
 {
@@ -615,6 +625,7 @@ bool move_hv(struct exec *e, struct action *a, struct step *s, const struct hv_r
             if (bandwidth_must_be_set_again(a, s, &result->progress))
                 action_job(a, s, HV_TUNE);
             a->progress = result->progress;
+            measure_setup(a);
             climb(a, s);
             convergence_phase(&a->ladder, phase, sizeof phase);
             action_progress(e, a, s, phase);

@@ -25,6 +25,7 @@ struct lesson {
     const struct plan *plan;
     const struct plan_move *move;
     uint64_t ended, ms, mib;
+    uint64_t setup_ms; /* 0 if the source did not measure the setup */
     uint32_t downtime_ms;
 };
 
@@ -50,6 +51,7 @@ static void add_plan(struct lessons *l, const struct plan *p)
                                      .ended = r->ended_at_ms,
                                      .ms = r->ended_at_ms - r->started_at_ms,
                                      .mib = r->transferred_mib,
+                                     .setup_ms = MIN(r->setup_ms, (uint64_t)SETUP_LONG),
                                      .downtime_ms = r->downtime_ms});
     }
 }
@@ -113,8 +115,17 @@ static uint64_t carried_mib(const struct lessons *l, size_t at, bool out)
     return sum;
 }
 
-/* Returns the rate at one end of a step, over the time in which any of its migrations ran.
- * As in the forecast, only the first migration's setup is not overlapped by other migrations. */
+/* Returns the time in which a migration sent data. The bounds limit the error of a short copy. */
+static uint64_t copy_ms(const struct lessons *l, const struct lesson *x, uint64_t default_setup_ms)
+{
+    if (x->move->how.between_sites)
+        return x->ms - MIN(x->ms / 2, (uint64_t)SITE_SETUP_MS);
+    if (x->setup_ms > 0)
+        return x->ms - MIN(x->ms / 4 * 3, x->setup_ms);
+    return x->ms - MIN(x->ms / 2, l->setup_ms > 0 ? l->setup_ms : default_setup_ms);
+}
+
+/* Returns the rate at one end of a step, over the time in which any of its migrations sent data. */
 static uint64_t step_mbps(const struct lessons *l, size_t at, bool out)
 {
     const struct lesson *x = &l->items[at];
@@ -125,13 +136,13 @@ static uint64_t step_mbps(const struct lessons *l, size_t at, bool out)
             strcmp(end_of(x, out), end_of(y, out)) != 0)
             continue;
         uint64_t until = MIN(y->ended, earliest);
-        earliest = MIN(earliest, y->ended - y->ms);
+        earliest = MIN(earliest, y->ended - copy_ms(l, y, MIGRATION_SETUP_MS));
         ms += until - earliest;
         mib += MIN(y->mib, (uint64_t)INT32_MAX);
     }
-    if (ms < LEAST_MS)
+    if (ms + MIGRATION_SETUP_MS < LEAST_MS)
         return 0;
-    return mib * 8389 / (ms - MIN(ms / 2, l->setup_ms > 0 ? l->setup_ms : MIGRATION_SETUP_MS));
+    return mib * 8389 / ms;
 }
 
 /* Returns the rate of the migration's busier host, which was the bottleneck. The rate applies to
@@ -141,12 +152,8 @@ static uint64_t rate_mbps(const struct lessons *l, size_t at)
     const struct migration_choice *how = &l->items[at].move->how;
     if (how->concurrent > 0 || (l->items[at].plan->body->n_moves > 1 && !how->between_sites))
         return MAX(step_mbps(l, at, true), step_mbps(l, at, false));
-    uint64_t setup = l->setup_ms > 0 ? l->setup_ms : SETUP_MS;
-    if (how->between_sites)
-        setup = SITE_SETUP_MS;
-    uint64_t took = l->items[at].ms, ms = MAX(took - MIN(took, setup), took / 2);
     uint64_t mib = MAX(carried_mib(l, at, true), carried_mib(l, at, false));
-    return mib * 8389 / MAX(ms, (uint64_t)1); /* 2^20 * 8 / 1000 */
+    return mib * 8389 / copy_ms(l, &l->items[at], SETUP_MS); /* 2^20 * 8 / 1000 */
 }
 
 static bool as_allowed(const struct lesson *x, uint64_t mbps)
@@ -209,6 +216,20 @@ static uint64_t setup_of(const struct lessons *l)
     return (uint64_t)MAX(MIN((y - slope * x / 1000) / n, shortest * 3 / 4), (int64_t)1);
 }
 
+/* Returns the mean setup time of the newest migrations within a site, if their sources measured
+ * most of them. Otherwise, as with migrations through a manager, returns the inferred time. */
+static uint64_t typical_setup_ms(const struct lessons *l)
+{
+    uint64_t sum = 0, measured = 0, n = MIN(l->n, (size_t)LEARN_LINKS);
+    for (size_t i = 0; i < n; i++) {
+        if (l->items[i].setup_ms == 0 || l->items[i].move->how.between_sites)
+            continue;
+        sum += l->items[i].setup_ms;
+        measured++;
+    }
+    return measured > n / 2 ? sum / measured : l->setup_ms;
+}
+
 void learn(const struct state *state, struct learnt *ret)
 {
     struct lessons l = {0};
@@ -229,7 +250,8 @@ void learn(const struct state *state, struct learnt *ret)
         ret->vms[i].mib /= MAX(ret->vms[i].n, 1u);
         ret->vms[i].zstd_mib /= MAX(ret->vms[i].n_zstd, 1u);
     }
-    ret->setup_ms = l.setup_ms = setup_of(&l);
+    l.setup_ms = setup_of(&l);
+    ret->setup_ms = typical_setup_ms(&l);
     for (size_t i = 0; i < ret->n_links; i++) {
         ret->links[i].out_mbps = fastest(&l, ret->links[i].host, true);
         ret->links[i].in_mbps = fastest(&l, ret->links[i].host, false);

@@ -4,8 +4,8 @@
  *
  * Of a VM the mean of its newest moves counts; of a link the fastest that it was during the newest,
  * by all that it carried then. A move that was as fast as it was allowed to be says nothing about
- * its link, and a short one says little. What moves take besides copying shows when those of
- * different sizes are compared. */
+ * its link, and a short one says little. The source measures the setup time. Without that
+ * measurement, the setup time is inferred from migrations of different sizes. */
 #ifndef SKEIN_AGENT_CORE_FLEET_LEARN_H
 #define SKEIN_AGENT_CORE_FLEET_LEARN_H
 

@@ -128,8 +128,9 @@ struct world {
     msec order_delay;  /* until the hypervisor acts on an order; 0: chance */
     msec admit_takes;  /* the destination's hypervisor, to say whether a VM may come; 0: chance */
     uint64_t vm_mib;
-    bool unlocked; /* no lock guards the disks, and a tag allows that */
-    bool unread;   /* hv1 has not read the definitions of its VMs */
+    msec no_data_until; /* migrations report no data before this time */
+    bool unlocked;      /* no lock guards the disks, and a tag allows that */
+    bool unread;        /* hv1 has not read the definitions of its VMs */
     bool faults, no_planner, excused[VMS];
     bool tries_again;   /* what hypervisors recover from is no end: another permit may follow */
     bool silent_on_age; /* hypervisors do not say for how long a job has run */

@@ -363,6 +363,8 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
                                            .total_mib = w->vm_mib,
                                            .remaining_mib = w->vm_mib / 2,
                                            .transferred_mib = (uint64_t)w->now / 1000};
+        if (w->now < w->no_data_until)
+            r->progress = (struct hv_progress){.running = m != NULL};
         break;
     case HV_ABORT:
         w->abort_calls++;

@@ -474,6 +474,25 @@ static void an_agent_that_died_adopts_its_job(void **state)
     }
 }
 
+static void the_report_has_the_time_before_the_first_data(void **state _unused_)
+{
+    struct attempt t = {0};
+    attempt_init(&t);
+    t.w.fate_forced = true;
+    t.w.force_fate = FATE_STUCK;
+    t.w.no_data_until = INT64_MAX;
+    send_start(&t.w, 1, "hv1", &t.permit, &t.body, t.approvals, t.n_approvals, false);
+    for (int i = 0; i < 100 && !t.w.doms[0][1].job; i++)
+        run(&t.w, 100);
+    t.w.no_data_until = t.w.now + 3000;
+    run(&t.w, 6000);
+    t.w.no_data_until = INT64_MAX; /* libvirt reports no data after the switchover either */
+    run(&t.w, 2000);
+    const struct step step = {.conf = &t.w.hosts[0].conf};
+    assert_in_range(action_report(t.w.hosts[0].exec->actions[0], &step).setup_ms, 2900, 3700);
+    attempt_done(&t);
+}
+
 static void an_order_still_on_its_way_is_waited_for(void **state)
 {
     (void)state;
@@ -614,6 +633,7 @@ int main(void)
         cmocka_unit_test(cancel_works_in_every_state),
         cmocka_unit_test(a_job_that_a_person_began_is_left_alone),
         cmocka_unit_test(an_agent_that_died_adopts_its_job),
+        cmocka_unit_test(the_report_has_the_time_before_the_first_data),
         cmocka_unit_test(a_restarted_agent_leaves_a_persons_job_alone),
         cmocka_unit_test(a_restarted_agent_aborts_its_own_job),
         cmocka_unit_test(an_order_still_on_its_way_is_waited_for),

@@ -14,6 +14,7 @@ struct fixture {
     msec now;
     int nonce;
     int zstd_level, concurrent; /* of the next moves */
+    uint64_t setup_ms;          /* as the source reports it for the next moves */
     bool is_unlimited;          /* the next moves have no bandwidth limit */
 };
 
@@ -63,6 +64,7 @@ static void succeed(struct fixture *f, const struct plan *p, const char *action,
     r->ended_at_ms = (uint64_t)(f->now + ms);
     r->downtime_ms = (uint32_t)(ms / 100);
     r->transferred_mib = mib;
+    CODEC_SET(r, setup_ms, f->setup_ms);
     apply(f, e);
 }
 
@@ -177,7 +179,7 @@ static void a_fast_compressed_move_does_not_show_the_limit_of_its_link(void **st
     state_free(f.st);
 }
 
-static void a_rolling_step_counts_one_setup_and_no_pause(void **state _unused_)
+static void a_rolling_step_counts_only_the_time_of_its_copies(void **state _unused_)
 {
     static const struct test_move moves[] = {
         {0, 1, "hv1", "hv2"}, {0, 2, "hv1", "hv3"}, {0, 3, "hv1", "hv2"}};
@@ -190,8 +192,27 @@ static void a_rolling_step_counts_one_setup_and_no_pause(void **state _unused_)
     f.now += MINUTE;
     succeed(&f, p, "s1-2", 2300, 40);
     learn(f.st, &l);
-    assert_int_equal(learnt_link(&l, "hv1")->out_mbps, 201); /* 120 MiB in 3.5 + 2.3 - 0.8 s */
-    assert_int_equal(learnt_link(&l, "hv3")->in_mbps, 201);
+    assert_int_equal(learnt_link(&l, "hv1")->out_mbps, 239); /* 120 MiB in 2.7 + 1.5 s */
+    assert_int_equal(learnt_link(&l, "hv3")->in_mbps, 239);
+    learnt_done(&l);
+    state_free(f.st);
+}
+
+static void a_slow_setup_does_not_lower_the_link_speed(void **state _unused_)
+{
+    static const struct test_move moves[] = {{0, 1, "hv1", "hv2"}, {0, 2, "hv1", "hv3"}};
+    struct fixture f = {.st = state_new(&conf), .now = NOW, .setup_ms = 4000};
+    struct learnt l;
+    moved(&f, 3, "hv4", "hv5", 7000, 72);
+    f.concurrent = 2;
+    const struct plan *p = start(&f, moves, ARRAY_SIZE(moves));
+    succeed(&f, p, "s1-0", 7000, 72);
+    f.now += 6000;
+    succeed(&f, p, "s1-1", 7000, 72);
+    learn(f.st, &l);
+    assert_int_equal(learnt_link(&l, "hv1")->out_mbps, 201); /* 72 MiB in 3 s */
+    assert_int_equal(learnt_link(&l, "hv4")->out_mbps, 201);
+    assert_int_equal(l.setup_ms, 4000);
     learnt_done(&l);
     state_free(f.st);
 }
@@ -231,7 +252,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_measured_is_learnt),
         cmocka_unit_test(what_moves_take_besides_copying_is_told_apart),
-        cmocka_unit_test(a_rolling_step_counts_one_setup_and_no_pause),
+        cmocka_unit_test(a_rolling_step_counts_only_the_time_of_its_copies),
+        cmocka_unit_test(a_slow_setup_does_not_lower_the_link_speed),
         cmocka_unit_test(moves_at_once_share_a_link),
         cmocka_unit_test(a_limited_move_does_not_erase_what_a_drain_measured),
         cmocka_unit_test(unequal_shares_do_not_overstate_the_link),
