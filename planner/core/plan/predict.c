@@ -15,7 +15,8 @@
 /* Data that QEMU counts as sent but that still waits in socket buffers, which adds to downtime.
  * Measured with one to eight migrations on links of 50 and 200 Mbit/s. */
 #define QUEUED_KIB 1024
-#define QUEUED_WITH_DISKS_KIB 3072 /* the switchover also waits for the disk mirrors to flush */
+#define QUEUED_WITH_MULTIFD_KIB 1536 /* QEMU also holds one packet of 512 KiB */
+#define QUEUED_WITH_DISKS_KIB 3072   /* the switchover also waits for the disk mirrors to flush */
 /* QEMU samples 512 pages per GiB for one second, so a dirty rate has this resolution. */
 #define DIRTY_RATE_STEP_KIB_S 2048
 #define MAX_ROUNDS 30
@@ -535,7 +536,9 @@ bool predict_converges(const struct model *m, const struct planner_action *a, in
     const struct model_vm *vm = &m->vms[a->vm];
     const struct route r = route_of(m, a->from, a->to, sharing, sharing);
     int64_t kib_s = capped(share_kib_s(r, true), &a->how);
-    int64_t queued = a->how.storage != MIGRATE_STORAGE_NONE ? QUEUED_WITH_DISKS_KIB : QUEUED_KIB;
+    int64_t queued = migration_uses_multifd(&a->how) ? QUEUED_WITH_MULTIFD_KIB : QUEUED_KIB;
+    if (a->how.storage != MIGRATE_STORAGE_NONE)
+        queued = QUEUED_WITH_DISKS_KIB;
     if (sharing > 1 && ms_for(queued, kib_s) + SWITCH_MS > a->how.downtime_ms)
         return false;
     if (a->how.zstd_level > 0) {

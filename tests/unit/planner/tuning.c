@@ -176,6 +176,14 @@ static void sharing_a_link_does_not_exceed_the_downtime_limit(void **state _unus
     assert_int_equal(drain(doc).steps, 8);
 }
 
+static void a_queued_multifd_packet_counts_towards_the_downtime(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(8);
+    update_all(doc, "hosts", DEBIAN_13);
+    update_all(doc, "hosts", "{'migration_mbps':200}");
+    assert_int_equal(drain(doc).how.concurrent, 6); /* 1.5 MiB at a sixth of the link: 420 ms */
+}
+
 static void short_migrations_get_all_slots_that_a_slow_link_allows(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(8);
@@ -447,6 +455,7 @@ int main(void)
         cmocka_unit_test(a_low_concurrency_keeps_the_ordinary_steps),
         cmocka_unit_test(a_vm_that_needs_the_whole_link_moves_alone),
         cmocka_unit_test(sharing_a_link_does_not_exceed_the_downtime_limit),
+        cmocka_unit_test(a_queued_multifd_packet_counts_towards_the_downtime),
         cmocka_unit_test(short_migrations_get_all_slots_that_a_slow_link_allows),
         cmocka_unit_test(disk_copies_share_a_slow_link_less),
         cmocka_unit_test(a_guessed_link_is_shared_only_by_quiet_vms),
