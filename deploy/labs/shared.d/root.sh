@@ -32,7 +32,9 @@ root_make() {
     echo "creating a Debian $release root file system in $folder (first run only)"
     rm -rf --one-file-system "$folder"
     mkdir -p "$folder"
-    debootstrap --variant=minbase --include=ca-certificates "$release" "$folder" "$mirror" >"$folder.log" || { tail -3 "$folder.log" >&2 && return 1; }
+    # debootstrap mounts /proc and /sys in the new root. The namespace keeps these mounts out of the machine's mount table.
+    unshare --mount debootstrap --variant=minbase --include=ca-certificates "$release" "$folder" "$mirror" >"$folder.log" ||
+        { tail -3 "$folder.log" >&2 && return 1; }
     root_sources "$release" | sed 's/^/deb /' >"$folder/etc/apt/sources.list"
     touch "$folder.done"
 }
