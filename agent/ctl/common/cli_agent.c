@@ -18,6 +18,8 @@
 #define ANSWER_MAX ((size_t)64 << 20) /* bytes; a fleet's snapshot fits */
 #define TIMEOUT_S 30L                 /* the agent itself gives up after 10 */
 #define CONNECT_TIMEOUT_S 4L /* until the next server is tried; includes the TLS handshake */
+/* libcurl decrypts the key during the handshake, which takes seconds on a slow or busy CPU. */
+#define ENCRYPTED_KEY_CONNECT_TIMEOUT_S 15L
 
 static size_t on_data(char *data, size_t size, size_t n, void *arg)
 {
@@ -213,7 +215,9 @@ static int send_to(const struct cli *cli, struct request *r, bool others, bool *
         r->connect_to != NULL ? curl_slist_append(NULL, r->connect_to) : NULL;
     curl_easy_setopt(curl, CURLOPT_CONNECT_TO, route);
     if (others)
-        curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT, CONNECT_TIMEOUT_S);
+        curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT,
+                         is_encrypted(cli->tls_key) ? ENCRYPTED_KEY_CONNECT_TIMEOUT_S
+                                                    : CONNECT_TIMEOUT_S);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, r->take);
     curl_easy_setopt(curl, CURLOPT_WRITEDATA, r->arg);
     if (r->body != NULL) {
