@@ -248,11 +248,23 @@ static const char *state_text(const struct view_host *host, const struct state *
     return text != NULL && strcmp(text, "up") == 0 && host->summary->closed ? "cordoned" : text;
 }
 
+/* A woken host's agent reports before its hypervisor responds, so the host's size is unknown. */
+static bool awaits_hypervisor_after_wake(const struct view_host *host, const struct state *state)
+{
+    if (host->summary == NULL || !host->summary->has_hypervisor_ok || host->summary->hypervisor_ok)
+        return false;
+    const struct plan *p = state_find_wake_plan(state, host->name);
+    return p != NULL && plan_state_running(p->state);
+}
+
 static json_t *host_like(const struct view_host *host, const json_t *like,
                          const struct state *state, const struct step *s)
 {
     const Skein__HostPower *sleep = state != NULL ? state_power(state, host->name) : NULL;
     const Skein__HostDetail *kept = sleep != NULL && sleep->asleep ? sleep->detail : NULL;
+    const struct view_host unseen = {.name = host->name};
+    if (kept != NULL && awaits_hypervisor_after_wake(host, state))
+        host = &unseen; /* the host stays in standby, so that placements keep waiting for it */
     const Skein__HostSummary *summary =
         host->summary == NULL && kept != NULL ? kept->summary : host->summary;
     const Skein__HostCapability *capability =

@@ -186,21 +186,6 @@ int leader_check_wake_conflict(const struct state *state, const struct plan *p, 
     return 0;
 }
 
-/* Returns an open plan that has yet to wake the host, preferably a running plan, or NULL. */
-static const struct plan *plan_waking(const struct state *state, const char *host)
-{
-    const struct plan *found = NULL;
-    FOR_EACH_PLAN_NEWEST_FIRST (p, state)
-        for (size_t k = 0; !plan_state_ended(p->state) && k < p->body->n_moves; k++) {
-            const struct plan_item *item = &p->items[k];
-            if (item->move->type != PLAN_WAKE || !is_due(item) || strcmp(item->move->to, host) != 0)
-                continue;
-            if (found == NULL || plan_state_running(p->state))
-                found = p;
-        }
-    return found;
-}
-
 bool leader_rolling_update_awaits_wakeup(const struct step *s, const struct view *view,
                                          const struct state *state)
 {
@@ -278,7 +263,7 @@ void leader_wake_hosts_for_placement(const struct leader *d, const struct step *
             continue;
         if (!awaits)
             reservations_block_host_standby(d->reservations, host, s->now.mono + PLACEMENT_MS);
-        const struct plan *p = plan_waking(state, host);
+        const struct plan *p = state_find_wake_plan(state, host);
         if (p != NULL)
             json_object_update_new(wake, json_pack("{s:s, s:s}", "plan", p->body->id, "plan_state",
                                                    plan_state_name(p->state)));

@@ -27,6 +27,21 @@ size_t state_powers(const struct state *st, Skein__HostPower *const **ret)
     return st->n_power;
 }
 
+const struct plan *state_find_wake_plan(const struct state *st, const char *host)
+{
+    const struct plan *found = NULL;
+    FOR_EACH_PLAN_NEWEST_FIRST (p, st)
+        for (size_t k = 0; !plan_state_ended(p->state) && k < p->body->n_moves; k++) {
+            const struct plan_item *item = &p->items[k];
+            if (item->move->type != PLAN_WAKE || plan_action_ended(plan_item_state(item)))
+                continue;
+            if (strcmp(item->move->to, host) == 0 &&
+                (found == NULL || plan_state_running(p->state)))
+                found = p;
+        }
+    return found;
+}
+
 /* Takes record; NULL where there are too many. */
 static Skein__HostPower *add(struct state *st, Skein__HostPower *record)
 {

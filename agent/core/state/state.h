@@ -173,6 +173,8 @@ Skein__Roots *state_roots_message(const struct trust_roots *roots); /* new */
  */
 const Skein__HostPower *state_power(const struct state *st, const char *host);
 size_t state_powers(const struct state *st, Skein__HostPower *const **ret);
+/* Returns an open plan that has yet to wake the host, preferably a running plan, or NULL. */
+const struct plan *state_find_wake_plan(const struct state *st, const char *host);
 
 /* The newest signed heads of the hosts' audit logs, sorted by host. */
 size_t state_heads(const struct state *st, Skein__AuditHead *const **ret);

@@ -66,8 +66,8 @@ large=(--vcpus 1 --memory-mib 12288)
 check "a policy that wakes no host for placements is automatic" skein policy auto --yes thermal_relief $(as admin)
 check "so a placement does not wait" prints "skein host wake hv6" exits 1 skein place "${large[@]}"
 check "and has not said that it would" lacks "Waiting for" "$WORK/.printed"
-check "a consolidation is automatic" skein policy auto --yes consolidation --param n_plus=0 $(as admin)
 check "a dry run names the only host that is large enough" prints "skein host wake hv6" exits 1 skein place --dry-run "${large[@]}"
+check "a consolidation is automatic" skein policy auto --yes consolidation --param n_plus=0 $(as admin)
 check "a placement has that host woken" eval '[ "$(skein place "${large[@]}" -o name)" = hv6 ]'
 check "no other host has woken" asleep hv7
 

@@ -166,10 +166,14 @@ static Skein__Entry *report(const struct fixture *f, const char *action, Skein__
     return e;
 }
 
-static json_t *snapshot_of(const struct state *st, const char *host)
+/* The leader has received `summary`, unless it is NULL. */
+static json_t *snapshot_with(const struct state *st, const char *host,
+                             const Skein__HostSummary *summary)
 {
     const struct step s = {.now = {.mono = 100000, .wall = NOW + MINUTE}, .conf = &state_conf};
     struct view *view = view_new();
+    if (summary != NULL)
+        view_summary(view, summary, s.now, 0);
     json_t *doc = snapshot_make(view, st, &s, 1), *found = NULL, *h;
     size_t i;
     json_array_foreach(json_object_get(doc, "hosts"), i, h)
@@ -180,6 +184,35 @@ static json_t *snapshot_of(const struct state *st, const char *host)
     json_decref(doc);
     view_free(view);
     return found;
+}
+
+static json_t *snapshot_of(const struct state *st, const char *host)
+{
+    return snapshot_with(st, host, NULL);
+}
+
+static void a_woken_host_stays_in_standby_until_its_hypervisor_responds(void **state)
+{
+    (void)state;
+    struct fixture f;
+    begin(&f);
+    assert_ok(apply(&f, test_permit(NOW, f.p, "s1-1", 1, 1)), &f.err);
+    assert_ok(apply(&f, report(&f, "s1-1", A(RUNNING), "hv3")), &f.err);
+    assert_ok(apply(&f, report(&f, "s1-1", A(SUCCEEDED), NULL)), &f.err);
+    Skein__HostSummary summary = SKEIN__HOST_SUMMARY__INIT;
+    summary.host = (char *)"hv3";
+    CODEC_SET(&summary, state, SKEIN__HOST_STATE__HOST_UP);
+    CODEC_SET(&summary, hypervisor_ok, 0);
+
+    _cleanup_json_ json_t *waking = snapshot_with(f.st, "hv3", &summary);
+    assert_string_equal(json_string_value(json_object_get(waking, "state")), "standby");
+    assert_int_equal(json_integer_value(json_object_get(json_object_get(waking, "cpu"), "cores")),
+                     32);
+
+    summary.hypervisor_ok = 1;
+    _cleanup_json_ json_t *awake = snapshot_with(f.st, "hv3", &summary);
+    assert_string_equal(json_string_value(json_object_get(awake, "state")), "up");
+    state_free(f.st);
 }
 
 static void a_drill_proves_that_a_host_wakes(void **state)
@@ -247,6 +280,7 @@ int main(void)
         cmocka_unit_test(bodies_have_actions_of_hosts),
         cmocka_unit_test(a_host_is_switched_once_a_step),
         cmocka_unit_test(a_drill_proves_that_a_host_wakes),
+        cmocka_unit_test(a_woken_host_stays_in_standby_until_its_hypervisor_responds),
         cmocka_unit_test(what_a_host_says_of_others_is_not_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
