@@ -10,6 +10,7 @@
 #include "planner/core/planner.h"
 #include "proto/base/texts.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 /* The leader plans in its main loop, so one call must be short. The cost of an attempt grows with
  * the number of VMs. */
@@ -508,4 +509,10 @@ int site_waves_next(struct site_waves *w, msec now, struct planner_result **ret,
     }
     *ret_retry_at = now;
     return 0;
+}
+
+json_t *site_wave_totals(int64_t mib, int64_t ms, int64_t downtime_ms)
+{
+    return json_pack("{s:o, s:o, s:o}", "mib", json_quantity(mib), "ms", json_quantity(ms),
+                     "downtime_ms", json_quantity(downtime_ms));
 }

@@ -34,5 +34,6 @@ char *site_waves_explain(const struct site_waves *w, msec now, msec retry_at);
 
 /* Why a VM of the drained site cannot move; NULL if no obstacle has been found. */
 const struct fit_refusal *site_waves_obstacle(const struct site_waves *w, int vm);
+json_t *site_wave_totals(int64_t mib, int64_t ms, int64_t downtime_ms); /* a new reference */
 
 #endif

@@ -31,7 +31,7 @@ int file_open(const char *path, int flags)
     return privileged_opener(path, flags);
 }
 
-static int io_error(struct err *err, const char *path)
+int file_io_error(struct err *err, const char *path)
 {
     return err_set(err, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", path, strerror(errno));
 }
@@ -65,7 +65,7 @@ static int read_all(const struct source *s, char **ret, size_t *ret_len, struct 
         if (n < 0 && errno == EINTR)
             continue;
         if (n < 0)
-            return io_error(err, s->name);
+            return file_io_error(err, s->name);
         len += (size_t)n;
         if (len > s->max)
             return too_large(s, err);
@@ -92,7 +92,7 @@ static int read_path(struct source s, char **ret, size_t *ret_len, struct err *e
 {
     s.fd = file_open(s.name, O_RDONLY);
     if (s.fd < 0)
-        return io_error(err, s.name);
+        return file_io_error(err, s.name);
     int rc = read_all(&s, ret, ret_len, err);
     close(s.fd);
     return rc;

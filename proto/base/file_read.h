@@ -24,5 +24,6 @@ int file_read_text(const char *path, size_t max, char **ret, size_t *ret_len, st
 
 /* Returns 3 if the text begins with a UTF-8 byte order mark, and otherwise 0. */
 size_t file_bom_length(const char *text, size_t len);
+int file_io_error(struct err *err, const char *path); /* reports errno for this path */
 
 #endif

@@ -12,6 +12,11 @@ static inline bool starts_with(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
+static inline bool starts_with_nocase(const char *text, const char *prefix)
+{
+    return strncasecmp(text, prefix, strlen(prefix)) == 0;
+}
+
 static inline bool ends_with(const char *text, const char *suffix)
 {
     size_t n = strlen(text), len = strlen(suffix);

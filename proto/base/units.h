@@ -21,6 +21,11 @@ static inline int64_t sat_add(int64_t a, int64_t b)
     return r;
 }
 
+static inline int64_t sat_signed(uint64_t a)
+{
+    return a > INT64_MAX ? INT64_MAX : (int64_t)a;
+}
+
 static inline int64_t sat_sub(int64_t a, int64_t b)
 {
     int64_t r;

@@ -8,14 +8,10 @@
 #include <unistd.h>
 
 #include "proto/base/fd.h"
+#include "proto/base/file_read.h"
 #include "proto/base/util.h"
 
 #define KEY_FILE_MAX (1 << 20)
-
-static int io_error(struct err *err, const char *path)
-{
-    return err_set(err, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", path, strerror(errno));
-}
 
 static int fill_and_sync(int fd, const void *data, size_t len, mode_t mode, gid_t group)
 {
@@ -50,12 +46,12 @@ int file_write(const char *path, const void *data, size_t len, mode_t mode, gid_
     _cleanup_(freep) char *temporary = xasprintf("%s.XXXXXX", path);
     _cleanup_(closep) int fd = mkostemp(temporary, O_CLOEXEC);
     if (fd < 0)
-        return io_error(err, path);
+        return file_io_error(err, path);
     copy_label(path, fd);
     if (fill_and_sync(fd, data, len, mode, group) == 0 && rename(temporary, path) == 0 &&
         sync_parent(path) == 0)
         return 0;
-    int rc = io_error(err, path);
+    int rc = file_io_error(err, path);
     unlink(temporary);
     return rc;
 }
@@ -115,10 +111,10 @@ int file_make_directory(const char *path, mode_t mode, struct err *err)
         if (!made && (errno != EEXIST || stat(partial, &st) < 0 || !S_ISDIR(st.st_mode))) {
             if (errno == EEXIST)
                 errno = ENOTDIR;
-            return io_error(err, partial);
+            return file_io_error(err, partial);
         }
         if (made && last && chmod(partial, mode) < 0) /* whatever the umask */
-            return io_error(err, partial);
+            return file_io_error(err, partial);
         *p = saved;
     }
     return 0;

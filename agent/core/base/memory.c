@@ -6,16 +6,11 @@
 /* Own use up to this far above the configured reserve is the rounding of the VMs' figures. */
 #define TOLERANCE_MIB 64
 
-static int64_t signed_mib(uint64_t mib)
-{
-    return (int64_t)MIN(mib, (uint64_t)INT64_MAX);
-}
-
 static int64_t pools_mib(const Skein__HostCapability *c)
 {
     int64_t sum = 0;
     for (size_t i = 0; c != NULL && i < c->n_hugepages; i++)
-        sum = sat_add(sum, sat_mul(signed_mib(c->hugepages[i]->total), c->hugepages[i]->size_kib) /
+        sum = sat_add(sum, sat_mul(sat_signed(c->hugepages[i]->total), c->hugepages[i]->size_kib) /
                                1024);
     return sum;
 }
@@ -39,17 +34,17 @@ void memory_account(Skein__HostDetail *detail, bool with_own_use)
             continue;
         /* An arriving VM grows while the host is observed, so it counts at its full size. */
         bool arriving = vm->state == SKEIN__VM_STATE__VM_INCOMING;
-        allocated = sat_add(allocated, signed_mib(vm->memory_mib));
+        allocated = sat_add(allocated, sat_signed(vm->memory_mib));
         resident =
-            sat_add(resident, signed_mib(arriving ? vm->memory_mib : memory_resident_mib(vm)));
+            sat_add(resident, sat_signed(arriving ? vm->memory_mib : memory_resident_mib(vm)));
     }
     s->has_memory_allocated_mib = 1;
     s->memory_allocated_mib = (uint64_t)allocated;
     if (!with_own_use || !s->has_memory_used_mib || s->memory_used_mib > s->memory_total_mib)
         return;
     int64_t own =
-        sat_sub(sat_sub(signed_mib(s->memory_used_mib), pools_mib(detail->capability)), resident);
-    if (own <= sat_add(signed_mib(s->memory_reserved_mib), TOLERANCE_MIB))
+        sat_sub(sat_sub(sat_signed(s->memory_used_mib), pools_mib(detail->capability)), resident);
+    if (own <= sat_add(sat_signed(s->memory_reserved_mib), TOLERANCE_MIB))
         return;
     own = sat_add(own, MEMORY_OWN_USE_STEP_MIB - 1) / MEMORY_OWN_USE_STEP_MIB;
     s->has_memory_reserved_mib = 1;
@@ -59,7 +54,7 @@ void memory_account(Skein__HostDetail *detail, bool with_own_use)
 int64_t memory_capacity_mib(const Skein__HostSummary *summary,
                             const Skein__HostCapability *capability)
 {
-    int64_t mib = signed_mib(summary->memory_total_mib) - signed_mib(summary->memory_reserved_mib);
+    int64_t mib = sat_signed(summary->memory_total_mib) - sat_signed(summary->memory_reserved_mib);
     int64_t overcommit =
         summary->has_memory_overcommit_milli ? summary->memory_overcommit_milli : 1000;
     return sat_mul(MAX(sat_sub(mib, pools_mib(capability)), 0), overcommit) / 1000;

@@ -562,7 +562,7 @@ static void tick_checking(struct reserve *r, struct step *s, struct hold *h)
 /* A record of an earlier life gets the time that it has left, never more than a whole one. */
 static void hold_revive(struct step *s, struct hold *h)
 {
-    msec left = sat_sub(clamp(h->record->reserved_until_ms), s->now.wall);
+    msec left = sat_sub(sat_signed(h->record->reserved_until_ms), s->now.wall);
     left = MAX((msec)0, MIN(left, s->conf->reservation_lifetime));
     h->since_mono = MAX(s->now.mono, (msec)1);
     h->deadline_mono = s->now.mono + left;

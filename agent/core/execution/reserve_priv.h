@@ -97,11 +97,6 @@ struct room {
     size_t n_vms;
 };
 
-static inline int64_t clamp(uint64_t v)
-{
-    return (int64_t)MIN(v, (uint64_t)INT64_MAX);
-}
-
 /* ---- reserve.c ---- */
 
 bool reserve_is_held(const struct hold *h);

@@ -42,9 +42,9 @@ static bool need_of(const Skein__VmDetail *vm, uint32_t page_kib, struct need *r
         return false;
     ret->vcpus = vm->vcpus;
     if (!vm->has_hugepages_kib || vm->hugepages_kib == 0)
-        ret->memory_mib = clamp(vm->memory_mib);
+        ret->memory_mib = sat_signed(vm->memory_mib);
     else if (vm->hugepages_kib == page_kib)
-        ret->pages = (sat_mul(clamp(vm->memory_mib), 1024) + page_kib - 1) / page_kib;
+        ret->pages = (sat_mul(sat_signed(vm->memory_mib), 1024) + page_kib - 1) / page_kib;
     return true;
 }
 
@@ -52,7 +52,7 @@ static bool need_of(const Skein__VmDetail *vm, uint32_t page_kib, struct need *r
  * counted as plain memory. */
 static struct need need_of_hold(const struct hold *h, uint32_t page_kib)
 {
-    struct need need = {.memory_mib = clamp(h->record->memory_mib), .vcpus = h->record->vcpus};
+    struct need need = {.memory_mib = sat_signed(h->record->memory_mib), .vcpus = h->record->vcpus};
     if (h->how.mode == MIGRATE_OFFLINE) /* a definition takes nothing */
         return (struct need){0};
     if (h->vm != NULL)
@@ -65,7 +65,7 @@ static int64_t free_pages(const struct room *room, uint32_t page_kib)
     const Skein__HostCapability *c = room->capability;
     for (size_t i = 0; c != NULL && i < c->n_hugepages; i++)
         if (c->hugepages[i]->size_kib == page_kib && c->hugepages[i]->has_free)
-            return clamp(c->hugepages[i]->free);
+            return sat_signed(c->hugepages[i]->free);
     return 0;
 }
 

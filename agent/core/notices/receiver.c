@@ -1,8 +1,6 @@
 /* receiver.c - receivers as the configuration names them. */
-#include <strings.h>
-
 #include "agent/core/notices/forms.h"
-#include "proto/base/util.h"
+#include "proto/base/texts.h"
 
 static const char *const kinds[] = {
     [FORM_JSON] = "json",   [FORM_SLACK] = "slack",
@@ -10,14 +8,9 @@ static const char *const kinds[] = {
     [FORM_NTFY] = "ntfy",   [FORM_MAIL] = "mail",
 };
 
-static bool begins(const char *text, const char *with)
-{
-    return strncasecmp(text, with, strlen(with)) == 0;
-}
-
 static bool is_url(const char *text)
 {
-    return (begins(text, "https://") || begins(text, "http://")) &&
+    return (starts_with_nocase(text, "https://") || starts_with_nocase(text, "http://")) &&
            strpbrk(text, " \t\r\n") == NULL;
 }
 
@@ -51,8 +44,8 @@ int receiver_parse(const char *text, struct receiver *ret, struct err *err)
     size_t word = strcspn(text, ":");
     const char *rest = text;
     for (size_t i = 0; i < ARRAY_SIZE(kinds) && text[word] == ':'; i++)
-        if ((word == strlen(kinds[i]) && begins(text, kinds[i])) ||
-            (i == FORM_MAIL && begins(text, "mailto:"))) {
+        if ((word == strlen(kinds[i]) && starts_with_nocase(text, kinds[i])) ||
+            (i == FORM_MAIL && starts_with_nocase(text, "mailto:"))) {
             r.form = (enum form)i;
             rest = text + word + 1 + strspn(text + word + 1, " ");
         }
@@ -64,7 +57,7 @@ int receiver_parse(const char *text, struct receiver *ret, struct err *err)
         (r.form != FORM_JSON || strncmp(rest, "command:/", 9) != 0))
         return err_set(
             err, ERR_INVALID, "%s",
-            begins(text, "command:")
+            starts_with_nocase(text, "command:")
                 ? "a command: receiver needs an absolute path, and is allowed only in agent.conf"
                 : "expected slack:URL, teams:URL, mattermost:URL, ntfy:URL, mail:ADDRESS or a "
                   "plain URL");

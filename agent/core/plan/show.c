@@ -306,8 +306,7 @@ static void add_up(struct totals *t, const struct plan_item *i, const struct hv_
     }
     if (r->has_transferred_mib) {
         t->transferred = true;
-        t->mib = (uint64_t)sat_add((int64_t)t->mib,
-                                   (int64_t)MIN(r->transferred_mib, (uint64_t)INT64_MAX));
+        t->mib = (uint64_t)sat_add((int64_t)t->mib, sat_signed(r->transferred_mib));
     }
 }
 

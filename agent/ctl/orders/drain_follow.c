@@ -274,15 +274,10 @@ int drain_follow(const struct cli *cli, const struct drain_hosts *hosts,
 
 /* ---- the report ---- */
 
-static char *to_cell(const json_t *move)
-{
-    return xstrdup(text_to(move, "?"));
-}
-
 static const struct table_column columns[] = {
     {"VM", .path = "vm", .absent = "?"},
     {"FROM", .path = "from", .absent = "?"},
-    {"TO", .cell = to_cell},
+    {"TO", .cell = text_to_cell},
     {"STATE", .path = "state", .unit = CELL_STATE, .absent = "?"},
     {"TOOK", .path = "duration_ms", .unit = CELL_MS},
     {"PAUSE", .path = "downtime_ms", .unit = CELL_MS},

@@ -3,13 +3,6 @@
 #include "agent/ctl/orders/site_drain.h"
 #include "planner/core/site_waves.h"
 #include "proto/canon.h"
-#include "proto/json_write.h"
-
-static json_t *figures(int64_t mib, int64_t ms, int64_t downtime_ms)
-{
-    return json_pack("{s:o, s:o, s:o}", "mib", json_quantity(mib), "ms", json_quantity(ms),
-                     "downtime_ms", json_quantity(downtime_ms));
-}
 
 /* The sums of the VMs that move, or have moved. key: "predicted" or "measured". */
 static void put_totals(json_t *doc, const char *key)
@@ -28,7 +21,7 @@ static void put_totals(json_t *doc, const char *key)
         }
     }
     json_object_set_new(doc, "vms", json_integer(vms));
-    json_object_set_new(doc, key, figures(mib, ms, downtime_ms));
+    json_object_set_new(doc, key, site_wave_totals(mib, ms, downtime_ms));
 }
 
 /* ---- the forecast ---- */
@@ -48,8 +41,8 @@ int site_forecast(const struct cli *cli, json_t *order, bool with_shut_off, json
 
 static json_t *reported_figures(const json_t *o)
 {
-    return figures(number_at(o, "transferred_mib"), number_at(o, "duration_ms"),
-                   number_at(o, "downtime_ms"));
+    return site_wave_totals(number_at(o, "transferred_mib"), number_at(o, "duration_ms"),
+                            number_at(o, "downtime_ms"));
 }
 
 static int add_reported_wave(const struct cli *cli, const char *id, json_t *waves, struct err *err)

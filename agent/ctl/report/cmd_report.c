@@ -31,11 +31,6 @@ static char *both(const char *measured, const char *predicted)
                : xasprintf("%s (%s)", measured, predicted);
 }
 
-static char *to_cell(const json_t *move)
-{
-    return xstrdup(text_to(move, "?"));
-}
-
 static char *took_cell(const json_t *move)
 {
     char took[TEXT_SIZE], span[TEXT_SPAN_SIZE];
@@ -61,7 +56,7 @@ static char *remark_cell(const json_t *move)
 static const struct table_column columns[] = {
     {"VM", .path = "vm", .absent = "?"},
     {"FROM", .path = "from", .absent = "?"},
-    {"TO", .cell = to_cell},
+    {"TO", .cell = text_to_cell},
     {"STATE", .path = "state", .unit = CELL_STATE, .absent = "?"},
     {"TOOK", .cell = took_cell, .right = true},
     {"PAUSE", .path = "downtime_ms", .unit = CELL_MS, .other = "predicted.downtime_ms",

@@ -28,6 +28,11 @@ const char *text_to(const json_t *action, const char *fallback)
     return text_or(action, "to", fallback);
 }
 
+char *text_to_cell(const json_t *action)
+{
+    return xstrdup(text_to(action, "?"));
+}
+
 char *text_route(const char *from, const char *to)
 {
     return strcmp(from, to) == 0 ? xasprintf("on %s", to) : xasprintf("%s -> %s", from, to);

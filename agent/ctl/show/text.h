@@ -16,6 +16,7 @@
 /* Where an action leads: a host, or "(shutdown)", "(suspend)", "(standby)", "(wake)"; fallback
  * where it says nothing. */
 const char *text_to(const json_t *action, const char *fallback);
+char *text_to_cell(const json_t *action); /* the same as a table cell, with the fallback "?" */
 /* "hv1 -> hv2", or "on hv1" for a VM that starts on its host; to be freed. */
 char *text_route(const char *from, const char *to);
 

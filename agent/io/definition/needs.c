@@ -7,6 +7,7 @@
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/files.h"
 #include "agent/io/hypervisor/hypervisor.h"
+#include "planner/core/model/site_map.h"
 #include "proto/codec.h"
 
 #define QEMU_DROPS_CACHE 4000000 /* 4.0: it drops a file's pages before the other end reads it */
@@ -82,11 +83,6 @@ static void tell_file(const struct need_file *f, const Skein__HostCapability *ho
     }
 }
 
-static bool is_kind(const char *line, const char *kind)
-{
-    return strcspn(line, "@:") == strlen(kind) && strncmp(line, kind, strlen(kind)) == 0;
-}
-
 static void tell_line(const char *line, bool active, const Skein__HostCapability *home,
                       Skein__VmDetail *vm)
 {
@@ -94,10 +90,11 @@ static void tell_line(const char *line, bool active, const Skein__HostCapability
     static const char *const amounts[] = {"processors", "nodes"};
     const char *value = strchr(line, ':') + 1;
     for (size_t i = 0; i < ARRAY_SIZE(of_host); i++)
-        if (is_kind(line, of_host[i]) && !lists(home, of_host[i], value))
+        if (need_has_kind(line, of_host[i]) && !lists(home, of_host[i], value))
             return;
     for (size_t i = 0; active && i < ARRAY_SIZE(amounts); i++) {
-        const char *here = is_kind(line, amounts[i]) ? said_of(home, amounts[i], "all") : NULL;
+        const char *here =
+            need_has_kind(line, amounts[i]) ? said_of(home, amounts[i], "all") : NULL;
         if (here != NULL && strtol(here, NULL, 10) <
                                 strtol(value + strlen("all "), NULL, 10)) { /* it does with fewer */
             _cleanup_(freep) char *fewer = xasprintf("all %s", here);
@@ -110,7 +107,7 @@ static void tell_line(const char *line, bool active, const Skein__HostCapability
 
 static bool may_be_chosen(const char *line)
 {
-    return is_kind(line, "address") || is_kind(line, "device") ||
+    return need_has_kind(line, "address") || need_has_kind(line, "device") ||
            strncmp(line, "vacant@websocket:", strlen("vacant@websocket:")) == 0;
 }
 

@@ -81,24 +81,22 @@ static void add_answers(const char *text, const char *planned, struct baseline *
 int libvirt_baseline(struct hypervisor *hv, const struct hv_move *move, struct baseline *ret,
                      struct err *err)
 {
-    struct libvirt *lv = (struct libvirt *)hv;
     struct err ours = {0};
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
     if (err == NULL)
         err = &ours;
-    if (libvirt_begin(lv, &call, err) < 0 || libvirt_domain(call.conn, move->uuid, &dom, err) < 0)
+    if (libvirt_begin_domain(hv, move->uuid, &call, err) < 0)
         return -(int)err->code;
-    _cleanup_(freep) char *text = virDomainGetXMLDesc(dom, 0);
+    _cleanup_(freep) char *text = virDomainGetXMLDesc(call.dom, 0);
     if (text == NULL)
         return libvirt_error(err, "the VM's definition");
     if (baseline_xml_read(text, ret, err) < 0)
         return -(int)err->code;
-    if (virDomainIsActive(dom) == 1) {
-        add_addresses(dom, ret);
-        add_statistics(dom, ret);
+    if (virDomainIsActive(call.dom) == 1) {
+        add_addresses(call.dom, ret);
+        add_statistics(call.dom, ret);
         add_answers(text, move->how.answers, ret);
     }
-    site_move_baseline(dom, move, ret);
+    site_move_baseline(call.dom, move, ret);
     return 0;
 }

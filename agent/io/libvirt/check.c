@@ -243,16 +243,15 @@ int libvirt_precheck(struct hypervisor *hv, const struct hv_move *move, struct e
 {
     struct libvirt *lv = (struct libvirt *)hv;
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
     _cleanup_(subject_done) struct subject subject = {0};
-    if (libvirt_check_name("host", move->to, "", err) < 0 || libvirt_begin(lv, &call, err) < 0 ||
-        libvirt_domain(call.conn, move->uuid, &dom, err) < 0 || check_leaving(dom, move, err) < 0 ||
-        transfer_check_none_pending(lv, move, err) < 0 || subject_read(dom, &subject, err) < 0 ||
-        check_rdma(&subject, move, err) < 0 || check_definition(&subject, move, err) < 0 ||
-        disks_precheck(&subject, move, err) < 0 ||
+    if (libvirt_check_name("host", move->to, "", err) < 0 ||
+        libvirt_begin_domain(hv, move->uuid, &call, err) < 0 ||
+        check_leaving(call.dom, move, err) < 0 || transfer_check_none_pending(lv, move, err) < 0 ||
+        subject_read(call.dom, &subject, err) < 0 || check_rdma(&subject, move, err) < 0 ||
+        check_definition(&subject, move, err) < 0 || disks_precheck(&subject, move, err) < 0 ||
         libvirt_check_transport(move, subject.host, "client", err) < 0)
         return -(int)err->code;
-    return check_both(lv, dom, &subject, move, err);
+    return check_both(lv, call.dom, &subject, move, err);
 }
 
 /* ---- all that is in the way, for people ---- */

@@ -55,13 +55,11 @@ int libvirt_definition(struct hypervisor *hv, const char *uuid, Skein__VmDefinit
                        const char **ret_obstacle, struct err *err)
 {
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
     _cleanup_(replica_done) struct replica replica = {0};
-    if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
-        libvirt_domain(call.conn, uuid, &dom, err) < 0)
+    if (libvirt_begin_domain(hv, uuid, &call, err) < 0)
         return -(int)err->code;
-    _cleanup_(freep) char *stored = read_xml(dom, VIR_DOMAIN_XML_SECURE);
-    _cleanup_(freep) char *live = stored != NULL ? virDomainGetXMLDesc(dom, 0) : NULL;
+    _cleanup_(freep) char *stored = read_xml(call.dom, VIR_DOMAIN_XML_SECURE);
+    _cleanup_(freep) char *live = stored != NULL ? virDomainGetXMLDesc(call.dom, 0) : NULL;
     if (live == NULL)
         return libvirt_error(err, "cannot read the definition of VM %s", uuid);
     if (replica_make(stored, live, &replica, err) < 0)

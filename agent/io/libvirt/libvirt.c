@@ -464,8 +464,17 @@ int libvirt_begin(struct libvirt *lv, struct libvirt_call *ret, struct err *err)
     return 0;
 }
 
+int libvirt_begin_domain(struct hypervisor *hv, const char *uuid, struct libvirt_call *ret,
+                         struct err *err)
+{
+    int rc = libvirt_begin((struct libvirt *)hv, ret, err);
+    return rc < 0 ? rc : libvirt_domain(ret->conn, uuid, &ret->dom, err);
+}
+
 void libvirt_end(struct libvirt_call *call)
 {
+    if (call->dom != NULL)
+        virDomainFree(TAKE_PTR(call->dom));
     struct libvirt *lv = call->lv;
     virConnectPtr conn = TAKE_PTR(call->conn);
     if (conn == NULL)

@@ -78,11 +78,15 @@ bool libvirt_is_local(const struct libvirt *lv); /* it manages this very machine
 struct libvirt_call {
     struct libvirt *lv;
     virConnectPtr conn; /* NULL: none */
+    virDomainPtr dom;   /* set by libvirt_begin_domain() */
     unsigned generation;
 };
 
 /* Waits a little while another thread connects. ERR_UNAVAILABLE, ERR_TLS, ERR_DENIED. */
 int libvirt_begin(struct libvirt *lv, struct libvirt_call *ret, struct err *err);
+/* Also looks up the domain, or fails with ERR_NOT_FOUND. End the call after a failure too. */
+int libvirt_begin_domain(struct hypervisor *hv, const char *uuid, struct libvirt_call *ret,
+                         struct err *err);
 void libvirt_end(struct libvirt_call *call);
 
 /* libvirt's last error of this thread as one line: "DOING: MESSAGE (libvirt error CODE)". */

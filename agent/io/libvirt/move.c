@@ -293,23 +293,21 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     struct libvirt *lv = (struct libvirt *)hv;
     struct libvirt_move self = {.uuid = move->uuid};
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
     _cleanup_(subject_done) struct subject s = {0};
     if (libvirt_check_name("host", move->to, "", err) < 0 ||
         (move->migration_address[0] != '\0' &&
          libvirt_check_name("migration address", move->migration_address, ":", err) < 0) ||
-        libvirt_begin(lv, &call, err) < 0 || libvirt_domain(call.conn, move->uuid, &dom, err) < 0 ||
-        move_begin(lv, &self, err) < 0)
+        libvirt_begin_domain(hv, move->uuid, &call, err) < 0 || move_begin(lv, &self, err) < 0)
         return -(int)err->code;
     _cleanup_(handover_done) struct handover handover = {0};
-    handover_prepare_before_migration(lv, dom, move, &handover);
+    handover_prepare_before_migration(lv, call.dom, move, &handover);
     msec start = clock_mono();
-    int rc = move->how.storage != MIGRATE_STORAGE_NONE ? subject_read(dom, &s, err) : 0;
+    int rc = move->how.storage != MIGRATE_STORAGE_NONE ? subject_read(call.dom, &s, err) : 0;
     const struct site_link_disks disks = site_link_measure_disks(&s, move);
     if (rc == 0)
         rc = site_link_begin(lv, &self, move, err);
     if (rc == 0)
-        rc = migrate(lv, dom, &s, move, self.shaped != NULL, err);
+        rc = migrate(lv, call.dom, &s, move, self.shaped != NULL, err);
     int resumed = rc == 0 ? handover_resume_vm_on_destination(lv, &handover, move, err) : 0;
     msec took = clock_mono() - start;
     move_end(lv, &self, rc == 0);
@@ -317,9 +315,9 @@ int libvirt_migrate(struct hypervisor *hv, const struct hv_move *move, struct hv
     if (rc == 0)
         disks_left(call.conn, move);
     else
-        disks_stayed(dom, move);
+        disks_stayed(call.dom, move);
     if (rc < 0)
-        handover_blocklist_ceph_clients(&handover, dom, move);
+        handover_blocklist_ceph_clients(&handover, call.dom, move);
     *ret = self.stats;
     if (move->handover && self.paused_at != 0) /* libvirt's downtime excludes the handover */
         ret->downtime_ms = MAX(ret->downtime_ms, (uint32_t)(start + took - self.paused_at));
@@ -346,16 +344,14 @@ int libvirt_progress(struct hypervisor *hv, const char *uuid, struct hv_progress
                      struct err *err)
 {
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
     struct params p __attribute__((cleanup(params_done))) = {0};
     int type = VIR_DOMAIN_JOB_NONE, state, reason;
     *ret = (struct hv_progress){0};
-    if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
-        libvirt_domain(call.conn, uuid, &dom, err) < 0)
+    if (libvirt_begin_domain(hv, uuid, &call, err) < 0)
         return -(int)err->code;
-    if (virDomainGetJobStats(dom, &type, &p.items, &p.n, 0) < 0)
+    if (virDomainGetJobStats(call.dom, &type, &p.items, &p.n, 0) < 0)
         return libvirt_error(err, "progress");
-    if (virDomainGetState(dom, &state, &reason, 0) < 0)
+    if (virDomainGetState(call.dom, &state, &reason, 0) < 0)
         return libvirt_error(err, "the VM's state");
     ret->postcopy = state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_POSTCOPY;
     uint64_t page = job_number(p.items, p.n, VIR_DOMAIN_JOB_MEMORY_PAGE_SIZE);
@@ -379,13 +375,12 @@ int libvirt_progress(struct hypervisor *hv, const char *uuid, struct hv_progress
 int libvirt_tune(struct hypervisor *hv, const struct hv_move *move, struct err *err)
 {
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
-    if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
-        libvirt_domain(call.conn, move->uuid, &dom, err) < 0)
+    if (libvirt_begin_domain(hv, move->uuid, &call, err) < 0)
         return -(int)err->code;
-    if (virDomainMigrateSetMaxDowntime(dom, move->first_downtime_ms, 0) < 0)
+    if (virDomainMigrateSetMaxDowntime(call.dom, move->first_downtime_ms, 0) < 0)
         return libvirt_error(err, "setting the maximum downtime of VM \"%s\"", move->vm);
-    if (move->bandwidth_mib_s > 0 && virDomainMigrateSetMaxSpeed(dom, move->bandwidth_mib_s, 0) < 0)
+    if (move->bandwidth_mib_s > 0 &&
+        virDomainMigrateSetMaxSpeed(call.dom, move->bandwidth_mib_s, 0) < 0)
         return libvirt_error(err, "setting the migration bandwidth of VM \"%s\"", move->vm);
     return 0;
 }
@@ -393,11 +388,9 @@ int libvirt_tune(struct hypervisor *hv, const struct hv_move *move, struct err *
 int libvirt_postcopy(struct hypervisor *hv, const char *uuid, struct err *err)
 {
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
-    if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
-        libvirt_domain(call.conn, uuid, &dom, err) < 0)
+    if (libvirt_begin_domain(hv, uuid, &call, err) < 0)
         return -(int)err->code;
-    return virDomainMigrateStartPostCopy(dom, 0) < 0
+    return virDomainMigrateStartPostCopy(call.dom, 0) < 0
                ? libvirt_error(err, "switching VM %s to post-copy", uuid)
                : 0;
 }
@@ -420,14 +413,13 @@ int libvirt_abort(struct hypervisor *hv, const char *uuid, struct err *err)
 {
     struct libvirt *lv = (struct libvirt *)hv;
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
     msec end = clock_mono() + ABORT_PATIENCE;
-    if (libvirt_begin(lv, &call, err) < 0 || libvirt_domain(call.conn, uuid, &dom, err) < 0)
+    if (libvirt_begin_domain(hv, uuid, &call, err) < 0)
         return -(int)err->code;
     for (;;) {
         bool ours = move_cancel(lv, uuid);
-        bool is_postcopy = is_in_state(dom, VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_POSTCOPY);
-        if (virDomainAbortJobFlags(dom, is_postcopy ? VIR_DOMAIN_ABORT_JOB_POSTCOPY : 0) == 0)
+        bool is_postcopy = is_in_state(call.dom, VIR_DOMAIN_PAUSED, VIR_DOMAIN_PAUSED_POSTCOPY);
+        if (virDomainAbortJobFlags(call.dom, is_postcopy ? VIR_DOMAIN_ABORT_JOB_POSTCOPY : 0) == 0)
             return 0;
         libvirt_error(err, "aborting the migration of VM %s", uuid);
         if (!ours || err->code != ERR_CONFLICT || clock_mono() >= end)
@@ -439,16 +431,13 @@ int libvirt_abort(struct hypervisor *hv, const char *uuid, struct err *err)
 int libvirt_tidy(struct hypervisor *hv, const char *uuid, struct err *err)
 {
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
     struct hv_seen seen;
-    int rc = libvirt_begin((struct libvirt *)hv, &call, err);
-    if (rc == 0)
-        rc = libvirt_domain(call.conn, uuid, &dom, err);
+    int rc = libvirt_begin_domain(hv, uuid, &call, err);
     if (rc == -(int)ERR_NOT_FOUND) { /* tidy already */
         *err = (struct err){0};
         return 0;
     }
-    if (rc < 0 || libvirt_seen(dom, &seen, err) < 0)
+    if (rc < 0 || libvirt_seen(call.dom, &seen, err) < 0)
         return -(int)err->code;
     if (seen.state != SKEIN__VM_STATE__VM_STOPPED)
         return err_set(
@@ -457,10 +446,11 @@ int libvirt_tidy(struct hypervisor *hv, const char *uuid, struct err *err)
             uuid, seen.reason);
     /* The variables' file and the TPM's state may be the ones that the VM now uses elsewhere. A
      * saved image or snapshots make libvirt refuse, rightly. Checkpoints have been transferred. */
-    if (virDomainUndefineFlags(dom, VIR_DOMAIN_UNDEFINE_KEEP_NVRAM | VIR_DOMAIN_UNDEFINE_KEEP_TPM |
-                                        (virDomainListAllCheckpoints(dom, NULL, 0) > 0
-                                             ? VIR_DOMAIN_UNDEFINE_CHECKPOINTS_METADATA
-                                             : 0)) < 0)
+    if (virDomainUndefineFlags(call.dom, VIR_DOMAIN_UNDEFINE_KEEP_NVRAM |
+                                             VIR_DOMAIN_UNDEFINE_KEEP_TPM |
+                                             (virDomainListAllCheckpoints(call.dom, NULL, 0) > 0
+                                                  ? VIR_DOMAIN_UNDEFINE_CHECKPOINTS_METADATA
+                                                  : 0)) < 0)
         return libvirt_error(err, "removing the definition of VM %s", uuid);
     return 0;
 }
@@ -499,42 +489,36 @@ static int take_disks_back(virDomainPtr dom, const char *uuid, struct err *err)
 int libvirt_resume(struct hypervisor *hv, const char *uuid, struct err *err)
 {
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
-    if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
-        libvirt_domain(call.conn, uuid, &dom, err) < 0)
+    if (libvirt_begin_domain(hv, uuid, &call, err) < 0)
         return -(int)err->code;
-    if (is_in_state(dom, VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_UNPAUSED))
-        return take_disks_back(dom, uuid, err);
-    if (check_halted(dom, uuid, err) < 0)
+    if (is_in_state(call.dom, VIR_DOMAIN_RUNNING, VIR_DOMAIN_RUNNING_UNPAUSED))
+        return take_disks_back(call.dom, uuid, err);
+    if (check_halted(call.dom, uuid, err) < 0)
         return -(int)err->code;
-    return virDomainResume(dom) < 0 ? libvirt_error(err, "resuming VM %s", uuid) : 0;
+    return virDomainResume(call.dom) < 0 ? libvirt_error(err, "resuming VM %s", uuid) : 0;
 }
 
 int libvirt_discard(struct hypervisor *hv, const char *uuid, struct err *err)
 {
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
-    if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
-        libvirt_domain(call.conn, uuid, &dom, err) < 0 || check_halted(dom, uuid, err) < 0)
+    if (libvirt_begin_domain(hv, uuid, &call, err) < 0 || check_halted(call.dom, uuid, err) < 0)
         return -(int)err->code;
     /* its definition is tidied when it was seen shut off */
-    return virDomainDestroy(dom) < 0 ? libvirt_error(err, "removing paused VM %s", uuid) : 0;
+    return virDomainDestroy(call.dom) < 0 ? libvirt_error(err, "removing paused VM %s", uuid) : 0;
 }
 
 int libvirt_autostart(struct hypervisor *hv, const char *uuid, struct err *err)
 {
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
     struct hv_seen seen;
-    if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
-        libvirt_domain(call.conn, uuid, &dom, err) < 0 || libvirt_seen(dom, &seen, err) < 0)
+    if (libvirt_begin_domain(hv, uuid, &call, err) < 0 || libvirt_seen(call.dom, &seen, err) < 0)
         return -(int)err->code;
     if (seen.state == SKEIN__VM_STATE__VM_STOPPED)
         return err_set(err, ERR_NOT_FOUND, "VM %s is %s here", uuid, seen.reason);
     if (!seen.persistent)
         return err_set(err, ERR_CONFLICT, "VM %s is not persistent on this host yet (%s)", uuid,
                        seen.reason);
-    return virDomainSetAutostart(dom, 1) < 0
+    return virDomainSetAutostart(call.dom, 1) < 0
                ? libvirt_error(err, "enabling autostart for VM %s", uuid)
                : 0;
 }

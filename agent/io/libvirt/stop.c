@@ -7,9 +7,7 @@ static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err 
 {
     struct hv_seen seen;
     _cleanup_call_ struct libvirt_call call = {0};
-    _cleanup_dom_ virDomainPtr dom = NULL;
-    if (libvirt_begin((struct libvirt *)hv, &call, err) < 0 ||
-        libvirt_domain(call.conn, uuid, &dom, err) < 0 || libvirt_seen(dom, &seen, err) < 0)
+    if (libvirt_begin_domain(hv, uuid, &call, err) < 0 || libvirt_seen(call.dom, &seen, err) < 0)
         return -(int)err->code;
     if (seen.job || seen.state != SKEIN__VM_STATE__VM_RUNNING || !seen.persistent)
         return err_set(err, ERR_CONFLICT, "cannot stop VM %s: %s", uuid,
@@ -17,11 +15,11 @@ static int stop(struct hypervisor *hv, const char *uuid, bool saves, struct err 
                        : !seen.persistent ? "it is transient"
                                           : "the VM is not running");
     /* Stopping the VM would interrupt the block commit of a running backup. */
-    if (backup_check_none_in_progress(call.lv, dom, err) < 0)
+    if (backup_check_none_in_progress(call.lv, call.dom, err) < 0)
         return -(int)err->code;
-    if (saves && virDomainManagedSave(dom, VIR_DOMAIN_SAVE_RUNNING) < 0)
+    if (saves && virDomainManagedSave(call.dom, VIR_DOMAIN_SAVE_RUNNING) < 0)
         return libvirt_error(err, "saving VM %s", uuid);
-    if (!saves && virDomainShutdown(dom) < 0)
+    if (!saves && virDomainShutdown(call.dom) < 0)
         return libvirt_error(err, "asking VM %s to shut down", uuid);
     return 0;
 }

@@ -270,11 +270,6 @@ enum fit_code fit_movable(const struct model *m, int v, msec now, msec cooldown_
 
 /* ---- the pair ---- */
 
-static bool contains(const struct model_strings *list, const char *interned)
-{
-    return ARRAY_CONTAINS(list->items, list->n, interned);
-}
-
 static enum fit_code check_host_state(const struct model_host *h, struct fit_refusal *ret)
 {
     if (h->state == HOST_UNKNOWN)
@@ -333,7 +328,7 @@ static enum fit_code check_networks(const struct model_vm *vm, const struct mode
     }
     while (*item < vm->networks.n) {
         const char *net = vm->networks.items[(*item)++];
-        if (contains(&h->networks, net))
+        if (model_list_has(&h->networks, net))
             continue;
         enum fit_code c = fit_refuse(ret, FIT_NETWORK, "%s lacks network %s, which %s needs",
                                      h->name, net, vm_label(vm));
@@ -359,7 +354,7 @@ static enum fit_code check_machine(const struct model_vm *vm, const struct model
     if (!h->machines.known)
         return fit_refuse(ret, FIT_UNKNOWN_MACHINES, "the machine types of %s are not known",
                           h->name);
-    if (contains(&h->machines, vm->machine))
+    if (model_list_has(&h->machines, vm->machine))
         return FIT_OK;
     enum fit_code c = fit_refuse(ret, FIT_MACHINE, "%s lacks machine type %s, which %s uses",
                                  h->name, vm->machine, vm_label(vm));
@@ -492,7 +487,7 @@ static enum fit_code check_name(const struct model *m, const struct model_vm *vm
 static enum fit_code check_saved_image(const struct model_vm *vm, const struct model_host *h,
                                        struct fit_refusal *ret)
 {
-    if (vm->carried || !contains(&h->saved_images, vm->name))
+    if (vm->carried || !model_list_has(&h->saved_images, vm->name))
         return FIT_OK;
     enum fit_code c = fit_refuse(ret, FIT_STALE_STATE,
                                  "%s has an old managed save image named after %s, which libvirt "

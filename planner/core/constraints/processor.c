@@ -85,11 +85,6 @@ int processor_get_cpu_generation_rank(const char *model)
 
 /* ---- features ---- */
 
-static bool contains(const struct model_strings *list, const char *interned)
-{
-    return ARRAY_CONTAINS(list->items, list->n, interned);
-}
-
 #define LACKS_NAMED 6 /* of a much older processor there are dozens */
 
 /* Features that a host lacks, for people. */
@@ -120,7 +115,7 @@ static const char *first_lacking(const struct model_host *have, const struct mod
         const char *f = have->cpu_sorted[i];
         while (k < h->cpu_features.n && strcmp(h->cpu_sorted[k], f) < 0)
             k++;
-        if ((k < h->cpu_features.n && h->cpu_sorted[k] == f) || contains(but, f))
+        if ((k < h->cpu_features.n && h->cpu_sorted[k] == f) || model_list_has(but, f))
             continue;
         if (all == NULL)
             return f;
@@ -161,7 +156,7 @@ static enum fit_code check_features(const struct model_vm *vm, const struct mode
         return fit_refuse(ret, FIT_UNKNOWN_CPU_FEATURES, "the CPU features of %s are not known",
                           h->name);
     for (int i = 0; i < vm->cpu_features.n && (ret != NULL || lacks.n == 0); i++)
-        if (!contains(&h->cpu_features, vm->cpu_features.items[i]))
+        if (!model_list_has(&h->cpu_features, vm->cpu_features.items[i]))
             add_lack(&lacks, vm->cpu_features.items[i]);
     return lacks.n > 0 ? refuse_feature(vm, h, &lacks, ret) : FIT_OK;
 }
@@ -188,7 +183,7 @@ static enum fit_code check_whole(const struct model_vm *vm, const struct model_h
 bool processor_supports_model(const struct model_host *h, const char *model)
 {
     if (h->usable_models.known)
-        return contains(&h->usable_models, model);
+        return model_list_has(&h->usable_models, model);
     return h->cpu_model == model || is_common(model) || is_later_of_line(h->cpu_model, model);
 }
 

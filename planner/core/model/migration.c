@@ -8,6 +8,7 @@
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 #include "proto/json_read.h"
+#include "proto/json_write.h"
 
 static const char *const modes[] = {
 
@@ -414,57 +415,44 @@ int migration_read(const json_t *parameters, const char *place, struct migration
     return 0;
 }
 
-static void put(json_t *object, const char *key, json_t *value)
-{
-    REQUIRE(value != NULL && json_object_set_new(object, key, value) == 0);
-}
-
 /* "a,b" as ["a", "b"]; nothing where it is empty. */
 static void put_list(json_t *parameters, const char *key, const char *text, const char *separator)
 {
-    if (text[0] == '\0')
-        return;
-    json_t *list = json_array();
     for (const char *at = text; *at != '\0';) {
         size_t len = strcspn(at, separator);
-        REQUIRE(json_array_append_new(list, json_stringn(at, len)) == 0);
+        json_array_append_new(json_put_array(parameters, key), json_stringn(at, len));
         at += len + (at[len] == separator[0]);
     }
-    put(parameters, key, list);
 }
 
 static void put_accepted(json_t *parameters, inventory_set accepted)
 {
-    if (accepted == 0)
-        return;
-    json_t *list = json_array();
     for (enum inventory_item i = 0; i < ITEM_COUNT; i++)
         if (inventory_has(accepted, i))
-            REQUIRE(json_array_append_new(list, json_string(inventory_name(i))) == 0);
-    put(parameters, "accept_loss", list);
+            json_array_append_new(json_put_array(parameters, "accept_loss"),
+                                  json_string(inventory_name(i)));
 }
 
 void migration_write(const struct migration_choice *c, json_t *parameters)
 {
     if (c->xbzrle)
-        put(parameters, "compression", json_string("xbzrle"));
+        json_put_string(parameters, "compression", "xbzrle");
     /* Older agents refuse an unknown value of "compression", but they ignore an unknown key. */
     if (c->zstd_level > 0)
-        put(parameters, "zstd_level", json_integer(c->zstd_level));
+        json_put_integer(parameters, "zstd_level", c->zstd_level);
     if (c->rdma)
-        put(parameters, "rdma", json_true());
+        json_put_flag(parameters, "rdma", true);
     if (c->concurrent > 0)
-        put(parameters, "concurrent", json_integer(c->concurrent));
+        json_put_integer(parameters, "concurrent", c->concurrent);
     if (c->storage != MIGRATE_STORAGE_NONE)
-        put(parameters, "copy_storage", json_string(migrate_storage_name(c->storage)));
+        json_put_string(parameters, "copy_storage", migrate_storage_name(c->storage));
     if (c->deadline_s > 0)
-        put(parameters, "deadline_s", json_integer(c->deadline_s));
-    if (c->pool[0] != '\0')
-        put(parameters, "pool", json_string(c->pool));
+        json_put_integer(parameters, "deadline_s", c->deadline_s);
+    json_put_text(parameters, "pool", c->pool);
     if (c->between_sites)
-        put(parameters, "between_sites", json_true());
+        json_put_flag(parameters, "between_sites", true);
     if (c->link_mbps > 0)
-        put(parameters, "link_mbps", json_integer(c->link_mbps));
+        json_put_integer(parameters, "link_mbps", c->link_mbps);
     put_list(parameters, "disks", c->disks, ",");
     put_list(parameters, "answers", c->answers, " ");
     put_accepted(parameters, c->accepted);
@@ -476,9 +464,9 @@ json_t *migration_request(const struct migration_choice *c)
         json_pack("{s:s, s:b, s:b, s:i}", "mode", migrate_mode_name(c->mode), "tls", !c->plain,
                   "auto_converge", c->auto_converge, "parallel", (int)c->parallel);
     if (c->bandwidth_mib_s > 0)
-        put(o, "bandwidth_mib_s", json_integer(c->bandwidth_mib_s));
+        json_put_integer(o, "bandwidth_mib_s", c->bandwidth_mib_s);
     if (c->downtime_ms > 0)
-        put(o, "downtime_ms", json_integer(c->downtime_ms));
+        json_put_integer(o, "downtime_ms", c->downtime_ms);
     migration_write(c, o);
     return o;
 }

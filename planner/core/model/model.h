@@ -71,6 +71,8 @@ struct model_strings {
     bool known; /* false: the snapshot does not say; known and n == 0: there are none */
 };
 
+#define model_list_has(list, interned) ARRAY_CONTAINS((list)->items, (list)->n, interned)
+
 struct model_tag {
     const char *key, *value;
 };

@@ -277,7 +277,7 @@ char *site_map_path(const struct site_map *map, const char *path)
                                                                  : xstrdup(path);
 }
 
-static bool has_kind(const char *need, const char *kind)
+bool need_has_kind(const char *need, const char *kind)
 {
     return strcspn(need, "@:") == strlen(kind) && strncmp(need, kind, strlen(kind)) == 0;
 }
@@ -287,15 +287,16 @@ char *site_map_need(const struct site_map *map, const char *need)
 {
     static const char *const of_networks[] = {"network", "segment", "portgroup", "port", "mtu"};
     char from[SITE_MAP_NAME_SIZE], to[SITE_MAP_NAME_SIZE];
-    const char *value = strchr(need, ':'), *list = has_kind(need, "pool") ? map->pools : NULL;
-    bool is_whole = list != NULL || has_kind(need, "network"); /* otherwise more words follow */
+    const char *value = strchr(need, ':'), *list = need_has_kind(need, "pool") ? map->pools : NULL;
+    bool is_whole =
+        list != NULL || need_has_kind(need, "network"); /* otherwise more words follow */
     for (size_t i = 0; i < ARRAY_SIZE(of_networks); i++)
-        list = has_kind(need, of_networks[i]) ? map->networks : list;
+        list = need_has_kind(need, of_networks[i]) ? map->networks : list;
     while (value != NULL && site_map_next(&list, from, to)) {
         size_t n = strlen(from);
         if (strncmp(value + 1, from, n) != 0 || value[n + 1] != (is_whole ? '\0' : ' '))
             continue;
-        if (has_kind(need, "segment"))
+        if (need_has_kind(need, "segment"))
             return xstrdup("");
         return xasprintf("%.*s:%s%s", (int)(value - need), need, to, value + n + 1);
     }

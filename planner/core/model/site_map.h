@@ -66,6 +66,8 @@ bool site_map_equal(const struct site_map *a, const struct site_map *b);
 const char *site_map_directory_of(const struct site_map_host *host, const char *pool);
 /* The path of a disk's copy on the destination, to be freed. map may be NULL. */
 char *site_map_path(const struct site_map *map, const char *path);
+bool need_has_kind(const char *need,
+                   const char *kind); /* need is "KIND@OF:VALUE" or "KIND:VALUE" */
 /* Translates a "KIND@OF:VALUE" need. Returns NULL if the map does not affect the need, and "" if
  * the need no longer applies. The caller frees the result. */
 char *site_map_need(const struct site_map *map, const char *need);

@@ -11,12 +11,6 @@
 /* The leader verifies a wave and plans the next one within this time. */
 #define BETWEEN_WAVES_MS 1500
 
-static json_t *figures(int64_t mib, int64_t ms, int64_t downtime_ms)
-{
-    return json_pack("{s:o, s:o, s:o}", "mib", json_quantity(mib), "ms", json_quantity(ms),
-                     "downtime_ms", json_quantity(downtime_ms));
-}
-
 /* Advances *now to the end of the wave. */
 static json_t *wave_json(const struct model *m, const struct planner_result *wave, msec *now)
 {
@@ -25,9 +19,10 @@ static json_t *wave_json(const struct model *m, const struct planner_result *wav
     for (int i = 0; i < wave->n_actions; i++) {
         const struct planner_action *a = &wave->actions[i];
         json_array_append_new(
-            moves, json_pack("{s:s, s:s, s:s, s:o}", "vm", vm_label(&m->vms[a->vm]), "from",
-                             m->hosts[a->from].name, "to", m->hosts[a->to].name, "predicted",
-                             figures(a->estimate.mib, a->estimate.ms, a->estimate.downtime_ms)));
+            moves,
+            json_pack("{s:s, s:s, s:s, s:o}", "vm", vm_label(&m->vms[a->vm]), "from",
+                      m->hosts[a->from].name, "to", m->hosts[a->to].name, "predicted",
+                      site_wave_totals(a->estimate.mib, a->estimate.ms, a->estimate.downtime_ms)));
     }
     *now = sat_add(*now, sat_add(wave->makespan_ms, BETWEEN_WAVES_MS));
     return o;

@@ -1,7 +1,6 @@
 #include "agent/io/managers/nova/session.h"
 
 #include <pthread.h>
-#include <strings.h>
 #include <sys/stat.h>
 
 #include "proto/base/log.h"
@@ -39,14 +38,9 @@ static void pass_done(struct pass *p)
     *p = (struct pass){0};
 }
 
-static bool has_scheme(const char *url, const char *scheme)
-{
-    return strncasecmp(url, scheme, strlen(scheme)) == 0;
-}
-
 static bool is_url(const char *url)
 {
-    return has_scheme(url, "https://") || has_scheme(url, "http://");
+    return starts_with_nocase(url, "https://") || starts_with_nocase(url, "http://");
 }
 
 static int read_credentials(const struct nova_session *s, struct nova_credentials *c,
@@ -103,8 +97,8 @@ static int authenticate(struct nova_session *s, struct err *err)
     if (nova_grant_read(body, &c, &grant, err) < 0)
         return -(int)err->code;
     pass.endpoint = grant.endpoint;
-    if (c.endpoint == NULL && has_scheme(c.auth_url, "https:") &&
-        !has_scheme(pass.endpoint, "https:"))
+    if (c.endpoint == NULL && starts_with_nocase(c.auth_url, "https:") &&
+        !starts_with_nocase(pass.endpoint, "https:"))
         return err_set(
             err, ERR_INVALID,
             "Keystone's catalog lists Nova at %.200s, so the token would be sent unencrypted. "
@@ -254,7 +248,7 @@ static void warn_of(const struct nova_session *s, const struct nova_credentials 
         log_warn("%s contains an admin credential and is readable by every user; run chmod o-r on "
                  "the file",
                  s->file);
-    if (has_scheme(c->auth_url, "http:") && !has_scheme(c->auth_url, "http://127."))
+    if (starts_with_nocase(c->auth_url, "http:") && !starts_with_nocase(c->auth_url, "http://127."))
         log_warn("%s: auth_url does not use https, so the credential is sent unencrypted", s->file);
 }
 
