@@ -6,6 +6,7 @@
 #include "proto/codec.h"
 
 #define CHANGED_DELAY_MS 200 /* changes come in bursts: one observation after the first of them */
+#define BUSY_DELAY_MS 1000   /* concurrent migrations cause many changes, and need the CPU */
 
 int node_new(const struct node_conf *conf, uint64_t seed,
              const Skein__JournalRecord *const *journal, size_t n_journal, struct node **ret,
@@ -351,7 +352,9 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
             api_call(node->api, &context, event->token, event->call);
         break;
     case EVENT_CHANGED:
-        node->observe_at = MIN(node->observe_at, s->now.mono + CHANGED_DELAY_MS);
+        node->observe_at =
+            MIN(node->observe_at,
+                s->now.mono + (exec_active(node->exec) > 1 ? BUSY_DELAY_MS : CHANGED_DELAY_MS));
         break;
     case EVENT_VOTERS:
         voters_changed(node, s);

@@ -235,6 +235,42 @@ static void a_change_during_an_observation_causes_another(void **state)
     node_free(o.node);
 }
 
+/* Returns the delay between a change and its observation on a host with n running migrations. */
+static msec observation_delay_with_migrations(size_t n)
+{
+    struct one o;
+    struct err err;
+    Skein__Permit permit = SKEIN__PERMIT__INIT;
+    Skein__JournalRecord first = SKEIN__JOURNAL_RECORD__INIT;
+    permit.id = permit.digest = first.plan = first.uuid = first.vm = first.action = (char *)"a";
+    first.from = (char *)"hv1";
+    first.to = (char *)"hv2";
+    first.permit = &permit;
+    CODEC_SET(&first, state, SKEIN__JOURNAL_STATE__JOURNAL_STARTED);
+    Skein__JournalRecord second = first;
+    second.uuid = second.vm = second.action = (char *)"b";
+    const Skein__JournalRecord *journal[] = {&first, &second};
+    begin(&o);
+    node_free(o.node);
+    o.conf.observe_every = 3000;
+    o.conf.action_timeout = o.conf.request_timeout = 60000;
+    assert_ok(node_new(&o.conf, 1, journal, n, &o.node, &err), &err);
+    tick_until(&o, 1500);
+    observed(&o, 0);
+    msec changed_at = o.now;
+    give(&o, &(struct event){.kind = EVENT_CHANGED});
+    while (o.observing == 0)
+        tick_until(&o, o.now + 100);
+    node_free(o.node);
+    return o.now - 100 - changed_at;
+}
+
+static void concurrent_migrations_delay_the_observation_of_a_change(void **state _unused_)
+{
+    assert_int_equal(observation_delay_with_migrations(1), 200);
+    assert_int_equal(observation_delay_with_migrations(2), 1000);
+}
+
 /* An agent that neither plans nor moves anything is woken for what is due alone; the planner, and
  * one whose caller waits, at every tick. */
 static void at_rest_little_is_due(void **state)
@@ -427,6 +463,7 @@ int main(void)
         cmocka_unit_test(an_outage_of_the_hypervisor_is_logged_once),
         cmocka_unit_test(the_past_keeps_its_time),
         cmocka_unit_test(a_change_during_an_observation_causes_another),
+        cmocka_unit_test(concurrent_migrations_delay_the_observation_of_a_change),
         cmocka_unit_test(at_rest_little_is_due),
         cmocka_unit_test(a_new_path_is_looked_for_and_answered_at_once),
         cmocka_unit_test(all_links_bring_the_capability),
