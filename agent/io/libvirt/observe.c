@@ -266,6 +266,9 @@ static int refresh_host(const struct libvirt *lv, struct observer *o, virConnect
         Skein__HostCapability *fresh;
         if (host_capability(conn, &fresh, err) < 0)
             return -(int)err->code;
+        if (o->local) /* measured only once, so that the capability does not keep changing */
+            CODEC_SET(fresh, zstd_mib_s,
+                      o->capability != NULL ? o->capability->zstd_mib_s : probe_zstd_mib_s());
         host_capability_drop(&o->capability);
         o->capability = fresh;
         o->capability_at = now;

@@ -26,11 +26,12 @@
 #define PARALLEL_FROM_MIB_S 1200
 
 /* The zstd compression ratio for typical guest memory, in thousandths, and the throughput of one
- * core. All levels above 1 are modelled as level 3. */
+ * core if the host has not measured it. All levels above 1 are modelled as level 3. */
 #define ZSTD_RATIO 330
 #define ZSTD_HIGHER_LEVEL_PERCENT 92
 #define ZSTD_CORE_MIB_S 200
 #define ZSTD_HIGHER_LEVEL_CORE_MIB_S 60
+#define ZSTD_LEVEL_1_SPEEDUP 2 /* over the measured level 3, as seen in QEMU 10 */
 #define ZSTD_DECOMPRESSION_SPEEDUP 3
 /* The prediction assumes that compression gets at least this much CPU, even on a busy host. */
 #define SPARE_MILLICORES_LEAST 500
@@ -377,13 +378,18 @@ static milli spare_cores(const struct model_host *h)
 /* Returns the compression rate that the hosts' spare CPUs allow. Each connection uses one core. */
 static int64_t zstd_kib_s(struct route r, const struct migration_choice *how)
 {
-    milli source = sat_mul(spare_cores(&r.m->hosts[r.from]), 1000) / r.out;
+    const struct model_host *from = &r.m->hosts[r.from];
+    bool is_higher = how->zstd_level > 1;
+    /* A higher level saves little data, so TLS and the guests keep half of the spare CPU. */
+    milli source = sat_mul(spare_cores(from), is_higher ? 500 : 1000) / r.out;
     milli destination =
         sat_mul(spare_cores(&r.m->hosts[r.to]), 1000 * ZSTD_DECOMPRESSION_SPEEDUP) / r.in;
     milli cores = MAX(MIN(source, destination), (milli)MIGRATION_MILLICORES_LEAST);
     cores = MIN(cores, (milli)MAX(how->parallel, 1u) * 1000);
-    int64_t mib_s = how->zstd_level > 1 ? ZSTD_HIGHER_LEVEL_CORE_MIB_S : ZSTD_CORE_MIB_S;
-    return MAX(cores * mib_s * 1024 / 1000, (int64_t)1024);
+    int64_t mib_s = is_higher ? ZSTD_HIGHER_LEVEL_CORE_MIB_S : ZSTD_CORE_MIB_S;
+    if (from->zstd_mib_s > 0)
+        mib_s = sat_mul(from->zstd_mib_s, is_higher ? 1 : ZSTD_LEVEL_1_SPEEDUP);
+    return MAX(sat_mul(cores * 1024, mib_s) / 1000, (int64_t)1024);
 }
 
 /* Returns the compressed size as a fraction of raw_mib, in thousandths. */

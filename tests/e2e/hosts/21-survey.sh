@@ -115,7 +115,7 @@ lasting() {
     jq -S '{limits, hosts: .hosts | map(
                 del(.observed_at, .net_mbps, .pressure, .cpu.used_cores, .memory.used_mib, .numa[]?.free_mib, .storage[].free_mib, .temperature.trend_celsius_per_min) |
                 del(.incarnation, .lock_manager, .voter, .failure_domain, .power, .memory.overcommit, .memory.reserved_mib) |
-                del(.cpu.features, .cpu.usable_models, .offers, .interface_mbps)),
+                del(.cpu.features, .cpu.usable_models, .offers, .interface_mbps, .zstd_mib_s)),
             vms: .vms | map(del(.cpu_used_cores, .cpu_steal_percent, .memory_used_mib, .io_mib_s, .iops, .net_mbps, .pressure) |
                 del(.cpu_without, .dirty_mib_s) | del(.needs[]? | select(startswith("link"))))}' "$1"
 }
@@ -130,6 +130,7 @@ alike() {
 check "it is the survey's, but for what only agents know" alike lasting
 check "and gives the same advice" alike advice
 check "the agents report the speed of their veth interfaces" jq -e 'all(.hosts[]; .interface_mbps == 10000)' "$WORK/agents.json"
+check "the agents report their compression speed" jq -e 'all(.hosts[]; .zstd_mib_s > 0)' "$WORK/agents.json"
 
 # ---- days, for a backtest
 "$SKEIN" survey --every 2s --to "$WORK/days" --timeout 60 hv1 hv2 >"$WORK/kept" &

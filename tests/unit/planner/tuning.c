@@ -341,6 +341,20 @@ static void a_busy_source_uses_the_lowest_level(void **state _unused_)
     assert_int_equal(drain(rolling).how.zstd_level, 1);
 }
 
+/* At 200 Mbit/s, level 3 must compress 71 MiB/s, and may use one of the two cores. */
+static void the_level_depends_on_the_measured_compression_speed(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(1);
+    update_all(doc, "hosts", DEBIAN_13);
+    update_all(doc, "hosts", "{'migration_mbps':200,'cpu':{'cores':2,'used_cores':0.1}}");
+    update_all(doc, "hosts", "{'zstd_mib_s':50}");
+    assert_int_equal(drain(doc).how.zstd_level, 1);
+    update_all(doc, "hosts", "{'zstd_mib_s':100}");
+    assert_int_equal(drain(doc).how.zstd_level, 3);
+    update_all(doc, "hosts", "{'zstd_mib_s':5}"); /* slower than the link on both cores */
+    assert_int_equal(drain(doc).how.zstd_level, 0);
+}
+
 static void each_migration_gets_a_share_of_a_saturated_source(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(8);
@@ -468,6 +482,7 @@ int main(void)
         cmocka_unit_test(zstd_needs_both_hosts_and_a_safe_qemu),
         cmocka_unit_test(zstd_is_used_only_if_it_is_faster),
         cmocka_unit_test(a_busy_source_uses_the_lowest_level),
+        cmocka_unit_test(the_level_depends_on_the_measured_compression_speed),
         cmocka_unit_test(each_migration_gets_a_share_of_a_saturated_source),
         cmocka_unit_test(a_tag_overrides_the_choice),
         cmocka_unit_test(the_forecast_uses_the_speed_of_the_interface),
