@@ -4,8 +4,8 @@
 #
 # usage: drain.sh [--rounds N] [--only loop|best|skein]... [--grid "AT_ONCE:OPTION ..."] [--mbps N] [--list] [SCENARIO...]
 #
-# The grid runs once, and its fastest run counts as the first round of the best virsh. Each round (default: 3) measures the
-# contestants in turn, and the summary has the medians. The loop runs only if a target refers to it, or with --only loop.
+# The grid runs once, and only selects the best virsh. Each round (default: 3) then measures the contestants in turn,
+# and the summary has the medians. The loop runs only if a target refers to it, or with --only loop.
 # --mbps replaces the speed of the link. A slower link keeps a busy machine's CPUs from deciding the result.
 # A scenario takes three to six minutes. Without arguments, all scenarios run.
 # shellcheck disable=SC2046,SC2207,SC2034,SC2016 # `as` prints several words; lib/mesh.sh reads PEOPLE; hosts expand their commands
@@ -102,6 +102,13 @@ add_guests() { # every scenario has an even number of guests
     sleep 1 # the last guests are still loading their data
 }
 
+# The agents measure one guest after another, which they would have done long before a real drain.
+let_guests_settle() {
+    wait_until 30 dirty_rates_known hv1
+    ((dirty > 0)) || wait_until 90 guests_are_idle hv1
+    wait_until 90 guests_have_booted
+}
+
 remove_guests() {
     local host
     for host in hv1 hv2 hv3; do
@@ -131,11 +138,7 @@ prepare_virsh() { # AT_ONCE:OPTION
     forecast_ms=null
 }
 
-# The agents measure one guest after another, which they would have done long before a real drain.
 prepare_skein() {
-    wait_until 30 dirty_rates_known hv1
-    ((dirty > 0)) || wait_until 90 guests_are_idle hv1
-    wait_until 90 guests_have_booted
     skein_on hv1 drain hv1 $(as operator) >/dev/null
     wait_until 20 plan_waits hv1
     plan=$(cat "$WORK/plan")
@@ -192,6 +195,7 @@ longest_downtime() {
 measure() {
     local command forecast_ms ticks sampler downtime shaped
     add_guests
+    [ "$1" = grid ] || let_guests_settle
     if [ "$2" = skein ]; then prepare_skein; else prepare_virsh "$2"; fi
     touch "$WORK/sampling"
     sample_link >"$WORK/samples" &
@@ -287,14 +291,12 @@ run_scenario() {
             measure grid "$setting"
         done
         best=$(fastest_setting)
-        jq -cs 'min_by(.s) | .name = "best"' "$WORK/results" >"$WORK/first"
-        cat "$WORK/first" >>"$WORK/results"
     fi
     for ((i = 0; i < rounds; i++)); do
         for contestant in "${contestants[@]}"; do
             case $contestant in
             loop) measure loop 1:plain ;;
-            best) ((i == 0)) || measure best "$best" ;;
+            best) measure best "$best" ;;
             *) measure skein skein ;;
             esac
         done
