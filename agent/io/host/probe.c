@@ -164,6 +164,12 @@ static bool is_below(const char *path, const char *target)
     return strncmp(path, target, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
+static const char *skip_line(const char *text)
+{
+    const char *end = strchrnul(text, '\n');
+    return end + (*end == '\n');
+}
+
 bool probe_mount_next(const char **at, struct probe_mount *ret)
 {
     if (**at == '\0')
@@ -172,21 +178,24 @@ bool probe_mount_next(const char **at, struct probe_mount *ret)
     s = mount_field(s, ret->target, sizeof ret->target);
     mount_field(s, ret->type, sizeof ret->type);
     ret->shared = type_is_shared(ret->type);
-    *at = strchrnul(*at, '\n');
-    *at += **at == '\n';
+    *at = skip_line(*at);
     return true;
 }
 
 bool probe_mount_of(const char *mounts, const char *path, struct probe_mount *ret)
 {
-    bool found = false;
-    for (struct probe_mount m; probe_mount_next(&mounts, &m);)
+    char target[sizeof ret->target];
+    const char *best = "";
+    for (size_t longest = 0; *mounts != '\0'; mounts = skip_line(mounts)) {
+        const char *source_end = mounts + strcspn(mounts, " \n");
+        mount_field(source_end + (*source_end == ' '), target, sizeof target);
         /* of equal targets the later line covers the earlier */
-        if (is_below(path, m.target) && (!found || strlen(m.target) >= strlen(ret->target))) {
-            *ret = m;
-            found = true;
+        if (is_below(path, target) && strlen(target) >= longest) {
+            longest = strlen(target);
+            best = mounts;
         }
-    return found;
+    }
+    return probe_mount_next(&best, ret);
 }
 
 char *probe_follow(const char *mounts, const char *path)
