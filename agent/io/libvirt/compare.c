@@ -103,7 +103,8 @@ static int ask_there(virConnectPtr there, const struct subject *s, Skein__HostCa
     if (rc < 0)
         return rc;
     networks_there(there, s->d.vm, *ret);
-    host_free_pages(there, *ret);
+    if (s->d.vm->hugepages_kib > 0) /* each page size and NUMA node costs a round trip */
+        host_free_pages(there, *ret);
     host_offers(there, s->d.active ? s->d.vm : NULL, *ret); /* find_at_start() has more needs */
     return 0;
 }
