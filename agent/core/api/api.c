@@ -401,8 +401,7 @@ static int read_here(struct api *api, struct api_context *c, const struct caller
     return 0;
 }
 
-/* Paths and queries of ours are printable ASCII. */
-static bool is_plain(const char *text)
+bool api_target_is_plain(const char *text)
 {
     size_t n = 0;
     while (text[n] > ' ' && text[n] < 0x7f)
@@ -423,7 +422,7 @@ static int dispatch(struct api *api, struct api_context *c, const struct caller 
         .body = call->body.data,
         .body_len = call->has_body ? call->body.len : 0,
     };
-    if (!is_plain(r.path) || !is_plain(r.query))
+    if (!api_target_is_plain(r.path) || !api_target_is_plain(r.query))
         return err_set(err, ERR_INVALID,
                        "the path and query must be printable ASCII of at most %d bytes",
                        TARGET_MAX);

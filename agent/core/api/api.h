@@ -69,5 +69,7 @@ void api_evaluated(struct api *api, struct api_context *c, uint64_t token,
                    const struct err *failure, const struct evaluated *evaluated);
 void api_tick(struct api *api, struct api_context *c);
 bool api_waits(const struct api *api); /* a call waits for api_tick or an answer */
+/* Returns true if a path or query is printable ASCII without spaces, and is not too long. */
+bool api_target_is_plain(const char *text);
 
 #endif

@@ -1,11 +1,8 @@
 #include "agent/io/host/probe.h"
 
-#include <dirent.h>
 #include <limits.h>
-#include <stdio.h>
-#include <unistd.h>
 
-#include "proto/base/util.h"
+#include "proto/base/fd.h"
 
 #define FILE_MAX (256u << 10) /* /proc/self/mounts of a busy container host is far smaller */
 
@@ -14,19 +11,15 @@
 /* The file's text, or NULL. */
 char *probe_read_text(const char *path)
 {
-    FILE *f = fopen(path, "re");
+    _cleanup_(fclosep) FILE *f = fopen(path, "re");
     if (f == NULL)
         return NULL;
-    char *text = xmalloc(FILE_MAX);
+    _cleanup_(freep) char *text = xmalloc(FILE_MAX);
     size_t n = fread(text, 1, FILE_MAX - 1, f);
-    bool bad = ferror(f) != 0;
-    fclose(f);
-    text[n] = '\0';
-    if (bad) {
-        free(text);
+    if (ferror(f) != 0)
         return NULL;
-    }
-    return xrealloc(text, n + 1, 1);
+    text[n] = '\0';
+    return xrealloc(TAKE_PTR(text), n + 1, 1);
 }
 
 /* Digits with at most two decimals, as the kernel writes averages, in thousandths. */

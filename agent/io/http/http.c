@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "agent/console/assets.h"
+#include "agent/core/api/api.h"
 #include "agent/io/http/connection_limit.h"
 #include "agent/io/http/plain.h"
 #include "agent/io/http/socket.h"
@@ -376,7 +377,7 @@ static enum MHD_Result handle(void *arg, struct MHD_Connection *connection, cons
     if (!x->answered && x->token == 0) {
         if (x->too_large)
             set_too_large(x);
-        else if (!http_path_is_plain(x->path))
+        else if (!api_target_is_plain(x->path))
             set_error(x, MHD_HTTP_BAD_REQUEST, "INVALID", "the path is not plain ASCII");
         else if (door->http->closing)
             set_error(x, MHD_HTTP_SERVICE_UNAVAILABLE, "UNAVAILABLE", "the agent is stopping");

@@ -34,14 +34,6 @@ bool http_is_clear(struct MHD_Connection *connection, const char *version)
     return f.lengths + f.encodings <= 1 && names_host && !f.unknown && !f.spaced;
 }
 
-bool http_path_is_plain(const char *path)
-{
-    size_t n = 0;
-    while (path[n] > ' ' && path[n] < 0x7f)
-        n++;
-    return path[n] == '\0' && n <= 1024;
-}
-
 size_t http_unescape(void *arg _unused_, struct MHD_Connection *connection _unused_, char *text)
 {
     size_t len = MHD_http_unescape(text);

@@ -10,9 +10,6 @@
  * would be the next request to another (RFC 9112, 6.3). */
 bool http_is_clear(struct MHD_Connection *connection, const char *version);
 
-/* What a path of ours looks like; anything else never leaves the door. */
-bool http_path_is_plain(const char *path);
-
 /* For MHD_OPTION_UNESCAPE_CALLBACK: a NUL would end the text before its end, so that it becomes
  * what is no letter of ours. */
 size_t http_unescape(void *arg, struct MHD_Connection *connection, char *text);

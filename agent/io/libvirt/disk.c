@@ -33,12 +33,6 @@ static int find_pool(const struct host_pools *pools, const char *name, const str
     return 0;
 }
 
-static bool is_below(const char *path, const char *directory)
-{
-    size_t n = strlen(directory);
-    return strncmp(path, directory, n) == 0 && path[n] == '/';
-}
-
 /* ---- the disk as it is ---- */
 
 struct disk_state {
@@ -157,7 +151,7 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
     if (!s->active || seen.place != HV_DISK_OLD)
         return err_set(err, ERR_CONFLICT, "cannot copy disk %s: %s", move->how.disks,
                        s->active ? "a block job is running on the disk" : "the VM is not running");
-    if (s->xml.path != NULL && is_below(s->xml.path, s->pool->xml.path))
+    if (host_pool_has_path(&s->pool->xml, s->xml.path))
         return err_set(err, ERR_EXISTS, "disk %s is already in pool %s", move->how.disks,
                        move->how.pool);
     if (describe_copy(dom, s, move, &to, err) < 0)

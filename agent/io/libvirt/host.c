@@ -465,10 +465,10 @@ int host_memory(virConnectPtr conn, bool local, struct host_memory *ret, struct 
 
 /* ---- disks ---- */
 
-static bool is_below(const char *path, const char *directory)
+bool host_pool_has_path(const struct pool_xml *pool, const char *path)
 {
-    size_t n = strlen(directory);
-    return n > 1 && strncmp(path, directory, n) == 0 && path[n] == '/';
+    size_t n = strlen(pool->path);
+    return path != NULL && n > 1 && strncmp(path, pool->path, n) == 0 && path[n] == '/';
 }
 
 static const struct host_pool *pool_of(const struct host_pools *pools,
@@ -484,7 +484,7 @@ static const struct host_pool *pool_of(const struct host_pools *pools,
             _cleanup_(freep) char *source = xasprintf("%s:%s", p->xml.type, p->xml.source);
             match = disk->source != NULL && strcmp(source, disk->source) == 0;
         } else {
-            match = disk->path != NULL && is_below(disk->path, p->xml.path);
+            match = host_pool_has_path(&p->xml, disk->path);
         }
         if (match && (best == NULL || strlen(p->xml.path) > strlen(best->xml.path)))
             best = p;

@@ -62,6 +62,7 @@ int host_resources(virConnectPtr conn, const char *far_mounts, Skein__HostCapabi
  * left out if vm is not NULL and needs none of them. */
 void host_offers(virConnectPtr conn, const Skein__VmDetail *vm, Skein__HostCapability *cap);
 void host_offers_own(const struct host_pools *pools, Skein__HostCapability *cap);
+bool host_pool_has_path(const struct pool_xml *pool, const char *path); /* path may be NULL */
 
 /* Adds to d->vm what it needs beyond what its definition says by itself. home: what this host has.
  */
