@@ -29,8 +29,7 @@ static void complete_summary(struct node *node, struct step *s, Skein__HostSumma
     summary->has_shuts_down = summary->shuts_down = s->conf->shuts_down;
     if (summary->shuts_down && summary->state <= SKEIN__HOST_STATE__HOST_CORDONED)
         summary->state = SKEIN__HOST_STATE__HOST_DRAINING; /* which is told at once */
-    CODEC_SET(summary, in_flight,
-              (uint32_t)(exec_active(node->exec) + reserve_count(node->reserve)));
+    CODEC_SET(summary, in_flight, (uint32_t)node_count_actions(node));
     CODEC_SET(summary, hypervisor_ok, node->hypervisor_ok);
     replace_copy(&summary->hung_mount, null_if_empty(node->hung_mount));
     if (!summary->has_observed_at_ms)

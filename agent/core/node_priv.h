@@ -69,6 +69,7 @@ struct node {
 
 /* ---- node.c ---- */
 
+size_t node_count_actions(const struct node *node); /* as the source or as the destination */
 struct api_context node_api_context(const struct node *node, struct step *s);
 struct fence_context node_fence_context(const struct node *node, struct step *s);
 

@@ -265,10 +265,60 @@ static msec observation_delay_with_migrations(size_t n)
     return o.now - 100 - changed_at;
 }
 
+static void release_reservation(struct one *o, char *id)
+{
+    Skein__ReleaseReservation release = SKEIN__RELEASE_RESERVATION__INIT;
+    Skein__Request request = SKEIN__REQUEST__INIT;
+    Skein__Frame frame = SKEIN__FRAME__INIT;
+    release.id = id;
+    CODEC_SET(&request, id, 1);
+    request.kind_case = SKEIN__REQUEST__KIND_RELEASE;
+    request.release = &release;
+    frame.kind_case = SKEIN__FRAME__KIND_REQUEST;
+    frame.request = &request;
+    give(o, &(struct event){.kind = EVENT_FRAME, .host = "hv2", .frame = &frame});
+}
+
+/* Returns the same delay on a destination of two migrations, of which `ended` end at once. */
+static msec observation_delay_with_arrivals(size_t ended)
+{
+    struct one o;
+    struct err err;
+    Skein__Permit permit = SKEIN__PERMIT__INIT;
+    Skein__JournalRecord first = SKEIN__JOURNAL_RECORD__INIT;
+    permit.id = first.plan = first.uuid = first.vm = first.action = (char *)"a";
+    first.from = (char *)"hv2";
+    first.to = (char *)"hv1";
+    first.permit = &permit;
+    first.reservation = (char *)"0123456789abcdef0123456789abcdef";
+    CODEC_SET(&first, state, SKEIN__JOURNAL_STATE__JOURNAL_RESERVED);
+    CODEC_SET(&first, acts_as_destination, 1);
+    Skein__JournalRecord second = first;
+    second.uuid = second.vm = second.action = (char *)"b";
+    second.reservation = (char *)"fedcba9876543210fedcba9876543210";
+    const Skein__JournalRecord *journal[] = {&first, &second};
+    begin(&o);
+    node_free(o.node);
+    o.conf.observe_every = 3000;
+    assert_ok(node_new(&o.conf, 1, journal, 2, &o.node, &err), &err);
+    tick_until(&o, 1500);
+    observed(&o, 0);
+    msec changed_at = o.now;
+    give(&o, &(struct event){.kind = EVENT_CHANGED});
+    for (size_t i = 0; i < ended; i++)
+        release_reservation(&o, journal[i]->reservation);
+    while (o.observing == 0)
+        tick_until(&o, o.now + 100);
+    node_free(o.node);
+    return o.now - 100 - changed_at;
+}
+
 static void concurrent_migrations_delay_the_observation_of_a_change(void **state _unused_)
 {
     assert_int_equal(observation_delay_with_migrations(1), 200);
     assert_int_equal(observation_delay_with_migrations(2), 1000);
+    assert_int_equal(observation_delay_with_arrivals(0), 1000);
+    assert_int_equal(observation_delay_with_arrivals(2), 200);
 }
 
 /* An agent that neither plans nor moves anything is woken for what is due alone; the planner, and
