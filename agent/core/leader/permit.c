@@ -133,7 +133,7 @@ static bool hosts_reachable(const struct drive *v)
 struct places {
     unsigned total, out, in;
     unsigned ending;    /* outgoing migrations that will end before a new one can send data */
-    unsigned preparing; /* outgoing migrations whose preparation still occupies a CPU core */
+    unsigned preparing; /* outgoing migrations in the first half of their preparation */
 };
 
 /* QEMU reports a disk copy in bursts of 16 MiB, so the estimate decides for a short migration. The
@@ -153,7 +153,7 @@ static bool is_preparing(const struct drive *v, const Skein__Permit *permit,
                          const Skein__Progress *p)
 {
     return (p == NULL || p->total_mib == 0) && permit != NULL &&
-           v->s->now.wall - (msec)permit->issued_at_ms < PREDICT_PREPARATION_CPU_MS;
+           v->s->now.wall - (msec)permit->issued_at_ms < PREDICT_PREPARATION_CPU_MS / 2;
 }
 
 static struct places count_places(const struct drive *v)
@@ -272,15 +272,17 @@ static bool is_known_to_be_short(const struct drive *v)
 }
 
 /* Returns true if the step may start another migration. Preparing a migration occupies a CPU core,
- * so the source prepares at most one per core, and one more while earlier migrations run. */
+ * so an idle source starts one for each core. Batches of half that size follow twice as often,
+ * because the link would idle if all migrations were in the same phase. */
 static bool rolling_step_has_room(const struct drive *v, struct places n)
 {
     unsigned slots = v->i->move->how.concurrent;
     const struct view_host *from = view_find(v->view, v->i->move->from);
     unsigned cores = from != NULL && from->summary != NULL ? from->summary->cores : 0;
+    unsigned batch = n.out > n.preparing ? (cores + 1) / 2 : cores;
     if (is_known_to_be_short(v))
         return n.total < slots;
-    if (cores > 0 && n.preparing >= cores + (n.out > n.preparing))
+    if (cores > 0 && n.preparing >= batch)
         return false;
     return n.total < slots && n.out - n.ending < MIGRATION_COPYING(slots);
 }

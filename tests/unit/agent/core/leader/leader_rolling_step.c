@@ -1,6 +1,8 @@
 /* The leader decides when the next migration of a rolling step starts. */
 #include "tests/unit/agent/core/leader/leader_fixture.h"
 
+static int slots = 3;
+
 static char *worker_wants_rolling(struct world *w, const struct evaluation *e, size_t *ret_len,
                                   const char **ret_nothing)
 {
@@ -11,7 +13,7 @@ static char *worker_wants_rolling(struct world *w, const struct evaluation *e, s
     json_t *actions = json_object_get(json_array_get(json_object_get(body, "steps"), 0), "actions");
     for (size_t i = 0; i < json_array_size(actions); i++)
         json_object_set_new(json_object_get(json_array_get(actions, i), "parameters"), "concurrent",
-                            json_integer(3));
+                            json_integer(slots));
     char *rolling = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
     *ret_len = strlen(rolling);
     return rolling;
@@ -85,6 +87,21 @@ static void a_rolling_step_prepares_one_migration_for_each_core(void **state _un
     assert_int_equal(w.starts, 2);
 }
 
+static void later_migrations_start_one_after_another(void **state _unused_)
+{
+    WITH_WORLD(10);
+    w.cores = 2;
+    slots = 8;
+    approve_rolling_step(&w);
+    slots = 3;
+    keep_copying_at(&w, 0, 100);
+    assert_int_equal(w.starts, 4);
+    const struct plan_item *items = newest(&w)->items;
+    assert_int_equal(items[1].permit->issued_at_ms, items[0].permit->issued_at_ms);
+    for (int i = 2; i < 4; i++)
+        assert_int_equal(items[i].permit->issued_at_ms - items[i - 1].permit->issued_at_ms, 250);
+}
+
 static void a_rolling_step_prepares_a_migration_while_another_ends(void **state _unused_)
 {
     WITH_WORLD(10);
@@ -136,6 +153,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_rolling_step_prepares_one_migration_for_each_core),
         cmocka_unit_test(a_rolling_step_prepares_a_migration_while_another_ends),
+        cmocka_unit_test(later_migrations_start_one_after_another),
         cmocka_unit_test(a_short_disk_copy_ends_by_its_estimate),
         cmocka_unit_test(short_migrations_use_all_slots),
     };
