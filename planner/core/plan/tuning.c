@@ -17,7 +17,7 @@
 #define WORTHWHILE_PERCENT 97
 #define CLEARLY_FASTER_PERCENT 60 /* like WORTHWHILE_PERCENT, for a hot or overloaded source */
 /* A higher zstd level requires this much idle CPU, because the measured usage includes only the
- * VMs. Half of a small host suffices, unless a rolling step needs the CPUs for its preparations. */
+ * VMs. Half of a small host suffices, but in a rolling step only with a measured zstd speed. */
 #define HIGHER_LEVEL_IDLE_MILLICORES 4000
 /* xbzrle helps only if pages are resent, and if its single thread can keep up with the link. */
 #define XBZRLE_FROM_PERCENT 150 /* predicted transfer, as a percentage of the VM's memory */
@@ -162,9 +162,10 @@ static bool is_faster(const struct planner_action *a, const struct planner_actio
 
 static bool has_idle_cores(const struct model_host *h, bool is_rolling)
 {
+    bool half_suffices = !is_rolling || h->zstd_mib_s > 0;
     return h->cores != QUANTITY_UNKNOWN && h->used_cores != QUANTITY_UNKNOWN &&
            (h->cores - h->used_cores >= HIGHER_LEVEL_IDLE_MILLICORES ||
-            (!is_rolling && h->used_cores <= h->cores / 2));
+            (half_suffices && h->used_cores <= h->cores / 2));
 }
 
 static void choose_zstd(const struct planner_problem *p, const struct planner_action *step, int n,

@@ -339,6 +339,11 @@ static void a_busy_source_uses_the_lowest_level(void **state _unused_)
     json_object_set(rolling, "hosts", json_object_get(doc, "hosts"));
     update_all(rolling, "hosts", "{'cpu':{'cores':4,'used_cores':0.8}}");
     assert_int_equal(drain(rolling).how.zstd_level, 1);
+    update_all(rolling, "hosts", "{'cpu':{'cores':2,'used_cores':0.2,'overcommit':4}}");
+    update_all(rolling, "hosts", "{'migration_mbps':200,'zstd_mib_s':50}");
+    assert_int_equal(drain(rolling).how.zstd_level, 1);
+    update_all(rolling, "hosts", "{'zstd_mib_s':120}");
+    assert_int_equal(drain(rolling).how.zstd_level, 3);
 }
 
 /* At 200 Mbit/s, level 3 must compress 71 MiB/s, and may use one of the two cores. */
