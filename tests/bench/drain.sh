@@ -4,10 +4,10 @@
 #
 # usage: drain.sh [--rounds N] [--only loop|best|skein]... [--grid "AT_ONCE:OPTION ..."] [--mbps N] [--list] [SCENARIO...]
 #
-# The grid runs once, and only selects the best virsh. Each round (default: 3) then measures the contestants in turn,
+# The grid only selects the best virsh. Each round (default: 3) then measures the contestants in turn,
 # and the summary has the medians. The loop runs only if a target refers to it, or with --only loop.
 # --mbps replaces the speed of the link. A slower link keeps a busy machine's CPUs from deciding the result.
-# A scenario takes three to six minutes. Without arguments, all scenarios run.
+# A scenario takes three to eight minutes. Without arguments, all scenarios run.
 # shellcheck disable=SC2046,SC2207,SC2034,SC2016 # `as` prints several words; lib/mesh.sh reads PEOPLE; hosts expand their commands
 set -eu
 . "$(dirname "$0")/../e2e/lib/lib.sh"
@@ -221,7 +221,15 @@ measure() {
     [ "$2" != skein ] || skein_on hv1 restore --no-return hv1 $(as operator) >/dev/null
 }
 
-fastest_setting() { jq -rs 'min_by(.s).setting' "$WORK/results"; }
+# On an unshaped link, the runs of one setting differ more than the settings do, so a single run could select a slow setting.
+try_setting() {
+    local run
+    for ((run = 0; run < (mbps > 0 ? 1 : 3); run++)); do
+        measure grid "$1"
+    done
+}
+
+fastest_setting() { jq -rs 'group_by(.setting) | map(sort_by(.s) | .[length / 2 | floor]) | min_by(.s).setting' "$WORK/results"; }
 
 # Compares the options with four guests at a time, and then the other concurrencies with the fastest option. Options that cannot
 # win are left out: xbzrle for idle guests, and on a slow link several connections, or none of zstd for compressible memory.
@@ -237,11 +245,11 @@ search_grid() {
         first=2 others=(1 4)
     fi
     for option in "${options[@]}"; do
-        measure grid "$first:$option"
+        try_setting "$first:$option"
     done
     option=$(fastest_setting)
     for at_once in "${others[@]}"; do
-        ((at_once > guests || at_once == first)) || measure grid "$at_once:${option#*:}"
+        ((at_once > guests || at_once == first)) || try_setting "$at_once:${option#*:}"
     done
 }
 
@@ -288,7 +296,7 @@ run_scenario() {
     if [[ ${contestants[*]} == *best* ]]; then
         [ -n "$chosen_grid" ] || search_grid
         for setting in $chosen_grid; do
-            measure grid "$setting"
+            try_setting "$setting"
         done
         best=$(fastest_setting)
     fi
