@@ -144,9 +144,12 @@ static bool is_ending(const struct plan_move *m, const Skein__Progress *p)
     msec divisor = MIGRATION_COPYING(m->how.concurrent) > 1 ? 2 : 3;
     if (m->how.storage != MIGRATE_STORAGE_NONE && m->estimate_ms <= 3 * MIGRATION_PREPARATION_MS)
         return p != NULL && p->total_mib > 0 && (msec)p->elapsed_ms >= m->estimate_ms / divisor;
+    /* A busy VM still resends pages after this round, and resends more on a shared link. */
+    bool is_busy = p != NULL && m->how.concurrent == 2 && m->estimate_mib > p->total_mib;
+    double lead_ms = is_busy ? MIGRATION_PREPARATION_MS / 2.0 : MIGRATION_PREPARATION_MS;
     return p != NULL && p->remaining_mib < p->total_mib &&
            (double)p->elapsed_ms * (double)p->remaining_mib <=
-               MIGRATION_PREPARATION_MS * (double)(p->total_mib - p->remaining_mib);
+               lead_ms * (double)(p->total_mib - p->remaining_mib);
 }
 
 static bool is_preparing(const struct drive *v, const Skein__Permit *permit,

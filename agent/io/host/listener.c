@@ -1,8 +1,6 @@
 #include "agent/io/host/listener.h"
 
 #include <pwd.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #include "proto/base/fd.h"

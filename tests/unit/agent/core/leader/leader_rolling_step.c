@@ -114,6 +114,19 @@ static void a_rolling_step_prepares_a_migration_while_another_ends(void **state 
     assert_int_equal(w.starts, 4);
 }
 
+/* The plan's estimate exceeds the 100 MiB of memory that the source reports. */
+static void a_busy_vm_shares_the_link_later(void **state _unused_)
+{
+    WITH_WORLD(10);
+    slots = 2;
+    approve_rolling_step(&w);
+    slots = 3;
+    keep_copying_at(&w, 2000, 50);
+    assert_int_equal(w.starts, 1);
+    keep_copying_at(&w, 1500, 50);
+    assert_int_equal(w.starts, 2);
+}
+
 static void a_short_disk_copy_ends_by_its_estimate(void **state _unused_)
 {
     WITH_WORLD(10);
@@ -154,6 +167,7 @@ int main(void)
         cmocka_unit_test(a_rolling_step_prepares_one_migration_for_each_core),
         cmocka_unit_test(a_rolling_step_prepares_a_migration_while_another_ends),
         cmocka_unit_test(later_migrations_start_one_after_another),
+        cmocka_unit_test(a_busy_vm_shares_the_link_later),
         cmocka_unit_test(a_short_disk_copy_ends_by_its_estimate),
         cmocka_unit_test(short_migrations_use_all_slots),
     };
