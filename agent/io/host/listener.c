@@ -79,6 +79,7 @@ static bool read_listening(FILE *table, struct socket_entry *ret)
     char line[256];
     unsigned state;
     while (table != NULL && fgets(line, sizeof line, table) != NULL)
+        /* NOLINTNEXTLINE(cert-err34-c): the kernel prints these numbers from the same types */
         if (sscanf(line, " %*u: %*[0-9A-F]:%x %*[0-9A-F]:%*x %x %*s %*s %*s %u %*u %lu", &ret->port,
                    &state, &ret->uid, &ret->inode) == 4) /* the heading does not match */
             return state == STATE_LISTEN;

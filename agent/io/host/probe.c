@@ -1,8 +1,11 @@
 #include "agent/io/host/probe.h"
 
+#include <dirent.h>
 #include <limits.h>
+#include <stdio.h>
+#include <unistd.h>
 
-#include "proto/base/fd.h"
+#include "proto/base/util.h"
 
 #define FILE_MAX (256u << 10) /* /proc/self/mounts of a busy container host is far smaller */
 
@@ -11,15 +14,19 @@
 /* The file's text, or NULL. */
 char *probe_read_text(const char *path)
 {
-    _cleanup_(fclosep) FILE *f = fopen(path, "re");
+    FILE *f = fopen(path, "re");
     if (f == NULL)
         return NULL;
-    _cleanup_(freep) char *text = xmalloc(FILE_MAX);
+    char *text = xmalloc(FILE_MAX);
     size_t n = fread(text, 1, FILE_MAX - 1, f);
-    if (ferror(f) != 0)
-        return NULL;
+    bool bad = ferror(f) != 0;
+    fclose(f);
     text[n] = '\0';
-    return xrealloc(TAKE_PTR(text), n + 1, 1);
+    if (bad) {
+        free(text);
+        return NULL;
+    }
+    return xrealloc(text, n + 1, 1);
 }
 
 /* Digits with at most two decimals, as the kernel writes averages, in thousandths. */
@@ -157,12 +164,6 @@ static bool is_below(const char *path, const char *target)
     return strncmp(path, target, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
-static const char *skip_line(const char *text)
-{
-    const char *end = strchrnul(text, '\n');
-    return end + (*end == '\n');
-}
-
 bool probe_mount_next(const char **at, struct probe_mount *ret)
 {
     if (**at == '\0')
@@ -171,24 +172,21 @@ bool probe_mount_next(const char **at, struct probe_mount *ret)
     s = mount_field(s, ret->target, sizeof ret->target);
     mount_field(s, ret->type, sizeof ret->type);
     ret->shared = type_is_shared(ret->type);
-    *at = skip_line(*at);
+    *at = strchrnul(*at, '\n');
+    *at += **at == '\n';
     return true;
 }
 
 bool probe_mount_of(const char *mounts, const char *path, struct probe_mount *ret)
 {
-    char target[sizeof ret->target];
-    const char *best = "";
-    for (size_t longest = 0; *mounts != '\0'; mounts = skip_line(mounts)) {
-        const char *source_end = mounts + strcspn(mounts, " \n");
-        mount_field(source_end + (*source_end == ' '), target, sizeof target);
+    bool found = false;
+    for (struct probe_mount m; probe_mount_next(&mounts, &m);)
         /* of equal targets the later line covers the earlier */
-        if (is_below(path, target) && strlen(target) >= longest) {
-            longest = strlen(target);
-            best = mounts;
+        if (is_below(path, m.target) && (!found || strlen(m.target) >= strlen(ret->target))) {
+            *ret = m;
+            found = true;
         }
-    }
-    return probe_mount_next(&best, ret);
+    return found;
 }
 
 char *probe_follow(const char *mounts, const char *path)
