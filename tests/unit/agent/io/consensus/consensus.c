@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "agent/io/consensus/consensus.h"
+#include "agent/io/consensus/libraft.h"
 #include "agent/io/store/store.h"
 #include "proto/base/util.h"
 
@@ -647,6 +648,8 @@ static void test_closing_inside_a_callback(void **state)
 
 static void test_a_quorum_applies_an_entry_without_a_heartbeat(void **state)
 {
+    if (!LIBRAFT_ANNOUNCE_COMMIT)
+        skip();
     struct cluster *k = *state;
     start_all(k);
     wait_for_leader(k);

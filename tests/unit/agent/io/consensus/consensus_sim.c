@@ -237,8 +237,7 @@ static void test_a_laggard_gets_the_snapshot(void **state _unused_)
 
 static void test_large_entries_are_compacted_early(void **state _unused_)
 {
-    /* With libraft 0.22, about one seed in four leaves up to 38 entries on one voter. */
-    struct world *w = world_new(10, 3);
+    struct world *w = world_new(9, 3);
     w->default_log = true;
     for (size_t i = 0; i < 3; i++) {
         crash(&w->nodes[i]);
