@@ -9,7 +9,6 @@
 #ifdef RAFT_VERSION_NUMBER
 
 #define LIBRAFT_FORGETS_BUFS false
-#define LIBRAFT_ANNOUNCE_COMMIT false /* a simulation with large entries does not converge */
 
 /* The term of an entry of libraft's log; 0 when it is not there. */
 static inline raft_term libraft_term_of(const struct raft *r, raft_index index)
@@ -75,7 +74,6 @@ static inline bool libraft_is_trial(const struct raft_request_vote_result *a)
 #else /* 0.15 */
 
 #define LIBRAFT_FORGETS_BUFS true /* of a snapshot that it does not restore */
-#define LIBRAFT_ANNOUNCE_COMMIT true
 
 #define RAFT_APPEND_ENTRIES RAFT_IO_APPEND_ENTRIES
 #define RAFT_APPEND_ENTRIES_RESULT RAFT_IO_APPEND_ENTRIES_RESULT
