@@ -1,6 +1,9 @@
 #include "agent/io/host/listener.h"
 
 #include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 
 #include "proto/base/fd.h"

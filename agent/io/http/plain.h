@@ -4,6 +4,7 @@
 
 #include <microhttpd.h>
 #include <stdbool.h>
+#include <stddef.h>
 
 /* Do its headers say where it ends, and for whom it is, once? What one reader takes for its body
  * would be the next request to another (RFC 9112, 6.3). */
