@@ -299,12 +299,6 @@ size_t node_count_actions(const struct node *node)
     return exec_active(node->exec) + reserve_count(node->reserve);
 }
 
-static void observe_soon(struct node *node, const struct step *s)
-{
-    msec delay = node_count_actions(node) > 1 ? BUSY_DELAY_MS : CHANGED_DELAY_MS;
-    node->observe_at = MIN(node->observe_at, s->now.mono + delay);
-}
-
 static void dispatch(struct node *node, struct step *s, const struct event *event)
 {
     struct api_context context = node_api_context(node, s);
@@ -363,7 +357,9 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
             api_call(node->api, &context, event->token, event->call);
         break;
     case EVENT_CHANGED:
-        observe_soon(node, s);
+        node->observe_at =
+            MIN(node->observe_at,
+                s->now.mono + (node_count_actions(node) > 1 ? BUSY_DELAY_MS : CHANGED_DELAY_MS));
         break;
     case EVENT_VOTERS:
         voters_changed(node, s);
@@ -454,10 +450,13 @@ void node_step(struct node *node, const struct event *event, struct moment now, 
     };
     s.now.clock = node->clock;
     size_t seen = out->n, first = seen;
+    size_t arrivals = reserve_count(node->reserve);
     bool busy = is_busy(node), had_actions = node_count_actions(node) > 0;
     dispatch(node, &s, event);
-    if (had_actions && node_count_actions(node) == 0) /* a change may still be unobserved */
-        observe_soon(node, &s);
+    if (reserve_count(node->reserve) < arrivals || (had_actions && node_count_actions(node) == 0)) {
+        node->observe_at = now.mono; /* the leader waits for the result of the action */
+        node_observe_and_tell(node, &s);
+    }
     node->changed |= busy != is_busy(node);
     Skein__Frame *own;
     while ((own = take_own(node, out, &seen)) != NULL) {

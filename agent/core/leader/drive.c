@@ -467,6 +467,24 @@ void leader_revisit(struct leader *d, struct step *s, const struct view *view,
 
 /* ---- plans ---- */
 
+bool leader_has_just_migrated(const struct step *s, const struct plan_item *item)
+{
+    return plan_item_state(item) == SUCCEEDED && item->move->type == PLAN_MIGRATE &&
+           sat_sub(s->now.wall, (msec)item->report->ended_at_ms) < LEADER_SEEN_MS &&
+           sat_sub((msec)item->report->ended_at_ms, s->now.wall) < LEADER_SEEN_MS;
+}
+
+/* A command that follows the plan must find each VM on its destination. */
+static bool awaits_host_reports(const struct step *s, const struct view *view, const struct plan *p)
+{
+    const struct view_host *host;
+    for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++)
+        if (leader_has_just_migrated(s, i) &&
+            (view_vm(view, i->move->uuid, &host) == NULL || text_is(host->name, i->move->from)))
+            return true;
+    return false;
+}
+
 static void end_plan(struct leader *d, struct step *s, const struct plan *p)
 {
     size_t done = plan_count(p, SUCCEEDED);
@@ -492,7 +510,8 @@ void leader_drive(struct leader *d, struct step *s, const struct view *view,
 {
     unsigned step = plan_step(p);
     if (step == p->body->n_steps) {
-        end_plan(d, s, p);
+        if (!awaits_host_reports(s, view, p))
+            end_plan(d, s, p);
         return;
     }
     for (size_t i = 0; i < p->body->n_moves; i++) {

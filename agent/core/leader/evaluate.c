@@ -305,11 +305,7 @@ const struct plan_move *leader_find_unreported_migration(const struct step *s,
     FOR_EACH_PLAN_NEWEST_FIRST (p, state)
         for (size_t k = 0; k < p->body->n_moves; k++) {
             const struct plan_item *item = &p->items[k];
-            if (plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
-                item->move->type == PLAN_MIGRATE &&
-                sat_sub(s->now.wall, (msec)item->report->ended_at_ms) < LEADER_SEEN_MS &&
-                sat_sub((msec)item->report->ended_at_ms, s->now.wall) < LEADER_SEEN_MS &&
-                view_vm(view, item->move->uuid, NULL) == NULL)
+            if (leader_has_just_migrated(s, item) && view_vm(view, item->move->uuid, NULL) == NULL)
                 return item->move;
         }
     return NULL;
@@ -380,15 +376,15 @@ static char *waits_for(const struct leader *d, const struct step *s, const struc
     const Skein__Vote *pause = library_get_policy_pause_command(state_library(state));
     if (pause != NULL && !leader_is_drain_policy(d, e->policy))
         return xasprintf("paused by %s", pause->person);
+    const struct plan_move *moved = leader_find_unreported_migration(s, view, state);
+    if (moved != NULL)
+        return xasprintf("%s has not reported VM %s yet, which has just arrived", moved->to,
+                         moved->vm);
     const struct plan *plan = settling(d, s, state, e->policy);
     if (plan != NULL)
         return xasprintf(plan_state_ended(plan->state) ? "settling after plan %s"
                                                        : "plan %s is running",
                          plan->body->id);
-    const struct plan_move *moved = leader_find_unreported_migration(s, view, state);
-    if (moved != NULL)
-        return xasprintf("%s has not reported VM %s yet, which has just arrived", moved->to,
-                         moved->vm);
     const char *silent = leader_is_drain_policy(d, e->policy) ? untold(d, s, view, state) : NULL;
     return silent != NULL ? xasprintf("%s has not reported its VMs yet", silent) : NULL;
 }

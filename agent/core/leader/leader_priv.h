@@ -516,6 +516,7 @@ void leader_open_losses(struct leader *d, struct step *s, const struct view *vie
 void leader_inventory_audit(struct step *s, const struct state *state,
                             const struct state_change *change);
 
+bool leader_has_just_migrated(const struct step *s, const struct plan_item *item);
 /* Returns a migration that has just ended and whose VM no host reports yet, or NULL. A snapshot
  * would omit that VM, and its capacity would appear free. */
 const struct plan_move *leader_find_unreported_migration(const struct step *s,

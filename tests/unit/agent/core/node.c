@@ -310,7 +310,7 @@ static msec observation_delay_with_arrivals(size_t ended)
     while (o.observing == 0)
         tick_until(&o, o.now + 100);
     node_free(o.node);
-    return o.now - 100 - changed_at;
+    return MAX(o.now - 100 - changed_at, (msec)0);
 }
 
 static void concurrent_migrations_delay_the_observation_of_a_change(void **state _unused_)
@@ -318,7 +318,8 @@ static void concurrent_migrations_delay_the_observation_of_a_change(void **state
     assert_int_equal(observation_delay_with_migrations(1), 200);
     assert_int_equal(observation_delay_with_migrations(2), 1000);
     assert_int_equal(observation_delay_with_arrivals(0), 1000);
-    assert_int_equal(observation_delay_with_arrivals(2), 200);
+    assert_int_equal(observation_delay_with_arrivals(1), 0);
+    assert_int_equal(observation_delay_with_arrivals(2), 0);
 }
 
 /* An agent that neither plans nor moves anything is woken for what is due alone; the planner, and

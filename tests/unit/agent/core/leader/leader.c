@@ -292,14 +292,41 @@ static void stale_data_makes_no_plan(void **state)
         strstr(leader_idle_reason(w.voters[0].d), "only 0 of 4 hosts have sent recent data"));
 }
 
+static void run_until_migrated_without_reports(struct world *w)
+{
+    run_to_ongoing(w);
+    w->views_frozen = true;
+    for (msec end = w->now + 30000;
+         plan_count(newest(w), SKEIN__ACTION_STATE__ACTION_SUCCEEDED) == 0; world_tick(w))
+        assert_true(w->now < end);
+}
+
+static void a_plan_ends_when_the_destination_has_reported_the_vm(void **state _unused_)
+{
+    WITH_WORLD(44);
+    run_until_migrated_without_reports(&w);
+    world_run(&w, 500); /* the view has the VM on the source */
+    assert_int_equal(newest(&w)->state, S(ONGOING));
+    show_host(&w, 0);
+    world_run(&w, 500); /* the view has the VM on no host */
+    assert_int_equal(newest(&w)->state, S(ONGOING));
+    show_host(&w, 2);
+    run_until(&w, S(SUCCEEDED), 500);
+}
+
+static void a_plan_ends_even_if_the_destination_never_reports(void **state _unused_)
+{
+    WITH_WORLD(44);
+    run_until_migrated_without_reports(&w);
+    run_until(&w, S(SUCCEEDED), LEADER_SEEN_MS + 1000);
+}
+
 /* Its source has said that it left, its destination nothing yet: a drain would leave it out. */
 static void a_vm_that_nobody_tells_of_is_waited_for(void **state)
 {
     (void)state;
     WITH_WORLD(44);
-    run_to_ongoing(&w);
-    w.views_frozen = true;
-    run_until(&w, S(SUCCEEDED), 30000);
+    run_until_migrated_without_reports(&w);
     for (msec end = w.now + LEADER_SEEN_MS;
          w.now < end && strstr(leader_idle_reason(w.voters[0].d), "has not reported") == NULL;) {
         show_host(&w, 0);
@@ -474,6 +501,8 @@ int main(void)
         cmocka_unit_test(a_refusal_of_the_whole_is_said_once),
         cmocka_unit_test(an_outcome_is_about_one_vm),
         cmocka_unit_test(stale_data_makes_no_plan),
+        cmocka_unit_test(a_plan_ends_when_the_destination_has_reported_the_vm),
+        cmocka_unit_test(a_plan_ends_even_if_the_destination_never_reports),
         cmocka_unit_test(a_vm_that_nobody_tells_of_is_waited_for),
         cmocka_unit_test(a_drain_waits_for_the_hosts_own_word),
         cmocka_unit_test(people_s_orders_count_at_once),
