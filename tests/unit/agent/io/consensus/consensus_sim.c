@@ -235,9 +235,20 @@ static void test_a_laggard_gets_the_snapshot(void **state _unused_)
     lag(0, 100, 0);
 }
 
+/* Delivers messages in order, as TCP does. Each part that overtakes another costs a timeout. */
+static uint64_t arrival_in_order(struct world *w, size_t from, size_t to)
+{
+    uint64_t due = w->now + 1 + rnd(w, w->delay_ms);
+    for (const struct letter *l = w->letters; l != NULL; l = l->next)
+        if (l->from == from && l->to == to)
+            due = MAX(due, l->due + 1);
+    return due;
+}
+
 static void test_large_entries_are_compacted_early(void **state _unused_)
 {
     struct world *w = world_new(9, 3);
+    w->arrival = arrival_in_order;
     w->default_log = true;
     for (size_t i = 0; i < 3; i++) {
         crash(&w->nodes[i]);
@@ -286,6 +297,7 @@ static void test_a_large_snapshot_goes_in_parts(void **state _unused_)
 static void test_large_entries_go_in_parts(void **state _unused_)
 {
     struct world *w = world_new(4, 3);
+    w->arrival = arrival_in_order;
     wait_for_leader(w, 20 * ELECTION_MS);
     w->entry_bytes = CONSENSUS_ENTRY_MAX - 8;
     propose_some(w, 3);
