@@ -71,6 +71,8 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
     uint64_t index = c->raft.last_applied + 1;
     uint64_t term = libraft_term_of(&c->raft, index);
     *result = NULL;
+    if (index == c->group_index) /* once for each group, and before the entries have any effect */
+        raft_backend_announce_commit(c->backend);
     c->cb.on_apply(c->cb.arg, index, term, buf->base, buf->len);
     consensus_count_entry(c, buf->len);
     answer_applied(c, index, term);

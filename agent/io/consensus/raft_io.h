@@ -79,6 +79,9 @@ void raft_backend_free(struct raft_backend *b);
 int raft_backend_receive(struct raft_backend *b, const char *from_host, const uint8_t *bytes,
                          size_t len, struct err *err);
 void raft_backend_tick(struct raft_backend *b);
+/* Sends the leader's commit index to the voters that have stored all committed entries. libraft
+ * would wait for the next heartbeat, and the voters cannot confirm a new permit until then. */
+void raft_backend_announce_commit(struct raft_backend *b);
 
 /* Run completions that were put off, now that no libraft function is on the stack. False: none. */
 bool raft_backend_flush(struct raft_backend *b);

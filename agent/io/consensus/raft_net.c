@@ -153,6 +153,16 @@ static void send_heartbeat(struct raft_backend *b, size_t peer, struct raft_appe
     transmit(b, peer, packed, len);
 }
 
+void raft_backend_announce_commit(struct raft_backend *b)
+{
+    const struct raft *r = raft_of(b);
+    const struct raft_append_entries a = {.term = r->current_term,
+                                          .leader_commit = r->commit_index};
+    for (size_t peer = 0; peer < b->conf.n_voters; peer++)
+        if (peer != b->conf.self && libraft_match_index(r, peer + 1) >= r->commit_index)
+            send_heartbeat(b, peer, a);
+}
+
 /* libraft sends entries with every heartbeat until they are answered. Large ones that have just
  * arrived are not worth another way. */
 static bool has_arrived(struct raft_backend *b, size_t peer, uint64_t prev_index)

@@ -645,6 +645,22 @@ static void test_closing_inside_a_callback(void **state)
     wait_for_leader(k);
 }
 
+static void test_a_quorum_applies_an_entry_without_a_heartbeat(void **state)
+{
+    struct cluster *k = *state;
+    start_all(k);
+    wait_for_leader(k);
+    for (uint32_t i = 1; i <= 10; i++) {
+        size_t applied = 0;
+        propose(k, i);
+        wait_acked(k, i);
+        on_mail(&k->mail); /* delivers the messages, but runs no timer */
+        for (size_t n = 0; n < NODES; n++)
+            applied += k->nodes[n].values_n == i;
+        assert_in_range(applied, 2, NODES);
+    }
+}
+
 #define T(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -652,6 +668,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(test_election_and_latency),
         T(test_the_limit_of_proposals),
+        T(test_a_quorum_applies_an_entry_without_a_heartbeat),
         T(test_failover),
         T(test_restart_from_disk),
         T(test_a_wiped_laggard_gets_a_snapshot),
