@@ -208,6 +208,8 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
         break;
     case STATE_POLICY:
         audit_policy(s, state, change);
+        if (change->command) /* a placement may arrive before the next tick */
+            leader_policies(d, s, state);
         if (change->command && change->policy == LIBRARY_RESUME)
             leader_evaluate_now(d);
         break;

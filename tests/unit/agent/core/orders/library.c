@@ -1,6 +1,8 @@
 #include "tests/lib/test.h"
 
+#include "agent/core/leader/placement.h"
 #include "planner/core/model/shipped.h"
+#include "proto/json_read.h"
 #include "tests/lib/deciders.h"
 
 static char guard[64]; /* the text that guards beta, when it was last asked; "": none */
@@ -112,6 +114,15 @@ static json_t *told(struct world *w, const char *list, const char *name)
 static int number(const json_t *o, const char *key)
 {
     return (int)json_integer_value(json_object_get(o, key));
+}
+
+static void a_promoted_policy_applies_to_the_next_placement(void **state _unused_)
+{
+    WITH_WORLD(1);
+    say(&w, "admin", TRUST_ADMIN, command("policy-promote", "gamma", "rests", "rests"));
+    _cleanup_json_ json_t *policies =
+        leader_placement_policies(w.voters[w.leader].d, leaders_state(&w));
+    assert_non_null(json_find_object_by_string(policies, "name", "gamma"));
 }
 
 static void the_files_begin_and_are_the_truth_no_more(void **state)
@@ -324,6 +335,7 @@ static void a_shipped_source_is_not_copied(void **state _unused_)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_promoted_policy_applies_to_the_next_placement),
         cmocka_unit_test(the_files_begin_and_are_the_truth_no_more),
         cmocka_unit_test(a_shadow_is_asked_and_never_acted_on),
         cmocka_unit_test(promoted_and_reverted),
