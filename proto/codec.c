@@ -4,24 +4,24 @@
 
 #include "proto/base/tidy.h"
 
-/* An allocator with a budget: unpacking fails when peer bytes ask for more. */
-struct capped {
-    size_t left;
-};
-
 static void *capped_alloc(void *data, size_t size)
 {
-    struct capped *c = data;
+    size_t *left = data;
     size_t cost = size + 16; /* malloc's own overhead */
-    if (cost > c->left)
+    if (cost > *left)
         return NULL;
-    c->left -= cost;
+    *left -= cost;
     return malloc(size);
 }
 
 static void capped_free(void *data _unused_, void *p)
 {
     free(p);
+}
+
+ProtobufCAllocator codec_capped_allocator(size_t *budget)
+{
+    return (ProtobufCAllocator){capped_alloc, capped_free, budget};
 }
 
 /* ---- an arena: what is only read and then forgotten as a whole, as most frames are ---- */
@@ -33,7 +33,7 @@ struct chunk {
 };
 
 struct arena {
-    struct capped capped;
+    size_t budget;
     struct chunk *first, *last;
 };
 
@@ -47,9 +47,9 @@ static void *arena_alloc(void *data, size_t size)
 {
     struct arena *a = data;
     size_t cost = size + 16;
-    if (cost > a->capped.left)
+    if (cost > a->budget)
         return NULL;
-    a->capped.left -= cost;
+    a->budget -= cost;
     size = (size + sizeof(max_align_t) - 1) / sizeof(max_align_t) * sizeof(max_align_t);
     if (a->last == NULL || a->last->size - a->last->used < size) {
         size_t grown = CHUNK_MIN != 0 && a->last != NULL ? 2 * a->last->size : CHUNK_MIN;
@@ -184,8 +184,8 @@ static int malformed(const char *what, struct err *err)
 int codec_unpack(const ProtobufCMessageDescriptor *descriptor, const char *what,
                  const uint8_t *bytes, size_t len, ProtobufCMessage **ret, struct err *err)
 {
-    struct capped capped = {.left = memory_for(len)};
-    ProtobufCAllocator allocator = {capped_alloc, capped_free, &capped};
+    size_t budget = memory_for(len);
+    ProtobufCAllocator allocator = codec_capped_allocator(&budget);
     if (len > 128u * CODEC_FRAME_MAX)
         return err_set(err, ERR_LIMIT, "%s of %zu bytes is too large", what, len);
     ProtobufCMessage *m = protobuf_c_message_unpack(descriptor, &allocator, len, bytes);
@@ -216,7 +216,7 @@ int codec_frame(const uint8_t *bytes, size_t len, Skein__Frame **ret, struct err
 {
     if (len > CODEC_FRAME_MAX)
         return err_set(err, ERR_LIMIT, "frame of %zu bytes is too large", len);
-    struct arena arena = {.capped.left = memory_for(len)};
+    struct arena arena = {.budget = memory_for(len)};
     ProtobufCAllocator allocator = {arena_alloc, arena_free, &arena};
     ProtobufCMessage *m =
         protobuf_c_message_unpack(&skein__frame__descriptor, &allocator, len, bytes);

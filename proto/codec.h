@@ -31,6 +31,8 @@ int codec_entry(const uint8_t *bytes, size_t len, Skein__Entry **ret, struct err
 int codec_image(const uint8_t *bytes, size_t len, Skein__StateImage **ret, struct err *err);
 int codec_journal(const uint8_t *bytes, size_t len, Skein__JournalRecord **ret, struct err *err);
 
+/* Returns an allocator that subtracts from *budget, and fails when the budget is exhausted. */
+ProtobufCAllocator codec_capped_allocator(size_t *budget);
 /* Any other message of ours; what names it in the error. */
 int codec_unpack(const ProtobufCMessageDescriptor *descriptor, const char *what,
                  const uint8_t *bytes, size_t len, ProtobufCMessage **ret, struct err *err);

@@ -84,6 +84,15 @@ void buf_done(struct buf *b)
     *b = (struct buf){0};
 }
 
+size_t buf_sink_write(char *data, size_t size, size_t n, void *arg)
+{
+    struct buf_sink *sink = arg;
+    if (sink->to->len + size * n > sink->max)
+        return 0;
+    buf_add(sink->to, data, size * n);
+    return size * n;
+}
+
 void buf_adds(struct buf *b, const char *s)
 {
     buf_add(b, s, strlen(s));

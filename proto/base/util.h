@@ -123,6 +123,13 @@ struct buf {
     size_t len, cap;
 };
 
+struct buf_sink {
+    struct buf *to;
+    size_t max;
+};
+
+/* A libcurl write callback for a struct buf_sink. Aborts the transfer if the limit is exceeded. */
+size_t buf_sink_write(char *data, size_t size, size_t n, void *arg);
 void buf_done(struct buf *b);
 
 static inline void buf_add(struct buf *b, const void *p, size_t n)

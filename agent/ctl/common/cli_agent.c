@@ -21,15 +21,6 @@
 /* libcurl decrypts the key during the handshake, which takes seconds on a slow or busy CPU. */
 #define ENCRYPTED_KEY_CONNECT_TIMEOUT_S 15L
 
-static size_t on_data(char *data, size_t size, size_t n, void *arg)
-{
-    struct buf *answer = arg;
-    if (answer->len + size * n > ANSWER_MAX)
-        return 0; /* ends the transfer */
-    buf_add(answer, data, size * n);
-    return size * n;
-}
-
 /* curl says "could not connect"; why, and what to do, the socket itself tells. */
 static int why_not_connected(const char *path, struct err *err)
 {
@@ -282,7 +273,8 @@ static int send_request(const struct cli *cli, struct request *r, struct err *er
 int cli_exchange(const struct cli *cli, const char *path, const char *body, struct buf *answer,
                  long *ret_status, struct err *err)
 {
-    struct request r = {.path = path, .body = body, .take = on_data, .arg = answer};
+    struct buf_sink sink = {answer, ANSWER_MAX};
+    struct request r = {.path = path, .body = body, .take = buf_sink_write, .arg = &sink};
     int rc = send_request(cli, &r, err);
     *ret_status = r.status;
     return rc;

@@ -6,7 +6,7 @@
 #include "proto/codec.h"
 
 #define NUMBER_MAX ((uint64_t)1 << 62) /* terms, indices: sums of two cannot overflow */
-#define MEMORY_FACTOR 16               /* an entry of 8 bytes on the wire takes 72 in memory */
+#define MEMORY_FACTOR 16               /* an entry of 8 bytes on the wire takes 104 in memory */
 #define MEMORY_FLOOR (64u << 10)
 
 /* ---- packing ---- */
@@ -156,20 +156,6 @@ uint8_t *raft_wire_pack_part_ack(const struct raft_wire *w, uint64_t id, size_t 
 
 /* ---- unpacking ---- */
 
-static void *capped_alloc(void *budget, size_t size)
-{
-    size_t *left = budget;
-    if (size > *left)
-        return NULL;
-    *left -= size;
-    return malloc(size);
-}
-
-static void capped_free(void *budget _unused_, void *p)
-{
-    free(p);
-}
-
 int raft_wire_open(const struct raft_wire *w, const uint8_t *bytes, size_t len,
                    Skein__RaftMessage **ret, struct err *err)
 {
@@ -177,7 +163,7 @@ int raft_wire_open(const struct raft_wire *w, const uint8_t *bytes, size_t len,
         return err_set(err, ERR_INVALID, "raft message of %zu bytes exceeds the limit of %u bytes",
                        len, RAFT_WIRE_MAX);
     size_t budget = MEMORY_FLOOR + len * MEMORY_FACTOR;
-    ProtobufCAllocator capped = {capped_alloc, capped_free, &budget};
+    ProtobufCAllocator capped = codec_capped_allocator(&budget);
     Skein__RaftMessage *m = skein__raft_message__unpack(&capped, len, bytes);
     if (m == NULL)
         return err_set(err, ERR_INVALID, "raft message of %zu bytes is malformed", len);

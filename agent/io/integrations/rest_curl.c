@@ -9,20 +9,6 @@
 #define HEADERS_MAX (64u << 10)
 #define CONNECT_MS 5000L
 
-struct sink {
-    struct buf *to;
-    size_t max;
-};
-
-static size_t on_data(char *data, size_t size, size_t n, void *arg)
-{
-    struct sink *sink = arg;
-    if (sink->to->len + size * n > sink->max)
-        return 0; /* ends the transfer */
-    buf_add(sink->to, data, size * n);
-    return size * n;
-}
-
 /* "HOST:PORT", to be freed. */
 static char *server_of(const char *url)
 {
@@ -86,9 +72,9 @@ static int failed(const char *url, CURLcode rc, bool sent, struct err *err)
 int rest_curl(const struct rest_request *request, struct rest_answer *ret, struct err *err)
 {
     bool sent = false;
-    struct sink head = {&ret->headers, HEADERS_MAX};
-    struct sink body = {&ret->body,
-                        request->answer_max != 0 ? request->answer_max : REST_ANSWER_MAX};
+    struct buf_sink head = {&ret->headers, HEADERS_MAX};
+    struct buf_sink body = {&ret->body,
+                            request->answer_max != 0 ? request->answer_max : REST_ANSWER_MAX};
     CURL *easy = curl_easy_init();
     if (easy == NULL)
         return err_set(err, ERR_UNAVAILABLE, "cannot initialise libcurl");
@@ -114,9 +100,9 @@ int rest_curl(const struct rest_request *request, struct rest_answer *ret, struc
     curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, on_connected);
     curl_easy_setopt(easy, CURLOPT_PREREQDATA, &sent);
 #endif
-    curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_data);
+    curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, buf_sink_write);
     curl_easy_setopt(easy, CURLOPT_HEADERDATA, &head);
-    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_data);
+    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, buf_sink_write);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, &body);
     CURLcode rc = curl_easy_perform(easy);
 #if !HAVE_CURL_PREREQ

@@ -5,15 +5,6 @@
 #include "agent/io/integrations/curl_compat.h"
 #include "agent/io/integrations/webhook.h"
 
-static size_t on_data(char *data, size_t size, size_t n, void *arg)
-{
-    struct buf *answer = arg;
-    if (answer->len + size * n > WEBHOOK_ANSWER_MAX)
-        return 0; /* ends the transfer */
-    buf_add(answer, data, size * n);
-    return size * n;
-}
-
 /* To be freed. */
 static char *server_of(const char *url)
 {
@@ -54,6 +45,7 @@ int webhook_curl(const struct proxy *proxy, const char *url, const char *body, l
     CURL *easy = curl_easy_init();
     if (easy == NULL)
         return err_set(err, ERR_INTERNAL, "cannot initialise libcurl");
+    struct buf_sink sink = {answer, WEBHOOK_ANSWER_MAX};
     struct curl_slist *headers = curl_slist_append(NULL, "Content-Type: application/json");
     headers = curl_slist_append(headers, "Expect:");
     curl_easy_setopt(easy, CURLOPT_URL, url);
@@ -62,8 +54,8 @@ int webhook_curl(const struct proxy *proxy, const char *url, const char *body, l
     curl_easy_setopt(easy, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, timeout_ms);
     curl_easy_setopt(easy, CURLOPT_POSTFIELDS, body);
-    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_data);
-    curl_easy_setopt(easy, CURLOPT_WRITEDATA, answer);
+    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, buf_sink_write);
+    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &sink);
     bool has_proxy = proxy != NULL && proxy->url[0] != '\0';
     if (has_proxy)
         curl_easy_setopt(easy, CURLOPT_PROXY, proxy->url);
