@@ -216,8 +216,8 @@ static void say_storage(const json_t *storage, json_t *to)
             (long long)unlocked, unlocked == 1 ? "VM moves" : "VMs move");
     if (text_at(storage, "command") != NULL)
         say(to,
-            "This report assumes that you allow such moves. skein setup asks you, or "
-            "you can run: %s",
+            "This report assumes that you allow migrations of VMs with local or unlocked disks. "
+            "skein setup asks you, or you can run: %s",
             text_at(storage, "command"));
 }
 

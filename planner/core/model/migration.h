@@ -101,7 +101,7 @@ struct migration_choice {
     X(STORAGE, "storage alone")                                                                    \
     X(AUTO_CONVERGE, "auto-converge")                                                              \
     X(XBZRLE, "xbzrle")                                                                            \
-    X(PARALLEL, "multifd")                                                                         \
+    X(PARALLEL, "parallel connections (multifd)")                                                  \
     X(ZSTD, "zstd")                                                                                \
     X(RDMA, "RDMA")                                                                                \
     X(STORAGE_ALL, "storage copy")                                                                 \
