@@ -75,6 +75,7 @@ static void teach_vm(struct learnt *l, const struct lesson *x)
     struct learnt_vm *vm = &l->vms[at];
     if (vm->n + vm->n_zstd == LEARN_MOVES)
         return;
+    vm->downtime_ms = MAX(vm->downtime_ms, x->downtime_ms);
     if (x->move->how.zstd_level > 0) {
         vm->n_zstd++;
         vm->zstd_mib += MIN(x->mib, (uint64_t)INT32_MAX);
@@ -83,7 +84,6 @@ static void teach_vm(struct learnt *l, const struct lesson *x)
     vm->n++;
     vm->ms += MIN(x->ms, (uint64_t)INT32_MAX);
     vm->mib += MIN(x->mib, (uint64_t)INT32_MAX);
-    vm->downtime_ms = MAX(vm->downtime_ms, x->downtime_ms);
 }
 
 /* ---- links ---- */
@@ -285,13 +285,15 @@ static void put_learnt_vm(json_t *o, const struct learnt *l, const struct moment
 {
     const char *uuid = json_string_value(json_object_get(o, "uuid"));
     const struct learnt_vm *vm = uuid != NULL ? learnt_vm(l, uuid) : NULL;
-    if (vm != NULL && vm->n_zstd > 0)
+    if (vm == NULL)
+        return;
+    json_put_integer(o, "moved_downtime_ms", vm->downtime_ms);
+    if (vm->n_zstd > 0)
         json_put_integer(o, "moved_zstd_mib", vm->zstd_mib);
-    if (vm == NULL || vm->n == 0)
+    if (vm->n == 0)
         return;
     json_put_integer(o, "moved_ms", (uint64_t)hv_clock_span(&now->clock, (msec)vm->ms));
     json_put_integer(o, "moved_mib", vm->mib);
-    json_put_integer(o, "moved_downtime_ms", vm->downtime_ms);
 }
 
 static uint64_t rate_in_world(uint64_t mbps, const struct moment *now)

@@ -28,6 +28,7 @@
 /* The zstd compression ratio for typical guest memory, in thousandths, and the throughput of one
  * core if the host has not measured it. All levels above 1 are modelled as level 3. */
 #define ZSTD_RATIO 330
+#define ZSTD_LEARN_MIN_MIB 32 /* a smaller size, derived from QEMU's RSS, is too inexact */
 #define ZSTD_HIGHER_LEVEL_PERCENT 92
 #define ZSTD_CORE_MIB_S 200
 #define ZSTD_HIGHER_LEVEL_CORE_MIB_S 60
@@ -78,12 +79,21 @@ static uint32_t connections_for(int64_t mib_s)
     return mib_s >= PARALLEL_FROM_MIB_S ? (uint32_t)MIN(mib_s / 600, 8) : 0;
 }
 
+static bool read_own_way(const struct model_vm *vm, struct migration_choice *ret)
+{
+    const char *text = model_tag(&vm->tags, WAY_TAG);
+    struct err err;
+    return text != NULL && way_read(text, ret, &err) == 0;
+}
+
 void predict_remove_assumed_limit(const struct model *m, struct planner_action *a)
 {
     int64_t mbps = MIN(m->hosts[a->from].interface_mbps, m->hosts[a->to].interface_mbps);
-    a->how.bandwidth_mib_s = 0;
+    struct migration_choice tag;
+    bool has_tag = read_own_way(&m->vms[a->vm], &tag);
+    a->how.bandwidth_mib_s = has_tag ? tag.bandwidth_mib_s : 0;
     if (a->how.mode == MIGRATE_PRECOPY && a->how.parallel == 0 && !a->how.xbzrle && !a->how.rdma &&
-        mbps > 0)
+        mbps > 0 && !has_tag)
         a->how.parallel = connections_for(sat_mul(mbps, 1000000 / 8) >> 20);
 }
 
@@ -278,13 +288,6 @@ bool predict_migration_supports_zstd(const struct model *m, const struct model_v
            !has_machine_of_qemu_9(vm);
 }
 
-static bool read_own_way(const struct model_vm *vm, struct migration_choice *ret)
-{
-    const char *text = model_tag(&vm->tags, WAY_TAG);
-    struct err err;
-    return text != NULL && way_read(text, ret, &err) == 0;
-}
-
 bool predict_vm_has_migration_settings_tag(const struct model_vm *vm)
 {
     struct migration_choice own;
@@ -360,12 +363,10 @@ static void estimate_memory(const struct model_vm *vm, int64_t kib_s, int64_t se
         ret->downtime_ms = MAX(ret->downtime_ms, MIN(sat_add(ret->downtime_ms, SITE_SWITCH_MS),
                                                      (int64_t)how->downtime_ms));
     int64_t factor = learnt_factor(vm, g, allowed_downtime(vm), setup);
-    if (factor == 1000)
-        return;
     ret->mib = MAX(sat_mul(ret->mib, factor) / 1000, 1);
     ret->ms = sat_add(setup, sat_mul(MAX(ret->ms - setup, 0), factor) / 1000);
     if (vm->moved_downtime_ms > 0)
-        ret->downtime_ms = vm->moved_downtime_ms;
+        ret->downtime_ms = MAX(vm->moved_downtime_ms, how->between_sites ? ret->downtime_ms : 0);
 }
 
 static milli spare_cores(const struct model_host *h)
@@ -396,7 +397,7 @@ static int64_t zstd_kib_s(struct route r, const struct migration_choice *how)
 static int64_t zstd_ratio(const struct model_vm *vm, int64_t raw_mib, uint32_t level)
 {
     int64_t ratio = ZSTD_RATIO;
-    if (vm->moved_zstd_mib != QUANTITY_UNKNOWN && vm->moved_zstd_mib > 0)
+    if (vm->moved_zstd_mib > 0 && raw_mib >= ZSTD_LEARN_MIN_MIB)
         ratio = MAX(sat_mul(vm->moved_zstd_mib, 1000) / MAX(raw_mib, 1), (int64_t)LEARN_LEAST);
     if (ratio >= 10 * ZSTD_HIGHER_LEVEL_PERCENT) /* the memory is incompressible */
         return 1000;

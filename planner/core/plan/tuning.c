@@ -41,8 +41,7 @@ int64_t tuning_get_max_concurrency(const struct planner_problem *p)
 /* A drain's bandwidth is not capped at a link speed that is only assumed. */
 static void remove_assumed_limit(const struct planner_problem *p, struct planner_action *a)
 {
-    if (tuning_get_max_concurrency(p) > 0 && !predict_link_speed_is_known(p->model, a) &&
-        !predict_vm_has_migration_settings_tag(&p->model->vms[a->vm]))
+    if (tuning_get_max_concurrency(p) > 0 && !predict_link_speed_is_known(p->model, a))
         predict_remove_assumed_limit(p->model, a);
 }
 

@@ -380,6 +380,29 @@ static void a_tag_overrides_the_choice(void **state _unused_)
     assert_int_equal(drain(doc).how.zstd_level, 0);
 }
 
+static void a_tag_does_not_limit_a_drain_to_the_assumed_speed(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(1);
+    update_all(doc, "hosts", "{'migration_mbps':null,'interface_mbps':25000}");
+    update_all(doc, "vms", "{'tags':{'skein.migration':'precopy'}}");
+    assert_int_equal(drain(doc).how.bandwidth_mib_s, 0);
+    assert_int_equal(drain(doc).how.parallel, 0);
+    update_all(doc, "vms", "{'tags':{'skein.migration':'parallel=2,bandwidth=500'}}");
+    assert_int_equal(drain(doc).how.bandwidth_mib_s, 500);
+    assert_int_equal(drain(doc).how.parallel, 2);
+    update_all(doc, "hosts", "{'migration_mbps':1000}");
+    assert_int_equal(drain(doc).how.bandwidth_mib_s, 120);
+}
+
+static void a_very_small_vm_is_not_considered_incompressible(void **state _unused_)
+{
+    _cleanup_json_ json_t *doc = fleet(1);
+    update_all(doc, "hosts", DEBIAN_13);
+    update_all(doc, "hosts", "{'migration_mbps':40}");
+    update_all(doc, "vms", "{'memory_used_mib':4,'moved_zstd_mib':7}");
+    assert_true(drain(doc).how.zstd_level > 0);
+}
+
 static void the_forecast_uses_the_speed_of_the_interface(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(8);
@@ -490,6 +513,8 @@ int main(void)
         cmocka_unit_test(the_level_depends_on_the_measured_compression_speed),
         cmocka_unit_test(each_migration_gets_a_share_of_a_saturated_source),
         cmocka_unit_test(a_tag_overrides_the_choice),
+        cmocka_unit_test(a_tag_does_not_limit_a_drain_to_the_assumed_speed),
+        cmocka_unit_test(a_very_small_vm_is_not_considered_incompressible),
         cmocka_unit_test(the_forecast_uses_the_speed_of_the_interface),
         cmocka_unit_test(a_fast_interface_promises_no_convergence),
         cmocka_unit_test(only_a_drain_relies_on_a_fast_interface),

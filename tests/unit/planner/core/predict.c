@@ -84,6 +84,7 @@ static void a_vm_is_reckoned_by_what_it_sent(void **state)
     assert_in_range(e.mib, 490, 510);
     assert_in_range(e.ms, 40000, 45000);
     assert_int_equal(e.downtime_ms, 77);
+    assert_int_equal(predict("", ",\"moved_downtime_ms\":77").downtime_ms, 77); /* after zstd */
     struct planner_estimate absurd = predict("", ",\"moved_mib\":900000000,\"moved_ms\":10");
     assert_true(absurd.mib < 4 * 4096 && absurd.ms > 0);
     struct planner_estimate none = predict("", ",\"moved_mib\":0,\"moved_ms\":0");

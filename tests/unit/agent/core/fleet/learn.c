@@ -174,6 +174,7 @@ static void a_fast_compressed_move_does_not_show_the_limit_of_its_link(void **st
     assert_in_range(learnt_link(&l, "hv1")->out_mbps, 1336, 1346);
     assert_in_range(learnt_link(&l, "hv3")->out_mbps, 82, 85);
     assert_int_equal(learnt_vm(&l, test_uuid(1, uuid))->zstd_mib, 800);
+    assert_int_equal(learnt_vm(&l, test_uuid(1, uuid))->downtime_ms, 115);
     assert_int_equal(learnt_vm(&l, test_uuid(1, uuid))->n, 0);
     learnt_done(&l);
     state_free(f.st);
