@@ -23,8 +23,8 @@ struct learnt_vm {
     const char *uuid;     /* borrowed from the state */
     uint64_t ms, mib;     /* means */
     uint32_t downtime_ms; /* the longest */
-    unsigned n;        /* number of migrations in these statistics, which exclude zstd migrations */
-    uint64_t zstd_mib; /* mean amount of data sent by the migrations that used zstd */
+    unsigned n;           /* number of migrations in the means, which exclude zstd migrations */
+    uint64_t zstd_mib;    /* mean amount of data sent by the migrations that used zstd */
     unsigned n_zstd;
 };
 
