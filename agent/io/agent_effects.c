@@ -3,6 +3,7 @@
 #include "agent/io/agent_places.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/agent_start_gate.h"
+#include "agent/io/base/background.h"
 #include "agent/io/consensus/voter_groups.h"
 #include "agent/io/effects/evaluate.h"
 #include "agent/io/effects/jobs.h"
@@ -45,16 +46,11 @@ struct refusal {
     uv_timer_t timer;
 };
 
-static void refusal_closed(uv_handle_t *handle)
-{
-    free(handle->data);
-}
-
 static void refusal_due(uv_timer_t *timer)
 {
     struct refusal *r = timer->data;
     proposed(r->proposal, 0, &r->err);
-    uv_close((uv_handle_t *)timer, refusal_closed);
+    uv_close((uv_handle_t *)timer, background_free_handle_data);
 }
 
 static void do_propose(struct agent *a, struct effect *e)

@@ -6,6 +6,7 @@
 
 #include "agent/core/execution/start_gate.h"
 #include "agent/io/agent_priv.h"
+#include "agent/io/base/background.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "proto/base/log.h"
 #include "proto/canon.h"
@@ -29,18 +30,13 @@ struct gate_socket {
     uint64_t asked;
 };
 
-static void handle_closed(uv_handle_t *handle)
-{
-    free(handle->data);
-}
-
 static void hang_up(struct gate_caller *c)
 {
     struct gate_caller **at = &c->socket->callers;
     while (*at != c)
         at = &(*at)->next;
     *at = c->next;
-    uv_close((uv_handle_t *)&c->pipe, handle_closed);
+    uv_close((uv_handle_t *)&c->pipe, background_free_handle_data);
 }
 
 /* Reads the files that libvirt's hook has left, to audit overrides and handle deferred starts. */
@@ -137,7 +133,7 @@ void gate_socket_close(struct gate_socket *g)
         return;
     while (g->callers != NULL)
         hang_up(g->callers);
-    uv_close((uv_handle_t *)&g->pipe, handle_closed);
+    uv_close((uv_handle_t *)&g->pipe, background_free_handle_data);
 }
 
 bool gate_socket_answered(struct gate_socket *g, uint64_t token, const void *text, size_t len)

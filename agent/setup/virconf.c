@@ -83,8 +83,7 @@ static int read_value(struct reader *r, struct virconf_entry *e, unsigned depth)
     char *item = NULL;
     if (read_string(r, &item) < 0)
         return -1;
-    e->items = xrealloc(e->items, e->n_items + 1, sizeof *e->items);
-    e->items[e->n_items++] = item;
+    ARRAY_PUSH(e->items, e->n_items, item);
     return 0;
 }
 

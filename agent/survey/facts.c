@@ -161,8 +161,7 @@ static void add_network(Skein__HostCapability *c, const char *name, size_t len)
         return;
     if (len == 0 || c->n_networks >= NETWORKS_MAX || !codec_text_ok(text, CODEC_NAME_MAX))
         return;
-    c->networks = xrealloc(c->networks, c->n_networks + 1, sizeof *c->networks);
-    c->networks[c->n_networks++] = TAKE_PTR(text);
+    ARRAY_PUSH(c->networks, c->n_networks, TAKE_PTR(text));
 }
 
 /* Bridges and cards; and what running VMs are on is there, whoever else may know of it. */

@@ -7,6 +7,7 @@
 
 #include "planner/check/restart_limits.h"
 #include "planner/check/world.h"
+#include "proto/base/order.h"
 #include "proto/base/util.h"
 #include "proto/json_read.h"
 
@@ -199,11 +200,7 @@ struct carried {
 
 #define SHARES 1000
 
-static int falling(const void *a, const void *b)
-{
-    int64_t p = *(const int64_t *)a, q = *(const int64_t *)b;
-    return (p < q) - (p > q);
-}
+DEFINE_DESCENDING_ORDER(falling, int64_t, )
 
 /* What the k hosts that have most of it carry. */
 static int64_t most_lost(const struct loss *x, struct carried *c, int kind)

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "planner/core/plan/applied.h"
+#include "proto/base/order.h"
 #include "proto/base/util.h"
 
 /* The effort limit of one search for migrations that make room. The search blocks the leader. */
@@ -61,11 +62,7 @@ static void search_init(struct search *x, const struct recovery_problem *p)
 
 /* ---- results ---- */
 
-static int by_priority(const void *a, const void *b)
-{
-    int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
-    return (x < y) - (x > y);
-}
+DEFINE_DESCENDING_ORDER(by_priority, int64_t, )
 
 /* Converts the planner's result, and takes ownership of it. A move of a failed VM is a start. */
 static void read_result(const struct search *x, struct planner_result *result, struct recovery *ret)

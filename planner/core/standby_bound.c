@@ -1,6 +1,7 @@
 #include "planner/core/standby_bound.h"
 
 #include "planner/core/constraints/lower.h"
+#include "proto/base/order.h"
 #include "proto/base/sorted.h"
 #include "proto/base/util.h"
 
@@ -51,11 +52,7 @@ struct share {
     bool may_sleep;
 };
 
-static int largest_first(const void *a, const void *b)
-{
-    const struct share *x = a, *y = b;
-    return (x->capacity < y->capacity) - (x->capacity > y->capacity);
-}
+DEFINE_DESCENDING_ORDER(largest_first, struct share, .capacity)
 
 /* Returns the remaining capacity if only the `awake` largest standby-capable hosts stay awake, and
  * the `losses` largest awake hosts then fail. */

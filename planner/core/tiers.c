@@ -1,5 +1,6 @@
 #include "planner/core/tiers.h"
 
+#include "proto/base/order.h"
 #include "proto/base/util.h"
 
 /* How much more one plan achieves than the other, for one VM or one source. */
@@ -7,11 +8,7 @@ struct difference {
     int64_t tier, more;
 };
 
-static int by_tier(const void *a, const void *b)
-{
-    const struct difference *x = a, *y = b;
-    return (x->tier < y->tier) - (x->tier > y->tier);
-}
+DEFINE_DESCENDING_ORDER(by_tier, struct difference, .tier)
 
 static int *destinations(const struct lower *l, const struct sequence *q)
 {

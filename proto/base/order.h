@@ -13,12 +13,14 @@
         return strcmp((*x)access, (*y)access);                                                     \
     }
 
-/* Like DEFINE_TEXT_ORDER(), but sorts by a numeric member in ascending order. */
-#define DEFINE_NUMBER_ORDER(name, type, access)                                                    \
+/* Like DEFINE_TEXT_ORDER(), but sorts by a numeric member in ascending or descending order. */
+#define DEFINE_NUMBER_ORDER(name, type, access) DEFINE_SIGNED_ORDER(name, type, access, 1)
+#define DEFINE_DESCENDING_ORDER(name, type, access) DEFINE_SIGNED_ORDER(name, type, access, -1)
+#define DEFINE_SIGNED_ORDER(name, type, access, sign)                                              \
     static int name(const void *a, const void *b)                                                  \
     {                                                                                              \
         __typeof__(type) const *x = a, *y = b;                                                     \
-        return ((*x)access > (*y)access) - ((*x)access < (*y)access);                              \
+        return (sign) * (((*x)access > (*y)access) - ((*x)access < (*y)access));                   \
     }
 
 #endif

@@ -61,6 +61,13 @@ void array_reserve(void **array, size_t *cap, size_t need, size_t item_size);
         &(array)[(n)++];                                                                           \
     })
 
+/* Appends an item to an array without spare capacity, such as a repeated protobuf field. */
+#define ARRAY_PUSH(array, n, ...)                                                                  \
+    ({                                                                                             \
+        (array) = xrealloc(array, (size_t)(n) + 1, sizeof(__typeof__(*(array))));                  \
+        (array)[(n)++] = __VA_ARGS__;                                                              \
+    })
+
 /* Like ARRAY_APPEND(), but inserts the value at index `at` and shifts the later items up. */
 #define ARRAY_INSERT(array, n, cap, at, ...)                                                       \
     ({                                                                                             \

@@ -10,8 +10,7 @@ void baseline_add(struct baseline *b, const char *kind, const char *subject, con
     snprintf(line, sizeof line, "%s %s=%s", kind, subject, value);
     if (b->n == BASELINE_LINES_MAX || !codec_text_ok(line, CODEC_NAME_MAX))
         return;
-    b->lines = xrealloc(b->lines, b->n + 1, sizeof *b->lines);
-    b->lines[b->n++] = xstrdup(line);
+    ARRAY_PUSH(b->lines, b->n, xstrdup(line));
 }
 
 void baseline_done(struct baseline *b)

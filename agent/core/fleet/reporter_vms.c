@@ -392,8 +392,7 @@ static bool absence_differs(const struct node_conf *conf, const Skein__VmRecord 
 
 static void add_report(Skein__HostStatement *m, const Skein__VmReport *report)
 {
-    m->vms = xrealloc(m->vms, m->n_vms + 1, sizeof(Skein__VmReport *));
-    m->vms[m->n_vms++] = (Skein__VmReport *)codec_copy(&report->base);
+    ARRAY_PUSH(m->vms, m->n_vms, (Skein__VmReport *)codec_copy(&report->base));
 }
 
 /* If the VM is interrupted on the other host of a migration, the voters ask again whether the VM

@@ -45,8 +45,7 @@ void ha_add_former_host(Skein__VmRecord *vm, const char *host)
         free(vm->former_hosts[0]);
         memmove(vm->former_hosts, vm->former_hosts + 1, --vm->n_former_hosts * sizeof(char *));
     }
-    vm->former_hosts = xrealloc(vm->former_hosts, vm->n_former_hosts + 1, sizeof(char *));
-    vm->former_hosts[vm->n_former_hosts++] = xstrdup(host);
+    ARRAY_PUSH(vm->former_hosts, vm->n_former_hosts, xstrdup(host));
 }
 
 /* Marks the VM as interrupted. If the VM was migrating and has survived on the other host, that

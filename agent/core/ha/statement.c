@@ -86,8 +86,7 @@ static Skein__VmHolder *add_holder(Skein__VmRecord *vm, const char *host, uint64
     if (holder == NULL) {
         holder = codec_new_message(&skein__vm_holder__descriptor);
         holder->host = xstrdup(host);
-        vm->holders = xrealloc(vm->holders, vm->n_holders + 1, sizeof(Skein__VmHolder *));
-        vm->holders[vm->n_holders++] = holder;
+        ARRAY_PUSH(vm->holders, vm->n_holders, holder);
     }
     HA_SET(holder, boot, boot);
     return holder;

@@ -282,8 +282,7 @@ static void note_departure(struct admin *a, const struct plan *p, const struct p
     d.uuid = m->uuid;
     d.vm = m->vm;
     d.has_leaving = d.leaving = leaving;
-    r->departures = xrealloc(r->departures, r->n_departures + 1, sizeof *r->departures);
-    r->departures[r->n_departures++] = CODEC_COPY(&d);
+    ARRAY_PUSH(r->departures, r->n_departures, CODEC_COPY(&d));
 }
 
 void admin_moved(struct admin *a, const struct plan *p, const struct plan_move *m)

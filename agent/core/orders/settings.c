@@ -72,8 +72,7 @@ static Skein__SettingsCommand *add_command(struct settings *s, const Skein__Vote
     Skein__Settings *m = s->message;
     Skein__SettingsCommand *c = codec_new_message(&skein__settings_command__descriptor);
     c->vote = CODEC_COPY(vote);
-    m->commands = xrealloc(m->commands, m->n_commands + 1, sizeof(Skein__SettingsCommand *));
-    m->commands[m->n_commands++] = c;
+    ARRAY_PUSH(m->commands, m->n_commands, c);
     return c;
 }
 
@@ -83,8 +82,7 @@ static void add_value(struct settings *s, Skein__SettingsCommand *c, const char 
     Skein__Setting *v = codec_new_message(&skein__setting__descriptor);
     v->key = xstrdup(key);
     v->setting = xstrdup(text);
-    c->values = xrealloc(c->values, c->n_values + 1, sizeof(Skein__Setting *));
-    c->values[c->n_values++] = v;
+    ARRAY_PUSH(c->values, c->n_values, v);
     json_object_set_new(s->values, key, json_string(text));
 }
 

@@ -132,8 +132,7 @@ void voter_history_add(Skein__VoterGroups *lineage, const struct voter_group *g)
         memmove(lineage->groups, lineage->groups + 1,
                 --lineage->n_groups * sizeof *lineage->groups);
     }
-    lineage->groups = xrealloc(lineage->groups, lineage->n_groups + 1, sizeof *lineage->groups);
-    lineage->groups[lineage->n_groups++] = group_message(g);
+    ARRAY_PUSH(lineage->groups, lineage->n_groups, group_message(g));
 }
 
 void voter_history_drop(Skein__VoterGroups *lineage)
@@ -163,8 +162,7 @@ bool voter_history_vouch(Skein__VoterGroups *lineage, const char *host, const ui
     Skein__Voucher *v = codec_new_message(&skein__voucher__descriptor);
     v->host = xstrdup(host);
     CODEC_SET(v, document, (ProtobufCBinaryData){len, xmemdup(document, len)});
-    g->vouchers = xrealloc(g->vouchers, g->n_vouchers + 1, sizeof *g->vouchers);
-    g->vouchers[g->n_vouchers++] = v;
+    ARRAY_PUSH(g->vouchers, g->n_vouchers, v);
     return true;
 }
 

@@ -104,3 +104,8 @@ void background_end(struct background *e)
         uv_close((uv_handle_t *)async, free_handle);
     background_unref(e);
 }
+
+void background_free_handle_data(uv_handle_t *handle)
+{
+    free(handle->data);
+}

@@ -27,5 +27,6 @@ int background_start(const struct background_conf *conf, void *work, struct back
 void *background_result(struct background *e);
 /* Releases the work. A pending done callback is cancelled. NULL is fine. */
 void background_end(struct background *e);
+void background_free_handle_data(uv_handle_t *handle); /* a callback for uv_close() */
 
 #endif

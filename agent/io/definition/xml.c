@@ -103,8 +103,7 @@ static void read_disk(struct domain_xml *d, node_t n)
         disk_done(&disk);
         return;
     }
-    d->disks = xrealloc(d->disks, d->n_disks + 1, sizeof *d->disks);
-    d->disks[d->n_disks++] = disk;
+    ARRAY_PUSH(d->disks, d->n_disks, disk);
 }
 
 /* ---- networks ---- */

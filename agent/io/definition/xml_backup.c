@@ -78,9 +78,8 @@ static void read_overlays(node_t disk, uint64_t last_ignored, struct backup_xml 
         if (backing_index == 0 || index < backing_index || index <= last_ignored ||
             ret->n_overlays >= XML_ITEMS_MAX)
             continue;
-        ret->overlays = xrealloc(ret->overlays, ret->n_overlays + 1, sizeof *ret->overlays);
-        ret->overlays[ret->n_overlays++] =
-            (struct backup_overlay){xstrdup(target), path_of(layer), path_of(below)};
+        ARRAY_PUSH(ret->overlays, ret->n_overlays,
+                   (struct backup_overlay){xstrdup(target), path_of(layer), path_of(below)});
     }
 }
 

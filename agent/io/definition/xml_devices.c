@@ -37,9 +37,8 @@ static void xml_add_device(Skein__VmDetail *vm, bool migratable, const char *typ
 {
     if (vm->n_devices >= XML_ITEMS_MAX)
         return;
-    vm->devices = xrealloc(vm->devices, vm->n_devices + 1, sizeof *vm->devices);
-    Skein__Device *device = vm->devices[vm->n_devices++] =
-        codec_new_message(&skein__device__descriptor);
+    Skein__Device *device =
+        ARRAY_PUSH(vm->devices, vm->n_devices, codec_new_message(&skein__device__descriptor));
     device->type = what != NULL ? xasprintf("%s-%s", type, what) : xstrdup(type);
     CODEC_SET(device, migratable, migratable);
 }

@@ -72,9 +72,8 @@ static Skein__HugePages *huge_pages(Skein__HostCapability *cap, uint32_t size)
             return cap->hugepages[i];
     if (cap->n_hugepages >= 16)
         return NULL;
-    cap->hugepages = xrealloc(cap->hugepages, cap->n_hugepages + 1, sizeof *cap->hugepages);
-    Skein__HugePages *h = cap->hugepages[cap->n_hugepages++] =
-        codec_new_message(&skein__huge_pages__descriptor);
+    Skein__HugePages *h = ARRAY_PUSH(cap->hugepages, cap->n_hugepages,
+                                     codec_new_message(&skein__huge_pages__descriptor));
     h->has_size_kib = h->has_total = 1;
     h->size_kib = size;
     return h;
@@ -104,9 +103,8 @@ static void read_cells(Skein__HostCapability *cap, node_t root, uint32_t page_ki
         read_cell_pages(cap, cell, page_kib);
         if (cap->n_numa >= XML_ITEMS_MAX)
             continue;
-        cap->numa = xrealloc(cap->numa, cap->n_numa + 1, sizeof *cap->numa);
-        Skein__NumaNode *node = cap->numa[cap->n_numa++] =
-            codec_new_message(&skein__numa_node__descriptor);
+        Skein__NumaNode *node =
+            ARRAY_PUSH(cap->numa, cap->n_numa, codec_new_message(&skein__numa_node__descriptor));
         node->has_memory_mib = xml_kib(xml_child(cell, "memory"), &kib);
         node->memory_mib = node->has_memory_mib ? kib / 1024 : 0;
         node->has_cores = xml_parse_number(num, 65536, &cpus);

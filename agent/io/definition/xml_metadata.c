@@ -62,8 +62,7 @@ static void metadata_tag(struct domain_xml *d, node_t n)
     struct err err;
     if (strcmp(name, WAY_TAG) == 0 && way_check_tag(name, value, &err) < 0)
         warn(d, "tag", err.msg);
-    vm->tags = xrealloc(vm->tags, vm->n_tags + 1, sizeof *vm->tags);
-    vm->tags[vm->n_tags++] = codec_new_tag(name, value);
+    ARRAY_PUSH(vm->tags, vm->n_tags, codec_new_tag(name, value));
 }
 
 static void metadata_answers(struct domain_xml *d, const char *text)

@@ -257,8 +257,7 @@ static void read_disk(struct vm_needs *n, node_t disk)
     d.target = xml_empty_if_null(xml_clean_attr(xml_child(disk, "target"), "dev"));
     d.cache = xml_empty_if_null(xml_clean_attr(xml_child(disk, "driver"), "cache"));
     d.readonly = xml_child(disk, "readonly") != NULL;
-    n->disks = xrealloc(n->disks, n->n_disks + 1, sizeof *n->disks);
-    n->disks[n->n_disks++] = d;
+    ARRAY_PUSH(n->disks, n->n_disks, d);
     _cleanup_(freep) char *pool =
         xml_attr_is(disk, "type", "volume") ? xml_clean_attr(source, "pool") : NULL;
     read_secrets(n, d.target, disk);
@@ -285,8 +284,8 @@ static void read_nic(struct vm_needs *n, node_t nic)
         _cleanup_(freep) char *of = xasprintf("%s %s", name, group);
         add_line(n, "portgroup", "", of);
     }
-    n->nics = xrealloc(n->nics, n->n_nics + 1, sizeof *n->nics);
-    n->nics[n->n_nics++] = (struct need_nic){name, xml_attr_number(xml_child(nic, "mtu"), "size")};
+    ARRAY_PUSH(n->nics, n->n_nics,
+               (struct need_nic){name, xml_attr_number(xml_child(nic, "mtu"), "size")});
 }
 
 char *needs_host_name(char *name)

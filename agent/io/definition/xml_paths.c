@@ -13,9 +13,9 @@ static void add_file(struct vm_needs *n, const char *kind, const char *of, char 
         free(path);
         return;
     }
-    n->files = xrealloc(n->files, n->n_files + 1, sizeof *n->files);
-    n->files[n->n_files++] =
-        (struct need_file){xstrdup(kind), xstrdup(of), path, below != NULL ? xstrdup(below) : NULL};
+    ARRAY_PUSH(n->files, n->n_files,
+               (struct need_file){xstrdup(kind), xstrdup(of), path,
+                                  below != NULL ? xstrdup(below) : NULL});
 }
 
 /* Every host has it, or libvirt makes it for each life of a VM (".../domain-7-web1/"). */

@@ -29,15 +29,15 @@ static void add_disk(struct rbd_disks *disks, node_t disk)
         return;
     node_t auth = xml_child(xml_child(source, "auth") != NULL ? source : disk, "auth");
     node_t secret = auth != NULL ? xml_child(auth, "secret") : NULL;
-    disks->items = xrealloc(disks->items, disks->n + 1, sizeof *disks->items);
-    disks->items[disks->n++] = (struct rbd_disk){
-        .image = image,
-        .monitors = monitors_of(source),
-        .config = xml_clean_attr(xml_child(source, "config"), "file"),
-        .user = xml_clean_attr(auth, "username"),
-        .secret_uuid = xml_clean_attr(secret, "uuid"),
-        .secret_usage = xml_clean_attr(secret, "usage"),
-    };
+    ARRAY_PUSH(disks->items, disks->n,
+               (struct rbd_disk){
+                   .image = image,
+                   .monitors = monitors_of(source),
+                   .config = xml_clean_attr(xml_child(source, "config"), "file"),
+                   .user = xml_clean_attr(auth, "username"),
+                   .secret_uuid = xml_clean_attr(secret, "uuid"),
+                   .secret_usage = xml_clean_attr(secret, "usage"),
+               });
 }
 
 int rbd_disks_parse(const char *text, struct rbd_disks *ret, struct err *err)

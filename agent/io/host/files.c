@@ -194,8 +194,7 @@ static void add_offer(Skein__HostCapability *cap, const char *line)
 {
     if (!codec_text_ok(line, CODEC_NAME_MAX) || texts_contain_n(cap->offers, cap->n_offers, line))
         return;
-    cap->offers = xrealloc(cap->offers, cap->n_offers + 1, sizeof *cap->offers);
-    cap->offers[cap->n_offers++] = xstrdup(line);
+    ARRAY_PUSH(cap->offers, cap->n_offers, xstrdup(line));
 }
 
 void files_offer(const char *mounts, const char *path, Skein__HostCapability *cap)
@@ -253,8 +252,7 @@ void files_report(const char *path, Skein__HostCapability *cap)
     Skein__DiskFile *file = codec_text_ok(path, CODEC_NAME_MAX) ? files_describe(path) : NULL;
     if (file == NULL)
         return;
-    cap->disk_files = xrealloc(cap->disk_files, cap->n_disk_files + 1, sizeof file);
-    cap->disk_files[cap->n_disk_files++] = file;
+    ARRAY_PUSH(cap->disk_files, cap->n_disk_files, file);
 }
 
 /* ---- files that were removed under a running VM ---- */

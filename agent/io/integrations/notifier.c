@@ -338,11 +338,6 @@ void notifier_report(const struct notifier *n, Skein__HostChecks *checks)
     }
 }
 
-static void handle_closed(uv_handle_t *handle)
-{
-    free(handle->data);
-}
-
 void notifier_close(struct notifier *n)
 {
     if (n == NULL)
@@ -354,5 +349,5 @@ void notifier_close(struct notifier *n)
         free(n->channels[i].name);
     }
     free(n->channels);
-    uv_close((uv_handle_t *)&n->timer, handle_closed);
+    uv_close((uv_handle_t *)&n->timer, background_free_handle_data);
 }

@@ -89,8 +89,7 @@ void host_tell_devices(const struct domain_xml *d, Skein__VmDetail *vm)
         CODEC_SET(b, sectors, disk->device->sectors);
         CODEC_SET(b, shared, disk->device->shared);
         CODEC_SET(b, locked, disk->device_locked && !d->locked_by_lease);
-        vm->block_disks = xrealloc(vm->block_disks, vm->n_block_disks + 1, sizeof b);
-        vm->block_disks[vm->n_block_disks++] = b;
+        ARRAY_PUSH(vm->block_disks, vm->n_block_disks, b);
     }
 }
 

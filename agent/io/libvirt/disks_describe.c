@@ -207,8 +207,7 @@ static void add_read(const struct context *c, const struct disk_layer *layer, bo
     if (c->d->active && !read->shared && read->path != NULL && stat(read->path, &st) == 0 &&
         S_ISREG(st.st_mode))
         CODEC_SET(read, size_bytes, (uint64_t)st.st_size);
-    disk->reads = xrealloc(disk->reads, disk->n_reads + 1, sizeof read);
-    disk->reads[disk->n_reads++] = read;
+    ARRAY_PUSH(disk->reads, disk->n_reads, read);
     bool comparable = read->path != NULL && !(backing && layer->kind == DISK_BLOCK);
     if (!read->shared && !comparable && layer->path != NULL && !disk->flattens)
         xml_add_blocker(c->d->vm, "DISK_UNSUPPORTED", "move that file to shared storage",

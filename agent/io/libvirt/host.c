@@ -214,8 +214,8 @@ static void pool_space(virStoragePoolPtr pool, const struct host_pool *p, bool f
 static Skein__Pool *add_storage(Skein__HostCapability *cap, const char *name, bool shared,
                                 const char *mount)
 {
-    cap->storage = xrealloc(cap->storage, cap->n_storage + 1, sizeof *cap->storage);
-    Skein__Pool *p = cap->storage[cap->n_storage++] = codec_new_message(&skein__pool__descriptor);
+    Skein__Pool *p =
+        ARRAY_PUSH(cap->storage, cap->n_storage, codec_new_message(&skein__pool__descriptor));
     p->name = xstrdup(name);
     CODEC_SET(p, shared, shared);
     if (mount[0] != '\0' && codec_text_ok(mount, CODEC_NAME_MAX))
@@ -236,8 +236,7 @@ static void add_pool(virStoragePoolPtr pool, Skein__HostCapability *cap, struct 
         return;
     }
     p.shared = pool_is_shared(pools, &p.xml, mount, sizeof mount);
-    pools->items = xrealloc(pools->items, pools->n + 1, sizeof *pools->items);
-    pools->items[pools->n++] = p;
+    ARRAY_PUSH(pools->items, pools->n, p);
     Skein__Pool *out = add_storage(cap, p.xml.name, p.shared, mount);
     pool_space(pool, &p, pools->far, out);
     out->has_no_holes = out->no_holes =

@@ -430,8 +430,7 @@ static void report_leftover(const struct observation *o, const struct file_recor
     l->has_size_mib = state != FILE_UNKNOWN;
     l->size_mib = (bytes + 0xfffff) >> 20;
     CODEC_SET(l, since_ms, (uint64_t)r->since);
-    files->leftovers = xrealloc(files->leftovers, files->n_leftovers + 1, sizeof l);
-    files->leftovers[files->n_leftovers++] = l;
+    ARRAY_PUSH(files->leftovers, files->n_leftovers, l);
 }
 
 /* The leader learns the disks of active VMs from their descriptions. */
