@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "proto/base/fd.h"
 #include "proto/base/util.h"
 
 #define FILE_MAX (256u << 10) /* /proc/self/mounts of a busy container host is far smaller */
@@ -14,19 +15,15 @@
 /* The file's text, or NULL. */
 char *probe_read_text(const char *path)
 {
-    FILE *f = fopen(path, "re");
+    _cleanup_(fclosep) FILE *f = fopen(path, "re");
     if (f == NULL)
         return NULL;
-    char *text = xmalloc(FILE_MAX);
+    _cleanup_(freep) char *text = xmalloc(FILE_MAX);
     size_t n = fread(text, 1, FILE_MAX - 1, f);
-    bool bad = ferror(f) != 0;
-    fclose(f);
-    text[n] = '\0';
-    if (bad) {
-        free(text);
+    if (ferror(f) != 0)
         return NULL;
-    }
-    return xrealloc(text, n + 1, 1);
+    text[n] = '\0';
+    return xrealloc(TAKE_PTR(text), n + 1, 1);
 }
 
 /* Digits with at most two decimals, as the kernel writes averages, in thousandths. */
@@ -64,25 +61,28 @@ int64_t probe_available_parse(const char *meminfo)
 {
     static const char key[] = "MemAvailable:";
     const char *at = strstr(meminfo, key);
-    unsigned long long kib;
-    char unit[3];
+    char kib[20], unit[3];
     if (at == NULL || (at != meminfo && at[-1] != '\n') ||
-        sscanf(at + sizeof key - 1, "%19llu %2s", &kib, unit) != 2 || strcmp(unit, "kB") != 0)
+        sscanf(at + sizeof key - 1, " %19[0-9] %2s", kib, unit) != 2 || strcmp(unit, "kB") != 0)
         return QUANTITY_UNKNOWN;
-    return (int64_t)(kib / 1024);
+    return (int64_t)(strtoull(kib, NULL, 10) / 1024);
+}
+
+static const char *skip_line(const char *text)
+{
+    const char *end = strchrnul(text, '\n');
+    return end + (*end == '\n');
 }
 
 /* "NAME TYPE VALUE" at a line's begin; 0: there is none. */
 static unsigned long long arc_value(const char *text, const char *name)
 {
-    unsigned long long value;
     size_t n = strlen(name);
-    for (const char *line = text; line != NULL && *line != '\0';) {
+    for (const char *line = text; *line != '\0'; line = skip_line(line)) {
+        char value[20];
         if (strncmp(line, name, n) == 0 && line[n] == ' ' &&
-            sscanf(line + n, "%*u %19llu", &value) == 1)
-            return value;
-        line = strchr(line, '\n');
-        line += line != NULL;
+            sscanf(line + n, "%*s %19[0-9]", value) == 1)
+            return strtoull(value, NULL, 10);
     }
     return 0;
 }
@@ -144,10 +144,10 @@ static const char *mount_field(const char *s, char *ret, size_t size)
     size_t n = 0;
     while (*s != '\0' && *s != ' ' && *s != '\n') {
         int c = (unsigned char)*s++;
-        unsigned code;
-        if (c == '\\' && sscanf(s, "%3o", &code) == 1 && code < 256) {
-            c = (int)code;
-            s += strspn(s, "01234567") < 3 ? strspn(s, "01234567") : 3;
+        char octal[4];
+        if (c == '\\' && sscanf(s, "%3[0-7]", octal) == 1 && strtol(octal, NULL, 8) < 256) {
+            c = (int)strtol(octal, NULL, 8);
+            s += strlen(octal);
         }
         if (n + 1 < size)
             ret[n++] = (char)c;
@@ -172,21 +172,24 @@ bool probe_mount_next(const char **at, struct probe_mount *ret)
     s = mount_field(s, ret->target, sizeof ret->target);
     mount_field(s, ret->type, sizeof ret->type);
     ret->shared = type_is_shared(ret->type);
-    *at = strchrnul(*at, '\n');
-    *at += **at == '\n';
+    *at = skip_line(*at);
     return true;
 }
 
 bool probe_mount_of(const char *mounts, const char *path, struct probe_mount *ret)
 {
-    bool found = false;
-    for (struct probe_mount m; probe_mount_next(&mounts, &m);)
+    char target[sizeof ret->target];
+    const char *best = "";
+    for (size_t longest = 0; *mounts != '\0'; mounts = skip_line(mounts)) {
+        const char *source_end = mounts + strcspn(mounts, " \n");
+        mount_field(source_end + (*source_end == ' '), target, sizeof target);
         /* of equal targets the later line covers the earlier */
-        if (is_below(path, m.target) && (!found || strlen(m.target) >= strlen(ret->target))) {
-            *ret = m;
-            found = true;
+        if (is_below(path, target) && strlen(target) >= longest) {
+            longest = strlen(target);
+            best = mounts;
         }
-    return found;
+    }
+    return probe_mount_next(&best, ret);
 }
 
 char *probe_follow(const char *mounts, const char *path)

@@ -144,6 +144,7 @@ static int admit(struct libvirt *lv, virConnectPtr conn, Skein__HostCapability *
     struct host_devices devices = {0};
     if (disks_verify_mounts(vm, err) < 0 || host_resources(conn, NULL, cap, &pools, err) < 0)
         return -(int)err->code;
+    host_offer_busy_ports(vm, cap);
     leftovers_offer_directories(&pools, cap);
     host_devices_read(&devices, 0);
     host_add_devices(&devices, cap);

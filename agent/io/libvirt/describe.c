@@ -44,24 +44,17 @@ static void describe_processor(virConnectPtr conn, const struct domain_xml *d,
                                const Skein__HostCapability *home)
 {
     Skein__VmDetail *vm = d->vm;
-    const char *cpus[] = {d->cpu};
-    struct err err;
     bool plain = vm->n_cpu_features == 0 && vm->cpu_model != NULL &&
                  texts_contain_n(home->usable_models, home->n_usable_models, vm->cpu_model);
     if (d->cpu == NULL || d->type == NULL || home->n_cpu_features == 0 || plain)
         return;
-    _cleanup_(freep) char *full =
-        virConnectBaselineHypervisorCPU(conn, d->emulator, vm->arch, NULL, d->type, cpus, 1,
-                                        VIR_CONNECT_BASELINE_CPU_EXPAND_FEATURES);
-    Skein__HostCapability sees = SKEIN__HOST_CAPABILITY__INIT;
-    if (full == NULL || cpu_xml_parse(full, &sees, &err) < 0)
+    _cleanup_(host_capability_drop) Skein__HostCapability *sees = host_expand_guest_cpu(conn, d);
+    if (sees == NULL)
         return;
     for (size_t i = 0; i < home->n_cpu_features; i++)
-        if (!texts_contain_n(sees.cpu_features, sees.n_cpu_features, home->cpu_features[i]))
+        if (!texts_contain_n(sees->cpu_features, sees->n_cpu_features, home->cpu_features[i]))
             strings_add(&vm->cpu_without, &vm->n_cpu_without, home->cpu_features[i]);
     vm->has_cpu_compared = vm->cpu_compared = 1;
-    forget(&sees.cpu_features, &sees.n_cpu_features);
-    forget(&sees.offers, &sees.n_offers);
 }
 
 /* ---- files ---- */

@@ -19,7 +19,7 @@
 #define CELLS_MAX 256
 #define MOUNTS_MAX 64
 #define NETWORKS_MAX 512
-#define RECENT_HOSTS 8
+#define RECENT_SLOTS 32
 #define RECENT_MS 5000
 
 void host_capability_drop(Skein__HostCapability **p)
@@ -137,36 +137,69 @@ int host_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err 
     return 0;
 }
 
+/* ---- results that the checks of concurrent migrations share ---- */
+
+static pthread_mutex_t recent_lock = PTHREAD_MUTEX_INITIALIZER;
+
+static struct {
+    char *key;
+    Skein__HostCapability *cap;
+    msec expires_at;
+} recent[RECENT_SLOTS];
+
+static bool recent_get(const char *key, Skein__HostCapability **ret)
+{
+    *ret = NULL;
+    pthread_mutex_lock(&recent_lock);
+    for (size_t i = 0; i < RECENT_SLOTS && *ret == NULL && key != NULL; i++)
+        if (text_is(recent[i].key, key) && clock_mono() < recent[i].expires_at)
+            *ret = CODEC_COPY(recent[i].cap);
+    pthread_mutex_unlock(&recent_lock);
+    return *ret != NULL;
+}
+
+static void recent_put(const char *key, const Skein__HostCapability *cap)
+{
+    static size_t next;
+    pthread_mutex_lock(&recent_lock);
+    size_t i = next++ % RECENT_SLOTS;
+    replace_copy(&recent[i].key, key);
+    host_capability_drop(&recent[i].cap);
+    recent[i].cap = CODEC_COPY(cap);
+    recent[i].expires_at = clock_mono() + RECENT_MS;
+    pthread_mutex_unlock(&recent_lock);
+}
+
 int host_recent_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err *err)
 {
-    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-
-    static struct {
-        char *uri;
-        Skein__HostCapability *cap;
-        msec expires_at;
-    } cache[RECENT_HOSTS];
-
-    static size_t next;
     _cleanup_(freep) char *uri = virConnectGetURI(conn);
-    *ret = NULL;
-    pthread_mutex_lock(&lock);
-    for (size_t i = 0; i < RECENT_HOSTS && *ret == NULL && uri != NULL; i++)
-        if (text_is(cache[i].uri, uri) && clock_mono() < cache[i].expires_at)
-            *ret = CODEC_COPY(cache[i].cap);
-    pthread_mutex_unlock(&lock);
-    if (*ret != NULL)
+    if (recent_get(uri, ret))
         return 0;
     if (host_capability(conn, ret, err) < 0)
         return -(int)err->code;
-    pthread_mutex_lock(&lock);
-    size_t i = next++ % RECENT_HOSTS;
-    replace_copy(&cache[i].uri, uri);
-    host_capability_drop(&cache[i].cap);
-    cache[i].cap = CODEC_COPY(*ret);
-    cache[i].expires_at = clock_mono() + RECENT_MS;
-    pthread_mutex_unlock(&lock);
+    recent_put(uri, *ret);
     return 0;
+}
+
+Skein__HostCapability *host_expand_guest_cpu(virConnectPtr conn, const struct domain_xml *d)
+{
+    const char *cpus[] = {d->cpu};
+    struct err err;
+    _cleanup_(host_capability_drop) Skein__HostCapability *cpu = NULL;
+    _cleanup_(freep) char *uri = virConnectGetURI(conn), *key = NULL;
+    if (uri != NULL)
+        key = xasprintf("%s %s %s %s %s", uri, or_empty(d->emulator), or_empty(d->vm->arch),
+                        d->type, d->cpu);
+    if (recent_get(key, &cpu))
+        return TAKE_PTR(cpu);
+    _cleanup_(freep) char *full =
+        virConnectBaselineHypervisorCPU(conn, d->emulator, d->vm->arch, NULL, d->type, cpus, 1,
+                                        VIR_CONNECT_BASELINE_CPU_EXPAND_FEATURES);
+    cpu = codec_new_message(&skein__host_capability__descriptor);
+    if (full == NULL || cpu_xml_parse(full, cpu, &err) < 0)
+        return NULL;
+    recent_put(key, cpu);
+    return TAKE_PTR(cpu);
 }
 
 /* ---- pools ---- */

@@ -30,6 +30,8 @@ char *host_follow(const struct host_pools *pools, const char *path);
 int host_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err *err);
 /* Like host_capability(), but the checks of concurrent migrations share a result for 5 s. */
 int host_recent_capability(virConnectPtr conn, Skein__HostCapability **ret, struct err *err);
+/* Returns all features of the guest's CPU, or NULL. Equal CPUs share a result for 5 s. */
+Skein__HostCapability *host_expand_guest_cpu(virConnectPtr conn, const struct domain_xml *d);
 void host_capability_drop(Skein__HostCapability **p); /* frees *p and sets it to NULL */
 
 /* What the host at that end calls itself; NULL: it does not say. The caller frees it. */
@@ -62,6 +64,8 @@ int host_resources(virConnectPtr conn, const char *far_mounts, Skein__HostCapabi
  * left out if vm is not NULL and needs none of them. */
 void host_offers(virConnectPtr conn, const Skein__VmDetail *vm, Skein__HostCapability *cap);
 void host_offers_own(const struct host_pools *pools, Skein__HostCapability *cap);
+/* The kernel lists sockets slowly, so this does nothing for a VM without a fixed port. */
+void host_offer_busy_ports(const Skein__VmDetail *vm, Skein__HostCapability *cap);
 bool host_pool_has_path(const struct pool_xml *pool, const char *path); /* path may be NULL */
 
 /* Adds to d->vm what it needs beyond what its definition says by itself. home: what this host has.

@@ -283,6 +283,8 @@ static int refresh_host(const struct libvirt *lv, struct observer *o, virConnect
         return 0;
     _cleanup_(host_capability_drop) Skein__HostCapability *cap = CODEC_COPY(o->capability);
     struct host_pools pools = {0};
+    if (far_mounts == NULL)
+        host_offer_busy_ports(NULL, cap);
     if (host_resources(conn, far_mounts, cap, &pools, err) < 0)
         return -(int)err->code;
     if (far_mounts == NULL) {

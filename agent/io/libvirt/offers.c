@@ -172,8 +172,10 @@ static void offer_links(Skein__HostCapability *cap)
     }
 }
 
-static void offer_ports(Skein__HostCapability *cap)
+void host_offer_busy_ports(const Skein__VmDetail *vm, Skein__HostCapability *cap)
 {
+    if (!may_need(vm, "vacant"))
+        return;
     unsigned ports[PORTS_MAX];
     size_t n = listener_ports(NEEDS_PORT_FIRST, NEEDS_PORT_LAST, ports, PORTS_MAX);
     for (size_t i = 0; i < n; i++)
@@ -210,7 +212,6 @@ void host_offers_own(const struct host_pools *pools, Skein__HostCapability *cap)
     offer_files(pools, cap);
     offer_ways(pools, cap);
     offer_links(cap);
-    offer_ports(cap);
     offer_devices(cap);
     offer_tpm(cap);
     if (access("/sys/class/misc/rdma_cm", F_OK) == 0)

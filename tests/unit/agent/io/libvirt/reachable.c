@@ -163,6 +163,61 @@ static void rdma_requires_the_module_and_an_address(void **state _unused_)
     assert_ok(judge_rdma("hv2", &host, "192.0.2.7", &err), &err);
 }
 
+static unsigned expansions;
+
+/* Replaces libvirt's function, and returns the CPU unchanged. */
+char *virConnectBaselineHypervisorCPU(virConnectPtr conn _unused_, const char *emulator _unused_,
+                                      const char *arch _unused_, const char *machine _unused_,
+                                      const char *virttype _unused_, const char **xmlCPUs,
+                                      unsigned int ncpus _unused_, unsigned int flags _unused_)
+{
+    expansions++;
+    return xstrdup(xmlCPUs[0]);
+}
+
+static void equal_guest_cpus_are_expanded_once(void **state _unused_)
+{
+    static const char *const features[] = {"aes", "avx", "aes", "avx"};
+    int node = memfd_create("node", 0);
+    dprintf(node, "<node/>");
+    _cleanup_(freep) char *uri = xasprintf("test:///proc/self/fd/%d", node);
+    virConnectPtr conn = virConnectOpen(uri);
+    assert_non_null(conn);
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
+    for (size_t i = 0; i < ARRAY_SIZE(features); i++) {
+        _cleanup_(freep) char *xml =
+            xasprintf("<cpu><feature policy='require' name='%s'/></cpu>", features[i]);
+        const struct domain_xml d = {.vm = &vm, .type = (char *)"kvm", .cpu = xml};
+        _cleanup_(host_capability_drop) Skein__HostCapability *cpu =
+            host_expand_guest_cpu(conn, &d);
+        assert_int_equal(cpu->n_cpu_features, 1);
+        assert_string_equal(cpu->cpu_features[0], features[i]);
+    }
+    assert_int_equal(expansions, 2);
+    virConnectClose(conn);
+    close(node);
+}
+
+static void busy_ports_are_listed_for_a_vm_with_a_fixed_port(void **state _unused_)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    int fd = socket(AF_INET, SOCK_STREAM, 0);
+    uint16_t port = 5900;
+    do
+        address.sin_port = htons(++port);
+    while (port < 6000 && bind(fd, (struct sockaddr *)&address, sizeof address) < 0);
+    assert_int_equal(listen(fd, 1), 0);
+    _cleanup_(freep) char *need = xasprintf("vacant@vnc:%u", port),
+                          *busy = xasprintf("busy:%u", port);
+    _cleanup_(host_capability_drop) Skein__HostCapability *cap =
+        codec_new_message(&skein__host_capability__descriptor);
+    host_offer_busy_ports(&(Skein__VmDetail){0}, cap);
+    assert_int_equal(cap->n_offers, 0);
+    host_offer_busy_ports(&(Skein__VmDetail){.needs = &need, .n_needs = 1}, cap);
+    assert_true(texts_contain_n(cap->offers, cap->n_offers, busy));
+    close(fd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -172,6 +227,8 @@ int main(void)
         cmocka_unit_test(a_host_is_asked_only_for_what_the_vm_needs),
         cmocka_unit_test(rdma_is_refused_with_an_old_qemu),
         cmocka_unit_test(rdma_requires_the_module_and_an_address),
+        cmocka_unit_test(equal_guest_cpus_are_expanded_once),
+        cmocka_unit_test(busy_ports_are_listed_for_a_vm_with_a_fixed_port),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
