@@ -253,6 +253,8 @@ static json_t *move_json(const struct plan *p, const struct plan_item *i,
     json_object_set_new(o, "mode", json_string(migrate_mode_name(m->how.mode)));
     json_put_integer(o, "parallel", m->how.parallel);
     migration_write(&m->how, o);
+    if (m->how.downtime_ms > 0)
+        json_put_integer(o, "downtime_limit_ms", m->how.downtime_ms);
     if (m->map != NULL)
         site_map_write(m->map, o);
     _cleanup_(freep) char *approvers = plan_approvers(p);

@@ -4,6 +4,7 @@
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/plan/cmd_plan_offline.h"
+#include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
@@ -29,12 +30,18 @@ int drain_preview(const struct cli *cli, const struct drain_hosts *hosts, unsign
 
 /* ---- for people ---- */
 
+static char *transfer_cell(const json_t *move)
+{
+    return plan_describe_transfer("", json_at(move, "parameters"));
+}
+
 static const struct table_column columns[] = {
     {NULL, .path = "vm", .absent = "?", .prefix = "  "},
     {"", .path = "from", .other = "to", .absent = "?", .join = text_route},
     {"", .path = "mib", .unit = CELL_MIB},
     {"", .path = "ms", .unit = CELL_MS, .prefix = "~"},
     {"", .path = "downtime_ms", .unit = CELL_MS, .left = true, .prefix = "downtime ~"},
+    {"", .cell = transfer_cell},
 };
 
 /* They are neither part of what is planned nor in its way. */

@@ -170,6 +170,9 @@ char *plan_describe_transfer(const char *remark, const json_t *parameters)
         buf_adds(&b, "compresses resent pages with xbzrle");
     if (json_path_is_true(parameters, "rdma"))
         buf_adds(&b, "sends memory over RDMA, which bypasses the firewall");
+    int64_t limit = number_at(parameters, "downtime_limit_ms"); /* only reports have this key */
+    if (limit > 0 && number_at(parameters, "downtime_ms") > limit)
+        buf_addf(&b, "%sexceeded the downtime limit of %s", b.len > 0 ? "; " : "", MS_TEXT(limit));
     return xasprintf("%s%s%s", remark, remark[0] != '\0' && b.len > 0 ? "; " : "",
                      or_empty(b.data));
 }

@@ -75,13 +75,13 @@ json_t *planning_list_moves(const struct model *m, const struct planner_result *
         const struct planner_action *a = &r->actions[i];
         if (a->type != PLAN_MIGRATE)
             continue;
-        json_array_append_new(list,
-                              json_pack("{s:s, s:s?, s:s, s:s, s:I, s:I, s:I, s:i}", "vm",
-                                        vm_label(&m->vms[a->vm]), "uuid", m->vms[a->vm].uuid,
-                                        "from", m->hosts[a->from].name, "to", m->hosts[a->to].name,
-                                        "ms", (json_int_t)a->estimate.ms, "downtime_ms",
-                                        (json_int_t)a->estimate.downtime_ms, "mib",
-                                        (json_int_t)a->estimate.mib, "step", a->step + 1));
+        json_array_append_new(
+            list, json_pack("{s:s, s:s?, s:s, s:s, s:I, s:I, s:I, s:i, s:o}", "vm",
+                            vm_label(&m->vms[a->vm]), "uuid", m->vms[a->vm].uuid, "from",
+                            m->hosts[a->from].name, "to", m->hosts[a->to].name, "ms",
+                            (json_int_t)a->estimate.ms, "downtime_ms",
+                            (json_int_t)a->estimate.downtime_ms, "mib", (json_int_t)a->estimate.mib,
+                            "step", a->step + 1, "parameters", migration_request(&a->how)));
     }
     return list;
 }

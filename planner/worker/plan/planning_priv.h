@@ -45,7 +45,7 @@ int planning_find_host(const struct model *m, const json_t *name, int *ret, stru
 
 /* Returns a JSON string without the characters that the worker's parent process rejects. */
 json_t *planning_sanitize_text(const char *text);
-/* Lists the migrations: [{"vm", "uuid", "from", "to", "ms", "downtime_ms", "mib", "step"}]. */
+/* Returns [{"vm", "uuid", "from", "to", "ms", "downtime_ms", "mib", "step", "parameters"}]. */
 json_t *planning_list_moves(const struct model *m, const struct planner_result *r);
 /* Returns a result that has no plan. Takes ownership of outcome. */
 json_t *planning_make_result_from_outcome(json_t *outcome);

@@ -107,6 +107,17 @@ static void test_maintenance_wants_an_empty_host(void **unused _unused_)
     expect("maintenance --key @olga.key --force hv1", 0, "hv1 is in maintenance, by olga\n", "");
 }
 
+static void test_drain_preview_shows_the_settings(void **unused _unused_)
+{
+    _cleanup_json_ json_t *doc = json_loads(snapshot, 0, NULL);
+    json_object_set_new(json_array_get(json_object_get(doc, "vms"), 0), "tags",
+                        json_pack("{s:s}", "skein.migration", "parallel=4"));
+    _cleanup_(freep) char *text = json_dumps(doc, 0);
+    answer_with("GET", "/v1/snapshot", 200, text);
+    assert_int_equal(skein("drain --dry-run hv1"), 0);
+    assert_says("sends memory on 4 connections\n");
+}
+
 static void test_drain_says_first_what_stays(void **unused _unused_)
 {
     answer_with("GET", "/v1/snapshot", 200, snapshot);
@@ -473,6 +484,7 @@ int main(int argc, char **argv)
         TEST(test_config_dry_run),
         TEST(test_maintenance_wants_an_empty_host),
         TEST(test_drain_says_first_what_stays),
+        TEST(test_drain_preview_shows_the_settings),
         TEST(test_drain_signs_and_names_the_plan),
         TEST(test_drain_says_what_becomes_of_single_vms),
         TEST(test_drain_ends),

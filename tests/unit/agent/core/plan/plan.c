@@ -216,7 +216,10 @@ static void the_document_has_the_contracts_form(void **state)
                      3 * 512);
     /* Two steps of moves that take 4 s each; a simulated world may be faster. */
     const struct hv_clock fast = {.speed_milli = 4000};
+    p->body->moves[0].how.downtime_ms = 300;
     _cleanup_json_ json_t *there = plan_report(p, &fast);
+    const json_t *first = json_array_get(json_object_get(there, "moves"), 0);
+    assert_int_equal(json_integer_value(json_object_get(first, "downtime_limit_ms")), 300);
     assert_int_equal(predicted_ms(report), 8000);
     assert_int_equal(predicted_ms(there), 2000);
 }
