@@ -18,6 +18,8 @@
 #define DAY_S 86400
 #define LIFETIME_S (30 * DAY_S)
 #define FORECAST_EVERY_MS 5000 /* while following a drain that has no wave under way */
+#define ENDING_MIB 100         /* the last migration is about to end if less data remains */
+#define ENDING_POLL_MS 200
 
 static FILE *progress_stream(const struct cli *cli)
 {
@@ -178,6 +180,7 @@ struct follower {
     json_t *status, *rest; /* owned */
     char *line;            /* owned; printed last */
     msec forecast_at;
+    msec ending_until;
 };
 
 static void follower_done(struct follower *f)
@@ -215,6 +218,9 @@ static int look(const struct cli *cli, const char *site, struct follower *f, str
         if (!is_running || !can_progress(f->rest))
             return 1;
     }
+    int64_t mib = number_at(json_array_get(json_at(f->status, "in_flight"), 0), "remaining_mib");
+    if (number_at(drain, "vms_left") <= 1 && mib >= 0 && mib < ENDING_MIB)
+        f->ending_until = clock_mono() + FOLLOW_EVERY_MS;
     char *line = progress_line(f->status, drain, f->rest);
     if (f->line == NULL || strcmp(f->line, line) != 0)
         fprintf(progress_stream(cli), "%s\n", line);
@@ -229,7 +235,8 @@ static int follow(const struct cli *cli, const struct site_drain_args *a, msec l
 {
     _cleanup_(follower_done) struct follower f = {0};
     msec began = clock_mono(), answered = began;
-    for (int rc; (rc = look(cli, a->site, &f, err)) != 1; follow_pause()) {
+    for (int rc; (rc = look(cli, a->site, &f, err)) != 1;
+         usleep(1000 * (clock_mono() < f.ending_until ? ENDING_POLL_MS : FOLLOW_EVERY_MS))) {
         if (rc < 0 && (!follow_may_pass(err) || clock_mono() - answered > FOLLOW_PATIENCE_MS))
             return rc;
         answered = rc == 0 ? clock_mono() : answered;
