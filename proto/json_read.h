@@ -59,6 +59,11 @@ msec time_at(const json_t *doc, const char *path);      /* parses an RFC 3339 ti
         for (const char *key = ""; key != NULL; key = NULL)                                        \
     json_object_foreach(key##_of_, key, value)
 
+/* Copies the members that the array `keys` names. Jansson skips a member that is absent. */
+#define JSON_COPY_MEMBERS(to, from, keys)                                                          \
+    for (size_t key_ = 0; key_ < ARRAY_SIZE(keys); key_++)                                         \
+    json_object_set(to, (keys)[key_], json_object_get(from, (keys)[key_]))
+
 /* Casts away const for jansson functions that only read but take a non-const pointer. */
 static inline json_t *json_unconst(const json_t *value)
 {

@@ -115,9 +115,7 @@ static int describe(struct place_job *job, const json_t *request, json_t *vm, st
     if (like != NULL)
         describe_like(like, vm);
     json_object_update(json_object_get(vm, "tags"), json_object_get(request, "tags"));
-    for (size_t i = 0; i < ARRAY_SIZE(vm_fields); i++)
-        if (json_object_get(request, vm_fields[i]) != NULL)
-            json_object_set(vm, vm_fields[i], json_object_get(request, vm_fields[i]));
+    JSON_COPY_MEMBERS(vm, request, vm_fields);
     if (like != NULL && job->kind != PLACE_NEW) {
         json_object_set_new(vm, "name", json_string(vm_label(like)));
         json_object_set_new(vm, "uuid", json_string(like->id));

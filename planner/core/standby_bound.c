@@ -20,15 +20,6 @@ enum standby_obstacle standby_find_obstacle(const struct model_host *h)
     return h->can_wake == TRI_YES ? STANDBY_POSSIBLE : STANDBY_UNTESTED;
 }
 
-static int64_t allocated_mib(const struct model *m, const struct model_host *h)
-{
-    int64_t sum = 0;
-    for (int i = 0; i < h->n_vms; i++)
-        if (vm_takes_resources(&m->vms[h->vms[i]]))
-            sum = sat_add(sum, known_or_zero(m->vms[h->vms[i]].memory_mib));
-    return sum;
-}
-
 enum resource { PACKED_MEMORY, PACKED_CPU, MEMORY, VCPUS };
 
 static int64_t capacity(const struct model *m, const struct model_host *h, enum resource r)
@@ -36,7 +27,7 @@ static int64_t capacity(const struct model *m, const struct model_host *h, enum 
     int64_t memory = known_or_zero(host_memory_for_vms_mib(h));
     switch (r) {
     case PACKED_MEMORY: /* the result is at least the memory that the host's VMs already have */
-        return MAX(sat_mul(memory, MEMORY_PCT) / 100, allocated_mib(m, h));
+        return MAX(sat_mul(memory, MEMORY_PCT) / 100, host_sum_vm_memory_mib(m, h));
     case PACKED_CPU:
         return sat_mul(known_or_zero(h->cores), CPU_PCT) / 100;
     case MEMORY:

@@ -132,9 +132,8 @@ static void add_outcome(const struct api_context *c, json_t *o, json_t *blocked,
 static size_t count_moving(const struct api_context *c, const char *host)
 {
     size_t n = 0;
-    FOR_EACH_PLAN_NEWEST_FIRST (p, c->state)
-        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
-            n += plan_item_live(&p->items[k]) && strcmp(p->items[k].move->from, host) == 0;
+    FOR_EACH_RUNNING_ITEM (p, item, c->state)
+        n += plan_item_live(item) && strcmp(item->move->from, host) == 0;
     return n;
 }
 
@@ -343,9 +342,7 @@ static json_t *standing_json(const Skein__Vote *v)
                                        "hosts",    "max_actions", "moves_per_hour", "windows",
                                        "rollback", "alerts_from", "until_revoked",  "site",
                                        "to_site",  "wave_size",   "together"};
-    for (size_t i = 0; i < ARRAY_SIZE(keys); i++)
-        if (json_object_get(command, keys[i]) != NULL)
-            json_object_set(o, keys[i], json_object_get(command, keys[i]));
+    JSON_COPY_MEMBERS(o, command, keys);
     json_object_set_new(o, "certificate", plan_signer(v));
     json_object_set_new(o, "id", json_stringn(v->key, MIN(strlen(v->key), (size_t)12)));
     json_object_set_new(o, "digest", json_string(v->key));

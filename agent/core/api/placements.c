@@ -84,10 +84,9 @@ static uint64_t fingerprint(const struct api_context *c)
         placement_hash(&hash, host->host, strlen(host->host));
         placement_hash(&hash, &host->state, sizeof host->state);
     }
-    FOR_EACH_PLAN_NEWEST_FIRST (p, c->state)
-        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
-            if (plan_item_live(&p->items[k]))
-                placement_hash(&hash, p->items[k].move->uuid, strlen(p->items[k].move->uuid));
+    FOR_EACH_RUNNING_ITEM (p, item, c->state)
+        if (plan_item_live(item))
+            placement_hash(&hash, item->move->uuid, strlen(item->move->uuid));
     FOR_EACH_VIEW_HOST (host, c->view)
         placement_hash(&hash, &(bool){view_reachable(host)}, sizeof(bool));
     return hash;

@@ -202,10 +202,9 @@ static json_t *flight_json(const struct api_context *c, const struct plan *plan,
 json_t *api_in_flight(const struct api_context *c)
 {
     json_t *list = json_array();
-    FOR_EACH_PLAN (p, c->state)
-        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
-            if (plan_item_live(&p->items[k]))
-                json_array_append_new(list, flight_json(c, p, &p->items[k]));
+    FOR_EACH_RUNNING_ITEM (p, item, c->state)
+        if (plan_item_live(item))
+            json_array_append_new(list, flight_json(c, p, item));
     return list;
 }
 

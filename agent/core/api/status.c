@@ -320,10 +320,9 @@ static void check_copies(const struct api_context *c, json_t *health)
 /* Returns true if a plan is migrating the VM, which is then briefly defined on two hosts. */
 static bool is_in_running_plan(const struct api_context *c, const char *uuid)
 {
-    FOR_EACH_PLAN_NEWEST_FIRST (p, c->state)
-        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
-            if (plan_item_live(&p->items[k]) && strcmp(p->items[k].move->uuid, uuid) == 0)
-                return true;
+    FOR_EACH_RUNNING_ITEM (p, item, c->state)
+        if (plan_item_live(item) && strcmp(item->move->uuid, uuid) == 0)
+            return true;
     return false;
 }
 

@@ -230,6 +230,8 @@ bool action_is_late(const struct action *a, const struct step *s); /* for its ow
 void action_late(const struct action *a, struct err *err);         /* ... in words */
 /* What is told of it now; borrows from the action. */
 Skein__ActionReport action_report(const struct action *a, const struct step *s);
+void exec_send_report(const struct exec *e, struct action *a, struct step *s,
+                      Skein__ActionReport r);
 /* Returns the action's plan, approvals and permit for hv_job.action, or NULL after it has ended. */
 Skein__StartAction *action_get_plan_and_permit(const struct action *a);
 uint64_t action_job(struct action *a, struct step *s, enum hv_kind kind);

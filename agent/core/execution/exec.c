@@ -406,19 +406,23 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
 
 /* ---- events ---- */
 
+void exec_send_report(const struct exec *e, struct action *a, struct step *s, Skein__ActionReport r)
+{
+    Skein__Request request = SKEIN__REQUEST__INIT;
+    request.kind_case = SKEIN__REQUEST__KIND_REPORT;
+    request.report = &r;
+    if (strcmp(a->request_to, e->leader) != 0)
+        a->request = 0;
+    snprintf(a->request_to, sizeof a->request_to, "%s", e->leader);
+    verify_ask(s, OWNER_EXEC, e->leader, &request, &a->request);
+}
+
 /* Until the planner has committed it. */
 static void report_tick(const struct exec *e, struct action *a, struct step *s)
 {
     if (a->record->reported || e->leader[0] == '\0' || s->now.mono < a->retry_mono)
         return;
-    Skein__ActionReport report = action_report(a, s);
-    Skein__Request request = SKEIN__REQUEST__INIT;
-    request.kind_case = SKEIN__REQUEST__KIND_REPORT;
-    request.report = &report;
-    if (strcmp(a->request_to, e->leader) != 0)
-        a->request = 0;
-    snprintf(a->request_to, sizeof a->request_to, "%s", e->leader);
-    verify_ask(s, OWNER_EXEC, e->leader, &request, &a->request);
+    exec_send_report(e, a, s, action_report(a, s));
     a->retry_mono = s->now.mono + MIN(REPORT_SLOWEST, REPORT_FIRST << MIN(a->tries, 5u));
     a->tries++;
 }

@@ -151,19 +151,13 @@ static void tell_planner(struct exec *e, struct action *a, struct step *s)
     const struct view_host *own = view_find(e->view, s->conf->host);
     Skein__ActionReport report = action_report(a, s);
     Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
-    Skein__Request request = SKEIN__REQUEST__INIT;
     a->retry_mono = s->now.mono + SLEEP_TOLD_EVERY;
     if (e->leader[0] == '\0' || own == NULL || own->summary == NULL)
         return;
     detail.summary = (Skein__HostSummary *)(uintptr_t)own->summary;
     detail.capability = (Skein__HostCapability *)(uintptr_t)own->capability;
     report.host = &detail;
-    request.kind_case = SKEIN__REQUEST__KIND_REPORT;
-    request.report = &report;
-    if (strcmp(a->request_to, e->leader) != 0)
-        a->request = 0;
-    snprintf(a->request_to, sizeof a->request_to, "%s", e->leader);
-    verify_ask(s, OWNER_EXEC, e->leader, &request, &a->request);
+    exec_send_report(e, a, s, report);
 }
 
 static void tick_announce(struct exec *e, struct action *a, struct step *s)

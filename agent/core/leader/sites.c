@@ -68,14 +68,12 @@ static bool may_overlap(const struct drive *v, const struct crossing *c, const s
 static bool link_is_busy(const struct drive *v, const struct crossing *c)
 {
     unsigned running = 0;
-    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state)
-        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++) {
-            const struct plan_item *o = &p->items[k];
-            if (o != v->i && plan_item_live(o) && o->move->type == PLAN_MIGRATE &&
-                uses_link(v, c, o->move->from, o->move->to) &&
-                (++running > 1 || !may_overlap(v, c, p, o)))
-                return true;
-        }
+    FOR_EACH_RUNNING_ITEM (p, o, v->state) {
+        if (o != v->i && plan_item_live(o) && o->move->type == PLAN_MIGRATE &&
+            uses_link(v, c, o->move->from, o->move->to) &&
+            (++running > 1 || !may_overlap(v, c, p, o)))
+            return true;
+    }
     for (size_t i = 0; i < v->d->n_proposals; i++) {
         const struct proposal *p = &v->d->proposals[i];
         if (p->out[0] != '\0' && uses_link(v, c, p->out, p->in))

@@ -309,14 +309,12 @@ bool leader_knows_fleet(const struct leader *d, const struct step *s, const stru
 /* A migration loads both hosts, so their measurements may recover when it has ended. */
 static bool destination_is_migrating(const struct drive *v)
 {
-    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state)
-        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++) {
-            const struct plan_item *o = &p->items[k];
-            if (plan_item_state(o) == SKEIN__ACTION_STATE__ACTION_RUNNING &&
-                (strcmp(o->move->to, v->i->move->to) == 0 ||
-                 strcmp(o->move->from, v->i->move->to) == 0))
-                return true;
-        }
+    FOR_EACH_RUNNING_ITEM (p, o, v->state) {
+        if (plan_item_state(o) == SKEIN__ACTION_STATE__ACTION_RUNNING &&
+            (strcmp(o->move->to, v->i->move->to) == 0 ||
+             strcmp(o->move->from, v->i->move->to) == 0))
+            return true;
+    }
     return false;
 }
 

@@ -106,9 +106,7 @@ void budget_spend(struct budget *b, struct step *s, const struct budget_order *o
     spent.plan = (char *)plan;
     spent.action = (char *)action;
     CODEC_SET(&spent, at_ms, (uint64_t)s->now.wall);
-    size_t n = b->record->n_spent;
-    b->record->spent = xrealloc(b->record->spent, n + 1, sizeof *b->record->spent);
-    b->record->spent[b->record->n_spent++] = CODEC_COPY(&spent);
+    ARRAY_PUSH(b->record->spent, b->record->n_spent, CODEC_COPY(&spent));
     snprintf(key, sizeof key, "budget:%s", b->side);
     effect_journal(s, key, b->record);
 }

@@ -116,6 +116,11 @@ size_t state_plans(const struct state *st, struct plan *const **ret);
 #define FOR_EACH_PLAN(item, st) FOR_EACH_OF (struct plan, item, state_plans, st)
 #define FOR_EACH_PLAN_NEWEST_FIRST(item, st)                                                       \
     FOR_EACH_OF_REVERSED (struct plan, item, state_plans, st)
+/* Visits the actions of all running plans. A break skips only the rest of one plan. */
+#define FOR_EACH_RUNNING_ITEM(p, item, st)                                                         \
+    FOR_EACH_PLAN (p, st)                                                                          \
+        for (const struct plan_item *(item) = (p)->items;                                          \
+             plan_state_running((p)->state) && (item) < (p)->items + (p)->body->n_moves; (item)++)
 /* A permit that is the newest of its action, or NULL; and the term it was committed in. */
 const Skein__Permit *state_permit(const struct state *st, const char *permit_id,
                                   uint64_t *ret_term_committed);

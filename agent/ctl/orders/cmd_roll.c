@@ -117,9 +117,7 @@ static json_t *forecast_request(const json_t *command, json_t *hosts)
 {
     static const char *const terms[] = {"parallel", "n_plus", "fallback", "fallbacks"};
     json_t *request = json_pack("{s:s, s:O}", "kind", "roll", "waiting", hosts);
-    for (size_t i = 0; i < ARRAY_SIZE(terms); i++)
-        if (json_object_get(command, terms[i]) != NULL)
-            json_object_set(request, terms[i], json_object_get(command, terms[i]));
+    JSON_COPY_MEMBERS(request, command, terms);
     return request;
 }
 

@@ -108,9 +108,8 @@ static int set_limits(const struct cli *cli, const struct auto_args *args, const
     static const char *const copied[] = {"moves_per_hour", "hosts",    "max_actions",
                                          "windows",        "rollback", "alerts_from"};
     _cleanup_json_ json_t *status = NULL;
-    for (size_t i = 0; !args->reset && i < ARRAY_SIZE(copied); i++)
-        if (json_object_get(current, copied[i]) != NULL)
-            json_object_set(command, copied[i], json_object_get(current, copied[i]));
+    if (!args->reset)
+        JSON_COPY_MEMBERS(command, current, copied);
     int rc = order_limits_apply(&args->limits, command, err);
     if (rc < 0 || number_at(command, "moves_per_hour") > 0)
         return rc;

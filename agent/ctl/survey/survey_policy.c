@@ -70,13 +70,9 @@ static void add_moves(json_t *to, const json_t *step, size_t number)
 
 static json_t *unchanged_host(const struct model *m, const struct model_host *h)
 {
-    int64_t memory_mib = 0;
-    for (int i = 0; i < h->n_vms; i++)
-        if (vm_takes_resources(&m->vms[h->vms[i]]))
-            memory_mib = sat_add(memory_mib, known_or_zero(m->vms[h->vms[i]].memory_mib));
     return json_pack("{s:s, s:o?, s:I}", "host", h->name, "used_cores",
                      h->used_cores != QUANTITY_UNKNOWN ? canon_milli(h->used_cores) : NULL,
-                     "memory_mib", (json_int_t)memory_mib);
+                     "memory_mib", (json_int_t)host_sum_vm_memory_mib(m, h));
 }
 
 static json_t *hosts_after(const struct model *m, const json_t *body)

@@ -230,8 +230,7 @@ static void note_result(const struct trip *trip, json_t *trial)
         json_object_set_new(trial, "message", json_string(message != NULL ? message : ""));
         return;
     }
-    for (size_t i = 0; i < ARRAY_SIZE(figures); i++)
-        json_object_set(trial, figures[i], json_object_get(result, figures[i]));
+    JSON_COPY_MEMBERS(trial, result, figures);
     if (trip->throttle_unknown && trip->how->auto_converge)
         return;
     json_object_set_new(trial, "throttled_ms", json_integer(trip->throttled_ms));

@@ -225,8 +225,7 @@ void strings_add(char ***items, size_t *n, const char *text)
 {
     if (*n >= XML_ITEMS_MAX || texts_contain_n(*items, *n, text))
         return;
-    *items = xrealloc(*items, *n + 1, sizeof **items);
-    (*items)[(*n)++] = xstrdup(text);
+    ARRAY_PUSH(*items, *n, xstrdup(text));
 }
 
 void strings_remove(char **items, size_t *n, size_t at)

@@ -36,10 +36,9 @@ static void read_program(const char *pid, char ret[32])
 static void find_program(unsigned long inode, char ret[32])
 {
     _cleanup_(freep) char *link = xasprintf("socket:[%lu]", inode);
-    _cleanup_(closedirp) DIR *d = opendir("/proc");
     ret[0] = '\0';
-    for (const struct dirent *e; d != NULL && ret[0] == '\0' && (e = readdir(d)) != NULL;)
-        if (e->d_name[0] >= '1' && e->d_name[0] <= '9' && holds(e->d_name, link))
+    FOR_EACH_DIR_ENTRY (e, d, "/proc")
+        if (ret[0] == '\0' && e->d_name[0] >= '1' && e->d_name[0] <= '9' && holds(e->d_name, link))
             read_program(e->d_name, ret);
 }
 

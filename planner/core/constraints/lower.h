@@ -80,6 +80,15 @@ static inline int64_t known_or_zero(int64_t q)
     return q == QUANTITY_UNKNOWN ? 0 : q;
 }
 
+static inline int64_t host_sum_vm_memory_mib(const struct model *m, const struct model_host *h)
+{
+    int64_t sum = 0;
+    for (int i = 0; i < h->n_vms; i++)
+        if (vm_takes_resources(&m->vms[h->vms[i]]))
+            sum = sat_add(sum, known_or_zero(m->vms[h->vms[i]].memory_mib));
+    return sum;
+}
+
 /* Returns true if the host is up and its reported values are plausible. */
 static inline bool lower_host_is_usable(const struct model_host *h)
 {

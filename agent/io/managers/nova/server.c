@@ -11,8 +11,7 @@ json_t *nova_server_essence(const json_t *server)
                                        "flavor",    "locked",    SERVER_HOST, "locked_reason",
                                        SERVER_TASK, SERVER_STATE};
     json_t *essence = json_object();
-    for (size_t i = 0; i < ARRAY_SIZE(kept); i++)
-        json_object_set(essence, kept[i], json_object_get(server, kept[i]));
+    JSON_COPY_MEMBERS(essence, server, kept);
     return essence;
 }
 

@@ -48,8 +48,7 @@ void ovirt_inventory_add_vms(json_t *vms, const json_t *page)
         if (!uuid_is_valid(text_of(vm, "id")) || json_path_equals(vm, "host.id", ""))
             continue;
         json_t *kept = json_object();
-        for (size_t k = 0; k < ARRAY_SIZE(fields); k++)
-            json_object_set(kept, fields[k], json_object_get(vm, fields[k]));
+        JSON_COPY_MEMBERS(kept, vm, fields);
         json_object_set_new(vms, text_of(vm, "id"), kept);
     }
 }
