@@ -89,7 +89,7 @@ struct world {
     /* What the policies want: a body for this evaluation, or NULL with *ret_nothing. */
     char *(*worker)(struct world *w, const struct evaluation *e, size_t *ret_len,
                     const char **ret_nothing);
-    struct test_move wanted[MOVES_MAX]; /* of worker_wants() */
+    struct test_move wanted[VMS]; /* of worker_wants() */
     size_t n_wanted;
     unsigned wanted_seed;
     enum err_code start_refusal; /* every start is answered with this; ERR_OK: none */

@@ -17,6 +17,8 @@
 #define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
 
 #define STARTS_PER_HOST 4
+/* With more migrations on one link, the data in their sockets can exceed the predicted downtime. */
+#define LINK_SHARING_MAX 5
 /* After a failed attempt, the manager has this time to finish with the VM or correct its records.
  */
 #define MANAGER_CLEANUP_MS 60000
@@ -163,21 +165,18 @@ static struct places count_places(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
     struct places n = {0};
-    FOR_EACH_PLAN (p, v->state)
-        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++) {
-            const struct plan_item *item = &p->items[k];
-            if (!plan_item_live(item) || item->move->type != PLAN_MIGRATE)
-                continue;
-            n.total++;
-            if (strcmp(item->move->from, m->from) == 0) {
-                const Skein__Progress *progress =
-                    leader_progress_of(v->d, p->body->id, item->move->id);
-                n.out++;
-                n.ending += is_ending(item->move, progress);
-                n.preparing += is_preparing(v, item->permit, progress);
-            }
-            n.in += strcmp(item->move->to, m->to) == 0 && !leader_shares_shaper(item->move, m);
+    FOR_EACH_RUNNING_ITEM (p, item, v->state) {
+        if (!plan_item_live(item) || item->move->type != PLAN_MIGRATE)
+            continue;
+        n.total++;
+        if (strcmp(item->move->from, m->from) == 0) {
+            const Skein__Progress *progress = leader_progress_of(v->d, p->body->id, item->move->id);
+            n.out++;
+            n.ending += is_ending(item->move, progress);
+            n.preparing += is_preparing(v, item->permit, progress);
         }
+        n.in += strcmp(item->move->to, m->to) == 0 && !leader_shares_shaper(item->move, m);
+    }
     for (size_t i = 0; i < v->d->n_proposals; i++) {
         const struct proposal *p = &v->d->proposals[i];
         n.total += p->out[0] != '\0';
@@ -191,10 +190,9 @@ static struct places count_places(const struct drive *v)
 /* Has it had a permit in a plan that is carried out? Then its arrival is counted, or over. */
 static bool is_moved_by_plan(const struct drive *v, const char *uuid)
 {
-    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state)
-        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
-            if (p->items[k].permit != NULL && strcmp(p->items[k].move->uuid, uuid) == 0)
-                return true;
+    FOR_EACH_RUNNING_ITEM (p, item, v->state)
+        if (item->permit != NULL && strcmp(item->move->uuid, uuid) == 0)
+            return true;
     return false;
 }
 
@@ -236,9 +234,8 @@ static bool drain_has_room(const struct drive *v)
     if (drain == NULL || !drain->has_concurrency || drain->drain == NULL)
         return true;
     unsigned live = 0;
-    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state)
-        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)
-            live += plan_item_live(&p->items[k]) && same_drain(v, p->items[k].move->from, drain);
+    FOR_EACH_RUNNING_ITEM (p, item, v->state)
+        live += plan_item_live(item) && same_drain(v, item->move->from, drain);
     for (size_t i = 0; i < v->d->n_proposals; i++)
         live += v->d->proposals[i].out[0] != '\0' && same_drain(v, v->d->proposals[i].out, drain);
     return live < drain->concurrency;
@@ -249,15 +246,13 @@ static bool drain_has_room(const struct drive *v)
 static bool start_has_room(const struct drive *v)
 {
     unsigned starting = 0;
-    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state)
-        for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++) {
-            const struct plan_item *o = &p->items[k];
-            char key[LEADER_KEY_SIZE];
-            if (o->move->type != PLAN_START || strcmp(o->move->to, v->i->move->to) != 0)
-                continue;
-            leader_action_key(key, p->body->id, o->move->id);
-            starting += plan_item_live(o) || leader_busy(v->d, key);
-        }
+    FOR_EACH_RUNNING_ITEM (p, o, v->state) {
+        char key[LEADER_KEY_SIZE];
+        if (o->move->type != PLAN_START || strcmp(o->move->to, v->i->move->to) != 0)
+            continue;
+        leader_action_key(key, p->body->id, o->move->id);
+        starting += plan_item_live(o) || leader_busy(v->d, key);
+    }
     return starting < STARTS_PER_HOST;
 }
 
@@ -285,7 +280,7 @@ static bool rolling_step_has_room(const struct drive *v, struct places n)
     unsigned batch = n.out > n.preparing ? (cores + 1) / 2 : cores;
     if (is_known_to_be_short(v))
         return n.total < slots;
-    if (cores > 0 && n.preparing >= batch)
+    if (n.out >= LINK_SHARING_MAX || (cores > 0 && n.preparing >= batch))
         return false;
     return n.total < slots && n.out - n.ending < MIGRATION_COPYING(slots);
 }

@@ -59,10 +59,8 @@ static void keep_copying(struct world *w, uint64_t remaining_percent)
     keep_copying_at(w, 10000, remaining_percent);
 }
 
-static void approve_rolling_step(struct world *w)
+static void approve_moves(struct world *w, const struct test_move *moves, size_t n)
 {
-    const struct test_move four[] = {
-        {0, 0, "hv1", "hv3"}, {0, 1, "hv1", "hv4"}, {0, 2, "hv1", "hv3"}, {0, 4, "hv1", "hv4"}};
     for (int v = 0; v < VOTERS; v++) {
         struct node_conf *conf = &w->voters[v].conf;
         conf->limit_total = conf->limit_inflow = conf->limit_outflow = 8;
@@ -70,9 +68,16 @@ static void approve_rolling_step(struct world *w)
     w->vm_at[1] = 0;
     if (w->worker != worker_wants_disk_copies)
         w->worker = worker_wants_rolling;
-    want(w, 1, four, 4);
+    want(w, 1, moves, n);
     run_until(w, S(PENDING_APPROVAL), 10000);
     approve(w);
+}
+
+static void approve_rolling_step(struct world *w)
+{
+    const struct test_move four[] = {
+        {0, 0, "hv1", "hv3"}, {0, 1, "hv1", "hv4"}, {0, 2, "hv1", "hv3"}, {0, 4, "hv1", "hv4"}};
+    approve_moves(w, four, 4);
 }
 
 static void a_rolling_step_prepares_one_migration_for_each_core(void **state _unused_)
@@ -161,6 +166,24 @@ static void short_migrations_use_all_slots(void **state _unused_)
     assert_int_equal(starts_after_a_migration_of(2000), 4);
 }
 
+static void at_most_five_migrations_share_a_link(void **state _unused_)
+{
+    WITH_WORLD(10);
+    struct test_move six[VMS];
+    for (int vm = 0; vm < VMS; vm++) {
+        w.vm_at[vm] = 0;
+        six[vm] = (struct test_move){0, vm, "hv1", vm % 2 == 0 ? "hv3" : "hv4"};
+    }
+    slots = 8;
+    approve_moves(&w, six, VMS);
+    slots = 3;
+    keep_copying(&w, 50);
+    assert_int_equal(w.starts, 4);
+    keep_copying(&w, 10);
+    assert_int_equal(w.starts, 5);
+    run_until(&w, S(SUCCEEDED), MINUTE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -170,6 +193,7 @@ int main(void)
         cmocka_unit_test(a_busy_vm_shares_the_link_later),
         cmocka_unit_test(a_short_disk_copy_ends_by_its_estimate),
         cmocka_unit_test(short_migrations_use_all_slots),
+        cmocka_unit_test(at_most_five_migrations_share_a_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
