@@ -17,7 +17,7 @@
 #define CANCELLED SKEIN__ACTION_STATE__ACTION_CANCELLED
 
 #define STARTS_PER_HOST 4
-/* With more migrations on one link, the data in their sockets can exceed the predicted downtime. */
+/* With more migrations on one link, flushing a socket can take longer than the downtime limit. */
 #define LINK_SHARING_MAX 5
 /* After a failed attempt, the manager has this time to finish with the VM or correct its records.
  */

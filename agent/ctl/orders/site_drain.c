@@ -180,7 +180,7 @@ struct follower {
     json_t *status, *rest; /* owned */
     char *line;            /* owned; printed last */
     msec forecast_at;
-    msec ending_until;
+    msec ending_until; /* ENDING_POLL_MS applies until this monotonic time */
 };
 
 static void follower_done(struct follower *f)

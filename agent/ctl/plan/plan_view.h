@@ -27,7 +27,8 @@ bool plan_has_ended(const char *state);
 char *plan_asks_of(const json_t *body, const char *action);
 /* Describes the data that an action copies and deletes, or returns "". The caller frees it. */
 char *plan_describe_file_transfers(const json_t *action);
-/* Returns the remark, followed by how a migration sends memory. The caller frees the text. */
+/* Returns the remark, followed by how a migration sends memory. For a move in a report, the text
+ * also names an exceeded downtime limit. The caller frees the text. */
 char *plan_describe_transfer(const char *remark, const json_t *parameters);
 /* What came of one action, or how far it is: "RUNNING  62 %  1.2 GiB, ~8 s left". */
 #define PLAN_ACTION_TEXT_SIZE 2400 /* a message of the longest, and what was seen */
