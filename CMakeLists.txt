@@ -1,6 +1,6 @@
 # Skein: one library a folder, arrows only downward (tests/arrows.sh checks them).
 cmake_minimum_required(VERSION 3.25)
-project(skein VERSION 0.4.0 LANGUAGES C)
+project(skein VERSION 0.5.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_EXTENSIONS ON)

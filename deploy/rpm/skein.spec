@@ -5,7 +5,7 @@
 %global units %{_prefix}/lib/systemd/system
 
 Name:           skein
-Version:        0.4.0
+Version:        0.5.0
 Release:        1%{?dist}
 Summary:        Placement and rebalancing of VMs on KVM hosts (commands)
 License:        Apache-2.0
@@ -144,6 +144,9 @@ fi
 %{_mandir}/man8/skein-hostd.8*
 
 %changelog
+* Thu Dec 31 2026 Skein maintainers <maintainers@skein.invalid> - 0.5.0-1
+- See docs/reference/upgrade-notes.md
+
 * Mon Dec 28 2026 Skein maintainers <maintainers@skein.invalid> - 0.4.0-1
 - See docs/reference/upgrade-notes.md
 
