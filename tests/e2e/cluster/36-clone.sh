@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # A host's disk is copied, and both run: neither is trusted with anything until one of them is gone.
+#
+# needs: simulated
+# duration: 4
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # A host that stays off while all others begin anew is listed all the same, as silent since it was; until it is revoked.
+#
+# needs: simulated
+# duration: 17
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"

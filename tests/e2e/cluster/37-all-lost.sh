@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # All voters lose their state at once. The first ones begin anew, and who does not vote follows them without a restart. Those
 # that were named later cannot: people are told, and name others.
+#
+# needs: simulated
+# duration: 29
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"

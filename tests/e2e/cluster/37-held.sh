@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Somebody holds the database of every voter that is left, as backups do that begin everywhere at the same hour, when the
 # planner dies: another is elected meanwhile, and nobody who lives is taken for dead.
+#
+# needs: simulated sqlite3
+# duration: 14
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

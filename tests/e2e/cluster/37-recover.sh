@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Three of five voters are gone for good, on simulated hosts: nothing is decided any more, until `skein recover` has given
 # the log that is left to other voters. What was agreed on is still there, and who did it stands in the audit.
+#
+# needs: simulated
+# duration: 8
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A host that voted once was off when the voters after it were lost and `skein recover` made others. It comes back with what
 # it knew, follows those that are gone no further than they can lead it, and then who recovered.
+#
+# needs: simulated
+# duration: 26
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Who votes and who plans, on simulated hosts: a planner that is drained or stopped hands over before it is missed; a voter
 # that is gone for good is replaced, and so is one that has lost its store, by itself. What was agreed on stays.
+#
+# needs: simulated
+# duration: 31
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

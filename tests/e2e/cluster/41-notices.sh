@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # People hear when they are wanted, once, whoever plans; and an alert of a real Prometheus and Alertmanager leads to a move.
+#
+# needs: simulated curl node prometheus-alertmanager
+# duration: 38
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Cluster settings take effect at once on every host, also on one that joins later, and never reveal a secret. In a cluster
 # of two hosts, the host that is not a voter reports the loss of the voter.
+#
+# needs: simulated curl node
+# duration: 27
 # shellcheck disable=SC2046
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

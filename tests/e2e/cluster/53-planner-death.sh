@@ -1,6 +1,11 @@
 #!/usr/bin/env bash
 # The planner's agent is killed (SIGKILL) before the plan, at the gate and during the move: another takes over, the plan
 # comes to one definite end, and no VM runs twice or is lost.
+#
+# needs: lab
+# duration: 120
+# build: sanitized
+# covers: agent/core/leader/ agent/io/consensus/
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

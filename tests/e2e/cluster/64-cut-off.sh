@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # What people forbid holds within five seconds, also while the planner is cut off from everybody and goes on: a move that
 # runs is stopped by a cancel, and under a freeze nothing begins any more, not even what the planner would move itself.
+#
+# needs: lab
+# duration: 90
+# covers: agent/core/permits/ agent/core/execution/exec.c
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

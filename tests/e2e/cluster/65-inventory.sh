@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # With high availability disabled, the leader loses power. The new leader names the dead host's VMs and prints their
 # definitions, and VMs that do not run after the host's return are a health finding until they are acknowledged.
+#
+# needs: lab
+# duration: 60
+# covers: agent/core/ha/ agent/core/fleet/re agent/core/leader/inventory
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

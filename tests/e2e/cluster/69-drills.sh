@@ -1,5 +1,10 @@
 #!/usr/bin/env bash
 # The drills of docs/how-to/failure-drills.md go as that page says. SKEIN_DRILLS selects some of them.
+#
+# needs: lab
+# duration: 240
+# timeout: 1200
+# covers: deploy/labs/lab.d/drill docs/how-to/failure-drills.md
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 

@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # `skein console` in a real browser, on simulated hosts: every page, every button, and who is not let in.
 # One person comes through real ssh, the other looks at an agent that does not vote. Passkeys: 41-passkeys.sh.
+#
+# needs: simulated browser curl ssh
+# duration: 55
+# timeout: 2400
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

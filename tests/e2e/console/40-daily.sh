@@ -3,6 +3,10 @@
 #
 # ALL_TASKS adds the variants of these tasks, and the tasks that 40-console.sh covers.
 # With PASSKEY, the console is that of an agent, and a passkey signs.
+#
+# needs: simulated browser
+# duration: 45
+# timeout: 2400
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

@@ -1,6 +1,11 @@
 #!/usr/bin/env bash
 # Passkeys in a real browser, on real hosts: from the hot host to the moved VM at an agent's own address. Then a planner that lies
 # (liar.c) shows source and destination the browser's assertions: both refuse each wrong one, and say why.
+#
+# needs: lab browser curl
+# duration: 120
+# timeout: 2400
+# covers: tls/signed/passkey agent/io/agent_console agent/console/
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

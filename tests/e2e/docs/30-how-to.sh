@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # The how-to guides on simulated hosts: every block that names this test is run as written, and its effect is checked.
+#
+# needs: simulated openssl
+# duration: 125
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 SKEIN_SIM=dc1

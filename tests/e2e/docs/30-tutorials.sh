@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # The tutorials on simulated hosts, run as written: a first migration, and a first policy.
+#
+# needs: simulated
+# duration: 34
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 export SKEIN_SIM=sim

@@ -2,6 +2,9 @@
 # The guide to placing and starting VMs on simulated hosts, with real virt-install (on libvirt's test driver) and Ansible;
 # 50 concurrent placements, and a leader change.
 # With SKEIN_TERRAFORM_PLUGINS, a directory that has the provider "external", real Terraform runs too.
+#
+# needs: simulated ansible-playbook curl virt-install
+# duration: 46
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/sim.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # The guides to logs, capacity, the migration network, HA troubleshooting, a new address, a cluster shutdown, and the backup of
 # Skein's state, on simulated hosts: their blocks run as written, and the script takes the steps between the blocks.
+#
+# needs: simulated
+# duration: 40
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 SKEIN_SIM=dc1

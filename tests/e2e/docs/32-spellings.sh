@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Every option that --help shows with a duration, size, time, number, tag or window takes the same spellings, and refuses an
 # ambiguous value with the common reader's message. Files in a nearly right form get a message that names the cause.
+#
+# needs: simulated
+# duration: 10
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 

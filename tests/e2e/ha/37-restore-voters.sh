@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A restore on simulated hosts after the leader has replaced a voter: all current voters lose their state, and the former
 # voter, which raft.voters still names, survives with its old log.
+#
+# needs: simulated
+# duration: 40
 # shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose; eval has variables of its own
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A restore on simulated hosts while a host that does not vote keeps running: that host reports its VMs to the new voters,
 # although it remembers the revisions of the lost log, and the VM of a failed host restarts.
+#
+# needs: simulated
+# duration: 40
 # shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose; eval has variables of its own
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

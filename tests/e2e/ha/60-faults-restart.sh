@@ -4,6 +4,11 @@
 #
 # usage: 60-faults-restart.sh [--causes "crash host"] [--stages "STAGE..."] [--processes "agent hostd"]      (all of them)
 # After a crash of QEMU, the VM restarts in place. After the failure of its host, it restarts on another host.
+#
+# needs: lab
+# duration: 400
+# timeout: 1800
+# covers: agent/core/execution/start.c agent/core/execution/restart.c agent/io/hostd/
 # shellcheck disable=SC2016 # the hosts' shells and eval expand these variables
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,6 +1,11 @@
 #!/usr/bin/env bash
 # Fencing with the real fence_ipmilan on two hosts and a witness: devices, drills, a hung host and a host without power.
 # The nightly form adds miswired, stuck and dead BMCs, cut links and the loss of the witness.
+#
+# needs: lab ipmi_sim
+# duration: 120
+# timeout: 1800
+# covers: agent/core/fence/ agent/core/state/fence agent/ctl/fence/ deploy/fence-ipmitool
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"

@@ -1,8 +1,12 @@
 #!/usr/bin/env bash
 # The guides for the witness and for fencing, on Debian machines with the packages and their systemd units: skein setup with a
 # witness that has no libvirt, fence devices over SSH, a drill, the start gate, and a restart. Nightly only.
+#
+# needs: machines
+# duration: 600
+# timeout: 1800
+# runs: nightly
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/machines.sh"
 . "$E2E/lib/guide.sh"

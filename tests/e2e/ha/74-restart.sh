@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # High availability as the how-to guides describe it: the start gate, a failed host, its confirmation and its return.
 # The guests' own records on their disks show that no VM ever runs twice.
+#
+# needs: lab
+# duration: 80
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -1,6 +1,11 @@
 #!/usr/bin/env bash
 # Failures that have broken other systems' high availability, each on three real hosts with new guests.
 # The nightly form plays all of them, and the short form plays a power cut of the whole site. INCIDENTS selects others.
+#
+# needs: lab
+# duration: 120
+# timeout: 3600
+# covers: agent/core/ha/ agent/core/leader/recover agent/core/execution/restart.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

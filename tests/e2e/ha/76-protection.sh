@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # On simulated hosts: the warnings that VMs would not restart, migrations that make room for an important VM, and the start order.
+#
+# needs: simulated
+# duration: 40
 # shellcheck disable=SC2046
 set -eu
 REPO=$(cd "$(dirname "$0")/../../.." && pwd)

@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
 # A sanlock lease as proof, without any fence device: real sanlock, wdmd and libvirt's sanlock driver, with a simulated watchdog
 # device. Nightly only, because a lease takes more than a minute to expire.
+#
+# needs: lab sanlock
+# duration: 600
+# runs: nightly
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"
 . "$E2E/lib/witness.sh"

@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
 # Restarts on a real Ceph cluster with one in-memory OSD: nothing starts without proof, the old client is blocklisted, and
 # skein doctor finds a Ceph user that may not blocklist. Nightly only.
+#
+# needs: lab ceph
+# duration: 600
+# runs: nightly
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"
 . "$E2E/lib/witness.sh"

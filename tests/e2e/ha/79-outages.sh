@@ -1,6 +1,11 @@
 #!/usr/bin/env bash
 # Outages of the whole cluster on three real hosts: a restore from a backup that is followed by a hung host, a cancelled
 # shutdown, a planned shutdown and start, and a power cut after which the agents' clocks differ by a day.
+#
+# needs: lab libfaketime
+# duration: 150
+# covers: agent/core/ha/whole agent/core/state/restore agent/core/state/cluster agent/core/leader/cluster_power
+# covers: agent/core/execution/parking
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/lab.sh"

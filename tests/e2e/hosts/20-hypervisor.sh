@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # The agent's hypervisor calls on real libvirt hosts: observe, look, check, migrate, abort, tidy; hung and absent
 # libvirtd; temperatures. The calls are made by hv-driver, with the agent's own worker threads.
+#
+# needs: lab
+# duration: 180
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Air and power from a machine's BMC: OpenIPMI's simulator plays one, on loopback. An agent follows what it measures; one that is
 # silent costs its own readings.
+#
+# needs: simulated curl ipmi_sim
+# duration: 33
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 

@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # skein survey on three real libvirt hosts, through ssh's place and with an account there that may only read: what it
 # says, that a host which hangs holds up nothing, that nothing changes on the hosts, and that agents see the same.
+#
+# needs: lab curl
+# duration: 60
+# covers: agent/survey/ agent/ctl/survey/ planner/core/advice
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"

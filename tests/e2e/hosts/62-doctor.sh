@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # What is in the way of a move, and wrong with a host, on real hypervisors: each is provoked, found with its code, and a
 # move that it forbids does not happen.
+#
+# needs: lab
+# duration: 180
+# covers: agent/ctl/inspect/doctor agent/io/libvirt/check.c agent/io/libvirt/examine.c agent/io/config/libvirt_check
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Real hosts that sleep: all that runs on hv4 stands still, its network is silent, and nobody takes it for dead. A
 # management controller wakes it, or a packet for its card; then guests run there again.
+#
+# needs: lab
+# duration: 104
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

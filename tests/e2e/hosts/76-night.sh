@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
 # A shortened night on real hosts with night_consolidation as it is shipped: the policy packs the guests and puts hv4
 # into standby. The guests that start in the morning use up the N+1 reserve, and the policy wakes hv4.
+#
+# needs: lab
+# duration: 600
+# runs: nightly
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"
 . "$(dirname "$0")/../lib/mesh.sh"

@@ -7,8 +7,12 @@
 #   --keep   reuse the hosts of an earlier run, and leave them running
 #   STEP     run only these steps. The steps after setup need setup, ha needs fence, and standby cannot run after fence.
 # SKEIN_PACKAGES names a directory with existing packages in its subdirectories bookworm and trixie.
+#
+# needs: machines
+# duration: 3600
+# timeout: 10800
+# runs: nightly
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || [ $# -gt 0 ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/released.sh"
 . "$E2E/lib/witness.sh"

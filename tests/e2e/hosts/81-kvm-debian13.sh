@@ -1,5 +1,9 @@
 #!/usr/bin/env bash
 # The steps of 80-kvm.sh on two Debian 13 hosts with their own kernel. Nightly only.
+#
+# needs: machines
+# duration: 3600
+# timeout: 10800
+# runs: nightly
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 exec "$(dirname "$0")/80-kvm.sh" --release 13

@@ -1,8 +1,12 @@
 #!/usr/bin/env bash
 # One emulated Debian 12 host with enforcing SELinux, Skein's policy module and firewalld: the setup, the labels, QEMU's access to its
 # certificates, and the doctor. Two witnesses provide the quorum. Nightly only.
+#
+# needs: machines
+# duration: 1800
+# timeout: 5400
+# runs: nightly
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 BUILD=${SKEIN_BUILD:-$REPO/build}
 STATE=$WORK

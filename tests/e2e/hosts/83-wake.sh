@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A host in standby is never in the way, on simulated hosts: a start, a placement and a rolling update each wake it, and so does
 # skein host wake. A woken host stays up, and a host that a waiting plan needs does not enter standby.
+#
+# needs: simulated curl
+# duration: 75
 # shellcheck disable=SC2046,SC2016,SC2120,SC2119 # `as` prints several words on purpose; programs' and jq's own variables
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,5 +1,10 @@
 #!/usr/bin/env bash
 # The Debian packages as people build them, without a complaint of lintian's. 12-handbook.sh installs and uses them.
+#
+# needs: machines lintian
+# duration: 240
+# timeout: 1800
+# covers: deploy/debian/ deploy/package deploy/CMakeLists.txt deploy/man/
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 

@@ -4,6 +4,11 @@
 #
 # usage: 12-handbook.sh [SUITE SUITE SUITE SUITE]   of hv1 to hv4: bookworm (default) or trixie. hv1 and hv2 have the same, and
 #                                                   none is newer
+#
+# needs: machines
+# duration: 240
+# timeout: 1800
+# covers: docs/how-to/install-manually.md docs/how-to/uninstall.md deploy/systemd/ deploy/debian/
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/machines.sh"

@@ -3,6 +3,10 @@
 # of which two serve other TLS clients and one has no Skein yet; the second time nothing changes; a further host, installed from
 # sources under a prefix of its own, is one command; the tutorial's commands lead to an automatic migration and a chat message; the
 # first host is removed with its roles; and every file can be put back, by --undo or by a purge.
+#
+# needs: machines
+# duration: 400
+# timeout: 1800
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/machines.sh"

@@ -3,6 +3,11 @@
 # of Debian 12. A second fleet has two hosts of each release, with voters of both.
 #
 # usage: 14-debian13.sh [new|mixed]
+#
+# needs: machines
+# duration: 900
+# timeout: 5400
+# covers: deploy/debian/control deploy/install-packages
 set -eu
 cd "$(dirname "$0")"
 fleets=(new mixed)

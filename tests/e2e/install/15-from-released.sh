@@ -3,6 +3,10 @@
 # still there. Then, under the shipped unit, every shipped policy runs, a guest moves by post-copy and another with its disk; and
 # `skein setup` adds a host to that cluster, which it has not made. One host has a root-only hook and an override of its unit, so
 # its agent stays root until the administrator finishes the separation.
+#
+# needs: machines release-0.4.0
+# duration: 300
+# timeout: 5400
 set -eu
 . "$(dirname "$0")/../lib/released.sh"
 # The nightly form upgrades from every release, and the other forms from the last one.

@@ -1,9 +1,13 @@
 #!/usr/bin/env bash
 # Two Debian machines arranged like Enterprise Linux, with libvirt's modular daemons, the user qemu, firewalld, dnf and Skein's RPMs:
 # survey, setup, migrations, daemon restarts, certificate renewal, a reboot and the undo need no manual repair. Nightly only.
+#
+# needs: machines
+# duration: 600
+# timeout: 3600
+# runs: nightly
 # shellcheck disable=SC2016 # the machines' variables
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/machines.sh"
 

@@ -1,7 +1,11 @@
 #!/usr/bin/env bash
 # rpmbuild compiles the RPM packages from the spec, and rpmlint reports nothing. 17-modular.sh installs and uses RPMs. Nightly only.
+#
+# needs: lab
+# duration: 600
+# timeout: 3600
+# runs: nightly
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 . "$(dirname "$0")/../lib/lib.sh"
 
 check "the tools are installed" "$REPO/deploy/install-packages" --profile rpm

@@ -1,6 +1,11 @@
 #!/usr/bin/env bash
 # deploy/release publishes a signed apt repository. A workstation installs Skein from the repository, skein setup installs
 # the hosts from it, and the cluster migrates a VM. The nightly form builds a tagged commit twice and compares the packages.
+#
+# needs: machines gpg
+# duration: 150
+# timeout: 7200
+# covers: deploy/release deploy/spdx deploy/version deploy/package agent/ctl/setup/fleet_packages.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/machines.sh"

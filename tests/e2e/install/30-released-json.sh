@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # The JSON output of a running cluster has every key that the released versions returned.
+#
+# needs: simulated python3
+# duration: 13
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"

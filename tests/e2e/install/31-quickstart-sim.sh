@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # quickstart --sim as an ordinary user: heat, a drain, a planner's death, wake tests and a night; twice in a row in the long form,
 # and nothing is left, also after an interruption.
+#
+# needs: simulated
+# duration: 109
+# timeout: 1800
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # The lab itself: hosts, guests, live migration, faults, and nothing left behind.
+#
+# needs: lab
+# duration: 180
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"

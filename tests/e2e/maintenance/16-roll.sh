@@ -3,9 +3,13 @@
 # all four hosts are rolled by a program that needs what the agent's sandbox forbids, kills the agent, and reboots. At night only.
 #
 # usage: 16-roll.sh [--packages DIR]   where the packages are (default: made of what is built)
+#
+# needs: lab
+# duration: 600
+# timeout: 2400
+# runs: nightly
 # shellcheck disable=SC2016,SC2034 # variables of the machines, and in eval
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"
 

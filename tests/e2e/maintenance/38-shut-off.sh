@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # Drain and maintenance list the shut-off VMs that stay on a host, and a drain can take them along.
+#
+# needs: simulated
+# duration: 15
 # shellcheck disable=SC2046
 set -eu
 REPO=$(cd "$(dirname "$0")/../../.." && pwd)

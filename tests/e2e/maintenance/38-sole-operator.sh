@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # A sole operator migrates, drains and restores with one command each while a voter is down, and every agent shows the tags and the history.
+#
+# needs: simulated
+# duration: 44
 # shellcheck disable=SC2046
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

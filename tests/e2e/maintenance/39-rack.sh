@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A rack is drained, on simulated hosts: two at a time, past its deadline, through a reboot of a destination and the death
 # of the planner; what cannot move holds up nothing. Given back without its VMs, nothing comes home.
+#
+# needs: simulated
+# duration: 35
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

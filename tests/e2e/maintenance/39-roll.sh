@@ -2,6 +2,10 @@
 # A fleet is rolled, on simulated hosts that reboot: under one signature, with N+1, through SIGKILL of planners and of the agents
 # whose turn it is. A host that needs nothing is skipped; one that never returns stops the next roll. Then a host empties itself.
 # Five hosts and 15 guests; at night ten and 120.
+#
+# needs: simulated
+# duration: 75
+# timeout: 2400
 # shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose; programs' and jq's own variables
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

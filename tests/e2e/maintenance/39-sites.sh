@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # Sites: drains and policies stay within a site, and the guide moves a site across a pause, a failure and a new leader.
+#
+# needs: simulated
+# duration: 56
 # shellcheck disable=SC2046,SC2016
 set -eu
 REPO=$(cd "$(dirname "$0")/../../.." && pwd)

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A drain whose order says what becomes of VMs that cannot move, on simulated hosts: the others move, then those are shut
 # down, or saved; without such an order they stay and run. It may say otherwise of single VMs.
+#
+# needs: simulated
+# duration: 28
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

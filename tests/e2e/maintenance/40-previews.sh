@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # One policy answers drains and their previews, and open plans reserve capacity.
+#
+# needs: simulated
+# duration: 40
 # shellcheck disable=SC2046
 set -eu
 REPO=$(cd "$(dirname "$0")/../../.." && pwd)

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A host is drained and given back: what cannot move is said first and holds up nothing, the drain outlives its planner,
 # a freeze takes hold, and what left comes home.
+#
+# needs: lab
+# duration: 105
 # shellcheck disable=SC2046,SC2034 # `as` prints several words on purpose; lib/mesh.sh reads PEOPLE
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

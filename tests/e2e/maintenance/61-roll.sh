@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A rolling update on real libvirt: each host runs the script once and while it is empty, and the guests keep running.
 # VMs go to hosts that are already updated, so only the VMs of the first host migrate twice.
+#
+# needs: lab
+# duration: 38
 # shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose; the script has variables of its own
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -2,6 +2,13 @@
 # A real Nova with fake hypervisors, and agents on the simulated hosts that they stand for: moves are asked of Nova, by the
 # one host that has the credential of docs/how-to/openstack.md. Whatever goes wrong, each plan ends, and Nova's own records show
 # that nothing was moved twice.
+#
+# needs: simulated openstack
+# duration: 192
+# timeout: 2400
+# runs: on-change
+# covers: agent/io/managers/nova/ deploy/labs/openstack tests/e2e/lib/nova agent/core/managers/ agent/core/node_manager.c
+# covers: agent/io/managers/driver agent/io/managers/facts
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

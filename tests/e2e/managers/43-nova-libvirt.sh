@@ -1,6 +1,11 @@
 #!/usr/bin/env bash
 # A real Nova with its libvirt driver, on two real hosts with agents. Whatever goes wrong, each plan ends, nothing is moved
 # twice, the guest runs on, and Nova, Placement and both libvirts agree where it is.
+#
+# needs: lab openstack
+# duration: 240
+# timeout: 2400
+# covers: agent/io/managers/nova agent/core/managers/ deploy/labs/openstack
 # shellcheck disable=SC2046,SC2034 # `as` prints several words on purpose; lib/mesh.sh reads PEOPLE
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

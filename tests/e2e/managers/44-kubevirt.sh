@@ -2,6 +2,13 @@
 # Moves through KubeVirt's API: a real API server with the shipped rights, real agents, and a controller that plays
 # KubeVirt's part (deploy/kubevirt-lab). Whatever befalls a move, it ends definitely, and no VM is moved twice.
 # Status 77: Kubernetes' programs cannot be installed here.
+#
+# needs: simulated kubernetes python3
+# duration: 67
+# timeout: 2400
+# runs: on-change
+# covers: agent/io/managers/kubevirt/ deploy/kubevirt/ deploy/labs/kubevirt-lab tests/e2e/lib/kubevirt.sh
+# covers: agent/core/managers/ agent/core/node_manager.c agent/io/managers/driver agent/io/managers/facts
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 "$(dirname "$0")/../../../deploy/kubevirt-lab" install || exit $(($? == 3 ? 77 : 1))

@@ -1,6 +1,13 @@
 #!/usr/bin/env bash
 # Migrations through the oVirt API, with real agents on simulated hosts and a substitute engine (lib/ovirt). After each
 # fault the plan reaches a final state, and the engine's log shows that no migration was requested twice.
+#
+# needs: simulated curl openssl python3
+# duration: 57
+# timeout: 1800
+# runs: on-change
+# covers: agent/io/managers/ovirt/ tests/e2e/lib/ovirt/ agent/core/managers/ agent/core/node_manager.c
+# covers: agent/io/managers/driver agent/io/managers/facts
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

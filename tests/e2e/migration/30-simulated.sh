@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Real agents on simulated hosts, without privilege: moves that end otherwise than they say, hosts that hang, vanish or
 # are full, agents and planners that are killed. Each plan comes to one definite end, and no guest is doubled or lost.
+#
+# needs: simulated
+# duration: 81
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Fifty VMs of one host on simulated hosts: drained five at a time, with a report; cancelled in the middle, nothing moves
 # afterwards; rolled back, all are home; drained again, the host is empty.
+#
+# needs: simulated
+# duration: 52
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A VM is tuned on simulated hosts, with each kind of approval, and comes home whatever happens; then the month's report
 # tells of those moves, and of heat.
+#
+# needs: simulated
+# duration: 36
 # shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose; texts for eval and jq
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A host whose machine is suspended in the middle of things, between the journal's word that a move begins and the move:
 # its monotonic clock stood still, and yet it does nothing by what was agreed before, takes nobody for dead, and asks anew.
+#
+# needs: simulated
+# duration: 27
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A disk goes to another pool while its VM runs on, on simulated hosts: asked for, approved, watched, reported; its agent
 # dies in the middle; cancelled, it is where it was. What kept the VM on its host does not any more.
+#
+# needs: simulated
+# duration: 29
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

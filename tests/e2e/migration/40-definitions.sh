@@ -2,6 +2,10 @@
 # Guests as people define them leave a host in one drain: a processor "as the host's", images on a shared mount without a pool,
 # bridges without a cable or of other names, a card of their own, media that both hosts have. What cannot move is named before anybody
 # approves.
+#
+# needs: lab
+# duration: 60
+# covers: agent/io/definition/ agent/io/libvirt/describe.c agent/io/libvirt/offers.c planner/core/constraints/needs
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # The whole path on three real hosts: a host gets hot, a policy proposes, a signature opens the gate, the agents move the
 # guests, live and over TLS; and what must not happen does not.
+#
+# needs: lab
+# duration: 90
+# build: sanitized
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

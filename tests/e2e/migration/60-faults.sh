@@ -7,6 +7,10 @@
 # usage: 60-faults.sh [--moves N] [--seed S] [--minutes M] [--faults "FAULT..."] [--states "STATE..."] [--zstd]
 # (7 moves of seed 1; 200 in the nightly form, of a seed that it prints; no move begins after M minutes)
 # With --zstd, the hosts have Debian 13's libvirt and QEMU, and every migration is compressed.
+#
+# needs: lab sqlite3
+# duration: 180
+# timeout: 21600
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -2,6 +2,10 @@
 # A move that is hard to end, on real hosts: the pause is allowed in steps, up to the move's limit; a link that is cut is
 # noticed, and the attempt made again. A quiet guest gets the short pause. What cannot end by its deadline is taken back, or
 # switched to post-copy before where that is allowed; a restart of the agent gives it no more time.
+#
+# needs: lab
+# duration: 150
+# covers: agent/core/execution/convergence agent/io/libvirt/move.c agent/io/libvirt/way.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Disk copies on real libvirt keep images thin and encrypted, overwrite no foreign file, and list what they leave behind.
 # A shared mount that hangs is reported, and blocks migrations until it responds again.
+#
+# needs: lab
+# duration: 120
 # shellcheck disable=SC2046,SC2016 # `as` prints several words; eval expands its argument
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Ways of migrating on real hosts: post-copy (switched, broken, recovered), xbzrle, several connections, copied disks,
 # offline; asked for by a person, signed, in plan, report and virsh command; and what does not go together is refused.
+#
+# needs: lab
+# duration: 180
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A disk copy brings cloud-init images, backing files, volumes and logical volumes, and its plan says what it deletes.
 # LVM's commands and the device mapper's files in /sys are made up; libvirt, QEMU and the loop devices are real.
+#
+# needs: lab loop-device
+# duration: 90
 # shellcheck disable=SC2046,SC2016 # `as` prints several words; the hosts' shells expand their scripts
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # A VM on a shared block device moves, once both hosts are seen to have the same one. The hosts of a lab have one kernel:
 # a loop device is truly shared, and what sysfs says of it is made here, as an iSCSI disk's.
+#
+# needs: lab loop-device
+# duration: 90
+# covers: agent/io/host/device agent/io/libvirt/device.c agent/io/libvirt/host.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # A guest that is reached over its network before a move is so after it, and when not, the report says it. The lab's guest
 # has a network card of its own, and answers at its address.
+#
+# needs: lab
+# duration: 60
+# covers: agent/io/host/reach agent/io/host/probe agent/io/libvirt/baseline.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -3,6 +3,10 @@
 # source hears nothing and lets the guest run on; then the destination goes on with what it was told. The lock of the
 # guest's disk keeps the second copy from running. A guest without one is not moved; where an admin wants it all the same,
 # two copies are what comes of it, and an operator is called: also before the second one runs, while nobody can say.
+#
+# needs: lab
+# duration: 120
+# covers: agent/core/execution/settle.c agent/io/libvirt/paused.c agent/io/libvirt/move.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # While a guest moves, its operator goes on working on it by his own virsh: processors, devices, its name, a snapshot, sleep.
 # Each of these ends, with an answer; the guest arrives, in one copy and as it was; and nothing is left where it came from.
+#
+# needs: lab
+# duration: 90
+# covers: agent/io/libvirt/move.c agent/io/libvirt/definition agent/io/libvirt/compare.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

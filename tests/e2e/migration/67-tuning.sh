@@ -1,6 +1,11 @@
 #!/usr/bin/env bash
 # On Debian 13, a drain compresses with zstd and moves small guests together. A killed agent does no harm.
 # The guests' memory and a local disk arrive unchanged, and a configured limit restores the smaller steps.
+#
+# needs: lab
+# duration: 200
+# timeout: 1200
+# covers: planner/core/plan/tuning. agent/core/fleet/concurrency. deploy/labs/lab.d/debian13.sh
 # shellcheck disable=SC2046 # `as` prints several words
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

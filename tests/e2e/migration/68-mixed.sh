@@ -6,6 +6,11 @@
 #
 # usage: 68-mixed.sh [--moves N] [--seed S] [--faults "FAULT..."]
 # (6 moves of seed 1; 100 in the nightly form, of a seed that it prints; it ends at the first round that is not clean)
+#
+# needs: lab curl sqlite3
+# duration: 240
+# timeout: 21600
+# covers: agent/core/execution/ agent/io/libvirt/
 # shellcheck disable=SC2046,SC2034,SC2086 # `as` and options are several words; lib/mesh.sh reads PEOPLE
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -4,6 +4,10 @@
 #
 # usage: 69-differential.sh [--zstd] [SEED...]    By default, the seeds are 1 to 8 and 52, or 1 to 300 in the nightly run.
 # With --zstd, the hosts have Debian 13's libvirt and QEMU, and every migration is live and compressed.
+#
+# needs: lab ceph python3 swtpm
+# duration: 180
+# timeout: 21600
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # Every folder of scenarios/: a published bug's condition is made, and what came of it is what `expected` says. Three at a
 # time; no root is needed. With names as arguments: only those. Folders with a file `nightly` take minutes, and run at night.
+#
+# needs: simulated
+# duration: 111
+# timeout: 1800
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 

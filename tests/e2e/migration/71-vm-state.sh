@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # The state that libvirt keeps outside a VM's definition moves with the VM, also across an agent restart, and is restored
 # after a failure. Stale or different state on the destination is refused before approval.
+#
+# needs: lab swtpm
+# duration: 90
+# covers: agent/io/libvirt/transfer.c agent/io/libvirt/state agent/core/execution/transfer.c
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

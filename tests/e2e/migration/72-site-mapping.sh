@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A site drain on real libvirt maps networks and pools, and does not copy replicated storage. A wave with local disks is rolled
 # back with its current data, and an operator releases the kept source disks.
+#
+# needs: lab curl
+# duration: 60
 # shellcheck disable=SC2046,SC2016 # `as` prints several words; eval expands its argument
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

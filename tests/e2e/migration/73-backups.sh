@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A VM stays on its host while it has the overlay of a backup or a local hold, and a drain waits for it.
 # A linked clone migrates. An edit during a migration is applied or reported, and an outdated definition is not started.
+#
+# needs: lab
+# duration: 90
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

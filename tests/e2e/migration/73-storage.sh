@@ -2,6 +2,10 @@
 # After one signed setting, a drain and a return move a VM on real Ceph RBD and a VM on a local file, whose guests write
 # throughout. A fault at the end of a migration never lets two copies write to RBD. The nightly form injects all six faults,
 # and also runs a rolling update and automatic thermal relief.
+#
+# needs: lab ceph sqlite3
+# duration: 180
+# timeout: 1800
 # shellcheck disable=SC2046,SC2034 # `as` reads PEOPLE and prints options
 set -eu
 command -v ceph-mon ceph-osd rbd >/dev/null || { echo "1..0 # SKIP Ceph is not installed" && exit 77; }

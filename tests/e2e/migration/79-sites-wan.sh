@@ -2,9 +2,13 @@
 # A site drain on real libvirt: two sites of two hosts, a round-trip time of 40 ms, a budget of 100 Mbit/s, and twelve guests
 # that write to local disks. The duration is compared with the data and with the forecast. Four more guests then move while
 # the link is cut and the leader is killed. Nightly only.
+#
+# needs: lab
+# duration: 900
+# timeout: 3000
+# runs: nightly
 # shellcheck disable=SC2046,SC2016 # `as` prints several words; eval expands its argument
 set -eu
-[ "${SKEIN_TEST_FORM-}" = nightly ] || { echo "runs only with --nightly" && exit 77; }
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$(dirname "$0")/../lib/lib.sh"
 # shellcheck source=tests/e2e/lib/lab.sh

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # The daily commands on simulated hosts: policy states keep their parameters, a pause stops only the policies, a violated
 # rule is shown and can be suspended, every hold is listed and released, drained VMs return, and skein why explains each state.
+#
+# needs: simulated
+# duration: 40
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A policy's life, on simulated hosts: from the guide's page to a shadow, promoted, carried out under a standing order with
 # nobody at the keyboard; broken updates and reverts; and the planner's death, after which the cluster still has it.
+#
+# needs: simulated
+# duration: 57
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

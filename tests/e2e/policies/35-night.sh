@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # One evening to the next morning with night_consolidation as it is shipped, and nobody at the keyboard: it packs, puts hosts on
 # standby, and wakes those that the morning's load needs, under its standing order alone. Then a host's fan fails.
+#
+# needs: simulated
+# duration: 121
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

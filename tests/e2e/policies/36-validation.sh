@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Each action is validated again before it starts: a new placement rule and a destination that has turned hot stop an
 # approved migration, and the approver is told. A freeze that was just lifted stops nothing.
+#
+# needs: simulated
+# duration: 45
 # shellcheck disable=SC2046
 set -eu
 REPO=$(cd "$(dirname "$0")/../../.." && pwd)

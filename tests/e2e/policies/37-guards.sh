@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Guards do not fail open, and a name is only a label: holds until the year 9999, rules that match nothing, and VM names and
 # reasons with control characters and direction marks.
+#
+# needs: simulated
+# duration: 18
 # shellcheck disable=SC2046
 set -eu
 REPO=$(cd "$(dirname "$0")/../../.." && pwd)

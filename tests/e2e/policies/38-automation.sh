@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # An automation level lets a policy act until it is revoked. It survives the renewal of the admin's certificate, and every
 # way in which automation stops is reported.
+#
+# needs: simulated node openssl
+# duration: 42
 # shellcheck disable=SC2046
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # PromQL results from a real Prometheus reach the snapshot and the policies. A server that hangs delays nothing, is a health
 # finding, and its values become nil.
+#
+# needs: simulated curl prometheus python3
+# duration: 25
 # shellcheck disable=SC2046
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -2,6 +2,10 @@
 # A cluster runs for more than a year with an advanced date, through a package upgrade, the renewal of every certificate
 # and the replacement of every host. The operator does only what a notification asks for, and does it 14 days late.
 # The nightly form stops at every week, and the other forms only at the weeks in which something is due.
+#
+# needs: simulated libfaketime node openssl
+# duration: 115
+# timeout: 1800
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/sim.sh"

@@ -3,6 +3,10 @@
 # must arrive, and a shipped alert must fire on the agent's real metrics. After the repairs, automation must act again.
 # The seed (SKEIN_SEED) draws the order and the hosts. The nightly form runs all breakages, and the other forms run five.
 # usage: 43-breakages.sh [BREAKAGE...]
+#
+# needs: simulated curl libfaketime node openssl promtool
+# duration: 82
+# timeout: 1800
 # shellcheck disable=SC2317 # the functions are called by name
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # The example policy shuts a tagged VM down on battery and starts it again.
+#
+# needs: simulated
+# duration: 43
 # shellcheck disable=SC2046
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,5 +1,10 @@
 #!/usr/bin/env bash
 # Nobody at the keyboard: a hot host is relieved under a standing order, within its budget; and without one, nothing moves.
+#
+# needs: lab
+# duration: 60
+# build: sanitized
+# covers: agent/core/orders/ policies/thermal_relief.lua
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Starting and stopping VMs on real libvirt: the example policy shuts a tagged VM down and starts it again, and skein start
 # starts a shut-off VM on another host and defines a new VM.
+#
+# needs: lab
+# duration: 60
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

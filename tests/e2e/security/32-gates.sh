@@ -2,6 +2,9 @@
 # Gate rules, signed by admins: two people for moves that one person asks for. Given to one host they hold on all; no voter,
 # planner or relay opens a gate: an agent that lies asks source and destination themselves, with everything that is not
 # quite an approval, and each refuses. And one admin of two changes nothing.
+#
+# needs: simulated
+# duration: 44
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

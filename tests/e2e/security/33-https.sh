@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # The API over HTTPS, on simulated hosts: people of the roster with their certificates and nobody else, as long as they
 # are in it; what an agent shows is replaced without a restart; its numbers are as Prometheus reads them.
+#
+# needs: simulated curl openssl promtool sslscan
+# duration: 29
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A thousand clients that mean no good, at once, at one agent's mesh port: silent ones, noise, TLS that never ends,
 # certificates of another root. They cost it their own connections and nothing else.
+#
+# needs: simulated
+# duration: 25
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

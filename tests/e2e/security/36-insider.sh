@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # A member that means no good: with a true host's certificate it sends the others frames of all kinds with senseless
 # contents, as fast as they are taken. They go on, in bounded memory, and believe the host again when it is itself.
+#
+# needs: simulated
+# duration: 26
+# timeout: 1800
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

@@ -1,5 +1,8 @@
 #!/usr/bin/env bash
 # Hosts renew their certificates while the issuer replaces its own certificate, which drops its connections.
+#
+# needs: simulated libfaketime node
+# duration: 40
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/sim.sh"

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # A host joins by a token, on simulated hosts: its keys are made there, its certificates come from an issuer below the
 # root, and then it is a member as any other, which renews what it holds. Whoever has no good token, or is lied to about the issuer, gets nothing.
+#
+# needs: simulated curl openssl
+# duration: 43
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/sim.sh"

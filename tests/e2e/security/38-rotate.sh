@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # Both roots of a running cluster are replaced while guests move all the time, on simulated hosts: new ones beside the old,
 # everybody's certificates anew below them, then the old ones go. No move fails, no host is left behind unnamed.
+#
+# needs: simulated openssl
+# duration: 40
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 # shellcheck source=tests/e2e/lib/lib.sh

@@ -1,6 +1,9 @@
 #!/usr/bin/env bash
 # The client configuration, skein user and skein host remove, over HTTPS on simulated hosts: failover, passphrases in
 # scripts, an expired admin certificate, a lost admin key, and the removal of a live and of a dead voter.
+#
+# needs: simulated openssl
+# duration: 40
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/sim.sh"

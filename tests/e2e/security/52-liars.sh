@@ -1,6 +1,11 @@
 #!/usr/bin/env bash
 # No agent acts on another's word. hv3's certificate in the hands of a liar (tests/e2e/programs/liar.c): what it asks of a source and
 # of a destination is refused, nothing moves, and the refusals are in the audit. And strangers at the mesh port.
+#
+# needs: lab
+# duration: 60
+# build: sanitized
+# covers: agent/core/permits/ tls/transport/ tests/e2e/programs/liar.c
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

@@ -2,6 +2,11 @@
 # The audit binds: its heads are signed, cosigned, committed and anchored; a move is proven; an export is verified on a
 # machine that has only it and the machines' root, and whatever was altered in it is found; a host that goes back to an
 # older log is found out by the voters. And events arrive as they happen.
+#
+# needs: lab
+# duration: 60
+# build: sanitized
+# covers: agent/io/audit/ agent/io/agent_audit tls/signed/checkpoint proto/merkle
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

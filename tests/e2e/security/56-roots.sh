@@ -1,6 +1,11 @@
 #!/usr/bin/env bash
 # Roster and revocations are agreed on: given to one host, they hold on all; a person who was revoked approves nothing, and
 # a host that was revoked is out of the mesh at once.
+#
+# needs: lab
+# duration: 60
+# build: sanitized
+# covers: agent/io/agent_roots agent/io/certificates/ agent/core/state/roots
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

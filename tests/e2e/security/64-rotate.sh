@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
 # Both roots are replaced under real libvirt and QEMU while a guest moves all the time: libvirtd serves its renewed
 # certificate without a restart, QEMU moves guests by its own, and no move fails.
+#
+# needs: lab openssl python3
+# duration: 90
+# covers: agent/io/agent_trust.c agent/io/certificates/ agent/io/libvirt/admin.c tls/authority/
 # shellcheck disable=SC2046 # `as` prints several words on purpose
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

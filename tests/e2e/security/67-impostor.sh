@@ -2,6 +2,9 @@
 # skein-hostd does not trust the agent. A program with the agent's user and files (tests/e2e/programs/impostor.c) takes the
 # place of hv1's agent. It cannot change a VM, run a script, read root's keys or use an approval twice. The signature of
 # `skein ha enable` gives it no more than docs/concepts/privilege-separation.md lists, and nothing after `skein ha disable`.
+#
+# needs: lab curl
+# duration: 60
 # shellcheck disable=SC2046,SC2016 # `as` prints several words on purpose; the hosts' shells expand their own variables
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
