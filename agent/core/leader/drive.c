@@ -292,14 +292,25 @@ static void observe(const struct drive *v)
     conclude(v);
 }
 
-/* Nothing stays open for ever: past its own time and LEADER_UNKNOWN_MS a person has to look. How
- * long a disk takes only its host can tell, which gives up what does not get on. */
+/* The source ends an action that stalls, so the leader sets no limit while it receives progress
+ * reports. A new leader first waits for the source to find it. */
+static bool may_be_progressing(const struct drive *v)
+{
+    const struct run *r = v->run;
+    return v->s->now.mono - r->permit_since < LEADER_HELD_UP_MS ||
+           (r->progress != NULL && v->s->now.mono - r->progress_at < LEADER_UNKNOWN_MS);
+}
+
+/* Returns true if the action has had no result and no progress for so long that it needs an
+ * operator. */
 static bool overdue(const struct drive *v)
 {
     msec now = v->s->now.wall;
     const Skein__ActionReport *r = v->i->report;
     if (plan_class_is_recovery(v->p->body->class))
         return v->s->now.mono - v->run->permit_since >= LEADER_UNKNOWN_MS;
+    if (may_be_progressing(v))
+        return false;
     if (plan_item_state(v->i) == UNKNOWN && now - (msec)r->ended_at_ms >= LEADER_UNKNOWN_MS)
         return true;
     if (v->i->move->type == PLAN_COPY_STORAGE && !source_silent(v))

@@ -290,6 +290,7 @@ void leader_progress(struct leader *d, struct step *s, const struct state *state
     r->answered = s->now.mono;
     skein__progress__free_unpacked(r->progress, NULL);
     r->progress = CODEC_COPY(progress);
+    r->progress_at = s->now.mono;
 }
 
 const Skein__Progress *leader_progress_of(const struct leader *d, const char *plan,

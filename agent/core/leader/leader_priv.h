@@ -74,6 +74,7 @@ struct run {
     msec invalid_since;   /* mono; 0: not refused */
     msec next_validation; /* mono */
     Skein__Progress *progress; /* owned */
+    msec progress_at;          /* mono: when `progress` arrived */
 };
 
 /* Between two looks at newer files; one that finds none costs nothing. */

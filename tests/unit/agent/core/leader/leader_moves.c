@@ -593,6 +593,23 @@ static void progress_is_kept_while_it_runs(void **state)
     assert_null(leader_progress_of(w.voters[0].d, id, "s1-0"));
 }
 
+static void a_long_migration_is_overdue_only_without_progress(void **state _unused_)
+{
+    WITH_WORLD(27);
+    run_to_start(&w);
+    w.journals[0].ends = w.now + 120 * MINUTE;
+    Skein__Progress p = SKEIN__PROGRESS__INIT;
+    p.plan = w.journals[0].plan;
+    p.action = w.journals[0].action;
+    for (int minute = 0; minute < 25; minute++) {
+        WITH_STEP(&w, 0, leader_progress(me->d, s, me->st, "hv1", &p));
+        world_run(&w, MINUTE);
+    }
+    assert_int_equal(plan_item_state(first_item(&w)), A(RUNNING));
+    world_run(&w, LEADER_UNKNOWN_MS);
+    assert_int_equal(plan_item_state(first_item(&w)), A(NEEDS_OPERATOR));
+}
+
 /* Whatever the moment at which the planner goes, the move is done once and the plan succeeds. */
 static void the_leader_changes_at_every_point(void **state)
 {
@@ -688,6 +705,7 @@ int main(void)
         cmocka_unit_test(a_late_success_is_believed),
         cmocka_unit_test(a_planner_that_is_the_source_ends_it_too),
         cmocka_unit_test(progress_is_kept_while_it_runs),
+        cmocka_unit_test(a_long_migration_is_overdue_only_without_progress),
         cmocka_unit_test(the_leader_changes_at_every_point),
         cmocka_unit_test(a_vm_that_cannot_move_is_stopped),
     };
