@@ -17,6 +17,7 @@
 #define CAUSE_MANAGER "manager"
 #define CAUSE_POSTCOPY_REFUSED "post-copy-refused"
 #define CAUSE_POSTCOPY_LOSS "post-copy-loss"
+#define CAUSE_TLS_KEY_UPDATE "tls-key-update"
 #define CAUSE_RESUME_FAILURE "resume-failure"
 #define CAUSE_NO_SPACE "no-space"
 #define CAUSE_COPY_STALLED "copy-stalled"

@@ -232,6 +232,7 @@ struct hv_progress {
     bool postcopy; /* the guest runs at the destination already */
     bool shaped;   /* the host's kernel keeps the traffic within the budget of the link */
     uint64_t total_mib, remaining_mib, transferred_mib, elapsed_ms;
+    uint64_t tls_records; /* sent so far, if one connection carries the memory; 0: unknown */
     uint32_t dirty_milli_mib_s, bandwidth_milli_mib_s, iteration;
     uint32_t throttle_percent; /* of the guest's processor time that auto-converge takes away */
 };

@@ -151,7 +151,8 @@ struct action {
     msec progress_mono, abort_mono;
     struct hv_progress progress;
     bool has_sent_data;
-    msec setup_ms; /* the part of the migration that sent no data; 0 if unknown */
+    msec setup_ms;              /* the part of the migration that sent no data; 0 if unknown */
+    bool reached_record_budget; /* in an earlier attempt (rekey_guard.h) */
     struct convergence ladder;
     struct carry carry;
     struct state_transfer transfer;

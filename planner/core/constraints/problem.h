@@ -202,6 +202,9 @@ struct planner_action {
     bool parking;                  /* a stop on the way, to make way for another VM */
     bool over_hold, over_cooldown; /* the class goes over one that forbids the move */
     struct migration_choice how;
+    bool has_requested_settings; /* a user signed `how`, so the planner may only lower its limits */
+    bool has_replaced_settings;  /* the policy's hook chose one connection, which was unsafe */
+    uint32_t optional_limit_mib_s; /* its share of the link if the plan is optional, else 0 */
     struct planner_estimate estimate;
     char reason[2 * FIT_TEXT_MAX];
     struct planner_alternative *alternatives; /* owned; the cheapest first, then those refused */

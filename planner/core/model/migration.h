@@ -60,6 +60,9 @@ bool migrate_is_postcopy(enum migrate_mode mode); /* it may be switched to post-
 /* The time for the connection, the TLS handshake and the device state on ordinary hosts. Forecasts
  * assume it until migrations have been measured. */
 #define MIGRATION_SETUP_MS 800
+/* Skein chooses one parallel connection for this much bandwidth, up to the maximum. */
+#define MIGRATION_MIB_S_PER_CONNECTION 600
+#define MIGRATION_CONNECTIONS_MAX 8
 #define MIGRATION_DISKS_SIZE 128
 #define MIGRATION_POOL_SIZE 128
 #define MIGRATION_ANSWERS_SIZE 256

@@ -172,6 +172,7 @@ struct model_host {
     int64_t migration_mbps;                      /* 10^6 bit/s */
     int64_t interface_mbps;                      /* observed; the path may be slower; 0: unknown */
     int64_t migration_limit_mib_s;               /* of all outgoing migrations; 0: none */
+    enum tri counts_tls_records;                 /* TRI_NO for an agent before 0.5.0 (rekey.h) */
     int64_t zstd_mib_s;                          /* of one core at zstd level 3; 0: unknown */
     int64_t measured_out_mbps, measured_in_mbps; /* where moves found the link slower */
     int64_t measured_setup_ms;                   /* of a move that leaves: all but its copying */

@@ -230,6 +230,7 @@ static const struct field host_fields[] = {
     {"migration_mbps", FIELD_FLOOR, HOST(migration_mbps), NULL},
     {"interface_mbps", FIELD_FLOOR, HOST(interface_mbps), NULL},
     {"migration_limit_mib_s", FIELD_FLOOR, HOST(migration_limit_mib_s), NULL},
+    {"counts_tls_records", FIELD_BOOL, HOST(counts_tls_records), NULL},
     {"zstd_mib_s", FIELD_FLOOR, HOST(zstd_mib_s), NULL},
     {"measured_out_mbps", FIELD_FLOOR, HOST(measured_out_mbps), NULL},
     {"measured_in_mbps", FIELD_FLOOR, HOST(measured_in_mbps), NULL},
