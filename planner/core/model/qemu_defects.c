@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "proto/base/util.h"
+#include "proto/base/err.h"
 
 /* docs/reference/qemu-defects.md has the same rows. */
 static const struct qemu_defect defects[QEMU_DEFECT_COUNT] = {
