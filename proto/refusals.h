@@ -243,8 +243,15 @@ enum refusal_by {
       "destination",                                                                               \
       "make the filters equal (virsh nwfilter-define), or use --accept-loss network-filters")      \
     X(NETWORK_DIFFERS, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                     \
-      "a virtual network of the VM has other VLAN tags or isolation on the destination",           \
+      "a virtual network of the VM has other VLAN tags, isolation or gateways on the "             \
+      "destination",                                                                               \
       "make the networks equal (virsh net-edit), or use --accept-loss networks")                   \
+    X(NO_UPLINK, OF_MOVE, PASSES, BY_ALL,                                                          \
+      "a network of the VM has no working uplink on the destination",                              \
+      "repair the uplink, or use --accept-loss networks")                                          \
+    X(LOCAL_NETWORK, OF_VM, PASSES, BY_PLANNER,                                                    \
+      "policies do not move a VM on a NAT, routed or isolated network until an admin allows it",   \
+      "add the network to the setting network.movable, or migrate the VM explicitly")              \
     X(PORT_BUSY, OF_MOVE, PASSES, BY_ALL,                                                          \
       "the VM listens on a fixed port that is in use on the destination",                          \
       "give the VM another port, or let libvirt choose one")                                       \

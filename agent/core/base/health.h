@@ -54,6 +54,12 @@
     X(HYPERVISOR_SILENT, "warning", "a hypervisor is not responding", "on @, run: skein doctor")   \
     X(STORAGE_HUNG, "error", "a shared mount does not respond",                                    \
       "check the file server, and the network path to it from @")                                  \
+    X(UPLINK_DOWN, "warning", "the uplink of a guest network is down",                             \
+      "on @, check the device (ip link), its cable and its switch port")                           \
+    X(GUEST_SILENT, "error", "a guest has not answered since its migration",                       \
+      "check the VLANs and the switch port of the new host, or migrate @ back")                    \
+    X(LOCAL_NETWORK, "info", "policies do not move the VMs of a network that ends at its host",    \
+      "allow it with skein config set network.movable @, or set network.movable to none")          \
     X(MANAGER_SILENT, "warning", "a VM manager is unreachable or rejects requests",                \
       "on a host listed in manager.holders, check that @ is reachable and accepts the "            \
       "credentials")                                                                               \

@@ -104,6 +104,15 @@ struct restart {
     bool claiming;                 /* the start waits for the claim's result */
 };
 
+/* The state of execution/guest_check.c. */
+struct guest_check {
+    bool expects_route; /* this host should still reach the guest after the migration */
+    bool answered;
+    unsigned failures;
+    uint64_t job; /* the running probe; 0: none */
+    msec retry_mono;
+};
+
 struct action {
     Skein__JournalRecord *record; /* as the journal has it, or will; owned */
     enum plan_action_type type;   /* as of a plan_move */
@@ -119,6 +128,7 @@ struct action {
     /* of the plan */
     struct hv_move move; /* without the address */
     msec estimate_ms;
+    bool ejects;
 
     /* before the start */
     struct confirm *confirm; /* owned; the voters are being asked */
@@ -156,6 +166,7 @@ struct action {
     struct convergence ladder;
     struct carry carry;
     struct state_transfer transfer;
+    struct guest_check guest;
 
     /* observing both sides */
     struct glance here, there;

@@ -168,6 +168,8 @@ struct model_host {
     int n_storage;
     bool storage_known;
     struct model_strings networks, machines;
+    struct model_network *connectivity; /* network.h; a network without an entry is not checked */
+    int n_connectivity;
     struct model_strings offers;                 /* "KIND:VALUE" (constraints/needs.h) */
     int64_t migration_mbps;                      /* 10^6 bit/s */
     int64_t interface_mbps;                      /* observed; the path may be slower; 0: unknown */
@@ -238,6 +240,7 @@ struct model_vm {
     int n_files;
     struct model_strings copy_refusals; /* "HOST CODE: MESSAGE"; HOST "*" means every host */
     struct model_strings networks;
+    bool accepts_network_loss; /* the request has --accept-loss networks */
     const char *machine, *cpu_model;
     struct model_strings cpu_features;
     struct model_strings cpu_without; /* what its host's processor has and it was started without */
@@ -323,6 +326,8 @@ struct model {
     int n_rules;
     struct model_limits limits; /* defaults 5, 1, 2, 0 where absent */
     enum storage_local storage_local;
+    struct model_strings movable_networks; /* the setting network.movable */
+    bool is_automatic; /* no user has asked for the migrations that are being planned */
     struct model_values external;
     struct model_reservation *reservations;
     int n_reservations;
