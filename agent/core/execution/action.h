@@ -203,6 +203,7 @@ struct action {
 struct forgotten {
     char plan[PLAN_ID_SIZE], action[PLAN_ACTION_ID_MAX];
     struct err err;
+    uint32_t attempt;   /* of its permit */
     msec deadline_mono; /* of an earlier attempt that had begun; 0: none */
 };
 
