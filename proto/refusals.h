@@ -124,6 +124,9 @@ enum refusal_by {
     X(BACK_OFF, OF_VM, PASSES, BY_PLANNER | PASSED_ON,                                             \
       "recent migrations of the VM failed, so policies skip the VM until a backoff period ends",   \
       "wait, or request the migration explicitly (skein migrate)")                                 \
+    X(DOWNTIME_LIMIT, OF_VM, FINAL, BY_PLANNER,                                                    \
+      "the handover of a VM without disk locks would exceed its max_downtime_ms",                  \
+      "raise the limit, or request the migration explicitly (skein migrate)")                      \
     X(HOLD, OF_VM, PASSES, BY_PLANNER, "a hold temporarily pins the VM to its current host",       \
       "release the hold")                                                                          \
     X(COOLDOWN, OF_VM, PASSES, BY_PLANNER,                                                         \

@@ -177,9 +177,10 @@ struct hv_move {
     enum hv_forget forget; /* FORGET */
     bool arrived;          /* TRANSFER: the VM is at the destination */
     bool confirms;         /* LOOK_REMOTE: a check by skein-hostd; `to` must be another host */
+    bool synchronous_writes;    /* MIGRATE, DISK_COPY: the guest's writes wait for the copy */
     uint32_t bandwidth_mib_s;   /* its share now, within how's; 0: no limit */
     uint32_t first_downtime_ms; /* to begin with, where HV_TUNE can allow more; 0: how's */
-    uint32_t timeout_ms;        /* abort after this; 0: never */
+    uint32_t timeout_ms;        /* see effects/jobs.h; 0: none */
     char sources[HV_NAME_MAX];  /* OPEN, CLOSE: addresses, separated by blanks */
     char copy[HV_NAME_MAX];     /* DISK: the new file's name in how.pool; nobody else gives it */
     char left[HV_PATH_MAX];     /* DISK_TIDY */

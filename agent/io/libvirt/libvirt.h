@@ -41,6 +41,8 @@ struct libvirt_move {
     uint64_t disk_mib;     /* the disks' part of stats.transferred_mib */
     msec paused_at;        /* monotonic; when the switchover began, or 0 */
 
+    uint64_t file_bytes, file_bytes_left; /* of the file that is being copied, or 0 */
+
     const struct hv_move *shaped; /* NULL: the traffic is not shaped; see site_link.h */
     msec shaped_at;               /* monotonic; the last check of the rules */
 };

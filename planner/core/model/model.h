@@ -252,6 +252,8 @@ struct model_vm {
     struct model_need *needs;
     int n_needs;
     int64_t max_downtime_ms;
+    enum tri paused_handover; /* TRI_YES: it resumes only after the source's QEMU has exited */
+    enum tri small_pages;     /* TRI_YES: its memory does not use transparent huge pages */
     enum tri postcopy_allowed;
     msec last_move, hold_until; /* wall clock */
     enum tri hold_after_move;   /* TRI_YES: only a manual migration causes the hold */
