@@ -324,6 +324,8 @@ struct model {
     milli fewest_cores;   /* of any host; 0: there is none whose are known */
     struct model_vm *vms; /* sorted by id */
     int n_vms;
+    struct model_vm *definitions; /* VMs as they would restart, if they run with other needs */
+    int n_definitions;
     struct model_rule *rules; /* sorted by name */
     int n_rules;
     struct model_limits limits; /* defaults 5, 1, 2, 0 where absent */
