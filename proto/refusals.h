@@ -223,11 +223,11 @@ enum refusal_by {
     X(STALE_DEFINITION, OF_MOVE, FINAL, BY_PLANNER | BY_SOURCE,                                    \
       "the destination has an old definition of the VM with another name, or with snapshots, "     \
       "checkpoints or saved state",                                                                \
-      "remove the old definition from the destination (virsh undefine)")                           \
+      "save the old definition and its state, then undefine it on the destination")                \
     X(STALE_STATE, OF_MOVE, PASSES, BY_PLANNER | PASSED_ON,                                        \
       "the destination has an old managed save image that libvirt would restore at the VM's next " \
       "start",                                                                                     \
-      "delete the image from /var/lib/libvirt/qemu/save on the destination")                       \
+      "move the image out of /var/lib/libvirt/qemu/save on the destination")                       \
     X(NVRAM_IN_USE, OF_MOVE, FINAL, BY_PLANNER | PASSED_ON,                                        \
       "another VM on the destination keeps its UEFI variables at the same path",                   \
       "give one of the two VMs another <nvram> path")                                              \

@@ -24,7 +24,8 @@
       "start the VMs (see skein ha status), or accept that they are down: skein ha acknowledge "   \
       "--host @")                                                                                  \
     X(VMS_PANICKED, "error", "guests have panicked",                                               \
-      "restart a protected VM with skein ha restart, or on @, run virsh destroy and virsh start")  \
+      "restart a protected VM with skein ha restart, or on @, run virsh destroy and virsh start; " \
+      "first make a transient VM persistent")                                                      \
     X(VMS_IO_ERROR, "error", "VMs are paused by an I/O error",                                     \
       "repair the storage or free space on it, then on @, run virsh resume for each VM")           \
     X(HA_UNPROTECTED, "warning", "high availability does not cover all selected VMs",              \
@@ -95,6 +96,8 @@
       "on each of these hosts, run: skein sensors")                                                \
     X(DEFINED_TWICE, "warning", "a VM is defined on two hosts",                                    \
       "on the host with the outdated definition, run: virsh undefine --keep-nvram --keep-tpm @")   \
+    X(DEFINED_ELSEWHERE, "warning", "a VM is transient, and its definition is on another host",    \
+      "move the definition to the VM with the command that skein status shows")                    \
     X(RUNS_TWICE, "error", "a VM is running on two hosts",                                         \
       "on the host with the unwanted copy, run: virsh destroy @")                                  \
     X(EDIT_NOT_APPLIED, "warning", "an edit of a VM during its migration was not applied",         \

@@ -411,7 +411,7 @@ static int check_file(const struct disk_move *move, const Skein__DiskImage *disk
         return 0;
     return refuse(err, FIT_DISK_EXISTS, move, disk,
                   "%s already exists on %s, but is not a blank %s%s image of %" PRIu64
-                  " bytes%s; delete that file, or create it again",
+                  " bytes%s; move that file away, and create a matching image",
                   disk->path, move->to, disk->encrypted ? "encrypted " : "", or_empty(disk->format),
                   disk->capacity_bytes, full ? "" : " with the same backing file");
 }

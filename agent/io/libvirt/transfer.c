@@ -287,7 +287,7 @@ static int check_no_old_nvram(const struct transfer *t, const char *path, struct
         return exists;
     return err_set_cause(err, ERR_INCOMPATIBLE, "STALE_STATE",
                          "the VM has no UEFI variables yet, but %s has an old variables file, %s; "
-                         "delete that file, or copy it to this host if it belongs to the VM",
+                         "move that file away, or copy it to this host if it belongs to the VM",
                          t->move->to, path);
 }
 
@@ -318,7 +318,7 @@ static int send_save(struct transfer *t, virDomainPtr dom, const char *path, str
     int exists = connect_peer(t, err) < 0 ? -1 : host_file_exists(t->peer.conn, path, err);
     if (exists > 0)
         return err_set_cause(err, ERR_INCOMPATIBLE, "STALE_STATE",
-                             "%s already has a managed save image %s; delete it if it is outdated",
+                             "%s already has a managed save image %s; move that file away",
                              t->move->to, path);
     if (exists < 0 ||
         file_record_init(path, t->move->uuid, t->move->vm, FILE_KIND_SAVED_STATE, &image, err) < 0)

@@ -97,11 +97,12 @@
       "choose an older CPU model (virsh edit {vm})")                                               \
     X("stale/name", STALE_DEFINITION,                                                              \
       "{host} has an old definition of {vm} with the same UUID and the name {of}",                 \
-      "remove the old definition on {host} (virsh undefine --keep-nvram)")                         \
+      "make {vm} persistent if it is transient, then remove the old definition on {host} "         \
+      "(virsh undefine --keep-nvram --keep-tpm {of})")                                             \
     X("stale/state", STALE_DEFINITION,                                                             \
       "{host} has an old definition of {vm} with outdated state ({of})",                           \
-      "remove the old definition on {host} (virsh undefine {vm} --keep-nvram --managed-save "      \
-      "--snapshots-metadata --checkpoints-metadata)")                                              \
+      "only {host} has that state, so save what you need (virsh dumpxml, snapshot-dumpxml, "       \
+      "checkpoint-dumpxml) before you undefine {vm} there; see skein status")                      \
     X("stale/nvram", NVRAM_IN_USE,                                                                 \
       "VM {of} on {host} keeps its UEFI variables at the same path as {vm}",                       \
       "give one of the two VMs another <nvram> path (virsh edit)")                                 \
