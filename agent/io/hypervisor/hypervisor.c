@@ -376,4 +376,6 @@ void hypervisor_call(struct hypervisor *hv, const struct hv_job *job, struct hv_
                           : "the VMs of this host can only be controlled through their manager")
             : call(hv, job, ret);
     REQUIRE(rc == 0 || ret->err.code != ERR_OK);
+    if (rc == 0) /* the core reads only err, which may hold a failure that the call overcame */
+        ret->err = (struct err){0};
 }

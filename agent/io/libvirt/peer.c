@@ -49,11 +49,12 @@ int libvirt_check_reachable(const struct libvirt *lv, const char *host, struct e
     int rc = getaddrinfo(host, LIBVIRT_TLS_PORT, &hints, &list);
     if (rc != 0)
         return connect_error(host, gai_strerror(rc), err);
-    rc = try_connect(list, host, err);
+    struct err last = {0};
+    rc = try_connect(list, host, &last);
     for (const struct addrinfo *a = list->ai_next; rc < 0 && a != NULL; a = a->ai_next)
-        rc = try_connect(a, host, err); /* a dual-stack host may listen on only one address */
+        rc = try_connect(a, host, &last); /* a dual-stack host may listen on only one address */
     freeaddrinfo(list);
-    return rc;
+    return rc < 0 ? err_set(err, last.code, "%s", last.msg) : 0;
 }
 
 /* ---- reuse ---- */
