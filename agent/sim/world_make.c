@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/sim/world_priv.h"
+#include "planner/core/model/network.h"
 #include "proto/base/order.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
@@ -198,6 +199,20 @@ static void copy_hugepages(const struct model_host *from, Skein__HostCapability 
     }
 }
 
+static void copy_connectivity(const struct model_host *from, Skein__HostCapability *to)
+{
+    for (int i = 0; i < from->n_connectivity; i++) {
+        const struct model_network *given = &from->connectivity[i];
+        Skein__HostNetwork *network = codec_new_message(&skein__host_network__descriptor);
+        network->name = xstrdup(given->name);
+        network->uplink = xstrdup(network_uplink_names[given->uplink]);
+        network->port = copy_or_null(given->port);
+        network->forward = xstrdup(network_forward_names[given->forward]);
+        copy_strings(&given->gateways, &network->gateways, &network->n_gateways);
+        ARRAY_PUSH(to->connectivity, to->n_connectivity, network);
+    }
+}
+
 static void copy_capability(const struct model_host *from, Skein__HostCapability *to)
 {
     to->failure_domain = copy_or_null(from->failure_domain);
@@ -211,6 +226,7 @@ static void copy_capability(const struct model_host *from, Skein__HostCapability
     copy_strings(&from->networks, &to->networks, &to->n_networks);
     copy_strings(&from->machines, &to->machines, &to->n_machines);
     copy_storage(from, to);
+    copy_connectivity(from, to);
     copy_hugepages(from, to);
     SET_TRI(to, can_wake, from->can_wake);
     SET_TRI(to, standby_allowed, from->standby_allowed);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "planner/core/constraints/side_effects.h"
 #include "planner/core/constraints/survive.h"
 #include "planner/core/plan/predict.h"
 #include "proto/base/util.h"
@@ -288,6 +289,7 @@ int advice_make(struct model *m, const struct advice_hooks *hooks, json_t **ret,
     if (rc < 0)
         return rc;
     add_differences(m, o);
+    json_object_set_new(o, "local_networks", side_effects_list_local_networks(m));
     *ret = json_incref(o);
     return 0;
 }

@@ -49,6 +49,7 @@ static void search_init(struct search *x, const struct recovery_problem *p)
 {
     x->p = p;
     x->m = applied_new(p->model, NULL);
+    x->m->is_automatic = true; /* for the migrations that make room */
     x->failed = xcalloc((size_t)x->m->n_vms + 1, sizeof *x->failed);
     for (int i = 0; i < p->n_sources; i++) {
         struct model_host *host = &x->m->hosts[p->sources[i]];

@@ -28,6 +28,7 @@ import { planParts } from './plan.js'
  * @property {(Named & {from: string, to: string, ms: number, downtime_ms: number, mib: number})[]} moves
  * @property {(Named & {message: string, relax: string | null, fallback: string})[]} blocked
  * @property {string[]} wakes
+ * @property {{text: string, vms: string[]}[]} [cautions]
  * @property {{host: string, vm: string, reason: string}[]} [shortfalls]
  */
 
@@ -55,11 +56,12 @@ export function drainCard(work, view) {
 }
 
 /** @param {Preview} preview */
-function previewParts({ ms, moves, blocked, wakes, shortfalls = [] }) {
+function previewParts({ ms, moves, blocked, wakes, shortfalls = [], cautions = [] }) {
   return [
     figures([['Can migrate', count(moves.length, 'VM')], ['Cannot migrate', count(blocked.length, 'VM')], ['Expected duration', duration(ms)]]),
     h('p', {}, wakes.length > 0 && `The plan wakes ${wakes.join(', ')}.`),
     h('ul', { class: 'warning' }, shortfalls.map((one) => h('li', {}, `After the drain, ${one.vm} could not restart if ${one.host} failed: ${one.reason}`))),
+    cautions.length > 0 && h('ul', { class: 'warning' }, cautions.map((one) => h('li', {}, `${one.vms.join(', ')}: ${one.text}.`))),
     blocked.length > 0 && card('VMs that cannot migrate', longTable(['VM', 'Reason', 'Possible if', 'Fallback'],
       blocked.map((one) => [vmLink(one.vm, one.uuid), sentence(one.message), sentence(one.relax), one.fallback]), 'VM')),
     moves.length > 0 && card('Preview', longTable(['VM', 'Migration', 'Data', 'Duration', 'Downtime'], moves.map((one) =>

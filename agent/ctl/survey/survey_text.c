@@ -221,6 +221,18 @@ static void say_storage(const json_t *storage, json_t *to)
             text_at(storage, "command"));
 }
 
+static void say_local_networks(const json_t *networks, json_t *to)
+{
+    JSON_EACH (network, networks) {
+        _cleanup_(freep) char *names = survey_names(json_object_get(network, "vms"), 3);
+        say(to, "The %s network %s of %s ends at its host: after a migration, %s.%s",
+            text_of(network, "kind"), text_of(network, "name"), names, text_of(network, "change"),
+            json_path_is_true(network, "movable")
+                ? ""
+                : " Policies move such VMs only if the setting network.movable lists the network.");
+    }
+}
+
 static void say_balance(const json_t *advice, json_t *to)
 {
     char text[TEXT_SIZE];
@@ -323,6 +335,7 @@ json_t *survey_sentences(const json_t *advice)
     if (json_object_get(advice, "common_cpu") != NULL)
         say_text(out, common_cpu_format_recommendation(json_object_get(advice, "common_cpu")));
     say_storage(json_object_get(advice, "storage"), out);
+    say_local_networks(json_object_get(advice, "local_networks"), out);
     say_balance(advice, out);
     say_night(advice, out);
     say_works(hosts, out);

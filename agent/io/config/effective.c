@@ -12,6 +12,7 @@
 #include "agent/io/integrations/notifier.h"
 #include "agent/io/integrations/prometheus.h"
 #include "agent/io/integrations/webhook.h"
+#include "planner/core/model/network.h"
 #include "planner/core/model/storage_rule.h"
 #include "planner/core/model/tag_key.h"
 #include "proto/base/names.h"
@@ -336,6 +337,7 @@ static const struct {
     {LEADER_DRAIN_SETTING, "", check_policy_name},
     {STORAGE_LOCAL_KEY, "", storage_validate_setting_value}, /* unset is like none of its values */
     {STORAGE_UNLOCKED_KEY, "refuse", storage_validate_setting_value},
+    {NETWORK_MOVABLE_KEY, "", network_validate_movable_setting},
     {HA_CRASH_RESTARTS_KEY, HA_CRASH_RESTARTS_DEFAULT, ha_validate_failure_setting},
     {HA_ON_PANIC_KEY, HA_ON_PANIC_DEFAULT, ha_validate_failure_setting},
 };

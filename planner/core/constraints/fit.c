@@ -1,10 +1,12 @@
 #include "planner/core/constraints/fit.h"
 #include "planner/core/constraints/fit_files.h"
+#include "planner/core/constraints/fit_network.h"
 #include "planner/core/constraints/fit_sites.h"
 #include "planner/core/constraints/fit_storage.h"
 #include "planner/core/constraints/needs.h"
 #include "planner/core/constraints/physical_memory.h"
 #include "planner/core/constraints/processor.h"
+#include "planner/core/constraints/side_effects.h"
 #include "planner/core/model/blocker.h"
 #include "planner/core/model/manager.h"
 #include "planner/core/model/model_extend.h"
@@ -102,6 +104,7 @@ void fit_accept_losses(struct model_vm *vm, inventory_set accepted)
         if (!inventory_lifts(accepted, needs_code(&vm->needs[i])))
             vm->needs[kept++] = vm->needs[i];
     vm->n_needs = kept;
+    vm->accepts_network_loss = inventory_has(accepted, ITEM_NETWORKS);
     fit_files_drop_user_waived_checks(vm, accepted);
 }
 
@@ -263,6 +266,8 @@ enum fit_code fit_movable(const struct model *m, int v, msec now, msec cooldown_
     enum fit_code c = check_vm_state(vm, ret);
     if (c == FIT_OK)
         c = fit_may_leave(m, v, ret);
+    if (c == FIT_OK)
+        c = side_effects_check(m, vm, ret);
     if (c == FIT_OK && !override)
         c = check_times(vm, now, cooldown_ms, ret);
     return c;
@@ -591,6 +596,8 @@ static enum fit_code check_pair(const struct model *m, const struct model_vm *vm
         return check_saved_image(vm, h, ret);
     case 14:
         return check_daemons(vm, h, from, ret);
+    case 15:
+        return fit_network_check(&x, ret);
     default:
         return FIT_COUNT;
     }

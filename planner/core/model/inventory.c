@@ -51,6 +51,8 @@ bool inventory_lifts(inventory_set accepted, enum fit_code code)
 {
     if (code == FIT_SECRET) /* only a private secret can be accepted, not a missing or wrong one */
         return false;
+    if (code == FIT_NO_UPLINK)
+        return inventory_has(accepted, ITEM_NETWORKS);
     for (enum inventory_item i = 0; i < ITEM_COUNT && code != FIT_OK; i++)
         if (inventory_has(accepted, i) && items[i].code == code)
             return true;

@@ -91,7 +91,8 @@ enum inventory_handling {
       "A filter of the same name must have the same rules. UUIDs are ignored.")                    \
     X(NETWORKS, "networks", "Isolation and VLAN tags of virtual networks and their port groups",   \
       VERIFIED, VERIFIED, VERIFIED, NONE, NETWORK_DIFFERS, true, "The networks stay.",             \
-      "A network of the same name must have the same isolation and VLAN tags.")                    \
+      "A network of the same name must have the same isolation, VLAN tags and gateway, and "       \
+      "a working uplink if the source has one.")                                                   \
     X(LOCKS, "locks", "Disk locks and leases of libvirt's lock manager", LIBVIRT, LIBVIRT, NONE,   \
       NONE, LOCK_MANAGER, false, "The locks are released.",                                        \
       "Both hosts must use the same lock manager.")                                                \

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "planner/core/model/network.h"
 #include "proto/base/failure_domain.h"
 
 /* ---- parts of a host ---- */
@@ -147,6 +148,31 @@ static int read_host_storage(struct fields_ctx *c, const struct jnode *v, const 
 
 DEFINE_LIST_READER(read_storage, struct model_host, storage, n_storage, read_host_storage)
 
+DEFINE_WORD_READER(read_uplink, enum network_uplink, network_uplink_names)
+DEFINE_WORD_READER(read_forward, enum network_forward, network_forward_names)
+
+static const struct field network_fields[] = {
+    {"name", FIELD_STRING, offsetof(struct model_network, name), NULL},
+    {"uplink", FIELD_CALL, offsetof(struct model_network, uplink), read_uplink},
+    {"port", FIELD_STRING, offsetof(struct model_network, port), NULL},
+    {"forward", FIELD_CALL, offsetof(struct model_network, forward), read_forward},
+    {"gateways", FIELD_STRINGS, offsetof(struct model_network, gateways), NULL},
+    {"silent_guest", FIELD_STRING, offsetof(struct model_network, silent_guest), NULL},
+    {0},
+};
+
+static int read_network(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                        struct model_network *ret)
+{
+    *ret = (struct model_network){.uplink = UPLINK_UNKNOWN};
+    int rc = fields_read(c, network_fields, v, w, ret);
+    if (rc == 0 && ret->name == NULL)
+        rc = fields_bad(c, w, "name is missing");
+    return rc;
+}
+
+DEFINE_LIST_READER(read_connectivity, struct model_host, connectivity, n_connectivity, read_network)
+
 static const struct field alert_fields[] = {
     {"name", FIELD_STRING, offsetof(struct model_alert, name), NULL},
     {"since", FIELD_TIME, offsetof(struct model_alert, since), NULL},
@@ -226,6 +252,7 @@ static const struct field host_fields[] = {
     {"power", FIELD_CALL, 0, read_power},
     {"storage", FIELD_CALL, 0, read_storage},
     {"networks", FIELD_STRINGS, HOST(networks), NULL},
+    {"connectivity", FIELD_CALL, 0, read_connectivity},
     {"offers", FIELD_STRINGS, HOST(offers), NULL},
     {"migration_mbps", FIELD_FLOOR, HOST(migration_mbps), NULL},
     {"interface_mbps", FIELD_FLOOR, HOST(interface_mbps), NULL},

@@ -197,6 +197,7 @@ static const struct field top_fields[] = {
     {"rules", FIELD_CALL, 0, refuse_streamed},
     {"limits", FIELD_CALL, offsetof(struct model, limits), read_limits},
     {"storage_local", FIELD_CALL, 0, read_storage_local},
+    {"movable_networks", FIELD_STRINGS, offsetof(struct model, movable_networks), NULL},
     {"external", FIELD_VALUES, offsetof(struct model, external), NULL},
     {"history", FIELD_ANY, 0, NULL},
     {"in_flight", FIELD_CALL, 0, read_in_flight},

@@ -103,6 +103,8 @@ int evaluation_load(struct evaluation *e, struct err *err)
     if (rc == 0)
         site_open_links(e->model, e->policy.name);
     if (rc == 0)
+        e->model->is_automatic = strcmp(e->policy.class, "drain") != 0;
+    if (rc == 0)
         rc = policy_api_new(&e->policy, e->model, e->now, e->seed, e->policy.cooldown_ms, &e->api,
                             err);
     hooks_init(&e->hooks, &e->policy, e->api, e->model);

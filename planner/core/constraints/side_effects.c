@@ -1,0 +1,131 @@
+#include "planner/core/constraints/side_effects.h"
+
+#include "planner/core/constraints/fit_network.h"
+#include "planner/core/model/network.h"
+#include "proto/base/shell.h"
+#include "proto/base/texts.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+const char *side_effects_ejected_drive(const struct model_vm *vm)
+{
+    const struct model_need *need = FIND_BY_TEXT(vm->needs, vm->n_needs, kind, NEED_EJECT);
+    return need != NULL ? need->of : NULL;
+}
+
+static enum fit_code refuse_network(const struct model *m, const struct model_vm *vm,
+                                    const struct model_network *network, struct fit_refusal *ret)
+{
+    if (ret == NULL)
+        return FIT_LOCAL_NETWORK;
+    /* The command replaces the setting, so it must repeat the networks that are already allowed. */
+    _cleanup_(buf_done) struct buf names = {0};
+    for (int i = 0; i < m->movable_networks.n; i++)
+        if (strcmp(m->movable_networks.items[i], "none") != 0)
+            buf_addf(&names, "%s,", m->movable_networks.items[i]);
+    buf_adds(&names, network->name);
+    fit_refuse(ret, FIT_LOCAL_NETWORK, "%s is on the %s network %s; if it moves, %s", vm_label(vm),
+               network_describe_kind(network->forward), network->name,
+               network_describe_change(network->forward));
+    return fit_relax(ret, FIT_LOCAL_NETWORK, "network", QUANTITY_UNKNOWN, network->name,
+                     "let policies move such VMs (%s)",
+                     SHELL("skein config set " NETWORK_MOVABLE_KEY " %s", names.data));
+}
+
+enum fit_code side_effects_check(const struct model *m, const struct model_vm *vm,
+                                 struct fit_refusal *ret)
+{
+    const struct model_host *host = &m->hosts[vm->host];
+    if (!m->is_automatic || host->state == HOST_DRAINING || fit_network_source_is_absent(host))
+        return FIT_OK;
+    for (int i = 0; i < vm->networks.n; i++) {
+        const struct model_network *network = network_find_local(host, vm->networks.items[i]);
+        if (network != NULL && !network_is_movable(m, network->name))
+            return refuse_network(m, vm, network, ret);
+    }
+    /* A guest that was just created may still be reading its cloud-init image. */
+    const char *drive = side_effects_ejected_drive(vm);
+    if (drive == NULL)
+        return FIT_OK;
+    fit_refuse(ret, FIT_MEDIUM,
+               "the file of the medium in drive %s of %s is gone, and policies do not eject media",
+               drive, vm_label(vm));
+    return fit_relax(ret, FIT_MEDIUM, NULL, QUANTITY_UNKNOWN, NULL,
+                     "migrate the VM explicitly, or run: %s",
+                     SHELL("virsh change-media %s %s --eject --live",
+                           shell_choose_vm_name_or_uuid(vm->name, vm->id), drive));
+}
+
+/* VMs share a caution, because a plan's size is limited. */
+static void add_caution(json_t *doc, const struct model_vm *vm, const char *text)
+{
+    json_t *cautions = json_put_array(doc, "cautions");
+    json_t *caution = json_find_object_by_string(cautions, "text", text);
+    if (caution == NULL) {
+        caution = json_pack("{s:s, s:[]}", "text", text, "vms");
+        json_array_append_new(cautions, caution);
+    }
+    json_array_append_new(json_object_get(caution, "vms"), json_string(vm_label(vm)));
+}
+
+static void add_cautions_of(json_t *doc, const struct model_vm *vm, const struct model_host *from)
+{
+    for (int i = 0; i < vm->networks.n; i++) {
+        const struct model_network *network = network_find_local(from, vm->networks.items[i]);
+        if (network == NULL)
+            continue;
+        _cleanup_(freep) char *text = xasprintf(
+            "the %s network %s ends at its host, so %s", network_describe_kind(network->forward),
+            network->name, network_describe_change(network->forward));
+        add_caution(doc, vm, text);
+    }
+    for (int i = 0; i < vm->n_needs; i++) {
+        if (strcmp(vm->needs[i].kind, NEED_EJECT) != 0)
+            continue;
+        _cleanup_(freep) char *text =
+            xasprintf("Skein ejects the medium in drive %s, because its file is gone and the "
+                      "persistent definition no longer has it",
+                      vm->needs[i].of);
+        add_caution(doc, vm, text);
+    }
+}
+
+void side_effects_put_cautions(json_t *doc, const struct model *m, const struct planner_result *r)
+{
+    for (int i = 0; i < r->n_actions; i++) {
+        const struct planner_action *a = &r->actions[i];
+        if (a->type == PLAN_MIGRATE && a->from == m->vms[a->vm].host)
+            add_cautions_of(doc, &m->vms[a->vm], &m->hosts[a->from]);
+    }
+}
+
+static void add_network_user(json_t *list, const struct model *m,
+                             const struct model_network *network, const struct model_vm *vm)
+{
+    json_t *item = json_find_object_by_string(list, "name", network->name);
+    if (item == NULL) {
+        item = json_pack("{s:s, s:s, s:s, s:b, s:[]}", "name", network->name, "kind",
+                         network_describe_kind(network->forward), "change",
+                         network_describe_change(network->forward), "movable",
+                         network_is_movable(m, network->name), "vms");
+        json_array_append_new(list, item);
+    }
+    json_array_append_new(json_object_get(item, "vms"), json_string(vm_label(vm)));
+}
+
+json_t *side_effects_list_local_networks(const struct model *m)
+{
+    json_t *list = json_array();
+    for (int v = 0; v < m->n_vms; v++) {
+        const struct model_vm *vm = &m->vms[v];
+        if (vm->host == MODEL_NONE || !vm_can_migrate_live(vm))
+            continue;
+        for (int i = 0; i < vm->networks.n; i++) {
+            const struct model_network *network =
+                network_find_local(&m->hosts[vm->host], vm->networks.items[i]);
+            if (network != NULL)
+                add_network_user(list, m, network, vm);
+        }
+    }
+    return list;
+}
