@@ -16,6 +16,7 @@
 #define VMS_PER_COMMAND 200 /* as the voters accept them */
 #define FENCE_TIMEOUT_MAX_S 3600
 #define FENCES_PER_HOUR_MAX 100
+#define HOSTS_NAMED 10 /* in one warning */
 
 /* ---- signing ---- */
 
@@ -92,6 +93,36 @@ static void warn_of_unused_tags(const struct cli *cli, const json_t *tags)
     }
 }
 
+/* libvirt keeps firewall rules for the networks that it forwards or isolates. */
+static bool has_libvirt_firewall(const json_t *host)
+{
+    JSON_EACH (network, json_object_get(host, "connectivity"))
+        if (text_at(network, "forward") != NULL)
+            return true;
+    return false;
+}
+
+static void warn_of_firewall_reload(const struct cli *cli)
+{
+    _cleanup_json_ json_t *snapshot = NULL;
+    _cleanup_(buf_done) struct buf names = {0};
+    struct err err;
+    size_t n = 0;
+    if (cli_get(cli, "/v1/snapshot?fields=hosts", &snapshot, &err) < 0)
+        return;
+    JSON_EACH (host, json_object_get(snapshot, "hosts"))
+        if (has_libvirt_firewall(host) && n++ < HOSTS_NAMED)
+            buf_addf(&names, "%s%s", n > 1 ? ", " : "", text_of(host, "name"));
+    if (n > HOSTS_NAMED)
+        buf_addf(&names, " and %zu more", n - HOSTS_NAMED);
+    if (n > 0)
+        fprintf(stderr,
+                "warning: installing the start gate may reload libvirtd on %s, which puts "
+                "libvirt's firewall rules ahead of your own; if you forward ports to guests, apply "
+                "your rules again afterwards\n",
+                names.data);
+}
+
 struct enable_args {
     struct sign_args sign;
     const char *tags[CLI_MANY_MAX + 1], *fencers, *timeout, *per_hour;
@@ -150,6 +181,8 @@ static CLI_COMMAND(
     if (json_is_true(json_object_get(ha, "enabled"))) {
         _cleanup_(freep) char *previous = ha_options_text(ha);
         fprintf(stderr, "warning: this command replaces all current options: %s\n", previous);
+    } else {
+        warn_of_firewall_reload(cli);
     }
     warn_of_unused_tags(cli, json_object_get(command, "tags"));
     if ((rc = sign_prompt_for_confirmation(cli, &a.sign, enable_warning)) != 0)

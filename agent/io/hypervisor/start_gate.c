@@ -52,7 +52,8 @@ static bool signal_daemon(const char *name)
            strncmp(comm, name, strlen(name)) == 0 && kill((pid_t)pid, SIGHUP) == 0;
 }
 
-/* libvirt looks for hooks only when it starts or reloads. A reload does not affect running VMs. */
+/* libvirt looks for hooks only when it starts or reloads. libvirtd then also inserts its firewall
+ * rules again, ahead of any that forward ports to running guests. */
 static int reload_libvirt(const char *marker, struct err *err)
 {
     if (!signal_daemon("virtqemud") && !signal_daemon("libvirtd"))
@@ -75,7 +76,9 @@ static int install_hook(const char *state_dir, struct err *err)
     _cleanup_(freep) char *marker = start_gate_path(state_dir, "", "loaded");
     if (file_read(START_GATE_HOOK, SMALL_FILE_MAX, &installed, NULL, NULL) < 0 ||
         strcmp(installed, script) != 0 || access(START_GATE_HOOK, X_OK) != 0) {
-        unlink(marker);
+        /* libvirt remembers only that a QEMU hook exists, so a new script needs no reload. */
+        if (access(START_GATE_HOOK, X_OK) != 0)
+            unlink(marker);
         if (file_make_directory(HOOK_DIRECTORY, 0755, err) < 0 ||
             file_write(START_GATE_HOOK, script, strlen(script), 0755, FILE_ANY_GROUP, err) < 0)
             return -(int)err->code;
