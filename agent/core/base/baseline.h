@@ -23,6 +23,9 @@ struct baseline {
 void baseline_add(struct baseline *b, const char *kind, const char *subject, const char *value);
 void baseline_done(struct baseline *b);
 
+/* The subject of a "run" line, whose value is a drive that the migration would empty. */
+#define BASELINE_VANISHED_MEDIUM "vanished medium"
+
 /* The subject of a "set" line: at the address that follows the guest was heard. */
 #define BASELINE_ANSWER "answer at "
 

@@ -1,6 +1,7 @@
 #include "agent/core/fleet/news.h"
 
 #include "agent/core/base/memory.h"
+#include "agent/core/fleet/connectivity.h"
 #include "agent/core/fleet/disk_check.h"
 #include "planner/core/model/metrics.h"
 #include "proto/base/util.h"
@@ -128,6 +129,7 @@ static bool detail_differs(const Skein__HostDetail *a, const Skein__HostDetail *
         heat_is_news(a->summary, b->summary) || load_is_news(a->summary, b->summary) ||
         managed_differs(a->capability, b->capability) ||
         checks_differ(a->capability, b->capability) ||
+        connectivity_differs(a->capability, b->capability) ||
         disk_facts_differ(a->capability, b->capability))
         return true;
     for (size_t i = 0; i < a->n_vms; i++)

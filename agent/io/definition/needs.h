@@ -57,6 +57,7 @@ struct vm_needs {
 
 int needs_xml_parse(const char *text, struct vm_needs *ret, struct err *err);
 void needs_done(struct vm_needs *n);
+void needs_drop_files_of(struct vm_needs *n, const char *target);
 
 /* Forgets the addresses, ports and devices that are not in `travels` too, the definition as another
  * host would get it: libvirt has chosen those at this host, and will choose anew. */

@@ -19,6 +19,18 @@ static void disk_done(struct domain_disk *disk)
     free(disk->device);
 }
 
+void domain_xml_drop_disk(struct domain_xml *d, const char *target)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < d->n_disks; i++) {
+        if (text_is(d->disks[i].target, target))
+            disk_done(&d->disks[i]);
+        else
+            d->disks[kept++] = d->disks[i];
+    }
+    d->n_disks = kept;
+}
+
 /* "rbd" + "vms/disk1" -> "rbd:vms". */
 static void read_network_source(struct domain_disk *disk, node_t source)
 {

@@ -74,6 +74,7 @@ struct domain_xml {
 int baseline_xml_read(const char *text, struct baseline *ret, struct err *err);
 
 int domain_xml_parse(const char *text, struct domain_xml *ret, struct err *err);
+void domain_xml_drop_disk(struct domain_xml *d, const char *target);
 void domain_xml_done(struct domain_xml *d);
 
 /* One disk, as a definition has it. */

@@ -461,6 +461,26 @@ int needs_xml_parse(const char *text, struct vm_needs *ret, struct err *err)
     return 0;
 }
 
+static void need_file_done(struct need_file *file)
+{
+    free(file->kind);
+    free(file->of);
+    free(file->path);
+    free(file->below);
+}
+
+void needs_drop_files_of(struct vm_needs *n, const char *target)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < n->n_files; i++) {
+        if (text_is(n->files[i].of, target))
+            need_file_done(&n->files[i]);
+        else
+            n->files[kept++] = n->files[i];
+    }
+    n->n_files = kept;
+}
+
 void needs_done(struct vm_needs *n)
 {
     for (size_t i = 0; i < n->n_disks; i++) {
@@ -470,12 +490,8 @@ void needs_done(struct vm_needs *n)
     }
     for (size_t i = 0; i < n->n_nics; i++)
         free(n->nics[i].source);
-    for (size_t i = 0; i < n->n_files; i++) {
-        free(n->files[i].kind);
-        free(n->files[i].of);
-        free(n->files[i].path);
-        free(n->files[i].below);
-    }
+    for (size_t i = 0; i < n->n_files; i++)
+        need_file_done(&n->files[i]);
     free(n->disks);
     free(n->nics);
     free(n->files);

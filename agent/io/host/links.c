@@ -48,6 +48,18 @@ static void copy_attribute(struct payload list, unsigned type, void *ret, size_t
     memcpy(ret, value.data, MIN(value.len, size));
 }
 
+/* A tap or veth device can also be an uplink, for example to a VPN or to another bridge. */
+static bool belongs_to_guest(const struct link *l, struct payload attributes)
+{
+    uint8_t first_octet = 0; /* libvirt marks the MAC addresses of its tap devices */
+    copy_attribute(attributes, IFLA_ADDRESS, &first_octet, sizeof first_octet);
+    if (strcmp(l->kind, "tun") == 0)
+        return first_octet == 0xfe || starts_with(l->name, "vnet");
+    return strcmp(l->kind, "veth") == 0 && find_attribute(attributes, IFLA_LINK_NETNSID).len > 0 &&
+           (starts_with(l->name, "veth") || starts_with(l->name, "vnet") ||
+            starts_with(l->name, "vb-"));
+}
+
 static void read_link(const struct nlmsghdr *h, struct link *ret)
 {
     const struct ifinfomsg *m = NLMSG_DATA(h);
@@ -59,6 +71,11 @@ static void read_link(const struct nlmsghdr *h, struct link *ret)
     copy_attribute(list, IFLA_MASTER, &ret->master, sizeof ret->master);
     copy_attribute(find_attribute(list, IFLA_LINKINFO), IFLA_INFO_KIND, ret->kind,
                    sizeof ret->kind - 1);
+    uint8_t carrier = 1;
+    copy_attribute(list, IFLA_CARRIER, &carrier, sizeof carrier);
+    ret->is_enabled = (m->ifi_flags & IFF_UP) != 0;
+    ret->has_carrier = ret->is_enabled && carrier != 0;
+    ret->is_guest = belongs_to_guest(ret, list);
     struct rtnl_link_stats64 stats = {0};
     copy_attribute(list, IFLA_STATS64, &stats, sizeof stats);
     ret->bytes = (int64_t)((stats.rx_bytes + stats.tx_bytes) & INT64_MAX);

@@ -17,6 +17,9 @@ struct link {
     uint32_t parent; /* the index of the device below a VLAN or macvlan; otherwise 0 */
     int64_t bytes;   /* received and sent */
     bool loopback;
+    bool is_enabled; /* administratively up */
+    bool has_carrier;
+    bool is_guest;          /* the host's end of an interface of a VM or container */
     bool has_default_class; /* its root qdisc is htb, and also shapes unclassified traffic */
     uint32_t shaped_mbps;   /* the rate of its root qdisc; 0: no limit, or not read */
 };

@@ -5,6 +5,7 @@
 #include "agent/io/definition/xml.h"
 #include "agent/io/host/reach.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/media.h"
 #include "agent/io/libvirt/site_move.h"
 #include "proto/base/sorted.h"
 
@@ -78,6 +79,14 @@ static void add_answers(const char *text, const char *planned, struct baseline *
     domain_xml_done(&d);
 }
 
+static void add_vanished_media(virDomainPtr dom, const char *text, struct baseline *b)
+{
+    _cleanup_(state_strings_done) struct state_strings drives = {0};
+    media_list_vanished(dom, text, &drives);
+    for (size_t i = 0; i < drives.n; i++)
+        baseline_add(b, "run", BASELINE_VANISHED_MEDIUM, drives.items[i]);
+}
+
 int libvirt_baseline(struct hypervisor *hv, const struct hv_move *move, struct baseline *ret,
                      struct err *err)
 {
@@ -93,6 +102,7 @@ int libvirt_baseline(struct hypervisor *hv, const struct hv_move *move, struct b
     if (baseline_xml_read(text, ret, err) < 0)
         return -(int)err->code;
     if (virDomainIsActive(call.dom) == 1) {
+        add_vanished_media(call.dom, text, ret);
         add_addresses(call.dom, ret);
         add_statistics(call.dom, ret);
         add_answers(text, move->how.answers, ret);

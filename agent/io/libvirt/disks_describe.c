@@ -6,6 +6,7 @@
 #include "agent/core/fleet/disk_check.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/digest.h"
+#include "agent/io/host/files.h"
 #include "agent/io/host/image.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
@@ -409,6 +410,14 @@ void disks_refresh(const struct host_pools *pools, Skein__VmDetail *vm)
         vm->local_disk_mib = total + sent;
 }
 
+/* No event reports that the file of a local medium was deleted. Only an existing file has a size.
+ */
+static bool has_lost_file(const Skein__DiskImage *disk)
+{
+    return disk->read_only && disk->n_reads > 0 && disk->reads[0]->has_size_bytes &&
+           files_is_gone(disk->reads[0]->path);
+}
+
 bool disks_outdated(const char *name, const Skein__VmDetail *vm, uint64_t *stamp)
 {
     static const char *const files[][2] = {{"/run/libvirt/qemu/", ".xml"},
@@ -424,7 +433,7 @@ bool disks_outdated(const char *name, const Skein__VmDetail *vm, uint64_t *stamp
             *stamp += (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec;
     }
     for (size_t i = 0; vm != NULL && i < vm->n_disks; i++)
-        if (vm->disks[i]->incomplete)
+        if (vm->disks[i]->incomplete || has_lost_file(vm->disks[i]))
             return true;
     return *stamp != before;
 }

@@ -1,0 +1,111 @@
+#include "agent/core/api/network_health.h"
+
+#include "agent/core/fleet/connectivity.h"
+#include "planner/core/model/network.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
+#include "proto/json_write.h"
+
+/* Counts the host's running VMs on each network into `users`. */
+static void count_users(const struct view_host *host, json_t *users)
+{
+    for (size_t v = 0; v < host->n_vms; v++) {
+        const Skein__VmDetail *vm = host->vms[v];
+        for (size_t i = 0; vm->state == SKEIN__VM_STATE__VM_RUNNING && i < vm->n_networks; i++)
+            json_count_up(users, vm->networks[i]);
+    }
+}
+
+/* Servers have spare interfaces without a cable, which are no problem. *users caches the counts. */
+static bool is_used(const struct view *view, const char *network, json_t **users)
+{
+    if (*users == NULL) {
+        *users = json_object();
+        FOR_EACH_VIEW_HOST (host, view)
+            count_users(host, *users);
+    }
+    return json_object_get(*users, network) != NULL;
+}
+
+static void check_uplinks(const struct api_context *c, const struct view_host *host, json_t **users,
+                          json_t *health)
+{
+    const Skein__HostNetwork *first = NULL;
+    size_t n = 0;
+    for (size_t i = 0; i < host->capability->n_connectivity; i++) {
+        const Skein__HostNetwork *network = host->capability->connectivity[i];
+        if (network->name == NULL || network_parse_uplink(network->uplink) != UPLINK_DOWN ||
+            !is_used(c->view, network->name, users))
+            continue;
+        if (n++ == 0)
+            first = network;
+    }
+    if (first == NULL)
+        return;
+    _cleanup_(freep) char *more = n > 1 ? xasprintf(" and %zu more", n - 1) : xstrdup("");
+    api_add_finding(
+        health, CHECK_UPLINK_DOWN, host->name,
+        json_sprintf("%s: the uplink of network %s%s is down (%s), which cuts off any guests there",
+                     host->name, first->name, more,
+                     first->port != NULL ? first->port : "no carrier"));
+}
+
+static void check_silent_guests(const struct api_context *c, const struct view_host *source,
+                                json_t *health)
+{
+    for (size_t i = 0; i < source->capability->n_silent_guests; i++) {
+        const Skein__SilentGuest *guest = source->capability->silent_guests[i];
+        const Skein__VmDetail *vm = connectivity_silent_vm(c->view, guest, c->step->now.wall);
+        if (vm != NULL)
+            api_add_finding(health, CHECK_GUEST_SILENT, vm->name,
+                            json_sprintf("VM %s has not answered since its migration from %s to "
+                                         "%s; no other VM on its networks migrates there",
+                                         vm->name, source->name, guest->host));
+    }
+}
+
+static bool has_user(const struct view_host *host, const char *network)
+{
+    for (size_t v = 0; v < host->n_vms; v++) {
+        const Skein__VmDetail *vm = host->vms[v];
+        if (vm->state == SKEIN__VM_STATE__VM_RUNNING &&
+            texts_contain_n(vm->networks, vm->n_networks, network))
+            return true;
+    }
+    return false;
+}
+
+static void check_local_networks(const struct view_host *host, json_t *reported, json_t *health)
+{
+    for (size_t i = 0; i < host->capability->n_connectivity; i++) {
+        const Skein__HostNetwork *network = host->capability->connectivity[i];
+        if (network->name == NULL || !connectivity_ends_at_host(network) ||
+            json_object_get(reported, network->name) != NULL || !has_user(host, network->name))
+            continue;
+        enum network_forward forward = network_parse_forward(network->forward);
+        json_object_set_new(reported, network->name, json_true());
+        api_add_finding(
+            health, CHECK_LOCAL_NETWORK, network->name,
+            json_sprintf("policies do not move the VMs on the %s network %s, because %s",
+                         network_describe_kind(forward), network->name,
+                         network_describe_change(forward)));
+    }
+}
+
+void api_check_networks(const struct api_context *c, json_t *health)
+{
+    _cleanup_json_ json_t *users = NULL, *reported = json_object();
+    bool is_decided = settings_get(state_settings(c->state), NETWORK_MOVABLE_KEY) != NULL;
+    FOR_EACH_VIEW_HOST (host, c->view) {
+        if (host->capability == NULL)
+            continue;
+        check_silent_guests(c, host, health); /* a drained source may be switched off by now */
+        if (!view_fresh(host, c->step->now, c->step->conf->stale_after) ||
+            admin_host_state(state_admin(c->state), host->name) ==
+                SKEIN__HOST_STATE__HOST_MAINTENANCE)
+            continue;
+        check_uplinks(c, host, &users, health);
+        if (!is_decided)
+            check_local_networks(host, reported, health);
+    }
+}
