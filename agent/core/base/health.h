@@ -53,6 +53,12 @@
     X(NO_FENCER, "warning", "no fencer can fence a host",                                          \
       "on at least two fencers (see skein fence list), run: skein fence add @")                    \
     X(HYPERVISOR_SILENT, "warning", "a hypervisor is not responding", "on @, run: skein doctor")   \
+    X(HYPERVISOR_BUSY, "warning", "a hypervisor has not listed its VMs",                           \
+      "wait, or check on @ whether a VM's start, its exit or a libvirt hook is stuck")             \
+    X(VM_UNRESPONSIVE, "warning", "a VM's QEMU process does not respond",                          \
+      "check the storage and the QEMU process of VM @")                                            \
+    X(POOL_UNRESPONSIVE, "warning", "a storage pool does not respond",                             \
+      "check the server or the device behind pool @")                                              \
     X(STORAGE_HUNG, "error", "a shared mount does not respond",                                    \
       "check the file server, and the network path to it from @")                                  \
     X(UPLINK_DOWN, "warning", "the uplink of a guest network is down",                             \
