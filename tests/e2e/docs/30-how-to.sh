@@ -70,6 +70,10 @@ for hour in 10 11 12; do jq ".taken_at = \"2026-11-22T$hour:00:00Z\"" "$SIM_FOLD
 chmod -R a+rX "$SIM_FOLDER"/{*.lua,week}
 follow test-policies test -s "$SIM_FOLDER/week.svg"
 
+follow power-management listed policy '^night_consolidation .* auto '
+check "the policy is switched off" terminal 'skein policy off night_consolidation'
+follow keep-hosts-cool prints 88 skein policy show thermal_relief
+
 follow automate-policies fails listed order thermal_relief
 check "an outdated version of the policy is active" terminal \
     "{ cat '$REPO/policies/thermal_relief.lua' && echo '-- outdated'; } >old.lua && skein policy promote old.lua"
