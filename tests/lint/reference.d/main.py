@@ -9,6 +9,7 @@ import commands
 import facts
 import lua
 import mdoc
+import policies
 import tables
 
 ROOT = pathlib.Path(__file__).resolve().parents[3]
@@ -45,6 +46,8 @@ def pages(skein: str) -> dict[str, tuple[str, str, list[str]]]:
         "metrics": ("Metrics", ", ".join(f"`{path}`" for path in metric_files) + f" and `{metric_table}`",
                     tables.metrics("\n".join(map(read, metric_files)), read(metric_table))),
         "lua": ("Lua API", "`policies/api.lua`", lua.page(read("policies/api.lua"))),
+        "policy-parameters": ("Policy parameters", "the output of `skein policy check` for the shipped policies",
+                              policies.page(skein, ROOT / "policies")),
         "health-codes": ("Health codes", "`agent/core/base/health.h` and the manual page skein-agent(8)",
                          tables.health(read("agent/core/base/health.h"), read("deploy/man/skein-agent.8"))),
     }
