@@ -268,6 +268,7 @@ function Host:without(vm) end
 function Host:history(what) end
 
 ---A history has one sample per minute, which is the mean of that minute.
+---A cluster keeps 60 samples for a host, and 15 for a VM.
 ---A method returns nil if less than half of its window has data.
 ---@class skein.History
 local History = {}
