@@ -72,7 +72,8 @@ follow test-policies test -s "$SIM_FOLDER/week.svg"
 
 follow power-management listed policy '^night_consolidation .* auto '
 check "the policy is switched off" terminal 'skein policy off night_consolidation'
-follow keep-hosts-cool prints 88 skein policy show thermal_relief
+limit_is() { skein policy show thermal_relief -o json | jq -e ".values.limit == $1"; }
+follow keep-hosts-cool limit_is 88
 
 follow automate-policies fails listed order thermal_relief
 check "an outdated version of the policy is active" terminal \
