@@ -248,7 +248,8 @@ static void add_action(const struct lower *l, const struct sequence_move *move, 
                                  .from = move->from,
                                  .to = move->to,
                                  .step = move->step};
-    predict_move(l->m, move->vm, move->from, move->to, copies, out, in, &a->how, &a->estimate);
+    predict_action(l->p, copies, out, in, a);
+    a->has_requested_settings = l->p->how != NULL;
     if (l->p->how != NULL)
         predict_as_asked(l->m, move->vm, move->from, move->to, l->p->how, &a->how, &a->estimate);
     describe(l, move, a);

@@ -63,7 +63,7 @@
  * @property {{name: string} | null} [policy]
  * @property {{actions: Action[]}[]} steps
  * @property {Refusal[]} refused
- * @property {{makespan_ms?: number, assumed_link_mbps?: number, hosts?: {host: string, before: Load, after: Load}[]}} [predicted]
+ * @property {{makespan_ms?: number, assumed_link_mbps?: number, transfer_notes?: string[], hosts?: {host: string, before: Load, after: Load}[]}} [predicted]
  *
  * @typedef {{percent?: number, remaining_mib?: number, eta_ms?: number, phase?: string}} Progress
  *

@@ -4,6 +4,7 @@
 #include "agent/core/fleet/snapshot_priv.h"
 #include "planner/core/constraints/fit.h"
 #include "planner/core/constraints/processor.h"
+#include "planner/core/model/qemu_defects.h"
 #include "proto/base/texts.h"
 
 /* Rooms are not looked at: only that there are some. */
@@ -81,7 +82,7 @@ int judge_rdma(const char *name, const Skein__HostCapability *host, const char *
                struct err *err)
 {
     const char *lack;
-    if (strverscmp(or_empty(host->qemu), "8.0") < 0) /* QEMU commit a5382214d8 */
+    if (!is_nonempty(host->qemu) || qemu_has_defect(host->qemu, QEMU_RDMA_RETURN_PATH))
         lack = "QEMU 8.0 or later";
     else if (!texts_contain_n(host->offers, host->n_offers, JUDGE_RDMA_OFFER))
         lack = "the kernel module rdma_ucm (modprobe rdma_ucm)";

@@ -11,6 +11,7 @@
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/model.h"
+#include "planner/core/model/rekey.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -193,6 +194,7 @@ void snapshot_put_capability(json_t *o, const Skein__HostCapability *c, const js
     put_number(o, "migration_mbps", c->has_migration_mbps, c->migration_mbps);
     put_number(o, "interface_mbps", c->has_interface_mbps, c->interface_mbps);
     put_number(o, "migration_limit_mib_s", c->has_migration_limit_mib_s, c->migration_limit_mib_s);
+    put_bool(o, "counts_tls_records", c->has_speaks && c->speaks < VIEW_SPEAKS_REKEY, false);
     put_number(o, "zstd_mib_s", c->zstd_mib_s > 0, c->zstd_mib_s);
     put_text(o, "arch", c->arch);
     share_texts(o, like, "machines", c->machines, c->n_machines);

@@ -95,7 +95,7 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
     if (full)
         table_print_all(to, columns, ARRAY_SIZE(columns), moves, false);
     plan_print_note_if_search_cut_short(to, preview, "");
-    plan_print_note_if_link_is_assumed(to, preview);
+    plan_print_transfer_notes(to, preview);
     print_sum(to, preview);
     JSON_EACH (one, blocked)
         fprintf(to, "  %s on %s: %s: %s%s%s; fallback: %s\n", text_or(one, "vm", "?"),

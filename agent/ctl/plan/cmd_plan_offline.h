@@ -19,6 +19,6 @@ void plan_print(FILE *to, const struct plan_doc *plan);
 void plan_print_rules(FILE *to, const json_t *body, const char *indent);
 /* Prints a note if a limit ended the search early. body may also be the preview of a drain. */
 void plan_print_note_if_search_cut_short(FILE *to, const json_t *body, const char *indent);
-void plan_print_note_if_link_is_assumed(FILE *to, const json_t *forecast);
+void plan_print_transfer_notes(FILE *to, const json_t *forecast);
 
 #endif

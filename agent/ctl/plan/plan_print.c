@@ -103,11 +103,16 @@ void plan_print_note_if_search_cut_short(FILE *to, const json_t *body, const cha
             fprintf(to, "%sthe search stopped at %s\n", indent, limits[i][1]);
 }
 
-void plan_print_note_if_link_is_assumed(FILE *to, const json_t *forecast)
+void plan_print_transfer_notes(FILE *to, const json_t *forecast)
 {
     if (number_at(forecast, "assumed_link_mbps") > 0)
         fprintf(to, "the forecast assumes a link of %lld Mbit/s; set migration.link_mbps\n",
                 (long long)number_at(forecast, "assumed_link_mbps"));
+    JSON_EACH (note, json_at(forecast, "transfer_notes")) {
+        struct buf line = {0};
+        buf_adds(&line, or_empty(json_string_value(note)));
+        put_line(to, &line);
+    }
 }
 
 void plan_print(FILE *to, const struct plan_doc *plan)

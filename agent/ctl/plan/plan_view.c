@@ -418,7 +418,7 @@ static void view_sum(FILE *to, const json_t *doc)
     if (refused > 0)
         fprintf(to, "; %zu not moved", refused);
     fputc('\n', to);
-    plan_print_note_if_link_is_assumed(to, json_at(doc, "body.predicted"));
+    plan_print_transfer_notes(to, json_at(doc, "body.predicted"));
 }
 
 void plan_view(FILE *to, const json_t *doc, bool full)

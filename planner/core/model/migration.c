@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/core/model/qemu_defects.h"
 #include "proto/base/endpoint.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
@@ -473,5 +474,5 @@ json_t *migration_request(const struct migration_choice *c)
 
 bool migration_qemu_allocates_sparse_holes(const char *version)
 {
-    return version != NULL && strverscmp(version, "9.1") >= 0;
+    return qemu_has_defect(version, QEMU_MIRROR_ALLOCATES_HOLES);
 }

@@ -6,8 +6,9 @@
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_sites.h"
 #include "planner/core/model/way.h"
-#include "planner/core/plan/predict.h"
 #include "planner/core/plan/rule_changes.h"
+#include "planner/core/plan/speed_limit.h"
+#include "planner/core/plan/transfer_notes.h"
 #include "proto/base/sorted.h"
 #include "proto/base/tidy.h"
 #include "proto/base/util.h"
@@ -125,6 +126,8 @@ static void put_vm(json_t *o, const struct model *m, const struct planner_action
         put(o, "carrier", json_string(m->vms[a->vm].manager));
     if (a->type == PLAN_MIGRATE)
         put(o, "parameters", parameters_json(m, a));
+    if (a->type == PLAN_MIGRATE && a->how.mode != MIGRATE_OFFLINE && !m->vms[a->vm].carried)
+        put(o, "limited_by", json_string(speed_bound_name(speed_find_bound(m, a))));
     if (a->type == PLAN_COPY_STORAGE) { /* a disk's copy needs none of a migration's limits */
         put(o, "parameters", json_pack("{s:s}", "mode", migrate_mode_name(a->how.mode)));
         migration_write(&a->how, json_object_get(o, "parameters"));
@@ -258,8 +261,7 @@ static json_t *predicted_json(const struct model *m, const struct planner_result
     put(o, "cost", pair_json(r->cost_before, r->cost_after));
     put(o, "makespan_ms", json_integer(r->makespan_ms));
     put(o, "relief_missing", json_integer(r->relief_missing));
-    if (predict_assumes_link_speed(m, r))
-        put(o, "assumed_link_mbps", json_integer(PREDICT_ASSUMED_LINK_MBPS));
+    transfer_notes_write(m, r, o);
     if (r->proven)
         put(o, "proven", json_true());
     if (r->n_plus > 0) {

@@ -2,8 +2,11 @@
 
 #include <string.h>
 
+#include "planner/core/model/qemu_defects.h"
+#include "planner/core/model/rekey.h"
 #include "planner/core/model/sites.h"
 #include "planner/core/model/way.h"
+#include "planner/core/plan/speed_limit.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
@@ -24,6 +27,9 @@
 #define HARDLY_CONVERGES_COPIES 3
 /* From here one connection does not fill the link (QEMU copies about 1 GiB/s in one thread). */
 #define PARALLEL_FROM_MIB_S 1200
+/* After the switch to post-copy, each fault waits for a whole page, which takes seconds for 1 GiB.
+ */
+#define POSTCOPY_PAGE_MAX_KIB 2048
 
 /* The zstd compression ratio for typical guest memory, in thousandths, and the throughput of one
  * core if the host has not measured it. All levels above 1 are modelled as level 3. */
@@ -41,7 +47,7 @@
 /* In this file, a test for a positive value also excludes QUANTITY_UNKNOWN, which is negative. */
 static int64_t stated_mbps(const struct model_host *h)
 {
-    return h->migration_mbps > 0 ? h->migration_mbps : PREDICT_ASSUMED_LINK_MBPS;
+    return h->migration_mbps > 0 ? h->migration_mbps : SPEED_ASSUMED_LINK_MBPS;
 }
 
 bool predict_link_speed_is_known(const struct model *m, const struct planner_action *a)
@@ -55,14 +61,11 @@ static bool is_assumed(const struct model_host *h, int64_t measured_mbps)
     return h->migration_mbps <= 0 && h->interface_mbps <= 0 && measured_mbps <= 0;
 }
 
-bool predict_assumes_link_speed(const struct model *m, const struct planner_result *r)
+bool predict_action_assumes_link_speed(const struct model *m, const struct planner_action *a)
 {
-    for (const struct planner_action *a = r->actions; a < r->actions + r->n_actions; a++)
-        if (a->type == PLAN_MIGRATE && a->how.mode != MIGRATE_OFFLINE && a->how.link_mbps == 0 &&
-            (is_assumed(&m->hosts[a->from], m->hosts[a->from].measured_out_mbps) ||
-             is_assumed(&m->hosts[a->to], m->hosts[a->to].measured_in_mbps)))
-            return true;
-    return false;
+    return a->type == PLAN_MIGRATE && a->how.mode != MIGRATE_OFFLINE && a->how.link_mbps == 0 &&
+           (is_assumed(&m->hosts[a->from], m->hosts[a->from].measured_out_mbps) ||
+            is_assumed(&m->hosts[a->to], m->hosts[a->to].measured_in_mbps));
 }
 
 /* The path may be slower than the interface, so a cautious speed is at most the assumed one. */
@@ -76,7 +79,9 @@ static int64_t link_kib_s(const struct model_host *h, bool is_cautious)
 
 static uint32_t connections_for(int64_t mib_s)
 {
-    return mib_s >= PARALLEL_FROM_MIB_S ? (uint32_t)MIN(mib_s / 600, 8) : 0;
+    if (mib_s < PARALLEL_FROM_MIB_S)
+        return 0;
+    return (uint32_t)MIN(mib_s / MIGRATION_MIB_S_PER_CONNECTION, MIGRATION_CONNECTIONS_MAX);
 }
 
 static bool read_own_way(const struct model_vm *vm, struct migration_choice *ret)
@@ -84,17 +89,6 @@ static bool read_own_way(const struct model_vm *vm, struct migration_choice *ret
     const char *text = model_tag(&vm->tags, WAY_TAG);
     struct err err;
     return text != NULL && way_read(text, ret, &err) == 0;
-}
-
-void predict_remove_assumed_limit(const struct model *m, struct planner_action *a)
-{
-    int64_t mbps = MIN(m->hosts[a->from].interface_mbps, m->hosts[a->to].interface_mbps);
-    struct migration_choice tag;
-    bool has_tag = read_own_way(&m->vms[a->vm], &tag);
-    a->how.bandwidth_mib_s = has_tag ? tag.bandwidth_mib_s : 0;
-    if (a->how.mode == MIGRATE_PRECOPY && a->how.parallel == 0 && !a->how.xbzrle && !a->how.rdma &&
-        mbps > 0 && !has_tag)
-        a->how.parallel = connections_for(sat_mul(mbps, 1000000 / 8) >> 20);
 }
 
 /* Returns the host's measured migration rate, capped by a configured link speed. Without a
@@ -105,18 +99,6 @@ static int64_t measured_kib_s(const struct model_host *h, int64_t measured_mbps,
         return link_kib_s(h, is_cautious);
     int64_t kib_s = sat_mul(measured_mbps, 1000000 / 8) / 1024;
     return h->migration_mbps > 0 ? MIN(link_kib_s(h, is_cautious), kib_s) : kib_s;
-}
-
-/* What a move may take: all of the links as they are said to be. Those that are under way share
- * them by themselves, and whoever is alone for a while, because another prepares or has ended, has
- * them whole. A rate that was measured is no bound, else a link that was slow once would never be
- * seen to be fast again. */
-static int64_t allowed_mib_s(const struct model *m, int from, int to)
-{
-    int64_t mbps = MIN(stated_mbps(&m->hosts[from]), stated_mbps(&m->hosts[to]));
-    int64_t mib_s = (sat_mul(mbps, 1000000 / 8) + (1 << 20) - 1) >> 20;
-    const struct model_link *link = site_budgeted_link(m, from, to);
-    return link != NULL ? MIN(mib_s, (int64_t)site_budget_mib_s(link->mbps)) : mib_s;
 }
 
 /* A migration's hosts, and the average number of migrations that share its source (out) and its
@@ -244,7 +226,8 @@ static void add_storage(const struct model_vm *vm, int64_t kib_s,
     for (int i = 0; i < vm->n_files && vm->local_disk_mib <= 0; i++)
         mib = sat_add(mib, vm->files[i].mib);
     ret->mib = sat_add(ret->mib, mib);
-    int64_t ms = ms_for(sat_mul(mib, 1024), kib_s);
+    /* QEMU copies the disks in one thread. */
+    int64_t ms = ms_for(sat_mul(mib, 1024), MIN(kib_s, (int64_t)PARALLEL_FROM_MIB_S * 1024));
     if (how->link_mbps > 0 && how->bandwidth_mib_s >= site_budget_mib_s(how->link_mbps)) {
         /* The source shapes all disks together, which is not limited to whole MiB/s. */
         if (kib_s >= (int64_t)how->bandwidth_mib_s * 1024)
@@ -256,18 +239,10 @@ static void add_storage(const struct model_vm *vm, int64_t kib_s,
     ret->ms = sat_add(ret->ms, ms);
 }
 
-/* Of two limits, 0 being none. */
-static uint32_t lower(uint32_t a, uint32_t b)
-{
-    return a == 0 || b == 0 ? MAX(a, b) : MIN(a, b);
-}
-
-/* Returns true for libvirt 9.4 or later, unless the host has QEMU 9. With zstd, QEMU 9 omits
- * packets that have only zero pages, which corrupts guest memory (fixed in commit cdc3970f8597). */
 static bool host_supports_zstd(const struct model_host *h)
 {
     return h->libvirt != NULL && strverscmp(h->libvirt, "9.4") >= 0 && h->qemu != NULL &&
-           !starts_with(h->qemu, "9.");
+           !qemu_has_defect(h->qemu, QEMU_ZSTD_ZERO_PAGES);
 }
 
 /* Returns true if the VM has a QEMU 9 machine type, and so may still run on QEMU 9 after a host
@@ -308,7 +283,7 @@ static bool take_own_way(const struct model_vm *vm, struct route r, struct migra
     own.between_sites = how->between_sites;
     own.link_mbps = how->link_mbps;
     own.downtime_ms = how->downtime_ms;
-    own.bandwidth_mib_s = lower(own.bandwidth_mib_s, how->bandwidth_mib_s);
+    own.bandwidth_mib_s = speed_lower_limit(own.bandwidth_mib_s, how->bandwidth_mib_s);
     *how = own;
     return true;
 }
@@ -320,7 +295,7 @@ static int64_t capped(int64_t kib_s, const struct migration_choice *how)
 
 static int64_t expected_kib_s(struct route r, const struct migration_choice *how)
 {
-    return capped(share_kib_s(r, how->bandwidth_mib_s > 0), how);
+    return capped(share_kib_s(r, false), how);
 }
 
 int64_t predict_link_mib_s(const struct model *m, const struct planner_action *a)
@@ -337,6 +312,8 @@ static bool converges(const struct model_vm *vm, int64_t kib_s, const struct mig
 static struct planner_estimate series(struct api_client g, int64_t kib_s, int64_t setup,
                                       const struct migration_choice *how, bool throttle)
 {
+    if (!how->rdma)
+        kib_s = MIN(kib_s, (int64_t)MAX(how->parallel, 1u) * PARALLEL_FROM_MIB_S * 1024);
     struct course c = precopy(g, kib_s, how->downtime_ms, throttle);
     if (how->mode == MIGRATE_POSTCOPY_AFTER_PRECOPY ||
         (how->mode == MIGRATE_POSTCOPY && !c.converged)) {
@@ -419,32 +396,108 @@ static void estimate(const struct model_vm *vm, struct route r, int64_t kib_s,
         add_storage(vm, kib_s, how, ret);
 }
 
+/* Chooses parallel connections if one is not safe. Returns true if *how has changed. */
+static bool avoid_key_update(const struct model_vm *vm, struct route r,
+                             struct migration_choice *how)
+{
+    struct rekey_vm size = {.memory_mib = vm->memory_mib, .machine = vm->machine};
+    if (vm->carried || rekey_assess(how, &size) == REKEY_NONE)
+        return false;
+    struct planner_estimate memory;
+    estimate_memory(vm, expected_kib_s(r, how), setup_ms(r.m, r.from, r.to), how, &memory);
+    size.forecast_mib = memory.mib;
+    if (!rekey_avoid(how, &size, r.m->hosts[r.from].counts_tls_records != TRI_NO))
+        return false;
+    uint32_t mib_s = speed_lower_limit(speed_link_mib_s(r.m, r.from, r.to), how->bandwidth_mib_s);
+    how->parallel = MAX(connections_for(mib_s), 2u);
+    return true;
+}
+
+static bool prefers_postcopy(const struct model_vm *vm, struct route r,
+                             const struct migration_choice *how)
+{
+    return vm->postcopy_allowed == TRI_YES && how->storage == MIGRATE_STORAGE_NONE &&
+           vm->hugepages_kib <= POSTCOPY_PAGE_MAX_KIB &&
+           !converges(vm, expected_kib_s(r, how), how);
+}
+
+static struct migration_choice basic_settings(const struct model_vm *vm, struct route r,
+                                              bool copy_storage)
+{
+    const struct model_link *link = site_budgeted_link(r.m, r.from, r.to);
+    return (struct migration_choice){
+        .mode = MIGRATE_PRECOPY,
+        .storage = copy_storage ? MIGRATE_STORAGE_ALL : MIGRATE_STORAGE_NONE,
+        .auto_converge = true,
+        .between_sites = r.m->hosts[r.from].site != r.m->hosts[r.to].site,
+        .link_mbps = link != NULL ? (uint32_t)MIN(link->mbps, (int64_t)UINT32_MAX) : 0,
+        .bandwidth_mib_s = speed_default_limit(r.m, r.from, r.to),
+        .downtime_ms = (uint32_t)MIN(allowed_downtime(vm), (int64_t)UINT32_MAX)};
+}
+
+/* Chooses the mode and the connections for the bandwidth limit in *how, and estimates the result.
+ */
+static void complete_settings(const struct model_vm *vm, struct route r,
+                              struct migration_choice *how, struct planner_estimate *ret)
+{
+    how->parallel = connections_for(
+        speed_lower_limit(speed_link_mib_s(r.m, r.from, r.to), how->bandwidth_mib_s));
+    if (!take_own_way(vm, r, how)) {
+        if (how->between_sites) { /* no post-copy: an outage of the link would stop the VM */
+            how->xbzrle = how->parallel == 0;
+        } else if (prefers_postcopy(vm, r, how)) {
+            how->mode = MIGRATE_POSTCOPY; /* which does not go over several connections */
+            how->parallel = 0;
+        }
+    }
+    avoid_key_update(vm, r, how);
+    estimate(vm, r, expected_kib_s(r, how), how, ret);
+}
+
 void predict_move(const struct model *m, int v, int from, int to, bool copy_storage,
                   int64_t out_count, int64_t in_count, struct migration_choice *how,
                   struct planner_estimate *ret)
 {
-    const struct model_vm *vm = &m->vms[v];
-    const struct model_link *link = site_budgeted_link(m, from, to);
     const struct route r = route_of(m, from, to, out_count, in_count);
-    *how = (struct migration_choice){
-        .mode = MIGRATE_PRECOPY,
-        .storage = copy_storage ? MIGRATE_STORAGE_ALL : MIGRATE_STORAGE_NONE,
-        .auto_converge = true,
-        .between_sites = m->hosts[from].site != m->hosts[to].site,
-        .link_mbps = link != NULL ? (uint32_t)MIN(link->mbps, (int64_t)UINT32_MAX) : 0,
-        .bandwidth_mib_s = (uint32_t)MIN(allowed_mib_s(m, from, to), (int64_t)UINT32_MAX),
-        .downtime_ms = (uint32_t)MIN(allowed_downtime(vm), (int64_t)UINT32_MAX)};
-    how->parallel = connections_for(how->bandwidth_mib_s);
-    int64_t kib_s = capped(share_kib_s(r, true), how); /* a drain may have measured a higher rate */
-    if (take_own_way(vm, r, how)) {
-        kib_s = capped(kib_s, how);
-    } else if (how->between_sites) { /* no post-copy: an outage of the link would stop the VM */
-        how->xbzrle = how->parallel == 0;
-    } else if (vm->postcopy_allowed == TRI_YES && !copy_storage && !converges(vm, kib_s, how)) {
-        how->mode = MIGRATE_POSTCOPY; /* which does not go over several connections */
-        how->parallel = 0;
+    *how = basic_settings(&m->vms[v], r, copy_storage);
+    complete_settings(&m->vms[v], r, how, ret);
+}
+
+void predict_action(const struct planner_problem *p, bool copy_storage, int64_t out_count,
+                    int64_t in_count, struct planner_action *a)
+{
+    const struct model_vm *vm = &p->model->vms[a->vm];
+    const struct route r = route_of(p->model, a->from, a->to, out_count, in_count);
+    a->how = basic_settings(vm, r, copy_storage);
+    if (text_is(p->job_class, "optimise") && !vm->carried) {
+        a->optional_limit_mib_s = speed_optional_limit(p->model, a, out_count, in_count);
+        a->how.bandwidth_mib_s = speed_lower_limit(a->how.bandwidth_mib_s, a->optional_limit_mib_s);
     }
-    estimate(vm, r, kib_s, how, ret);
+    complete_settings(vm, r, &a->how, &a->estimate);
+}
+
+bool predict_replaces_single_connection(const struct model *m, const struct planner_action *a)
+{
+    const struct model_vm *vm = &m->vms[a->vm];
+    const struct rekey_vm size = {.memory_mib = vm->memory_mib, .machine = vm->machine};
+    struct migration_choice tagged = a->how;
+    const struct route r = route_of(m, a->from, a->to, 1, 1);
+    if (a->has_requested_settings) /* the source replaces them */
+        return rekey_assess(&a->how, &size) == REKEY_LIKELY;
+    return a->has_replaced_settings ||
+           (take_own_way(vm, r, &tagged) && rekey_needs_one_connection(&tagged) &&
+            avoid_key_update(vm, r, &tagged));
+}
+
+const char *predict_describe_bandwidth_setting(const struct model *m,
+                                               const struct planner_action *a)
+{
+    struct migration_choice tag;
+    if (a->has_requested_settings)
+        return "the request";
+    if (read_own_way(&m->vms[a->vm], &tag) && tag.bandwidth_mib_s == a->how.bandwidth_mib_s)
+        return "the tag " WAY_TAG;
+    return "the policy";
 }
 
 void predict_migration_time_on_shared_link(const struct model *m, int64_t sharing,
@@ -487,6 +540,8 @@ void predict_again(const struct model *m, const struct planner_action *step, int
                    struct planner_action *a)
 {
     const struct route r = route_in_step(m, step, n, a);
+    if (!a->has_requested_settings)
+        avoid_key_update(&m->vms[a->vm], r, &a->how);
     estimate(&m->vms[a->vm], r, expected_kib_s(r, &a->how), &a->how, &a->estimate);
 }
 
@@ -564,7 +619,7 @@ bool predict_migration_converges_slowly(const struct model *m, int v)
         vm->postcopy_allowed == TRI_YES)
         return false;
     const struct model_host *host = &m->hosts[vm->host];
-    int64_t kib_s = MAX(measured_kib_s(host, host->measured_out_mbps, true), 1024);
+    int64_t kib_s = MAX(measured_kib_s(host, host->measured_out_mbps, false), 1024);
     struct api_client g = guest_of(vm, kib_s);
     if (g.dirty_kib_s < kib_s / 2)
         return false;
@@ -580,10 +635,13 @@ void predict_as_asked(const struct model *m, int v, int from, int to,
     struct migration_choice chosen = *asked;
     chosen.between_sites = how->between_sites;
     chosen.link_mbps = how->link_mbps;
-    chosen.bandwidth_mib_s = lower(asked->bandwidth_mib_s, how->bandwidth_mib_s);
+    chosen.bandwidth_mib_s = how->bandwidth_mib_s;
+    if (asked->bandwidth_mib_s > 0)
+        chosen.bandwidth_mib_s =
+            speed_lower_limit(asked->bandwidth_mib_s, speed_admin_cap(m, from, to));
     chosen.downtime_ms = asked->downtime_ms > 0 && vm->max_downtime_ms <= 0
                              ? asked->downtime_ms
-                             : lower(asked->downtime_ms, how->downtime_ms);
+                             : speed_lower_limit(asked->downtime_ms, how->downtime_ms);
     *how = chosen;
     int64_t kib_s = expected_kib_s(route_of(m, from, to, 1, 1), how);
     int64_t setup = setup_ms(m, from, to);

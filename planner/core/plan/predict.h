@@ -11,7 +11,6 @@
 
 #include "planner/core/constraints/problem.h"
 
-#define PREDICT_ASSUMED_LINK_MBPS 1000 /* if a link's speed is unknown */
 #define PREDICT_PREPARATION_CPU_MS 500 /* how long preparing a migration occupies a CPU core */
 
 /* out_count and in_count: moves of the same step that share the source's and destination's link. */
@@ -19,7 +18,13 @@ void predict_move(const struct model *m, int vm, int from, int to, bool copy_sto
                   int64_t out_count, int64_t in_count, struct migration_choice *ret_how,
                   struct planner_estimate *ret);
 
-/* Estimates migration `a` again after a change. `a` is one of the step's n actions, or a copy. */
+/* Like predict_move(), for an action of the problem. Optional work gets only a share of the link.
+ */
+void predict_action(const struct planner_problem *p, bool copy_storage, int64_t out_count,
+                    int64_t in_count, struct planner_action *a);
+
+/* Estimates migration `a` again after a change. `a` is one of the step's n actions, or a copy.
+ * If the change made a single connection unsafe (model/rekey.h), `a` gets parallel connections. */
 void predict_again(const struct model *m, const struct planner_action *step, int n,
                    struct planner_action *a);
 
@@ -30,13 +35,15 @@ void predict_migration_time_on_shared_link(const struct model *m, int64_t sharin
 bool predict_migration_supports_zstd(const struct model *m, const struct model_vm *vm, int from,
                                      int to);
 bool predict_vm_has_migration_settings_tag(const struct model_vm *vm); /* see model/way.h */
-/* Returns false if the action's bandwidth limit comes only from an assumed link speed. */
+/* Returns true if the single connection that a request, a tag or a policy chose is not used. */
+bool predict_replaces_single_connection(const struct model *m, const struct planner_action *a);
+/* Names the origin of a limit of the kind SPEED_BOUND_SETTING, for example "the request". */
+const char *predict_describe_bandwidth_setting(const struct model *m,
+                                               const struct planner_action *a);
+/* Returns true if the link's speed is configured, or the migration crosses sites. */
 bool predict_link_speed_is_known(const struct model *m, const struct planner_action *a);
-/* Removes such a limit. Only estimates without a limit rely on an interface that is faster than
- * the assumed speed, and predict_converges() never does. */
-void predict_remove_assumed_limit(const struct model *m, struct planner_action *a);
-/* Returns true if a migration uses a link whose speed is not configured, observed or measured. */
-bool predict_assumes_link_speed(const struct model *m, const struct planner_result *r);
+/* Returns true if the action uses a link whose speed is not configured, observed or measured. */
+bool predict_action_assumes_link_speed(const struct model *m, const struct planner_action *a);
 /* Returns the rate that the migration is expected to get if it is alone on its links. */
 int64_t predict_link_mib_s(const struct model *m, const struct planner_action *a);
 
@@ -53,7 +60,7 @@ bool predict_converges(const struct model *m, const struct planner_action *a, in
 bool predict_migration_converges_slowly(const struct model *m, int vm);
 
 /* As predict_move(), for a way that a person chose, alone on its links; *how as predict_move() left
- * it. A limit that he set bounds what it would have been. */
+ * it. A requested bandwidth replaces the default, up to the admin's cap. */
 void predict_as_asked(const struct model *m, int vm, int from, int to,
                       const struct migration_choice *asked, struct migration_choice *how,
                       struct planner_estimate *ret);

@@ -291,11 +291,9 @@ static bool rules_after(const struct step *t, int b, int to)
 
 static int64_t move_ms(const struct step *t, int vm, int from, int to, int out, int in)
 {
-    struct migration_choice p;
-    struct planner_estimate e;
-    bool copies = copy_rule_allows_disk_copy(t->l->p, vm);
-    predict_move(t->l->m, vm, from, to, copies, out, in, &p, &e);
-    return e.ms;
+    struct planner_action a = {.vm = vm, .from = from, .to = to};
+    predict_action(t->l->p, copy_rule_allows_disk_copy(t->l->p, vm), out, in, &a);
+    return a.estimate.ms;
 }
 
 /* The longest of the step's moves with `out` more VMs leaving `from`, and as many coming to `to`.

@@ -2,6 +2,7 @@
 
 #include "planner/core/constraints/copy_rule.h"
 #include "planner/core/plan/predict.h"
+#include "planner/core/plan/speed_limit.h"
 #include "proto/base/texts.h"
 #include "proto/base/util.h"
 
@@ -38,13 +39,6 @@ int64_t tuning_get_max_concurrency(const struct planner_problem *p)
     return MAX(p->model->limits.drain_concurrency, (int64_t)0);
 }
 
-/* A drain's bandwidth is not capped at a link speed that is only assumed. */
-static void remove_assumed_limit(const struct planner_problem *p, struct planner_action *a)
-{
-    if (tuning_get_max_concurrency(p) > 0 && !predict_link_speed_is_known(p->model, a))
-        predict_remove_assumed_limit(p->model, a);
-}
-
 static bool keeps_source_limit(const struct model *m, const struct planner_action *a)
 {
     return migration_can_keep_limit(&a->how, m->hosts[a->from].migration_limit_mib_s,
@@ -57,7 +51,7 @@ static bool keeps_source_limit(const struct model *m, const struct planner_actio
 static bool may_use_zstd(const struct model *m, const struct planner_action *a)
 {
     const struct model_vm *vm = &m->vms[a->vm];
-    int64_t seconds = m->hosts[a->from].interface_mbps > PREDICT_ASSUMED_LINK_MBPS ? 2 : 1;
+    int64_t seconds = m->hosts[a->from].interface_mbps > SPEED_ASSUMED_LINK_MBPS ? 2 : 1;
     return predict_migration_supports_zstd(m, vm, a->from, a->to) && keeps_source_limit(m, a) &&
            (a->how.concurrent == 0 || vm->memory_mib / seconds > predict_link_mib_s(m, a));
 }
@@ -72,8 +66,6 @@ static struct planner_action predict_sharing(const struct planner_problem *p, in
                  &plain.estimate);
     plain.how.mode = MIGRATE_PRECOPY; /* never switch to post-copy because of link sharing */
     plain.how.concurrent = (uint32_t)tuning_get_max_concurrency(p); /* the worst case for zstd */
-    if (sharing > 1) /* alone, a VM is judged with the settings for the assumed speed */
-        remove_assumed_limit(p, &plain);
     predict_migration_time_on_shared_link(m, sharing, &plain);
     struct planner_action compressed = plain;
     compressed.how.zstd_level = 1;
@@ -106,8 +98,8 @@ static bool converges_among(const struct planner_problem *p, int vm, int from, i
     const struct model *m = p->model;
     const struct planner_action shared = predict_sharing(p, vm, from, to, sharing);
     int64_t mbps = m->hosts[from].interface_mbps;
-    if (mbps <= 0 || mbps > PREDICT_ASSUMED_LINK_MBPS)
-        mbps = PREDICT_ASSUMED_LINK_MBPS;
+    if (mbps <= 0 || mbps > SPEED_ASSUMED_LINK_MBPS)
+        mbps = SPEED_ASSUMED_LINK_MBPS;
     if (!predict_link_speed_is_known(m, &shared) && m->hosts[from].measured_out_mbps <= 0)
         sharing *= (mbps + SLOWEST_GUESSED_LINK_MBPS - 1) / SLOWEST_GUESSED_LINK_MBPS;
     return predict_converges(m, &shared, sharing);
@@ -195,6 +187,17 @@ static bool resends_pages(const struct model *m, const struct planner_action *a)
            sat_mul(a->estimate.mib, 100) >= sat_mul(vm->memory_mib, XBZRLE_FROM_PERCENT);
 }
 
+static void choose_xbzrle(const struct model *m, const struct planner_action *step, int n,
+                          struct planner_action *a)
+{
+    if (MAX(a->how.bandwidth_mib_s, predict_link_mib_s(m, a)) > XBZRLE_MAX_MIB_S ||
+        !resends_pages(m, a))
+        return;
+    a->how.xbzrle = true;
+    a->how.parallel = 0;
+    predict_again(m, step, n, a); /* restores the connections if the VM is too large for one */
+}
+
 static void choose_compression(const struct planner_problem *p, const struct planner_action *step,
                                int n, struct planner_action *a)
 {
@@ -204,12 +207,24 @@ static void choose_compression(const struct planner_problem *p, const struct pla
         return;
     if (predict_migration_supports_zstd(m, &m->vms[a->vm], a->from, a->to))
         choose_zstd(p, step, n, a);
-    else if (is_drain(p) && a->how.parallel == 0 &&
-             MAX(a->how.bandwidth_mib_s, predict_link_mib_s(m, a)) <= XBZRLE_MAX_MIB_S)
-        a->how.xbzrle = resends_pages(m, a);
+    else if (is_drain(p))
+        choose_xbzrle(m, step, n, a);
 }
 
 /* ---- the parameters of a whole step ---- */
+
+/* Parallel connections exceed the limit that QEMU is given, which must not use up the share of the
+ * link that optional work leaves. */
+static void allow_for_multifd_excess(const struct model *m, const struct planner_action *step,
+                                     int n, struct planner_action *a)
+{
+    uint32_t limit = a->optional_limit_mib_s, excess = migration_multifd_excess_mib_s(&a->how);
+    if (limit == 0 || excess == 0)
+        return;
+    a->optional_limit_mib_s = limit - MIN(excess, limit / 2);
+    a->how.bandwidth_mib_s = MIN(a->how.bandwidth_mib_s, a->optional_limit_mib_s);
+    predict_again(m, step, n, a);
+}
 
 /* Completes the settings for this number of slots, and returns the step's predicted duration. */
 static int64_t complete_step(const struct planner_problem *p, struct planner_action *step, int n,
@@ -219,13 +234,13 @@ static int64_t complete_step(const struct planner_problem *p, struct planner_act
     bool is_automatic = tuning_get_max_concurrency(p) > 0;
     for (struct planner_action *a = step; a < step + n; a++) {
         a->how.concurrent = (uint32_t)slots;
-        remove_assumed_limit(p, a);
         bool drops_zstd = a->how.zstd_level > 0 && !keeps_source_limit(m, a); /* from a tag */
         if (drops_zstd)
             a->how.zstd_level = 0;
         if (is_automatic || drops_zstd)
             predict_again(m, step, n, a);
         choose_compression(p, step, n, a);
+        allow_for_multifd_excess(m, step, n, a);
     }
     return slots > 0 ? predict_step_duration_ms(m, step, n) : 0;
 }

@@ -3,6 +3,7 @@
 
 #include "planner/core/plan/plan_doc.h"
 #include "planner/core/plan/predict.h"
+#include "planner/core/plan/speed_limit.h"
 #include "planner/worker/api/tzdata.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "proto/json_read.h"
@@ -288,7 +289,9 @@ static void warn_of_endless(const struct evaluation *e, json_t *list)
             text, sizeof text,
             "%s writes memory too fast for a migration at up to %u MiB/s with a downtime of %u "
             "ms: %s; raise these limits, or allow post-copy",
-            vm_label(&e->model->vms[a->vm]), a->how.bandwidth_mib_s, a->how.downtime_ms,
+            vm_label(&e->model->vms[a->vm]),
+            speed_lower_limit(a->how.bandwidth_mib_s, speed_link_mib_s(e->model, a->from, a->to)),
+            a->how.downtime_ms,
             a->how.auto_converge
                 ? "the migration can finish only if auto-converge throttles the guest"
                 : "the migration may never finish");

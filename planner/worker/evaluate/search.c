@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "planner/core/constraints/copy_rule.h"
+#include "planner/core/model/rekey.h"
 #include "planner/core/plan/predict.h"
 #include "planner/core/planner.h"
 #include "planner/core/tiers.h"
@@ -311,7 +312,9 @@ static int ask_migration(struct evaluation *e)
                 continue;
             was = MAX(was, a->estimate.ms);
             hook_migration(&e->hooks, a);
+            bool needs_one_connection = rekey_needs_one_connection(&a->how);
             predict_again(e->model, &r->actions[first], end - first, a);
+            a->has_replaced_settings = needs_one_connection && a->how.parallel > 1;
             if (deadline > 0 && sat_add(begins, a->estimate.ms) > deadline) {
                 refuse_late(e, a);
                 late++;

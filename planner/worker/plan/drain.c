@@ -1,6 +1,6 @@
 /* drain.c - previews the drain policy's plan for hosts that are not draining yet. */
 #include "planner/core/plan/applied.h"
-#include "planner/core/plan/predict.h"
+#include "planner/core/plan/transfer_notes.h"
 #include "planner/core/round.h"
 #include "planner/worker/plan/planning_priv.h"
 
@@ -207,8 +207,7 @@ int planning_handle_drain_request(const struct planning *p, json_t **ret, struct
         hosts_json(m, hosts), "moving", moving_json(m, hosts), "moves", planning_list_moves(m, r),
         "wakes", drain_list_hosts_to_wake(&d), "blocked", drain_list_blocked_vms(p->request, &d),
         "shut_off", shut_off, "ms", (json_int_t)r->makespan_ms, "stopped_by", r->stopped_by);
-    if (predict_assumes_link_speed(m, r))
-        json_object_set_new(outcome, "assumed_link_mbps", json_integer(PREDICT_ASSUMED_LINK_MBPS));
+    transfer_notes_write(m, r, outcome);
     if (p->request->vms != NULL && add_shortfalls(p->request, &d, outcome, err) < 0)
         return -(int)err->code;
     *ret = planning_make_result_from_outcome(TAKE_PTR(outcome));

@@ -432,18 +432,18 @@ static void a_fast_interface_promises_no_convergence(void **state _unused_)
     assert_int_equal(drain(doc).steps, 4);
 }
 
-static void only_a_drain_relies_on_a_fast_interface(void **state _unused_)
+static void relief_uses_the_speed_of_the_interface(void **state _unused_)
 {
     _cleanup_json_ json_t *doc = fleet(1);
     update_all(doc, "hosts", "{'migration_mbps':null,'interface_mbps':25000}");
-    assert_in_range(plan(doc, PLANNER_RELIEVE).ms, 3100, 3300); /* 256 MiB at 107 MiB/s */
+    assert_in_range(plan(doc, PLANNER_RELIEVE).ms, 900, 1000); /* 256 MiB at 2,682 MiB/s */
     update_all(doc, "hosts", "{'interface_mbps':200}");
     struct outcome slow = plan(doc, PLANNER_RELIEVE);
     assert_in_range(slow.ms, 12700, 12900);
-    assert_int_equal(slow.how.bandwidth_mib_s, 120);
+    assert_int_equal(slow.how.bandwidth_mib_s, 0);
     update_all(doc, "hosts",
                "{'interface_mbps':10000,'measured_out_mbps':8400,'measured_in_mbps':8400}");
-    assert_in_range(plan(doc, PLANNER_RELIEVE).ms, 2900, 3100); /* 256 MiB at 120 MiB/s */
+    assert_in_range(plan(doc, PLANNER_RELIEVE).ms, 1050, 1150); /* 256 MiB at 1,001 MiB/s */
 }
 
 static void a_fast_interface_gets_connections_instead_of_zstd(void **state _unused_)
@@ -517,7 +517,7 @@ int main(void)
         cmocka_unit_test(a_very_small_vm_is_not_considered_incompressible),
         cmocka_unit_test(the_forecast_uses_the_speed_of_the_interface),
         cmocka_unit_test(a_fast_interface_promises_no_convergence),
-        cmocka_unit_test(only_a_drain_relies_on_a_fast_interface),
+        cmocka_unit_test(relief_uses_the_speed_of_the_interface),
         cmocka_unit_test(a_fast_interface_gets_connections_instead_of_zstd),
         cmocka_unit_test(tiny_vms_are_not_compressed_in_a_rolling_step),
         cmocka_unit_test(a_low_bandwidth_limit_rules_out_zstd),

@@ -132,9 +132,9 @@ static void limits_that_are_asked_for_hold(void **state)
     assert_int_equal(p.downtime_ms, 100);
     how = (struct migration_choice){.bandwidth_mib_s = UINT32_MAX};
     predict_move(m, 0, 0, 1, false, 1, 1, &p, &plain);
-    uint32_t planned = p.bandwidth_mib_s;
+    m->hosts[0].migration_limit_mib_s = 500;
     predict_as_asked(m, 0, 0, 1, &how, &p, &e);
-    assert_int_equal(p.bandwidth_mib_s, planned);
+    assert_int_equal(p.bandwidth_mib_s, 500);
     model_free(m);
     model_free(strict);
 }

@@ -76,13 +76,13 @@ static msec planned(const char *tag, bool postcopy, bool copies, const char *exp
 
 static void a_vm_moves_in_its_own_way_where_it_may(void **state _unused_)
 {
-    msec ordinary = planned("no way", false, false, "bandwidth=120");
+    msec ordinary = planned("no way", false, false, "parallel=2,bandwidth=120");
     assert_int_equal(planned("xbzrle,bandwidth=9000", false, true, "xbzrle,bandwidth=120"),
                      ordinary);
     assert_true(planned("bandwidth=10", false, false, "bandwidth=10") > 9 * ordinary);
     planned("postcopy", true, false, "postcopy,bandwidth=120");
-    planned("postcopy", false, false, "bandwidth=120");
-    planned("postcopy", true, true, "bandwidth=120");
+    planned("postcopy", false, false, "parallel=2,bandwidth=120");
+    planned("postcopy", true, true, "parallel=2,bandwidth=120");
 }
 
 static void mistyped_tags_are_explained(void **state _unused_)

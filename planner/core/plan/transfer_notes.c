@@ -1,0 +1,103 @@
+#include "planner/core/plan/transfer_notes.h"
+
+#include "planner/core/model/qemu_defects.h"
+#include "planner/core/model/rekey.h"
+#include "planner/core/plan/predict.h"
+#include "planner/core/plan/speed_limit.h"
+#include "proto/json_read.h"
+
+/* Of each kind, so that a plan of a thousand migrations stays readable. */
+#define NOTES_MAX 4
+
+/* Each of these functions returns a new JSON string, or NULL if there is nothing to say. */
+typedef json_t *describe_action(const struct model *m, const struct planner_action *a);
+
+static bool is_live_migration(const struct model *m, const struct planner_action *a)
+{
+    return a->type == PLAN_MIGRATE && a->how.mode != MIGRATE_OFFLINE && !m->vms[a->vm].carried;
+}
+
+static json_t *describe_copy_defect(const struct model *m, const struct planner_action *a)
+{
+    bool copies = a->type == PLAN_COPY_STORAGE || a->how.storage != MIGRATE_STORAGE_NONE;
+    if (!copies || m->vms[a->vm].state != VM_RUNNING ||
+        !qemu_has_defect(m->hosts[a->from].qemu, QEMU_MIRROR_LOSES_WRITES))
+        return NULL;
+    const struct qemu_defect *defect = qemu_defect_get(QEMU_MIRROR_LOSES_WRITES);
+    return json_sprintf("warning: with QEMU %s, %s (%s); %s", m->hosts[a->from].qemu,
+                        defect->effect, defect->reference, defect->response);
+}
+
+static json_t *describe_replaced_settings(const struct model *m, const struct planner_action *a)
+{
+    if (!is_live_migration(m, a) || !predict_replaces_single_connection(m, a))
+        return NULL;
+    return json_sprintf("%s migrates on parallel connections, without post-copy or xbzrle, "
+                        "because " REKEY_REASON,
+                        vm_label(&m->vms[a->vm]));
+}
+
+static json_t *describe_speed(const struct model *m, const struct planner_action *a)
+{
+    if (!is_live_migration(m, a))
+        return NULL;
+    const struct model_host *source = &m->hosts[a->from];
+    long long link_mbps = speed_link_mbps(m, a->from, a->to);
+    switch (speed_find_bound(m, a)) {
+    case SPEED_BOUND_LINK:
+        if (predict_action_assumes_link_speed(m, a))
+            return NULL; /* "assumed_link_mbps" says so */
+        return json_sprintf("the speed is limited by the link of %lld Mbit/s", link_mbps);
+    case SPEED_BOUND_SITES:
+        return json_sprintf("the speed is limited by the budget of %u Mbit/s between the sites",
+                            a->how.link_mbps);
+    case SPEED_BOUND_HOST:
+        return json_sprintf("the speed is limited to %lld MiB/s by migration.bandwidth_mib_s on %s",
+                            (long long)source->migration_limit_mib_s, source->name);
+    case SPEED_BOUND_OPTIONAL:
+        return json_sprintf("the speed is limited to %d %% of the link of %lld Mbit/s, which "
+                            "leaves the rest for guests and storage",
+                            SPEED_OPTIONAL_PERCENT, link_mbps);
+    case SPEED_BOUND_SETTING:
+        return json_sprintf("the speed is limited to %u MiB/s by %s", a->how.bandwidth_mib_s,
+                            predict_describe_bandwidth_setting(m, a));
+    }
+    return NULL;
+}
+
+static bool has_note(const json_t *notes, const json_t *note)
+{
+    JSON_EACH (other, notes)
+        if (json_equal(other, note))
+            return true;
+    return false;
+}
+
+static void add_notes(const struct model *m, const struct planner_result *r,
+                      describe_action *describe, json_t *notes)
+{
+    size_t limit = json_array_size(notes) + NOTES_MAX;
+    for (int i = 0; i < r->n_actions && json_array_size(notes) < limit; i++) {
+        json_t *note = describe(m, &r->actions[i]);
+        if (note != NULL && !has_note(notes, note))
+            json_array_append(notes, note);
+        json_decref(note);
+    }
+}
+
+void transfer_notes_write(const struct model *m, const struct planner_result *r, json_t *forecast)
+{
+    for (int i = 0; i < r->n_actions; i++) {
+        if (!predict_action_assumes_link_speed(m, &r->actions[i]))
+            continue;
+        json_object_set_new(forecast, "assumed_link_mbps", json_integer(SPEED_ASSUMED_LINK_MBPS));
+        break;
+    }
+    json_t *notes = json_array();
+    add_notes(m, r, describe_copy_defect, notes);
+    add_notes(m, r, describe_replaced_settings, notes);
+    add_notes(m, r, describe_speed, notes);
+    if (json_array_size(notes) > 0)
+        json_object_set(forecast, "transfer_notes", notes);
+    json_decref(notes);
+}
