@@ -478,6 +478,9 @@ enum refusal_by {
       "free disk space; the agent stops if it cannot write its journal")                           \
     X(CLOCK_FREE, OF_HOST, FINAL, BY_DOCTOR, "the host's clock is not synchronised",               \
       "run chrony or systemd-timesyncd")                                                           \
+    X(QEMU_DEFECT, OF_HOST, ADVICE, BY_DOCTOR,                                                     \
+      "the host's QEMU has a known defect that affects migrations",                                \
+      "upgrade QEMU, or follow the advice in the message")                                         \
     X(NO_TEMPERATURE, OF_HOST, ADVICE, BY_DOCTOR,                                                  \
       "the host has no CPU temperature sensor, so overheating cannot trigger migrations",          \
       "load the sensor's driver (modprobe coretemp or k10temp); skein sensors lists the "          \

@@ -9,6 +9,8 @@
 #include "agent/io/http/json.h"
 #include "agent/io/http/query.h"
 #include "planner/core/model/blocker.h"
+#include "planner/core/model/qemu_defects.h"
+#include "planner/core/model/rekey.h"
 #include "proto/base/clock.h"
 #include "proto/base/util.h"
 
@@ -170,6 +172,28 @@ void doctor_manager(const Skein__Managed *managed, struct hv_findings *f)
                        managed->manager, managed->closed);
 }
 
+static bool is_too_large_for_one_connection(const Skein__VmDetail *vm)
+{
+    const struct rekey_vm size = {.memory_mib = (int64_t)vm->memory_mib, .machine = vm->machine};
+    return rekey_assess(&(struct migration_choice){0}, &size) == REKEY_LIKELY;
+}
+
+void doctor_qemu(const char *version, Skein__VmDetail *const *vms, size_t n_vms,
+                 struct hv_findings *f)
+{
+    bool has_large_vm = false;
+    for (size_t i = 0; i < n_vms; i++)
+        has_large_vm = has_large_vm || is_too_large_for_one_connection(vms[i]);
+    for (enum qemu_defect_id id = 0; id < QEMU_DEFECT_COUNT; id++) {
+        const struct qemu_defect *defect = qemu_defect_get(id);
+        /* Skein's workaround for the key update does not protect users of virsh. */
+        bool needs_action = defect->needs_upgrade || (id == QEMU_TLS_KEY_UPDATE && has_large_vm);
+        if (needs_action && qemu_has_defect(version, id))
+            finding_advise(f, "QEMU_DEFECT", defect->response, "with QEMU %s, %s (%s)", version,
+                           defect->effect, defect->reference);
+    }
+}
+
 /* What its files say, and what its hypervisor does; a silent one is a finding, too. */
 static void answer_host(const struct doctor *d, uint64_t token, const struct hv_result *result)
 {
@@ -178,6 +202,8 @@ static void answer_host(const struct doctor *d, uint64_t token, const struct hv_
     doctor_host(&d->conf, wall_now(), &all);
     if (own != NULL && own->capability != NULL) {
         doctor_manager(own->capability->managed, &all);
+        if (d->conf.libvirt_directory != NULL)
+            doctor_qemu(own->capability->qemu, own->vms, own->n_vms, &all);
     } else if (d->conf.node != NULL) { /* a KubeVirt node is not observed until KubeVirt responds */
         _cleanup_(freep) char *problem = node_manager_problem(d->conf.node, clock_mono());
         Skein__Managed managed = SKEIN__MANAGED__INIT;

@@ -48,4 +48,8 @@ void doctor_host(const struct doctor_conf *conf, msec wall, struct hv_findings *
 /* Adds how the host stands with another manager; NULL: it has none. */
 void doctor_manager(const Skein__Managed *managed, struct hv_findings *f);
 
+/* Reports the known defects of this QEMU version that require an action of the operator. */
+void doctor_qemu(const char *version, Skein__VmDetail *const *vms, size_t n_vms,
+                 struct hv_findings *f);
+
 #endif

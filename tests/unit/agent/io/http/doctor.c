@@ -414,9 +414,25 @@ static void a_manager_is_asked_after(void **state)
     assert_true(has(&f, "MANAGER_SILENT") && has(&f, "MANAGER_CLOSED"));
 }
 
+static void defects_of_qemu_are_reported_if_they_need_an_action(void **state _unused_)
+{
+    struct hv_findings f = {0};
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT, *vms[] = {&vm};
+    vm.memory_mib = 4096;
+    doctor_qemu("10.0.13", vms, 1, &f);
+    assert_int_equal(f.n, 0);
+    vm.memory_mib = 65536;
+    doctor_qemu("10.0.2", vms, 1, &f);
+    assert_int_equal(f.n, 2);
+    assert_non_null(strstr(f.items[0].remedy, "--parallel"));
+    assert_non_null(strstr(f.items[1].evidence, "disk copy"));
+    assert_string_equal(f.items[1].code, "QEMU_DEFECT");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(defects_of_qemu_are_reported_if_they_need_an_action),
         cmocka_unit_test(what_is_wrong_is_found),
         cmocka_unit_test(verification_is_on_unless_switched_off),
         cmocka_unit_test(each_daemon_has_its_file),
