@@ -5,6 +5,7 @@
  * filter needs a worker, so its answer may be up to ANSWER_FRESH_MS old. Without an answer, nothing
  * starts. */
 
+#include "agent/core/execution/rekey_guard.h"
 #include "agent/core/fleet/defined_twice.h"
 #include "agent/core/fleet/disk_check.h"
 #include "agent/core/fleet/idle_guards.h"
@@ -410,6 +411,14 @@ static int check_storage(const struct drive *v, struct err *err)
     return -(int)err->code;
 }
 
+static int check_single_connection(const struct drive *v, struct err *err)
+{
+    const struct plan_move *m = v->i->move;
+    const struct view_host *from = view_find(v->view, m->from);
+    return rekey_guard_check_source(&m->how, view_vm_on(v->view, m->from, m->uuid),
+                                    from != NULL ? from->capability : NULL, REKEY_NEAR, err);
+}
+
 /* The destination cannot see the VMs of other hosts that use its files. */
 static int check_replaced_disks(const struct drive *v, struct err *err)
 {
@@ -484,7 +493,8 @@ bool leader_validate(const struct drive *v)
         return false;
     if (m->type == PLAN_MIGRATE &&
         (check_jobs(v, &why) < 0 || check_storage(v, &why) < 0 ||
-         check_replaced_disks(v, &why) < 0 || leader_check_link(v, &why) < 0))
+         check_replaced_disks(v, &why) < 0 || leader_check_link(v, &why) < 0 ||
+         check_single_connection(v, &why) < 0))
         return hold_back_after_check(v, &why);
     struct validation *x = validation_of(v->d, v->p);
     bool filtered = m->type == PLAN_MIGRATE && has_policy(v->d, v->state, v->p);

@@ -56,6 +56,13 @@ static const struct entry {
       "a post-copy migration lost its connection, and the VM's memory is split between two hosts",
       "do not resume the VM on the source; repair the migration network and recover the "
       "migration; as a last resort, restart the VM, which loses its memory contents"}},
+    {CAUSE_TLS_KEY_UPDATE,
+     ERR_OK,
+     {NULL},
+     {"tls-key-update",
+      "the migration was stopped before a defect of QEMU could crash the VM, which still runs on "
+      "the source",
+      "migrate the VM with --parallel 2, and without post-copy or xbzrle"}},
     {CAUSE_RESUME_FAILURE,
      ERR_OK,
      {NULL},
@@ -82,7 +89,7 @@ static const struct entry {
      ERR_OK,
      {"NAME_TAKEN"},
      {"name-taken", "the destination has another VM with the same name",
-      "rename one of the VMs (virsh domrename), or undefine the other VM if it is a leftover"}},
+      "rename one of the VMs (virsh domrename)"}},
     {CAUSE_BLOCK_JOB,
      ERR_OK,
      {"BLOCK_JOB", "BACKUP"},

@@ -4,6 +4,7 @@
 #include "agent/core/plan/failure.h"
 #include "agent/core/plan/origin.h"
 #include "agent/core/plan/plan.h"
+#include "planner/core/model/rekey.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
@@ -241,7 +242,10 @@ static msec real_ms(msec estimate, const struct hv_clock *clock)
 static json_t *move_json(const struct plan *p, const struct plan_item *i,
                          const struct hv_clock *clock)
 {
-    const struct plan_move *m = i->move;
+    struct plan_move performed = *i->move;
+    if (i->report != NULL && i->report->parallel > 0)
+        rekey_use_connections(&performed.how, i->report->parallel);
+    const struct plan_move *m = &performed;
     json_t *o = result_json(i);
     json_object_set_new(o, "type", json_string(plan_action_type_name(m->type)));
     json_object_set_new(o, "vm", json_string(m->vm));

@@ -7,6 +7,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/preview.h"
+#include "agent/ctl/common/vm_connections.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/vm_holds.h"
 #include "agent/ctl/plan/placement.h"
@@ -160,7 +161,19 @@ static void warn_of_holds(const struct cli *cli, const json_t *vm)
                 text_of(row, "vm"), text_or(row, "person", "its metadata"), text_of(row, "until"));
 }
 
-static int request(const struct cli *cli, const struct sign_args *args, json_t *how,
+/* The planner cannot change signed settings, so the connections are chosen before the signature. */
+static json_t *make_safe_parameters(const struct migration_choice *asked, const json_t *vm)
+{
+    struct migration_choice how = *asked;
+    if (vm_choose_connections(vm, &how) && rekey_needs_one_connection(asked))
+        fprintf(stderr,
+                "warning: this VM migrates on %u connections, without post-copy or xbzrle, "
+                "because " REKEY_REASON "\n",
+                how.parallel);
+    return migration_request(&how);
+}
+
+static int request(const struct cli *cli, const struct sign_args *args, bool has_settings,
                    const struct migration_choice *choice, struct signer **signer, json_t **ret,
                    struct err *err)
 {
@@ -189,8 +202,8 @@ static int request(const struct cli *cli, const struct sign_args *args, json_t *
                                 text_or(vm, "name", ""), "uuid", text_or(vm, "uuid", ""), "to", to);
     if (command == NULL)
         return err_set(err, ERR_INVALID, "the host name is not valid UTF-8 text");
-    if (how != NULL)
-        json_object_set(command, "parameters", how);
+    if (has_settings)
+        json_object_set_new(command, "parameters", make_safe_parameters(choice, vm));
     rc = post_request(cli, *signer, command, ret, err);
     if (rc < 0 && rc != -ERR_TIMEOUT && chosen != NULL) { /* after a timeout, a plan may follow */
         _cleanup_json_ json_t *released = NULL;
@@ -225,9 +238,12 @@ CLI_COMMAND(
            "offline: migrate a VM that is shut off. Post-copy requires\n"
            "postcopy_allowed in the VM's metadata"),
     OPTION("--xbzrle", a.args.xbzrle, "compress pages that are sent more than once"),
-    OPTION("--parallel N", a.args.parallel, "use N connections"),
+    OPTION("--parallel N", a.args.parallel,
+           "use N connections; a VM above 8 GiB always gets at least 2"),
     OPTION("--no-auto-converge", a.args.steady, "do not throttle the guest's CPUs"),
-    OPTION("--bandwidth MIB", a.args.bandwidth, "limit the bandwidth to MIB MiB/s"),
+    OPTION("--bandwidth MIB", a.args.bandwidth,
+           "use at most MIB MiB/s instead of the link's speed; the source's\n"
+           "migration.bandwidth_mib_s and a site's budget still apply"),
     OPTION("--downtime MS", a.args.downtime,
            "limit the downtime to MS milliseconds; the VM's own limit also\n"
            "applies"),
@@ -273,11 +289,9 @@ CLI_COMMAND(
                          "--storage keeps the VM on its host, so do not specify a destination");
     if (cli->n_operands == 1 && a.args.place == NULL && how.accepted != 0)
         return cli_usage(cli, "the destination host is missing, and --accept-loss requires one");
-    _cleanup_json_ json_t *parameters =
-        way_given(&a.args) || a.args.place != NULL || how.accepted != 0 ? migration_request(&how)
-                                                                        : NULL;
+    bool has_settings = way_given(&a.args) || a.args.place != NULL || how.accepted != 0;
     _cleanup_(sign_closep) struct signer *signer = NULL;
-    if (request(cli, &a.sign, parameters, &how, &signer, &answer, err) < 0) {
+    if (request(cli, &a.sign, has_settings, &how, &signer, &answer, err) < 0) {
         const char *to = cli->n_operands > 1 ? cli->operands[1] : "";
         if (a.wait.given && a.wait.seconds == NULL && isdigit((unsigned char)to[0]))
             fputs("hint: to limit the wait, write --wait=SECONDS\n", stderr);

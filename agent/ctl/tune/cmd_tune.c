@@ -7,6 +7,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
 #include "agent/ctl/common/output.h"
+#include "agent/ctl/common/vm_connections.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
@@ -273,6 +274,13 @@ static int try_all(const struct tuning *t, const struct programme *p, json_t *do
         json_t *trial = json_pack("{s:s, s:s}", "way", words, "to", to);
         json_array_append_new(trials, trial);
         struct migration_choice how = within_limits(p, way);
+        if (vm_choose_connections(t->listed, &how) && rekey_needs_one_connection(&way)) {
+            json_object_set_new(trial, "state", json_string("REFUSED"));
+            json_object_set_new(trial, "message",
+                                json_string("the VM is too large: " REKEY_REASON));
+            say_trial(trial);
+            continue;
+        }
         if (trial_run(t, to, &how, trial, err) < 0)
             stop(doc, err->msg);
         say_trial(trial);
@@ -354,6 +362,7 @@ static int run(const struct cli *cli, const struct tune_args *a, struct programm
                              .vm = text_or(vm, "name", ""),
                              .uuid = text_or(vm, "uuid", ""),
                              .home = text_or(vm, "host", ""),
+                             .listed = vm,
                              .interrupted = &interrupted,
                              .until = clock_mono() + p->for_s * 1000};
     return tune(&t, p, page, err);

@@ -16,6 +16,7 @@ struct tuning { /* everything is borrowed */
     const struct signer *asker, *approver; /* approver NULL: the asker where that may; or others */
     const char *ticket;                    /* may be NULL */
     const char *vm, *uuid, *home;
+    const json_t *listed; /* the VM as GET /v1/vms lists it */
     const volatile sig_atomic_t *interrupted;
     msec until; /* monotonic time after which no new trial migration starts */
 };

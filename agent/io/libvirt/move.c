@@ -12,6 +12,7 @@
 #include "agent/io/libvirt/site_link.h"
 #include "agent/io/libvirt/site_move.h"
 #include "agent/io/libvirt/state.h"
+#include "planner/core/model/rekey.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
@@ -361,6 +362,9 @@ int libvirt_progress(struct hypervisor *hv, const char *uuid, struct hv_progress
     ret->remaining_mib = job_number(p.items, p.n, VIR_DOMAIN_JOB_DATA_REMAINING) >> 20;
     ret->transferred_mib = job_number(p.items, p.n, VIR_DOMAIN_JOB_DATA_PROCESSED) >> 20;
     ret->elapsed_ms = job_number(p.items, p.n, VIR_DOMAIN_JOB_TIME_ELAPSED);
+    ret->tls_records =
+        rekey_count_records(job_number(p.items, p.n, VIR_DOMAIN_JOB_MEMORY_PROCESSED),
+                            job_number(p.items, p.n, VIR_DOMAIN_JOB_MEMORY_NORMAL), page);
     ret->dirty_milli_mib_s =
         job_rate(job_number(p.items, p.n, VIR_DOMAIN_JOB_MEMORY_DIRTY_RATE) * page);
     ret->bandwidth_milli_mib_s = job_rate(job_number(p.items, p.n, VIR_DOMAIN_JOB_MEMORY_BPS));

@@ -1,0 +1,79 @@
+/* The hosts keep a migration below the TLS key update, whatever its plan says. */
+#include "tests/lib/test.h"
+
+#include "agent/core/execution/rekey_guard.h"
+
+static const struct migration_choice precopy = {.auto_converge = true, .downtime_ms = 512};
+static const struct migration_choice postcopy = {.mode = MIGRATE_POSTCOPY};
+
+static Skein__VmDetail vm_of(uint64_t gib)
+{
+    Skein__VmDetail vm = SKEIN__VM_DETAIL__INIT;
+    vm.has_memory_mib = 1;
+    vm.memory_mib = gib * 1024;
+    return vm;
+}
+
+/* For a VM of 8 GiB. */
+static enum rekey_advice advice_after(const struct migration_choice *how, uint64_t sent_gib)
+{
+    const Skein__VmDetail vm = vm_of(8);
+    const struct hv_progress progress = {
+        .running = true, .total_mib = 8192, .tls_records = sent_gib << 19};
+    return rekey_guard_check_progress(how, &vm, &progress);
+}
+
+static void the_source_replaces_an_unsafe_connection(void **state _unused_)
+{
+    const Skein__VmDetail small = vm_of(4), large = vm_of(1024);
+    assert_int_equal(rekey_guard_choose_connections(&precopy, &large, false), 8);
+    assert_int_equal(rekey_guard_choose_connections(&postcopy, &large, false), 8);
+    assert_int_equal(rekey_guard_choose_connections(&precopy, &small, false), 0);
+    assert_int_equal(rekey_guard_choose_connections(&precopy, &small, true), 2);
+}
+
+static void precopy_is_aborted_with_room_for_the_switchover(void **state _unused_)
+{
+    assert_int_equal(advice_after(&precopy, 22), REKEY_CONTINUE);
+    assert_int_equal(advice_after(&precopy, 23), REKEY_ABORT);
+    assert_int_equal(advice_after(&(struct migration_choice){.downtime_ms = 60000}, 16),
+                     REKEY_ABORT);
+    assert_int_equal(advice_after(&(struct migration_choice){.parallel = 2}, 70), REKEY_CONTINUE);
+    assert_int_equal(advice_after(&(struct migration_choice){.plain = true}, 70), REKEY_CONTINUE);
+}
+
+static void postcopy_starts_only_while_all_memory_fits(void **state _unused_)
+{
+    assert_int_equal(advice_after(&postcopy, 15), REKEY_CONTINUE);
+    assert_int_equal(advice_after(&postcopy, 16), REKEY_SWITCH);
+    assert_int_equal(advice_after(&postcopy, 20), REKEY_ABORT);
+    const struct hv_progress switched = {.postcopy = true, .tls_records = REKEY_RECORDS};
+    assert_int_equal(rekey_guard_check_progress(&postcopy, NULL, &switched), REKEY_CONTINUE);
+}
+
+static void an_older_source_needs_parallel_connections(void **state _unused_)
+{
+    struct err err = {0};
+    const Skein__VmDetail vm = vm_of(4);
+    const struct migration_choice parallel = {.parallel = 2};
+    Skein__HostCapability source = SKEIN__HOST_CAPABILITY__INIT;
+    source.has_speaks = 1;
+    source.speaks = 14;
+    assert_err(rekey_guard_check_source(&precopy, &vm, &source, REKEY_NEAR, &err), &err,
+               ERR_INCOMPATIBLE, "--parallel 2");
+    assert_ok(rekey_guard_check_source(&precopy, &vm, &source, REKEY_LIKELY, &err), &err);
+    assert_ok(rekey_guard_check_source(&parallel, &vm, &source, REKEY_NEAR, &err), &err);
+    source.speaks = 15;
+    assert_ok(rekey_guard_check_source(&precopy, &vm, &source, REKEY_NEAR, &err), &err);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_source_replaces_an_unsafe_connection),
+        cmocka_unit_test(precopy_is_aborted_with_room_for_the_switchover),
+        cmocka_unit_test(postcopy_starts_only_while_all_memory_fits),
+        cmocka_unit_test(an_older_source_needs_parallel_connections),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
