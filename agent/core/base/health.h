@@ -17,7 +17,7 @@
       "the agent")                                                                                 \
     X(HOST_SILENT, "warning", "a host is unreachable",                                             \
       "on @, run: systemctl status skein-agent; if the host is intentionally off, run: skein "     \
-      "maintenance @")                                                                             \
+      "host maintenance @")                                                                        \
     X(HOST_LOST, "error", "a host with protected VMs is lost",                                     \
       "check that @ is powered off, then run: skein ha confirm @")                                 \
     X(VMS_DOWN, "error", "VMs stopped without a shutdown and are not running",                     \
@@ -35,7 +35,7 @@
     X(HA_UNCHECKED, "warning", "the leader cannot check whether VMs would restart",                \
       "read the log of the leader's agent; restarts do not depend on this check")                  \
     X(START_ORDER, "warning", "a VM's start order is invalid",                                     \
-      "correct the tags ha.after and ha.after-timeout; to list them, run: skein tag @")            \
+      "correct the tags ha.after and ha.after-timeout; to list them, run: skein vm tag @")         \
     X(HA_INEFFECTIVE, "error", "the signature that enabled high availability is no longer valid",  \
       "as an admin, run: skein ha enable")                                                         \
     X(INVENTORY_FULL, "warning", "the VM inventory is full",                                       \
