@@ -275,6 +275,7 @@ static const struct field host_fields[] = {
 static const struct model_host host_unknown = {.observed_at = QUANTITY_UNKNOWN,
                                                .incarnation = QUANTITY_UNKNOWN,
                                                .voter = TRI_UNKNOWN,
+                                               .counts_tls_records = TRI_UNKNOWN,
                                                .cpu_class = MODEL_NONE,
                                                .cores = QUANTITY_UNKNOWN,
                                                .cpu_overcommit = 1000,
