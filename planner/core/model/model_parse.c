@@ -152,6 +152,17 @@ static int read_link(struct fields_ctx *c, const struct jnode *v, const struct w
 
 DEFINE_LIST_READER(read_links, struct model, links, n_links, read_link)
 
+static int read_definition(struct fields_ctx *c, const struct jnode *v, const struct where *w,
+                           struct model_vm *ret)
+{
+    struct raw_vm raw;
+    int rc = model_read_vm(c, v, w, &raw);
+    *ret = raw.vm;
+    return rc;
+}
+
+DEFINE_LIST_READER(read_definitions, struct model, definitions, n_definitions, read_definition)
+
 static int read_schema(struct fields_ctx *c, const struct jnode *v, const struct where *w,
                        void *obj _unused_)
 {
@@ -202,6 +213,7 @@ static const struct field top_fields[] = {
     {"history", FIELD_ANY, 0, NULL},
     {"in_flight", FIELD_CALL, 0, read_in_flight},
     {"reservations", FIELD_CALL, 0, read_reservations},
+    {"definitions", FIELD_CALL, 0, read_definitions},
     {"site_links", FIELD_CALL, 0, read_links},
     {"policies", FIELD_ANY, 0, NULL},
     {"decision_state", FIELD_ANY, 0, NULL},
