@@ -297,9 +297,10 @@ static CLI_COMMAND(
     int rc;
     if (fetch_host(cli, cli->operands[0], &ha, err) < 0)
         return cli_failed(err);
-    _cleanup_(freep) char *question =
-        xasprintf("Delete the records and definitions of the %zu VMs of host %s?",
-                  json_array_size(json_object_get(ha, "vms")), cli->operands[0]);
+    _cleanup_(freep) char *question = xasprintf(
+        "The stored definitions may be the last copies; skein ha definition prints them.\n"
+        "Delete the records and definitions of the %zu VMs of host %s?",
+        json_array_size(json_object_get(ha, "vms")), cli->operands[0]);
     if ((rc = sign_prompt_for_confirmation(cli, &sign, question)) != 0)
         return rc;
     return submit(cli, &sign,

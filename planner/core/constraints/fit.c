@@ -499,7 +499,8 @@ static enum fit_code check_saved_image(const struct model_vm *vm, const struct m
                                  "would restore at the VM's next start",
                                  h->name, vm->name);
     return fit_relax(ret, c, "saved_image", QUANTITY_UNKNOWN, vm->name,
-                     "delete /var/lib/libvirt/qemu/save/%s.save on %s", vm->name, h->name);
+                     "move /var/lib/libvirt/qemu/save/%s.save on %s to another directory", vm->name,
+                     h->name);
 }
 
 /* The destination's libvirt rejects the migration cookie in both cases, also offline
