@@ -252,6 +252,8 @@ Skein__ActionReport action_report(const struct action *a, const struct step *s)
     if (a->has_sent_data)
         CODEC_SET(&report, setup_ms, (uint64_t)a->setup_ms);
     report.permit = r->permit != NULL ? r->permit->id : NULL;
+    report.has_parallel = r->has_parallel;
+    report.parallel = r->parallel;
     report.evidence = r->evidence;
     report.holder = r->holder;
     return report;

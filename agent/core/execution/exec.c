@@ -6,6 +6,9 @@
 #include "agent/core/execution/action.h"
 #include "agent/core/fleet/concurrency.h"
 #include "agent/core/state/state.h"
+#include "planner/core/model/rekey.h"
+#include "proto/base/cause.h"
+#include "proto/base/texts.h"
 #include "proto/codec.h"
 
 #define REPORT_FIRST 1000
@@ -75,6 +78,8 @@ static void take_parameters(struct action *a, const struct plan_move *m)
              : m->type == PLAN_START        ? &start_way
                                             : &vm_way;
     a->move.how = m->how;
+    if (a->record->parallel > 0)
+        rekey_use_connections(&a->move.how, a->record->parallel);
     a->move.map = m->map != NULL ? *m->map : (struct site_map){0};
     a->move.bandwidth_mib_s = m->how.bandwidth_mib_s;
     a->estimate_ms = m->slow_estimate_ms;
@@ -383,6 +388,8 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     struct action *a = find(e, permit->plan, permit->action);
     msec deadline = deadline_before(e, permit);
     bool lacks_zstd = a != NULL && strstr(or_empty(a->record->message), "zstd") != NULL;
+    bool reached_record_budget =
+        a != NULL && (a->record->parallel > 0 || text_is(a->record->cause, CAUSE_TLS_KEY_UPDATE));
     if (a != NULL) /* what became of the earlier attempt is told and audited */
         action_remove(e, s, a);
     a = action_add(e, record_new(body, move, start));
@@ -392,6 +399,7 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     take_parameters(a, move);
     if (lacks_zstd) /* libvirt does not report whether QEMU was built with zstd */
         a->move.how.zstd_level = 0;
+    a->reached_record_budget = reached_record_budget;
     a->move.privileged = verdict.has_threshold;
     if (definition != NULL)
         restart_take(a, definition, start);

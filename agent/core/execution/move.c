@@ -2,10 +2,12 @@
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
+#include "agent/core/execution/rekey_guard.h"
 #include "agent/core/fleet/site_mapping.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/permits/hook.h"
 #include "agent/core/state/state.h"
+#include "proto/base/cause.h"
 #include "proto/codec.h"
 
 #define CONFIRM_PATIENCE 15000  /* ms to get the voters' word; the planner asks again */
@@ -255,9 +257,20 @@ static void ask_reserve(struct exec *e, struct action *a, struct step *s)
     move_request_dest_reservation(a, s, &fresh, s->conf->source_addresses);
 }
 
+static void choose_connections(const struct exec *e, struct action *a, const struct step *s)
+{
+    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
+    uint32_t n = rekey_guard_choose_connections(&a->move.how, vm, a->reached_record_budget);
+    if (n == 0 || carry_is(a))
+        return;
+    CODEC_SET(a->record, parallel, n);
+    rekey_use_connections(&a->move.how, n);
+}
+
 /* Journal first: the shell makes it durable before it gives the job to the hypervisor. */
 static void start(struct exec *e, struct action *a, struct step *s)
 {
+    choose_connections(e, a, s);
     msec timeout = MAX(s->conf->action_timeout, sat_mul(4, a->estimate_ms));
     a->move.timeout_ms = (uint32_t)MIN(timeout, (msec)UINT32_MAX);
     action_set_end(a, s);
@@ -364,6 +377,24 @@ static void switch_over(struct action *a, struct step *s)
     action_audit(a, s, "move.postcopy");
     action_job(a, s, HV_POSTCOPY);
     a->switch_mono = MAX(s->now.mono, (msec)1);
+}
+
+/* Returns false if the migration is being aborted. The leader retries after ERR_HYPERVISOR. */
+static bool guard_key_update(const struct exec *e, struct action *a, struct step *s)
+{
+    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
+    enum rekey_advice advice = rekey_guard_check_progress(&a->move.how, vm, &a->progress);
+    if (advice == REKEY_CONTINUE || a->ladder.switched)
+        return true;
+    if (advice == REKEY_SWITCH) {
+        switch_over(a, s);
+        return true;
+    }
+    if (a->outcome.code == ERR_OK)
+        err_set_cause(&a->outcome, ERR_HYPERVISOR, CAUSE_TLS_KEY_UPDATE,
+                      "the migration was aborted as a precaution, because " REKEY_REASON);
+    a->run_until_mono = MIN(a->run_until_mono, s->now.mono);
+    return false;
 }
 
 /* The next step of the ladder, or its end. */
@@ -626,7 +657,8 @@ bool move_hv(struct exec *e, struct action *a, struct step *s, const struct hv_r
                 action_job(a, s, HV_TUNE);
             a->progress = result->progress;
             measure_setup(a);
-            climb(a, s);
+            if (guard_key_update(e, a, s))
+                climb(a, s);
             convergence_phase(&a->ladder, phase, sizeof phase);
             action_progress(e, a, s, phase);
         }

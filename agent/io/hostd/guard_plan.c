@@ -6,6 +6,7 @@
 #include "agent/core/orders/admin.h"
 #include "agent/core/permits/verify.h"
 #include "agent/io/hostd/guard_priv.h"
+#include "planner/core/model/rekey.h"
 #include "planner/core/model/shipped.h"
 #include "proto/base/texts.h"
 
@@ -240,7 +241,11 @@ static int apply_grant(const struct check *c, const struct grant *grant, struct 
     memcpy(move->vm, grant->move.vm, sizeof move->vm);
     memcpy(move->copy, grant->move.copy, sizeof move->copy);
     bool lacks_zstd = move->how.zstd_level == 0; /* the agent may turn zstd off */
+    uint32_t connections = MIN(move->how.parallel, (uint32_t)MIGRATION_CONNECTIONS_MAX);
     move->how = grant->move.how;
+    /* The agent may also replace a single TLS connection by parallel ones. */
+    if (connections > 1 && rekey_assess(&move->how, &(struct rekey_vm){0}) != REKEY_NONE)
+        rekey_use_connections(&move->how, connections);
     if (lacks_zstd)
         move->how.zstd_level = 0;
     move->map = grant->move.map;
