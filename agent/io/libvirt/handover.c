@@ -1,7 +1,7 @@
 #include "agent/io/libvirt/handover.h"
 
 #include "agent/core/base/handover.h"
-#include "agent/io/libvirt/rbd.h"
+#include "agent/io/libvirt/rbd_watch.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 
@@ -87,7 +87,7 @@ void handover_prepare_before_migration(struct libvirt *lv, virDomainPtr dom,
         return;
     if (connect_peer(lv, move, LIBVIRT_PEER_ASK, &peer, &ignored) == 0)
         ret->destination = TAKE_PTR(peer.conn);
-    ret->ceph_clients = rbd_list_clients(dom);
+    ret->ceph = rbd_watch_new(dom);
 }
 
 int handover_resume_vm_on_destination(struct libvirt *lv, const struct handover *h,
@@ -110,19 +110,19 @@ void handover_blocklist_ceph_clients(const struct handover *h, virDomainPtr dom,
 {
     struct hv_seen there;
     struct err ignored;
-    if (json_object_size(h->ceph_clients) == 0 || !libvirt_domain_is_running(dom))
+    if (h->ceph == NULL || !libvirt_domain_is_running(dom))
         return;
     /* Use only the existing connection: a new one has no keepalive and could hang on libvirtd. */
     bool is_gone = h->destination != NULL &&
                    libvirt_look_on(h->destination, move->uuid, &there, &ignored) == 0 &&
                    (!there.present || there.state == SKEIN__VM_STATE__VM_STOPPED);
     if (!is_gone)
-        rbd_blocklist_new_clients(dom, h->ceph_clients);
+        rbd_watch_blocklist_destination(h->ceph);
 }
 
 void handover_done(struct handover *h)
 {
     if (h->destination != NULL)
         virConnectClose(h->destination);
-    json_decref(h->ceph_clients);
+    rbd_watch_free(h->ceph);
 }

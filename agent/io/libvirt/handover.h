@@ -11,7 +11,7 @@
 struct handover {
     bool is_active;
     virConnectPtr destination; /* opened early to shorten the downtime; may be NULL */
-    json_t *ceph_clients;      /* the Ceph clients before the migration (rbd.h) */
+    struct rbd_watch *ceph;    /* NULL if the VM has no Ceph clients */
 };
 
 void handover_prepare_before_migration(struct libvirt *lv, virDomainPtr dom,

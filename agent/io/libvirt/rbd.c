@@ -211,15 +211,19 @@ static void blocklist(virDomainPtr dom, const struct rbd_disk *disk, const char 
                  virDomainGetName(dom), client, disk->image);
 }
 
-void rbd_blocklist_new_clients(virDomainPtr dom, json_t *before)
+void rbd_blocklist_new_clients(virDomainPtr dom, json_t *before, json_t *after)
 {
     _cleanup_(rbd_disks_done) struct rbd_disks disks = {0};
     msec deadline = clock_mono() + EVICT_TIMEOUT_MS;
     read_disks(dom, &disks);
     for (const struct rbd_disk *disk = disks.items; disk < disks.items + disks.n; disk++) {
         const json_t *known = json_object_get(before, disk->image);
-        _cleanup_json_ json_t *now = known != NULL ? watchers_of(dom, disk, deadline) : NULL;
-        JSON_EACH_MEMBER (client, unused, now)
+        if (known == NULL)
+            continue;
+        _cleanup_json_ json_t *later = json_incref(json_object_get(after, disk->image));
+        if (later == NULL)
+            later = watchers_of(dom, disk, deadline);
+        JSON_EACH_MEMBER (client, unused, later)
             if (json_object_get(known, client) == NULL && is_on_other_host(client))
                 blocklist(dom, disk, client, deadline);
     }

@@ -16,9 +16,10 @@ void rbd_evict_old_clients(virConnectPtr conn, const char *vm, const char *defin
  * image is left out if Ceph does not respond. */
 json_t *rbd_list_clients(virDomainPtr dom);
 
-/* Blocklists the clients on other hosts that have opened these images since `before` was listed.
+/* Blocklists the clients on other hosts that have opened these images between the two listings.
+ * An image that is missing from `after`, which may be NULL, is listed now.
  * Call this only while the VM is running on this host. A failure is logged. */
-void rbd_blocklist_new_clients(virDomainPtr dom, json_t *before);
+void rbd_blocklist_new_clients(virDomainPtr dom, json_t *before, json_t *after);
 
 /* Adds a finding if the Ceph user of a running VM cannot blocklist a client. */
 void rbd_examine(virConnectPtr conn, struct hv_findings *ret);
