@@ -90,21 +90,6 @@ void action_job_over(struct action *a, struct step *s)
     action_journal(a, s, a->record->state);
 }
 
-void action_set_end(struct action *a, const struct step *s)
-{
-    Skein__JournalRecord *r = a->record;
-    msec any = MAX(s->conf->action_timeout, sat_mul(4, a->estimate_ms));
-    a->run_until_mono = sat_add(s->now.mono, any);
-    if (a->move.how.deadline_s == 0)
-        return;
-    /* A host's clock begins anew with its power: what it said before may be far away. */
-    msec latest = sat_add(s->now.mono, (msec)a->move.how.deadline_s * 1000);
-    if (!r->has_deadline_mono_ms || (msec)r->deadline_mono_ms > latest)
-        r->deadline_mono_ms = (uint64_t)latest;
-    r->has_deadline_mono_ms = 1;
-    a->run_until_mono = MIN(a->run_until_mono, (msec)r->deadline_mono_ms);
-}
-
 bool action_is_late(const struct action *a, const struct step *s)
 {
     return a->record->has_deadline_mono_ms && s->now.mono >= (msec)a->record->deadline_mono_ms;

@@ -4,6 +4,7 @@
 
 #include "agent/core/execution/convergence.h"
 #include "agent/core/execution/exec.h"
+#include "agent/core/execution/headway.h"
 #include "agent/core/permits/budget.h"
 #include "agent/core/permits/confirm.h"
 #include "agent/core/permits/verify.h"
@@ -155,8 +156,11 @@ struct action {
 
     /* while it runs */
     msec run_until_mono;
-    msec tick_mono;     /* RUNNING: last; 0: not yet */
-    msec adopted_began; /* ADOPTED: when that job began, as job_began of a glance */
+    struct headway headway;
+    msec resent_mono;                /* when data was last sent without an advance; 0: never */
+    bool forbids_synchronous_writes; /* because of a defect in this host's QEMU */
+    msec tick_mono;                  /* RUNNING: last; 0: not yet */
+    msec adopted_began;              /* ADOPTED: when that job began, as job_began of a glance */
     uint64_t progress_job, abort_job;
     msec progress_mono, abort_mono;
     struct hv_progress progress;
@@ -236,9 +240,6 @@ void action_job_over(struct action *a, struct step *s);
 void action_audit(const struct action *a, struct step *s, const char *event);
 /* "move.started", "standby.started", "wake.started": what is "started". */
 void action_audit_what(const struct action *a, struct step *s, const char *what);
-/* It begins, or goes on after a restart: how long it may run. That is what this host lets any move
- * take, and no longer than until the move's own deadline, which counts from its first attempt. */
-void action_set_end(struct action *a, const struct step *s);
 bool action_is_late(const struct action *a, const struct step *s); /* for its own deadline */
 void action_late(const struct action *a, struct err *err);         /* ... in words */
 /* What is told of it now; borrows from the action. */
@@ -291,12 +292,26 @@ void move_reserved(struct exec *e, struct action *a, struct step *s, const Skein
 /* Journals the reservation of the reply. False: there is none; a refusal may have ended a. */
 bool move_keep_reservation(struct action *a, struct step *s, const Skein__Reply *reply);
 void move_abort(struct action *a, struct step *s);
-void move_expire(struct action *a, struct step *s); /* it has had its time */
+void move_poll_progress(struct action *a, struct step *s); /* if a poll is due */
+void move_expire(struct action *a, struct step *s);        /* it has had its time */
 void move_tidy(struct action *a, struct step *s);
 void move_adopt(struct action *a, struct step *s);
 /* Runs the approval rules' hooks on this host, because the leader is not trusted. Sets a->job.
  * Returns false if there are no hooks, or if they have already run. */
 bool move_ask_hooks(const struct exec *e, struct action *a, struct step *s);
+
+/* execution/time_limit.c */
+msec time_limit_for_estimate(const struct step *s, msec estimate_ms);
+/* Call this when the job starts or is adopted. A deadline counts from the first attempt. */
+void time_limit_start(struct action *a, const struct step *s);
+/* Call this after each update of a->progress. */
+void time_limit_follow_progress(const struct exec *e, struct action *a, const struct step *s);
+/* Returns the time by which the job should end: the user's deadline, or else the current limit. */
+msec time_limit_target(const struct action *a);
+/* Describes why the limit was reached. */
+void time_limit_explain(const struct action *a, const struct step *s, struct err *err);
+/* Returns true if the guest has outpaced the disk copy of an earlier attempt. */
+bool time_limit_asks_for_synchronous_writes(const struct action *previous);
 
 /* execution/bandwidth.c. bandwidth_update_share() returns true if the share has changed. */
 void bandwidth_choose_initial(const struct exec *e, struct action *a, const struct step *s);

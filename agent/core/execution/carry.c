@@ -53,10 +53,8 @@ static Skein__CarryWish wish_of(struct action *a, const struct step *s)
 {
     const struct hv_progress *p = &a->progress;
     bool over = s->now.mono >= a->run_until_mono;
-    if (over && a->outcome.code == ERR_OK && action_is_late(a, s))
-        action_late(a, &a->outcome);
-    else if (over && a->outcome.code == ERR_OK)
-        err_set(&a->outcome, ERR_TIMEOUT, "the migration timed out");
+    if (over && a->outcome.code == ERR_OK)
+        time_limit_explain(a, s, &a->outcome);
     if (a->cancelled || a->outcome.code != ERR_OK || action_is_terminal(a))
         return SKEIN__CARRY_WISH__WISH_ABORT;
     msec ran = s->now.mono - a->carry.runs_since;
@@ -205,6 +203,7 @@ static void goes_on(const struct exec *e, struct action *a, struct step *s,
     if (p != NULL)
         a->progress.elapsed_ms =
             (uint64_t)MAX(sat_sub(s->now.wall, (msec)a->record->started_at_ms), 0);
+    time_limit_follow_progress(e, a, s);
     if (a->state == EXEC_SETTLE && !is_silent(a, s) && s->now.mono < a->run_until_mono)
         action_goto(a, s, EXEC_ADOPTED, "the manager is still migrating the VM");
     bool word = p != NULL && p->phase != NULL && p->phase[0] != '\0';

@@ -9,6 +9,9 @@
 #define STEP_EVERY 3000     /* ms that a step gets to show that it is enough */
 #define SETTLE_ITERATIONS 2 /* of the first one, all memory, nothing is to be learnt */
 #define STALL 30000         /* ms without a byte: the other end is gone, and TCP has not said so */
+/* Busy storage can pause a disk copy. The more work an abort would discard, the longer it waits. */
+#define DISK_STALL_SHARE 10
+#define DISK_STALL_MAX 300000
 #define HOPELESS 60000 /* ms that a migration which cannot end is watched before it is given up */
 #define MOMENT_PATIENCE 10000 /* ms that a good moment to switch is waited for */
 #define LIVELY 3000           /* ms: bytes that moved so lately move still */
@@ -42,7 +45,10 @@ static bool stalls(struct convergence *l, const struct hv_progress *p, msec now)
         l->moved = now;
         l->transferred = p->transferred_mib;
     }
-    return now - l->moved >= STALL;
+    msec limit = STALL;
+    if (p->iteration == 0 && !l->switched)
+        limit = MAX(limit, (msec)MIN(p->elapsed_ms / DISK_STALL_SHARE, (uint64_t)DISK_STALL_MAX));
+    return now - l->moved >= limit;
 }
 
 /* It is dirtied as fast as it is sent: more rounds bring it no nearer to its end. */
@@ -161,9 +167,13 @@ enum convergence_advice convergence_look(struct convergence *l, const struct hv_
         return stalls(l, p, now) ? CONVERGENCE_BREAK : CONVERGENCE_GO_ON;
     l->needed_ms = time_for(p->remaining_mib, p);
     note_round(l, p, now);
+    /* The disks that report progress are complete, and QEMU is still zeroing the target of another
+     * one. time_limit.c bounds that phase. */
+    if (p->iteration == 0 && p->remaining_mib == 0)
+        l->moved = now;
     if (stalls(l, p, now)) {
         err_set(err, ERR_UNAVAILABLE, "no data was sent for %d s; the destination is unreachable",
-                STALL / 1000);
+                (int)((now - l->moved) / 1000));
         return CONVERGENCE_ABORT;
     }
     if (p->iteration < SETTLE_ITERATIONS)

@@ -141,8 +141,6 @@ static void note_progress(const struct exec *e, struct action *a, struct step *s
 {
     struct hv_progress *p = &a->progress;
     msec since = s->now.mono - a->progress_mono;
-    if (d->done_mib != p->transferred_mib) /* it gets on */
-        a->run_until_mono = sat_add(s->now.mono, s->conf->action_timeout);
     if (a->progress_mono != 0 && since > 0 && d->done_mib >= p->transferred_mib)
         p->bandwidth_milli_mib_s =
             (uint32_t)MIN((uint64_t)sat_mul((int64_t)(d->done_mib - p->transferred_mib), 1000000) /
@@ -154,6 +152,7 @@ static void note_progress(const struct exec *e, struct action *a, struct step *s
     p->remaining_mib = d->total_mib - MIN(d->done_mib, d->total_mib);
     p->elapsed_ms = (uint64_t)MAX(s->now.wall - (msec)a->record->started_at_ms, (msec)0);
     a->progress_mono = MAX(s->now.mono, (msec)1);
+    time_limit_follow_progress(e, a, s);
     action_progress(e, a, s,
                     d->place == HV_DISK_WHOLE ? "switching to the copy" : "copying a disk");
 }
@@ -168,8 +167,7 @@ static void copying(const struct exec *e, struct action *a, struct step *s, cons
     note_progress(e, a, s, d);
     bool over = s->now.mono >= a->run_until_mono;
     if (over && a->outcome.code == ERR_OK)
-        err_set_cause(&a->outcome, ERR_TIMEOUT, CAUSE_COPY_STALLED,
-                      "the disk copy is making no progress");
+        time_limit_explain(a, s, &a->outcome);
     if (over || a->cancelled)
         order(a, s, HV_DISK_ABORT);
     else if (d->place == HV_DISK_WHOLE)

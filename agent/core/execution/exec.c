@@ -6,6 +6,7 @@
 #include "agent/core/execution/action.h"
 #include "agent/core/fleet/concurrency.h"
 #include "agent/core/state/state.h"
+#include "planner/core/model/qemu_defects.h"
 #include "planner/core/model/rekey.h"
 #include "proto/base/cause.h"
 #include "proto/base/texts.h"
@@ -388,6 +389,7 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     struct action *a = find(e, permit->plan, permit->action);
     msec deadline = deadline_before(e, permit);
     bool lacks_zstd = a != NULL && strstr(or_empty(a->record->message), "zstd") != NULL;
+    bool synchronous_writes = a != NULL && time_limit_asks_for_synchronous_writes(a);
     bool reached_record_budget =
         a != NULL && (a->record->parallel > 0 || text_is(a->record->cause, CAUSE_TLS_KEY_UPDATE));
     if (a != NULL) /* what became of the earlier attempt is told and audited */
@@ -399,6 +401,11 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     take_parameters(a, move);
     if (lacks_zstd) /* libvirt does not report whether QEMU was built with zstd */
         a->move.how.zstd_level = 0;
+    a->move.synchronous_writes = synchronous_writes;
+    const struct view_host *own = view_find(e->view, s->conf->host);
+    a->forbids_synchronous_writes =
+        own != NULL && own->capability != NULL &&
+        qemu_has_defect(own->capability->qemu, QEMU_SYNCHRONOUS_MIRROR_CRASHES);
     a->reached_record_budget = reached_record_budget;
     a->move.privileged = verdict.has_threshold;
     if (definition != NULL)
@@ -533,7 +540,7 @@ static bool load_tick(struct exec *e, struct action *a, struct step *s)
         a->way->adopt(a, s);
         return false;
     }
-    action_set_end(a, s);
+    time_limit_start(a, s);
     settle_begin(a, s, "the agent was restarted");
     return false;
 }

@@ -271,9 +271,9 @@ static void choose_connections(const struct exec *e, struct action *a, const str
 static void start(struct exec *e, struct action *a, struct step *s)
 {
     choose_connections(e, a, s);
-    msec timeout = MAX(s->conf->action_timeout, sat_mul(4, a->estimate_ms));
+    msec timeout = time_limit_for_estimate(s, a->estimate_ms);
     a->move.timeout_ms = (uint32_t)MIN(timeout, (msec)UINT32_MAX);
-    action_set_end(a, s);
+    time_limit_start(a, s);
     convergence_init(&a->ladder, a->move.how.downtime_ms, &a->move.how, a->run_until_mono);
     a->move.first_downtime_ms = a->ladder.downtime_ms;
     a->outcome = (struct err){0};
@@ -350,7 +350,7 @@ void move_abort(struct action *a, struct step *s)
     a->abort_mono = MAX(s->now.mono, (msec)1);
 }
 
-static void ask_progress(struct action *a, struct step *s)
+void move_poll_progress(struct action *a, struct step *s)
 {
     msec since = s->now.mono - a->progress_mono;
     if (since < (a->progress_job != 0 ? SIDE_JOB_PATIENCE : EXEC_PROGRESS_EVERY))
@@ -369,10 +369,16 @@ static void measure_setup(struct action *a)
         a->setup_ms = waited + EXEC_PROGRESS_EVERY;
 }
 
+/* Returns true if post-copy was requested so recently that it may have begun unnoticed. */
+static bool is_switching(const struct action *a, const struct step *s)
+{
+    return a->switch_mono != 0 && s->now.mono - a->switch_mono < SIDE_JOB_PATIENCE;
+}
+
 /* The guest goes on at the destination. Refused or lost: the next look asks again. */
 static void switch_over(struct action *a, struct step *s)
 {
-    if (a->cancelled || (a->switch_mono != 0 && s->now.mono - a->switch_mono < SIDE_JOB_PATIENCE))
+    if (a->cancelled || s->now.mono >= a->run_until_mono || is_switching(a, s))
         return;
     action_audit(a, s, "move.postcopy");
     action_job(a, s, HV_POSTCOPY);
@@ -393,6 +399,7 @@ static bool guard_key_update(const struct exec *e, struct action *a, struct step
     if (a->outcome.code == ERR_OK)
         err_set_cause(&a->outcome, ERR_HYPERVISOR, CAUSE_TLS_KEY_UPDATE,
                       "the migration was aborted as a precaution, because " REKEY_REASON);
+    a->switch_mono = 0; /* this abort cannot wait for a switch that was requested */
     a->run_until_mono = MIN(a->run_until_mono, s->now.mono);
     return false;
 }
@@ -433,17 +440,16 @@ static void climb(struct action *a, struct step *s)
 
 void move_expire(struct action *a, struct step *s)
 {
-    if (a->outcome.code == ERR_OK && action_is_late(a, s))
-        action_late(a, &a->outcome);
-    else if (a->outcome.code == ERR_OK)
-        err_set(&a->outcome, ERR_TIMEOUT, "the migration timed out");
+    if (a->outcome.code == ERR_OK)
+        time_limit_explain(a, s, &a->outcome);
     move_abort(a, s);
 }
 
 /* True while the job may go on. */
 static bool keep_running(struct action *a, struct step *s)
 {
-    if (a->ladder.switched) /* neither a deadline nor a person can take it back */
+    /* Neither a deadline nor a user can take post-copy back, and an abort would stall the guest. */
+    if (a->ladder.switched || is_switching(a, s))
         return true;
     bool over = s->now.mono >= a->run_until_mono;
     if (over)
@@ -459,7 +465,7 @@ static void tick_running(struct action *a, struct step *s)
 {
     msec since = s->now.mono - MAX(a->tick_mono, a->since_mono);
     a->tick_mono = s->now.mono;
-    ask_progress(a, s);
+    move_poll_progress(a, s);
     if (since >= EXEC_STOOD_STILL)
         return;
     if (!keep_running(a, s) && s->now.mono >= sat_add(a->run_until_mono, EXEC_ABORT_GRACE))
@@ -489,7 +495,7 @@ static bool adopted_runs(const struct action *a)
 /* What is done to the job is done on the word of a look, just then: no call waits for its end. */
 static void tick_adopted(struct action *a, struct step *s)
 {
-    ask_progress(a, s);
+    move_poll_progress(a, s);
     settle_look_here(a, s);
     if (!a->here.done)
         return;
@@ -657,6 +663,8 @@ bool move_hv(struct exec *e, struct action *a, struct step *s, const struct hv_r
                 action_job(a, s, HV_TUNE);
             a->progress = result->progress;
             measure_setup(a);
+            time_limit_follow_progress(e, a, s);
+            a->ladder.deadline = time_limit_target(a);
             if (guard_key_update(e, a, s))
                 climb(a, s);
             convergence_phase(&a->ladder, phase, sizeof phase);

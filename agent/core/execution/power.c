@@ -77,14 +77,20 @@ static void order(struct action *a, struct step *s)
     a->job_mono = s->now.mono;
 }
 
+/* A booting host reports no progress, and a server with much memory needs a whole action_timeout.
+ */
+static msec wake_timeout(const struct action *a, const struct step *s)
+{
+    return MAX(s->conf->action_timeout * 3 / 2, time_limit_for_estimate(s, a->estimate_ms));
+}
+
 /* Journal first, as for a move. */
 static void begin(struct exec *e, struct action *a, struct step *s, const char *why)
 {
     a->ordered_mono = s->now.mono;
     a->away = a->type == PLAN_STANDBY;
     a->seen_wall = s->now.wall;
-    a->run_until_mono =
-        s->now.mono + MAX(s->conf->action_timeout, sat_mul(4, a->estimate_ms)); /* wake */
+    a->run_until_mono = s->now.mono + wake_timeout(a, s);
     action_set_running(e, a, s, why);
     order(a, s);
 }
@@ -256,7 +262,7 @@ static void power_adopt(struct action *a, struct step *s)
     bool wake = a->type == PLAN_WAKE;
     a->ordered_mono = s->now.mono;
     a->job_mono = s->now.mono;
-    a->run_until_mono = s->now.mono + MAX(s->conf->action_timeout, sat_mul(4, a->estimate_ms));
+    a->run_until_mono = s->now.mono + wake_timeout(a, s);
     a->deadline_mono = s->now.mono + EXEC_AGREE_ODD;
     if (!wake)
         err_set(&a->outcome, ERR_UNAVAILABLE, "the agent was restarted, and the host is awake");

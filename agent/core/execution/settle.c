@@ -498,6 +498,7 @@ static void recover(struct action *a, struct step *s)
         return;
     action_audit(a, s, "move.recover");
     a->move.recover = true;
+    a->ladder.moved = 0; /* the new connection has not stalled yet */
     a->migrate = action_job(a, s, HV_MIGRATE);
     a->migrating = true;
     a->repair_mono = MAX(s->now.mono, (msec)1);
@@ -519,6 +520,16 @@ static bool postcopy_runs(const struct action *a)
 {
     return a->here.known && a->here.seen.job && (a->migrating || !a->record->job_over) &&
            strcmp(a->here.seen.reason, HV_REASON_POSTCOPY) == 0;
+}
+
+/* The progress reports keep the leader and the job layer from timing the migration out. */
+static void follow_postcopy(struct action *a, struct step *s)
+{
+    a->deadline_mono = sat_add(s->now.mono, s->conf->action_timeout);
+    if (carry_is(a))
+        return;
+    a->ladder.switched = true;
+    move_poll_progress(a, s);
 }
 
 /* A person may move the VM by hand as soon as our job has ended, and an agent that was down, or
@@ -678,7 +689,7 @@ static void conclude(struct action *a, struct step *s)
         break;
     case SETTLED_NOT:
         if (postcopy_runs(a))
-            a->deadline_mono = sat_add(s->now.mono, s->conf->action_timeout);
+            follow_postcopy(a, s);
         else if (job && s->now.mono >= a->run_until_mono)
             move_expire(a, s);
         else if (job && a->cancelled)

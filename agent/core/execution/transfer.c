@@ -19,6 +19,8 @@ bool transfer_is_finished(struct action *a, struct step *s, bool arrived)
     struct state_transfer *t = &a->transfer;
     if (!t->pending && t->job == 0)
         return true;
+    if (t->job != 0 && a->state == EXEC_SETTLE && a->move.how.mode == MIGRATE_OFFLINE)
+        move_poll_progress(a, s); /* the reports keep the leader waiting */
     if (t->job != 0 || a->migrating || s->now.mono < t->retry_mono)
         return false;
     a->move.arrived = arrived;
@@ -27,6 +29,10 @@ bool transfer_is_finished(struct action *a, struct step *s, bool arrived)
         transfer_give_up(a, s);
         return false;
     }
+    /* The destination loads and saves a saved state again, which takes about as long as its copy.
+     */
+    msec copy_ms = sat_sub(a->since_mono, (msec)a->record->started_mono_ms);
+    a->move.timeout_ms = (uint32_t)MIN(time_limit_for_estimate(s, copy_ms), (msec)UINT32_MAX);
     t->job = action_job(a, s, HV_TRANSFER);
     return false;
 }

@@ -30,7 +30,7 @@ static void keep_evidence(struct action *a, const struct hv_seen *seen)
 /* Journal first, as for a move. */
 static void begin(struct exec *e, struct action *a, struct step *s)
 {
-    msec patience = MAX(s->conf->action_timeout, sat_mul(4, a->estimate_ms));
+    msec patience = time_limit_for_estimate(s, a->estimate_ms);
     a->run_until_mono = sat_add(s->now.mono, patience);
     a->move.timeout_ms = (uint32_t)MIN(patience, (msec)UINT32_MAX);
     action_set_running(e, a, s, "the VM runs on this host");
@@ -108,11 +108,29 @@ static void seen_again(struct action *a, struct step *s, const struct hv_seen *s
         action_resolved(a, s, false, "it runs on");
 }
 
+/* A save runs for as long as it advances. Aborting a stalled save resumes the guest. */
+static void follow_save(const struct exec *e, struct action *a, struct step *s,
+                        const struct hv_progress *progress)
+{
+    a->progress = *progress;
+    time_limit_follow_progress(e, a, s);
+    a->deadline_mono = MAX(a->deadline_mono, a->run_until_mono);
+    action_progress(e, a, s, "saving the memory");
+    if (s->now.mono < a->run_until_mono)
+        return;
+    if (a->outcome.code == ERR_OK)
+        time_limit_explain(a, s, &a->outcome);
+    if (a->migrating) /* after a restart of the agent, the job may be a user's */
+        move_abort(a, s);
+}
+
 static void vm_tick(struct exec *e _unused_, struct action *a, struct step *s)
 {
     msec since = s->now.mono - a->round_mono;
     if (a->state != EXEC_RUNNING && a->state != EXEC_SETTLE)
         return;
+    if (is_suspend(a))
+        move_poll_progress(a, s);
     if (a->look_job != 0 && since >= EXEC_JOB_PATIENCE)
         a->look_job = 0;
     if (a->state == EXEC_SETTLE && s->now.mono >= sat_add(a->deadline_mono, EXEC_ABORT_GRACE)) {
@@ -130,7 +148,7 @@ static void vm_tick(struct exec *e _unused_, struct action *a, struct step *s)
 
 static void vm_adopt(struct action *a, struct step *s)
 {
-    a->run_until_mono = s->now.mono + MAX(s->conf->action_timeout, sat_mul(4, a->estimate_ms));
+    time_limit_start(a, s);
     a->deadline_mono = a->run_until_mono; /* it may still be on its way down */
 }
 
@@ -140,8 +158,14 @@ static bool vm_hv(struct exec *e, struct action *a, struct step *s, const struct
     if (a->migrate != 0 && a->migrate == result->job) {
         a->migrate = 0;
         a->migrating = false;
-        if (!action_is_terminal(a) && !well)
+        if (!action_is_terminal(a) && !well && a->abort_mono == 0)
             a->outcome = result->err;
+        return true;
+    }
+    if (a->progress_job != 0 && a->progress_job == result->job) {
+        a->progress_job = 0;
+        if (well && result->progress.running && !action_is_terminal(a))
+            follow_save(e, a, s, &result->progress);
         return true;
     }
     if (a->job != 0 && a->job == result->job) { /* LOOK, before the order */

@@ -641,6 +641,15 @@ static bool cancel_queued(struct pool *pool, const struct hv_job *abort_job)
     return false;
 }
 
+/* Locked. The core enforces its own limit on a job whose progress it polls. */
+static void renew_timeout(struct jobs *jobs, const char *uuid)
+{
+    for (struct task *t = jobs->pool->lanes[LANE_MIGRATE].running.head; t != NULL; t = t->next)
+        if ((t->job.kind == HV_MIGRATE || t->job.kind == HV_SUSPEND) && t->deadline != 0 &&
+            !t->aborted && strcmp(t->job.move.uuid, uuid) == 0)
+            t->deadline = loop_now(jobs) + (msec)t->job.move.timeout_ms;
+}
+
 void jobs_submit(struct jobs *jobs, struct hv_job *job)
 {
     REQUIRE(!jobs->closing);
@@ -664,6 +673,8 @@ void jobs_submit(struct jobs *jobs, struct hv_job *job)
     else if (id != LANE_MIGRATE)
         t->deadline = loop_now(jobs) + timeout_of(jobs, id);
     pthread_mutex_lock(&pool->lock);
+    if (t->job.kind == HV_PROGRESS)
+        renew_timeout(jobs, t->job.move.uuid);
     if (t->job.kind == HV_ABORT && cancel_queued(pool, &t->job)) {
         t->result = (struct hv_result){.job = t->job.id, .kind = HV_ABORT};
         pool_deliver(pool, t);

@@ -12,7 +12,8 @@
  * unless abandoned_max are hanging already, and the hypervisor is told to use fresh connections. A
  * migration that outlives move.timeout_ms is aborted and then reported as ERR_TIMEOUT; if it has
  * not ended abort_grace later, it is reported as ERR_UNKNOWN and its thread abandoned: look at both
- * sides. HV_ABORT of a migration that still waits for a thread takes it out of the queue. */
+ * sides. HV_ABORT of a migration that still waits for a thread takes it out of the queue.
+ * Each HV_PROGRESS restarts the timeout of the VM's migration or save. */
 #ifndef SKEIN_AGENT_IO_EFFECTS_JOBS_H
 #define SKEIN_AGENT_IO_EFFECTS_JOBS_H
 

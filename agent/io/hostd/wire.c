@@ -184,7 +184,7 @@ bool hostd_sanitize_migration_params(struct hv_move *m)
                            &m->restarts,         &m->privileged,        &m->autostart,
                            &m->console_password, &m->arrived,           &m->how.auto_converge,
                            &m->how.xbzrle,       &m->how.between_sites, &m->how.plain,
-                           &m->how.rdma,         &m->confirms};
+                           &m->how.rdma,         &m->confirms,          &m->synchronous_writes};
     for (size_t i = 0; i < ARRAY_SIZE(flags); i++)
         normalise(flags[i]);
     TERMINATE(m->uuid);

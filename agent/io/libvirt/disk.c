@@ -160,10 +160,11 @@ static int begin(virDomainPtr dom, const struct disk_state *s, const struct hv_m
         virTypedParamsAddULLong(&params, &n, &max, VIR_DOMAIN_BLOCK_COPY_BANDWIDTH,
                                 (unsigned long long)move->bandwidth_mib_s << 20);
     /* The job of a VM that is defined ends with its run: the disk is then where it was. */
-    unsigned attempts = 0;
+    unsigned attempts = 0, flags = VIR_DOMAIN_BLOCK_COPY_TRANSIENT_JOB;
+    if (move->synchronous_writes)
+        flags |= VIR_DOMAIN_BLOCK_COPY_SYNCHRONOUS_WRITES;
     do
-        rc = virDomainBlockCopy(dom, move->how.disks, to, params, n,
-                                VIR_DOMAIN_BLOCK_COPY_TRANSIENT_JOB);
+        rc = virDomainBlockCopy(dom, move->how.disks, to, params, n, flags);
     while (rc < 0 && disks_retry_creation(&attempts));
     if (rc < 0)
         rc = libvirt_error(err, "cannot copy disk %s to %s", move->how.disks, s->copy);

@@ -9,8 +9,8 @@
 #include "proto/base/log.h"
 
 #define RESTORE_INTERVAL_MS 2000
-#define DEFAULT_LIFETIME_MS ((msec)MIGRATION_DEADLINE_MAX_S * 1000)
-#define ABORT_MARGIN_MS 60000 /* a migration that has timed out still has to be aborted */
+/* A migration that advances outlives its timeout. The rules are removed when it ends. */
+#define EXTRA_LIFETIME_MS ((msec)MIGRATION_DEADLINE_MAX_S * 1000)
 /* Without a value, libvirt would use the limit of the VM's previous migration. */
 #define UNLIMITED_MIB_S ((uint64_t)1 << 20)
 
@@ -19,13 +19,12 @@ static pthread_mutex_t rules_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static struct shaper_flow flow_of(const struct hv_move *move)
 {
-    return (struct shaper_flow){
-        .uuid = move->uuid,
-        .host = move->migration_address[0] != '\0' ? move->migration_address : move->to,
-        .ports = move->migration_ports,
-        .mbps = move->how.link_mbps,
-        .lifetime =
-            move->timeout_ms > 0 ? (msec)move->timeout_ms + ABORT_MARGIN_MS : DEFAULT_LIFETIME_MS};
+    return (struct shaper_flow){.uuid = move->uuid,
+                                .host = move->migration_address[0] != '\0' ? move->migration_address
+                                                                           : move->to,
+                                .ports = move->migration_ports,
+                                .mbps = move->how.link_mbps,
+                                .lifetime = (msec)move->timeout_ms + EXTRA_LIFETIME_MS};
 }
 
 int site_link_begin(struct libvirt *lv, struct libvirt_move *self, const struct hv_move *move,

@@ -36,6 +36,13 @@ static const struct qemu_defect defects[QEMU_DEFECT_COUNT] = {
             .reference = "QEMU commit d05ae948",
             .response = "Skein refuses a copy that would not stay sparse",
         },
+    [QEMU_SYNCHRONOUS_MIRROR_CRASHES] =
+        {
+            .versions = {{"10.1", "10.1.5"}},
+            .effect = "a disk copy with synchronous writes can crash the VM",
+            .reference = "QEMU commit 4a7b1bd18d2e",
+            .response = "Skein does not use synchronous writes",
+        },
     [QEMU_MULTIFD_FROM_OLDER] =
         {
             .versions = {{"9.2", "9.2.1"}},

@@ -168,6 +168,9 @@ struct world {
     bool guests_listen;   /* when they are asked to shut down, ... */
     unsigned stops_asked; /* ... so often */
 
+    uint64_t tls_records;
+    msec advances_until; /* if set, a job reports less remaining data until then */
+
     struct {
         bool moves;                        /* the plan is: vm2's disk on hv1 goes to another pool */
         char copy[HV_NAME_MAX];            /* that is being made, or was */

@@ -363,6 +363,11 @@ static inline void hv_evaluate(struct world *w, struct host *h, const struct hv_
                                            .total_mib = w->vm_mib,
                                            .remaining_mib = w->vm_mib / 2,
                                            .transferred_mib = (uint64_t)w->now / 1000};
+        r->progress.tls_records = w->tls_records;
+        if (w->advances_until != 0) {
+            r->progress.running = true;
+            r->progress.remaining_mib = 1 + (uint64_t)MAX(w->advances_until - w->now, 0) / 1000;
+        }
         if (w->now < w->no_data_until)
             r->progress = (struct hv_progress){.running = m != NULL};
         break;

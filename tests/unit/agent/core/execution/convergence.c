@@ -125,6 +125,20 @@ static void what_sends_nothing_is_given_up(void **state)
     assert_int_equal(err.code, ERR_UNAVAILABLE);
 }
 
+static void a_silent_disk_is_not_an_unreachable_destination(void **state _unused_)
+{
+    struct convergence l;
+    struct err err = {0};
+    struct hv_progress p = round_of(0, 0, 0, 0); /* only the small disk reports, and is complete */
+    convergence_init(&l, 100, &throttled, 0);
+    for (int i = 1; i <= 1000; i++)
+        assert_int_equal(convergence_look(&l, &p, i * SECOND, &err), CONVERGENCE_GO_ON);
+    p.remaining_mib = 500;
+    p.elapsed_ms = 1000 * SECOND;
+    assert_int_equal(convergence_look(&l, &p, 1099 * SECOND, &err), CONVERGENCE_GO_ON);
+    assert_int_equal(convergence_look(&l, &p, 1100 * SECOND, &err), CONVERGENCE_ABORT);
+}
+
 /* Looks once a second until it is advised something else than to go on or a longer pause. */
 static enum convergence_advice look_until(struct convergence *l, struct hv_progress p, int from,
                                           int to, int *ret_at, struct err *err)
@@ -281,6 +295,7 @@ int main(void)
         cmocka_unit_test(the_first_round_teaches_nothing),
         cmocka_unit_test(what_cannot_end_is_given_up),
         cmocka_unit_test(what_sends_nothing_is_given_up),
+        cmocka_unit_test(a_silent_disk_is_not_an_unreachable_destination),
         cmocka_unit_test(a_call_that_does_not_return_is_not_waited_for),
         cmocka_unit_test(post_copy_comes_when_no_pause_would_do),
         cmocka_unit_test(short_rounds_do_not_put_post_copy_off),

@@ -1,5 +1,6 @@
 /* The whole acting side under random schedules, and each journal write as a place to die. */
 #include "agent/core/execution/action.h"
+#include "agent/core/execution/rekey_guard.h"
 #include "tests/unit/agent/core/execution/acting_world.h"
 
 static bool all_ended(struct world *w)
@@ -347,6 +348,45 @@ static void agent_away(struct world *w, int host, msec away)
     w->hosts[host].up_at = w->now + away;
 }
 
+static void a_migration_is_aborted_only_after_its_last_advance(void **state _unused_)
+{
+    struct world w;
+    world_init(&w, 7);
+    w.fate_forced = true;
+    w.force_fate = FATE_STUCK;
+    begin(&w, EXEC_RUNNING);
+    msec timeout = w.hosts[0].conf.action_timeout;
+    w.advances_until = w.now + 4 * timeout;
+    run(&w, 5 * timeout - 2000);
+    assert_int_equal(w.abort_calls, 0);
+    run(&w, 5000);
+    assert_true(w.abort_calls > 0);
+    world_done(&w);
+}
+
+static void a_migration_at_the_tls_budget_is_repeated_in_parallel(void **state _unused_)
+{
+    struct attempt t;
+    attempt_init(&t);
+    t.w.fate_forced = true;
+    t.w.force_fate = FATE_STUCK;
+    t.w.advances_until = t.w.now + 60000;
+    t.w.tls_records = REKEY_RECORD_BUDGET;
+    t.w.tries_again = true;
+    send_start(&t.w, 1, "hv1", &t.permit, &t.body, t.approvals, t.n_approvals, false);
+    run(&t.w, 15000);
+    const struct exec *e = t.w.hosts[0].exec;
+    assert_string_equal(e->actions[0]->record->code, "HYPERVISOR");
+    assert_string_equal(e->actions[0]->record->cause, CAUSE_TLS_KEY_UPDATE);
+    t.w.migrate_calls[1] = 0;
+    attempt_permit(&t);
+    send_start(&t.w, 1, "hv1", &t.permit, &t.body, t.approvals, t.n_approvals, false);
+    run(&t.w, 10000);
+    assert_int_equal(e->actions[0]->state, EXEC_RUNNING);
+    assert_true(e->actions[0]->move.how.parallel >= 2);
+    attempt_done(&t);
+}
+
 static void cancel_works_in_every_state(void **state)
 {
     (void)state;
@@ -631,6 +671,8 @@ int main(void)
         cmocka_unit_test(what_is_not_compared_still_needs_an_operator),
         cmocka_unit_test(a_vm_gets_its_disks_back_before_its_move_ends),
         cmocka_unit_test(cancel_works_in_every_state),
+        cmocka_unit_test(a_migration_at_the_tls_budget_is_repeated_in_parallel),
+        cmocka_unit_test(a_migration_is_aborted_only_after_its_last_advance),
         cmocka_unit_test(a_job_that_a_person_began_is_left_alone),
         cmocka_unit_test(an_agent_that_died_adopts_its_job),
         cmocka_unit_test(the_report_has_the_time_before_the_first_data),

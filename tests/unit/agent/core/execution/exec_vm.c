@@ -98,6 +98,20 @@ static void a_vm_that_does_not_listen_runs_on(void **state)
     attempt_done(&t);
 }
 
+static void a_save_times_out_only_after_its_last_advance(void **state _unused_)
+{
+    struct attempt t;
+    stop_init(&t, "suspend", "suspend");
+    msec timeout = t.w.hosts[0].conf.action_timeout;
+    t.w.advances_until = t.w.now + 4 * timeout;
+    start(&t);
+    run(&t.w, 5 * timeout - 2000);
+    assert_int_equal(the_action(&t)->state, EXEC_RUNNING);
+    run(&t.w, 10000);
+    assert_string_equal(the_action(&t)->record->code, "TIMEOUT");
+    attempt_done(&t);
+}
+
 /* An agent that was restarted looks, and asks no more. */
 static void a_restart_does_not_ask_twice(void **state)
 {
@@ -285,6 +299,7 @@ int main(void)
         cmocka_unit_test(a_vm_that_listens_is_stopped),
         cmocka_unit_test(a_vm_that_does_not_listen_runs_on),
         cmocka_unit_test(a_restart_does_not_ask_twice),
+        cmocka_unit_test(a_save_times_out_only_after_its_last_advance),
         cmocka_unit_test(a_vm_that_vanished_needs_an_operator_until_it_is_back),
         cmocka_unit_test(without_an_order_nothing_is_stopped),
         cmocka_unit_test(hooks_are_asked),

@@ -606,7 +606,9 @@ static void a_long_migration_is_overdue_only_without_progress(void **state _unus
         world_run(&w, MINUTE);
     }
     assert_int_equal(plan_item_state(first_item(&w)), A(RUNNING));
-    world_run(&w, LEADER_UNKNOWN_MS);
+    world_run(&w, LEADER_UNKNOWN_MS - MINUTE - 1000);
+    for (int tick = 0; tick < 100 && plan_item_state(first_item(&w)) == A(RUNNING); tick++)
+        world_tick(&w);
     assert_int_equal(plan_item_state(first_item(&w)), A(NEEDS_OPERATOR));
 }
 
