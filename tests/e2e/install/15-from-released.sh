@@ -9,10 +9,6 @@
 # timeout: 5400
 set -eu
 . "$(dirname "$0")/../lib/released.sh"
-# The nightly form upgrades from every release, and the other forms from the last one.
-versions=("${!RELEASES[@]}")
-[ "${SKEIN_TEST_FORM-}" = nightly ] || versions=("$LAST_RELEASE")
-for_releases "$0" "${versions[@]}"
 released
 . "$(dirname "$0")/../lib/lib.sh"
 . "$E2E/lib/machines.sh"
@@ -55,6 +51,8 @@ raft = { voters = [ "hv1", "hv2", "hv3" ]; };
 capacity = { cpu_overcommit = 4.0; };
 policies = { active = [ $1 ]; evaluate_interval_s = 5; };
 END
+        # Since 0.4.0, only an earlier upgrade leaves a root agent. This repeats what that upgrade did.
+        if [ -x /usr/lib/skein/single-process ]; then /usr/lib/skein/single-process --upgrade; systemctl daemon-reload; fi
         systemctl start skein-agent' - "$(jq -Rrn '[inputs | tojson] | join(", ")' <<<"$FORMER")"
 }
 # hv2 has programs that only root can run, and an override that lets them write. The override of hv1 does not matter.

@@ -9,7 +9,6 @@ set -eu
 REPO=$(cd "$(dirname "$0")/../../.." && pwd)
 # shellcheck source=tests/e2e/lib/released.sh
 . "$REPO/tests/e2e/lib/released.sh"
-for_releases "$0" "${!RELEASES[@]}"
 released
 # shellcheck source=tests/e2e/lib/lib.sh
 . "$REPO/tests/e2e/lib/lib.sh"

@@ -1,26 +1,22 @@
 # shellcheck shell=bash
 # released.sh - the released versions, for upgrade tests. Each version is built once from its commit, and cached.
 #
-#   for_releases SCRIPT VERSION...   Run SCRIPT once for each version, with SKEIN_RELEASE set, and exit.
-#                                    If SKEIN_RELEASE is already set, select that version and return.
+#   SKEIN_RELEASE    The selected version. The default is the last release.
+#   for_older_releases SCRIPT   Run SCRIPT once for each version before the last release.
 #   released    Set `old` to a directory with the selected version's Debian packages, and its programs in bin.
 #               Exit with 77 if this clone lacks the commit. SKEIN_RELEASED names an existing directory to use instead.
 declare -A RELEASES=([0.1.0]=7271ced4fb7653080e2bd32f3316526f60fc995b [0.2.0]=1881526b42c479d27362cf454ff22b726d9ad5df
-    [0.3.0]=779055b622e71433b680d55ac19cc713f37641f6)
-LAST_RELEASE=0.3.0
+    [0.3.0]=779055b622e71433b680d55ac19cc713f37641f6 [0.4.0]=50ff3ea9c50941e7cf9115338ffc4c8fc0ed28c3)
+LAST_RELEASE=0.4.0
+RELEASED=${RELEASES[${SKEIN_RELEASE:-$LAST_RELEASE}]}
 
-for_releases() {
-    local script=$1 version
-    shift
-    if [ -n "${SKEIN_RELEASE-}" ]; then
-        RELEASED=${RELEASES[$SKEIN_RELEASE]}
-        return
-    fi
-    for version; do
-        echo "# upgrade from $version; to repeat it, run: SKEIN_RELEASE=$version $script"
-        SKEIN_RELEASE=$version "$script" || exit
+for_older_releases() {
+    local version
+    for version in "${!RELEASES[@]}"; do
+        [ "$version" != "$LAST_RELEASE" ] || continue
+        echo "# upgrade from $version; to repeat it, run: SKEIN_RELEASE=$version $1"
+        SKEIN_RELEASE=$version "$1" || return
     done
-    exit 0
 }
 
 # No test measures these programs, so the build saves time with Ninja, precompiled headers, fast compression and no optimisation.
@@ -35,7 +31,7 @@ released_build() { # REPO WORK
             DPKG_DEB_COMPRESSOR_TYPE=gzip DPKG_DEB_COMPRESSOR_LEVEL=1 \
             "$1/tests/lib/background" 5 dpkg-buildpackage -b -us -uc "-j$(nproc)") || return 1
     for package in "$2"/*.deb; do dpkg -x "$package" "$2/root"; done
-    mv "$2"/*.deb "$2/made" && mv "$2"/root/usr/{bin,sbin}/* "$2/made/bin"
+    mv "$2"/*.deb "$2/made" && mv "$2"/root/usr/{bin,sbin}/* "$2/made/bin" && mv "$2/root/usr/lib" "$2/made"
 }
 
 released() {
