@@ -63,7 +63,7 @@ check "all is done on the page" page console heat back migrate work others place
 has_history() { curl -sS --max-time 20 --unix-socket "$SOCKETS/hv4/agent.sock" http://skein/v1/history | jq -e '.points != [] and .missing == []'; }
 check "who never planned has the history, too" has_history
 
-refused() { ! timeout 60 "$SKEIN" console --no-browser "${@:2}" </dev/null >"$WORK/said" 2>&1 && grep "$1" "$WORK/said"; }
+refused() { ! record_crash timeout 60 "$SKEIN" console --no-browser "${@:2}" </dev/null >"$WORK/said" 2>&1 && grep "$1" "$WORK/said"; }
 check "an account that ssh refuses is named" refused "cannot connect to stranger@" --ssh "stranger@${SSH_TO#*@}"
 check "and a socket without an agent" refused "no agent answers at $SOCKETS/none" --ssh "$SSH_TO" --socket "$SOCKETS/none"
 LAST_SSH=$(pgrep -P "$CONSOLE" -x ssh)

@@ -50,7 +50,7 @@ else
     ADMIN=$(cat "$WORK/address") tasks=(enable receivers users)
 fi
 export ADMIN IDENTITY REPO RESOLVE SIM_FOLDER
-export -f sim as_user unprivileged change_roster add_passkey
+export -f record_crash sim as_user unprivileged change_roster add_passkey
 
 tasks+=(policies rules hold start)
 [ -z "${ALL_TASKS-}" ] || tasks+=(roles switches drain restore wake migrate heat place freeze)

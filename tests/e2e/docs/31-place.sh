@@ -109,7 +109,7 @@ check "Ansible gets a host" prints "Create db3 on hv" step "ansible-playbook"
 check "Ansible's lookup refuses a misspelt option" prints "has no option tag;" terminal \
     "sed 's/tags=/tag=/' place.yml >typo.yml && ! ansible-playbook -i localhost, typo.yml 2>&1"
 check "and reserves nothing in a dry run" terminal \
-    "sed \"s/'db3',/'db4', dry_run=true,/\" place.yml >dry.yml && ansible-playbook -i localhost, dry.yml && ! skein place --list | grep db4"
+    "sed \"s/'db3',/'db4', dry_run=true,/\" place.yml >dry.yml && ansible-playbook -i localhost, dry.yml && skein place --list >placements.txt && ! grep db4 placements.txt"
 check "Terraform's protocol has a URI" prints '"uri": "test://' step "--terraform"
 if [ -n "${SKEIN_TERRAFORM_PLUGINS-}" ]; then
     check "Terraform gets a URI" prints 'uri = "test://' terminal \

@@ -119,7 +119,7 @@ check "backup: a directory gets the default name" terminal "mkdir saved; skein c
 check "backup: a voter has an automatic backup" wait_until 20 terminal \
     "skein cluster restore --dry-run \$(ls '$cluster'/hosts/hv1/state-backups/*.json | tail -n 1)"
 check "restore: a working cluster is not overwritten" prints "use --replace" \
-    terminal '! skein cluster restore --yes skein-backup.json 2>&1'
+    fails terminal 'skein cluster restore --yes skein-backup.json 2>&1'
 lose_state_of() {
     local host
     sim agent stop "$@"
@@ -137,10 +137,11 @@ check "restore: so does the surviving host" wait_until 20 cannot_vote hv4
 forget_voters() { sim agent stop hv{1..4} && as_user rm "$cluster"/hosts/hv{1..4}/state/consensus.db* && sim agent start hv{1..4}; }
 check "restore: all hosts forget the old voters" forget_voters
 check "restore: the status reports the loss" wait_until 60 finds SKEIN_STATE_LOST
-check "restore: the rules are lost" fails prints db-apart skein rule list
+check "restore: the rules are lost" omits db-apart skein rule list
 check "restore: the users have survived" prints approver skein user list
 check "restore: an edited backup is refused" prints "signature of the backup" terminal \
-    'jq ".backup.hosts = []" skein-backup.json >edited.json; ! skein cluster restore --yes edited.json 2>&1'
+    'jq ".backup.hosts = []" skein-backup.json >edited.json; status=0; skein cluster restore --yes edited.json 2>&1 || status=$?
+    ((status > 0 && status < 126))'
 check "restore: the backup is restored" wait_until 20 step "skein cluster restore"
 check "restore: with its values" wait_until 20 terminal "test \$(skein config get limits.total) = 7; skein rule list | grep db-apart
     skein config get sites.ams.hosts | grep hv2; skein tag web1 | grep 'two words'; skein tag hv4 | grep a100"
@@ -149,7 +150,7 @@ check "restore: the cluster is healthy" wait_until 60 healthy
 
 check "freeze: the command names its effect on HA" prints "suspends high availability" \
     terminal 'skein freeze --for 1h 2>&1; skein unfreeze'
-check "freeze: another freeze leaves HA working" fails prints "suspends" terminal 'skein freeze --for 1h --keep-ha 2>&1; skein status'
+check "freeze: another freeze leaves HA working" omits "suspends" terminal 'skein freeze --for 1h --keep-ha 2>&1; skein status'
 check "freeze: the list says so" prints "(HA continues)" terminal 'skein freeze --list'
 check "freeze: a host fails" sim power hv4 off
 check "freeze: its loss is confirmed" wait_until 60 terminal 'skein ha confirm --yes hv4 2>confirmed'

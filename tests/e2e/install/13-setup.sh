@@ -75,7 +75,7 @@ setup="skein setup --cluster dc1 --inventory hosts.ini --limit 'hypervisors,!hv4
 check "a look says which host lacks the packages" prints " on: hv3" desk "$setup --dry-run"
 check "and what others would change" prints '+lock_manager' desk "skein setup hv1 hv2 --dry-run"
 on hv2 systemd-run --quiet --unit nova-compute sleep 60
-check "a host of Nova's is refused" prints "agent-only" desk "! skein setup hv1 hv2 --yes 2>&1"
+check "a host of Nova's is refused" prints "agent-only" fails desk "skein setup hv1 hv2 --yes 2>&1"
 on hv2 systemctl stop nova-compute
 check "without consent nothing is done" fails desk "$setup"
 check "no identity is left" desk '[ ! -e skein-identity ] && [ ! -e .config/skein ]'
@@ -148,7 +148,7 @@ check "and leaves no ssh connection open" within 5 fails desk 'grep -qa "skein-s
 check "all documented commands were run" all_steps_run
 check "no guest stayed behind" eval '[ -z "$(on hv1 virsh list --all --name)" ]'
 check "the others are healthy" wait_until 30 healthy hv3
-check "the context and the host list have forgotten hv1" desk '! skein context list | grep hv1 &&
+check "the context and the host list have forgotten hv1" desk 'contexts=$(skein context list) && ! grep hv1 <<<"$contexts" &&
     skein setup --dry-run hv2 | grep "nothing to change"'
 check "another host renews certificates" renews hv3 192.0.2.2
 check "and is the configured issuer" on hv4 grep 'from = . "192.0.2.2:7444"' /etc/skein/agent.conf

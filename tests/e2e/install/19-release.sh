@@ -70,7 +70,7 @@ on desk systemd-run --quiet --unit repository busybox httpd -f -p 192.0.2.101:80
 check "the workstation installs Skein with apt" wait_until 10 step "apt install -y skein"
 check "the program has the package's version" desk '[ "$(skein version)" = "skein $(dpkg-query -Wf "\${Version}" skein)" ]'
 
-refused() { terminal "! skein setup --yes --repository https://apt.example.org/skein --repository-key $1 $HOSTS 2>&1"; }
+refused() { fails terminal "skein setup --yes --repository https://apt.example.org/skein --repository-key $1 $HOSTS 2>&1"; }
 check "a private key is refused" prints "only a public key" refused secret.asc
 check "another key installs nothing" prints "cannot install Skein from" refused other.asc
 check "and leaves no apt source" on hv1 sh -c '[ -z "$(ls /etc/apt/sources.list.d)" ] && ! dpkg -s skein'

@@ -5,6 +5,7 @@
 #   fails CMD...            true when CMD fails (and false when it is killed or cannot be run)
 #   exits STATUS CMD...     true when it ends with that status
 #   prints TEXT CMD...      true when CMD succeeds and prints TEXT somewhere
+#   omits TEXT CMD...       true when CMD succeeds and prints TEXT nowhere
 #   CMD... | has REGEX      true when a line is so; the whole is read: who stops early ends its CMD by SIGPIPE, and a
 #                           pipe whose part failed has failed (pipefail)
 #   lacks REGEX FILE...     true when no line of these files is so; a file that is missing or empty proves nothing
@@ -15,19 +16,34 @@
 #   skip_test REASON        end the script with status 77, unless a check has failed
 #
 # The plan ("1..N") comes last; the exit status is 1 when a check failed or the script broke off.
-# A test script (NN-name.sh) that ends without any check fails.
+# A test script (NN-name.sh) fails if it ends without any check, or if skein crashed under record_crash.
 set -euo pipefail
 export SKEIN_CONFIG=/dev/null # never the user's own client configuration
+# By default, a sanitizer exits with status 1, which a check would take for a refusal.
+export ASAN_OPTIONS=abort_on_error=1${ASAN_OPTIONS:+:$ASAN_OPTIONS} UBSAN_OPTIONS=abort_on_error=1${UBSAN_OPTIONS:+:$UBSAN_OPTIONS}
 
 E2E=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 REPO=$(cd "$E2E/../.." && pwd)
-lab() { "$REPO/deploy/lab" "$@"; }
+lab() { record_crash "$REPO/deploy/lab" "$@"; }
 
 _checks=0 _failed=0 _cleanups=() _skip_reason=""
 WORK=$(mktemp -d)
 at_exit() { _cleanups=("$(printf '%q ' "$@")" "${_cleanups[@]}"); }
 
 note() { printf '# %s\n' "$@"; }
+
+# record_crash PROGRAM ARGUMENT...: run a program. If it runs skein and crashes, the script fails at its end.
+# A negation, a pipe or a retry would otherwise hide the crash.
+record_crash() {
+    local status=0
+    "$@" || status=$?
+    case $status in
+    132 | 134 | 135 | 136 | 139) # SIGILL, SIGABRT, SIGBUS, SIGFPE and SIGSEGV
+        [[ " $* " != *[[:space:]/]skein\ * ]] || echo "skein crashed with status $status: $*" >>"$WORK/.crashes"
+        ;;
+    esac
+    return "$status"
+}
 
 skip_test() {
     _skip_reason=$1
@@ -82,6 +98,14 @@ prints() {
     ((status == 0)) && grep -qF -- "$text" "$WORK/.printed"
 }
 
+omits() {
+    local text=$1 status
+    shift
+    _run "$@" >"$WORK/.printed" 2>&1
+    cat "$WORK/.printed"
+    ((status == 0)) && ! grep -qF -- "$text" "$WORK/.printed"
+}
+
 has() {
     local text
     text=$(cat)
@@ -125,6 +149,11 @@ _finish() {
     # The clean-up must finish although the run is interrupted and the reader of the output is gone.
     trap '' TERM PIPE
     set +e
+    if [ -e "$WORK/.crashes" ]; then
+        _checks=$((_checks + 1)) _failed=$((_failed + 1))
+        echo "not ok $_checks - skein does not crash"
+        sed 's/^/# /' "$WORK/.crashes"
+    fi
     for command in "${_cleanups[@]}"; do
         eval "$command" || note "at the end failed: $command"
     done

@@ -10,7 +10,7 @@
 #   healthy HOST, clean HOST  by skein status, by skein doctor
 #   runs HOST VM, beats HOST VM
 export SKEIN_MACHINES_ROOT=${SKEIN_MACHINES_ROOT:-/var/lib/skein-machines-tests} # not somebody's own
-machines() { "$REPO/deploy/machines" "$@"; }
+machines() { record_crash "$REPO/deploy/machines" "$@"; }
 on() { machines in "$@"; }
 at_exit machines down
 machines down # of a test that was killed

@@ -16,7 +16,7 @@ fi
 
 # as_user CMD...: its files are below SIM_FOLDER
 as_user() {
-    unprivileged env HOME="$SIM_FOLDER" TMPDIR="$SIM_FOLDER" SKEIN_SIM_ROOT="$SIM_FOLDER/clusters" \
+    record_crash unprivileged env HOME="$SIM_FOLDER" TMPDIR="$SIM_FOLDER" SKEIN_SIM_ROOT="$SIM_FOLDER/clusters" \
         SKEIN_SIM="${SKEIN_SIM:-test}" SKEIN_BUILD="${SKEIN_BUILD:-$REPO/build}" "$@"
 }
 

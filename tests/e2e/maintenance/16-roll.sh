@@ -15,7 +15,7 @@ set -eu
 
 packages="" hosts=(hv1 hv2 hv3 hv4) guests=10
 [ "${1-}" != --packages ] || packages=$2
-machines() { "$REPO/deploy/machines" "$@"; }
+machines() { record_crash "$REPO/deploy/machines" "$@"; }
 on() { machines in "$@"; }
 key=(--key /root/admin.key)
 

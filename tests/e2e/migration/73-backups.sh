@@ -30,7 +30,9 @@ overlay() { virsh_on "$1" snapshot-create-as shop "$2" --disk-only --atomic "${@
 commit() { virsh_on "$1" blockcommit shop vda --active --shallow --pivot --wait >/dev/null; }
 doctor() { skein_on "$1" doctor shop "$2" -o json | jq -r '[.findings[] | select(.advice | not) | .code] | unique | join(" ")'; }
 waits() { [ "$(doctor "$1" "$2")" = BACKUP ]; }
-is_free() { [ -z "$(doctor "$1" "$2")" ]; }
+is_free() { # The doctor exits with status 1 if it has a finding.
+    { skein_on "$1" doctor shop "$2" -o json || [ $? = 1 ]; } | jq -ne 'input | all(.findings[]; .advice)'
+}
 runs_on() { virsh_on "$1" list --name | has -x "$2"; }
 request() { skein_on hv1 migrate --yes $(as operator) "$@" >"$WORK/plan"; }
 refused() { # PATTERN ARGUMENT...

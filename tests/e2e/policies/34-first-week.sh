@@ -143,10 +143,10 @@ check "the history names the tagged VM" eval 'skein history db4 | has " tag  *db
 
 # ---- settings and files
 check "an unknown drain policy gets a warning" prints "no policy nosuch is active" admin config set policies.drain nosuch
-check "the shipped one does not" fails prints "warning" admin config set policies.drain maintenance_drain
+check "the shipped one does not" omits "warning" admin config set policies.drain maintenance_drain
 check "an unset storage.local has no value" test -z "$(skein config get storage.local)"
 check "a needless wake-up is refused" prints "already awake" exits 1 admin host wake hv2 --yes
-check "and is no event" fails prints " wake " skein history hv2
+check "and is no event" omits " wake " skein history hv2
 as_user cp "$SIM_FOLDER/clusters/test/people/admin.key" "$SIM_FOLDER/my.key"
 check "a backup does not replace a key" prints "is not a backup" exits 1 admin cluster backup "$SIM_FOLDER/my.key"
 check "nor does a snapshot" prints "would overwrite the private key" exits 2 skein status --save "$SIM_FOLDER/my.key"
