@@ -282,7 +282,7 @@ run_scenario() {
     ! loop_has_target || contestants+=(loop)
     ((${#chosen_contestants[@]} == 0)) || contestants=("${chosen_contestants[@]}")
     echo 'policies = { active = [ ]; }; capacity = { cpu_overcommit = 8.0; };' >"$WORK/settings"
-    lab up --hosts 3 --agents --hostd --agent-config "$WORK/settings" --debian13 "${debian13#none}"
+    lab up --hosts 3 --agents --agent-config "$WORK/settings" --debian13 "${debian13#none}"
     wait_until 20 has_planner hv1
     ((disk == 0)) || wait_until 20 skein_on hv1 config set storage.local drain $(as admin) >/dev/null
     for host in hv1 hv2 hv3; do

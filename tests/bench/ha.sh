@@ -20,12 +20,12 @@ Requires the packages pacemaker, pacemaker-cli-utils, corosync and resource-agen
 END
 }
 
-rounds=1 systems="skein pacemaker" hostd=--hostd
+rounds=1 systems="skein pacemaker" layout=--hostd
 while [ $# -gt 0 ]; do
     case $1 in
     --rounds) rounds=$2 && shift 2 ;;
     --only) systems=$2 && shift 2 ;;
-    --root-agent) hostd="" && shift ;;
+    --root-agent) layout=--single-process && shift ;;
     -h | --help) help && exit 0 ;;
     *) help >&2 && exit 2 ;;
     esac
@@ -40,7 +40,7 @@ exec 3>&1 >&2 # only the result goes to standard output
 . "$E2E/lib/fence.sh"
 
 HOSTS="hv1 hv2 hv3"
-lab_of_own 3 ${hostd:+"$hostd"}
+lab_of_own 3 "$layout"
 lab bmc start
 other_than() { if [ "$1" = hv1 ]; then echo hv2; else echo hv1; fi; }
 

@@ -12,7 +12,8 @@ set -eu
 . "$(dirname "$0")/../e2e/lib/mesh.sh"
 
 LIMIT=4000000
-[ -z "${AGENT_HOSTD-}" ] || LIMIT=$((LIMIT + 3 * 1024 * 1024))
+layout=--single-process
+[ "${AGENT_HOSTD:-0}" = 0 ] || layout=--hostd LIMIT=$((LIMIT + 3 * 1024 * 1024))
 A_MOVE=25000 # more is allowed for each: voters keep ended plans with their signatures, hosts their journal and events
 REST=75 # seconds: an agent gives back what it no longer needs once a minute
 LOOKS=10
@@ -55,7 +56,7 @@ rest_and_measure() {
 }
 
 echo 'capacity = { cpu_overcommit = 8.0; };' >"$WORK/settings"
-lab_of_own ${#HOSTS[@]} --agents --agent-config "$WORK/settings" ${AGENT_HOSTD:+--hostd}
+lab_of_own ${#HOSTS[@]} --agents --agent-config "$WORK/settings" "$layout"
 PEOPLE=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB/people
 for ((i = 0; i < guests; i++)); do
     lab guest add "g$i" --host "${HOSTS[i % 3]}" --memory 32

@@ -42,6 +42,8 @@ hostd_start() {
         mkdir -p /run/skein-build
         ! mountpoint -q /run/skein-build || umount -l /run/skein-build
         mount --bind "$1" /run/skein-build
+        setpriv --reuid skein --regid skein --clear-groups test -x /run/skein-build/bin/skein-agent ||
+            { echo "the user skein cannot run $1/bin/skein-agent; build it, and run: chmod -R a+rX $1" >&2 && exit 1; }
         chown skein: /run/skein
         ln -sf "$1/bin/skein-hostd" /run/skein-hostd.program
         /run/skein-hostd.program --prepare

@@ -56,7 +56,7 @@ start_lab() {
 }
 
 cmd_up() {
-    local count="" agents="" witness="" hostd="" build="" extra="" disk="" debian13=${SKEIN_LAB_DEBIAN13-} all host programs
+    local count="" agents="" witness="" hostd=1 build="" extra="" disk="" debian13=${SKEIN_LAB_DEBIAN13-} all host programs
     while [ $# -gt 0 ]; do
         case $1 in
         --agents)
@@ -71,6 +71,11 @@ cmd_up() {
             ;;
         --hostd)
             hostd=1
+            shift
+            continue
+            ;;
+        --single-process)
+            hostd=""
             shift
             continue
             ;;

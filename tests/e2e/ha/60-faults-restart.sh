@@ -80,7 +80,7 @@ one_restart() { # GUEST CAUSE STAGE PROCESS
 
 hooked_agents
 export SKEIN_BUILD=$WORK/hooked
-AGENT_HOSTD=1 agents_of_own 3
+agents_of_own 3
 add_hook hv1
 add_hook hv2
 # libvirt finds both hooks when the agent installs the start gate.

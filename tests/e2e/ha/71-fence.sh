@@ -12,7 +12,7 @@ set -eu
 . "$E2E/lib/witness.sh"
 . "$E2E/lib/fence.sh"
 
-lab_of_own 3 --agents --hostd --witness
+lab_of_own 3 --agents --witness
 lab bmc start
 wait_until 10 shows hv3 '.planner != null and (.voters | length) > 0' status
 

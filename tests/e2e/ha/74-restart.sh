@@ -17,7 +17,7 @@ terminal() { lab exec "$ASK" env SKEIN_KEY="$PEOPLE/admin.key" bash -c "$1"; }
 has_hook() { lab exec "$1" test -x $HOOK; }
 lacks_vm() { virsh_on "$1" list --all --name >"$WORK/names" && ! grep -x "$2" "$WORK/names"; }
 
-AGENT_HOSTD=1 agents_of_own 3
+agents_of_own 3
 witnessed web1 hv1
 witnessed db1 hv3 --meta priority=90
 witnessed app1 hv3 --disk shared

@@ -19,7 +19,7 @@ HOSTS=(hv1 hv2 hv3)
 # The power command only records its call, and the script then cuts the power.
 printf '#!/bin/sh\necho "$*" >>%s/power.log\n' "$WORK" >"$WORK/power"
 chmod 755 "$WORK/power"
-AGENT_HOSTD=${AGENT_HOSTD-1} agents_of_own 3 "power = { driver = \"command\"; command = \"$WORK/power\"; };"
+agents_of_own 3 "power = { driver = \"command\"; command = \"$WORK/power\"; };"
 lab bmc start hv3
 lab bmc configure hv3
 wait_until 10 admin ha enable --yes

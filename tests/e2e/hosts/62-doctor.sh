@@ -154,9 +154,9 @@ virsh_on hv1 secret-define /dev/stdin >/dev/null <<<"<secret ephemeral='no' priv
 check "a secret that never got its value is found" finds SECRET_EMPTY
 virsh_on hv1 secret-undefine $empty >/dev/null
 
-lab exec hv1 mount -t tmpfs -o size=1M none /var/lib/skein
+lab exec hv1 mount -t tmpfs -o size=1M none /var/lib/skein/agent
 check "a state directory without room is found" finds STATE_DISK_FULL
-lab exec hv1 umount /var/lib/skein
+lab exec hv1 umount /var/lib/skein/agent
 lab exec hv1 mv /etc/pki/libvirt/clientcert.pem /etc/pki/libvirt/away.pem
 check "a host without its certificate is told so" finds NO_CERTIFICATE
 check "the other host does not let it in" finds PEER_CERTIFICATE plain hv2

@@ -33,7 +33,7 @@ drilled() { # a plan that puts hv4 to sleep and wakes it, or wakes it only
 }
 
 # ---- a management controller
-AGENT_HOSTD=1 agents_of_own 4 "$controller"
+agents_of_own 4 "$controller"
 check "all hosts are up" wait_until 20 all_up
 check "hv4 sleeps, and its controller wakes it" drilled
 check "it did" eval '[ "$(orders)" = "$(printf "standby hv4\nwake hv4")" ]'

@@ -2,14 +2,17 @@
 # mesh.sh - what tests with agents on real hypervisors share. Source lib.sh and lab.sh first.
 
 # agents_of_own N [TEXT]: a lab of N hosts with agents, whose configuration gets TEXT; a planner is elected. AGENT_DISK: MiB
-# that they have for their state. AGENT_HOSTD=1: they are unprivileged and use skein-hostd, as in the packages.
+# that they have for their state. AGENT_HOSTD=0: they run as root, without skein-hostd.
 agents_of_own() {
-    local n=$1 text=${2-}
+    local n=$1 text=${2-} layout=()
+    # LeakSanitizer could not check the libvirt code in skein-hostd, which ends with _exit().
+    if [ "${AGENT_HOSTD-}" = 0 ] || [ -n "${SKEIN_SANITIZED-}" ]; then layout=(--single-process); fi
     printf '%s\n' "policies = { active = [ \"thermal_relief\" ]; evaluate_interval_s = 1; };" \
         "capacity = { cpu_overcommit = 8.0; };" "$text" >"$WORK/agent.extra"
-    lab_of_own "$n" --agents --agent-config "$WORK/agent.extra" ${AGENT_DISK:+--agent-disk "$AGENT_DISK"} ${AGENT_HOSTD:+--hostd}
+    lab_of_own "$n" --agents --agent-config "$WORK/agent.extra" ${AGENT_DISK:+--agent-disk "$AGENT_DISK"} "${layout[@]}"
     PEOPLE=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB/people
     at_exit keep_logs
+    [ -z "${SKEIN_SANITIZED-}" ] || at_exit print_sanitizer_reports
     wait_until 20 has_planner hv1
 }
 
@@ -21,6 +24,11 @@ keep_logs() {
         note "last lines of the agent on $host:"
         lab logs "$host" agent 2>&1 | tail -n 80 | sed 's/^/#   /'
     done
+}
+
+# The launcher must see a report also if the script ends early, because it would otherwise allow a second try.
+print_sanitizer_reports() {
+    grep -hsE -A 20 'Sanitizer|runtime error' "${PEOPLE%/*}"/hosts/*/var/log/skein/agent.log || :
 }
 
 # skein_on HOST ARGUMENTS...

@@ -15,7 +15,7 @@ cores=$(nproc)
 printf '%s\n' "policies = { active = [ ]; evaluate_interval_s = 1; };" \
     "capacity = { cpu_overcommit = $(awk -v n="$cores" 'BEGIN { printf "%.3f", 8 / n + 0.0005 }'); };" \
     "limits = { total = 4; inflow_per_host = 2; outflow_per_host = 4; };" >"$WORK/agent.extra"
-lab_of_own 3 --agents --hostd --agent-config "$WORK/agent.extra"
+lab_of_own 3 --agents --agent-config "$WORK/agent.extra"
 PEOPLE=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB/people
 at_exit keep_logs
 wait_until 20 has_planner hv1

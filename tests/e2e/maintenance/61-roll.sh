@@ -11,7 +11,7 @@ set -eu
 . "$E2E/lib/mesh.sh"
 
 HOSTS=(hv1 hv2 hv3)
-AGENT_HOSTD=1 agents_of_own 3
+agents_of_own 3
 for host in "${HOSTS[@]}"; do
     lab guest add "web-$host" --host "$host" --memory 64
     lab exec "$host" sh -c 'mkdir -p /etc/skein/hooks/roll && cd /etc/skein/hooks/roll && cat >patch && chmod 755 patch' <<'END'

@@ -11,7 +11,7 @@ set -eu
 . "$(dirname "$0")/../lib/mesh.sh"
 
 CANARY=sentinel-of-guest-memory-7f3a
-agents_of_own 3
+AGENT_HOSTD=0 agents_of_own 3 # the memory limit at the end is that of the single process
 for guest in web1 web2 "$CANARY"; do
     lab guest add "$guest" --host hv1 --memory 64 --dirty 4 --wset 8
 done

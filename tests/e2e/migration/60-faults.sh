@@ -212,7 +212,7 @@ one_move() { # NUMBER STATE FAULT
 REAL=$(readlink -f "${SKEIN_BUILD:-$REPO/build}")
 hooked_agents
 export SKEIN_BUILD=$WORK/hooked
-AGENT_DISK=64 AGENT_HOSTD=1 agents_of_own 3
+AGENT_DISK=64 agents_of_own 3
 guest=nomad third=hv3
 lab guest add "$guest" --host hv1 --memory 96 --dirty 2 --wset 48 ${zstd:+--tag skein.migration=zstd,parallel=2}
 lab guest add settler --host hv3 --memory 64

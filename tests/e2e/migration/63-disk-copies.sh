@@ -14,7 +14,7 @@ set -eu
 . "$(dirname "$0")/../lib/mesh.sh"
 
 IMAGES=/var/lib/libvirt/images SECRET=5d0c7a52-11f4-4a7e-9d39-6c1b8e20f3aa KEY="--object secret,id=key,data=test"
-AGENT_HOSTD=1 agents_of_own 2
+agents_of_own 2
 on() { lab exec "$1" sh -ec "cd $IMAGES; $2"; }
 attach() { # GUEST TARGET PATH FORMAT [CHILDREN OF SOURCE]
     virsh_on hv1 attach-device "$1" /dev/stdin --live --config <<<"<disk type='file'><driver type='$4' cache='none'/>

@@ -18,7 +18,7 @@ if unshare --net nft add table inet trial 2>/dev/null; then
 else
     note "nftables does not work here: without a firewall"
 fi
-AGENT_HOSTD=1 agents_of_own 3 "firewall = \"$firewall\";"
+agents_of_own 3 "firewall = \"$firewall\";"
 lab guest add hot --host hv1 --memory 96 --dirty 60 --wset 60 --meta postcopy_allowed=yes
 lab guest add plain --host hv1 --memory 64
 wait_until 30 guests_seen 2 hv3

@@ -21,7 +21,7 @@ loop2=$(losetup --find --show "$WORK/extents2")
 at_exit losetup -d "$loop2"
 mkdir "/dev/$GROUP"
 at_exit rmdir "/dev/$GROUP"
-AGENT_HOSTD=1 agents_of_own 2
+agents_of_own 2
 
 on() { lab exec "$1" sh -ec "cd $IMAGES; $2"; }
 pool() { on "$1" "mkdir -p $3; virsh -q pool-create-as $2 dir --target $3"; } # HOST NAME DIRECTORY

@@ -25,7 +25,7 @@ seeds=({1..8} 52) # case 52 has a sparse read-only disk
 [ "${SKEIN_TEST_FORM-}" != nightly ] || seeds=({1..300})
 [ $# -gt 0 ] || set -- "${seeds[@]}"
 
-AGENT_HOSTD=1 agents_of_own 2
+agents_of_own 2
 if [ -n "$zstd" ]; then
     note "the cases have no RBD disks, because the lab's Debian 13 has no driver for them"
 elif command -v ceph-mon ceph-osd rbd >/dev/null; then

@@ -16,7 +16,7 @@ set -eu
 . "$E2E/lib/guide.sh"
 
 OLD=/var/lib/libvirt/images NEW=/var/lib/libvirt/fast REPLICA=/var/lib/libvirt/replica
-AGENT_HOSTD=1 agents_of_own 2
+agents_of_own 2
 on() { lab exec "$1" sh -ec "$2"; }
 skein() { skein_on hv2 "$@"; }
 terminal() { lab exec hv2 env SKEIN_KEY="$PEOPLE/admin.key" SKEIN_CERT="$PEOPLE/admin.pem" bash -c "$1"; }

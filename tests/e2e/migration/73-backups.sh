@@ -12,7 +12,7 @@ set -eu
 . "$E2E/lib/lab.sh"
 # shellcheck source=tests/e2e/lib/mesh.sh
 . "$E2E/lib/mesh.sh"
-AGENT_HOSTD=1 agents_of_own 2
+agents_of_own 2
 SHARED=/srv/shared
 
 disk() { echo "<disk type='file'><driver name='qemu' type='qcow2' cache='none'/><source file='$1'/><target dev='$2' bus='virtio'/></disk>"; }

@@ -19,7 +19,7 @@ command -v ceph-mon ceph-osd rbd >/dev/null || { echo "1..0 # SKIP Ceph is not i
 FILE=/var/lib/libvirt/images/web.raw
 FINISH_STOP=$(readlink -f "${SKEIN_BUILD:-$REPO/build}")/tests/finish-stop.so
 printf '%s\n' 'capacity = { cpu_overcommit = 8.0; };' >"$WORK/agent.extra"
-lab_of_own 3 --agents --hostd --witness --agent-config "$WORK/agent.extra"
+lab_of_own 3 --agents --witness --agent-config "$WORK/agent.extra"
 PEOPLE=${SKEIN_LAB_ROOT:-/var/lib/skein-lab}/$SKEIN_LAB/people
 at_exit keep_logs
 ceph_start 'profile rbd' 'profile rbd pool=vms' hv1 hv2

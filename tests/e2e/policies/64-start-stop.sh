@@ -10,7 +10,7 @@ set -eu
 . "$E2E/lib/lab.sh"
 . "$E2E/lib/mesh.sh"
 
-AGENT_HOSTD=1 agents_of_own 2
+agents_of_own 2
 lab guest add batch --host hv1 --memory 64 --tag power_policy=shed_load
 lab guest add web --host hv1 --memory 64
 check "the agents see the guests" wait_until 30 guests_seen 2 hv1

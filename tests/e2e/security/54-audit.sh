@@ -78,13 +78,14 @@ seen_again() { wait_until 20 cosigned hv4; }
 check "a move to hv4, which does not vote" move hv4
 check "hv4's head is cosigned" seen_again
 lab agent stop hv4
-lab exec hv4 cp /var/lib/skein/skein.db /tmp/older.db
+database=$(lab exec hv4 find /var/lib/skein -name skein.db)
+lab exec hv4 cp "$database" "$WORK/older.db"
 lab agent start hv4
 wait_until 20 eval 'guests_seen 1 hv1 && guests_seen 1 hv4'
 check "a move away from hv4" move hv1
 check "hv4's longer log is cosigned" seen_again
 lab agent stop hv4
-lab exec hv4 sh -c 'rm -f /var/lib/skein/skein.db*; cp /tmp/older.db /var/lib/skein/skein.db'
+lab exec hv4 sh -c "rm -f $database*; cp $WORK/older.db $database"
 lab agent start hv4
 wait_until 20 eval 'guests_seen 1 hv1 && guests_seen 1 hv4'
 conflict_is_audited() { audited hv1 audit.conflict hv4 || audited hv2 audit.conflict hv4 || audited hv3 audit.conflict hv4; }

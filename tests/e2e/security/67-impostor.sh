@@ -11,7 +11,7 @@ set -eu
 . "$E2E/lib/lab.sh"
 . "$E2E/lib/mesh.sh"
 
-AGENT_HOSTD=1 agents_of_own 3
+agents_of_own 3
 lab guest add prey --host hv1 --memory 32
 lab guest add idle --host hv1 --memory 32
 virsh_on hv1 destroy idle >/dev/null
