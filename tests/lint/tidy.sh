@@ -7,7 +7,7 @@ RELEASED=7271ced4fb7653080e2bd32f3316526f60fc995b
 
 command -v clang-tidy >/dev/null || { echo "tidy: clang-tidy is missing" && exit 1; }
 git cat-file -e "$RELEASED^{commit}" 2>/dev/null || { echo "tidy: the first release is not in this clone" && exit 77; }
-mapfile -t files < <(git diff --name-only --diff-filter=A -M -l0 $RELEASED -- '*.c' | sort |
+mapfile -t files < <(tests/lint/added-since $RELEASED |
     comm -12 - <(jq -r --arg top "$PWD/" '.[].file | ltrimstr($top)' "$1/compile_commands.json" | sort -u))
 [ ${#files[@]} -gt 0 ] || { echo "tidy: no new file is found" && exit 1; }
 clang-tidy -p "$1" --quiet --extra-arg=-w "${files[@]}" 2> >(grep -v 'warnings\? generated' >&2)
