@@ -9,6 +9,18 @@ if(SKEIN_SANITIZE AND NOT SKEIN_FUZZ)
     include(lib/precompiled.cmake)
 endif()
 
+# Plain ctest omits the tests that need root, the network, a linter or much time.
+# A directory that has such tests calls this function after it has labelled them.
+function(limit_plain_ctest)
+    get_directory_property(tests TESTS)
+    foreach(test ${tests})
+        get_test_property(${test} LABELS labels)
+        if(labels MATCHES "(^|;)(e2e|lint|slow|lengthy)(;|$)" AND NOT "plain" IN_LIST labels)
+            set_property(GLOBAL APPEND PROPERTY SKEIN_OMITTED_TESTS ${test})
+        endif()
+    endforeach()
+endfunction()
+
 add_subdirectory(lib)
 add_subdirectory(unit)
 
@@ -35,9 +47,21 @@ foreach(script ${scripts})
 endforeach()
 set_tests_properties(lint.style PROPERTIES COST 25) # begun early: a long one
 set_tests_properties(lint.tidy PROPERTIES LABELS "lint;slow" COST 600 TIMEOUT 3600)
+set_tests_properties(lint.workflows PROPERTIES LABELS "lint;slow") # downloads actionlint
 
 foreach(room sim lua fuzz e2e bench)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${room}/CMakeLists.txt)
         add_subdirectory(${room})
     endif()
 endforeach()
+
+limit_plain_ctest()
+get_property(omitted GLOBAL PROPERTY SKEIN_OMITTED_TESTS)
+file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/CTestCustom.cmake @ONLY CONTENT [[
+set(ENV{SKEIN_CONFIG} /dev/null)
+if(NOT DEFINED ENV{SKEIN_TEST_FORM})
+    message("Lints, labs and slow tests are omitted. To run them, use tests/run or set SKEIN_TEST_FORM=full.")
+    set(ENV{SKEIN_TEST_FORM} quick)
+    set(CTEST_CUSTOM_TESTS_IGNORE @omitted@)
+endif()
+]])

@@ -1,85 +1,61 @@
 # End-to-end tests: one script per test, one directory per subject. README.md is the index.
-# tests/schedule.txt has each script's duration, and says which scripts do not run on every commit.
-#
-# A script needs one of three kinds of hosts:
-#   simulated  deploy/sim, in namespaces of its own. These scripts source lib/sim.sh, or are named 3N-*.sh.
-#   lab        real libvirt and QEMU (deploy/lab).
-#   machines   Debian machines with systemd (deploy/machines). These scripts share one set of machines.
-# tests/run limits the number of concurrent scripts with the CTest resources "simulated" and "lab".
-# The scripts 5N-*.sh run with the sanitizer build, and also with the release build in the nightly run.
+# The properties of a test derive from its script's header, which tests/README.md describes.
+
+# Sets the variable FIELD to the words of the script's header lines "# FIELD: ...".
+function(read_header script field)
+    file(STRINGS ${script} lines REGEX "^# ${field}: ")
+    list(TRANSFORM lines REPLACE "^# ${field}: " "")
+    string(REGEX MATCHALL "[^ ;]+" words "${lines}")
+    set(${field} "${words}" PARENT_SCOPE)
+endfunction()
+
+set(all_prerequisites "")
 file(GLOB scripts CONFIGURE_DEPENDS */[0-9]*.sh)
-set(schedule ${CMAKE_SOURCE_DIR}/tests/schedule.txt)
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${schedule})
 foreach(script ${scripts})
     get_filename_component(name ${script} NAME_WE)
-    file(READ ${script} text)
-    if(NOT text MATCHES "lib/lab[.]sh" AND (text MATCHES "lib/sim[.]sh" OR name MATCHES "^(3|21-bmc|70-scenarios)"))
-        set(hosts simulated)
-        add_test(NAME e2e.${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/isolate ${script})
-    else()
-        set(hosts lab)
-        add_test(NAME e2e.${name} COMMAND ${script})
+    foreach(field needs duration timeout covers runs build)
+        read_header(${script} ${field})
+    endforeach()
+    list(POP_FRONT needs hosts)
+    if(NOT timeout)
+        set(timeout 900)
     endif()
-    set(labels e2e ${hosts})
-    if(name MATCHES "^5")
-        list(APPEND labels sanitized)
+    # tests/run limits the number of concurrent scripts with the resources "simulated" and "lab".
+    set(resource lab)
+    if(hosts STREQUAL "simulated")
+        set(resource simulated)
     endif()
+    set(prerequisites "${needs}")
+    list(FILTER prerequisites INCLUDE REGEX "^(browser|openstack|kubernetes|release-.*)$")
+    list(TRANSFORM prerequisites REPLACE "^release-" "")
+    list(APPEND all_prerequisites ${prerequisites})
+    list(TRANSFORM covers PREPEND "covers:")
+    set(labels e2e ${hosts} ${runs} ${build} ${covers})
+
+    add_test(NAME e2e.${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/launch ${script})
     set_tests_properties(e2e.${name} PROPERTIES
-        LABELS "${labels}" RESOURCE_GROUPS ${hosts}:1 SKIP_RETURN_CODE 77 TIMEOUT 900
+        LABELS "${labels}" RESOURCE_GROUPS ${resource}:1 FIXTURES_REQUIRED "${prerequisites}"
+        COST "${duration}" TIMEOUT ${timeout} SKIP_RETURN_CODE 77
         ENVIRONMENT "SKEIN_BUILD=${CMAKE_BINARY_DIR};SKEIN_SANITIZED=${SKEIN_SANITIZE}")
-    if(text MATCHES "lib/machines[.]sh|12-handbook[.]sh ")
+    if(hosts STREQUAL "machines") # these scripts share one set of machines
         set_tests_properties(e2e.${name} PROPERTIES RESOURCE_LOCK machines)
-    endif()
-    file(STRINGS ${schedule} row REGEX "^e2e[.]${name} ")
-    if(row MATCHES "^[^ ]+ +([0-9]+)")
-        set_tests_properties(e2e.${name} PROPERTIES COST ${CMAKE_MATCH_1}) # the longest scripts start first
     endif()
     # Most scripts use the faster jq of "prepare jq". The long tests and the scripts that test the manual's examples, the labs
     # and the quickstart use the system's jq, as users do.
-    if(NOT row MATCHES "^[^ ]+ +[0-9]+ +[^ ]" AND NOT script MATCHES "/e2e/(docs|labs)/" AND NOT name MATCHES "quickstart")
+    if((NOT covers OR runs STREQUAL "on-change") AND NOT script MATCHES "/e2e/(docs|labs)/" AND NOT name MATCHES "quickstart")
         set_tests_properties(e2e.${name} PROPERTIES ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${CMAKE_SOURCE_DIR}/build/jq/bin)
     endif()
 endforeach()
 
-# prerequisite(NAME TEST...): "prepare NAME" runs before these tests.
-function(prerequisite name)
+# "prepare NAME" runs before the tests that need it.
+list(REMOVE_DUPLICATES all_prerequisites)
+foreach(name ${all_prerequisites})
     add_test(NAME e2e.prepare-${name} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/prepare ${name})
     set_tests_properties(e2e.prepare-${name} PROPERTIES
-        LABELS e2e FIXTURES_SETUP ${name} RESOURCE_LOCK prepare SKIP_RETURN_CODE 77 TIMEOUT 1800 COST 10000
+        LABELS "e2e;prerequisite" FIXTURES_SETUP ${name} RESOURCE_LOCK prepare SKIP_RETURN_CODE 77 TIMEOUT 1800 COST 10000
         ENVIRONMENT SKEIN_BUILD=${CMAKE_BINARY_DIR})
-    set_property(TEST ${ARGN} APPEND PROPERTY FIXTURES_REQUIRED ${name})
-endfunction()
-prerequisite(browser e2e.39-pages e2e.40-console e2e.40-daily e2e.41-passkeys e2e.42-chromium e2e.42-firefox)
-prerequisite(0.3.0 e2e.15-from-released e2e.39-upgrade)
-prerequisite(openstack e2e.42-nova e2e.43-nova-libvirt)
-prerequisite(kubernetes e2e.44-kubevirt)
-prerequisite(0.2.0 e2e.39-upgrade)
-prerequisite(0.1.0 e2e.39-upgrade)
-
-# At night, the scripts share the CPUs with the long simulations. CTest kills a script at its limit, which leaves its lab running.
-set_tests_properties(e2e.44-kubevirt PROPERTIES TIMEOUT 2400) # every end at night
-# The first of them makes Debian's roots, and compiles for Debian 13 or the released version.
-set_tests_properties(e2e.11-packages e2e.12-handbook e2e.13-setup e2e.39-upgrade PROPERTIES TIMEOUT 1800)
-set_tests_properties(e2e.14-debian13 PROPERTIES TIMEOUT 5400) # two fleets
-set_tests_properties(e2e.15-from-released PROPERTIES TIMEOUT 5400) # every release, at night
-set_tests_properties(e2e.17-modular e2e.18-rpm PROPERTIES TIMEOUT 3600) # they compile, at night
-set_tests_properties(e2e.19-release PROPERTIES TIMEOUT 7200) # compiles twice, at night
-set_tests_properties(e2e.60-faults e2e.60-faults-zstd e2e.68-mixed e2e.69-differential e2e.69-differential-zstd
-    PROPERTIES TIMEOUT 21600) # hundreds of migrations at night
-set_tests_properties(e2e.16-roll e2e.39-roll PROPERTIES TIMEOUT 2400) # real reboots at night, and 120 guests
-set_tests_properties(e2e.60-faults-restart PROPERTIES TIMEOUT 1800) # ten hosts fail and return
-set_tests_properties(e2e.79-sites-wan PROPERTIES TIMEOUT 3000) # 7 GiB at 100 Mbit/s, at night
-set_tests_properties(e2e.75-incidents PROPERTIES TIMEOUT 3600) # all incidents at night
-set_tests_properties(e2e.42-year e2e.43-breakages PROPERTIES TIMEOUT 1800) # every week and every breakage at night
-set_tests_properties(e2e.80-kvm e2e.81-kvm-debian13 PROPERTIES TIMEOUT 10800 RESOURCE_LOCK machines) # emulated hosts
-set_tests_properties(e2e.82-selinux PROPERTIES TIMEOUT 5400 RESOURCE_LOCK machines) # an emulated host, at night
-set_tests_properties(e2e.67-tuning e2e.69-drills PROPERTIES TIMEOUT 1200)
-set_tests_properties(e2e.42-nova e2e.43-nova-libvirt PROPERTIES TIMEOUT 2400) # may have to make OpenStack's databases
-set_tests_properties(e2e.39-pages e2e.40-console e2e.40-daily e2e.41-passkeys PROPERTIES TIMEOUT 2400) # Lighthouse at night
-set_tests_properties(e2e.42-chromium e2e.42-firefox PROPERTIES TIMEOUT 2400) # every task at two widths
-set_tests_properties(e2e.31-quickstart-sim e2e.36-insider e2e.45-ovirt e2e.70-scenarios e2e.71-fence e2e.73-storage
-    PROPERTIES TIMEOUT 1800) # further rounds and faults at night
-set_tests_properties(e2e.72-witness PROPERTIES TIMEOUT 1800) # may have to make Debian's root
+endforeach()
+limit_plain_ctest()
 
 # Programs that the scripts drive.
 add_executable(hv-driver programs/hv-driver.c)

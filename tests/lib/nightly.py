@@ -16,11 +16,11 @@ import summary
 
 def nightly_tests(build: str, directory: str) -> Iterator[str]:
     """Yield the tests that tests/run selects from this build, apart from the prerequisites, which every part needs."""
-    for name, labels, _ in schedule.list_tests(directory):
-        if build == "asan" and "sanitized" not in labels and {"e2e", "slow", "lint"} & set(labels):
+    for test in schedule.list_tests(directory):
+        if build == "asan" and "sanitized" not in test.labels and {"e2e", "slow", "lint"} & set(test.labels):
             continue
-        if not name.startswith("e2e.prepare-"):
-            yield name
+        if "prerequisite" not in test.labels:
+            yield test.name
 
 
 def main() -> None:

@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Decide which long tests a run omits. tests/schedule.txt lists the long tests and the paths that they cover.
+"""Decide which long tests a run omits. The scripts' headers and tests/schedule.txt declare the long tests.
 
-usage: schedule.py [--turn N] NAME=BUILD... <CHANGED_PATHS
+usage: schedule.py [--turn N] [--selected] NAME=BUILD... <CHANGED_PATHS
 
 NAME is "release" or "asan", and BUILD is a configured build directory.
 Each output line has the build's name, an omitted test and the reason, separated by tabs.
+With --selected, the output lists the long tests that run instead, with their durations.
 The result depends only on the changed paths, or on the turn.
 """
 import argparse
@@ -26,7 +27,7 @@ BUDGET_SECONDS = 300
 class Row:
     pattern: str
     seconds: int
-    paths: tuple[str, ...]  # empty if the test runs on every commit
+    paths: tuple[str, ...]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -35,6 +36,15 @@ class LongTest:
     name: str
     seconds: int
     paths: tuple[str, ...]
+    budgeted: bool  # false if the test runs after every change of its paths
+
+
+@dataclasses.dataclass(frozen=True)
+class Test:
+    name: str
+    labels: list[str]
+    command: list[str]
+    seconds: int  # 0 if CTest does not know the duration
 
 
 def read_schedule() -> list[Row]:
@@ -42,35 +52,30 @@ def read_schedule() -> list[Row]:
     return [Row(words[0], int(words[1]), tuple(words[2:])) for words in lines if words]
 
 
-def list_tests(directory: str) -> Iterator[tuple[str, list[str], list[str]]]:
-    """Yield the name, the labels and the command of each test in a build directory."""
+def list_tests(directory: str) -> Iterator[Test]:
     listing = subprocess.run(["ctest", "--test-dir", directory, "--show-only=json-v1"], check=True, capture_output=True)
     for test in json.loads(listing.stdout)["tests"]:
         properties = {item["name"]: item["value"] for item in test.get("properties", [])}
-        yield test["name"], properties.get("LABELS", []), test.get("command", [])
+        yield Test(test["name"], properties.get("LABELS", []), test.get("command", []), int(properties.get("COST", 0)))
 
 
-def long_tests(rows: list[Row], build: str, directory: str) -> list[LongTest]:
-    """Return the build's long tests. A test also covers its own script, and the paths in its labels "covers:PATH"."""
-    found = []
-    for name, labels, command in list_tests(directory):
-        if "e2e" in labels:
-            if ("sanitized" in labels) != (build == "asan"):
-                continue  # the other build runs this script
-            key = name
-        elif build == "asan":
-            if "slow" in labels:
-                continue  # only the release build runs this test
-            key = "asan:" + name
-        else:
-            key = name
-        row = next((row for row in rows if fnmatch.fnmatchcase(key, row.pattern)), None)
-        if row is None or not row.paths:
+def long_tests(rows: list[Row], build: str, directory: str) -> Iterator[LongTest]:
+    """Yield the build's long tests. A test also covers its own script, and the paths in its labels "covers:PATH"."""
+    for test in list_tests(directory):
+        own = [word.removeprefix(f"{TOP}/") for word in test.command if word.startswith(f"{TOP}/tests/")]
+        covered = [label.removeprefix("covers:") for label in test.labels if label.startswith("covers:")]
+        if "e2e" in test.labels:
+            in_this_build = ("sanitized" in test.labels) == (build == "asan")
+            if covered and in_this_build and "nightly" not in test.labels:
+                script = own[-1:]  # without the launcher
+                yield LongTest(build, test.name, test.seconds, (*covered, *script), "on-change" not in test.labels)
             continue
-        own = [word.removeprefix(f"{TOP}/") for word in command if word.startswith(f"{TOP}/tests/")]
-        labelled = [label.removeprefix("covers:") for label in labels if label.startswith("covers:")]
-        found.append(LongTest(build, name, row.seconds, (*row.paths, *own, *labelled)))
-    return found
+        if build == "asan" and "slow" in test.labels:
+            continue  # only the release build runs this test
+        key = "asan:" + test.name if build == "asan" else test.name
+        row = next((row for row in rows if fnmatch.fnmatchcase(key, row.pattern)), None)
+        if row is not None:
+            yield LongTest(build, test.name, row.seconds, (*row.paths, *own, *covered), True)
 
 
 def relevance(test: LongTest, changed: list[str]) -> int:
@@ -86,6 +91,8 @@ def omitted_by_paths(tests: list[LongTest], changed: list[str]) -> dict[LongTest
     for test in sorted(tests, key=lambda test: (-relevance(test, changed), test.seconds, test.name)):
         if relevance(test, changed) == 0:
             omitted[test] = "a long test that covers no changed path (see --turn)"
+        elif not test.budgeted:
+            continue
         elif spent > 0 and spent + test.seconds > BUDGET_SECONDS:
             omitted[test] = "a long test that covers a changed path, but exceeds the time budget (see --turn)"
         else:
@@ -103,6 +110,7 @@ def omitted_by_turn(tests: list[LongTest], turn: int) -> dict[LongTest, str]:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--turn", type=int, choices=range(1, TURNS + 1))
+    parser.add_argument("--selected", action="store_true")
     parser.add_argument("builds", nargs="+", metavar="NAME=BUILD")
     arguments = parser.parse_args()
     rows = read_schedule()
@@ -111,6 +119,11 @@ def main() -> None:
         omitted = omitted_by_turn(tests, arguments.turn)
     else:
         omitted = omitted_by_paths(tests, sys.stdin.read().splitlines())
+    if arguments.selected:
+        for test in tests:
+            if test not in omitted:
+                print(test.build, test.name, f"{test.seconds} s", sep="\t")
+        return
     for test, reason in omitted.items():
         print(test.build, test.name, reason, sep="\t")
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Every test in docs/development/flows.md and every script on simulated hosts runs on every commit.
-# tests/schedule.txt names only tests and paths that exist, and a changed path selects the long tests that cover it.
+# Every test in docs/development/flows.md runs on every commit, and every end-to-end script has a valid header.
+# The headers and tests/schedule.txt name only tests and paths that exist. A changed path selects the long tests that cover it.
 # usage: flows.sh BUILD
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -19,11 +19,10 @@ long=$(omitted </dev/null)
 # shellcheck disable=SC2016 # Markdown
 mapfile -t flows < <(grep '^|' docs/development/flows.md | grep -oE '`[a-z0-9]+\.[^`]+`' | tr -d '`')
 [ ${#flows[@]} -ge 12 ] || fail "docs/development/flows.md lists only ${#flows[@]} tests"
-# The two browser scripts only repeat 40-daily in each browser and width, so they may be long tests.
-for test in "${flows[@]}" $(tests -L simulated -FA '.*' | grep -vxE 'e2e.42-(chromium|firefox)'); do
+for test in "${flows[@]}"; do
     grep -qxF "$test" <<<"$all" || fail "$test does not exist"
-    ! grep -qxF -e "release	$test" -e "asan	e2e.${test#e2e.}" <<<"$long" || fail "$test is a long test in tests/schedule.txt"
-    ! grep -qsF 'runs only with --nightly' tests/e2e/*/"${test#e2e.}.sh" || fail "$test runs only with --nightly"
+    ! grep -qxF -e "release	$test" -e "asan	e2e.${test#e2e.}" <<<"$long" || fail "$test is a long test"
+    ! grep -qsx '# runs: nightly' tests/e2e/*/"${test#e2e.}.sh" || fail "$test runs only with --nightly"
 done
 
 files=$(git ls-files)
@@ -35,8 +34,25 @@ while read -r pattern _ paths; do
     done
 done < <(grep -vE '^(#|$)' tests/schedule.txt)
 
-selected=$(comm -23 <(sort <<<"$long") <(omitted <<<deploy/fence-ipmitool | sort))
-[ "$selected" = "release	e2e.71-fence" ] || fail "a change of deploy/fence-ipmitool selects '$selected' instead of e2e.71-fence"
+valid='^# (needs: (simulated|lab|machines)( [^ ]+)*|(duration|timeout): [1-9][0-9]*|covers: .+|build: sanitized|runs: (plain|on-change|nightly))$'
+for script in tests/e2e/*/[0-9]*.sh; do
+    [ -x "$script" ] || fail "$script is not executable"
+    header=$(grep -E '^# (needs|duration|timeout|covers|build|runs):' "$script" || :)
+    [[ $header == *"# needs:"* && $header == *"# duration:"* ]] || fail "$script must declare its needs and its duration"
+    [[ $header != *"# runs: on-change"* || $header == *"# covers:"* ]] || fail "$script must declare the paths that it covers"
+    ! grep -vE "$valid" <<<"$header" || fail "$script has an invalid header; see tests/README.md"
+    for path in $(sed -n 's/^# covers: //p' <<<"$header"); do
+        grep -q "^$path" <<<"$files" || fail "$script: no file name starts with $path"
+    done
+done
+
+selects() { # PATH TESTS
+    local selected
+    selected=$(omitted --selected <<<"$1" | cut -f 2 | xargs)
+    [ "$selected" = "$2" ] || fail "a change of $1 selects '$selected' instead of '$2'"
+}
+selects deploy/fence-ipmitool e2e.71-fence
+selects agent/io/managers/drivers.c "e2e.42-nova e2e.44-kubevirt e2e.45-ovirt" # together, they exceed the budget
 turns=$(for turn in {1..8}; do omitted --turn "$turn"; done | sort | uniq -c | awk '{ print $1 }' | sort -u)
 [ "$turns" = 7 ] || fail "a long test is not in exactly one of the eight turns"
 

@@ -44,3 +44,5 @@ set_tests_properties(${lua_tests} PROPERTIES LABELS lua)
 set_tests_properties(lua.hostile PROPERTIES LABELS "lua;lengthy")
 set_tests_properties(lua.backtest lua.promised lua.week lua.released.balance lua.released.night_consolidation
                      PROPERTIES LABELS "lua;slow")
+
+limit_plain_ctest()

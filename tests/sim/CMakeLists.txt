@@ -29,3 +29,5 @@ if(NOT SKEIN_SANITIZE AND NOT SKEIN_COVERAGE)
     add_test(NAME sim.other-libraft COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/other-libraft ${CMAKE_BINARY_DIR})
     set_tests_properties(sim.other-libraft PROPERTIES LABELS "sim;slow" TIMEOUT 900)
 endif()
+
+limit_plain_ctest()

@@ -58,3 +58,5 @@ set_tests_properties(unit.test_planner_survive PROPERTIES TIMEOUT 1500) # severa
 set_tests_properties(unit.test_agent_core_gossip_random unit.test_planner_exact unit.test_planner_random
     unit.test_planner_recheck_random PROPERTIES TIMEOUT 10800)
 set_tests_properties(unit.test_agent_core_hostile PROPERTIES TIMEOUT 36000)
+
+limit_plain_ctest()

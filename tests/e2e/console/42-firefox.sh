@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # All daily tasks of 40-daily.sh, and the table of 10,000 VMs, in Firefox at desktop and phone width.
 #
-# needs: simulated browser firefox-esr
+# needs: simulated browser firefox
 # duration: 260
 # timeout: 2400
 # covers: agent/console/ agent/ctl/console/ tests/page/ tests/e2e/console/40-daily.sh
