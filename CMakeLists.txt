@@ -1,6 +1,17 @@
 # Skein: one library a folder, arrows only downward (tests/arrows.sh checks them).
 cmake_minimum_required(VERSION 3.25)
+# Line tables suffice for backtraces and profiles, and full debug information costs a seventh of the compile time.
+set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG" CACHE STRING "Compiler flags of the build type RelWithDebInfo")
+set(CMAKE_C_FLAGS_QUICKSTART "-Og -g1 -DNDEBUG" CACHE STRING "Compiler flags of deploy/quickstart, for a short build")
 project(skein VERSION 0.5.0 LANGUAGES C)
+
+# A plain "cmake -B build" is optimised, and tolerates the warnings of a newer compiler. Packagers pass their own flags.
+if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_C_FLAGS)
+    set(CMAKE_BUILD_TYPE RelWithDebInfo CACHE STRING "Build type" FORCE)
+    set(SKEIN_WERROR OFF CACHE BOOL "Warnings are errors")
+elseif(CMAKE_BUILD_TYPE STREQUAL "Quickstart")
+    message(STATUS "This build is only lightly optimised. To install or measure Skein, run: cmake --preset release")
+endif()
 
 set(CMAKE_C_STANDARD 17)
 set(CMAKE_C_EXTENSIONS ON)

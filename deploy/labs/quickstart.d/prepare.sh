@@ -50,11 +50,17 @@ install_packages() {
 }
 
 configure_and_build() {
-    CMAKE_GENERATOR=Ninja cmake -S . -B "$1" -DCMAKE_BUILD_TYPE=RelWithDebInfo &&
+    local options=()
+    # An existing build keeps its type, because another type would compile everything again.
+    [ -e "$1/CMakeCache.txt" ] || options=(-DCMAKE_BUILD_TYPE=Quickstart -DSKEIN_WERROR=OFF)
+    CMAKE_GENERATOR=Ninja cmake -S . -B "$1" "${options[@]}" &&
         cmake --build "$1" -j "$(nproc)" --target skein skein-agent skein-sim skein-libvirt skein-curl
 }
 
 # build_programs DIRECTORY
 build_programs() {
-    with_progress "Compiling Skein. The first build takes a few minutes" build_progress configure_and_build "$1"
+    with_progress "Compiling Skein. The first build takes a few minutes" build_progress configure_and_build "$1" || return
+    if grep -qx 'CMAKE_BUILD_TYPE:STRING=Quickstart' "$1/CMakeCache.txt"; then
+        tell "This build is only lightly optimised. To install or measure Skein, build it with cmake --preset release."
+    fi
 }
