@@ -385,7 +385,7 @@ is stops '[.body.steps[:-1][].actions[] | select(.type != "migrate")] | length' 
 is stops '[.body.refused[] | select(.vm == "web2" and .host == null) | .relax.fallback] | first' shutdown
 "$skein" plan verify --snapshot "$tmp/drained.snapshot" "$tmp/stops.json" >/dev/null || fail "stops: not verified"
 jq '.body.class = "optimise"' "$tmp/stops.json" >"$tmp/stops2.json"
-"$skein" plan verify --snapshot "$tmp/drained.snapshot" "$tmp/stops2.json" >"$tmp/verdict" 2>&1 && fail "stops: no drain, but verified"
+fails "$skein" plan verify --snapshot "$tmp/drained.snapshot" "$tmp/stops2.json" >"$tmp/verdict" 2>&1 || fail "stops: no drain, but verified"
 grep -q "no drain of hv1 allows" "$tmp/verdict" || fail "stops: $(cat "$tmp/verdict")"
 edit hot-host waits "$drained | .hosts[].drain_fallback = \"wait\" | $web2.blockers = [\"a transient disk\"]"
 make waits "$tmp/w.lua" "$tmp/waits.snapshot"

@@ -21,6 +21,6 @@ make plan "$policies/thermal_relief.lua" "$snapshots/hot-host.json" --seed 1
 sed 's/hv1/hv9/' "$tmp/plan.json" >"$tmp/tampered.json"
 "$skein" plan verify --snapshot "$snapshots/hot-host.json" "$tmp/tampered.json" 2>/dev/null &&
     fail "a tampered plan was accepted"
-"$skein" plan verify --snapshot "$snapshots/hot-host.json" --policy "$policies/prelude.lua" \
-    "$tmp/plan.json" 2>/dev/null && fail "a plan of another policy was accepted"
+fails "$skein" plan verify --snapshot "$snapshots/hot-host.json" --policy "$policies/prelude.lua" \
+    "$tmp/plan.json" 2>/dev/null || fail "a plan of another policy was accepted"
 exit $failed

@@ -99,7 +99,7 @@ place() { "$skein" place --policy "$tmp/scoped.lua" -o name "$@" >/dev/null 2>&1
 edit hot-host off '(.vms[] | select(.name == "web1") | .state) = "stopped"'
 place --snapshot "$snapshots/hot-host.json" --like web1 || fail "the guard blocks a new VM"
 place --snapshot "$tmp/off.snapshot" web1 || fail "the guard blocks a start"
-! place --snapshot "$snapshots/hot-host.json" web1 || fail "the guard allows a migration"
+fails place --snapshot "$snapshots/hot-host.json" web1 || fail "the guard allows a migration"
 
 # It guards only where it says so, and not what is urgent.
 sed -i 's/guards = true, //' "$tmp/keeper.lua"

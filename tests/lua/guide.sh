@@ -28,7 +28,7 @@ program=$(realpath "$skein")
 (cd "$tmp/new" && "$program" policy new mine && "$program" policy check mine.lua && "$program" policy test mine.lua) ||
     fail "the policy from skein policy new"
 rm "$tmp/new/mine.lua"
-(cd "$tmp/new" && ! "$program" policy new mine 2>/dev/null && [ ! -e mine.lua ]) || fail "skein policy new beside existing tests"
+(cd "$tmp/new" && fails "$program" policy new mine 2>/dev/null && [ ! -e mine.lua ]) || fail "skein policy new beside existing tests"
 
 # What editors know is what there is: every hook, part and field is described.
 words=$(sed -nE 's/.*X\((cpu|mem|temp|power), ([a-z_]+),.*/\2/p' "$src"/planner/worker/api/parts.c

@@ -10,6 +10,13 @@ fail() {
     failed=1
 }
 
+# fails COMMAND...: the command fails, but does not crash
+fails() {
+    local status=0
+    "$@" || status=$?
+    ((status > 0 && status < 126))
+}
+
 # make NAME POLICY SNAPSHOT [OPTION]...: the plan in $tmp/NAME.json
 make() {
     local name=$1 policy=$2 snapshot=$3

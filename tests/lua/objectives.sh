@@ -176,7 +176,7 @@ is costly "$codes" NOT_ASKED
 # Mistakes are named.
 while IFS='|' read -r objective want; do
     write wrong drain <<<"function P.objective(c) return { $objective } end"
-    out=$("$skein" policy check "$tmp/wrong.lua" 2>&1) && fail "$objective: accepted"
+    out=$(fails "$skein" policy check "$tmp/wrong.lua" 2>&1) || fail "$objective: accepted"
     [[ $out == *"$want"* ]] || fail "$objective: no '$want' in: $out"
 done <<'END'
 limits = { of = "cpu", max = 80 }|must be a list of tables

@@ -29,7 +29,7 @@ safe() { "$skein" plan verify --snapshot "$tmp/s.json" "$@" "$tmp/p.json" >/dev/
 refuses() {
     local part=$1 out
     shift
-    out=$("$skein" "$@" 2>&1) && fail "skein $* succeeded"
+    out=$(fails "$skein" "$@" 2>&1) || fail "skein $* succeeded"
     grep -qF -- "$part" <<<"$out" || fail "skein $*: '$out' lacks '$part'"
 }
 
@@ -52,7 +52,7 @@ said=$("$skein" plan make --snapshot "$tmp/s.json" --n-plus 2 2>&1 >/dev/null)
 # A lost host's VMs start elsewhere; what stands in the way of the rest is said.
 plan '[.body.steps[].actions[] | .type] == ["start","start"]' --fail h1
 safe --fail h1
-"$skein" plan verify --snapshot "$tmp/s.json" "$tmp/p.json" >/dev/null 2>&1 && fail "it fits another snapshot"
+fails "$skein" plan verify --snapshot "$tmp/s.json" "$tmp/p.json" >/dev/null 2>&1 || fail "it fits another snapshot"
 plan 'true' --fail h1 --save-snapshot "$tmp/lost.json"
 "$skein" plan verify --snapshot "$tmp/lost.json" "$tmp/p.json" >/dev/null || fail "--save-snapshot"
 plan '[.body.refused[] | .vm] | index("c") != null' --fail h1 h2
