@@ -58,9 +58,10 @@ class Release:
 
 
 def command_lines(release: Release) -> Iterator[str]:
-    groups = ("plan", "roll", "order", "rule", "token", "audit", "policy", "cert", "roster")
     for name in release.completions(""):
-        commands = [[name, word] for word in release.completions(name, "")] if name in groups else [[name]]
+        # The completion also offers other words of the help. Only a subcommand has a usage line.
+        commands = [[name]] + [[name, word] for word in release.completions(name, "")
+                               if f"skein {name} {word}" in release.skein(name, word, "--help").stdout]
         for command in commands:
             candidates = [command] + [command + [flag] for flag in release.completions(*command, "--")]
             yield from (" ".join(words) for words in candidates if release.accepts(words))
