@@ -11,7 +11,7 @@ fail() { echo "flows: $*" && bad=1; }
 build=$(mktemp -d)
 trap 'rm -rf "$build"' EXIT
 echo "subdirs(\"$(readlink -f "$1")\")" >"$build/CTestTestfile.cmake"
-tests() { ctest --test-dir "$build" -N "$@" | sed -n 's/.*Test *#[0-9]*: //p'; }
+tests() { ctest --test-dir "$build" -N | sed -n 's/.*Test *#[0-9]*: //p'; }
 omitted() { tests/lib/schedule.py "$@" release="$build" asan="$build" | cut -f 1,2; } # reads the changed paths
 
 all=$(tests)
