@@ -62,6 +62,7 @@
  * @property {string} reason
  * @property {{name: string} | null} [policy]
  * @property {{actions: Action[]}[]} steps
+ * @property {{text: string, vms: string[]}[]} [cautions]
  * @property {Refusal[]} refused
  * @property {{makespan_ms?: number, assumed_link_mbps?: number, transfer_notes?: string[], hosts?: {host: string, before: Load, after: Load}[]}} [predicted]
  *

@@ -2,6 +2,7 @@
 #include "agent/core/fleet/snapshot_text.h"
 
 #include "agent/core/fleet/concurrency.h"
+#include "agent/core/fleet/connectivity.h"
 #include "agent/core/fleet/external.h"
 #include "agent/core/fleet/learn.h"
 #include "agent/core/fleet/sites.h"
@@ -11,7 +12,9 @@
 #include "agent/core/state/backoff.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/model.h"
+#include "planner/core/model/network.h"
 #include "planner/core/model/rekey.h"
+#include "proto/base/names.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
@@ -190,6 +193,7 @@ void snapshot_put_capability(json_t *o, const Skein__HostCapability *c, const js
     put_numa(o, c);
     put_storage(o, c);
     put_networks(o, c);
+    connectivity_put(o, c);
     share_texts(o, like, "offers", c->offers, c->n_offers);
     put_number(o, "migration_mbps", c->has_migration_mbps, c->migration_mbps);
     put_number(o, "interface_mbps", c->has_interface_mbps, c->interface_mbps);
@@ -504,6 +508,7 @@ static json_t *begin(const struct view *view, const struct state *state, const s
     put_number(o, "seed", true, seed & SEED_MASK);
     json_t *hosts = hosts_list(view, state, s);
     learn_put(state, &s->now, NULL, hosts);
+    connectivity_put_silent_guests(hosts, view, s->now.wall);
     json_object_set_new(o, "hosts", hosts);
     external_put(o, conf->external, s->now.mono);
     _cleanup_json_ json_t *links = sites_links(state != NULL ? state_settings(state) : NULL);
@@ -526,6 +531,10 @@ static json_t *begin(const struct view *view, const struct state *state, const s
         json_object_set(o, "site_links", links);
     }
     json_object_set_new(o, "limits", limits_part(view, conf));
+    if (state != NULL)
+        put_list(
+            o, "movable_networks",
+            names_split(settings_get(state_settings(state), NETWORK_MOVABLE_KEY), NAMES_COMMAS));
     if (state != NULL)
         put_text(o, "storage_local",
                  storage_local_disk_rule_to_string(

@@ -10,6 +10,7 @@
 #include "agent/ctl/common/vm_connections.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/orders/vm_holds.h"
+#include "agent/ctl/plan/cmd_plan_offline.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/plan/reservations.h"
 #include "agent/ctl/plan/self_approval.h"
@@ -173,6 +174,13 @@ static json_t *make_safe_parameters(const struct migration_choice *asked, const 
     return migration_request(&how);
 }
 
+static void warn_of_side_effects(const struct cli *cli, const char *plan)
+{
+    _cleanup_json_ json_t *doc = NULL;
+    if (plan != NULL && cli_http_get_json(cli, &doc, &(struct err){0}, "/v1/plans/%s", plan) == 0)
+        plan_print_cautions(stderr, json_object_get(doc, "body"), "");
+}
+
 static int request(const struct cli *cli, const struct sign_args *args, bool has_settings,
                    const struct migration_choice *choice, struct signer **signer, json_t **ret,
                    struct err *err)
@@ -205,6 +213,8 @@ static int request(const struct cli *cli, const struct sign_args *args, bool has
     if (has_settings)
         json_object_set_new(command, "parameters", make_safe_parameters(choice, vm));
     rc = post_request(cli, *signer, command, ret, err);
+    if (rc == 0)
+        warn_of_side_effects(cli, text_at(*ret, "plan"));
     if (rc < 0 && rc != -ERR_TIMEOUT && chosen != NULL) { /* after a timeout, a plan may follow */
         _cleanup_json_ json_t *released = NULL;
         reservations_ask_release(cli, text_or(vm, "uuid", ""), &released, &(struct err){0});

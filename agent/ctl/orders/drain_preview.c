@@ -94,6 +94,7 @@ void drain_print_preview(FILE *to, const json_t *raw, bool full)
     print_moving(to, preview);
     if (full)
         table_print_all(to, columns, ARRAY_SIZE(columns), moves, false);
+    plan_print_cautions(to, preview, "");
     plan_print_note_if_search_cut_short(to, preview, "");
     plan_print_transfer_notes(to, preview);
     print_sum(to, preview);

@@ -17,6 +17,8 @@ void plan_print(FILE *to, const struct plan_doc *plan);
 
 /* One line for each rule that the plan breaks or repairs. */
 void plan_print_rules(FILE *to, const json_t *body, const char *indent);
+/* Prints what the guests will notice. body can also be a preview. */
+void plan_print_cautions(FILE *to, const json_t *body, const char *indent);
 /* Prints a note if a limit ended the search early. body may also be the preview of a drain. */
 void plan_print_note_if_search_cut_short(FILE *to, const json_t *body, const char *indent);
 void plan_print_transfer_notes(FILE *to, const json_t *forecast);

@@ -92,6 +92,23 @@ void plan_print_rules(FILE *to, const json_t *body, const char *indent)
     }
 }
 
+void plan_print_cautions(FILE *to, const json_t *body, const char *indent)
+{
+    JSON_EACH (caution, json_object_get(body, "cautions")) {
+        const json_t *vms = json_object_get(caution, "vms");
+        size_t n = json_array_size(vms);
+        struct buf line = {0};
+        buf_addf(&line, "%swarning: ", indent);
+        for (size_t k = 0; k < MIN(n, (size_t)RULE_VMS_SHOWN); k++)
+            buf_addf(&line, "%s%s", k > 0 ? ", " : "",
+                     or_empty(json_string_value(json_array_get(vms, k))));
+        if (n > RULE_VMS_SHOWN)
+            buf_addf(&line, " and %zu more", n - RULE_VMS_SHOWN);
+        buf_addf(&line, ": %s", text_of(caution, "text"));
+        put_line(to, &line);
+    }
+}
+
 void plan_print_note_if_search_cut_short(FILE *to, const json_t *body, const char *indent)
 {
     static const char *const limits[][2] = {
@@ -130,6 +147,7 @@ void plan_print(FILE *to, const struct plan_doc *plan)
         }
         print_action(to, plan->body, &plan->actions[i], (size_t)(i - first));
     }
+    plan_print_cautions(to, plan->body, "  ");
     plan_print_rules(to, plan->body, "  ");
     plan_print_note_if_search_cut_short(to, plan->body, "  ");
     const json_t *refused = json_object_get(plan->body, "refused");

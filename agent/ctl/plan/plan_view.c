@@ -78,7 +78,8 @@ static void add_measured(struct buf *b, const json_t *result)
         buf_addf(b, "  downtime %s", MS_TEXT(number_at(result, "downtime_ms")));
     if (plan_failure_code(result) != NULL)
         buf_addf(b, "  %s: %s", plan_failure_code(result), text_of(result, "message"));
-    else if (text_at(result, "code") != NULL)
+    else if (text_at(result, "code") != NULL ||
+             starts_with(text_of(result, "message"), "warning: "))
         buf_addf(b, "  %s", text_of(result, "message"));
     if (text_at(result, "code") != NULL && text_at(result, "evidence") != NULL)
         buf_addf(b, "; evidence: %s", text_at(result, "evidence"));
@@ -425,6 +426,7 @@ void plan_view(FILE *to, const json_t *doc, bool full)
 {
     view_head(to, doc);
     view_steps(to, doc, full);
+    plan_print_cautions(to, json_object_get(doc, "body"), "");
     plan_print_rules(to, json_object_get(doc, "body"), "");
     plan_print_note_if_search_cut_short(to, json_object_get(doc, "body"), "");
     view_hosts(to, doc);

@@ -5,6 +5,7 @@
 
 #include "planner/core/constraints/fit_files.h"
 #include "planner/core/constraints/fit_sites.h"
+#include "planner/core/constraints/side_effects.h"
 #include "planner/core/model/way.h"
 #include "planner/core/plan/rule_changes.h"
 #include "planner/core/plan/speed_limit.h"
@@ -133,6 +134,8 @@ static void put_vm(json_t *o, const struct model *m, const struct planner_action
         migration_write(&a->how, json_object_get(o, "parameters"));
     }
     put_files(o, m, a);
+    if (a->type == PLAN_MIGRATE && side_effects_ejected_drive(&m->vms[a->vm]) != NULL)
+        put(o, "ejects", json_true());
     if (a->over_hold)
         append(json_put_array(o, "overrides"), json_string("hold"));
     if (a->over_cooldown)
@@ -304,6 +307,7 @@ int plan_body_new(const struct model *m, const struct planner_result *r,
     if (json_array_size(origin->approvals) > 0) /* signed with the rest, and held to by all */
         put(body, "approvals_required", json_incref(origin->approvals));
     put(body, "steps", steps_json(m, r));
+    side_effects_put_cautions(body, m, r);
     put(body, "refused", refused_json(m, r));
     put(body, "predicted", predicted_json(m, r));
     *ret = body;

@@ -1,4 +1,5 @@
 /* drain.c - previews the drain policy's plan for hosts that are not draining yet. */
+#include "planner/core/constraints/side_effects.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/plan/transfer_notes.h"
 #include "planner/core/round.h"
@@ -207,6 +208,7 @@ int planning_handle_drain_request(const struct planning *p, json_t **ret, struct
         hosts_json(m, hosts), "moving", moving_json(m, hosts), "moves", planning_list_moves(m, r),
         "wakes", drain_list_hosts_to_wake(&d), "blocked", drain_list_blocked_vms(p->request, &d),
         "shut_off", shut_off, "ms", (json_int_t)r->makespan_ms, "stopped_by", r->stopped_by);
+    side_effects_put_cautions(outcome, m, r);
     transfer_notes_write(m, r, outcome);
     if (p->request->vms != NULL && add_shortfalls(p->request, &d, outcome, err) < 0)
         return -(int)err->code;
