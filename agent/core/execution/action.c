@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
+#include "agent/core/execution/guest_check.h"
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/state.h"
 #include "proto/codec.h"
@@ -379,6 +380,7 @@ static void remember(struct exec *e, const struct action *a, const struct err *e
     snprintf(f->plan, sizeof f->plan, "%s", a->record->plan);
     snprintf(f->action, sizeof f->action, "%s", a->record->action);
     f->err = *err;
+    f->attempt = a->record->permit->attempt;
     f->deadline_mono = a->record->has_deadline_mono_ms ? (msec)a->record->deadline_mono_ms : 0;
 }
 
@@ -397,6 +399,22 @@ void action_remove(struct exec *e, struct step *s, struct action *a)
     action_free(a);
 }
 
+/* The leader repeats its request until the permit expires, which cuts the last try short. Returns
+ * the error of the try before, which is the real obstacle, or else `err`. */
+static struct err find_obstacle(const struct exec *e, const struct action *a, const struct step *s,
+                                const struct err *err)
+{
+    bool is_cut_short = err->code == ERR_EXPIRED || (a->state == EXEC_CONFIRM && !a->cancelled &&
+                                                     s->now.mono >= a->start_by_mono);
+    for (unsigned i = 1; is_cut_short && e->forgotten != NULL && i <= EXEC_FORGOTTEN; i++) {
+        const struct forgotten *f = &e->forgotten[(e->next_forgotten - i) % EXEC_FORGOTTEN];
+        if (strcmp(f->plan, a->record->plan) == 0 && strcmp(f->action, a->record->action) == 0 &&
+            f->attempt == a->record->permit->attempt)
+            return f->err;
+    }
+    return *err;
+}
+
 void action_forget(struct exec *e, struct step *s, struct action *a, const struct err *err)
 {
     REQUIRE(!action_has_started(a));
@@ -404,9 +422,10 @@ void action_forget(struct exec *e, struct step *s, struct action *a, const struc
                  states[a->state].name, err->msg);
     verify_refused(&e->refusals, s, "start.refused", a->asker != NULL ? a->asker : "",
                    a->record->permit, err);
-    action_answer_start(a, s, err);
+    const struct err obstacle = find_obstacle(e, a, s, err);
+    action_answer_start(a, s, &obstacle);
     release(a, s, err->msg);
-    remember(e, a, err);
+    remember(e, a, &obstacle);
     action_remove(e, s, a);
 }
 
@@ -420,7 +439,8 @@ void action_forget_baseline(Skein__JournalRecord *r)
  * was approved. */
 static void strip(Skein__JournalRecord *r)
 {
-    action_forget_baseline(r);
+    if (!text_is(r->cause, CAUSE_GUEST_SILENT)) /* the addresses are still being probed */
+        action_forget_baseline(r);
     free(r->body.data);
     r->body = (ProtobufCBinaryData){0};
     r->has_body = 0;
@@ -455,6 +475,12 @@ void action_done(struct action *a, struct step *s, const char *message)
 {
     struct err none = {0};
     struct buf b = {0};
+    if (guest_check_has_failed(a)) {
+        snprintf(none.cause, sizeof none.cause, CAUSE_GUEST_SILENT);
+        buf_addf(&b,
+                 "warning: the guest answered before the migration, but does not answer on %s%s",
+                 a->record->to, message[0] != '\0' ? "; " : "");
+    }
     buf_adds(&b, message);
     if (a->move.how.storage != MIGRATE_STORAGE_NONE)
         buf_addf(&b, "%sskein leftovers lists any disk files that remain on %.200s",

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
+#include "agent/core/execution/guest_check.h"
 #include "agent/core/fleet/concurrency.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/qemu_defects.h"
@@ -85,6 +86,7 @@ static void take_parameters(struct action *a, const struct plan_move *m)
     a->move.bandwidth_mib_s = m->how.bandwidth_mib_s;
     a->estimate_ms = m->slow_estimate_ms;
     a->move.autostart = m->autostart;
+    a->ejects = m->ejects;
     a->move.restarts = m->definition_digest != NULL;
     a->restart.in_place = plan_move_restarts_in_place(m);
     a->restart.down_since = m->down_since;
@@ -460,7 +462,7 @@ void exec_hv(struct exec *e, struct step *s, const struct hv_result *result)
         restart_keep_vm_defined_if_started(e, a, s, result);
         bool known = a->way != NULL ? a->way->hv(e, a, s, result)
                                     : settle_hv(a, s, result) || transfer_hv(a, s, result) ||
-                                          move_hv(e, a, s, result);
+                                          guest_check_hv(a, s, result) || move_hv(e, a, s, result);
         if (known && i < e->n && e->actions[i] == a) /* handling the result may free the action */
             hurry(e, a, s);
         if (known)
@@ -509,6 +511,7 @@ void exec_reply(struct exec *e, struct step *s, const char *from, const Skein__R
 static bool end_tick(struct exec *e, struct action *a, struct step *s)
 {
     report_tick(e, a, s);
+    guest_check_watch(a, s);
     void (*watch)(struct action *, struct step *) = a->way != NULL ? a->way->watch : settle_watch;
     bool open = a->state == EXEC_NEEDS_OPERATOR && watch != NULL;
     if (open)

@@ -2,12 +2,14 @@
 #include <stdio.h>
 
 #include "agent/core/execution/action.h"
+#include "agent/core/execution/guest_check.h"
 #include "agent/core/execution/rekey_guard.h"
 #include "agent/core/fleet/site_mapping.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/permits/hook.h"
 #include "agent/core/state/state.h"
 #include "proto/base/cause.h"
+#include "proto/base/shell.h"
 #include "proto/codec.h"
 
 #define CONFIRM_PATIENCE 15000  /* ms to get the voters' word; the planner asks again */
@@ -161,6 +163,7 @@ static void looked(struct exec *e, struct action *a, struct step *s, const struc
     a->move.persistent = seen->persistent;
     CODEC_SET(a->record, persistent, seen->persistent);
     view_find_way(e->view, &a->move);
+    guest_check_prepare(e, a, s);
     action_goto(a, s, EXEC_PRECHECK,
                 offline ? "the VM is defined on this host" : "the VM runs on this host");
     if (carry_choose(e, a, s, &err) < 0 || carry_is(a)) /* its manager checks by itself */
@@ -200,13 +203,33 @@ static void keep_baseline(Skein__JournalRecord *r, const struct baseline *b)
         r->before[i] = xstrdup(b->lines[i]);
 }
 
+/* The file may have vanished after the plan was made, or an older leader may have made the plan. */
+static int check_ejection_is_approved(const struct action *a, struct err *err)
+{
+    static const char prefix[] = "run " BASELINE_VANISHED_MEDIUM "=";
+    const Skein__JournalRecord *r = a->record;
+    for (size_t i = 0; i < r->n_before && !a->ejects; i++)
+        if (starts_with(r->before[i], prefix))
+            return err_set_cause(err, ERR_INCOMPATIBLE, "MEDIUM",
+                                 "MEDIUM: the file of a medium of VM %s is gone, and this plan "
+                                 "does not eject it; request a new plan, or run: %s",
+                                 r->vm,
+                                 SHELL("virsh change-media %s %s --eject --live",
+                                       shell_choose_vm_name_or_uuid(r->vm, r->uuid),
+                                       r->before[i] + strlen(prefix)));
+    return 0;
+}
+
 /* May free a. */
 static void prechecked(struct exec *e, struct action *a, struct step *s, const struct err *err)
 {
+    struct err refusal;
     if (may_pass(err->code)) {
         action_forget(e, s, a, err);
     } else if (err->code != ERR_OK) {
         action_undone(a, s, err);
+    } else if (check_ejection_is_approved(a, &refusal) < 0) {
+        action_undone(a, s, &refusal);
     } else if (!move_ask_hooks(e, a, s)) {
         action_goto(a, s, EXEC_RESERVE, "it may leave");
         action_progress(e, a, s, "reserve");

@@ -5,6 +5,7 @@
 
 #include "agent/core/base/handover.h"
 #include "agent/core/execution/action.h"
+#include "agent/core/execution/guest_check.h"
 
 #define FIRST_TIME_PATIENCE                                                                        \
     5000 /* ms to find a VM that is not here and was never started to move */
@@ -350,6 +351,8 @@ static void moved(struct action *a, struct step *s)
             "the VM was migrated, but its definition on the destination differs from the original");
         return;
     }
+    if (!guest_check_is_finished(a, s))
+        return;
     if (a->here.seen.present && !carry_is(a)) {
         move_tidy(a, s);
         return;

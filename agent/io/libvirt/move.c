@@ -9,6 +9,7 @@
 #include "agent/io/libvirt/handover.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/media.h"
 #include "agent/io/libvirt/site_link.h"
 #include "agent/io/libvirt/site_move.h"
 #include "agent/io/libvirt/state.h"
@@ -267,6 +268,7 @@ static int migrate(struct libvirt *lv, virDomainPtr dom, struct subject *s,
                                : "is shut off; use --mode offline");
     if (libvirt_check_reachable(lv, move->to, err) < 0 ||
         (running && libvirt_check_ports(move, NULL, err) < 0) ||
+        (running && !move->recover && media_eject_vanished(dom, err) < 0) ||
         (move->how.storage != MIGRATE_STORAGE_NONE &&
          (libvirt_copied_disks(s, move, &disks, err) < 0 ||
           disks_leaving(lv, dom, s, move, err) < 0 ||
