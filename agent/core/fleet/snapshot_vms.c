@@ -72,6 +72,11 @@ static void put_blockers(json_t *o, const Skein__VmDetail *vm, const struct stat
     if (vm->unlocked && vm->postcopy_allowed &&
         (orders == NULL || !admin_excepts(orders, vm->uuid, ADMIN_WITHOUT_DISK_LOCK, now->wall)))
         json_object_set_new(o, "postcopy_allowed", json_false()); /* a handover needs pre-copy */
+    if (vm->unlocked && !vm->carried && vm->state == SKEIN__VM_STATE__VM_RUNNING &&
+        storage_allows_migration_without_locks(settings, NULL, vm, now->wall)) {
+        put_bool(o, "paused_handover", true, true);
+        put_bool(o, "small_pages", vm->small_pages, true);
+    }
     if (!vm->unlocked || storage_allows_migration_without_locks(settings, orders, vm, now->wall))
         return;
     json_array_append_new(json_put_array(o, "blockers"),

@@ -220,6 +220,15 @@ static void read_cpu(struct domain_xml *d, node_t root)
     }
 }
 
+/* By default, Linux uses transparent huge pages only for private anonymous memory. */
+static bool has_shared_memory(node_t domain)
+{
+    node_t backing = xml_child(domain, "memoryBacking");
+    _xml_text_ source = xml_attr(xml_child(backing, "source"), "type");
+    _xml_text_ access = xml_attr(xml_child(backing, "access"), "mode");
+    return text_is(source, "memfd") || text_is(source, "file") || text_is(access, "shared");
+}
+
 uint32_t xml_hugepages_kib(node_t domain)
 {
     node_t huge = xml_child(xml_child(domain, "memoryBacking"), "hugepages");
@@ -284,6 +293,7 @@ static int read_domain(struct domain_xml *d, node_t root, struct err *err)
     read_cpu(d, root);
     vm->hugepages_kib = xml_hugepages_kib(root);
     vm->has_hugepages_kib = vm->hugepages_kib > 0;
+    vm->has_small_pages = vm->small_pages = vm->hugepages_kib == 0 && has_shared_memory(root);
     foreach (n, devices, "disk")
         read_disk(d, n);
     d->locked_by_lease = xml_child(devices, "lease") != NULL;

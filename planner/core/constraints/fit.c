@@ -8,6 +8,7 @@
 #include "planner/core/constraints/processor.h"
 #include "planner/core/constraints/side_effects.h"
 #include "planner/core/model/blocker.h"
+#include "planner/core/model/handover_time.h"
 #include "planner/core/model/manager.h"
 #include "planner/core/model/model_extend.h"
 #include "proto/base/format.h"
@@ -259,6 +260,19 @@ enum fit_code fit_offline(const struct model *m, int v, int host, struct fit_ref
     return c == FIT_OK ? fit_compatible(m, v, host, false, ret) : c;
 }
 
+static enum fit_code check_handover(const struct model_vm *vm, struct fit_refusal *ret)
+{
+    if (!handover_time_exceeds(vm, vm->max_downtime_ms))
+        return FIT_OK;
+    enum fit_code c =
+        fit_refuse(ret, FIT_DOWNTIME_LIMIT,
+                   "%s has no disk locks, so its handover adds about %lld ms of downtime, and its "
+                   "limit is %lld ms",
+                   vm_label(vm), (long long)handover_time_ms(vm), (long long)vm->max_downtime_ms);
+    return fit_relax(ret, c, NULL, QUANTITY_UNKNOWN, NULL, "raise max_downtime_ms of %s",
+                     vm_label(vm));
+}
+
 enum fit_code fit_movable(const struct model *m, int v, msec now, msec cooldown_ms, bool override,
                           struct fit_refusal *ret)
 {
@@ -270,6 +284,8 @@ enum fit_code fit_movable(const struct model *m, int v, msec now, msec cooldown_
         c = side_effects_check(m, vm, ret);
     if (c == FIT_OK && !override)
         c = check_times(vm, now, cooldown_ms, ret);
+    if (c == FIT_OK && !override)
+        c = check_handover(vm, ret);
     return c;
 }
 

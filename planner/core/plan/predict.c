@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "planner/core/model/handover_time.h"
 #include "planner/core/model/qemu_defects.h"
 #include "planner/core/model/rekey.h"
 #include "planner/core/model/sites.h"
@@ -215,7 +216,8 @@ static int64_t learnt_factor(const struct model_vm *vm, struct api_client g, int
 
 static int64_t allowed_downtime(const struct model_vm *vm)
 {
-    return vm->max_downtime_ms > 0 ? vm->max_downtime_ms : DEFAULT_DOWNTIME_MS;
+    return vm->max_downtime_ms > 0 ? handover_time_deduct(vm, vm->max_downtime_ms)
+                                   : DEFAULT_DOWNTIME_MS;
 }
 
 static void add_storage(const struct model_vm *vm, int64_t kib_s,
@@ -330,6 +332,12 @@ static struct planner_estimate series(struct api_client g, int64_t kib_s, int64_
                                      .mib = (c.sent_kib + c.rest_kib + 1023) / 1024};
 }
 
+/* A post-copy needs an admin's exception instead of a handover. */
+static int64_t handover_ms(const struct model_vm *vm, const struct migration_choice *how)
+{
+    return how->mode == MIGRATE_PRECOPY ? handover_time_ms(vm) : 0;
+}
+
 /* Estimates the memory transfer of a live migration at the given rate. */
 static void estimate_memory(const struct model_vm *vm, int64_t kib_s, int64_t setup,
                             const struct migration_choice *how, struct planner_estimate *ret)
@@ -342,8 +350,10 @@ static void estimate_memory(const struct model_vm *vm, int64_t kib_s, int64_t se
     int64_t factor = learnt_factor(vm, g, allowed_downtime(vm), setup);
     ret->mib = MAX(sat_mul(ret->mib, factor) / 1000, 1);
     ret->ms = sat_add(setup, sat_mul(MAX(ret->ms - setup, 0), factor) / 1000);
-    if (vm->moved_downtime_ms > 0)
-        ret->downtime_ms = MAX(vm->moved_downtime_ms, how->between_sites ? ret->downtime_ms : 0);
+    ret->downtime_ms = sat_add(ret->downtime_ms, handover_ms(vm, how));
+    if (vm->moved_downtime_ms > 0) /* the measurement includes the handover, but the VM may grow */
+        ret->downtime_ms = MAX(vm->moved_downtime_ms,
+                               how->between_sites ? ret->downtime_ms : handover_ms(vm, how));
 }
 
 static milli spare_cores(const struct model_host *h)
@@ -639,9 +649,9 @@ void predict_as_asked(const struct model *m, int v, int from, int to,
     if (asked->bandwidth_mib_s > 0)
         chosen.bandwidth_mib_s =
             speed_lower_limit(asked->bandwidth_mib_s, speed_admin_cap(m, from, to));
-    chosen.downtime_ms = asked->downtime_ms > 0 && vm->max_downtime_ms <= 0
-                             ? asked->downtime_ms
-                             : speed_lower_limit(asked->downtime_ms, how->downtime_ms);
+    chosen.downtime_ms = (uint32_t)handover_time_deduct(vm, asked->downtime_ms);
+    if (asked->downtime_ms == 0 || vm->max_downtime_ms > 0)
+        chosen.downtime_ms = speed_lower_limit(chosen.downtime_ms, how->downtime_ms);
     *how = chosen;
     int64_t kib_s = expected_kib_s(route_of(m, from, to, 1, 1), how);
     int64_t setup = setup_ms(m, from, to);
@@ -649,6 +659,7 @@ void predict_as_asked(const struct model *m, int v, int from, int to,
         *ret = (struct planner_estimate){.ms = setup};
     else
         *ret = series(guest_of(vm, kib_s), kib_s, setup, how, how->auto_converge);
+    ret->downtime_ms = sat_add(ret->downtime_ms, handover_ms(vm, how));
     if (how->storage != MIGRATE_STORAGE_NONE)
         add_storage(vm, kib_s, how, ret);
 }

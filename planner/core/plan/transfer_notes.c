@@ -1,5 +1,6 @@
 #include "planner/core/plan/transfer_notes.h"
 
+#include "planner/core/model/handover_time.h"
 #include "planner/core/model/qemu_defects.h"
 #include "planner/core/model/rekey.h"
 #include "planner/core/plan/predict.h"
@@ -35,6 +36,19 @@ static json_t *describe_replaced_settings(const struct model *m, const struct pl
     return json_sprintf("%s migrates on parallel connections, without post-copy or xbzrle, "
                         "because " REKEY_REASON,
                         vm_label(&m->vms[a->vm]));
+}
+
+static json_t *describe_long_handover(const struct model *m, const struct planner_action *a)
+{
+    if (!is_live_migration(m, a) || a->how.mode != MIGRATE_PRECOPY)
+        return NULL;
+    const struct model_vm *vm = &m->vms[a->vm];
+    if (!handover_time_exceeds(vm, vm->max_downtime_ms))
+        return NULL;
+    return json_sprintf("warning: %s may exceed its downtime limit of %lld ms, because its "
+                        "handover without disk locks adds about %lld ms",
+                        vm_label(vm), (long long)vm->max_downtime_ms,
+                        (long long)handover_time_ms(vm));
 }
 
 static json_t *describe_speed(const struct model *m, const struct planner_action *a)
@@ -95,6 +109,7 @@ void transfer_notes_write(const struct model *m, const struct planner_result *r,
     }
     json_t *notes = json_array();
     add_notes(m, r, describe_copy_defect, notes);
+    add_notes(m, r, describe_long_handover, notes);
     add_notes(m, r, describe_replaced_settings, notes);
     add_notes(m, r, describe_speed, notes);
     if (json_array_size(notes) > 0)

@@ -34,6 +34,28 @@ static struct planner_estimate predict(const char *host_more, const char *vm_mor
     return e;
 }
 
+static void the_downtime_includes_the_handover(void **state _unused_)
+{
+    int64_t plain = predict("", "").downtime_ms;
+    assert_int_equal(predict("", ",\"paused_handover\":true").downtime_ms, plain + 250);
+    assert_int_equal(predict("", ",\"paused_handover\":true,\"small_pages\":true").downtime_ms,
+                     plain + 850);
+    assert_int_equal(predict("", ",\"paused_handover\":true,\"moved_downtime_ms\":700").downtime_ms,
+                     700);
+
+    struct migration_choice how;
+    struct planner_estimate e;
+    struct model *m = model_of("", ",\"paused_handover\":true,\"max_downtime_ms\":400");
+    predict_move(m, 0, 0, 1, false, 1, 1, &how, &e);
+    assert_int_equal(how.downtime_ms, 150);
+    assert_in_range(e.downtime_ms, 250, 400);
+    m->vms[0].memory_mib = m->vms[0].memory_used_mib = 1 << 20;
+    predict_move(m, 0, 0, 1, false, 1, 1, &how, &e);
+    assert_int_equal(how.downtime_ms, 400);
+    assert_in_range(e.downtime_ms, 6250, 6650);
+    model_free(m);
+}
+
 static void a_slower_link_is_reckoned_as_it_was(void **state)
 {
     (void)state;
@@ -143,6 +165,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_slower_link_is_reckoned_as_it_was),
+        cmocka_unit_test(the_downtime_includes_the_handover),
         cmocka_unit_test(a_slower_link_may_still_be_used_as_it_is_said_to_be),
         cmocka_unit_test(what_a_move_takes_besides_copying_is_added),
         cmocka_unit_test(a_vm_is_reckoned_by_what_it_sent),
