@@ -423,6 +423,7 @@ static int open_all(struct agent *a, struct err *err)
     a->trim.data = a;
     uv_timer_start(&a->trim, tidy, TRIM_AFTER_MS, TRIM_EVERY_MS);
     watch_signals(a);
+    loop_meter_start(&a->meter, &a->loop);
     return 0;
 }
 
@@ -458,6 +459,7 @@ static void stop(struct agent *a)
     close_handle(&a->tick);
     close_handle(&a->trim);
     close_handle(&a->left);
+    close_handle(&a->meter.handle);
     for (size_t i = 0; i < ARRAY_SIZE(a->signals); i++)
         close_handle(&a->signals[i]);
     agent_roll_stop(a);

@@ -13,6 +13,7 @@
 #include "agent/core/node.h"
 #include "agent/core/orders/leftover_release.h"
 #include "agent/io/agent.h"
+#include "agent/io/base/loop_meter.h"
 #include "agent/io/hostd/client.h"
 #include "proto/skein.pb-c.h"
 
@@ -20,6 +21,7 @@ struct agent {
     const struct config *config;    /* as in the file */
     const struct config *effective; /* with the cluster settings for notices, reports and issuers */
     uv_loop_t loop;
+    struct loop_meter meter;
     uv_timer_t tick, trim, left;
     msec began, tick_at; /* clock_since_power(): the first tick; the next one, 0: none is set */
     msec resign_by;      /* uv_now(): told to stop, it waits until then for another planner */

@@ -135,7 +135,8 @@ static void round_trips(struct buf *b, const struct mesh *mesh, const struct set
 
 bool api_metrics_call(struct http *http, struct node *node, const struct mesh *mesh,
                       const struct config *config, const struct settings *settings,
-                      struct moment now, uint64_t token, const Skein__ApiCall *call)
+                      const struct loop_meter *meter, struct moment now, uint64_t token,
+                      const Skein__ApiCall *call)
 {
     _cleanup_(buf_done) struct buf text = {0};
     if (strcmp(call->path, "/metrics") != 0 || strcmp(call->method, "GET") != 0)
@@ -152,6 +153,10 @@ bool api_metrics_call(struct http *http, struct node *node, const struct mesh *m
     if (config_drives_libvirt(config))
         api_metrics_hypervisor(&text, LIBVIRT_CONF_DIRECTORY, LIBVIRT_PKI_DIRECTORY, now.wall);
     process(&text);
+    int64_t longest_us = loop_meter_get_longest_us(meter, (msec)uv_now(meter->handle.loop));
+    metrics_single(&text, "skein_loop_longest_turn_seconds", "gauge",
+                   "CPU time of the longest turn of the main loop in the last five minutes.",
+                   (double)longest_us / 1e6);
     http_answer_text(http, token, METRICS_TYPE, text.data, text.len);
     return true;
 }

@@ -1,11 +1,16 @@
 #include "agent/io/mesh.h"
 
+#include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/codec.h"
 
 /* Messages taken in one turn of the loop: enough to keep up with any peer, few enough that timers
  * and other sockets are not kept waiting for more than some milliseconds. */
 #define MESH_BUDGET 64
+/* A host's report costs far more than other messages, so a turn also has a time limit, which is
+ * checked after each batch. */
+#define MESH_BUDGET_MS 20
+#define MESH_BATCH 4
 
 /* Frames that wait for a link. */
 #define WAITING_FOR_MS 3000
@@ -76,7 +81,13 @@ static void on_check(uv_check_t *check)
     if (!mesh->readable && !uv_is_active((uv_handle_t *)&mesh->idle))
         return;
     mesh->readable = false;
-    bool more = transport_process(mesh->transport, mono_now(mesh), MESH_BUDGET);
+    msec until = clock_mono() + MESH_BUDGET_MS;
+    bool more = true;
+    for (unsigned n = 0; more && n < MESH_BUDGET; n += MESH_BATCH) {
+        more = transport_process(mesh->transport, mono_now(mesh), MESH_BATCH);
+        if (clock_mono() >= until)
+            break;
+    }
     if (!more)
         uv_idle_stop(&mesh->idle);
 }
