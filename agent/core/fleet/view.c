@@ -4,6 +4,7 @@
 
 #include "agent/core/fleet/history.h"
 #include "agent/core/fleet/snapshot_text.h"
+#include "agent/core/fleet/vm_index.h"
 #include "planner/core/model/profile.h"
 #include "proto/base/sorted.h"
 #include "proto/base/texts.h"
@@ -64,6 +65,7 @@ struct entry {
     Skein__HostCapability *capability; /* owned; NULL: none */
     Skein__HostDetail *detail;         /* owned: the VMs are its; NULL: none */
     msec *runs_since;                  /* owned, of each VM */
+    struct vm_copy *copies;            /* its entries in the index */
     unsigned known_speaks;             /* its protocol version, if it has sent no capability */
     struct stamp summary_stamp, detail_stamp;
     struct sample samples[TREND_SAMPLES]; /* ring, newest at n_samples - 1 (mod) */
@@ -74,7 +76,8 @@ struct entry {
 struct view {
     struct entry **entries; /* sorted by name */
     size_t n, cap;
-    bool is_subset; /* the entries are borrowed */
+    struct vm_index index;
+    bool is_subset; /* the entries and the index of all hosts are borrowed */
     struct history *history;
     struct profile profile; /* of the whole fleet's load */
     msec first_mono;        /* when something was first heard; 0: nothing yet */
@@ -94,6 +97,7 @@ struct view *view_subset(const struct view *view, const bool *wanted, bool with_
 {
     struct view *subset = view_new();
     subset->is_subset = true;
+    subset->index = view->index;
     subset->profile = view->profile;
     subset->entries = xcalloc(view->n + 1, sizeof(struct entry *));
     for (size_t i = 0; i < view->n; i++)
@@ -109,8 +113,10 @@ struct view *view_subset(const struct view *view, const bool *wanted, bool with_
     return subset;
 }
 
-static void entry_free(struct entry *e)
+static void entry_free(struct view *view, struct entry *e)
 {
+    vm_index_remove_host(&view->index, e->copies, e->host.n_vms);
+    free(e->host.incoming);
     skein__host_summary__free_unpacked(e->summary, NULL);
     skein__host_capability__free_unpacked(e->capability, NULL);
     skein__host_detail__free_unpacked(e->detail, NULL);
@@ -125,7 +131,7 @@ void view_free(struct view *view)
     if (view == NULL)
         return;
     for (size_t i = 0; i < view->n && !view->is_subset; i++)
-        entry_free(view->entries[i]);
+        entry_free(view, view->entries[i]);
     history_free(view->history);
     json_decref(view->recalled);
     free(view->entries);
@@ -352,23 +358,33 @@ static bool is_running(const Skein__VmDetail *vm)
     return vm->uuid != NULL && vm->has_state && vm->state == SKEIN__VM_STATE__VM_RUNNING;
 }
 
-/* A host's VMs mostly stand where they stood: the search begins at the same place. */
-static msec runs_since(const struct view_host *before, size_t at, const char *uuid, msec now)
+static msec runs_since(const struct view *view, const struct view_host *before, const char *uuid,
+                       msec now)
 {
-    for (size_t i = 0; i < before->n_vms; i++) {
-        size_t k = (at + i) % before->n_vms;
-        if (before->runs_since[k] != 0 && strcmp(before->vms[k]->uuid, uuid) == 0)
-            return before->runs_since[k];
-    }
+    for (const struct vm_copy *c = vm_index_find(&view->index, uuid); c != NULL; c = c->next)
+        if (c->host == before && before->runs_since[c->position] != 0)
+            return before->runs_since[c->position];
     return now;
 }
 
-static void take_vms(struct entry *e, const Skein__HostDetail *detail)
+static void list_incoming_vms(struct view_host *host)
+{
+    host->n_incoming = 0;
+    for (size_t i = 0; i < host->n_vms; i++) {
+        const Skein__VmDetail *vm = host->vms[i];
+        if (vm->has_state && vm->state == SKEIN__VM_STATE__VM_INCOMING && vm->uuid != NULL)
+            ARRAY_PUSH(host->incoming, host->n_incoming, vm);
+    }
+}
+
+static void take_vms(struct view *view, struct entry *e, const Skein__HostDetail *detail)
 {
     Skein__HostDetail *copy = CODEC_COPY(detail);
     msec *since = xcalloc(copy->n_vms, sizeof *since), now = e->detail_stamp.mono;
     for (size_t i = 0; i < copy->n_vms; i++)
-        since[i] = is_running(copy->vms[i]) ? runs_since(&e->host, i, copy->vms[i]->uuid, now) : 0;
+        since[i] =
+            is_running(copy->vms[i]) ? runs_since(view, &e->host, copy->vms[i]->uuid, now) : 0;
+    vm_index_remove_host(&view->index, e->copies, e->host.n_vms);
     skein__host_detail__free_unpacked(e->detail, NULL);
     free(e->runs_since);
     e->detail = copy;
@@ -376,6 +392,8 @@ static void take_vms(struct entry *e, const Skein__HostDetail *detail)
     e->host.n_vms = copy->n_vms;
     e->host.runs_since = e->runs_since = since;
     e->host.detail_mono = now;
+    e->copies = vm_index_add_host(&view->index, &e->host);
+    list_incoming_vms(&e->host);
 }
 
 void view_detail(struct view *view, const Skein__HostDetail *detail, struct moment now, bool own)
@@ -389,7 +407,7 @@ void view_detail(struct view *view, const Skein__HostDetail *detail, struct mome
         return;
     if (detail->capability != NULL)
         capability_take(e, detail->capability, now);
-    take_vms(e, detail);
+    take_vms(view, e, detail);
     for (size_t i = 0; i < e->host.n_vms; i++) {
         const Skein__VmDetail *vm = e->host.vms[i];
         if (is_running(vm) && vm->has_cpu_used_millicores)
@@ -509,7 +527,7 @@ void view_forget(struct view *view, const char *host)
     size_t at = entry_place(view, host, &found);
     if (!found || view_reachable(&view->entries[at]->host))
         return;
-    entry_free(view->entries[at]);
+    entry_free(view, view->entries[at]);
     view->n--;
     memmove(&view->entries[at], &view->entries[at + 1], (view->n - at) * sizeof *view->entries);
 }
@@ -541,6 +559,14 @@ bool view_lost_store(const struct view_host *host, const struct group_voter *vot
 size_t view_count(const struct view *view)
 {
     return view->n;
+}
+
+size_t view_count_vms(const struct view *view)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < view->n; i++)
+        n += view->entries[i]->host.n_vms;
+    return n;
 }
 
 const struct view_host *view_at(const struct view *view, size_t i)
@@ -591,16 +617,12 @@ const Skein__VmDetail *view_vm(const struct view *view, const char *uuid,
 {
     const Skein__VmDetail *best = NULL;
     const struct view_host *where = NULL;
-    for (size_t i = 0; i < view->n; i++) {
-        const struct view_host *host = &view->entries[i]->host;
-        for (size_t k = 0; k < host->n_vms; k++) {
-            const Skein__VmDetail *vm = host->vms[k];
-            if (vm->uuid == NULL || strcmp(vm->uuid, uuid) != 0 || !view_counts(vm))
-                continue;
-            if (best == NULL || view_prefers(vm, host, best, where)) {
-                best = vm;
-                where = host;
-            }
+    for (const struct vm_copy *c = vm_index_find(&view->index, uuid); c != NULL; c = c->next) {
+        if (!view_counts(c->vm) || (view->is_subset && view_find(view, c->host->name) == NULL))
+            continue;
+        if (best == NULL || view_prefers(c->vm, c->host, best, where)) {
+            best = c->vm;
+            where = c->host;
         }
     }
     if (ret_host != NULL)
@@ -611,9 +633,9 @@ const Skein__VmDetail *view_vm(const struct view *view, const char *uuid,
 const Skein__VmDetail *view_vm_on(const struct view *view, const char *host, const char *uuid)
 {
     const struct view_host *h = view_find(view, host);
-    for (size_t i = 0; h != NULL && i < h->n_vms; i++)
-        if (text_is(h->vms[i]->uuid, uuid))
-            return h->vms[i];
+    for (const struct vm_copy *c = vm_index_find(&view->index, uuid); c != NULL; c = c->next)
+        if (c->host == h)
+            return c->vm;
     return NULL;
 }
 

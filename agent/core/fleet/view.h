@@ -67,9 +67,12 @@ struct view_host {
     Skein__VmDetail *const *vms;
     const msec *runs_since; /* of each: every look since then saw it run; mono, 0: it does not */
     size_t n_vms;
+    const Skein__VmDetail **incoming; /* the target domains of migrations among `vms` */
+    size_t n_incoming;
 };
 
 size_t view_count(const struct view *view);
+size_t view_count_vms(const struct view *view); /* the domains that all hosts have reported */
 const struct view_host *view_at(const struct view *view, size_t i); /* sorted by name */
 /* Loops over the hosts of the view, declaring `host`. The body must not add or remove hosts. */
 #define FOR_EACH_VIEW_HOST(host, view)                                                             \
