@@ -351,6 +351,7 @@ int plan_body_parse(const uint8_t *bytes, size_t len, struct plan_body **ret, st
         read_body(json, b, err) < 0 || canon_digest(PLAN_SCHEMA, json, b->digest, err) < 0)
         return -(int)err->code;
     memcpy(b->id, b->digest, PLAN_ID_SIZE - 1);
+    plan_body_build_indexes(b);
     *ret = TAKE_PTR(b);
     return 0;
 }
@@ -359,6 +360,10 @@ void plan_body_free(struct plan_body *b)
 {
     if (b == NULL)
         return;
+    if (b->n_sharers > 0) {
+        b->n_sharers--;
+        return;
+    }
     for (size_t i = 0; i < b->n_moves; i++) {
         struct plan_move *m = &b->moves[i];
         free(m->id);
@@ -377,6 +382,8 @@ void plan_body_free(struct plan_body *b)
         free(b->asks[i].reason);
     }
     free(b->asks);
+    free(b->by_id);
+    free(b->by_subject);
     free(b->moves);
     free(b->class);
     free(b->reason);
@@ -385,9 +392,10 @@ void plan_body_free(struct plan_body *b)
     free(b);
 }
 
-const struct plan_move *plan_body_move(const struct plan_body *b, const char *action)
+struct plan_body *plan_body_share(struct plan_body *b)
 {
-    return FIND_BY_TEXT(b->moves, b->n_moves, id, action);
+    b->n_sharers++;
+    return b;
 }
 
 bool plan_move_is_power(const struct plan_move *m)
@@ -507,12 +515,9 @@ bool plan_move_permits(const struct plan_move *m, const char *source, const char
 
 static bool has_move(const struct plan_body *b, const struct plan_move *m)
 {
-    for (size_t i = 0; i < b->n_moves; i++) {
-        const struct plan_move *o = &b->moves[i];
-        if (o->type == m->type && strcmp(o->uuid, m->uuid) == 0 && strcmp(o->from, m->from) == 0 &&
-            strcmp(o->to, m->to) == 0)
+    for (const struct plan_move *o = NULL; (o = plan_body_next_of_subject(b, m, o)) != NULL;)
+        if (o->type == m->type && strcmp(o->from, m->from) == 0 && strcmp(o->to, m->to) == 0)
             return true;
-    }
     return false;
 }
 

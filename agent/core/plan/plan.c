@@ -158,7 +158,8 @@ void plan_free(struct plan *p)
 
 struct plan_item *plan_item(const struct plan *p, const char *action)
 {
-    return FIND_BY_TEXT(p->items, p->body->n_moves, move->id, action);
+    const struct plan_move *move = plan_body_move(p->body, action);
+    return move != NULL ? &p->items[move - p->body->moves] : NULL;
 }
 
 /* Only the votes of a rollback name another plan. */
@@ -232,7 +233,8 @@ ProtobufCBinaryData *plan_envelopes(const struct plan *p)
 
 /* ---- the invariant ---- */
 
-static int check_item(const struct plan *p, const struct plan_item *i, struct err *err)
+static int check_item(const struct plan *p, const struct plan_item *i, unsigned step,
+                      struct err *err)
 {
     const struct plan_move *m = i->move;
     Skein__ActionState s = plan_item_state(i);
@@ -244,7 +246,7 @@ static int check_item(const struct plan *p, const struct plan_item *i, struct er
         !plan_action_ended(s))
         return err_set(err, ERR_INTERNAL, "action %s is unfinished, although its plan has ended",
                        m->id);
-    if (acted && m->step > plan_step(p))
+    if (acted && m->step > step)
         return err_set(err, ERR_INTERNAL,
                        "action %s was started before the earlier steps of the plan had finished",
                        m->id);
@@ -276,8 +278,9 @@ int plan_invariant(const struct plan *p, struct err *err)
     if (approved && !has_approval(p))
         return err_set(err, ERR_INTERNAL, "plan %s: %s without an approval", p->body->id,
                        plan_state_name(p->state));
+    unsigned step = plan_step(p);
     for (size_t i = 0; i < p->body->n_moves; i++) {
-        if (check_item(p, &p->items[i], err) < 0)
+        if (check_item(p, &p->items[i], step, err) < 0)
             return err_wrap(err, "plan %s", p->body->id);
         if (p->items[i].permit != NULL && !has_approval(p))
             return err_set(err, ERR_INTERNAL, "plan %s: a permit without an approval", p->body->id);

@@ -76,6 +76,10 @@ struct plan_body {
     bool urgent;          /* it relieves a host that its policy calls urgent */
     bool vm_power;        /* its policy shuts VMs down or starts them */
     msec patience;        /* how long the policy waits for them; 0: as long as for any plan */
+
+    /* The actions sorted by ID and by subject (plan/index.c); NULL in a small plan. */
+    const struct plan_move **by_id, **by_subject;
+    unsigned n_sharers; /* owners besides the first; see plan_body_share() */
 };
 
 /* Strict: a field that is missing, of another type or out of range, an action of an unknown type,
@@ -83,6 +87,14 @@ struct plan_body {
 int plan_body_parse(const uint8_t *bytes, size_t len, struct plan_body **ret, struct err *err);
 void plan_body_free(struct plan_body *b);
 DEFINE_CLEANUP(struct plan_body, plan_body_free)
+/* Adds an owner, who must call plan_body_free(). A parsed body never changes. Not thread-safe. */
+struct plan_body *plan_body_share(struct plan_body *b);
+void plan_body_build_indexes(struct plan_body *b); /* for plan_body_parse() */
+/* Returns the next action after `previous` (NULL: the first) that has the same VM or host as
+ * `like`, or NULL. See plan_move_same_subject(). */
+const struct plan_move *plan_body_next_of_subject(const struct plan_body *b,
+                                                  const struct plan_move *like,
+                                                  const struct plan_move *previous);
 const struct plan_move *plan_body_move(const struct plan_body *b, const char *action);
 bool plan_move_is_power(const struct plan_move *m);    /* standby or wake: of a host, not of a VM */
 bool plan_move_is_in_place(const struct plan_move *m); /* on one host: starts, stops, storage */

@@ -20,9 +20,9 @@ static int check_vms_free(const struct state *st, const struct plan *p, struct e
         if (o == p || !plan_state_running(o->state))
             continue;
         for (size_t k = 0; k < p->body->n_moves; k++)
-            for (size_t j = 0; j < o->body->n_moves; j++)
-                if (plan_move_same_subject(&p->body->moves[k], &o->body->moves[j]) &&
-                    !start_request_may_await_power_action(p->body, &o->body->moves[j]))
+            for (const struct plan_move *m = NULL;
+                 (m = plan_body_next_of_subject(o->body, &p->body->moves[k], m)) != NULL;)
+                if (!start_request_may_await_power_action(p->body, m))
                     return err_set(err, ERR_CONFLICT,
                                    "%s %s is already part of plan %s, which is %s",
                                    plan_move_what(&p->body->moves[k]), p->body->moves[k].vm,

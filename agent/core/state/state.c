@@ -110,7 +110,7 @@ const Skein__Permit *state_find_permit(const struct state *st, const char *id,
                                        const struct plan **ret_plan,
                                        const struct plan_item **ret_item)
 {
-    for (size_t i = 0; id != NULL && i < st->n_plans; i++)
+    for (size_t i = st->n_plans; id != NULL && i-- > 0;) /* running plans are among the newest */
         for (size_t k = 0; k < st->plans[i]->body->n_moves; k++) {
             const struct plan_item *item = &st->plans[i]->items[k];
             if (item->permit == NULL || strcmp(item->permit->id, id) != 0)
