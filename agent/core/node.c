@@ -2,6 +2,7 @@
 #include "agent/core/node_priv.h"
 
 #include "agent/core/api/metrics.h"
+#include "agent/core/base/task.h"
 #include "agent/core/fleet/site_mapping.h"
 #include "proto/codec.h"
 
@@ -247,6 +248,8 @@ static void proposed(struct node *node, struct step *s, const struct event *even
         leader_proposed(node->duty, s, node->state, event->token, err);
     else if (token_owner(event->token) == OWNER_API)
         api_proposed(node->api, &context, event->token, err);
+    if (leader_has_proposal_backlog(node->duty))
+        return; /* Raft commits entries in groups, and one pass over the plans serves them all */
     if (err->code == ERR_OK && leader_is_recovering(node->duty, s, node->state))
         leader_tick(node->duty, s, node->view, node->state);
     else if (err->code == ERR_OK)
@@ -349,6 +352,9 @@ static void dispatch(struct node *node, struct step *s, const struct event *even
             leader_evaluated(node->duty, s, node->view, node->state, event->token, &event->err,
                              event->evaluated);
         leader_start_next_migration(node->duty, s, node->view, node->state);
+        break;
+    case EVENT_TASK:
+        event->task->finish(event->task->context, s, &event->err, event->task_result);
         break;
     case EVENT_API:
         if (start_gate_is_token(event->token))

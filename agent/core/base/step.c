@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "agent/core/base/future_snapshot.h"
 #include "agent/core/base/memory.h"
 #include "proto/codec.h"
 #include "proto/fence.pb-c.h"
@@ -80,6 +81,7 @@ void evaluation_free(struct evaluation *e)
     if (e == NULL)
         return;
     snapshot_release(e->snapshot, e->snapshot_holders);
+    future_snapshot_release(e->future);
     free(e->policy);
     free(e->source);
     json_decref(e->request);
@@ -204,10 +206,13 @@ uint64_t effect_job(struct step *s, enum owner owner, struct hv_job *job)
 
 uint64_t effect_evaluate(struct step *s, enum owner owner, struct evaluation *evaluation)
 {
-    struct effect *e = effect_add(s, EFFECT_EVALUATE, NULL);
-    e->token = token_new(s, owner);
-    e->evaluation = evaluation;
-    return e->token;
+    const struct effect e = {
+        .kind = EFFECT_EVALUATE, .token = token_new(s, owner), .evaluation = evaluation};
+    if (evaluation->future != NULL)
+        future_snapshot_emit(s, e);
+    else
+        ARRAY_APPEND(s->out->items, s->out->n, s->out->cap, e);
+    return e.token;
 }
 
 void effect_answer_text(struct step *s, uint64_t token, unsigned status, char *text, size_t len)

@@ -115,6 +115,7 @@ struct node_conf {
     const char *shown_settings;      /* JSON for GET /v1/config, without secrets; may be NULL */
     json_t *external;                /* query results (fleet/external.h); may be NULL */
     const struct trust *trust;
+    const struct task_runner *tasks; /* base/task.h; NULL: all work is done at once */
 };
 
 bool step_votes(const struct node_conf *conf, const char *host); /* is it one of the voters? */
@@ -181,8 +182,10 @@ struct evaluation {
     size_t snapshot_len;
     unsigned *snapshot_holders; /* see snapshot_share() */
     char snapshot_digest[HASH_HEX_SIZE];
-    char *policy; /* name of the policy; NULL if the request needs no policy */
-    char *source; /* its text; owned */
+    struct future_snapshot *future; /* owned; provides the snapshot later; NULL in an effect */
+    struct err failure; /* why there is no snapshot; the shell returns it as the result */
+    char *policy;       /* name of the policy; NULL if the request needs no policy */
+    char *source;       /* its text; owned */
     size_t source_len;
     bool shadow;       /* nothing is done with the answer: it can wait */
     bool is_trial;     /* only load the policy and return its manifest; needs no snapshot */
@@ -212,6 +215,7 @@ struct step {
     uint64_t *rng; /* state of the node's generator */
     uint64_t *next_token;
     struct refusals *refusals; /* of what other hosts and people ask; NULL: it is not about that */
+    struct plan_cache *plans;  /* the parsed plans of this host; may be NULL */
 };
 
 /* Emitters. Packed or copied at once: arguments stay the caller's unless said otherwise. */
@@ -265,6 +269,7 @@ enum event_kind {
     EVENT_PROPOSED,  /* token, index, err: committed and applied just before (ERR_OK), or not */
     EVENT_HV,        /* result */
     EVENT_EVALUATED, /* token, err, evaluated */
+    EVENT_TASK,      /* task, err, task_result */
     EVENT_API,       /* token, call: from this agent's own API */
     EVENT_CHANGED,   /* something changed at the hypervisor: observe soon */
     EVENT_VOTERS,    /* conf has the newest group of voters; at the start, and when it changed */
@@ -298,6 +303,8 @@ struct event {
     const struct hv_result *result;
     const struct evaluated *evaluated;
     const Skein__ApiCall *call;
+    const struct task *task;
+    struct buf *task_result;
 };
 
 #endif

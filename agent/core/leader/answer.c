@@ -72,10 +72,10 @@ static bool moved_lately(const struct leader *d, const struct step *s, const str
                 !leader_lately(s, (msec)item->report->ended_at_ms, cooldown_time(d, body->policy)))
                 continue;
             /* A successful wake-up has no cooldown, as the minimum uptime limits power cycles. */
-            for (size_t j = 0; j < body->n_moves; j++)
-                if (plan_move_same_subject(&body->moves[j], item->move) &&
-                    !(body->moves[j].type == PLAN_WAKE &&
-                      plan_item_state(item) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED)) {
+            for (const struct plan_move *m = NULL;
+                 (m = plan_body_next_of_subject(body, item->move, m)) != NULL;)
+                if (m->type != PLAN_WAKE ||
+                    plan_item_state(item) != SKEIN__ACTION_STATE__ACTION_SUCCEEDED) {
                     *ret_vm = item->move->vm;
                     return true;
                 }
@@ -236,9 +236,8 @@ static const struct plan *find_for_later(const struct state *state, const struct
             strcmp(p->body->policy, body->policy) != 0 || state_gate_when(state, p, wall, err) == 0)
             continue;
         for (size_t k = 0; k < body->n_moves; k++)
-            for (size_t j = 0; j < p->body->n_moves; j++)
-                if (plan_move_same_subject(&body->moves[k], &p->body->moves[j]))
-                    return p;
+            if (plan_body_next_of_subject(p->body, &body->moves[k], NULL) != NULL)
+                return p;
     }
     return NULL;
 }

@@ -3,6 +3,7 @@
  * has forgotten, both sides are looked at, and only what they agree on for a while is reported. */
 #include <stdio.h>
 
+#include "agent/core/leader/drive_pass.h"
 #include "agent/core/leader/leader_priv.h"
 
 #define PENDING SKEIN__ACTION_STATE__ACTION_PENDING
@@ -15,56 +16,6 @@
 #define UNDECIDED LEADER_UNDECIDED
 
 #define RESTART_RESEND_MS 500
-
-/* ---- runs ---- */
-
-struct run *leader_run(struct leader *d, const char *plan, const char *action)
-{
-    for (size_t i = 0; plan != NULL && action != NULL && i < d->n_runs; i++)
-        if (strcmp(d->runs[i].plan, plan) == 0 && strcmp(d->runs[i].action, action) == 0)
-            return &d->runs[i];
-    return NULL;
-}
-
-static struct run *run_get(struct leader *d, const struct step *s, const char *plan,
-                           const char *action)
-{
-    struct run *r = leader_run(d, plan, action);
-    if (r != NULL)
-        return r;
-    r = ARRAY_APPEND(d->runs, d->n_runs, d->cap_runs,
-                     (struct run){.answered = s->now.mono, .agreed = UNDECIDED});
-    snprintf(r->plan, sizeof r->plan, "%s", plan);
-    snprintf(r->action, sizeof r->action, "%s", action);
-    return r;
-}
-
-static void run_done(struct run *r)
-{
-    skein__progress__free_unpacked(r->progress, NULL);
-}
-
-void leader_runs_clear(struct leader *d)
-{
-    for (size_t i = 0; i < d->n_runs; i++)
-        run_done(&d->runs[i]);
-    d->n_runs = 0;
-}
-
-void leader_runs_forget_ended(struct leader *d, const struct state *state)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < d->n_runs; i++) {
-        struct run *r = &d->runs[i];
-        const struct plan *p = state_plan(state, r->plan);
-        const struct plan_item *item = p != NULL ? plan_item(p, r->action) : NULL;
-        if (item == NULL || plan_action_ended(plan_item_state(item)))
-            run_done(r);
-        else
-            d->runs[kept++] = *r;
-    }
-    d->n_runs = kept;
-}
 
 /* ---- reports ---- */
 
@@ -463,7 +414,7 @@ void leader_revisit(struct leader *d, struct step *s, const struct view *view,
             plan_item_state(item) == NEEDS_OPERATOR ? runs_at_last(d, s, view, item) : NULL;
         if (host == NULL)
             continue;
-        struct drive v = {d, s, view, state, p, item, NULL};
+        struct drive v = {d, s, view, state, p, item, NULL, NULL};
         char text[2 * HV_NAME_MAX];
         bool stayed = strcmp(host, item->move->from) == 0;
         snprintf(text, sizeof text,
@@ -525,15 +476,20 @@ void leader_drive(struct leader *d, struct step *s, const struct view *view,
             end_plan(d, s, p);
         return;
     }
+    _cleanup_(drive_pass_done) struct drive_pass pass = {0};
+    struct drive v = {.d = d, .s = s, .view = view, .state = state, .p = p, .pass = &pass};
+    drive_pass_begin(&v, step);
     for (size_t i = 0; i < p->body->n_moves; i++) {
         const struct plan_item *item = &p->items[i];
         Skein__ActionState a = plan_item_state(item);
         if (item->move->step != step || plan_action_ended(a))
             continue;
-        struct drive v = {d, s, view, state, p, item, run_get(d, s, p->body->id, item->move->id)};
-        if (a == PENDING)
-            leader_drive_pending(&v);
-        else
+        v.i = item;
+        if (a == PENDING) {
+            drive_pass_examine_pending(&v);
+        } else {
+            v.run = leader_find_or_add_run(d, s, p, item);
             drive_live(&v);
+        }
     }
 }

@@ -190,26 +190,30 @@ static bool may_report(const struct plan_item *i, const char *host)
            i->move->type == PLAN_WAKE;
 }
 
+static void match_reply(struct leader *d, struct step *s, const struct view *view,
+                        const struct plan *p, const struct plan_item *item, struct run *r,
+                        const char *host, const Skein__Reply *reply)
+{
+    const struct asked *asked = FIND_BY_VALUE(r->asked, LEADER_ASKED, token, reply->id);
+    if (reply->id == r->to.token && strcmp(host, item->move->to) == 0)
+        hear_seen(&r->to, reply);
+    else if (reply->id == r->from.token && strcmp(host, item->move->from) == 0)
+        hear_seen(&r->from, reply);
+    else if (asked != NULL && acts(item, host))
+        hear_source(d, s, view, p, item, r, asked->final, host, reply);
+}
+
 void leader_reply(struct leader *d, struct step *s, const struct view *view,
                   const struct state *state, const char *host, const Skein__Reply *reply)
 {
     if (!d->leads || !reply->has_id || reply->id == 0)
         return;
     for (size_t i = 0; i < d->n_runs; i++) {
-        struct run *r = &d->runs[i];
-        const struct plan *p = state_plan(state, r->plan);
-        const struct plan_item *item = p != NULL ? plan_item(p, r->action) : NULL;
-        if (item == NULL)
-            continue;
-        if (reply->id == r->to.token && strcmp(host, item->move->to) == 0)
-            hear_seen(&r->to, reply);
-        else if (reply->id == r->from.token && strcmp(host, item->move->from) == 0)
-            hear_seen(&r->from, reply);
-        else if (acts(item, host)) {
-            const struct asked *asked = FIND_BY_VALUE(r->asked, LEADER_ASKED, token, reply->id);
-            if (asked != NULL)
-                hear_source(d, s, view, p, item, r, asked->final, host, reply);
-        }
+        const struct plan_runs *runs = &d->runs[i];
+        const struct plan *p = state_plan(state, runs->body->digest);
+        for (size_t k = 0; p != NULL && k < p->body->n_moves; k++)
+            if (runs->of_action[k] != NULL && p->items[k].permit != NULL)
+                match_reply(d, s, view, p, &p->items[k], runs->of_action[k], host, reply);
     }
 }
 

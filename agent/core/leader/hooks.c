@@ -146,10 +146,11 @@ int leader_held_back(const struct leader *d, const struct step *s, const struct 
     }
     if (leader_validation_holds(d, p, err) < 0)
         return -(int)err->code;
-    for (const struct run *r = d->runs; r < d->runs + d->n_runs; r++)
-        if (r->limit != NULL && strcmp(r->plan, p->body->id) == 0)
-            return err_set(err, ERR_UNAVAILABLE, "%s is held back by %s",
-                           plan_item(p, r->action)->move->vm, r->limit);
+    const struct plan_runs *runs = leader_find_plan_runs(d, p->body->id);
+    for (size_t i = 0; runs != NULL && i < runs->body->n_moves; i++)
+        if (runs->of_action[i] != NULL && runs->of_action[i]->limit != NULL)
+            return err_set(err, ERR_UNAVAILABLE, "%s is held back by %s", runs->body->moves[i].vm,
+                           runs->of_action[i]->limit);
     return 0;
 }
 

@@ -9,6 +9,8 @@
 #include "agent/core/state/cluster.h"
 #include "proto/base/tidy.h"
 
+#define BACKLOG_PROPOSALS 8 /* more than the permits and reports of a few concurrent actions */
+
 struct leader *leader_new(const struct node_conf *conf)
 {
     struct leader *d = xcalloc(1, sizeof *d);
@@ -97,6 +99,11 @@ void leader_role(struct leader *d, struct step *s, uint64_t term, const char *le
 bool leader_busy(const struct leader *d, const char *key)
 {
     return FIND_BY_TEXT(d->proposals, d->n_proposals, key, key) != NULL;
+}
+
+bool leader_has_proposal_backlog(const struct leader *d)
+{
+    return d->n_proposals > BACKLOG_PROPOSALS;
 }
 
 struct proposal *leader_propose(struct leader *d, struct step *s, const char *key,
@@ -201,9 +208,9 @@ const struct plan *leader_vms_busy(const struct state *state, const struct plan_
         if (other == p || !plan_state_running(other->state))
             continue;
         for (size_t k = 0; k < body->n_moves; k++)
-            for (size_t j = 0; j < other->body->n_moves; j++)
-                if (plan_move_same_subject(&body->moves[k], &other->body->moves[j]) &&
-                    !start_request_may_await_power_action(body, &other->body->moves[j])) {
+            for (const struct plan_move *m = NULL;
+                 (m = plan_body_next_of_subject(other->body, &body->moves[k], m)) != NULL;)
+                if (!start_request_may_await_power_action(body, m)) {
                     *ret_vm = body->moves[k].vm;
                     return other;
                 }

@@ -115,6 +115,9 @@ const json_t *leader_get_rule_state(const struct leader *d, const char *rule);
  */
 json_t *leader_status(const struct leader *d);
 
+/* Returns true while many of the leader's proposals are unanswered. */
+bool leader_has_proposal_backlog(const struct leader *d);
+
 /* Call this function before leader_objections(). It asks the policy about a plan that has not
  * started, unless the last answer is recent. True: the answer is pending, so call it again soon. */
 bool leader_preview(struct leader *d, struct step *s, const struct view *view,

@@ -25,6 +25,7 @@ struct proposal {
     uint64_t reply_id;                      /* ... and the request's id */
     char request[HASH_HEX_SIZE];            /* a plan for this request */
     char out[HV_NAME_MAX], in[HV_NAME_MAX]; /* a permit: between these hosts */
+    char starts_on[HV_NAME_MAX];            /* a permit: a VM starts on this host */
     bool statement;                         /* the proposal is a statement of reply_host */
     bool permit;                            /* the proposal is a permit of any kind */
 };
@@ -71,10 +72,17 @@ struct run {
     msec cleanup_by;      /* mono: a retry stops waiting for a busy manager; 0: it is not busy */
     struct err invalid;   /* why validation holds the action back; ERR_OK: it does not */
     const char *limit;    /* the limit on concurrent migrations that it waits for, or NULL */
+    bool is_ready;        /* at its last examination, it waited only for hooks or validation */
     msec invalid_since;   /* mono; 0: not refused */
     msec next_validation; /* mono */
     Skein__Progress *progress; /* owned */
     msec progress_at;          /* mono: when `progress` arrived */
+};
+
+/* The runs of one plan. */
+struct plan_runs {
+    struct plan_body *body; /* shared with the plan */
+    struct run **of_action; /* in the order of the actions; owned; NULL: not driven yet, or ended */
 };
 
 /* Between two looks at newer files; one that finds none costs nothing. */
@@ -163,7 +171,8 @@ struct drive {
     const struct state *state;
     const struct plan *p;
     const struct plan_item *i;
-    struct run *run; /* borrowed from d until the next run_get */
+    struct run *run;         /* borrowed from d */
+    struct drive_pass *pass; /* leader/drive_pass.h; NULL unless the plan is running */
 };
 
 /* What a gate rule's hooks were asked about a move, or (action "") about a plan's notice. */
@@ -230,7 +239,7 @@ struct leader {
     char leader[HV_NAME_MAX];
     struct proposal *proposals;
     size_t n_proposals, cap_proposals;
-    struct run *runs;
+    struct plan_runs *runs;
     size_t n_runs, cap_runs;
     struct inquiry *inquiries;
     size_t n_inquiries, cap_inquiries;
@@ -585,6 +594,15 @@ void leader_yield(struct leader *d, struct step *s, const struct view *view,
 void leader_voters(struct leader *d, struct step *s, const struct view *view,
                    const struct state *state);
 
+/* ---- leader/runs.c ---- */
+
+struct plan_runs *leader_find_plan_runs(const struct leader *d, const char *plan); /* or NULL */
+struct run *leader_run(struct leader *d, const char *plan, const char *action);    /* or NULL */
+struct run *leader_find_or_add_run(struct leader *d, const struct step *s, const struct plan *p,
+                                   const struct plan_item *item);
+void leader_runs_clear(struct leader *d);
+void leader_runs_forget_ended(struct leader *d, const struct state *state);
+
 /* ---- leader/drive.c ---- */
 
 void leader_drive(struct leader *d, struct step *s, const struct view *view,
@@ -592,9 +610,6 @@ void leader_drive(struct leader *d, struct step *s, const struct view *view,
 /* Moves that needed an operator: no more when the VM runs on a third host. */
 void leader_revisit(struct leader *d, struct step *s, const struct view *view,
                     const struct state *state, const struct plan *p);
-void leader_runs_clear(struct leader *d);
-void leader_runs_forget_ended(struct leader *d, const struct state *state);
-struct run *leader_run(struct leader *d, const char *plan, const char *action); /* or NULL */
 bool leader_action_busy(const struct drive *v); /* leader_busy of this action */
 /* Proposes a report as it came; the caller has seen that it is not busy. */
 struct proposal *leader_propose_report(struct leader *d, struct step *s,

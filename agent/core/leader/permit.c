@@ -4,9 +4,8 @@
 
 #include "agent/core/fleet/concurrency.h"
 #include "agent/core/ha/restart.h"
+#include "agent/core/leader/drive_pass.h"
 #include "agent/core/leader/leader_priv.h"
-#include "agent/core/orders/freeze.h"
-#include "agent/core/state/backoff.h"
 #include "planner/core/model/manager.h"
 #include "planner/core/plan/predict.h"
 
@@ -165,8 +164,10 @@ static struct places count_places(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
     struct places n = {0};
-    FOR_EACH_RUNNING_ITEM (p, item, v->state) {
-        if (!plan_item_live(item) || item->move->type != PLAN_MIGRATE)
+    for (size_t i = 0; i < v->pass->n_live; i++) {
+        const struct plan *p = v->pass->live[i].plan;
+        const struct plan_item *item = v->pass->live[i].item;
+        if (item->move->type != PLAN_MIGRATE)
             continue;
         n.total++;
         if (strcmp(item->move->from, m->from) == 0) {
@@ -190,9 +191,15 @@ static struct places count_places(const struct drive *v)
 /* Has it had a permit in a plan that is carried out? Then its arrival is counted, or over. */
 static bool is_moved_by_plan(const struct drive *v, const char *uuid)
 {
-    FOR_EACH_RUNNING_ITEM (p, item, v->state)
-        if (item->permit != NULL && strcmp(item->move->uuid, uuid) == 0)
-            return true;
+    const struct plan_move vm = {.type = PLAN_MIGRATE, .uuid = (char *)uuid};
+    FOR_EACH_PLAN (p, v->state) {
+        if (!plan_state_running(p->state))
+            continue;
+        for (const struct plan_move *m = NULL;
+             (m = plan_body_next_of_subject(p->body, &vm, m)) != NULL;)
+            if (p->items[m - p->body->moves].permit != NULL)
+                return true;
+    }
     return false;
 }
 
@@ -201,10 +208,9 @@ static bool is_moved_by_plan(const struct drive *v, const char *uuid)
 static unsigned moved_by_hand(const struct drive *v, const struct view_host *to, const char *from)
 {
     unsigned n = 0;
-    for (size_t i = 0; to != NULL && i < to->n_vms; i++) {
-        const Skein__VmDetail *vm = to->vms[i];
-        n += vm->has_state && vm->state == SKEIN__VM_STATE__VM_INCOMING && vm->uuid != NULL &&
-             (from == NULL || view_vm_on(v->view, from, vm->uuid) != NULL) &&
+    for (size_t i = 0; to != NULL && i < to->n_incoming; i++) {
+        const Skein__VmDetail *vm = to->incoming[i];
+        n += (from == NULL || view_vm_on(v->view, from, vm->uuid) != NULL) &&
              !is_moved_by_plan(v, vm->uuid);
     }
     return n;
@@ -215,7 +221,7 @@ static unsigned departures_by_hand(const struct drive *v)
 {
     unsigned n = 0;
     FOR_EACH_VIEW_HOST (host, v->view)
-        if (strcmp(host->name, v->i->move->from) != 0)
+        if (host->n_incoming > 0 && strcmp(host->name, v->i->move->from) != 0)
             n += moved_by_hand(v, host, v->i->move->from);
     return n;
 }
@@ -234,8 +240,8 @@ static bool drain_has_room(const struct drive *v)
     if (drain == NULL || !drain->has_concurrency || drain->drain == NULL)
         return true;
     unsigned live = 0;
-    FOR_EACH_RUNNING_ITEM (p, item, v->state)
-        live += plan_item_live(item) && same_drain(v, item->move->from, drain);
+    for (size_t i = 0; i < v->pass->n_live; i++)
+        live += same_drain(v, v->pass->live[i].item->move->from, drain);
     for (size_t i = 0; i < v->d->n_proposals; i++)
         live += v->d->proposals[i].out[0] != '\0' && same_drain(v, v->d->proposals[i].out, drain);
     return live < drain->concurrency;
@@ -245,15 +251,7 @@ static bool drain_has_room(const struct drive *v)
  * so the important VMs take the free places first. */
 static bool start_has_room(const struct drive *v)
 {
-    unsigned starting = 0;
-    FOR_EACH_RUNNING_ITEM (p, o, v->state) {
-        char key[LEADER_KEY_SIZE];
-        if (o->move->type != PLAN_START || strcmp(o->move->to, v->i->move->to) != 0)
-            continue;
-        leader_action_key(key, p->body->id, o->move->id);
-        starting += plan_item_live(o) || leader_busy(v->d, key);
-    }
-    return starting < STARTS_PER_HOST;
+    return json_integer_value(json_object_get(v->pass->starting, v->i->move->to)) < STARTS_PER_HOST;
 }
 
 /* Returns true if a migration of similar size has left the same host in this step, and has taken so
@@ -278,11 +276,11 @@ static bool rolling_step_has_room(const struct drive *v, struct places n)
     const struct view_host *from = view_find(v->view, v->i->move->from);
     unsigned cores = from != NULL && from->summary != NULL ? from->summary->cores : 0;
     unsigned batch = n.out > n.preparing ? (cores + 1) / 2 : cores;
-    if (is_known_to_be_short(v))
-        return n.total < slots;
-    if (n.out >= LINK_SHARING_MAX || (cores > 0 && n.preparing >= batch))
+    if (n.total >= slots)
         return false;
-    return n.total < slots && n.out - n.ending < MIGRATION_COPYING(slots);
+    bool is_link_full = n.out >= LINK_SHARING_MAX || n.out - n.ending >= MIGRATION_COPYING(slots);
+    bool is_cpu_busy = cores > 0 && n.preparing >= batch;
+    return (!is_link_full && !is_cpu_busy) || is_known_to_be_short(v);
 }
 
 /* Returns the limit that keeps the action from starting now, or NULL. */
@@ -335,7 +333,9 @@ static void propose_permit(const struct drive *v)
     leader_action_key(key, v->p->body->id, m->id);
     struct proposal *p = leader_propose(v->d, v->s, key, LEADER_ENTRY(PERMIT, permit, &t));
     p->permit = true;
-    /* A further permit of a live one keeps its place; only moves take one. */
+    /* A further permit of a live one keeps its place. */
+    if (!plan_item_live(v->i) && m->type == PLAN_START)
+        snprintf(p->starts_on, sizeof p->starts_on, "%s", m->to);
     if (!plan_item_live(v->i) && m->type == PLAN_MIGRATE) {
         snprintf(p->out, sizeof p->out, "%s", m->from);
         snprintf(p->in, sizeof p->in, "%s", m->to);
@@ -400,14 +400,6 @@ static bool is_forbidden(const struct drive *v, struct err *err)
                                              v->p->body->class, err) < 0;
 }
 
-static bool is_frozen(const struct drive *v)
-{
-    struct err err;
-    return admin_find_freeze_blocking_plan(state_admin(v->state), v->p->body, v->s->now.wall) !=
-               NULL ||
-           breaker_check(v->state, v->p->body->class, v->s->now.wall, &err) < 0;
-}
-
 static const char *domain_of(const struct drive *v, const char *host)
 {
     const struct view_host *h = view_find(v->view, host);
@@ -429,13 +421,9 @@ static bool may_rest_on(const struct drive *v, const struct plan_move *m,
 /* The move of an earlier step that did not come about and that this one may rest on, or NULL. */
 static const struct plan_item *rests_on(const struct drive *v)
 {
-    const struct plan_move *m = v->i->move;
-    for (size_t i = 0; i < v->p->body->n_moves; i++) {
-        const struct plan_item *o = &v->p->items[i];
-        Skein__ActionState a = plan_item_state(o);
-        if (o->move->step < m->step && a != SUCCEEDED && a != SKIPPED && may_rest_on(v, m, o->move))
-            return o;
-    }
+    for (size_t i = 0; i < v->pass->n_failed; i++)
+        if (may_rest_on(v, v->i->move, v->pass->failed[i]->move))
+            return v->pass->failed[i];
     return NULL;
 }
 
@@ -465,7 +453,7 @@ bool leader_holds_up_others(const struct drive *v)
 static bool is_time(const struct drive *v)
 {
     struct err err;
-    if (state_gate_when(v->state, v->p, v->s->now.wall, &err) < 0)
+    if (!v->pass->is_in_window)
         return false;
     if (state_gate_canary(v->state, v->p, v->i, v->s->now.wall, &err) == 0)
         return true;
@@ -508,9 +496,9 @@ static bool waits_for_manager(const struct drive *v)
 void leader_drive_pending(const struct drive *v)
 {
     const struct plan_item *earlier = rests_on(v);
-    struct gate_verdict verdict;
     struct err err;
     v->run->limit = NULL;
+    v->run->is_ready = false;
     if (v->p->state == SKEIN__PLAN_STATE__PLAN_CANCELLING)
         leader_found(v, CANCELLED, ERR_CANCELLED, "the plan was cancelled", "");
     else if (earlier != NULL) {
@@ -524,9 +512,9 @@ void leader_drive_pending(const struct drive *v)
     }
     if (v->p->state != SKEIN__PLAN_STATE__PLAN_ONGOING || earlier != NULL)
         return;
-    if (state_gate(v->state, v->p, v->s->now.wall, &verdict, &err) < 0)
-        leader_found(v, CANCELLED, ERR_EXPIRED, err.msg, "");
-    else if (leader_action_busy(v) || is_frozen(v) || !retry_due(v) || !is_time(v))
+    if (v->pass->approval.code != ERR_OK)
+        leader_found(v, CANCELLED, ERR_EXPIRED, v->pass->approval.msg, "");
+    else if (leader_action_busy(v) || v->pass->is_frozen || !retry_due(v) || !is_time(v))
         return;
     else if (is_forbidden(v, &err))
         leader_found(v, CANCELLED, ERR_CANCELLED, err.msg, "");
@@ -534,8 +522,8 @@ void leader_drive_pending(const struct drive *v)
         wait_for_hosts(v);
     else {
         v->run->blocked_since = 0;
-        if (!waits_for_manager(v) && (v->run->limit = reached_limit(v)) == NULL && hooks_allow(v) &&
-            leader_validate(v))
+        v->run->is_ready = !waits_for_manager(v) && (v->run->limit = reached_limit(v)) == NULL;
+        if (v->run->is_ready && hooks_allow(v) && leader_validate(v))
             propose_permit(v);
     }
 }

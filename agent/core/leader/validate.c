@@ -12,6 +12,7 @@
 #include "agent/core/fleet/judge.h"
 #include "agent/core/fleet/shared_files.h"
 #include "agent/core/fleet/snapshot.h"
+#include "agent/core/leader/drive_pass.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/start_plan.h"
@@ -100,14 +101,13 @@ static bool is_under_way(const struct leader *d, const struct plan *p, const str
 /* Other actions, and those that failed, are passed as done and without a VM: they change nothing.
  */
 static struct recheck_action action_of(const struct leader *d, const struct plan *p,
-                                       const struct plan_item *item)
+                                       const struct plan_item *item, unsigned step)
 {
     const struct plan_move *m = item->move;
     Skein__ActionState state = plan_item_state(item);
     struct recheck_action a = {.phase = RECHECK_DONE, .step = m->step};
     bool failed = plan_action_ended(state) && state != SKEIN__ACTION_STATE__ACTION_SUCCEEDED;
-    if (failed || plan_move_is_in_place(m) ||
-        (plan_state_running(p->state) && m->step > plan_step(p)))
+    if (failed || plan_move_is_in_place(m) || (plan_state_running(p->state) && m->step > step))
         return a;
     if (plan_move_is_power(m))
         a.type = m->type == PLAN_WAKE ? RECHECK_WAKE : RECHECK_STANDBY;
@@ -128,13 +128,15 @@ static struct recheck_action *list_actions(const struct leader *d, const struct 
 {
     size_t n = p->body->n_moves, cap = n + 1;
     struct recheck_action *list = xcalloc(cap, sizeof *list);
+    unsigned step = plan_step(p);
     for (size_t i = 0; i < n; i++)
-        list[i] = action_of(d, p, &p->items[i]);
+        list[i] = action_of(d, p, &p->items[i], step);
     FOR_EACH_PLAN_NEWEST_FIRST (o, state) {
         for (size_t k = 0; o != p && plan_state_running(o->state) && k < o->body->n_moves; k++) {
             if (!is_under_way(d, o, &o->items[k]))
                 continue;
-            ARRAY_APPEND(list, n, cap, action_of(d, o, &o->items[k]))->of_other_plan = true;
+            ARRAY_APPEND(list, n, cap, action_of(d, o, &o->items[k], o->items[k].move->step))
+                ->of_other_plan = true;
         }
     }
     *ret_n = n;
@@ -178,6 +180,7 @@ static bool has_policy(const struct leader *d, const struct state *state, const 
 static char *moves_text(const struct leader *d, const struct state *state, const struct plan *p)
 {
     size_t n, asked = 0;
+    unsigned step = plan_step(p);
     _cleanup_(freep) struct recheck_action *a = list_actions(d, state, p, &n);
     _cleanup_json_ json_t *list = json_array();
     for (size_t i = 0; i < n; i++)
@@ -185,10 +188,10 @@ static char *moves_text(const struct leader *d, const struct state *state, const
             json_array_append_new(list, json_pack("{s:s, s:s}", "vm", a[i].uuid, "to", a[i].to));
     for (size_t i = 0; i < p->body->n_moves; i++)
         if (a[i].type == RECHECK_MIGRATE && a[i].phase == RECHECK_OPEN &&
-            (asked++ < PREVIEW_MOVES_MAX || a[i].step == plan_step(p)))
+            (asked++ < PREVIEW_MOVES_MAX || a[i].step == step))
             json_array_append_new(list, json_pack("{s:s, s:s, s:s, s:b}", "vm", a[i].uuid, "to",
                                                   a[i].to, "action", p->body->moves[i].id, "later",
-                                                  a[i].step > plan_step(p)));
+                                                  a[i].step > step));
     return json_dumps(list, JSON_COMPACT);
 }
 
@@ -260,11 +263,10 @@ bool leader_validation_heard(struct leader *d, const struct step *s, const struc
     return false;
 }
 
-static bool answer_is_current(const struct validation *x, const struct step *s,
-                              const struct plan *p)
+static bool answer_is_current(const struct validation *x, const struct step *s, size_t n_ended)
 {
     return x->answered != 0 && x->q.token == 0 && s->now.mono - x->answered <= ANSWER_FRESH_MS &&
-           x->ended == count_ended(p);
+           x->ended == n_ended;
 }
 
 /* ---- rules and N+1 ---- */
@@ -310,7 +312,8 @@ bool leader_knows_fleet(const struct leader *d, const struct step *s, const stru
 /* A migration loads both hosts, so their measurements may recover when it has ended. */
 static bool destination_is_migrating(const struct drive *v)
 {
-    FOR_EACH_RUNNING_ITEM (p, o, v->state) {
+    for (size_t i = 0; i < v->pass->n_live; i++) {
+        const struct plan_item *o = v->pass->live[i].item;
         if (plan_item_state(o) == SKEIN__ACTION_STATE__ACTION_RUNNING &&
             (strcmp(o->move->to, v->i->move->to) == 0 ||
              strcmp(o->move->from, v->i->move->to) == 0))
@@ -498,7 +501,7 @@ bool leader_validate(const struct drive *v)
         return hold_back_after_check(v, &why);
     struct validation *x = validation_of(v->d, v->p);
     bool filtered = m->type == PLAN_MIGRATE && has_policy(v->d, v->state, v->p);
-    if (filtered && !answer_is_current(x, v->s, v->p)) {
+    if (filtered && !answer_is_current(x, v->s, v->pass->n_ended)) {
         ask_policy(v->d, v->s, v->view, v->state, v->p, x);
         return false;
     }
@@ -523,9 +526,10 @@ bool leader_validate(const struct drive *v)
 
 int leader_validation_holds(const struct leader *d, const struct plan *p, struct err *err)
 {
-    for (size_t i = 0; i < d->n_runs; i++)
-        if (d->runs[i].invalid.code != ERR_OK && strcmp(d->runs[i].plan, p->body->id) == 0)
-            return err_set(err, ERR_CONFLICT, "%s", d->runs[i].invalid.msg);
+    const struct plan_runs *runs = leader_find_plan_runs(d, p->body->id);
+    for (size_t i = 0; runs != NULL && i < runs->body->n_moves; i++)
+        if (runs->of_action[i] != NULL && runs->of_action[i]->invalid.code != ERR_OK)
+            return err_set(err, ERR_CONFLICT, "%s", runs->of_action[i]->invalid.msg);
     return 0;
 }
 

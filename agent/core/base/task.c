@@ -1,0 +1,42 @@
+#include "agent/core/base/task.h"
+
+bool task_is_worthwhile(const struct step *s, size_t n_vms)
+{
+    return s->conf->tasks != NULL && n_vms >= s->conf->tasks->min_vms;
+}
+
+void task_run(struct step *s, size_t n_vms, task_work *work, void *input, const struct task *task)
+{
+    const struct task_runner *runner = s->conf->tasks;
+    if (task_is_worthwhile(s, n_vms) && runner->start(runner->arg, work, input, task))
+        return;
+    _cleanup_(buf_done) struct buf result = {0};
+    struct err err = {0};
+    if (work(input, &result, &err) == 0)
+        err = (struct err){0};
+    task->finish(task->context, s, &err, &result);
+    task->release(task->context);
+}
+
+/* The text is followed by its length, so that the bytes before it need not be moved. */
+void task_push_json(struct buf *result, const json_t *value)
+{
+    _cleanup_(freep) char *text = json_dumps(value, JSON_COMPACT | JSON_ENCODE_ANY);
+    REQUIRE(text != NULL);
+    size_t len = strlen(text);
+    buf_add(result, text, len);
+    buf_add(result, &len, sizeof len);
+}
+
+json_t *task_pop_json(struct buf *result)
+{
+    size_t len;
+    REQUIRE(result->len >= sizeof len);
+    result->len -= sizeof len;
+    memcpy(&len, result->data + result->len, sizeof len);
+    REQUIRE(result->len >= len);
+    result->len -= len;
+    json_t *value = json_loadb(result->data + result->len, len, JSON_DECODE_ANY, NULL);
+    result->data[result->len] = '\0';
+    return value;
+}

@@ -1,0 +1,113 @@
+#include "agent/core/leader/drive_pass.h"
+
+#include "agent/core/orders/freeze.h"
+#include "agent/core/state/backoff.h"
+
+/* The head of a queue ends after this many actions that have to wait. */
+#define QUEUE_HEAD 16
+/* The other actions are examined in one of this many passes, which is about every three seconds. */
+#define ROTATION 32
+/* Bounds the entries of one plan that the voters apply in one turn. */
+#define PROPOSALS_MAX 32
+
+static void increment(json_t *counts, const char *host)
+{
+    json_t *count = json_object_get(counts, host);
+    if (count != NULL)
+        json_integer_set(count, json_integer_value(count) + 1);
+    else
+        json_object_set_new_nocheck(counts, host, json_integer(1));
+}
+
+static bool is_frozen(const struct drive *v)
+{
+    struct err err;
+    return admin_find_freeze_blocking_plan(state_admin(v->state), v->p->body, v->s->now.wall) !=
+               NULL ||
+           breaker_check(v->state, v->p->body->class, v->s->now.wall, &err) < 0;
+}
+
+static void collect_live_actions(const struct drive *v)
+{
+    struct drive_pass *pass = v->pass;
+    FOR_EACH_RUNNING_ITEM (p, item, v->state) {
+        if (!plan_item_live(item))
+            continue;
+        ARRAY_APPEND(pass->live, pass->n_live, pass->cap_live, (struct live_action){p, item});
+        if (item->move->type == PLAN_START)
+            increment(pass->starting, item->move->to);
+    }
+}
+
+static void collect_failed_actions(const struct drive *v, unsigned step)
+{
+    struct drive_pass *pass = v->pass;
+    for (size_t i = 0; i < v->p->body->n_moves && v->p->items[i].move->step < step; i++) {
+        Skein__ActionState state = plan_item_state(&v->p->items[i]);
+        if (state != SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
+            state != SKEIN__ACTION_STATE__ACTION_SKIPPED)
+            ARRAY_APPEND(pass->failed, pass->n_failed, pass->cap_failed, &v->p->items[i]);
+    }
+}
+
+/* Adds the leader's proposals from index `first` on to the counts. */
+static void count_proposals(const struct drive *v, size_t first)
+{
+    for (size_t i = first; i < v->d->n_proposals; i++) {
+        const struct proposal *proposal = &v->d->proposals[i];
+        if (proposal->token != 0 && starts_with(proposal->key, v->p->body->id))
+            v->pass->n_proposals++;
+        if (proposal->starts_on[0] != '\0')
+            increment(v->pass->starting, proposal->starts_on);
+    }
+}
+
+void drive_pass_begin(const struct drive *v, unsigned step)
+{
+    struct gate_verdict verdict;
+    struct err err;
+    *v->pass = (struct drive_pass){.starting = json_object(), .waiting = json_object()};
+    if (state_gate(v->state, v->p, v->s->now.wall, &verdict, &err) < 0)
+        v->pass->approval = err;
+    v->pass->is_frozen = is_frozen(v);
+    v->pass->is_in_window = state_gate_when(v->state, v->p, v->s->now.wall, &err) == 0;
+    collect_live_actions(v);
+    collect_failed_actions(v, step);
+    for (size_t i = 0; i < v->p->body->n_moves; i++)
+        v->pass->n_ended += plan_action_ended(plan_item_state(&v->p->items[i]));
+    count_proposals(v, 0);
+}
+
+void drive_pass_done(struct drive_pass *pass)
+{
+    free(pass->live);
+    free(pass->failed);
+    json_decref(pass->starting);
+    json_decref(pass->waiting);
+}
+
+static bool has_turn(const struct drive *v)
+{
+    if (v->pass->n_proposals >= PROPOSALS_MAX)
+        return false;
+    if (json_integer_value(json_object_get(v->pass->waiting, v->i->move->from)) < QUEUE_HEAD)
+        return true;
+    /* The answer to a validation expires sooner than the rotation returns to the action. */
+    const struct plan_runs *runs = leader_find_plan_runs(v->d, v->p->body->id);
+    const struct run *run = runs != NULL ? runs->of_action[v->i - v->p->items] : NULL;
+    if (run != NULL && run->is_ready)
+        return true;
+    return (uint64_t)(v->i - v->p->items) % ROTATION == v->d->ticks % ROTATION;
+}
+
+void drive_pass_examine_pending(struct drive *v)
+{
+    size_t n_before = v->d->n_proposals;
+    if (!has_turn(v))
+        return;
+    v->run = leader_find_or_add_run(v->d, v->s, v->p, v->i);
+    leader_drive_pending(v);
+    if (v->d->n_proposals == n_before)
+        increment(v->pass->waiting, v->i->move->from);
+    count_proposals(v, n_before);
+}

@@ -1,0 +1,39 @@
+/* drive_pass.h - one pass of the leader over the current step of a running plan.
+ *
+ * The replicated state does not change during a pass, so the facts that all actions share are
+ * computed once. The pending actions form one queue for each source host, in the order of the plan.
+ * A pass examines the head of each queue, and only a rotating share of the actions behind it. */
+#ifndef SKEIN_AGENT_CORE_LEADER_DRIVE_PASS_H
+#define SKEIN_AGENT_CORE_LEADER_DRIVE_PASS_H
+
+#include "agent/core/leader/leader_priv.h"
+
+struct live_action {
+    const struct plan *plan;
+    const struct plan_item *item;
+};
+
+struct drive_pass {
+    struct err approval; /* why the approvals are not valid any more, or ERR_OK */
+    bool is_frozen;      /* by a freeze or by the circuit breaker */
+    bool is_in_window;   /* the approval rules allow actions to begin now */
+
+    struct live_action *live; /* the actions of all plans that hold a permit */
+    size_t n_live, cap_live;
+    const struct plan_item **failed; /* the actions of earlier steps that did not succeed */
+    size_t n_failed, cap_failed;
+    size_t n_ended; /* actions of the plan */
+
+    json_t *starting;   /* {host: VM starts with a committed or proposed permit} */
+    json_t *waiting;    /* {source host: examined actions that have to wait} */
+    size_t n_proposals; /* unanswered proposals about this plan */
+};
+
+/* Begins a pass over v->p, and stores it in *v->pass. */
+void drive_pass_begin(const struct drive *v, unsigned step);
+void drive_pass_done(struct drive_pass *pass);
+
+/* Drives the pending action v->i, if it is this action's turn. */
+void drive_pass_examine_pending(struct drive *v);
+
+#endif
