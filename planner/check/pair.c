@@ -151,14 +151,32 @@ static const json_t *find_storage(const json_t *host, const char *name)
     return NULL;
 }
 
-/* What a host has of another's storage: by the file system that is mounted, else by its name. */
-static const json_t *find_same(const json_t *host, const json_t *from, const char *name)
+static bool has_volume_in(const json_t *vm, const char *pool)
+{
+    JSON_EACH (item, json_object_get(vm, "needs")) {
+        const char *need = json_string_value(item);
+        const char *colon = need != NULL ? strchr(need, ':') : NULL;
+        if (colon != NULL && strcmp(colon + 1, pool) == 0 &&
+            (strncmp(need, "pool@", 5) == 0 || strncmp(need, "volume@", 7) == 0))
+            return true;
+    }
+    return false;
+}
+
+/* What a host has of another's storage: by the file system that is mounted, else by its name. A
+ * volume is always opened in the pool of that name. */
+static const json_t *find_same(const json_t *vm, const json_t *host, const json_t *from,
+                               const char *name)
 {
     const json_t *same = find_storage(host, name);
     const char *mount = text(find_storage(from, name), "mount"), *there = text(same, "mount");
-    if (mount == NULL || (same != NULL && (there == NULL || strcmp(mount, there) == 0)))
+    if (mount == NULL || (there != NULL && strcmp(mount, there) == 0))
         return same;
-    return json_find_object_by_string(json_object_get(host, "storage"), "mount", mount);
+    const json_t *mounted =
+        json_find_object_by_string(json_object_get(host, "storage"), "mount", mount);
+    if (same != NULL && there == NULL && (mounted == NULL || has_volume_in(vm, name)))
+        return same;
+    return mounted;
 }
 
 static bool is_local(const json_t *host, const char *name)
@@ -182,8 +200,8 @@ static const char *storage_problem(const json_t *vm, const json_t *host, const j
             return "a storage pool of the VM has no name";
         if (is_local(from, name))
             local = true;
-        else if (find_same(host, from, name) == NULL ||
-                 json_is_false(json_object_get(find_same(host, from, name), "shared")))
+        else if (find_same(vm, host, from, name) == NULL ||
+                 json_is_false(json_object_get(find_same(vm, host, from, name), "shared")))
             return "a storage pool that the VM needs is missing on the destination, or is not "
                    "shared";
     }

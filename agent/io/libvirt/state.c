@@ -234,16 +234,20 @@ static bool has_disk(const struct domain_xml *d, const struct domain_disk *disk)
     return false;
 }
 
-static void describe_next_disk(const struct host_pools *pools, struct domain_disk *disk,
-                               Skein__VmDetail *vm)
+static void describe_next_disk(const Skein__HostCapability *home, const struct host_pools *pools,
+                               struct domain_disk *disk, Skein__VmDetail *vm)
 {
     char storage[CODEC_NAME_MAX + 1];
     bool shared;
+    struct probe_mount mount;
     const char *target = disk->target != NULL ? disk->target : "?";
     if (disk->kind == DISK_FILE && disk->path != NULL)
         disk->real = host_follow(pools, disk->path);
     host_disk_place(pools, disk, storage, sizeof storage, &shared);
-    if (shared && storage[0] != '\0')
+    if (disk->real != NULL && state_find_shared_mount(pools, disk->real, &mount) &&
+        FIND_POINTER_BY_TEXT(home->storage, home->n_storage, name, mount.target) != NULL)
+        add_next_value(vm, "storage", target, mount.target); /* a file needs no pool */
+    else if (shared && storage[0] != '\0')
         add_next_value(vm, "storage", target, storage);
     else if (!shared && !disk->medium)
         xml_add_blocker(
@@ -335,7 +339,7 @@ static void describe_next_start(virDomainPtr dom, const Skein__HostCapability *h
         host_find_devices(virDomainGetConnect(dom), &next);
     for (size_t i = 0; i < next.n_disks; i++)
         if (!has_disk(d, &next.disks[i]))
-            describe_next_disk(pools, &next.disks[i], d->vm);
+            describe_next_disk(home, pools, &next.disks[i], d->vm);
     describe_next_sources(dom, text, pools, d->vm);
     describe_next_hardware(next.vm, home, d->vm);
 }
@@ -373,6 +377,8 @@ static void describe_shut_off(virDomainPtr dom, const char *text, const Skein__H
         const char *need = start->needs[i];
         if (saved || starts_with(need, "secret@") || starts_with(need, "filter:"))
             strings_add(&vm->needs, &vm->n_needs, need);
+        else if (starts_with(need, "pool@")) /* refuses only an unrelated pool of that name */
+            xml_string_list_append_printf(&vm->needs, &vm->n_needs, "volume%s", strchr(need, '@'));
         else if (matters_at_next_start(need, pools))
             require_start_file(need, vm);
     }

@@ -97,17 +97,36 @@ enum fit_code fit_check_local_disk(const struct model *m, const struct model_vm 
     return FIT_OK;
 }
 
-/* The other host's storage that is the same as the one called so at from: of the same name, unless
- * another file system is mounted there; or the same file system at the same place, whatever it is
- * called (there may be a pool over it on one host only). */
-static const struct model_storage *find_same(const struct model_host *h,
+/* Returns true if the VM has a disk of type 'volume' in this pool. */
+static bool refers_to_pool_by_name(const struct model_vm *vm, const char *name)
+{
+    for (int i = 0; i < vm->n_needs; i++) {
+        const struct model_need *need = &vm->needs[i];
+        if ((strcmp(need->kind, "pool") == 0 || strcmp(need->kind, "volume") == 0) &&
+            strcmp(strchr(need->offer, ':') + 1, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Returns the storage of h that corresponds to the storage `name` of `from`, or NULL. A file is
+ * identified by its mount, because virt-install names pools after their directories, and unrelated
+ * pools therefore share names. Only for a volume does libvirt look up the pool by its name. */
+static const struct model_storage *find_same(const struct model_vm *vm, const struct model_host *h,
                                              const struct model_host *from, const char *name)
 {
-    const struct model_storage *there = find_storage(h, name);
+    const struct model_storage *namesake = find_storage(h, name);
     const char *mount = fit_mount(from, name);
-    if (mount == NULL || (there != NULL && (there->mount == NULL || there->mount == mount)))
-        return there;
-    return FIND_BY_VALUE(h->storage, h->n_storage, mount, mount);
+    if (mount == NULL || (namesake != NULL && namesake->mount == mount))
+        return namesake;
+    const struct model_storage *mounted = FIND_BY_VALUE(h->storage, h->n_storage, mount, mount);
+    if (namesake == NULL)
+        return mounted;
+    if (mounted != NULL && !refers_to_pool_by_name(vm, name))
+        return mounted;
+    if (namesake->mount == NULL)
+        return namesake;
+    return h->site != from->site ? mounted : NULL; /* a link between sites can map the pool */
 }
 
 enum fit_code fit_check_storage(const struct model *m, const struct model_vm *vm,
@@ -120,7 +139,7 @@ enum fit_code fit_check_storage(const struct model *m, const struct model_vm *vm
     }
     while (*item < vm->storage.n) {
         const char *name = vm->storage.items[(*item)++];
-        const struct model_storage *s = find_same(h, from, name);
+        const struct model_storage *s = find_same(vm, h, from, name);
         if (s == NULL)
             s = fit_sites_replica(&(struct fit_crossing){m, vm, from, h, false}, name);
         if (s != NULL && needs_storage_hangs(h, s->name))

@@ -103,6 +103,12 @@ static const struct {
                 "'b':{'storage':[{'name':'san','mount':'nfs x:/b on /s'}]}}"},
     {"", "{'a':{'storage':[{'name':'san','mount':'nfs x:/a on /s'}]},"
          "'b':{'storage':[{'name':'/s','mount':'nfs x:/a on /s'}]}}"},
+    {"", "{'a':{'storage':[{'name':'san','mount':'nfs x:/a on /s'}]},"
+         "'b':{'storage':[{'name':'san','shared':false},{'name':'/s','mount':'nfs x:/a on /s'}]}}"},
+    {"STORAGE",
+     "{'v':{'needs':['pool@vda:san']},"
+     "'a':{'storage':[{'name':'san','mount':'nfs x:/a on /s'}]},"
+     "'b':{'storage':[{'name':'san','shared':false},{'name':'/s','mount':'nfs x:/a on /s'}]}}"},
     {"VCPUS", "{'v':{'vcpus':8},'b':{'cpu':{'cores':4,'overcommit':4}}}"},
     {"MANAGED", "{'v':{'manager':'OpenStack Nova'}}"},
     {"MANAGER_BUSY", "{'v':{'carrier':'KubeVirt','blockers':['MANAGER_BUSY: resize; wait']}}"},
