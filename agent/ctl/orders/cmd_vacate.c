@@ -16,9 +16,10 @@
 #include "proto/canon.h"
 
 #define TIMEOUT_S 600
-#define IDLE_MS 80000    /* without a move: a plan waits for people, say */
-#define BLOCKED_MS 10000 /* ... where the planner has found no place for what is left */
-#define SILENT_MS 20000  /* ... or where there is no planner: all hosts may be going down */
+#define IDLE_MS 80000       /* without a move: a plan waits for people, say */
+#define BLOCKED_MS 10000    /* ... where the planner has found no place for what is left */
+#define SILENT_MS 20000     /* ... or where there is no planner: all hosts may be going down */
+#define AGENT_STOP_MS 20000 /* TimeoutStopSec of skein-agent.service */
 
 static bool system_stops(void)
 {
@@ -153,6 +154,19 @@ static int vacate(const struct cli *cli, msec limit, struct err *err)
     return follow(cli, host, limit, err);
 }
 
+/* libvirt-guests stops the remaining VMs next, and a running agent would report them as shut down
+ * by a user. Without that report they count as interrupted, so protected VMs restart. Ordering the
+ * agent's unit after libvirt-guests would do the same, but would delay the agent at every boot. */
+static void stop_agent_before_guests(const struct cli *cli)
+{
+    struct err ignored;
+    msec deadline = args_now() + AGENT_STOP_MS;
+    if (tell_agent(cli, SIGTERM, &ignored) < 0)
+        return;
+    while (tell_agent(cli, 0, &ignored) == 0 && args_now() < deadline)
+        usleep(100000);
+}
+
 struct vacate_args {
     bool at_shutdown, cancel;
     const char *timeout;
@@ -170,7 +184,8 @@ CLI_COMMAND(
            "give up after this time (default: 10m); the command also gives up\n"
            "when no remaining VM can be migrated"),
     OPTION("--at-shutdown", a.at_shutdown,
-           "do nothing unless systemd is shutting the machine down"),
+           "do nothing unless systemd is shutting the machine down, and\n"
+           "stop the agent after the drain"),
     OPTION("--cancel", a.cancel, "cancel the drain and return the host to service"),
     EXAMPLES("  skein policy auto --key ada.key maintenance_drain\n"
              "  skein vacate --timeout 20m && systemctl kexec\n"))
@@ -184,5 +199,7 @@ CLI_COMMAND(
     if (a.at_shutdown && !system_stops())
         return 0;
     int rc = a.cancel ? tell_agent(cli, SIGUSR2, err) : vacate(cli, seconds * 1000, err);
+    if (a.at_shutdown && !a.cancel)
+        stop_agent_before_guests(cli);
     return rc < 0 ? cli_failed(err) : 0;
 }
