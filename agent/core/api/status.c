@@ -5,7 +5,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
-#include "agent/core/fleet/defined_twice.h"
+#include "agent/core/api/status_definitions.h"
 #include "agent/core/fleet/duplicate_vm.h"
 #include "agent/core/fleet/idle_guards.h"
 #include "agent/core/fleet/quorum.h"
@@ -23,7 +23,6 @@
 #include "proto/json_write.h"
 #include "proto/local_hold.h"
 
-#define NAMED_VMS 10   /* maximum number of VMs that get separate findings for the same problem */
 #define NAMED_HOSTS 10 /* in one line */
 
 void api_add_finding(json_t *health, enum check check, const char *about, json_t *message)
@@ -317,40 +316,6 @@ static void check_copies(const struct api_context *c, json_t *health)
     free(items);
 }
 
-/* Returns true if a plan is migrating the VM, which is then briefly defined on two hosts. */
-static bool is_in_running_plan(const struct api_context *c, const char *uuid)
-{
-    FOR_EACH_RUNNING_ITEM (p, item, c->state)
-        if (plan_item_live(item) && strcmp(item->move->uuid, uuid) == 0)
-            return true;
-    return false;
-}
-
-static void check_definitions(const struct api_context *c, json_t *health)
-{
-    _cleanup_(freep) struct defined_twice *items = NULL;
-    size_t total,
-        n = duplicate_vm_list_defined_twice(c->view, state_ha(c->state), NAMED_VMS, &items, &total);
-    for (const struct defined_twice *d = items; d < items + n; d++) {
-        const char *vm = d->vm->name != NULL ? d->vm->name : d->vm->uuid;
-        if (is_in_running_plan(c, d->vm->uuid))
-            continue;
-        if (d->is_certain)
-            add_health(health, CHECK_DEFINED_TWICE, vm,
-                       "VM %s %s on %s, and has an outdated definition on %s", vm,
-                       d->vm->state == SKEIN__VM_STATE__VM_STOPPED ? "last ran" : "runs", d->host,
-                       d->other);
-        else
-            add_health(health, CHECK_DEFINED_TWICE, vm,
-                       "VM %s is defined on both %s and %s, and Skein does not start it, because "
-                       "it is not known where the VM last ran",
-                       vm, d->host, d->other);
-    }
-    if (total > NAMED_VMS)
-        add_health(health, CHECK_DEFINED_TWICE, "VM", "%zu more VMs are defined on two hosts",
-                   total - NAMED_VMS);
-}
-
 static void check_plan(const struct plan *plan, json_t *health)
 {
     for (size_t i = 0; i < plan->body->n_moves; i++) {
@@ -634,7 +599,7 @@ json_t *api_status(const struct api_context *c)
     api_check_hosts_reports(c, health);
     if (api_leads(c)) {
         check_copies(c, health);
-        check_definitions(c, health);
+        api_add_definition_findings(c, health);
         put_managed(c, o);
         put_duty(c, o, health);
     }

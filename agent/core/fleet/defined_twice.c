@@ -3,6 +3,7 @@
 #include "agent/core/fleet/remembered.h"
 #include "proto/base/order.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 
 static bool is_shut_off(const Skein__VmDetail *vm)
 {
@@ -29,23 +30,99 @@ static bool last_ran_on(const struct ha *ha, const Skein__VmDetail *vm, const ch
     return vm->last_run_ms > 0 && (record == NULL || strcmp(record->host, host) == 0);
 }
 
-/* Fills *ret and returns true if more than one host defines the VM. */
+/* Fills *ret and returns true if more than one host defines the VM. Of several other definitions,
+ * the one that ran last is chosen. */
 static bool examine(const struct view *view, const struct ha *ha, const char *uuid,
                     struct defined_twice *ret)
 {
     const struct view_host *host;
     const Skein__VmDetail *vm = view_vm(view, uuid, &host);
+    *ret = (struct defined_twice){0};
     for (size_t i = 0; vm != NULL && i < view_count(view); i++) {
         const struct view_host *other = view_at(view, i);
         const Skein__VmDetail *copy = view_vm_on(view, other->name, uuid);
         if (other == host || copy == NULL || !is_shut_off(copy) ||
             is_superseded(ha, uuid, other->name))
             continue;
-        *ret = (struct defined_twice){vm, host->name, other->name,
+        if (ret->copy != NULL && ret->copy->last_run_ms >= copy->last_run_ms)
+            continue;
+        *ret = (struct defined_twice){vm, host->name, other->name, copy,
                                       !is_shut_off(vm) || last_ran_on(ha, vm, host->name)};
-        return true;
     }
-    return false;
+    return ret->copy != NULL;
+}
+
+/* ---- remedies ---- */
+
+bool duplicate_vm_is_transient(const struct defined_twice *d)
+{
+    return !is_shut_off(d->vm) && d->vm->has_persistent && !d->vm->persistent;
+}
+
+/* After a rename, the VM's name on one host may be that of another VM on the other host. */
+static const char *choose_virsh_argument(const struct defined_twice *d)
+{
+    if (!texts_equal(d->vm->name, d->copy->name))
+        return d->vm->uuid;
+    return shell_choose_vm_name_or_uuid(d->vm->name, d->vm->uuid);
+}
+
+static struct shell_line format_undefine(const struct defined_twice *d)
+{
+    return shell_format_command("virsh undefine --keep-nvram --keep-tpm %s",
+                                choose_virsh_argument(d));
+}
+
+/* Returns true if `other` has every disk to which `vm` writes. */
+static bool has_writable_disks_of(const Skein__VmDetail *other, const Skein__VmDetail *vm)
+{
+    for (size_t i = 0; i < vm->n_disks; i++) {
+        const Skein__DiskImage *disk = vm->disks[i];
+        bool found = false;
+        for (size_t k = 0; k < other->n_disks && !found; k++)
+            found = texts_equal(other->disks[k]->target, disk->target) &&
+                    texts_equal(other->disks[k]->path, disk->path);
+        if (!found && !disk->read_only)
+            return false;
+    }
+    return true;
+}
+
+/* The old definition is preferred, because it has the edits that wait for the next start. After an
+ * external snapshot or another change of disks, however, it would start the VM with old data. */
+static char *describe_how_to_define(const struct defined_twice *d)
+{
+    const char *argument = choose_virsh_argument(d);
+    struct buf text = {0};
+    if (!texts_equal(d->vm->name, d->copy->name) || !has_writable_disks_of(d->copy, d->vm) ||
+        !has_writable_disks_of(d->vm, d->copy))
+        return xasprintf(
+            "the definition on %s has another name or other disks, so make the running "
+            "VM persistent; on %s, run: %s",
+            d->other, d->host,
+            SHELL("virsh dumpxml --inactive --security-info %s | virsh define /dev/stdin",
+                  argument));
+    _cleanup_(freep) char *uri = xasprintf("qemu+tls://%s/system", d->host);
+    buf_addf(&text, "move the definition to the VM; on %s, run: ", d->other);
+    shell_append_quoted_printf(
+        &text, "virsh dumpxml --security-info %s | virsh -c %s define /dev/stdin", argument, uri);
+    if (d->copy->autostart)
+        shell_append_quoted_printf(&text, " && virsh -c %s autostart %s", uri, argument);
+    return buf_take(&text);
+}
+
+char *duplicate_vm_describe_remedy(const struct defined_twice *d)
+{
+    if (duplicate_vm_is_transient(d))
+        return describe_how_to_define(d);
+    const struct shell_line undefine = format_undefine(d);
+    if (!d->is_certain)
+        return xasprintf("on the host with the outdated definition, run: %s", undefine.text);
+    if (d->copy->n_state_items > 0) /* without further flags, virsh refuses to delete these */
+        return xasprintf("only %s has the snapshots, checkpoints or saved memory of that "
+                         "definition, so save what you need and remove them; then on %s, run: %s",
+                         d->other, d->other, undefine.text);
+    return xasprintf("on %s, run: %s", d->other, undefine.text);
 }
 
 /* ---- all VMs ---- */
@@ -150,9 +227,7 @@ int duplicate_vm_find_allowed_start_host(const struct view *view, const struct h
         *ret = NULL;
         return 0;
     }
-    const struct shell_line undefine =
-        shell_format_command("virsh undefine --keep-nvram --keep-tpm %s",
-                             shell_choose_vm_name_or_uuid(d.vm->name, uuid));
+    const struct shell_line undefine = format_undefine(&d);
     if (!d.is_certain)
         return err_set(err, ERR_CONFLICT,
                        "VM %s is defined on both %s and %s, and it is not known where the VM last "

@@ -10,7 +10,9 @@ static const struct ha_obstacle obstacles[] = {
      "add a selected tag to the VM, or run skein ha enable without --tag"},
     {HA_OBSTACLE_MANAGED, "another manager owns the VM",
      "use the high availability feature of that manager"},
-    {HA_OBSTACLE_TRANSIENT, "the VM is transient", "make the VM persistent with virsh define"},
+    {HA_OBSTACLE_TRANSIENT, "the VM is transient",
+     "make the VM persistent with virsh define; if another host has its definition, skein status "
+     "shows the command"},
     {HA_OBSTACLE_LOCAL_DISK, "the VM has a writable disk on local storage",
      "move the disk to shared storage (skein migrate --storage)"},
     {HA_OBSTACLE_LOCAL_NVRAM, "the VM's UEFI variables are on local storage",

@@ -61,7 +61,8 @@ int ha_check_claim(const struct ha *ha, const char *host, const Skein__VmClaim *
     if (claim->kind == HA_CLAIM(INCOMING) && vm->n_holders == 0 && vm->state == HA_RECORD(STOPPED))
         return err_set(err, ERR_CONFLICT,
                        "VM %s is recorded as stopped on %s, so it cannot arrive by migration; if "
-                       "it runs on a host that does not report to Skein, undefine it on %s first",
+                       "it runs on a host that does not report to Skein, save its definition on %s "
+                       "(virsh dumpxml), and undefine it there",
                        vm->name, vm->host, vm->host);
     if (claim->kind == HA_CLAIM(INCOMING))
         return 0;

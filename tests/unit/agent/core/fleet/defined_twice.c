@@ -132,6 +132,32 @@ static void a_running_vm_with_an_old_definition_is_a_finding(void **state _unuse
     assert_int_equal(findings(&f), 0);
 }
 
+static void assert_remedy(const struct defined_twice *d, const char *command)
+{
+    _cleanup_(freep) char *remedy = duplicate_vm_describe_remedy(d);
+    assert_true(strlen(remedy) >= strlen(command));
+    assert_string_equal(remedy + strlen(remedy) - strlen(command), command);
+}
+
+static void no_remedy_removes_a_last_definition(void **state _unused_)
+{
+    Skein__DiskImage overlay = {.target = (char *)"vda", .path = (char *)"/vms/overlay"};
+    Skein__DiskImage *disks[] = {&overlay};
+    Skein__VmDetail vm = {.uuid = (char *)VM, .name = (char *)"wiki", .has_persistent = 1};
+    Skein__VmDetail copy = vm;
+    const struct defined_twice d = {&vm, "hv2", "hv1", &copy, true};
+    assert_remedy(&d, "on hv1, run: virsh dumpxml --security-info wiki | virsh -c "
+                      "qemu+tls://hv2/system define /dev/stdin");
+    vm.disks = disks;
+    vm.n_disks = 1;
+    assert_remedy(
+        &d, "on hv2, run: virsh dumpxml --inactive --security-info wiki | virsh define /dev/stdin");
+    vm.persistent = 1;
+    assert_remedy(&d, "on hv1, run: virsh undefine --keep-nvram --keep-tpm wiki");
+    copy.name = (char *)"old-name"; /* "wiki" may be another VM on hv1 */
+    assert_remedy(&d, "on hv1, run: virsh undefine --keep-nvram --keep-tpm " VM);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -140,6 +166,7 @@ int main(void)
         cmocka_unit_test(without_a_known_run_no_host_starts_it),
         cmocka_unit_test(an_unreachable_host_keeps_its_claim),
         cmocka_unit_test(a_running_vm_with_an_old_definition_is_a_finding),
+        cmocka_unit_test(no_remedy_removes_a_last_definition),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,57 @@
+#include "agent/core/api/status_definitions.h"
+
+#include "agent/core/fleet/defined_twice.h"
+
+#define FINDINGS_MAX 10
+
+/* Returns true if a plan is migrating the VM, which is then briefly defined on two hosts. */
+static bool is_in_running_plan(const struct api_context *c, const char *uuid)
+{
+    FOR_EACH_RUNNING_ITEM (p, item, c->state)
+        if (plan_item_live(item) && strcmp(item->move->uuid, uuid) == 0)
+            return true;
+    return false;
+}
+
+static json_t *describe_problem(const struct defined_twice *d, const char *vm)
+{
+    if (duplicate_vm_is_transient(d))
+        return json_sprintf("VM %s is transient on %s, and its persistent definition is on %s", vm,
+                            d->host, d->other);
+    if (!d->is_certain)
+        return json_sprintf("VM %s is defined on both %s and %s, and Skein does not start it, "
+                            "because it is not known where the VM last ran",
+                            vm, d->host, d->other);
+    return json_sprintf("VM %s %s on %s, and has an outdated definition on %s", vm,
+                        d->vm->state == SKEIN__VM_STATE__VM_STOPPED ? "last ran" : "runs", d->host,
+                        d->other);
+}
+
+static void add_with_remedy(json_t *health, json_t *finding, const char *remedy)
+{
+    json_object_set_new(finding, "remedy", api_text(remedy));
+    json_array_append_new(health, finding);
+}
+
+void api_add_definition_findings(const struct api_context *c, json_t *health)
+{
+    _cleanup_(freep) struct defined_twice *items = NULL;
+    size_t total;
+    size_t n =
+        duplicate_vm_list_defined_twice(c->view, state_ha(c->state), FINDINGS_MAX, &items, &total);
+    for (const struct defined_twice *d = items; d < items + n; d++) {
+        if (is_in_running_plan(c, d->vm->uuid))
+            continue;
+        const char *vm = d->vm->name != NULL ? d->vm->name : d->vm->uuid;
+        enum check check =
+            duplicate_vm_is_transient(d) ? CHECK_DEFINED_ELSEWHERE : CHECK_DEFINED_TWICE;
+        _cleanup_(freep) char *remedy = duplicate_vm_describe_remedy(d);
+        add_with_remedy(health, health_finding(check, vm, describe_problem(d, vm)), remedy);
+    }
+    if (total <= FINDINGS_MAX)
+        return;
+    json_t *message =
+        json_sprintf("%zu more VMs have a definition on another host", total - FINDINGS_MAX);
+    add_with_remedy(health, health_finding(CHECK_DEFINED_TWICE, "VM", message),
+                    "resolve the listed VMs, then run skein status again");
+}
