@@ -2,6 +2,9 @@
 
 #include <stdio.h>
 
+#include "agent/core/ha/protection.h"
+#include "proto/base/texts.h"
+
 /* A copy is destroyed only after this time, in which the host's own report reaches the voters. */
 #define DESTROY_DELAY 3000
 #define RETRY 10000
@@ -18,6 +21,8 @@ static enum hv_forget judge(const Skein__VmRecord *record, const Skein__VmDetail
 {
     bool active = vm->state != SKEIN__VM_STATE__VM_STOPPED;
     bool runs = record->state == HA_RECORD(RUNNING);
+    if (text_is(record->obstacle, HA_OBSTACLE_TRANSIENT)) /* this may be its only definition */
+        return HV_FORGET_NOTHING;
     if (ha_is_superseded(record, host) && !active && (runs || record->definition != NULL))
         return HV_FORGET_DEFINITION;
     if (!record->protect || !active)

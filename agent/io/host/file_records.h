@@ -18,7 +18,8 @@
     X(OLD_DISK, "old-disk")   /* the source of a copy */                                           \
     X(BACKING, "backing-file")                                                                     \
     X(NVRAM, "nvram")                                                                              \
-    X(SAVED_STATE, "saved-state")
+    X(SAVED_STATE, "saved-state")                                                                  \
+    X(METADATA, "metadata") /* of snapshots and checkpoints */
 
 enum file_kind {
 

@@ -5,8 +5,11 @@
 #include "agent/io/definition/state.h"
 #include "agent/io/hypervisor/start_gate.h"
 #include "agent/io/libvirt/host.h"
+#include "agent/io/libvirt/kept_metadata.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/rbd.h"
+#include "agent/io/libvirt/state.h"
+#include "proto/base/tidy.h"
 #include "proto/codec.h"
 
 static int check_shared_disk(const struct host_pools *pools, const struct domain_xml *d,
@@ -92,6 +95,19 @@ static char *with_console_password(const char *definition)
     return buf_take(&b);
 }
 
+/* libvirt refuses a definition whose UUID it knows under another name. That happens if the VM has
+ * left a definition on this host, and was renamed later. */
+static int rename_old_definition(virConnectPtr conn, const struct hv_move *move, struct err *err)
+{
+    _cleanup_dom_ virDomainPtr old = virDomainLookupByUUIDString(conn, move->uuid);
+    if (old == NULL)
+        return 0;
+    _cleanup_(freep) char *name = text_label(virDomainGetName(old), CODEC_NAME_MAX);
+    if (strcmp(name, move->vm) != 0 && virDomainRename(old, move->vm, 0) < 0)
+        return libvirt_error(err, "renaming the old definition of VM %s", move->vm);
+    return 0;
+}
+
 static int define(virConnectPtr conn, const struct hv_job *job, virDomainPtr *ret, struct err *err)
 {
     _cleanup_(freep) char *text = job->move.console_password
@@ -99,6 +115,8 @@ static int define(virConnectPtr conn, const struct hv_job *job, virDomainPtr *re
                                       : xstrdup(job->definition);
     if (text == NULL)
         return err_set(err, ERR_IO, "cannot generate a console password for VM %s", job->move.vm);
+    if (job->move.restarts && rename_old_definition(conn, &job->move, err) < 0)
+        return -(int)err->code;
     *ret = virDomainDefineXML(conn, text);
     return *ret != NULL ? 0 : libvirt_error(err, "defining VM %s", job->move.vm);
 }
@@ -134,11 +152,34 @@ static bool may_forget(enum hv_forget what, const struct hv_seen *seen)
     return what == HV_FORGET_COPY || seen->state == SKEIN__VM_STATE__VM_STOPPED;
 }
 
-static int forget(virConnectPtr conn, const struct hv_move *move, struct err *err)
+/* An image in a shared save directory may have been written by the VM's new host. */
+static bool has_shared_save_image(virDomainPtr dom)
+{
+    _cleanup_(host_pools_done) struct host_pools pools = {.mounts = probe_mounts()};
+    _cleanup_(freep) char *path = state_save_path(dom);
+    return access(path, F_OK) == 0 && (pools.mounts == NULL || state_is_shared(&pools, path));
+}
+
+/* Local saved memory is deleted, because restoring it would corrupt the disks that the VM has
+ * written to since. */
+static int undefine_obsolete(const struct libvirt *lv, virDomainPtr dom, const struct hv_move *move,
+                             struct err *err)
 {
     const unsigned flags = VIR_DOMAIN_UNDEFINE_MANAGED_SAVE | VIR_DOMAIN_UNDEFINE_KEEP_NVRAM |
                            VIR_DOMAIN_UNDEFINE_KEEP_TPM | VIR_DOMAIN_UNDEFINE_SNAPSHOTS_METADATA |
                            VIR_DOMAIN_UNDEFINE_CHECKPOINTS_METADATA;
+    if (has_shared_save_image(dom))
+        return err_set(err, ERR_CONFLICT, "VM %s has saved memory on shared storage", move->vm);
+    if (kept_metadata_save(lv, dom, move, err) < 0)
+        return -(int)err->code;
+    if (virDomainUndefineFlags(dom, flags) < 0)
+        return libvirt_error(err, "removing the obsolete definition of VM %s", move->vm);
+    return 0;
+}
+
+static int forget(const struct libvirt *lv, virConnectPtr conn, const struct hv_move *move,
+                  struct err *err)
+{
     _cleanup_dom_ virDomainPtr dom = virDomainLookupByUUIDString(conn, move->uuid);
     if (dom == NULL)
         return virGetLastErrorCode() == VIR_ERR_NO_DOMAIN ? 0
@@ -152,8 +193,8 @@ static int forget(virConnectPtr conn, const struct hv_move *move, struct err *er
         return err_set(err, ERR_CONFLICT, "VM %s has changed its state", move->vm);
     if (active && virDomainDestroy(dom) < 0)
         return libvirt_error(err, "stopping the obsolete copy of VM %s", move->vm);
-    if (seen.persistent && undefines && virDomainUndefineFlags(dom, flags) < 0)
-        return libvirt_error(err, "removing the obsolete definition of VM %s", move->vm);
+    if (seen.persistent && undefines)
+        return undefine_obsolete(lv, dom, move, err);
     return 0;
 }
 
@@ -179,5 +220,5 @@ int libvirt_start(struct hypervisor *hv, const struct hv_job *job, struct hv_res
     if (job->kind == HV_DESCRIBE)
         return describe(call.conn, job, ret);
     return job->kind == HV_START ? start(call.conn, job, &ret->err)
-                                 : forget(call.conn, &job->move, &ret->err);
+                                 : forget((struct libvirt *)hv, call.conn, &job->move, &ret->err);
 }
