@@ -5,6 +5,7 @@
 #include "agent/core/execution/boot_starts.h"
 #include "agent/core/execution/obsolete.h"
 #include "agent/core/execution/parking.h"
+#include "agent/core/ha/single_copy.h"
 #include "proto/base/texts.h"
 
 #define PROTECTED_TIMEOUT 10000 /* outlasts an election */
@@ -16,6 +17,7 @@
 struct request {
     uint64_t token, claim;
     char uuid[UUID_SIZE];
+    bool incoming;
     bool needs_grant; /* the VM is refused if the voters do not answer */
     msec deadline_mono;
 };
@@ -77,6 +79,13 @@ static bool is_known_as_protected(const struct start_gate *g, const char *uuid)
     return (own != NULL && own->protect) || (replicated != NULL && replicated->protect);
 }
 
+static bool is_known_to_run_elsewhere(const struct start_gate *g, const char *uuid,
+                                      const char *host)
+{
+    const struct ha *ha = state_ha(g->state);
+    return ha_consent(ha) != NULL && single_copy_find_other_holder(ha_vm(ha, uuid), host) != NULL;
+}
+
 void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
                     const Skein__ApiCall *call, bool has_leader)
 {
@@ -92,7 +101,8 @@ void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
      * standby or cut off when the VM became protected. Another manager's VM is never protected. */
     bool may_be_protected = incoming && !disabled && strcmp(call->query, "managed") != 0;
     bool needs_grant = may_be_protected || strcmp(call->query, "listed") == 0 ||
-                       is_known_as_protected(g, call->path);
+                       is_known_as_protected(g, call->path) ||
+                       (!incoming && is_known_to_run_elsewhere(g, call->path, s->conf->host));
     if (!needs_grant && (disabled || !has_leader)) {
         answer(s, token, call->path, NULL);
         return;
@@ -104,16 +114,32 @@ void start_gate_ask(struct start_gate *g, struct step *s, uint64_t token,
                           .claim =
                               reporter_claim(g->reporter, s, call->path,
                                              incoming ? HA_CLAIM(INCOMING) : HA_CLAIM(START), 0),
+                          .incoming = incoming,
                           .needs_grant = needs_grant,
                           .deadline_mono = s->now.mono + timeout};
     snprintf(r->uuid, sizeof r->uuid, "%s", call->path);
+}
+
+/* Like reporter_claim_result(). The leader grants an unprotected VM to two hosts if they ask at the
+ * same time, or if it is older than 0.5.0. The record in its reply then shows the other holder. */
+static int get_claim_result(const struct start_gate *g, const struct request *r, const char *host,
+                            struct err *err)
+{
+    int granted = reporter_claim_result(g->reporter, r->claim, err);
+    if (granted <= 0 || r->incoming || reporter_consent(g->reporter) == NULL)
+        return granted;
+    const Skein__VmRecord *vm = reporter_record(g->reporter, r->uuid);
+    const char *holder = single_copy_find_other_holder(vm, host);
+    if (holder != NULL)
+        return err_set(err, ERR_CONFLICT, "VM %s may be running on %s", vm->name, holder);
+    return granted;
 }
 
 /* True if the request has been answered. */
 static bool decide(const struct start_gate *g, struct step *s, const struct request *r)
 {
     struct err err;
-    int granted = reporter_claim_result(g->reporter, r->claim, &err);
+    int granted = get_claim_result(g, r, s->conf->host, &err);
     if (granted == 0 && s->now.mono < r->deadline_mono)
         return false;
     bool is_held_elsewhere = granted < 0 && err.code == ERR_CONFLICT;
@@ -144,7 +170,7 @@ static void keep_list_stored(struct start_gate *g, struct step *s)
 {
     if (g->job != 0 || s->now.mono < g->list_mono || !reporter_is_synced(g->reporter))
         return;
-    _cleanup_(freep) char *own = reporter_gate_list(g->reporter), *list = NULL;
+    _cleanup_(freep) char *own = reporter_gate_list(g->reporter, s->conf->host), *list = NULL;
     if (own == NULL)
         return;
     if (reporter_consent(g->reporter) != NULL || own[0] != '\0') {

@@ -36,7 +36,7 @@ size_t reporter_records(const struct reporter *r, Skein__VmRecord *const **ret);
 /* The UUIDs that the start gate must refuse while it cannot ask the voters, one per line and
  * possibly repeated; "" if there are none. NULL: not known yet, so keep the stored list. To be
  * freed. */
-char *reporter_gate_list(const struct reporter *r);
+char *reporter_gate_list(const struct reporter *r, const char *host);
 /* The hook is installed and this list is on disk. Only a listed VM is reported as protected. */
 void reporter_gate_stored(struct reporter *r, const char *list);
 

@@ -3,6 +3,7 @@
 
 #include "agent/core/fleet/reporter_priv.h"
 #include "agent/core/ha/protection.h"
+#include "agent/core/ha/single_copy.h"
 #include "agent/core/orders/tags.h"
 #include "planner/core/model/metrics.h"
 #include "proto/base/sorted.h"
@@ -276,7 +277,7 @@ static bool wants_protection(const struct reporter *r, const struct local_vm *vm
     return r->consent != NULL && is_read(vm) && find_obstacle(r, vm) == NULL;
 }
 
-char *reporter_gate_list(const struct reporter *r)
+char *reporter_gate_list(const struct reporter *r, const char *host)
 {
     if (r->synced == NULL || (r->synced->consent != NULL && (!r->has_foreign || r->observed == 0)))
         return NULL;
@@ -287,7 +288,8 @@ char *reporter_gate_list(const struct reporter *r)
         if (wants_protection(r, &r->vms[i]))
             uuids[n++] = r->vms[i].uuid;
     for (size_t i = 0; i < r->synced->n_vms; i++)
-        if (r->synced->vms[i]->protect)
+        if (r->synced->vms[i]->protect ||
+            (r->consent != NULL && single_copy_find_other_holder(r->synced->vms[i], host) != NULL))
             uuids[n++] = r->synced->vms[i]->uuid;
     qsort(uuids, n, sizeof *uuids, compare_texts);
     for (size_t i = 0; i < n; i++)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/ha/failures.h"
+#include "agent/core/ha/single_copy.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/state/cluster.h"
 
@@ -69,7 +70,7 @@ static int check_can_sync(const struct leader *d, const struct view *view,
     return 0;
 }
 
-/* The voters check all of this again. Checking first keeps refused claims out of the log. */
+/* Keeps refused claims out of the log. The voters repeat ha_check_statement(). */
 static int check_statement(const struct leader *d, const struct state *state, const char *host,
                            const Skein__HostSigned *m, struct err *err)
 {
@@ -80,7 +81,10 @@ static int check_statement(const struct leader *d, const struct state *state, co
         return err_set(err, ERR_UNAVAILABLE, "the leader is busy");
     if (host_signed_peek(m, &skein__host_statement__descriptor, &statement, err) < 0)
         return -(int)err->code;
-    return ha_check_statement(state_ha(state), host, (const Skein__HostStatement *)statement, err);
+    const Skein__HostStatement *decoded = (const Skein__HostStatement *)statement;
+    if (ha_check_statement(state_ha(state), host, decoded, err) < 0)
+        return -(int)err->code;
+    return single_copy_check_claims(state_ha(state), host, decoded, err);
 }
 
 void leader_inventory_sync(struct leader *d, struct step *s, const struct view *view,

@@ -6,6 +6,7 @@
 
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/protection.h"
+#include "agent/core/ha/single_copy.h"
 #include "agent/core/ha/whole.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
@@ -189,6 +190,32 @@ static int tear_down(void **arg)
     ha_free(((struct fixture *)*arg)->ha);
     free(*arg);
     return 0;
+}
+
+static int check_single_copy(struct fixture *f, const char *host, Skein__ClaimKind kind)
+{
+    Skein__VmClaim c = {.uuid = (char *)DB1, .kind = kind}, *claims[] = {&c};
+    const Skein__HostStatement m = {.claims = claims, .n_claims = 1};
+    return single_copy_check_claims(f->ha, host, &m, &f->err);
+}
+
+static void a_selected_vm_runs_once_even_without_protection(void **arg)
+{
+    struct fixture *f = *arg;
+    f->obstacle = HA_OBSTACLE_NOT_SELECTED;
+    report_vm(f, "hv1", DB1, HA_PRESENCE(RUNS), false);
+    assert_ok(check_single_copy(f, "hv2", HA_CLAIM(START)), &f->err);
+    f->obstacle = HA_OBSTACLE_TRANSIENT;
+    report_vm(f, "hv1", DB1, HA_PRESENCE(RUNS), false);
+    assert_err(check_single_copy(f, "hv2", HA_CLAIM(START)), &f->err, ERR_CONFLICT,
+               "running on hv1");
+    assert_ok(check_single_copy(f, "hv2", HA_CLAIM(INCOMING)), &f->err);
+    assert_ok(check_single_copy(f, "hv1", HA_CLAIM(START)), &f->err);
+    uint64_t loss = lose(f, "hv1");
+    assert_err(check_single_copy(f, "hv2", HA_CLAIM(START)), &f->err, ERR_CONFLICT,
+               "skein ha confirm hv1");
+    assert_ok(prove(f, "hv1", loss, HA_PROOF(OPERATOR)), &f->err);
+    assert_ok(check_single_copy(f, "hv2", HA_CLAIM(START)), &f->err);
 }
 
 static void time_alone_removes_no_holder(void **arg)
@@ -854,6 +881,7 @@ int main(void)
         TEST(a_restarting_vm_stops_with_the_cluster),
         TEST(a_failed_restart_in_place_leaves_no_second_definition),
         TEST(only_a_panic_is_restarted_and_only_by_setting),
+        TEST(a_selected_vm_runs_once_even_without_protection),
         TEST(commands_need_their_role),
         TEST(unprotected_vms_leave_space_for_protected_ones),
         TEST(a_dictionary_is_stored_once_while_it_is_used),
