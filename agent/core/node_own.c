@@ -208,7 +208,7 @@ void node_take_sought(struct node *node, const struct step *s, const Skein__Soug
 /* The planner tells all hosts when it has changed. */
 static void renew_sought(struct node *node, struct step *s)
 {
-    Skein__Sought *now = sought_gather(node->view);
+    Skein__Sought *now = sought_gather(node->view, state_ha(node->state));
     if (node->sought != NULL ? !codec_equal(&now->base, &node->sought->base) : now->n_paths > 0) {
         node_take_sought(node, s, now);
         FOR_EACH_VIEW_HOST (host, node->view)

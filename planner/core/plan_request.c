@@ -52,6 +52,7 @@ static const struct member {
     MEMBER(every_host, FLAG, NULL),
     MEMBER(rule, OBJECT, NULL),
     MEMBER(placed, RECORDS, "name", "host"),
+    MEMBER(definitions, RECORDS, "name", "uuid"),
     MEMBER(class, TEXT, NULL),
     MEMBER(reason, TEXT, NULL),
 };

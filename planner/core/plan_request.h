@@ -24,7 +24,8 @@
     X(POLICY, "policy", "", NULL)                                                                  \
     /* The plan that the drain policy would make if these hosts were draining. */                  \
     X(DRAIN, "drain",                                                                              \
-      "hosts concurrency fallback fallbacks shut_off waiting n_plus vms host_cpu obstacles",       \
+      "hosts concurrency fallback fallbacks shut_off waiting n_plus vms host_cpu obstacles "       \
+      "definitions",                                                                               \
       "hosts")                                                                                     \
     /* Migrations to named hosts: a user's request, a restore or a rollback. */                    \
     X(MOVES, "moves", "moves parameters copy_storage class reason", "moves")                       \
@@ -35,7 +36,7 @@
     /* The next hosts of a rolling update. A preview covers all remaining hosts. */                \
     X(ROLL, "roll", "waiting parallel n_plus fallback fallbacks", "waiting")                       \
     /* The VMs that could not restart if their host failed. */                                     \
-    X(RESTART, "restart", "hosts vms host_cpu obstacles every_host rule placed", NULL)
+    X(RESTART, "restart", "hosts vms host_cpu obstacles definitions every_host rule placed", NULL)
 
 enum plan_kind {
 
@@ -66,6 +67,8 @@ struct plan_request {
     /* Changes that the leader makes to the snapshot before the check. */
     const json_t *rule;   /* a placement rule; replaces any rule with the same name */
     const json_t *placed; /* [VM in snapshot format]: each is assumed to run on its "host" */
+    /* [VM in snapshot format]: how a VM restarts, if its definition differs from the running VM. */
+    const json_t *definitions;
 
     /* The options of a drain. The fallbacks also apply to a rolling update. */
     int64_t concurrency;

@@ -2,6 +2,7 @@
 #include <stdio.h>
 
 #include "agent/core/fleet/reporter_priv.h"
+#include "agent/core/fleet/restart_record.h"
 #include "agent/core/ha/protection.h"
 #include "agent/core/ha/single_copy.h"
 #include "agent/core/orders/tags.h"
@@ -121,14 +122,17 @@ static uint64_t signer_digest(const struct node_conf *conf)
     return digest_of(text, strlen(text));
 }
 
-static void take_vm(struct reporter *r, const Skein__VmDetail *observed, uint64_t signer)
+static void take_vm(struct reporter *r, const Skein__VmDetail *observed,
+                    const Skein__HostCapability *host, uint64_t signer)
 {
     struct local_vm *vm = find_or_add(r, observed->uuid);
     Skein__VmDetail stable = without_measurements(observed);
-    /* Hash VIEW_SPEAKS_SEALS too, so that a host resends its XML, with a seal, after an upgrade. */
-    const uint64_t xml[] = {signer, observed->definition_digest, VIEW_SPEAKS_SEALS};
-    uint64_t fingerprint = (digest_of(xml, sizeof xml) & FINGERPRINT_XML) |
-                           (reporter_digest(&stable.base) & ~FINGERPRINT_XML) | 1;
+    /* Hash the version of the format too, so that a host resends its definitions after an upgrade.
+     */
+    const uint64_t xml[] = {signer, observed->definition_digest, VIEW_SPEAKS_RESTART_RECORDS};
+    uint64_t detail = reporter_digest(&stable.base) ^ restart_record_hash_mounts(observed, host);
+    uint64_t fingerprint =
+        (digest_of(xml, sizeof xml) & FINGERPRINT_XML) | (detail & ~FINGERPRINT_XML) | 1;
     vm->observed = r->observed;
     vm->presence = presence_of(observed);
     vm->fault = fault_of(observed);
@@ -161,7 +165,7 @@ void reporter_vms_observe(struct reporter *r, const struct step *s)
         if (own->vms[i]->uuid == NULL || !uuid_is_valid(own->vms[i]->uuid))
             continue;
         Skein__VmDetail *tagged = tags_add_to_vm(s->conf->settings, own->vms[i]);
-        take_vm(r, tagged != NULL ? tagged : own->vms[i], signer);
+        take_vm(r, tagged != NULL ? tagged : own->vms[i], own->capability, signer);
         skein__vm_detail__free_unpacked(tagged, NULL);
     }
     for (size_t i = 0; i < r->n_vms; i++) {
@@ -207,15 +211,16 @@ void reporter_vms_read(struct reporter *r, struct step *s)
 static int sign_definition(struct reporter *r, struct local_vm *vm, const struct step *s,
                            const Skein__VmDefinition *read, struct err *err)
 {
-    Skein__VmDefinition definition = *read;
-    definition.vm = vm->detail;
-    CODEC_SET(&definition, at_ms, (uint64_t)s->now.wall);
-    if (r->dictionary.data == NULL &&
-        host_signed_dictionary(s->conf->trust, s->conf->host, &definition.base, s->now.wall,
-                               &r->dictionary, err) < 0)
+    const struct view_host *own = view_find(r->view, s->conf->host);
+    Skein__VmDefinition *definition =
+        restart_record_new(read, vm->detail, own != NULL ? own->capability : NULL);
+    _cleanup_(decoded_freep) ProtobufCMessage *message = &definition->base;
+    CODEC_SET(definition, at_ms, (uint64_t)s->now.wall);
+    if (r->dictionary.data == NULL && host_signed_dictionary(s->conf->trust, s->conf->host, message,
+                                                             s->now.wall, &r->dictionary, err) < 0)
         return -(int)err->code;
-    if (host_signed_make_with(s->conf->trust, s->conf->host, &definition.base, r->dictionary,
-                              s->now.wall, &vm->definition, err) < 0)
+    if (host_signed_make_with(s->conf->trust, s->conf->host, message, r->dictionary, s->now.wall,
+                              &vm->definition, err) < 0)
         return -(int)err->code;
     if (vm->definition->signature.len > SHARED_SIGNATURE_MAX)
         free(TAKE_PTR(r->dictionary.data));

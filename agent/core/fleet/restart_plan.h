@@ -31,6 +31,9 @@ struct restart_vm {
     struct err why;         /* set if no host can take it */
 };
 
+/* Returns the VM as it would restart, in the snapshot's format but without a host or a state. */
+json_t *restart_describe_vm(const Skein__VmRecord *record, const Skein__VmDefinition *definition);
+
 /* Adds the VMs to the snapshot, in place of any copies that it has. */
 void restart_plan_prepare(json_t *snapshot, const struct restart_vm *vms, size_t n);
 

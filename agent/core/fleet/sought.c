@@ -1,7 +1,11 @@
 #include "agent/core/fleet/sought.h"
 
+#include "agent/core/fleet/remembered.h"
 #include "proto/base/sorted.h"
 #include "proto/codec.h"
+
+/* Limits the definitions that one call unpacks. Later VMs follow as the first ones restart. */
+#define DOWN_VMS_MAX 256
 
 /* Of "present@kernel:/opt/vmlinuz" or "sought@sda:/data/a.iso"; NULL: it is another need.
  * "inspect@" asks for a checksum or for the state of a copy's target. It is optional, because the
@@ -29,10 +33,25 @@ static void take(Skein__Sought *sought, const Skein__VmDetail *vm, bool optional
     }
 }
 
-Skein__Sought *sought_gather(const struct view *view)
+/* A new leader has no report of a failed host, but the restarts of its VMs need their files. */
+static void take_down_vms(Skein__Sought *sought, const struct ha *ha)
+{
+    size_t n_read = 0;
+    FOR_EACH_OF (Skein__VmRecord, record, ha_down_vms, ha) {
+        if (!record->protect || n_read++ >= DOWN_VMS_MAX)
+            continue;
+        Skein__VmDetail *vm = remembered_detail(record);
+        take(sought, vm, true);
+        skein__vm_detail__free_unpacked(vm, NULL);
+    }
+}
+
+Skein__Sought *sought_gather(const struct view *view, const struct ha *ha)
 {
     Skein__Sought *sought = codec_new_message(&skein__sought__descriptor);
     sought->paths = xcalloc(SOUGHT_MAX, sizeof *sought->paths);
+    if (ha != NULL)
+        take_down_vms(sought, ha);
     for (int pass = 0; pass < 2; pass++)
         FOR_EACH_VIEW_HOST (host, view)
             for (size_t v = 0; v < host->n_vms; v++)

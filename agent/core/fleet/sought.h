@@ -5,12 +5,13 @@
 #define SKEIN_AGENT_CORE_FLEET_SOUGHT_H
 
 #include "agent/core/fleet/view.h"
+#include "agent/core/ha/ha.h"
 
 /* The limit on paths; see docs/reference/reason-codes.md. */
 #define SOUGHT_MAX 128
 
-/* Those of all VMs that are known, each once, sorted. The caller frees it. */
-Skein__Sought *sought_gather(const struct view *view);
+/* Those of all VMs that are known, each once, sorted. The caller frees it. ha may be NULL. */
+Skein__Sought *sought_gather(const struct view *view, const struct ha *ha);
 /* Does one of these VMs use a path that sought (may be NULL) has room for, and lacks? */
 bool sought_lacks(const Skein__Sought *sought, Skein__VmDetail *const *vms, size_t n_vms);
 bool sought_has_more(const Skein__Sought *sought, const Skein__Sought *than); /* than may be NULL */

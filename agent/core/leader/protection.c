@@ -76,6 +76,7 @@ static void add_vms(const struct state *state, json_t *request, struct start_ord
                     json_t *orders)
 {
     json_t *uuids = json_array(), *host_cpu = json_array(), *obstacles = json_object();
+    json_t *definitions = json_array();
     FOR_EACH_OF (Skein__VmRecord, vm, ha_vms, state_ha(state)) {
         _cleanup_(decoded_freep) ProtobufCMessage *m = NULL;
         struct err err;
@@ -92,9 +93,12 @@ static void add_vms(const struct state *state, json_t *request, struct start_ord
         json_array_append_new(uuids, json_string(vm->uuid));
         if (restart_vm_uses_host_cpu_model(d))
             json_array_append_new(host_cpu, json_string(vm->uuid));
+        if (d->needs_differ)
+            json_array_append_new(definitions, restart_describe_vm(vm, d));
         if (d->local_medium != NULL && d->local_medium_drive != NULL)
             json_object_set_new(obstacles, vm->uuid, medium_obstacle(vm, d));
     }
+    json_object_set_new(request, "definitions", definitions);
     json_object_set_new(request, "obstacles", obstacles);
     json_object_set_new(request, "vms", uuids);
     json_object_set_new(request, "host_cpu", host_cpu);
@@ -157,6 +161,8 @@ static void assume_placed(json_t *snapshot, const json_t *placed)
 
 void leader_apply_what_if_changes(json_t *snapshot, const struct plan_request *request)
 {
+    if (json_array_size(request->definitions) > 0)
+        json_object_set_new(snapshot, "definitions", json_deep_copy(request->definitions));
     if (request->rule != NULL)
         assume_rule(snapshot, request->rule);
     JSON_EACH (item, request->placed)

@@ -2,6 +2,7 @@
 
 #include "agent/core/ha/protection.h"
 #include "agent/io/definition/replica.h"
+#include "agent/io/libvirt/restart_needs.h"
 #include "agent/io/libvirt/state.h"
 #include "proto/codec.h"
 
@@ -70,11 +71,15 @@ int libvirt_definition(struct hypervisor *hv, const char *uuid, Skein__VmDefinit
     int local_medium = is_local(call.conn, replica.idle_medium, err);
     if (local_medium < 0)
         return local_medium;
+    Skein__VmDetail *needs = NULL;
+    if (restart_needs_describe(call.dom, replica.xml, live, &needs, err) < 0)
+        return -(int)err->code;
     if (local_tpm > 0)
         *ret_obstacle = HA_OBSTACLE_LOCAL_TPM;
     else if (replica.disks_differ)
         *ret_obstacle = HA_OBSTACLE_DISKS_DIFFER;
     Skein__VmDefinition *definition = codec_new_message(&skein__vm_definition__descriptor);
+    definition->vm = needs;
     definition->has_xml = 1;
     definition->xml.len = strlen(replica.xml);
     definition->xml.data = (uint8_t *)TAKE_PTR(replica.xml);

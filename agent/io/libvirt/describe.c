@@ -15,6 +15,7 @@
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/restart_needs.h"
 #include "agent/io/libvirt/state.h"
 #include "proto/base/shell.h"
 #include "proto/canon.h"
@@ -365,6 +366,24 @@ void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapab
     state_describe(dom, text, home, pools, d);
     backup_add_migration_blocker(dom, text, !pools->far, d->vm);
     needs_done(&n);
+}
+
+void libvirt_describe_cold_start(virDomainPtr dom, const char *text, const struct vm_needs *needs,
+                                 const Skein__HostCapability *home, const struct host_pools *pools,
+                                 struct domain_xml *d)
+{
+    d->active = true; /* the VM is described as it would run */
+    if (d->vm->arch != NULL && home->arch != NULL && !caps_run(home->arch, d->vm->arch))
+        describe_foreign(d->vm);
+    for (size_t i = 0; i < d->n_disks; i++)
+        describe_disk(home, pools, d, &d->disks[i]);
+    disks_describe(dom, text, pools, d);
+    describe_processor(virDomainGetConnect(dom), d, home);
+    for (size_t i = 0; i < needs->n_files; i++)
+        describe_shared_file(home, pools, &needs->files[i], d);
+    needs_tell(needs, home, libvirt_name_file, pools, d->vm);
+    needs_as_at_home(home, d);
+    shares_folders(pools, d);
 }
 
 /* ---- a VM that would leave ---- */

@@ -12,9 +12,10 @@
 
 struct check {
     struct model *m;
-    bool *restarts; /* [n_vms] */
-    bool *host_cpu; /* [n_vms] */
-    bool *all;      /* an all-true array, usable for VMs and for hosts */
+    bool *restarts;                      /* [n_vms] */
+    bool *host_cpu;                      /* [n_vms] */
+    bool *all;                           /* an all-true array, usable for VMs and for hosts */
+    const struct model_vm **definitions; /* [n_vms] NULL: the VM restarts as it runs */
     const json_t *obstacles;
     json_t *shortfalls;
     int hard_hosts;
@@ -26,6 +27,7 @@ static void check_done(struct check *c)
     free(c->restarts);
     free(c->host_cpu);
     free(c->all);
+    free(c->definitions);
     json_decref(c->shortfalls);
 }
 
@@ -61,6 +63,12 @@ static void check_init(struct check *c, const struct plan_request *request, stru
     c->restarts = mark_listed(m, request->vms);
     c->host_cpu = mark_listed(m, request->host_cpu);
     c->all = memset(xmalloc(n), true, n);
+    c->definitions = xcalloc(n, sizeof(const struct model_vm *));
+    for (int i = 0; i < m->n_definitions; i++) {
+        int v = model_find_vm(m, m->definitions[i].id);
+        if (v >= 0)
+            c->definitions[v] = &m->definitions[i];
+    }
     c->obstacles = request->obstacles;
     c->shortfalls = json_array();
     for (int v = 0; v < m->n_vms; v++)
@@ -119,6 +127,8 @@ static json_t *explain(const struct check *c, const struct recovery *r, int v)
     const struct model_vm *vm = &c->m->vms[v];
     const json_t *obstacle = json_object_get(c->obstacles, vm->id);
     struct fit_refusal why;
+    if (c->definitions[v] != NULL && r->to[v] != MODEL_NONE)
+        return NULL; /* the search has checked all needs of the definition */
     if (json_is_object(obstacle))
         return json_deep_copy(obstacle);
     if (r->to[v] != MODEL_NONE)
@@ -141,12 +151,31 @@ static void add_shortfall(struct check *c, const struct recovery *r, int v)
     json_array_append_new(c->shortfalls, shortfall);
 }
 
-/* Models the VM as down, in the same way as the leader (agent/core/fleet/restart_plan.c). */
+static void take_needs(struct model_vm *vm, const struct model_vm *definition)
+{
+    vm->vcpus = definition->vcpus;
+    vm->memory_mib = definition->memory_mib;
+    vm->hugepages_kib = definition->hugepages_kib;
+    vm->machine = definition->machine;
+    vm->cpu_model = definition->cpu_model;
+    vm->cpu_features = definition->cpu_features;
+    vm->cpu_without = definition->cpu_without;
+    vm->storage = definition->storage;
+    vm->networks = definition->networks;
+    vm->needs = definition->needs;
+    vm->n_needs = definition->n_needs;
+    vm->devices = definition->devices;
+    vm->n_devices = definition->n_devices;
+}
+
+/* Models the VM as down, in the same way as the leader (agent/core/fleet/restart_snapshot.c). */
 static void assume_down(const struct check *c, int v)
 {
     struct model_vm *vm = &c->m->vms[v];
     if (!c->restarts[v])
         vm->state = VM_STOPPED;
+    if (c->definitions[v] != NULL)
+        take_needs(vm, c->definitions[v]);
     vm->memory_used_mib = vm->memory_mib;
     vm->dirty_mib_s = QUANTITY_UNKNOWN;
     vm->max_downtime_ms = QUANTITY_UNKNOWN;
@@ -158,7 +187,7 @@ static void assume_down(const struct check *c, int v)
 
 static int check_host(struct check *c, int host, struct err *err)
 {
-    const struct model_host *h = &c->m->hosts[host];
+    struct model_host *h = &c->m->hosts[host];
     _cleanup_(recovery_done) struct recovery r = {0};
     _cleanup_(freep) struct model_vm *saved = xcalloc((size_t)h->n_vms + 1, sizeof *saved);
     const struct recovery_problem problem = {.model = c->m,
@@ -171,7 +200,9 @@ static int check_host(struct check *c, int host, struct err *err)
         saved[k] = c->m->vms[h->vms[k]];
         assume_down(c, h->vms[k]);
     }
+    const char *qemu = TAKE_PTR(h->qemu); /* only a migration depends on the source's version */
     int rc = recovery_plan_restarts(&problem, &r, err);
+    h->qemu = qemu;
     c->hard_hosts += r.n_missing > 0 || r.room != NULL;
     for (int k = 0; k < h->n_vms; k++) {
         int v = h->vms[k];

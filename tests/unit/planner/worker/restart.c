@@ -55,6 +55,16 @@ static void assert_shortfalls(json_t *list, size_t n, const char *code, const ch
     json_decref(list);
 }
 
+#define DEFINED_AS(running, defined) running "], \"definitions\": [" defined
+
+static void a_restart_has_the_needs_of_the_definition(void **state _unused_)
+{
+    const char *shrinks = DEFINED_AS(TWO_VMS, VM("db", "hv1", 100, ""));
+    const char *grows = DEFINED_AS(VM("db", "hv1", 100, ""), VM("db", "hv1", 90000, ""));
+    assert_shortfalls(shortfalls(TWO_HOSTS, shrinks, "", CHECK_ALL), 1, "MEMORY", "add a host");
+    assert_shortfalls(shortfalls(TWO_HOSTS, grows, "", CHECK_ALL), 1, "MEMORY", "add a host");
+}
+
 static void the_remedy_fits_the_cause(void **state _unused_)
 {
     assert_shortfalls(shortfalls(TWO_HOSTS, TWO_VMS, "", CHECK_ALL), 2, "MEMORY", "add a host");
@@ -175,6 +185,7 @@ static void migrations_are_safe_and_make_the_room_that_they_promise(void **state
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_restart_has_the_needs_of_the_definition),
         cmocka_unit_test(the_remedy_fits_the_cause),
         cmocka_unit_test(wakes_and_migrations_count),
         cmocka_unit_test(a_drain_shows_its_shortfalls),

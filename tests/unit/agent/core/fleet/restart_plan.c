@@ -2,6 +2,7 @@
 #include "tests/lib/test.h"
 
 #include "agent/core/fleet/restart_plan.h"
+#include "agent/core/fleet/restart_record.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"
 #include "tests/lib/plans.h"
@@ -481,6 +482,33 @@ static void a_plan_that_makes_room_has_only_plain_migrations(void **state _unuse
         &err);
 }
 
+#define WITH_POOL(host, pool, mount)                                                               \
+    IN_SITE(host, "up",                                                                            \
+            "\"storage\": [{\"name\": \"" pool "\", \"shared\": true, \"mount\": \"" mount "\"}]")
+
+static void a_new_leader_restarts_a_vm_from_its_record_alone(void **state _unused_)
+{
+    _cleanup_(fleet_done) struct fleet f;
+    fleet_init(&f);
+    char *storage[] = {(char *)"vms", (char *)"isos"};
+    Skein__Pool pool = SKEIN__POOL__INIT, *pools[] = {&pool};
+    pool.name = storage[0];
+    pool.mount = (char *)"nfs a:/vms on /srv";
+    const Skein__HostCapability host = {.storage = pools, .n_storage = 1};
+    f.details[0].storage = storage;
+    f.details[0].n_storage = 1;
+    Skein__VmDetail running = f.details[0];
+    running.n_storage = 2; /* only the running VM has a medium */
+    f.vms[0].definition = restart_record_new(&f.definitions[0], &running, &host);
+    assert_true(f.vms[0].definition->needs_differ);
+    place(&f,
+          WITH_POOL("hv1", "vms", "nfs b:/other on /srv") "," WITH_POOL("hv2", "/srv",
+                                                                        "nfs a:/vms on /srv"),
+          "");
+    assert_string_equal(f.vms[0].host, "hv2");
+    skein__vm_definition__free_unpacked(f.vms[0].definition, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -506,6 +534,7 @@ int main(void)
         cmocka_unit_test(a_plan_that_makes_room_has_only_plain_migrations),
         cmocka_unit_test(a_recovery_plan_runs_without_votes),
         cmocka_unit_test(a_recovery_plan_only_restarts_recorded_vms),
+        cmocka_unit_test(a_new_leader_restarts_a_vm_from_its_record_alone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -26,7 +26,7 @@ static void each_once_and_no_other_need(void **state)
     struct view *v = view_new();
     look(v, "hv1", one, 2);
     look(v, "hv2", two, 2);
-    Skein__Sought *sought = sought_gather(v);
+    Skein__Sought *sought = sought_gather(v, NULL);
     assert_int_equal(sought->n_paths, 2);
     assert_string_equal(sought->paths[0], "/data/a b.iso");
     assert_string_equal(sought->paths[1], "/opt/z");
@@ -49,7 +49,7 @@ static void no_more_than_the_limit(void **state)
         needs[i] = xasprintf("present@kernel:/opt/%zu", i);
     struct view *v = view_new();
     look(v, "hv1", needs, ARRAY_SIZE(needs));
-    Skein__Sought *sought = sought_gather(v);
+    Skein__Sought *sought = sought_gather(v, NULL);
     assert_int_equal(sought->n_paths, SOUGHT_MAX);
     sought_free(sought);
     view_free(v);
