@@ -38,7 +38,7 @@ void api_free(struct api *api)
         return;
     for (size_t i = 0; i < api->n; i++)
         call_done(&api->calls[i]);
-    api_parts_done(&api->parts);
+    parts_done(&api->parts);
     api_placements_free(api->placements);
     api_previews_free(api->previews);
     free(api->calls);
@@ -627,5 +627,5 @@ void api_tick(struct api *api, struct api_context *c)
         if (i <= api->n)
             advance(api, c, &api->calls[i - 1]);
     if (api_find_call(api, CALL_RELAYED, api->parts.id) == NULL)
-        api_parts_done(&api->parts);
+        parts_done(&api->parts);
 }

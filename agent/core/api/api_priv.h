@@ -9,6 +9,7 @@
 #include "agent/core/api/api.h"
 #include "agent/core/base/health.h"
 #include "agent/core/base/pace.h"
+#include "agent/core/base/parts.h"
 #include "agent/core/orders/admin.h"
 #include "agent/core/orders/gate.h"
 #include "agent/core/orders/library.h"
@@ -54,15 +55,8 @@ struct call {
     char digest[HASH_HEX_SIZE]; /* ... of the envelope */
 };
 
-/* A large answer while its parts come. One at a time will do: the planner sends them in a row. */
-struct api_parts {
-    uint64_t id;   /* of the request */
-    uint32_t next; /* part */
-    struct buf packed;
-};
-
 struct api {
-    struct api_parts parts;
+    struct parts parts; /* of a large answer; the leader sends one at a time */
     struct call *calls;
     size_t n, cap;
     struct api_placements *placements; /* NULL until the first request */
@@ -129,9 +123,8 @@ void api_answer_hosts(struct api_context *c, const struct caller *caller, const 
 void api_send_answer(struct step *s, const struct caller *to, unsigned status, json_t *body);
 /* False: more parts are to come. Else *ret_text is the answer, without a NUL at its end; it is left
  * alone where the parts make none. */
-bool api_parts_add(struct api_parts *p, uint64_t id, const Skein__ApiAnswer *given,
+bool api_parts_add(struct parts *p, uint64_t id, const Skein__ApiAnswer *given,
                    struct buf *ret_text);
-void api_parts_done(struct api_parts *p);
 
 /* ---- api/fields.c ---- */
 
