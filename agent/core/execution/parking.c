@@ -5,9 +5,11 @@
 #include "agent/core/ha/whole.h"
 #include "agent/core/orders/cluster_command.h"
 #include "agent/core/state/cluster.h"
+#include "proto/base/texts.h"
 
 /* A guest that is still booting misses the request to shut down, so the request is repeated. */
 #define REPEAT_MS 10000
+#define STARTS_MAX 4 /* concurrent starts, so that one large VM does not delay the others */
 /* Power-off is delayed so that clients can fetch the result and all hosts learn of the shutdown. */
 #define POWER_OFF_DELAY_MS 3000
 #define POWER_OFF_DELAY_VOTER_MS 8000
@@ -60,21 +62,49 @@ static bool is_due(const Skein__VmRecord *vm, const char *host, bool starts)
     return vm->parking == HA_PARKING(STOP) && runs;
 }
 
-static void order_next_vm(struct parking *p, struct step *s, const struct reporter *reporter,
+static void start_job(struct parking *p, struct step *s, struct hv_job *job,
+                      const Skein__Vote *vote)
+{
+    struct parking_job *running = &p->jobs[p->n_jobs++];
+    snprintf(running->uuid, sizeof running->uuid, "%s", job->move.uuid);
+    snprintf(running->vm, sizeof running->vm, "%s", job->move.vm);
+    hv_job_attach_signed_command(job, &vote->envelope, (msec)vote->at_ms);
+    running->token = effect_job(s, OWNER_GATE, job);
+}
+
+/* Returns the due VM that has waited longest, so that every VM is asked once before any request is
+ * repeated. Returns NULL if no VM is due. */
+static const Skein__VmRecord *find_next_vm(const struct parking *p, const struct step *s,
+                                           const struct reporter *reporter, bool starts)
+{
+    Skein__VmRecord *const *vms;
+    const Skein__VmRecord *next = NULL;
+    msec earliest = s->now.mono + 1;
+    for (size_t i = 0, n = reporter_records(reporter, &vms); i < n; i++) {
+        msec at = json_integer_value(json_object_get(p->next_attempt, vms[i]->uuid));
+        if (at < earliest && is_due(vms[i], s->conf->host, starts) &&
+            FIND_BY_TEXT(p->jobs, p->n_jobs, uuid, vms[i]->uuid) == NULL) {
+            next = vms[i];
+            earliest = at;
+        }
+    }
+    return next;
+}
+
+static void order_due_vms(struct parking *p, struct step *s, const struct reporter *reporter,
                           const Skein__ClusterPower *power)
 {
     bool starts = power->stage == POWER_STAGE(STARTING);
-    Skein__VmRecord *const *vms;
-    for (size_t i = 0, n = reporter_records(reporter, &vms); i < n && p->job == 0; i++) {
-        if (!is_due(vms[i], s->conf->host, starts) ||
-            s->now.mono < json_integer_value(json_object_get(p->next_attempt, vms[i]->uuid)))
-            continue;
-        json_object_set_new(p->next_attempt, vms[i]->uuid, json_integer(s->now.mono + REPEAT_MS));
-        snprintf(p->vm.uuid, sizeof p->vm.uuid, "%s", vms[i]->uuid);
-        snprintf(p->vm.vm, sizeof p->vm.vm, "%s", vms[i]->name);
-        struct hv_job job = {.kind = starts ? HV_START : HV_SHUTDOWN, .move = p->vm};
-        hv_job_attach_signed_command(&job, &power->vote->envelope, (msec)power->vote->at_ms);
-        p->job = effect_job(s, OWNER_GATE, &job);
+    size_t limit = starts ? STARTS_MAX : PARKING_SHUTDOWNS_MAX;
+    while (p->n_jobs < limit) {
+        const Skein__VmRecord *vm = find_next_vm(p, s, reporter, starts);
+        if (vm == NULL)
+            return;
+        struct hv_job job = {.kind = starts ? HV_START : HV_SHUTDOWN};
+        snprintf(job.move.uuid, sizeof job.move.uuid, "%s", vm->uuid);
+        snprintf(job.move.vm, sizeof job.move.vm, "%s", vm->name);
+        json_object_set_new(p->next_attempt, vm->uuid, json_integer(s->now.mono + REPEAT_MS));
+        start_job(p, s, &job, power->vote);
     }
 }
 
@@ -84,12 +114,11 @@ static void power_off(struct parking *p, struct step *s, const Skein__Vote *vote
     bool votes = step_votes(s->conf, s->conf->host);
     if (p->power_off_mono == 0)
         p->power_off_mono = s->now.mono + (votes ? POWER_OFF_DELAY_VOTER_MS : POWER_OFF_DELAY_MS);
-    if (!p->powers_off || s->now.mono < p->power_off_mono)
+    if (!p->powers_off || s->now.mono < p->power_off_mono || p->n_jobs == ARRAY_SIZE(p->jobs))
         return;
     p->powers_off = false;
     effect_audit(s, "cluster.power_off", "{s:s}", "about", s->conf->host);
-    hv_job_attach_signed_command(&job, &vote->envelope, (msec)vote->at_ms);
-    p->job = effect_job(s, OWNER_GATE, &job);
+    start_job(p, s, &job, vote);
 }
 
 void parking_advance_cluster_shutdown(struct parking *p, struct step *s,
@@ -107,21 +136,22 @@ void parking_advance_cluster_shutdown(struct parking *p, struct step *s,
     if (power->stage == POWER_STAGE(DOWN))
         power_off(p, s, power->vote);
     else
-        order_next_vm(p, s, reporter, power);
+        order_due_vms(p, s, reporter, power);
 }
 
 bool parking_on_shutdown_job_result(struct parking *p, struct step *s,
                                     const struct hv_result *result)
 {
-    if (result->job != p->job)
+    struct parking_job *job = FIND_BY_VALUE(p->jobs, p->n_jobs, token, result->job);
+    if (job == NULL)
         return false;
-    p->job = 0;
     if (result->kind == HV_STANDBY && result->err.code != ERR_OK)
         effect_audit(s, "cluster.power_off_failed", "{s:s, s:s}", "about", s->conf->host, "reason",
                      result->err.msg);
     else if (result->kind != HV_STANDBY)
         effect_audit(s, result->kind == HV_START ? "cluster.vm_start" : "cluster.vm_shutdown",
-                     "{s:s, s:s, s:s*}", "vm", p->vm.vm, "uuid", p->vm.uuid, "reason",
+                     "{s:s, s:s, s:s*}", "vm", job->vm, "uuid", job->uuid, "reason",
                      result->err.code != ERR_OK ? result->err.msg : NULL);
+    *job = p->jobs[--p->n_jobs];
     return true;
 }

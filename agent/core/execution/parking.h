@@ -5,14 +5,24 @@
 
 #include "agent/core/fleet/reporter.h"
 
+/* Concurrent requests to shut down. A request to a guest agent occupies one of libvirtd's 20
+ * workers for up to a second. */
+#define PARKING_SHUTDOWNS_MAX 16
+
+/* A running job that starts or stops a VM, or powers the host off. */
+struct parking_job {
+    uint64_t token;
+    char uuid[UUID_SIZE], vm[HV_NAME_MAX];
+};
+
 /* This host's progress in a cluster shutdown or start. Initialise it with zeros. */
 struct parking {
-    uint64_t index;       /* log index of the command being executed; 0: none */
-    bool is_signed;       /* this host has verified the command's signature */
-    bool powers_off;      /* the command requests a power-off that has not been issued yet */
-    msec power_off_mono;  /* when to power off; 0: the cluster is not down yet */
-    uint64_t job;         /* 0: none is running */
-    struct hv_move vm;    /* the VM that the running job starts or stops */
+    uint64_t index;      /* log index of the command being executed; 0: none */
+    bool is_signed;      /* this host has verified the command's signature */
+    bool powers_off;     /* the command requests a power-off that has not been issued yet */
+    msec power_off_mono; /* when to power off; 0: the cluster is not down yet */
+    struct parking_job jobs[PARKING_SHUTDOWNS_MAX + 1]; /* one more for the power-off */
+    size_t n_jobs;
     json_t *next_attempt; /* owned; maps a VM's UUID to the monotonic time of its retry */
 };
 

@@ -12,6 +12,7 @@
 
 #define LOOK_EVERY 250
 #define START_TIMEOUT 150000 /* longer than the shell waits for the start call */
+#define SLOW_START_TIMEOUT 3600000
 #define LOCK_RETRY 2000
 /* A restart waits this long for the storage to release a dead host's disk lock. CephFS needs 300 s.
  */
@@ -156,6 +157,13 @@ static void started(struct action *a, struct step *s)
     action_done(a, s, text);
 }
 
+/* QEMU is still starting, which takes minutes if it allocates or pins the memory of a large VM. */
+static void wait_for_qemu(struct action *a, const struct step *s)
+{
+    if (s->now.mono - a->since_mono < SLOW_START_TIMEOUT)
+        a->deadline_mono = s->now.mono + START_TIMEOUT;
+}
+
 static void seen_after(struct action *a, struct step *s, const struct hv_seen *seen)
 {
     bool runs = seen->present && seen->state == SKEIN__VM_STATE__VM_RUNNING;
@@ -166,6 +174,8 @@ static void seen_after(struct action *a, struct step *s, const struct hv_seen *s
         started(a, s);
     else if (a->state == EXEC_SETTLE && !is_active(seen))
         did_not_start(a, s, seen);
+    else if (a->state == EXEC_SETTLE && seen->job && seen->state == SKEIN__VM_STATE__VM_INCOMING)
+        wait_for_qemu(a, s);
 }
 
 static void start_tick(struct exec *e, struct action *a, struct step *s)

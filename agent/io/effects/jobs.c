@@ -2,6 +2,7 @@
 
 #include <pthread.h>
 
+#include "agent/core/execution/parking.h"
 #include "proto/base/clock.h"
 #include "proto/base/util.h"
 
@@ -20,11 +21,27 @@
 #define CLOSE_PATIENCE 1000   /* what busy threads get at the end, before they are left behind */
 #define STACK_SIZE (2u << 20) /* libvirt's XDR and XML need far less; sanitizers do not */
 
-enum lane_id { LANE_QUERY, LANE_MIGRATE, LANE_MANAGER, LANE_START, LANE_FENCE, LANE_REACH, LANES };
+enum lane_id {
+    LANE_QUERY,
+    LANE_OBSERVE,
+    LANE_SHUTDOWN,
+    LANE_MIGRATE,
+    LANE_MANAGER,
+    LANE_START,
+    LANE_FENCE,
+    LANE_REACH,
+    LANES
+};
 
 /* A start waits for the start gate and for QEMU, and must not queue behind migrations. */
 #define START_THREADS 4
 #define START_TIMEOUT 120000
+
+/* Observations have their own lane, so that hung queries of single VMs never silence the host. */
+#define OBSERVE_THREADS 4
+
+/* Each hung query also occupies one of libvirtd's workers, so a VM may have only this many. */
+#define HUNG_QUERIES_PER_VM 3
 
 enum task_state { TASK_QUEUED, TASK_RUNNING, TASK_ABANDONED };
 
@@ -422,7 +439,7 @@ static void task_abandon(struct pool *pool, enum lane_id id, struct task *t, con
 
 static msec timeout_of(const struct jobs *jobs, enum lane_id id)
 {
-    if (id == LANE_START)
+    if (id == LANE_START || id == LANE_SHUTDOWN)
         return START_TIMEOUT;
     return id == LANE_MANAGER ? MANAGER_TIMEOUT : jobs->conf.query_timeout;
 }
@@ -499,6 +516,8 @@ static void on_timer(uv_timer_t *timer)
     msec now = loop_now(jobs);
     pthread_mutex_lock(&jobs->pool->lock);
     bool hung = expire_queries(jobs, LANE_QUERY, now);
+    hung |= expire_queries(jobs, LANE_OBSERVE, now);
+    expire_queries(jobs, LANE_SHUTDOWN, now);
     expire_queries(jobs, LANE_MANAGER, now);
     expire_queries(jobs, LANE_START, now);
     expire_migrations(jobs, now);
@@ -544,6 +563,8 @@ static struct pool *pool_new(struct hypervisor *hv, const struct jobs_conf *conf
     pool->abandoned_max = conf->abandoned_max;
     pool->lanes[LANE_QUERY].wanted = conf->query_threads;
     pool->lanes[LANE_MIGRATE].wanted = conf->migrate_threads;
+    pool->lanes[LANE_OBSERVE].wanted = OBSERVE_THREADS;
+    pool->lanes[LANE_SHUTDOWN].wanted = PARKING_SHUTDOWNS_MAX;
     pool->lanes[LANE_START].wanted = START_THREADS;
     pool->lanes[LANE_MANAGER].wanted = hv->manager != NULL ? MANAGER_THREADS : 0;
     pool->lanes[LANE_FENCE].wanted = FENCE_THREADS;
@@ -650,6 +671,21 @@ static void renew_timeout(struct jobs *jobs, const char *uuid)
             t->deadline = loop_now(jobs) + (msec)t->job.move.timeout_ms;
 }
 
+static bool polls_vm(const struct hv_job *job)
+{
+    return job->kind == HV_LOOK || job->kind == HV_PROGRESS;
+}
+
+/* Locked. Returns true if the job polls a VM for which several earlier polls still hang. */
+static bool would_hang(const struct pool *pool, const struct hv_job *job)
+{
+    unsigned hung = 0;
+    for (const struct task *t = pool->lanes[LANE_QUERY].running.head; t != NULL; t = t->next)
+        hung += t->state == TASK_ABANDONED && polls_vm(&t->job) &&
+                strcmp(t->job.move.uuid, job->move.uuid) == 0;
+    return polls_vm(job) && hung >= HUNG_QUERIES_PER_VM;
+}
+
 void jobs_submit(struct jobs *jobs, struct hv_job *job)
 {
     REQUIRE(!jobs->closing);
@@ -666,6 +702,10 @@ void jobs_submit(struct jobs *jobs, struct hv_job *job)
     if (t->job.kind == HV_START || t->job.kind == HV_FORGET ||
         (t->job.kind == HV_DISK_TIDY && t->job.move.released != 0))
         id = LANE_START;
+    if (t->job.kind == HV_OBSERVE)
+        id = LANE_OBSERVE;
+    if (t->job.kind == HV_SHUTDOWN)
+        id = LANE_SHUTDOWN;
     if (t->job.kind == HV_REACH)
         id = LANE_REACH;
     if (t->job.kind == HV_FENCE && t->job.fence->op != FENCE_OP_LIST)
@@ -677,6 +717,12 @@ void jobs_submit(struct jobs *jobs, struct hv_job *job)
         renew_timeout(jobs, t->job.move.uuid);
     if (t->job.kind == HV_ABORT && cancel_queued(pool, &t->job)) {
         t->result = (struct hv_result){.job = t->job.id, .kind = HV_ABORT};
+        pool_deliver(pool, t);
+    } else if (would_hang(pool, &t->job)) {
+        t->result = (struct hv_result){.job = t->job.id, .kind = t->job.kind};
+        err_set(&t->result.err, ERR_TIMEOUT,
+                "%s was not started: the hypervisor has not answered earlier queries of this VM",
+                kind_name(t->job.kind));
         pool_deliver(pool, t);
     } else {
         task_queue(pool, id, t);

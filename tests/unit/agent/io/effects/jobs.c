@@ -343,15 +343,15 @@ static void hanging_queries_are_given_up(void **state)
     turn(&w, 99, 50);
     assert_in_range(get(w.fake, &w.fake->looks), 2, 4);
     assert_int_equal(jobs_load(w.jobs).abandoned, get(w.fake, &w.fake->looks));
-    submit(&w, 5, HV_PROGRESS, UUID("1"), 0); /* others serve now */
+    submit(&w, 5, HV_PROGRESS, UUID("2"), 0); /* others serve now */
     turn(&w, 5, 5000);
     assert_int_equal(code_of(&w, 5), ERR_OK);
     /* a fourth and fifth hang: only three are replaced, so one thread is left, then none */
     for (uint64_t i = 6; i <= 8; i++)
-        submit(&w, i, HV_LOOK, UUID("1"), 0);
+        submit(&w, i, HV_LOOK, UUID("2"), 0);
     turn(&w, 8, 5000);
     assert_int_equal(jobs_load(w.jobs).abandoned, 5 - (get(w.fake, &w.fake->looks) < 5));
-    submit(&w, 9, HV_PROGRESS, UUID("1"), 0);
+    submit(&w, 9, HV_PROGRESS, UUID("3"), 0);
     turn(&w, 9, 5000);
     assert_non_null(result_of(&w, 9));
     /* they come back: what they bring is dropped, and the lane is whole again */
@@ -362,6 +362,35 @@ static void hanging_queries_are_given_up(void **state)
     turn(&w, 10, 5000);
     assert_int_equal(code_of(&w, 10), ERR_OK);
     assert_int_equal(w.n, 10);
+    end(&w);
+}
+
+static void a_hung_vm_occupies_few_threads(void **state _unused_)
+{
+    struct world w;
+    begin(&w, (struct jobs_conf){.query_timeout = 300});
+    for (unsigned i = 1; i <= 20; i++) {
+        submit(&w, i, HV_LOOK, UUID("1"), 0);
+        turn(&w, i, 5000);
+        assert_int_equal(code_of(&w, i), ERR_TIMEOUT);
+    }
+    assert_int_equal(jobs_load(w.jobs).abandoned, 3);
+    set(w.fake, &w.fake->look_open, true);
+    while (jobs_load(w.jobs).abandoned > 0)
+        turn(&w, 99, 5);
+    end(&w);
+}
+
+static void an_observation_does_not_wait_for_queries(void **state _unused_)
+{
+    struct world w;
+    begin(&w, (struct jobs_conf){.query_threads = 1});
+    submit(&w, 1, HV_LOOK, UUID("1"), 0);
+    submit(&w, 2, HV_OBSERVE, "", 0);
+    turn(&w, 1, 5000);
+    assert_int_equal(code_of(&w, 2), ERR_OK);
+    set(w.fake, &w.fake->look_open, true);
+    turn(&w, 2, 5000);
     end(&w);
 }
 
@@ -493,6 +522,8 @@ int main(void)
         cmocka_unit_test(lanes_keep_order),
         cmocka_unit_test(migrations_leave_queries_alone),
         cmocka_unit_test(hanging_queries_are_given_up),
+        cmocka_unit_test(a_hung_vm_occupies_few_threads),
+        cmocka_unit_test(an_observation_does_not_wait_for_queries),
         cmocka_unit_test(a_release_is_not_a_query),
         cmocka_unit_test(some_moves_are_aborted),
         cmocka_unit_test(late_migrations_are_aborted),
