@@ -64,6 +64,7 @@ void node_free(struct node *node)
     state_free(node->state);
     membership_free(node->membership);
     news_done(&node->news);
+    detail_parts_done(&node->detail_parts);
     sought_free(node->sought);
     tally_done(&node->tally);
     refusals_done(&node->refusals);

@@ -285,6 +285,15 @@ static void detail_received(struct node *node, struct step *s, const char *from,
         sought_send(s, from, node->sought);
 }
 
+static void detail_part_received(struct node *node, struct step *s, const char *from,
+                                 const Skein__DetailPart *part)
+{
+    Skein__HostDetail *detail = detail_parts_receive(&node->detail_parts, from, part);
+    if (detail != NULL)
+        detail_received(node, s, from, detail);
+    skein__host_detail__free_unpacked(detail, NULL);
+}
+
 void node_frame_received(struct node *node, struct step *s, const char *from,
                          const Skein__Frame *frame)
 {
@@ -299,7 +308,10 @@ void node_frame_received(struct node *node, struct step *s, const char *from,
         summary_received(node, s, from, frame->summary);
         break;
     case SKEIN__FRAME__KIND_DETAIL:
-        detail_received(node, s, from, frame->detail);
+        if (frame->detail->part != NULL)
+            detail_part_received(node, s, from, frame->detail->part);
+        else
+            detail_received(node, s, from, frame->detail);
         break;
     case SKEIN__FRAME__KIND_SOUGHT:
         if (strcmp(from, node->leader) == 0)

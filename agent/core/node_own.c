@@ -31,6 +31,8 @@ static void complete_summary(struct node *node, struct step *s, Skein__HostSumma
         summary->state = SKEIN__HOST_STATE__HOST_DRAINING; /* which is told at once */
     CODEC_SET(summary, in_flight, (uint32_t)node_count_actions(node));
     CODEC_SET(summary, hypervisor_ok, node->hypervisor_ok);
+    if (!node->hypervisor_ok && (!node->poll_failed || node->hypervisor_busy))
+        CODEC_SET(summary, hypervisor_busy, 1);
     replace_copy(&summary->hung_mount, null_if_empty(node->hung_mount));
     if (!summary->has_observed_at_ms)
         CODEC_SET(summary, observed_at_ms, (uint64_t)s->now.wall);
@@ -169,7 +171,6 @@ static void send_detail(struct node *node, struct step *s)
     if (!should_send_detail(node, s))
         return;
     Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
-    Skein__Frame frame = SKEIN__FRAME__INIT;
     detail.summary = (Skein__HostSummary *)own->summary;
     detail.capability = (Skein__HostCapability *)own->capability;
     detail.n_vms = own->n_vms;
@@ -177,9 +178,7 @@ static void send_detail(struct node *node, struct step *s)
     size_t members = membership_alive(node->membership);
     if (!news_detail_is_due(&node->news, &detail, node->leader, members, s->now.mono))
         return;
-    frame.kind_case = SKEIN__FRAME__KIND_DETAIL;
-    frame.detail = &detail;
-    effect_send(s, node->leader, &frame);
+    detail_parts_send(&node->detail_parts, s, node->leader, &detail);
 }
 
 static void tell(struct node *node, struct step *s)
@@ -250,7 +249,8 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
             node->detail_at = s->now.mono; /* until then, the leader has the VM on the wrong host */
         complete_summary(node, s, detail->summary);
         view_detail(node->view, detail, s->now, true);
-        reporter_observed(node->reporter, s);
+        if (!detail->partial) /* otherwise, the claim of a VM that is starting would be released */
+            reporter_observed(node->reporter, s);
         if (first)
             send_first_capability(node, s);
         else if (node->seeking && should_send_detail(node, s))
@@ -273,6 +273,7 @@ void node_own_observed(struct node *node, struct step *s, const struct hv_result
         effect_notice(s, "the hypervisor responds again");
     node->poll_failed = !ok;
     node->hypervisor_ok = ok;
+    node->hypervisor_busy = strcmp(result->err.cause, "HYPERVISOR_BUSY") == 0;
     memcpy(node->hung_mount, result->hung_mount, sizeof node->hung_mount);
     if (ok)
         take_detail(node, s, result);

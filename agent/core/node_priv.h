@@ -8,6 +8,7 @@
 #include "agent/core/execution/manual_moves.h"
 #include "agent/core/execution/start_gate.h"
 #include "agent/core/fence/fence.h"
+#include "agent/core/fleet/detail_parts.h"
 #include "agent/core/fleet/news.h"
 #include "agent/core/fleet/reporter.h"
 #include "agent/core/fleet/sought.h"
@@ -34,6 +35,7 @@ struct node {
     struct api *api;
     struct voter_discovery *electorate;
     struct fence *fence;
+    struct detail_parts detail_parts;
     struct tally tally;
     uint64_t rng, next_token;
 
@@ -55,7 +57,8 @@ struct node {
     Skein__Sought *sought; /* what the planner has all hosts look for; NULL: nothing */
     bool to_seek, seeking; /* a new path waits for an observation; for the end of this one */
     bool hypervisor_ok;
-    bool poll_failed;             /* the last poll failed; false until the first poll ends */
+    bool hypervisor_busy; /* the last poll failed only because the first list of VMs is slow */
+    bool poll_failed;     /* the last poll failed; false until the first poll ends */
     char hung_mount[HV_NAME_MAX]; /* "": all shared mounts respond */
     uint8_t bulletin[HASH_SIZE];  /* digest of the last that was learnt */
     struct hv_clock clock;        /* of the hypervisors' world ... */

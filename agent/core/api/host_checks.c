@@ -58,16 +58,26 @@ static json_t *group_finding(const json_t *group)
         json_sprintf("%s%s: %s", text_at(group, "host"), more, text_at(group, "message")));
 }
 
+static void gather_findings(json_t *groups, const char *host, Skein__HostFinding *const *findings,
+                            size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        const Skein__HostFinding *f = findings[i];
+        const struct health_check *check = f->code != NULL ? health_named(f->code) : NULL;
+        if (check != NULL && f->about != NULL && f->message != NULL)
+            gather(groups, check, f->about, host, f->message);
+    }
+}
+
 static void gather_reported(const struct api_context *c, json_t *groups)
 {
     FOR_EACH_VIEW_HOST (h, c->view) {
         const Skein__HostChecks *checks = checks_of(c, h);
-        for (size_t k = 0; checks != NULL && k < checks->n_findings; k++) {
-            const Skein__HostFinding *f = checks->findings[k];
-            const struct health_check *check = f->code != NULL ? health_named(f->code) : NULL;
-            if (check != NULL && f->about != NULL && f->message != NULL)
-                gather(groups, check, f->about, h->name, f->message);
-        }
+        if (checks != NULL)
+            gather_findings(groups, h->name, checks->findings, checks->n_findings);
+        if (h->capability != NULL && is_current(c, h))
+            gather_findings(groups, h->name, h->capability->unresponsive,
+                            h->capability->n_unresponsive);
     }
 }
 

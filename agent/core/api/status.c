@@ -201,7 +201,10 @@ static void check_host(const struct api_context *c, const struct view_host *host
         add_health(health, CHECK_STORAGE_HUNG, host->name,
                    "%s: shared mount %s does not respond; no migration that uses it will start",
                    host->name, s->hung_mount);
-    if (s->has_hypervisor_ok && !s->hypervisor_ok)
+    if (s->hypervisor_busy)
+        add_health(health, CHECK_HYPERVISOR_BUSY, host->name,
+                   "%s: the agent is waiting for the hypervisor to list its VMs", host->name);
+    else if (s->has_hypervisor_ok && !s->hypervisor_ok)
         add_health(health, CHECK_HYPERVISOR_SILENT, host->name,
                    "%s: the hypervisor is not responding; Skein does not act on its VMs",
                    host->name);

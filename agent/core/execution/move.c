@@ -142,6 +142,11 @@ static void looked(struct exec *e, struct action *a, struct step *s, const struc
     }
     if (!a->cancelled)
         a->outcome = (struct err){0};
+    const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
+    if (vm != NULL && vm->pending && !a->cancelled) { /* its disks and locks are not known yet */
+        a->retry_mono = s->now.mono + EXEC_RETRY;
+        return;
+    }
     bool offline = a->move.how.mode == MIGRATE_OFFLINE;
     if (seen->job)
         err_set(&err, ERR_CONFLICT, "%s is already being migrated by another user or tool",
@@ -260,7 +265,7 @@ static void ask_reserve(struct exec *e, struct action *a, struct step *s)
 {
     const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
     a->retry_mono = s->now.mono + EXEC_RETRY;
-    if (vm == NULL || !vm->has_memory_mib) /* not observed yet, or its definition not read */
+    if (vm == NULL || !vm->has_memory_mib || vm->pending) /* not examined yet */
         return;
     if (migrate_is_postcopy(a->move.how.mode) && !vm->postcopy_allowed) {
         struct err err;

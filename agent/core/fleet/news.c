@@ -52,8 +52,9 @@ static bool heat_is_news(const Skein__HostSummary *a, const Skein__HostSummary *
 static bool state_is_news(const Skein__HostSummary *a, const Skein__HostSummary *b)
 {
     return a->state != b->state || a->hypervisor_ok != b->hypervisor_ok || a->term != b->term ||
-           a->in_flight != b->in_flight || a->closed != b->closed ||
-           a->incarnation != b->incarnation || a->has_used_millicores != b->has_used_millicores ||
+           a->hypervisor_busy != b->hypervisor_busy || a->in_flight != b->in_flight ||
+           a->closed != b->closed || a->incarnation != b->incarnation ||
+           a->has_used_millicores != b->has_used_millicores ||
            !texts_equal(a->planner, b->planner) || !texts_equal(a->hung_mount, b->hung_mount);
 }
 

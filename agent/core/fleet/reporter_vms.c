@@ -192,8 +192,8 @@ void reporter_vms_read(struct reporter *r, struct step *s)
 {
     for (size_t i = 0; r->job == 0 && i < r->n_vms; i++) {
         struct local_vm *vm = &r->vms[i];
-        if (vm->detail == NULL || is_read(vm) || vm->presence == HA_PRESENCE(ACTIVE) ||
-            s->now.mono < vm->read_again_at)
+        if (vm->detail == NULL || vm->detail->pending || is_read(vm) ||
+            vm->presence == HA_PRESENCE(ACTIVE) || s->now.mono < vm->read_again_at)
             continue;
         if (vm->detail->manager != NULL) { /* its manager keeps the definition */
             vm->read_fingerprint = vm->fingerprint;

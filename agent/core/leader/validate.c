@@ -353,8 +353,8 @@ static bool hold_back_after_check(const struct drive *v, const struct err *why)
  * are valid, and uses up no attempts. */
 static int check_jobs(const struct drive *v, struct err *err)
 {
-    static const char *const temporary[] = {"BACKUP", "BLOCK_JOB", "JOB_RUNS", "STALE_STATE",
-                                            "STORAGE_HUNG"};
+    static const char *const temporary[] = {"BACKUP",      "BLOCK_JOB",    "JOB_RUNS",
+                                            "STALE_STATE", "STORAGE_HUNG", "UNKNOWN_VM_STATE"};
     const struct plan_move *m = v->i->move;
     const Skein__VmDetail *vm = view_vm_on(v->view, m->from, m->uuid);
     for (size_t i = 0; vm != NULL && i < vm->n_blockers; i++) {
