@@ -52,7 +52,8 @@ struct wrongs wrongs_of_place(const struct lower *l, int vm, int host)
 }
 
 /* All that a move of this VM can change. */
-static struct wrongs around(const struct lower *l, const struct state *s, int vm)
+static struct wrongs around(const struct lower *l, const struct state *s, int vm,
+                            bool with_exclusive)
 {
     struct wrongs sum = wrongs_of_place(l, vm, s->at[vm]);
     for (int i = s->vm_set_first[vm]; i < s->vm_set_first[vm + 1]; i++) {
@@ -65,16 +66,17 @@ static struct wrongs around(const struct lower *l, const struct state *s, int vm
                 wrongs_add(&sum, weigh(r, s->violations[rule], pairs));
         }
     }
-    for (int k = 0; k < s->n_alone_rules; k++)
+    for (int k = 0; with_exclusive && k < s->n_alone_rules; k++)
         wrongs_add(&sum, wrongs_of_rule(s, s->alone_rules[k]));
     return sum;
 }
 
 struct wrongs wrongs_move(const struct lower *l, struct state *s, int vm, int host)
 {
-    struct wrongs before = around(l, s, vm);
+    bool with_exclusive = s->alone_on[s->at[vm]] > 0 || s->alone_on[host] > 0;
+    struct wrongs before = around(l, s, vm, with_exclusive);
     state_move(s, vm, host);
-    struct wrongs after = around(l, s, vm);
+    struct wrongs after = around(l, s, vm, with_exclusive);
     return (struct wrongs){sat_sub(after.must, before.must), sat_sub(after.should, before.should)};
 }
 

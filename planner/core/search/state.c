@@ -53,6 +53,25 @@ static inline bool goes_unnoticed(const struct state *s, int set, int from, int 
            counts_get(c, from) > 1;
 }
 
+/* Returns a list that includes all exclusive rules with members on either host. The list is in
+ * `few`, unless several such rules share a host, which is rare because it usually violates them. */
+static inline const int *exclusive_rules_on(const struct state *s, int a, int b, int few[2],
+                                            int *ret_n)
+{
+    *ret_n = 0;
+    if (s->n_alone_rules == 0)
+        return few;
+    if (s->alone_on[a] > 1 || s->alone_on[b] > 1) {
+        *ret_n = s->n_alone_rules;
+        return s->alone_rules;
+    }
+    if (s->alone_on[a] == 1)
+        few[(*ret_n)++] = s->alone_xor[a];
+    if (s->alone_on[b] == 1 && (*ret_n == 0 || few[0] != s->alone_xor[b]))
+        few[(*ret_n)++] = s->alone_xor[b];
+    return few;
+}
+
 /* Calls that need every rule a move changes share this loop: the soft cost's change is returned;
  * the first hard rule made worse goes to *ret_broken (-1: none), and ends the loop where stop is
  * set. */
@@ -81,10 +100,10 @@ static int64_t rules_delta(const struct state *s, int vm, int to, bool stop, int
             }
         }
     }
-    if (s->n_alone_rules == 0 || (s->alone_on[from] == 0 && s->alone_on[to] == 0))
-        return soft;
-    for (int k = 0; k < s->n_alone_rules; k++) {
-        int rule = s->alone_rules[k];
+    int few[2], n_exclusive;
+    const int *exclusive = exclusive_rules_on(s, from, to, few, &n_exclusive);
+    for (int k = 0; k < n_exclusive; k++) {
+        int rule = exclusive[k];
         if (in_set(s, vm, in->rules[rule].set))
             continue;
         if (!in->rules[rule].hard)
@@ -102,12 +121,37 @@ int state_broken_rule(const struct state *s, int vm, int host)
     return broken;
 }
 
+/* Lowers *first to the rule's index if the joint move breaks the rule. */
+static void check_joint_move(const struct state *s, int rule, const int *vms, int n, int to,
+                             int *first)
+{
+    if ((*first < 0 || rule < *first) && s->in->rules[rule].hard &&
+        kind_breaks_together(s, rule, vms, n, to))
+        *first = rule;
+}
+
+/* Only the VMs' own rules and the exclusive rules on the destination can break. */
 int state_broken_during(const struct state *s, const int *vms, int n, int to)
 {
-    for (int i = 0; i < s->in->n_rules; i++)
-        if (s->in->rules[i].hard && kind_breaks_together(s, i, vms, n, to))
-            return i;
-    return -1;
+    int first = -1, few[2], n_exclusive;
+    const int *exclusive = exclusive_rules_on(s, to, to, few, &n_exclusive);
+    for (int k = 0; k < n_exclusive; k++)
+        check_joint_move(s, exclusive[k], vms, n, to, &first);
+    for (const int *vm = vms; vm < vms + n; vm++)
+        for (int i = s->vm_set_first[*vm]; i < s->vm_set_first[*vm + 1]; i++) {
+            int set = s->vm_set[i];
+            for (int k = s->set_rule_first[set]; k < s->set_rule_first[set + 1]; k++) {
+                int rule = s->set_rule[k] < 0 ? ~s->set_rule[k] : s->set_rule[k];
+                check_joint_move(s, rule, vms, n, to, &first);
+            }
+        }
+    return first;
+}
+
+bool state_rule_covers(const struct state *s, int rule, int vm)
+{
+    const struct inst_rule *r = &s->in->rules[rule];
+    return in_set(s, vm, r->set) || (kind_of(r)->two_sets && in_set(s, vm, r->other));
 }
 
 /* ---- judging a move ---- */
@@ -235,15 +279,30 @@ int64_t state_delta(struct state *s, int vm, int host)
 
 /* ---- making it ---- */
 
+/* Updates alone_on after a member of the set has moved and has been counted. */
+static void move_exclusive_rules(struct state *s, int set, int from, int to)
+{
+    for (int k = s->set_rule_first[set]; k < s->set_rule_first[set + 1]; k++) {
+        int rule = s->set_rule[k];
+        if (rule < 0 || !kind_of(&s->in->rules[rule])->of_hosts)
+            continue;
+        if (counts_get(&s->counts[set], from) == 0)
+            count_exclusive_rule(s, rule, from, -1);
+        if (counts_get(&s->counts[set], to) == 1)
+            count_exclusive_rule(s, rule, to, 1);
+    }
+}
+
 /* One move's effect on every rule, the counts being those before it. */
 static void move_rules(struct state *s, int vm, int to)
 {
     const struct instance *in = s->in;
     int from = s->at[vm];
-    for (int k = 0; k < s->n_alone_rules; k++)
-        if (!in_set(s, vm, in->rules[s->alone_rules[k]].set))
-            add_violations(s, s->alone_rules[k],
-                           kind_change_by_stranger(s, s->alone_rules[k], from, to));
+    int few[2], n_exclusive;
+    const int *exclusive = exclusive_rules_on(s, from, to, few, &n_exclusive);
+    for (int k = 0; k < n_exclusive; k++)
+        if (!in_set(s, vm, in->rules[exclusive[k]].set))
+            add_violations(s, exclusive[k], kind_change_by_stranger(s, exclusive[k], from, to));
     for (int i = s->vm_set_first[vm]; i < s->vm_set_first[vm + 1]; i++) {
         int set = s->vm_set[i];
         const int *domain = in->domain[in->sets[set].scope];
@@ -258,13 +317,8 @@ static void move_rules(struct state *s, int vm, int to)
         }
         counts_add(&s->counts[set], da, -1);
         counts_add(&s->counts[set], db, 1);
-    }
-    for (int k = 0; k < s->n_alone_rules; k++) {
-        int set = in->rules[s->alone_rules[k]].set;
-        if (!in_set(s, vm, set))
-            continue;
-        s->alone_on[from] -= counts_get(&s->counts[set], from) == 0;
-        s->alone_on[to] += counts_get(&s->counts[set], to) == 1;
+        if (s->n_alone_rules > 0)
+            move_exclusive_rules(s, set, from, to);
     }
 }
 

@@ -42,8 +42,9 @@ struct state {
     int32_t *count_words;                    /* the memory of all counts */
     int64_t *violations, *violations_before; /* [rule] */
     int64_t hard_violations;
-    int n_worse;   /* hard rules with more violations than at the start */
-    int *alone_on; /* [host] rules that speak of hosts (kinds.h) with members there */
+    int n_worse;    /* hard rules with more violations than at the start */
+    int *alone_on;  /* [host] rules that speak of hosts (kinds.h) with members there */
+    int *alone_xor; /* [host] XOR of those rules' indexes: the rule itself if there is only one */
     struct state_even even[INSTANCE_EVEN_MAX];
 
     /* Where to look things up. */
@@ -93,8 +94,11 @@ int64_t state_even_delta(const struct state *s, int v, int host, int w);
 int state_broken_rule(const struct state *s, int vm, int host);
 
 /* The first hard rule that would be broken while these VMs move together to host, being at both
- * ends (kept apart, or alone); or -1. Slow: for VMs that move as one. */
+ * ends (kept apart, or alone); or -1. For VMs that move as one. */
 int state_broken_during(const struct state *s, const int *vms, int n, int host);
+
+/* Returns true if the VM is a member of one of the rule's sets. */
+bool state_rule_covers(const struct state *s, int rule, int vm);
 
 /* Make the move, whatever the rules say. */
 void state_move(struct state *s, int vm, int host);

@@ -124,6 +124,7 @@ static void count_rules(struct state *s)
     _cleanup_(freep) struct kind_member *list = xcalloc((size_t)most + 1, sizeof *list);
     s->violations = xcalloc((size_t)in->n_rules + 1, sizeof *s->violations);
     s->alone_on = xcalloc((size_t)in->n_hosts + 1, sizeof *s->alone_on);
+    s->alone_xor = xcalloc((size_t)in->n_hosts + 1, sizeof *s->alone_xor);
     for (int i = 0; i < in->n_rules; i++) {
         const struct inst_rule *r = &in->rules[i];
         s->violations[i] = count_rule(s, r, list);
@@ -134,7 +135,8 @@ static void count_rules(struct state *s)
         if (!kind_of(r)->of_hosts)
             continue;
         for (int h = 0; h < in->n_hosts; h++)
-            s->alone_on[h] += counts_get(&s->counts[r->set], h) > 0;
+            if (counts_get(&s->counts[r->set], h) > 0)
+                count_exclusive_rule(s, i, h, 1);
     }
     s->violations_before = xmemdup(s->violations, ((size_t)in->n_rules + 1) * sizeof(int64_t));
 }
@@ -197,9 +199,10 @@ static void count_in_sets(struct state *s, int vm, int host, int by)
     for (int k = 0; k < s->n_alone_rules; k++) {
         int set = in->rules[s->alone_rules[k]].set;
         int32_t n = counts_get(&s->counts[set], host);
-        if (in_set(s, vm, set))
-            s->alone_on[host] += by > 0 ? n == 1 : -(n == 0);
-        else if (n > 0)
+        bool is_member = in_set(s, vm, set);
+        if (is_member && n == (by > 0 ? 1 : 0))
+            count_exclusive_rule(s, s->alone_rules[k], host, by);
+        else if (!is_member && n > 0)
             add_violations(s, s->alone_rules[k], by);
     }
 }
@@ -261,6 +264,7 @@ void search_state_free(struct state *s)
                            s->violations,
                            s->violations_before,
                            s->alone_on,
+                           s->alone_xor,
                            s->vm_set_first,
                            s->vm_set,
                            s->set_rule_first,

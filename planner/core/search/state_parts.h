@@ -171,6 +171,13 @@ static inline bool in_set(const struct state *s, int vm, int set)
     return false;
 }
 
+/* Records that an exclusive rule now has members on the host (by 1), or no longer has (by -1). */
+static inline void count_exclusive_rule(struct state *s, int rule, int host, int by)
+{
+    s->alone_on[host] += by;
+    s->alone_xor[host] ^= rule;
+}
+
 static inline void add_violations(struct state *s, int rule, int64_t d)
 {
     const struct inst_rule *r = &s->in->rules[rule];
