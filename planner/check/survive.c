@@ -32,8 +32,12 @@ struct loss {
     int *all, n_all;   /* VMs that take anything, the largest first */
     int *vms, n_vms;   /* of them those of lost hosts */
     int64_t turns;
-    int *rank;                     /* [host] in the order of names */
-    int *now_at;                   /* [vm] its host while the lost VMs restart; -1: none */
+    int *rank;    /* [host] in the order of names */
+    int *by_room; /* hosts, those with the most free memory before the loss first */
+    int *took;    /* [host] lost VMs that place_greedily() has put there */
+    int *first_on,
+        *next_on; /* [host], [vm] lists of each host's VMs, the largest first; -1 ends one */
+    int *now_at;  /* [vm] its host while the lost VMs restart; -1: none */
     struct restart_limits *limits; /* NULL: rules do not count */
 };
 
@@ -143,16 +147,66 @@ static bool place_from(struct loss *x, int n)
     return false;
 }
 
-static bool fits_elsewhere(struct loss *x)
+/* The host that place_from() would try first for x->vms[n], or -1. Only the hosts that have taken
+ * an earlier VM are out of place in x->by_room. */
+static int first_choice(struct loss *x, int n)
+{
+    int vm = x->vms[n], best = -1;
+    for (int i = 0; i < x->w->n_hosts && best < 0; i++)
+        if (x->took[x->by_room[i]] == 0 && can_take(x, vm, x->by_room[i]))
+            best = x->by_room[i];
+    for (int i = 0; i < n; i++) {
+        int host = x->now_at[x->vms[i]];
+        if (host >= 0 && (best < 0 || by_room(&host, &best, x) < 0) && can_take(x, vm, host))
+            best = host;
+    }
+    return best;
+}
+
+/* Follows the first branch of place_from(), without examining every host for every VM. */
+static bool place_greedily(struct loss *x)
+{
+    int n = 0;
+    for (; n < x->n_vms; n++) {
+        if (is_skipped(x, x->vms[n]))
+            continue;
+        int host = unknown(&x->w->vms[x->vms[n]]) ? -1 : first_choice(x, n);
+        if (host < 0)
+            break;
+        put(x, x->vms[n], host, 1);
+        x->took[host]++;
+    }
+    for (int i = 0; i < n; i++) {
+        int host = x->now_at[x->vms[i]];
+        if (host < 0)
+            continue;
+        put(x, x->vms[i], host, -1);
+        x->took[host]--;
+    }
+    return n == x->n_vms;
+}
+
+/* last is the lost host with the highest index, or -1. */
+static void list_lost_vms(struct loss *x, int last)
 {
     x->n_vms = 0;
+    if (x->k == 1 && last >= 0) {
+        for (int vm = x->first_on[last]; vm >= 0; vm = x->next_on[vm])
+            x->vms[x->n_vms++] = vm;
+        return;
+    }
     for (int i = 0; i < x->n_all; i++)
         if (x->lost[x->w->vms[x->all[i]].at])
             x->vms[x->n_vms++] = x->all[i];
+}
+
+static bool fits_elsewhere(struct loss *x, int last)
+{
+    list_lost_vms(x, last);
     x->turns = 1 + TURNS / MAX(x->w->n_hosts, 1);
     for (int i = 0; i < x->n_vms; i++)
         x->now_at[x->vms[i]] = -1;
-    bool ok = place_from(x, 0);
+    bool ok = place_greedily(x) || place_from(x, 0);
     for (int i = 0; i < x->n_vms; i++)
         x->now_at[x->vms[i]] = x->w->vms[x->vms[i]].at;
     return ok;
@@ -162,7 +216,7 @@ static bool lose(struct loss *x, int first, int64_t k)
 {
     bool any = false;
     if (k == 0)
-        return fits_elsewhere(x);
+        return fits_elsewhere(x, first - 1);
     for (int h = first; h < x->w->n_hosts; h++) {
         if (x->n_on[h] == 0)
             continue;
@@ -175,7 +229,7 @@ static bool lose(struct loss *x, int first, int64_t k)
     }
     for (int h = 0; h < first && !any; h++) /* a smaller set counts only if it is all there is */
         any = x->n_on[h] > 0 && !x->lost[h];
-    return any || fits_elsewhere(x);
+    return any || fits_elsewhere(x, first - 1);
 }
 
 static bool few_sets(int n, int64_t k, int64_t most)
@@ -365,6 +419,25 @@ static void rank_hosts(struct loss *x)
         x->rank[order[i]] = (int)i;
 }
 
+static void index_hosts(struct loss *x)
+{
+    size_t hosts = (size_t)x->w->n_hosts;
+    x->by_room = xcalloc(hosts + 1, sizeof *x->by_room);
+    x->took = xcalloc(hosts + 1, sizeof *x->took);
+    x->first_on = xcalloc(hosts + 1, sizeof *x->first_on);
+    x->next_on = xcalloc((size_t)x->w->n_vms + 1, sizeof *x->next_on);
+    for (int h = 0; h < x->w->n_hosts; h++) {
+        x->by_room[h] = h;
+        x->first_on[h] = -1;
+    }
+    qsort_r(x->by_room, hosts, sizeof *x->by_room, by_room, x);
+    for (int i = x->n_all - 1; i >= 0; i--) {
+        int vm = x->all[i], host = x->w->vms[vm].at;
+        x->next_on[vm] = x->first_on[host];
+        x->first_on[host] = vm;
+    }
+}
+
 bool world_survives(struct world *w, int64_t k, bool with_rules)
 {
     size_t hosts = (size_t)w->n_hosts + 1, vms = (size_t)w->n_vms + 1;
@@ -383,9 +456,11 @@ bool world_survives(struct world *w, int64_t k, bool with_rules)
     take_stock(&x);
     rank_hosts(&x);
     qsort_r(x.all, (size_t)x.n_all, sizeof *x.all, by_size, w);
+    index_hosts(&x);
     bool ok = no_set_is_too_much(&x) || (few_sets(w->n_hosts, k, SETS_MAX) && lose(&x, 0, k));
     restart_limits_free(x.limits);
-    void *const owned[] = {x.now_at, x.page_kib, x.left, x.n_on, x.lost, x.all, x.vms, x.rank};
+    void *const owned[] = {x.now_at, x.page_kib, x.left,    x.n_on, x.lost,     x.all,
+                           x.vms,    x.rank,     x.by_room, x.took, x.first_on, x.next_on};
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
         free(owned[i]);
     return ok;

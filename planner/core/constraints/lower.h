@@ -21,6 +21,9 @@ enum lower_resource {
     LOWER_PAGES     /* first of the huge-page sizes */
 };
 
+/* Above this many hosts, searches limit the work that would otherwise grow with the fleet. */
+#define LOWER_LARGE_FLEET_HOSTS 128
+
 #define LOWER_PLENTY ((int64_t)1 << 60) /* a capacity that is no limit */
 
 struct lower_pool {
@@ -57,7 +60,9 @@ struct lower {
     int *class_of;                      /* [vm] of VMs that fit the same hosts */
     int *shape_of;                      /* [vm] its class if resident memory is ignored */
     int n_classes;
-    uint8_t **class_row; /* [class][host] 0: not asked, 1: yes, 2: no */
+    uint8_t **class_row;   /* [class][host] 0: not asked, 1: yes, 2: no */
+    uint8_t **restart_row; /* [shape][host] the same for restarts; see survive_hosts.c */
+    uint8_t *tied;         /* [vm] shared by all N+k checks, or NULL; see survive_hosts.c */
 
     struct verdicts *verdicts; /* borrowed, or points to no_verdicts */
     struct verdicts no_verdicts;

@@ -43,9 +43,9 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
     const struct model_vm *vm = &l->m->vms[v];
     const struct model_host *from = &l->m->hosts[vm->host];
     const char *const names[] = {
-        from->arch,          from->qemu,  from->carrier, from->site,
-        from->failover_site, vm->manager, vm->machine,   vm->n_namesakes > 0 ? vm->id : NULL,
-        vm->cpu_model};
+        from->arch,          from->qemu,        from->carrier, from->site,
+        from->failover_site, vm->manager,       vm->machine,   vm->n_namesakes > 0 ? vm->id : NULL,
+        vm->cpu_model,       from->lock_manager};
     b->n = 0;
     for (size_t i = 0; i < ARRAY_SIZE(names); i++)
         add_pointer(b, names[i]);
@@ -66,6 +66,7 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
                          fit_hugepages(vm) > 0 ? vm->hugepages_kib : 0,
                          vm->numa_nodes,
                          vm->reach,
+                         vm->carried,
                          vm->cpu_model != NULL ? from->cpu_class : MODEL_NONE,
                          vm->cpu_without.known ? l->m->hosts[vm->home].cpu_class : MODEL_NONE,
                          wide ? MIN(at_home, sat_mul(vm->vcpus, 1000)) : 0};
@@ -116,6 +117,7 @@ void lower_classes_end(struct lower *l, struct class_table *t)
 {
     l->n_classes = (int)t->numbers.n;
     l->class_row = arena_array(&l->arena, t->numbers.n, sizeof *l->class_row);
+    l->restart_row = arena_array(&l->arena, t->numbers.n, sizeof *l->restart_row);
     intern_done(&t->numbers);
     free(t->key.words);
     arena_done(&t->keys);

@@ -39,6 +39,13 @@ int64_t places_n_plus(const struct places *x)
     return survive_most_with_rules(x->l, x->s, x->n_plus);
 }
 
+bool places_reserve_holds(const struct planner_problem *p)
+{
+    _cleanup_(lower_freep) struct lower *l = lower_new(p, NULL);
+    _cleanup_(search_state_freep) struct state *s = search_state_new(&l->in);
+    return survive_most_with_rules(l, s, lower_n_plus(p)) == lower_n_plus(p);
+}
+
 static bool leaves_room(struct places *x, int vm, int host)
 {
     int from = x->s->at[vm];

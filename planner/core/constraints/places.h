@@ -22,4 +22,7 @@ int64_t places_n_plus(const struct places *x);
 /* FIT_OK, or why not, with the smallest change that would allow it. */
 enum fit_code places_ask(struct places *x, int vm, int host, struct fit_refusal *ret);
 
+/* Returns true if places_n_plus() would return all that p asks for, with a third of the work. */
+bool places_reserve_holds(const struct planner_problem *p);
+
 #endif

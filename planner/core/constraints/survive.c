@@ -90,7 +90,7 @@ static void note_move(struct survive *x, int vm)
     if (to >= 0) {
         x->next[vm] = x->head[to];
         x->head[to] = vm;
-        x->changed[to] = true;
+        x->changed[to] = x->tighter[to] = true;
     }
     x->seen_at[vm] = to;
 }
@@ -170,6 +170,8 @@ static struct survive *look_with(struct lower *l, const struct state *s, int k, 
                           .head = xcalloc(hosts, sizeof(int)),
                           .next = xcalloc(vms, sizeof(int)),
                           .changed = xcalloc(hosts, sizeof(bool)),
+                          .tighter = xcalloc(hosts, sizeof(bool)),
+                          .by_class = by_class,
                           .restarted = xcalloc(vms, sizeof(int)),
                           .by_size = xcalloc(vms, sizeof(int)),
                           .vms = xcalloc(vms, sizeof(int)),
@@ -182,8 +184,6 @@ static struct survive *look_with(struct lower *l, const struct state *s, int k, 
         x->tied = xcalloc(vms, sizeof *x->tied);
     if (!by_class)
         remember_answers(x);
-    else
-        x->by_class = arena_array(&l->arena, (size_t)l->n_classes, sizeof *x->by_class);
     for (int h = 0; h < s->in->n_hosts; h++) {
         x->up[h] = l->m->hosts[h].state == HOST_UP && l->m->hosts[h].implausible == NULL;
         x->order[h] = h;
@@ -250,10 +250,10 @@ void survive_free(struct survive *x)
     if (x == NULL)
         return;
     restart_rules_free(x->rules);
-    void *const owned[] = {
-        x->left,   x->up,        x->lost,    x->order,  x->seen_at, x->head,   x->next, x->changed,
-        x->margin, x->restarted, x->by_size, x->vms,    x->near,    x->placed, x->used, x->took,
-        x->chosen, x->worst,     x->answers, x->answer, x->tied,    x};
+    void *const owned[] = {x->left,    x->up,      x->lost,   x->order,     x->seen_at, x->head,
+                           x->next,    x->changed, x->margin, x->restarted, x->by_size, x->vms,
+                           x->near,    x->placed,  x->used,   x->took,      x->chosen,  x->worst,
+                           x->answers, x->answer,  x->tied,   x->tighter,   x};
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
         free(owned[i]);
 }
@@ -359,7 +359,7 @@ bool survive_step(struct survive *x)
 void survive_set_host_up(struct survive *x, int host, bool is_up)
 {
     x->up[host] = is_up;
-    x->changed[host] = true;
+    x->changed[host] = x->tighter[host] = true;
 }
 
 bool survive_without(struct survive *x, int host)

@@ -23,6 +23,18 @@ static bool ask(const struct model *m, int vm, int from, int host, uint8_t *know
     return *known == 2;
 }
 
+/* Returns false if fit_from() reads something about this pair that the VM's shape does not cover.
+ * The check by class accepts that inaccuracy. */
+static bool shape_decides(const struct survive *x, int vm, int host)
+{
+    if (x->by_class)
+        return true;
+    const struct model_vm *v = &x->l->m->vms[vm];
+    const struct model_host *hosts = x->l->m->hosts, *to = &hosts[host];
+    return x->l->runs[vm] && v->host == v->home && to->saved_images.n == 0 &&
+           (to->host_uuid == NULL || to->host_uuid != hosts[v->home].host_uuid);
+}
+
 /* The answer for the VM's shape (lower.h) leaves out resident memory, which fit_from() checks last.
  */
 static bool shape_may_run(const struct survive *x, int vm, int host)
@@ -30,7 +42,9 @@ static bool shape_may_run(const struct survive *x, int vm, int host)
     enum { NOT_ASKED, NO, YES };
 
     const struct model *m = x->l->m;
-    uint8_t **row = &x->by_class[x->l->shape_of[vm]];
+    if (!shape_decides(x, vm, host))
+        return could_come(m, vm, m->vms[vm].home, host);
+    uint8_t **row = &x->l->restart_row[x->l->shape_of[vm]];
     if (*row == NULL)
         *row = arena_array(&x->l->arena, (size_t)m->n_hosts, 1);
     if ((*row)[host] == NOT_ASKED && m->vms[vm].home != host) {
@@ -49,11 +63,12 @@ bool survive_may_run(const struct survive *x, int vm, int host)
     const struct model *m = x->l->m;
     if (x->rules != NULL && !restart_rules_allow_host(x->rules, vm, host))
         return false;
-    if (x->by_class != NULL)
+    if (x->by_class)
         return shape_may_run(x, vm, host);
     int at = x->s->at[vm], home = m->vms[vm].home;
-    if (x->answers == NULL)
-        return could_come(m, vm, home, host) && (at == home || could_come(m, vm, at, host));
+    bool is_unmoved = at == home && m->vms[vm].host == home;
+    if (x->answers == NULL || (is_unmoved && m->n_hosts > LOWER_LARGE_FLEET_HOSTS))
+        return shape_may_run(x, vm, host) && (at == home || could_come(m, vm, at, host));
     struct answers *a = &x->answers[vm];
     if (!ask(m, vm, home, host, &a->home[host]))
         return false;
@@ -76,16 +91,31 @@ static bool has_numa_nodes(const struct model_host *h, const struct model_vm *vm
     return fitting >= vm->numa_nodes;
 }
 
-static bool is_compatible_if_empty(const struct model *m, int vm, int host)
+/* fit_next() stays at a failed check only if the check has further list items. */
+static int failed_check(const struct fit_at *at)
+{
+    return at->item > 0 ? at->check : at->check - 1;
+}
+
+/* A VM that fits nowhere usually fails the same check on all hosts. *suspect is the last check
+ * in fit_next()'s order that has failed so far, and is tried first. */
+static bool is_compatible_if_empty(const struct model *m, int vm, int host, int *suspect)
 {
     const struct model_vm *v = &m->vms[vm];
     const struct model_host *from = &m->hosts[v->home], *to = &m->hosts[host];
+    struct fit_at at = {.check = *suspect};
+    enum fit_code code = *suspect > 0 ? fit_next(m, vm, v->home, host, true, &at, NULL) : FIT_OK;
+    if (code != FIT_OK && code != FIT_NUMA) {
+        *suspect = failed_check(&at);
+        return false;
+    }
     if (to->site != from->site && fit_from(m, vm, v->home, host, true, NULL) == FIT_SITE)
         return false;
-    struct fit_at at = {0};
-    enum fit_code code = fit_next(m, vm, v->home, host, true, &at, NULL);
+    at = (struct fit_at){0};
+    code = fit_next(m, vm, v->home, host, true, &at, NULL);
     if (code == FIT_NUMA && has_numa_nodes(to, v))
         code = fit_next(m, vm, v->home, host, true, &at, NULL);
+    *suspect = MAX(*suspect, failed_check(&at));
     return code == FIT_OK;
 }
 
@@ -94,12 +124,13 @@ static bool has_other_host(const struct survive *x, int vm)
 {
     const struct model *m = x->l->m;
     const struct model_vm *v = &m->vms[vm];
+    int suspect = 0;
     for (int h = 0; h < m->n_hosts; h++) {
+        if (h == v->home || !restart_rules_allow_host(x->rules, vm, h))
+            continue;
         int64_t memory = host_memory_for_vms_mib(&m->hosts[h]);
         bool too_small = memory != QUANTITY_UNKNOWN && demand(x, vm, LOWER_MEMORY) > memory;
-        if (h != v->home && !too_small &&
-            (x->rules == NULL || restart_rules_allow_host(x->rules, vm, h)) &&
-            is_compatible_if_empty(m, vm, h))
+        if (!too_small && is_compatible_if_empty(m, vm, h, &suspect))
             return true;
     }
     return false;
@@ -109,16 +140,24 @@ bool survive_vm_is_excluded_from_n_plus_k(const struct survive *x, int vm)
 {
     if (x->tied == NULL || x->l->m->vms[vm].home == MODEL_NONE)
         return false;
-    if (x->tied[vm] == 0)
-        x->tied[vm] = (uint8_t)(1 + !has_other_host(x, vm));
-    return x->tied[vm] == 2;
+    /* Without a rule about hosts, the answer is the same for every check of this model. */
+    struct lower *l = x->l;
+    if (l->tied == NULL)
+        l->tied = arena_array(&l->arena, (size_t)l->m->n_vms, sizeof *l->tied);
+    bool has_rule = l->place_rule_first[vm + 1] > l->place_rule_first[vm];
+    uint8_t *known = has_rule ? &x->tied[vm] : &l->tied[vm];
+    if (*known == 0)
+        *known = (uint8_t)(1 + !has_other_host(x, vm));
+    return *known == 2;
 }
 
 static bool peers_allow(const struct survive *x, int vm, int host)
 {
     if (x->rules == NULL)
         return true;
-    const struct restart_view view = {x->s->at, x->lost, x->restarted, x->s->n_on, x->took};
+    const struct restart_view view = {x->s->at,   x->lost,        x->restarted,
+                                      x->s->n_on, x->took,        x->head,
+                                      x->next,    x->s->alone_on, x->n_restarted_linked > 0};
     return restart_rules_allow(x->rules, &view, vm, host);
 }
 
@@ -152,6 +191,8 @@ void survive_take(struct survive *x, int vm, int host, int sign)
     for (size_t r = 0; r < n; r++)
         x->left[(size_t)host * n + r] -= sign * demand(x, vm, r);
     x->took[host] += sign;
+    if (restart_rules_has_peers(x->rules, vm))
+        x->n_restarted_linked += sign;
     x->restarted[vm] = sign > 0 ? host : -1;
 }
 
@@ -321,6 +362,11 @@ static void list_vms(struct survive *x, const int *lost, int n_lost, bool with_t
 void survive_collect_vms_of_failed_hosts(struct survive *x, const int *lost, int n_lost)
 {
     list_vms(x, lost, n_lost, false);
+}
+
+void survive_collect_all_vms_of_host(struct survive *x, int host)
+{
+    list_vms(x, &host, 1, true);
 }
 
 unsigned survive_try_bin_packing_strategies(struct survive *x, unsigned asked)

@@ -5,8 +5,7 @@
 #include "planner/core/constraints/survive.h"
 #include "planner/core/constraints/survive_rules.h"
 
-#define MARGIN_HOSTS 16
-#define PACKING_HOSTS 40 /* of a margin that is one packing */
+#define PACKING_HOSTS 40 /* of one margin */
 /* The shortfall reported for a VM that no amount of free memory would help. */
 #define NOWHERE ((int64_t)1 << 32)
 
@@ -38,9 +37,11 @@ struct survive {
     int *seen_at;     /* [vm] its host when stock was last taken */
     int *head, *next; /* [host], [vm] lists of the VMs by host; -1 ends a list */
     bool *changed;    /* [host] since its margin was last looked at */
+    bool *tighter;    /* [host] it has received a VM or gone down since then */
     int *margin;      /* [host * (PACKING_HOSTS + 1)] see survive_margin.c; NULL: not kept */
     struct restart_rules *rules; /* NULL: none count */
     int *restarted;              /* [vm] new host of a lost VM, or -1 */
+    int n_restarted_linked;      /* restarted VMs that are members of a rule between VMs */
     int *by_size;                /* all VMs, the largest first */
     int *vms;                    /* of the lost hosts, the largest first */
     int n_vms;
@@ -53,7 +54,7 @@ struct survive {
     /* [vm] caches whether the VM is tied to its host (survive.h): 0 is unknown, 1 is no, and 2 is
      * yes. The pointer is NULL if the reserve excludes no VM. */
     uint8_t *tied;
-    uint8_t **by_class;      /* [class][host] used instead of `answers`, or NULL */
+    bool by_class;           /* see survive_new_by_class() */
     struct answers *answers; /* [vm]; NULL: too many */
     uint8_t *answer;         /* their memory */
 };
@@ -96,6 +97,8 @@ void survive_sort_hosts_by_free_capacity(struct survive *x);
 
 /* Fills x->vms with the VMs on the lost hosts, except those that the N+k reserve excludes. */
 void survive_collect_vms_of_failed_hosts(struct survive *x, const int *lost, int n_lost);
+/* The same, including the excluded VMs. */
+void survive_collect_all_vms_of_host(struct survive *x, int host);
 /* Tries each packing strategy (enum way) in the bit mask `asked`, and returns the mask of those
  * that place all of x->vms. When checking a plan step, stops at the first strategy that fails. */
 unsigned survive_try_bin_packing_strategies(struct survive *x, unsigned asked);
@@ -107,7 +110,7 @@ int64_t survive_get_missing_capacity(struct survive *x, int depth);
 /* survive_plenty.c: is there so much room that no set of k hosts has to be examined? */
 bool survive_is_plenty(const struct survive *x);
 
-/* survive_margin.c: drop the margins that depend on a host in x->changed, and clear x->changed. */
+/* survive_margin.c: drop the margins that x->changed and x->tighter invalidate, and clear both. */
 void survive_margins_expire(struct survive *x);
 
 /* With only this host lost, is every way of packing its VMs certain to succeed? With x->by_class,

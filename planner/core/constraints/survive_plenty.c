@@ -124,7 +124,7 @@ static bool always_fits(struct plenty *p, int vm)
 bool survive_is_plenty(const struct survive *x)
 {
     size_t n = (size_t)x->s->in->n_resources, hosts = (size_t)x->s->in->n_hosts + 1;
-    if (x->k < 2 || (x->answers == NULL && x->by_class == NULL) || restart_rules_link_vms(x->rules))
+    if (x->k < 2 || (x->answers == NULL && !x->by_class) || restart_rules_link_vms(x->rules))
         return false;
     struct plenty p = {.x = x,
                        .lost = xcalloc(n + 1, sizeof *p.lost),

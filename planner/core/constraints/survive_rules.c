@@ -226,6 +226,17 @@ static bool is_member(const struct restart_rules *r, int vm, int rule)
     return ARRAY_CONTAINS(&r->rule[r->first[vm]], r->first[vm + 1] - r->first[vm], rule);
 }
 
+/* Returns true if a VM that already runs on the host has an exclusive rule that shuts vm out. */
+static bool resident_excludes(const struct restart_rules *r, const struct restart_view *view,
+                              int vm, int host)
+{
+    for (int v = view->head[host]; v >= 0; v = view->next[v])
+        for (int i = r->first[v]; i < r->first[v + 1]; i++)
+            if (r->l->in.rules[r->rule[i]].kind == INST_ALONE && !is_member(r, vm, r->rule[i]))
+                return true;
+    return false;
+}
+
 bool restart_rules_allow(const struct restart_rules *r, const struct restart_view *view, int vm,
                          int host)
 {
@@ -235,6 +246,8 @@ bool restart_rules_allow(const struct restart_rules *r, const struct restart_vie
     for (int i = r->first[vm]; i < r->first[vm + 1]; i++)
         if (!allows_member(in, view, &in->rules[r->rule[i]], vm, host))
             return false;
+    if (view->took[host] == 0 || !view->any_linked) /* no exclusive VM has restarted there */
+        return view->exclusive_on[host] == 0 || !resident_excludes(r, view, vm, host);
     for (int i = 0; i < r->n_exclusive; i++)
         if (!is_member(r, vm, r->exclusive[i]) &&
             members_near(in, view, &in->sets[in->rules[r->exclusive[i]].set], host) > 0)

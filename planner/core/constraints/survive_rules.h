@@ -12,11 +12,14 @@
 
 /* Where the VMs are while those of the lost hosts restart. */
 struct restart_view {
-    const int *at;        /* [vm] host before the loss, or -1 */
-    const bool *lost;     /* [host] */
-    const int *restarted; /* [vm] new host of a VM from a lost host, or -1 */
-    const int *n_on;      /* [host] VMs before the loss */
-    const int *took;      /* [host] VMs restarted there */
+    const int *at;          /* [vm] host before the loss, or -1 */
+    const bool *lost;       /* [host] */
+    const int *restarted;   /* [vm] new host of a VM from a lost host, or -1 */
+    const int *n_on;        /* [host] VMs before the loss */
+    const int *took;        /* [host] VMs restarted there */
+    const int *head, *next; /* [host], [vm] lists of each host's VMs before the loss; -1 ends one */
+    const int *exclusive_on; /* [host] exclusive rules with members there before the loss */
+    bool any_linked;         /* a member of a rule between VMs has restarted */
 };
 
 struct restart_rules;

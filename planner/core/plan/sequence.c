@@ -306,10 +306,11 @@ static void run(struct lower *l, struct state *s, int *target, int64_t n_plus, s
     struct worker w = {
         .l = l, .s = s, .limits = &l->m->limits, .n_plus = n_plus, .target = target, .out = q};
     w.parked = xcalloc((size_t)s->in->n_vms + 1, sizeof *w.parked);
-    w.survive = sequence_survive(l, s, n_plus);
     step_init(&w.step, l, s, l->p->deadline_ms);
     step_clear(&w.step, q->elapsed_ms);
     find_pending(&w);
+    if (w.n_pending > 0)
+        w.survive = sequence_survive(l, s, n_plus);
     while (w.n_pending > 0 && advance(&w))
         drop_arrived(&w);
     drop_arrived(&w);

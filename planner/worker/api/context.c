@@ -93,9 +93,7 @@ static bool survives(struct api *a, int view, int64_t n)
     struct model *m = view == API_SNAPSHOT ? NULL : applied_new(a->model, a->views[view].place);
     struct planner_problem p = {
         .model = m != NULL ? m : a->model, .mode = PLANNER_MOVES, .now = a->now, .n_plus = n};
-    struct places *x = places_new(&p);
-    bool yes = places_n_plus(x) == n;
-    places_free(x);
+    bool yes = places_reserve_holds(&p);
     model_free(m);
     return yes;
 }
