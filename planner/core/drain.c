@@ -10,6 +10,9 @@
 /* Hosts that room_make() may examine, for one VM and for the whole drain. */
 #define ROOM_EACH 20000
 #define ROOM_ALL 400000
+/* In a large fleet, make_way() looks for a new host for at most this many VMs, for each VM that
+ * fits nowhere. Each such search examines all hosts. */
+#define MAKE_WAY_TRIES 16
 
 struct waiting {
     int vm, hosts;
@@ -38,25 +41,60 @@ static int count_hosts(const struct solve *x, int vm, int most)
     return n;
 }
 
-static int64_t size_of(const struct solve *x, int vm)
+static int64_t block_demand(const struct solve *x, int vm, int resource)
 {
     int n;
     const int *vms = solve_block(x->l, vm, &n);
-    int64_t size = 0;
+    int64_t sum = 0;
     for (int i = 0; i < n; i++)
-        size += inst_demand(&x->l->in, vms[i])[LOWER_MEMORY];
-    return size;
+        sum += inst_demand(&x->l->in, vms[i])[resource];
+    return sum;
+}
+
+/* Returns false if the rule keeps vm off the host wherever w's block goes. */
+static bool departure_may_lift_rule(const struct solve *x, int rule, int vm, int w, int host)
+{
+    const struct state *s = x->s;
+    const struct inst_rule *r = &s->in->rules[rule];
+    int n;
+    const int *leaving = solve_block(x->l, w, &n);
+    for (int i = 0; i < n; i++)
+        if (state_rule_covers(s, rule, leaving[i]))
+            return true;
+    if (r->kind != INST_ALONE)
+        return false;
+    int64_t tolerated = s->violations_before[rule] - s->violations[rule];
+    int64_t members = state_count(s, r->set, host);
+    if (members > 0) /* vm would replace w as a VM that violates the rule */
+        return !state_rule_covers(s, rule, vm);
+    return s->n_on[host] - n <= tolerated;
+}
+
+/* Returns false if vm's block could not enter the host even after w's block has left. */
+static bool departure_may_help(const struct solve *x, int vm, int w, int host)
+{
+    for (int r = 0; r < x->s->in->n_resources; r++) {
+        int64_t needed = block_demand(x, vm, r), room = state_room(x->s, host, r);
+        if (needed > 0 && needed > room && needed > room + block_demand(x, w, r))
+            return false;
+    }
+    int n;
+    const int *vms = solve_block(x->l, vm, &n);
+    int rule = n == 1 ? state_broken_rule(x->s, vm, host) : state_broken_during(x->s, vms, n, host);
+    return rule < 0 || departure_may_lift_rule(x, rule, vm, w, host);
 }
 
 /* One block out of another's way: w leaves `host` for its own best host, so that vm can come. */
-static bool make_way(struct solve *x, int vm, int host)
+static bool make_way(struct solve *x, int vm, int host, int *tries)
 {
     const struct instance *in = x->s->in;
     const struct model_host *h = &x->l->m->hosts[host];
-    for (int i = 0; i < h->n_vms; i++) {
+    for (int i = 0; i<h->n_vms && * tries> 0; i++) {
         int w = h->vms[i];
-        if (x->s->at[w] != host || in->fixed[w] || x->l->block[w] != w || solve_out_of_effort(x))
+        if (x->s->at[w] != host || in->fixed[w] || x->l->block[w] != w ||
+            !departure_may_help(x, vm, w, host) || solve_out_of_effort(x))
             continue;
+        (*tries)--;
         int to = solve_best_host(x, w);
         if (to == MODEL_NONE)
             continue;
@@ -73,9 +111,10 @@ static bool make_way(struct solve *x, int vm, int host)
 static bool squeeze_in(struct solve *x, int vm)
 {
     const struct instance *in = x->s->in;
-    for (int h = 0; h < in->n_hosts && !solve_out_of_effort(x); h++)
+    int tries = in->n_hosts > LOWER_LARGE_FLEET_HOSTS ? MAKE_WAY_TRIES : INT32_MAX;
+    for (int h = 0; h < in->n_hosts && tries > 0 && !solve_out_of_effort(x); h++)
         if (!in->closed[h] && h != in->initial[vm] && in->allowed(in->allowed_ctx, vm, h) &&
-            make_way(x, vm, h))
+            make_way(x, vm, h, &tries))
             return true;
     return false;
 }
@@ -230,9 +269,10 @@ void solve_drain(struct solve *x)
             if (x->l->movable[vm] != FIT_OK)
                 solve_explain_vm(x, vm);
             else if (x->l->block[vm] == vm)
-                list[n++] = (struct waiting){
-                    vm, count_hosts(x, vm, 32), size_of(x, vm), lower_tier(x->p, vm),
-                    x->p->vm_cost != NULL ? known_or_zero(x->p->vm_cost[vm]) : 0};
+                list[n++] =
+                    (struct waiting){vm, count_hosts(x, vm, 32), block_demand(x, vm, LOWER_MEMORY),
+                                     lower_tier(x->p, vm),
+                                     x->p->vm_cost != NULL ? known_or_zero(x->p->vm_cost[vm]) : 0};
         }
     }
     if (n == 0)

@@ -273,7 +273,12 @@ bool room_make(struct solve *x, const bool *takes, int vm, int64_t effort, int64
     r.work = in->n_vms / 64; /* for the roster */
     roster_init(&r.roster, x->s);
     random_seed(&r.rng, x->p->seed + (uint64_t)vm + (uint64_t)x->s->evaluations);
+    /* No displaced VM stays in limbo. Scoring it there would make the policy's view of the cluster
+     * undo and redo all moves of the plan, for each displaced VM. */
+    if (r.limbo == in->initial[vm] && !takes[r.limbo])
+        x->l->verdicts->holding_host = r.limbo;
     bool found = search(&r, takes, vm, MIN(effort, *budget) + r.work);
+    x->l->verdicts->holding_host = MODEL_NONE;
     *budget -= r.work;
     x->s->evaluations += r.work;
     roster_done(&r.roster);

@@ -61,6 +61,9 @@ void solve_move_block(struct solve *x, int vm, int host)
 /* A policy scores about this many pairs in one search, and at least this many hosts for each VM. */
 #define SCORED_PAIRS 20000
 #define SCORED_LEAST 8
+/* In a large fleet, a VM that has a destination stops looking for a better one after the policy has
+ * rejected this many hosts. */
+#define REJECTED_MAX 32
 
 struct choice {
     int host;
@@ -120,6 +123,36 @@ static int hosts_to_score(const struct solve *x)
     return MAX(SCORED_PAIRS / vms, SCORED_LEAST);
 }
 
+/* Restores the order of a binary min-heap below position i. */
+static void sift_down(struct choice *heap, int n, int i)
+{
+    struct choice moved = heap[i];
+    for (int child; (child = 2 * i + 1) < n; i = child) {
+        if (child + 1 < n && by_rank(&heap[child + 1], &heap[child]) < 0)
+            child++;
+        if (by_rank(&moved, &heap[child]) < 0)
+            break;
+        heap[i] = heap[child];
+    }
+    heap[i] = moved;
+}
+
+/* Returns the i-th best of the n results of list_choices(), for i = 0, 1, 2 and so on. Usually only
+ * the first few are needed, so the rest of the list becomes a heap instead of being sorted. */
+static struct choice next_choice(struct choice *list, int n, int i)
+{
+    struct choice *heap = list + 1;
+    int left = n - i;
+    if (i == 0)
+        return list[0];
+    for (int k = left / 2 - 1; i == 1 && k >= 0; k--)
+        sift_down(heap, left, k);
+    struct choice best = heap[0];
+    heap[0] = heap[left - 1];
+    sift_down(heap, left - 1, 0);
+    return best;
+}
+
 static int choose(struct solve *x, int vm, bool tight)
 {
     _cleanup_(freep) struct choice *list = xmalloc(((size_t)x->l->in.n_hosts + 1) * sizeof *list);
@@ -127,16 +160,19 @@ static int choose(struct solve *x, int vm, bool tight)
     int n = list_choices(x, vm, tight, list);
     bool scores = x->p->judge != NULL && !x->p->judge_only_filters && !tight;
     verdicts_enter(x->l->verdicts, x->s->at);
+    int rejections_left = x->l->in.n_hosts > LOWER_LARGE_FLEET_HOSTS ? REJECTED_MAX : n;
     for (int i = 0, wanted = scores ? hosts_to_score(x) : 1; i < n && wanted > 0; i++) {
-        if (i == 1)
-            qsort(list + 1, (size_t)n - 1, sizeof *list, by_rank);
-        if (!solve_policy_accepts(x, vm, list[i].host))
+        struct choice next = next_choice(list, n, i);
+        if (!solve_policy_accepts(x, vm, next.host)) {
+            if (best.host != MODEL_NONE && --rejections_left == 0)
+                break;
             continue;
+        }
         wanted--;
         if (scores)
-            list[i].rank = solve_block_delta(x, vm, list[i].host);
-        if (list[i].rank != STATE_INFEASIBLE && by_rank(&list[i], &best) < 0)
-            best = list[i];
+            next.rank = solve_block_delta(x, vm, next.host);
+        if (next.rank != STATE_INFEASIBLE && by_rank(&next, &best) < 0)
+            best = next;
     }
     return best.host;
 }

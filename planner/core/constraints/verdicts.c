@@ -10,6 +10,7 @@ void verdicts_init(struct verdicts *v, const struct planner_problem *p)
     *v = (struct verdicts){.judge = p->judge,
                            .state = p->judge_state,
                            .ctx = p->judge_ctx,
+                           .holding_host = MODEL_NONE,
                            .n_hosts = (uint64_t)p->model->n_hosts};
 }
 
@@ -137,7 +138,7 @@ const struct planner_verdict *verdicts_ask(struct verdicts *v, int vm, int host)
     struct verdict_slot *slot = slot_of(v, vm, host, &key);
     if (slot->refusal != NULL && slot->opened == v->opened && !v->lenient)
         return slot->refusal;
-    if (v->judge == NULL || v->deferred)
+    if (v->judge == NULL || v->deferred || host == v->holding_host)
         return NULL;
     static const struct planner_verdict not_asked = {
         .reject = true, .code = "NOT_ASKED", .message = "the policy did not evaluate this move"};

@@ -27,6 +27,7 @@ struct verdicts {
     bool lenient;                       /* refusals of the steps do not count for now */
     bool deferred;     /* the policy is left out for now; verdicts_ask_now() follows */
     bool closed;       /* what was not asked before is not asked now, and refused */
+    int holding_host;  /* holds displaced VMs during a search, so is never judged; or MODEL_NONE */
     int *at;           /* [vm] the placement that is followed, or NULL; owned */
     unsigned *changed; /* [host] `moves` when a VM last came or left; owned */
     unsigned moves;    /* that were followed */

@@ -12,6 +12,8 @@
 #define EFFORT_MANY 20000
 /* For sending single moves elsewhere. */
 #define EFFORT_SINGLES 200000
+/* In a large fleet, these efforts shrink with the square of the size, relative to this size. */
+#define EFFORT_HOSTS 64
 /* Plans with more pairs of units and hosts are left as they are; with fewer where every step is
  * asked whether hosts could be lost, which takes far longer than a move. */
 #define PAIRS_MAX 100000
@@ -29,6 +31,11 @@ struct refiner {
 
 static void allow(struct refiner *x, int64_t effort)
 {
+    /* The bounds look at every host for each evaluation, and a search of all plans cannot finish in
+     * a large fleet anyway. */
+    int64_t hosts = x->j.l->in.n_hosts;
+    if (hosts > LOWER_LARGE_FLEET_HOSTS)
+        effort = effort * EFFORT_HOSTS * EFFORT_HOSTS / (hosts * hosts);
     x->j.limit = MIN(x->j.work + effort, x->effort);
 }
 

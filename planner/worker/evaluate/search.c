@@ -27,6 +27,8 @@
 /* The effort of the short search that a waiting plan is compared with, for each of its moves. This
  * is about a fifth of a full search. */
 #define RECHECK_EFFORT_PER_MOVE 5000
+/* Few VMs move between two questions, so placements are compared in blocks of this many VMs. */
+#define SHOWN_BLOCK 64
 
 const struct pair *evaluation_refused(const struct evaluation *e, int vm, int host)
 {
@@ -74,9 +76,15 @@ void evaluation_show(struct evaluation *e, const int *at)
     for (int v = 0; at == NULL && e->n_shown > 0 && v < m->n_vms; v++)
         if (e->at_shown[v] != m->vms[v].host)
             evaluation_place(e, v, m->vms[v].host);
-    for (int v = 0; at != NULL && v < m->n_vms; v++)
-        if (at[v] >= 0 && (e->at_shown == NULL || at[v] != e->at_shown[v]))
-            evaluation_place(e, v, at[v]);
+    for (int first = 0; at != NULL && first < m->n_vms; first += SHOWN_BLOCK) {
+        int end = MIN(first + SHOWN_BLOCK, m->n_vms);
+        if (e->at_shown != NULL &&
+            memcmp(&at[first], &e->at_shown[first], (size_t)(end - first) * sizeof *at) == 0)
+            continue;
+        for (int v = first; v < end; v++)
+            if (at[v] >= 0 && (e->at_shown == NULL || at[v] != e->at_shown[v]))
+                evaluation_place(e, v, at[v]);
+    }
 }
 
 /* Lua's view follows only when a question is asked. */
