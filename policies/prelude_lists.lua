@@ -151,8 +151,22 @@ function methods.contains(self, o)
     return false
 end
 
-function methods.any(self, test) return #self:where(test) > 0 end
-function methods.all(self, test) return #self:where(test) == #self end
+-- These stop at the first element that decides the answer, so that nested calls stay cheap in a large fleet.
+function methods.any(self, test)
+    if type(test) ~= "function" then return #self:where(test) > 0 end
+    for i = 1, #self do
+        if test(self[i]) then return true end
+    end
+    return false
+end
+
+function methods.all(self, test)
+    if type(test) ~= "function" then return #self:where(test) == #self end
+    for i = 1, #self do
+        if not test(self[i]) then return false end
+    end
+    return true
+end
 
 -- ---- what was measured before: samples, the oldest first, false where one is missing; .every
 -- seconds each, the last of them .ended seconds ago

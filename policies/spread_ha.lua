@@ -19,10 +19,10 @@ end
 
 -- The replicas that share this host with another replica of their service.
 local function crowded(c, host)
-    return host.vms:where(function(vm)
-        local service = vm.state == "running" and vm.tags[c.params.tag]
-        return service and #replicas_on(c, host, service) > 1
-    end)
+    local tag, count = c.params.tag, {}
+    local replicas = host.vms:where(function(vm) return vm.tags[tag] and vm.state == "running" end)
+    for _, vm in ipairs(replicas) do count[vm.tags[tag]] = (count[vm.tags[tag]] or 0) + 1 end
+    return replicas:where(function(vm) return count[vm.tags[tag]] > 1 end)
 end
 
 local function can_spread(c, vm)
@@ -93,6 +93,11 @@ local function square(percent) return percent * percent / 20 end
 
 -- Of equal replicas, the first one by name stays. The others go to the hosts with the most free capacity.
 function P.objective(c)
+    local stays = {}
+    for _, host in ipairs(hosts or c.hosts) do
+        local first = crowded(c, host):sort_by("name"):first()
+        if first then stays[first] = true end
+    end
     return {
         n_plus = c.params.n_plus, goal = makes_room and "secure" or nil, host_cost = { cpu = square, mem = square },
         no_return = duration("6h"),
@@ -103,7 +108,7 @@ function P.objective(c)
             if math.max(h.cpu.psi or 0, h.mem.psi or 0) < 10 then return nil end
             return reject("PRESSURE", "%s is under CPU or memory pressure", h.name)
         end,
-        move_cost = function(vm) return vm.host and crowded(c, vm.host):sort_by("name"):first() == vm and 100 or 0 end,
+        move_cost = function(vm) return stays[vm] and 100 or 0 end,
     }
 end
 

@@ -213,6 +213,9 @@ static void lists_do_what_they_say(void **state)
     check("c.hosts:take(2):count()", "2");
     check("c.hosts:any{ state = 'offline' }", "true");
     check("c.hosts:all{ state = 'up' }", "false");
+    /* Both stop at the first element that decides the answer. */
+    check("c.hosts:any(function(h) return assert(h == c.hosts[1]) end)", "true");
+    check("c.hosts:all(function(h) return not assert(h == c.hosts[1]) end)", "false");
 }
 
 int main(void)
