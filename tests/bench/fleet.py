@@ -2,7 +2,7 @@
 """Generate a snapshot of a fleet with 12 VMs per host. The same arguments give the same snapshot.
 
 Hosts have three sizes and stand in racks of 20. The first three hosts are voters. Every scenario has
-replicas (tag "ha") and anti-affinity rules; only the scenario of that name violates them.
+replicas (tag "ha") and anti-affinity rules; only the scenario of that name and the mixed ones violate them.
 """
 import argparse
 import json
@@ -26,6 +26,9 @@ SCENARIOS = {
     "night": "low load at 01:30 UTC",
     "replicas": "3 % of the hosts run two replicas of one service",
     "rules": "a tenth of the anti-affinity rules are violated",
+    "mixed": "hot, alert, drain, replicas and rules at once, with six rule types and dissimilar hosts and VMs",
+    "mixed-busy": "mixed, and 3 % of the hosts are above 90 % CPU",
+    "mixed-night": "mixed at 01:30 UTC with low load, and without the drain, which would suspend standby",
 }
 
 
@@ -74,8 +77,65 @@ def load_of(scenario: str, affected: bool, rng: random.Random) -> float:
     return rng.uniform(0.25, 0.5)
 
 
-def fleet(n_hosts: int, scenario: str = "calm", seed: int = 1, n_plus: int = 0) -> Json:
-    rng = random.Random(seed)
+def mixed_host(number: int, scenario: str, rng: random.Random) -> tuple[Json, list[Json]]:
+    """Return a host and its VMs. Of every 25 hosts, one is empty and one has a single VM."""
+    host = make_host(number, rng)
+    host["cpu"]["model"] = "EPYC-Rome" if number % 10 > 6 else "EPYC-Milan"
+    host |= {"storage": ["ceph"], "networks": ["br0"], "arch": "x86_64", "qemu": "7.2.22"}
+    is_hot = number % 33 == 6
+    load = load_of("hot" if is_hot else scenario.removeprefix("mixed-"), is_hot or number % 33 == 20, rng)
+    vms = make_vms(host, number, load, rng)[:{23: 0, 24: 1}.get(number % 25)]
+    for vm in vms:
+        vm |= {"cpu_model": rng.choice(("EPYC-Rome", host["cpu"]["model"])), "storage": ["ceph"], "networks": ["br0"]}
+        oddity = rng.randrange(100)
+        if oddity == 0:
+            vm["devices"] = ["pci:0000:3b:00.0"]
+        elif oddity == 1:
+            vm["hold_until"] = "2026-11-25T00:00:00Z"
+        elif oddity == 2:
+            vm["local_disk_mib"] = 20480
+        elif oddity < 7 and sum(v["memory_mib"] for v in vms) + 65536 < host["memory"]["total_mib"]:
+            vm["memory_mib"] = 65536
+    for vm in vms[:2 if number % 33 == 12 else 1]:
+        vm["tags"] = {"ha": f"service{number // 3}"}
+    set_load(host, sum(vm["cpu_used_cores"] for vm in vms), rng.choice((1.5, 1.5, 1.85)) if is_hot else 1.0)
+    host["memory"]["used_mib"] = sum(vm["memory_mib"] for vm in vms)
+    if number % 250 == 5 and scenario != "mixed-night":
+        host["state"] = "draining"
+    if number % 100 == 15:
+        host["alerts"] = [{"name": "DiskSlow", "since": "2026-11-24T01:20:00Z", "labels": {}}]
+    return host, vms
+
+
+def mixed_rule(own: list[Json], hosts: list[Json], vms: list[Json], rng: random.Random) -> Json:
+    """Return a rule about a VM of one host. Some of these rules are violated, and some leave a VM no other host."""
+    if len(own) == 1:
+        return {"type": "exclusive", "vms": [own[0]["name"]]}
+    first, second = (vm["name"] for vm in rng.sample(own[2:], 2))
+    group = sorted({first, *(vm["name"] for vm in rng.sample(vms, 3))})
+    some_hosts = sorted({own[0]["host"], *(host["name"] for host in rng.sample(hosts, min(8, len(hosts))))})
+    choices: list[Json] = [
+        {"type": "anti-affinity", "vms": group},
+        {"type": "anti-affinity", "vms": [first, second]},
+        {"type": "anti-affinity", "vms": group, "scope": "failure_domain", "enforcement": "should"},
+        {"type": "spread", "vms": group, "scope": "failure_domain", "minimum": 3},
+        {"type": "affinity", "vms": [first, second]},
+        {"type": "run-on", "vms": [first], "hosts": some_hosts},
+        {"type": "not-on", "vms": group, "hosts": some_hosts[1:]},
+        {"type": "keep", "vms": [first]},
+    ]
+    return rng.choice(choices)
+
+
+def mixed_fleet(n_hosts: int, scenario: str, rng: random.Random) -> Json:
+    made = [mixed_host(number, scenario, rng) for number in range(n_hosts)]
+    hosts, vms = [host for host, _ in made], [vm for _, own in made for vm in own]
+    rules = [mixed_rule(own, hosts, vms, rng) | {"name": f"rule{number}"}
+             for number, (_, own) in enumerate(made) if len(own) == 1 or (own and number % 5 == 0)]
+    return {"hosts": hosts, "vms": vms, "rules": rules}
+
+
+def uniform_fleet(n_hosts: int, scenario: str, rng: random.Random) -> Json:
     hosts: list[Json] = []
     vms: list[Json] = []
     rules: list[Json] = []
@@ -98,14 +158,19 @@ def fleet(n_hosts: int, scenario: str = "calm", seed: int = 1, n_plus: int = 0) 
             rules.append({"name": f"apart{h}", "type": "anti-affinity", "vms": [f"vm{h}-2", f"vm{other}-3"]})
         hosts.append(host)
         vms += mine
-    return {"schema": "skein.snapshot/1", "seed": seed, "hosts": hosts, "vms": vms, "rules": rules,
-            "taken_at": "2026-11-24T01:30:00Z" if scenario == "night" else "2026-11-24T12:00:00Z",
+    return {"hosts": hosts, "vms": vms, "rules": rules}
+
+
+def fleet(n_hosts: int, scenario: str = "calm", seed: int = 1, n_plus: int = 0) -> Json:
+    make = mixed_fleet if scenario.startswith("mixed") else uniform_fleet
+    return {"schema": "skein.snapshot/1", "seed": seed, **make(n_hosts, scenario, random.Random(seed)),
+            "taken_at": "2026-11-24T01:30:00Z" if scenario.endswith("night") else "2026-11-24T12:00:00Z",
             "limits": {"n_plus": n_plus}}
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter,
-                                     epilog="\n".join(f"  {name:9} {what}" for name, what in SCENARIOS.items()))
+                                     epilog="\n".join(f"  {name:11} {what}" for name, what in SCENARIOS.items()))
     parser.add_argument("hosts", type=int)
     parser.add_argument("scenario", nargs="?", choices=SCENARIOS, default="calm")
     parser.add_argument("--seed", type=int, default=1)

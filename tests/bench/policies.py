@@ -1,8 +1,9 @@
 #!/usr/bin/env -S python3 -B
 """Measure every shipped policy and `skein survey` on generated fleets (see fleet.py).
 
-Each run must do its job within 1 CPU second plus 1 per 1,000 hosts, and within 1 GiB. The CPU time includes
-reading the snapshot and checking the plan. The exit status is 1 if any run misses a target.
+Each policy runs on a uniform fleet with the one condition that it handles, and on mixed fleets that have rules, hot
+hosts and a drain at once. A policy may take 1 CPU second plus five times as long as reading the same snapshot, and the
+survey twice that. Each run must also do its job within 1 GiB. The exit status is 1 if any run misses a target.
 """
 import argparse
 import collections
@@ -14,10 +15,15 @@ import sys
 import tempfile
 from typing import Callable
 
-from fleet import Json, fleet
+from fleet import SCENARIOS, Json, fleet
 
 REPO = pathlib.Path(__file__).resolve().parents[2]
 MEMORY_LIMIT_MIB = 1024
+# A policy that never triggers, to measure how long it takes to read a snapshot.
+IDLE_POLICY = '''local P = policy { name = "idle", api = 1, goal = "balance" }
+function P.trigger() return false, "idle" end
+return P
+'''
 Outcome = tuple[bool, str]  # whether the job is done, and what was done
 
 
@@ -93,6 +99,27 @@ JOBS: dict[str, tuple[str, Callable[[Json, Json], Outcome]]] = {
 }
 
 
+def acted(_: Json, plan: Json) -> Outcome:
+    """A mixed fleet has VMs that cannot move, so the job is to act without running out of time."""
+    standby, stopped_by = len(actions(plan, "standby")), plan["body"]["stopped_by"]
+    done = stopped_by != "clock" and len(actions(plan)) + standby > 0
+    return done, f"search ended ({stopped_by}), {standby} hosts put in standby"
+
+
+def surveyed(snapshot: Json, advice: Json) -> Outcome:
+    covered = sum("loss" in h and "works" in h for h in advice["hosts"])
+    return covered == sum(h["state"] == "up" for h in snapshot["hosts"]), f"{covered} hosts assessed"
+
+
+Job = tuple[str, Callable[[Json, Json], Outcome]]  # a policy or the survey, and the judge of its result
+MIXED_JOBS: dict[str, list[Job]] = {
+    "mixed": [("thermal_relief", acted), ("alert_relief", acted), ("maintenance_drain", acted), ("spread_ha", acted),
+              ("enforce_rules", acted), ("survey", surveyed)],
+    "mixed-busy": [("balance", acted), ("consolidation", acted)],
+    "mixed-night": [("consolidation", acted), ("night_consolidation", acted)],
+}
+
+
 def measure(command: list[str], work: pathlib.Path) -> tuple[int, float, int]:
     """Return the exit status, the CPU seconds, and the peak MiB of the largest process."""
     usage = work / "usage"
@@ -103,10 +130,8 @@ def measure(command: list[str], work: pathlib.Path) -> tuple[int, float, int]:
     return status, float(user) + float(system), int(kib) // 1024
 
 
-def run(args: argparse.Namespace, name: str, n_hosts: int, work: pathlib.Path) -> bool:
-    scenario, judge = JOBS[name]
-    snapshot = fleet(n_hosts, scenario, args.seed, args.n_plus)
-    (work / "snapshot.json").write_text(json.dumps(snapshot))
+def run(args: argparse.Namespace, job: Job, snapshot: Json, read_seconds: float, work: pathlib.Path) -> bool:
+    name, judge = job
     words = ["survey", "-o", "advice"] if name == "survey" else \
         ["plan", "make", "-o", "json", "--policy", f"{args.policies}/{name}.lua"]
     status, seconds, mib = measure([args.skein, *words, "--snapshot", str(work / "snapshot.json")], work)
@@ -116,9 +141,27 @@ def run(args: argparse.Namespace, name: str, n_hosts: int, work: pathlib.Path) -
         what += f" by {len(actions(result))} moves" if name != "survey" else ""
     else:
         done, what = False, (work / "err").read_text().strip()[-120:]
-    ok = done and seconds <= 1 + n_hosts / 1000 and mib <= MEMORY_LIMIT_MIB
-    print(f"{name:20} {n_hosts:6} {seconds:7.2f} {mib:5}  {'ok' if ok else 'MISSED':6}  {what}", flush=True)
+    limit = (1 + 5 * read_seconds) * (2 if name == "survey" else 1)
+    ok = done and seconds <= limit and mib <= MEMORY_LIMIT_MIB
+    print(f"  {name:20} {seconds:7.2f} {limit:7.2f} {mib:5}  {'ok' if ok else 'MISSED':6}  {what}", flush=True)
     return ok
+
+
+def run_fleet(args: argparse.Namespace, n_hosts: int, scenario: str, seed: int, work: pathlib.Path) -> bool:
+    uniform = [(name, judge) for name, (needed, judge) in JOBS.items() if needed == scenario]
+    jobs = [job for job in MIXED_JOBS.get(scenario, uniform) if job[0] in args.only]
+    if not jobs:
+        return True
+    snapshot = fleet(n_hosts, scenario, seed, args.n_plus)
+    (work / "snapshot.json").write_text(json.dumps(snapshot))
+    (work / "idle.lua").write_text(IDLE_POLICY)
+    status, seconds, _ = measure([args.skein, "plan", "make", "-o", "json", "--policy", str(work / "idle.lua"),
+                                  "--snapshot", str(work / "snapshot.json")], work)
+    if status != 0:
+        sys.exit(f"cannot read the generated snapshot: {(work / 'err').read_text().strip()}")
+    print(f"{n_hosts} hosts, {scenario}, seed {seed}: read in {seconds:.2f} s", flush=True)
+    results = [run(args, job, snapshot, seconds, work) for job in jobs]
+    return all(results)
 
 
 def main() -> None:
@@ -128,12 +171,15 @@ def main() -> None:
     parser.add_argument("--policies", default=str(REPO / "policies"), help="directory of the shipped policies")
     parser.add_argument("--hosts", type=int, nargs="+", default=[300, 3000, 10000])
     parser.add_argument("--only", nargs="+", choices=JOBS, default=list(JOBS))
-    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--scenarios", nargs="+", choices=SCENARIOS, default=list(SCENARIOS))
+    parser.add_argument("--seed", type=int, nargs="+", default=[1, 2, 3], help="uniform fleets use only the first")
     parser.add_argument("--n-plus", type=int, default=0)
     args = parser.parse_args()
-    print(f"{'':20} {'HOSTS':>6} {'CPU S':>7} {'MIB':>5}")
+    print(f"{'':22} {'CPU S':>7} {'LIMIT':>7} {'MIB':>5}")
     with tempfile.TemporaryDirectory() as work:
-        results = [run(args, name, n, pathlib.Path(work)) for n in args.hosts for name in args.only]
+        results = [run_fleet(args, n, scenario, seed, pathlib.Path(work))
+                   for n in args.hosts for scenario in args.scenarios
+                   for seed in (args.seed if scenario in MIXED_JOBS else args.seed[:1])]
     sys.exit(0 if all(results) else 1)
 
 
