@@ -186,7 +186,8 @@ int codec_unpack(const ProtobufCMessageDescriptor *descriptor, const char *what,
 {
     size_t budget = memory_for(len);
     ProtobufCAllocator allocator = codec_capped_allocator(&budget);
-    if (len > 128u * CODEC_FRAME_MAX)
+    if (len >
+        (descriptor == &skein__state_image__descriptor ? CODEC_IMAGE_MAX : 128u * CODEC_FRAME_MAX))
         return err_set(err, ERR_LIMIT, "%s of %zu bytes is too large", what, len);
     ProtobufCMessage *m = protobuf_c_message_unpack(descriptor, &allocator, len, bytes);
     if (m == NULL)

@@ -40,6 +40,11 @@
       "as an admin, run: skein ha enable")                                                         \
     X(INVENTORY_FULL, "warning", "the VM inventory is full",                                       \
       "undefine unused VMs, or delete the VMs of scrapped hosts with skein ha forget")             \
+    X(TABLE_FILLING, "warning", "a table of the cluster state is nearly full",                     \
+      "remove unused entries, as the message describes")                                           \
+    X(SNAPSHOT_NOT_STORED, "warning", "the snapshot of a plan was not stored",                     \
+      "the plan still runs, but cannot be replayed; if the snapshot was not too large, check the " \
+      "disk of the agent's state directory")                                                       \
     X(NO_WITNESS, "info", "a two-host cluster has no witness",                                     \
       "add a third machine with skein setup --witness")                                            \
     X(FENCE_BLOCKED, "warning", "an unreachable host cannot be fenced",                            \
