@@ -71,6 +71,8 @@ or removing the agent does not affect a running VM or a running migration.
 
 %prep
 %setup -q
+# The package contains the manual as Markdown, so that the build does not need MkDocs.
+rm -r docs/site
 
 %build
 %if %{undefined skein_built}
@@ -116,7 +118,7 @@ fi
 
 %files
 %license LICENSE
-%doc README.md
+%doc README.md docs
 %{_bindir}/skein
 %{_bindir}/skein-sim
 %dir %{_prefix}/lib/skein

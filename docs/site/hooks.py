@@ -1,6 +1,8 @@
 """MkDocs hooks that turn the pages, which are written to be read on a forge, into a site."""
+import json
 import os
 import re
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +15,17 @@ SECTIONS = {
     "development": "Development",
 }
 LINK = re.compile(r"(?<!!)\[([^]\n]+)\]\(([^)#\s:]+)(#[^)\s]*)?\)")
+# A page that is opened from a file may neither fetch the search index nor start a worker from another file.
+# This script therefore contains both. Material 8 reads __search, and Material 9 reads __index from this file name.
+LOCAL_SEARCH_PATH = "search/search_index.js"
+LOCAL_SEARCH = """var __index = %s;
+var __search = {index: Promise.resolve(__index)};
+if (location.protocol === "file:") {
+    window.Worker = class extends Worker {
+        constructor() { super(URL.createObjectURL(new Blob([%s], {type: "text/javascript"}))); }
+    };
+}
+"""
 
 
 def anchor(heading: str, _separator: str = "-") -> str:
@@ -56,3 +69,19 @@ def on_page_markdown(markdown: str, page: Any, config: Any, files: Any) -> str:
     markdown = re.sub(r"^( *)<!-- not tested: (.*) -->$", r"\1<small>Not run by a test: \2</small>\n", markdown,
                       flags=re.M)
     return LINK.sub(outside, markdown)
+
+
+def on_post_page(output: str, page: Any, config: Any) -> str:
+    to_root = "../" * page.url.count("/")
+    return output.replace("</head>", f'<script src="{to_root}{LOCAL_SEARCH_PATH}"></script></head>', 1)
+
+
+def on_post_build(config: Any) -> None:
+    """Make the search work without a web server, and remove the files that no reader needs."""
+    site = Path(config["site_dir"])
+    index = (site / "search/search_index.json").read_text(encoding="utf-8")
+    worker = next(site.glob("assets/javascripts/workers/search*.js")).read_text(encoding="utf-8")
+    (site / LOCAL_SEARCH_PATH).write_text(LOCAL_SEARCH % (index, json.dumps(worker)), encoding="utf-8")
+    shutil.rmtree(site / "assets/javascripts/lunr", ignore_errors=True)  # stemmers for other languages
+    for unused in [*site.rglob("*.map"), *site.glob("sitemap.xml*")]:
+        unused.unlink()

@@ -4,7 +4,6 @@ site_name: Skein
 docs_dir: ..
 site_dir: ../../build/site
 use_directory_urls: false
-strict: true
 hooks: [hooks.py]
 theme:
   name: material

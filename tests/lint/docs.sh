@@ -18,5 +18,5 @@ found=$(cd "$scratch" && { "${check[@]}" docs/how-to/bad.md || :; } | cut -d: -f
 
 mapfile -t pages < <(git ls-files --cached --others --exclude-standard '*.md' | while read -r page; do [ ! -f "$page" ] || echo "$page"; done)
 "${check[@]}" "${pages[@]}"
-/usr/bin/python3 -m mkdocs build -f docs/site/mkdocs.yml -d "$scratch/site" >"$scratch/log" 2>&1 || { cat "$scratch/log" && exit 1; }
+/usr/bin/python3 -m mkdocs build --strict -f docs/site/mkdocs.yml -d "$scratch/site" >"$scratch/log" 2>&1 || { cat "$scratch/log" && exit 1; }
 echo "docs: ${#pages[@]} pages checked, and the site builds"

@@ -15,3 +15,6 @@ check "they have the programs, their unit and the policies" eval 'dpkg -c "$WORK
 needs_libvirtd() { dpkg-deb --field "$WORK"/packages/skein-agent_*.deb Depends Recommends | has -E 'libvirt-daemon(-system)?( |,|$)'; }
 check "the agent's package does not install libvirtd" fails needs_libvirtd
 check "a survey needs the commands' package only" eval 'dpkg -c "$WORK"/packages/skein_*.deb | has "/usr/lib/skein/skein-libvirt.so"'
+manual_has() { dpkg-deb --fsys-tarfile "$WORK"/packages/skein_*.deb | tar -xO "./usr/share/doc/skein/html/$1" | has "$2"; }
+check "the package has the manual" manual_has index.html search/search_index.js
+check "and its search index" manual_has search/search_index.js host-passthrough
