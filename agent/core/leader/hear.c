@@ -19,11 +19,13 @@ static void hear_not_started(struct run *r, const struct plan_item *item, bool f
     Skein__ActionState state = plan_item_state(item);
     bool is_last_word = final || (state != PERMITTED && item->move->definition_digest != NULL);
     /* What held it up while the permit lasted, as a destination's certificate; that a permit ran
-     * out says nothing. */
+     * out is only the last resort. */
     enum err_code why = report->code != NULL ? err_from_name(report->code) : ERR_OK;
-    if (is_last_word && why != ERR_OK && why != ERR_EXPIRED && r->err.code == ERR_OK &&
-        report->message != NULL)
+    if (is_last_word && why != ERR_OK && why != ERR_EXPIRED &&
+        (r->err.code == ERR_OK || r->err.code == ERR_EXPIRED) && report->message != NULL)
         err_set_cause(&r->err, why, cause_received(report->cause), "%s: %s", host, report->message);
+    else if (final && why == ERR_EXPIRED && r->err.code == ERR_OK && report->message != NULL)
+        err_set(&r->err, ERR_TIMEOUT, "%s did not start the action: %s", host, report->message);
     if (state == PERMITTED && final)
         r->not_started = true;
     else if (state == RUNNING || state == UNKNOWN)
