@@ -1,4 +1,5 @@
 /* node_own.c - this host: observed, completed, told. */
+#include "agent/core/execution/guest_check.h"
 #include "agent/core/node_priv.h"
 #include "proto/codec.h"
 
@@ -247,6 +248,7 @@ static void take_detail(struct node *node, struct step *s, const struct hv_resul
                           detail);
         if (!first && vms_changed(before, detail))
             node->detail_at = s->now.mono; /* until then, the leader has the VM on the wrong host */
+        guest_check_report(node->exec, s->now.wall, detail->capability);
         complete_summary(node, s, detail->summary);
         view_detail(node->view, detail, s->now, true);
         if (!detail->partial) /* otherwise, the claim of a VM that is starting would be released */

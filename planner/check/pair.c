@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "planner/check/connectivity.h"
 #include "planner/check/site_pairs.h"
 #include "planner/check/world.h"
 #include "proto/base/texts.h"
@@ -493,7 +494,7 @@ static const char *lasting_problem(const struct world *w, const struct w_vm *vm,
         return "the VM has more vCPUs than the host has cores";
     if (!needs_met(vm, there, copy))
         return "the destination lacks a file, device or other resource that the VM needs";
-    return NULL;
+    return stopped ? NULL : connectivity_problem(vm, from, there);
 }
 
 static const char *pair_problem(const struct world *w, const struct w_vm *vm, int source, int h,

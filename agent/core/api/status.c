@@ -5,6 +5,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/network_health.h"
 #include "agent/core/api/status_definitions.h"
 #include "agent/core/fleet/duplicate_vm.h"
 #include "agent/core/fleet/idle_guards.h"
@@ -603,6 +604,7 @@ json_t *api_status(const struct api_context *c)
     if (api_leads(c)) {
         check_copies(c, health);
         api_add_definition_findings(c, health);
+        api_check_networks(c, health);
         put_managed(c, o);
         put_duty(c, o, health);
     }

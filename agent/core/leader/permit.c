@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/core/fleet/concurrency.h"
+#include "agent/core/fleet/connectivity.h"
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/drive_pass.h"
 #include "agent/core/leader/leader_priv.h"
@@ -311,6 +312,11 @@ static void propose_permit(const struct drive *v)
 {
     if (leader_action_busy(v))
         return;
+    struct err silent;
+    if (connectivity_check_destination(v->p, v->i->move, &silent) < 0) {
+        leader_found(v, CANCELLED, silent.code, silent.msg, "");
+        return;
+    }
     const struct plan_move *m = v->i->move;
     const char *source = m->type == PLAN_WAKE ? leader_waker(v) : m->from;
     if (source == NULL)

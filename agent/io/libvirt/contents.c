@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "agent/io/config/libvirt_conf.h"
+#include "agent/io/definition/networks.h"
 #include "agent/io/definition/state.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/file_records.h"
@@ -55,6 +56,7 @@ void contents_offer_network(const char *xml, Skein__HostCapability *cap)
     struct state_strings digests = {0};
     state_network_digests(xml, &digests);
     offer_all(cap, "segment", &digests);
+    networks_add_xml(cap, xml);
 }
 
 /* libvirt never reveals the value of a private secret, so it has no digest. */

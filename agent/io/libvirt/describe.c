@@ -15,6 +15,7 @@
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/media.h"
 #include "agent/io/libvirt/restart_needs.h"
 #include "agent/io/libvirt/state.h"
 #include "proto/base/shell.h"
@@ -343,6 +344,8 @@ void libvirt_describe(virDomainPtr dom, const char *text, const Skein__HostCapab
     virConnectGetLibVersion(conn, &libvirt);
     if (d->vm->arch != NULL && home->arch != NULL && !caps_run(home->arch, d->vm->arch))
         describe_foreign(d->vm);
+    if (!pools->far)
+        media_describe(dom, text, &n, d);
     for (size_t i = 0; i < d->n_disks; i++)
         describe_disk(home, pools, d, &d->disks[i]);
     disks_describe(dom, text, pools, d);

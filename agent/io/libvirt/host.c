@@ -5,6 +5,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "agent/io/definition/networks.h"
 #include "agent/io/host/links.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
@@ -338,6 +339,7 @@ static void add_own_links(Skein__HostCapability *cap)
     for (size_t i = 0; i < n; i++)
         if (link_is_bridge(&links[i]) || link_is_card(&links[i]))
             add_network(cap, links[i].name);
+    networks_add_links(cap, links, n);
 }
 
 /* Another host's bridges and cards, where its libvirt knows them. */

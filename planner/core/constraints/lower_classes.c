@@ -1,7 +1,9 @@
 #include "planner/core/constraints/lower_classes.h"
 
 #include "planner/core/constraints/copy_rule.h"
+#include "planner/core/constraints/fit_network.h"
 #include "planner/core/constraints/physical_memory.h"
+#include "planner/core/model/network.h"
 
 static inline void add_word(struct class_key *key, uint64_t word)
 {
@@ -37,6 +39,25 @@ static void add_file(struct class_key *key, const struct model_vm *vm,
     add_number(key, file->needs_holes);
 }
 
+/* Adds what fit_network_check() reads of the VM and its source. */
+static void add_connectivity(struct class_key *key, const struct model_vm *vm,
+                             const struct model_host *from)
+{
+    if (vm->networks.n == 0)
+        return;
+    add_number(key, vm->accepts_network_loss);
+    add_number(key, fit_network_source_is_absent(from));
+    for (int i = 0; i < vm->networks.n; i++) {
+        const struct model_network *network = network_find(from, vm->networks.items[i]);
+        if (network == NULL)
+            continue;
+        add_pointer(key, network->name);
+        add_number(key, network->uplink);
+        add_number(key, network->forward);
+        add_strings(key, &network->gateways);
+    }
+}
+
 /* Everything fit_compatible() reads of the VM and its source, except the VM's resident memory. */
 static void shape_key(const struct lower *l, int v, struct class_key *b)
 {
@@ -55,6 +76,7 @@ static void shape_key(const struct lower *l, int v, struct class_key *b)
     add_strings(b, &vm->cpu_without);
     add_strings(b, &vm->storage);
     add_strings(b, &vm->networks);
+    add_connectivity(b, vm, from);
     for (int i = 0; i < vm->n_needs; i++)
         add_pointer(b, vm->needs[i].offer);
     bool wide = sat_mul(vm->vcpus, 1000) > l->m->fewest_cores; /* for some hosts */
