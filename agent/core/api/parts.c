@@ -70,5 +70,5 @@ bool api_parts_add(struct parts *p, uint64_t id, const Skein__ApiAnswer *given,
                    struct buf *ret_text)
 {
     const struct message_part part = {id, given->part, given->parts, given->body};
-    return parts_add(p, &part, TEXT_MAX, ret_text);
+    return parts_assemble(p, &part, TEXT_MAX, ret_text);
 }

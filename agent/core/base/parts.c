@@ -38,7 +38,8 @@ void parts_done(struct parts *p)
     *p = (struct parts){0};
 }
 
-bool parts_add(struct parts *p, const struct message_part *part, size_t len_max, struct buf *ret)
+bool parts_assemble(struct parts *p, const struct message_part *part, size_t len_max,
+                    struct buf *ret)
 {
     if (part->index == 0) {
         parts_done(p);

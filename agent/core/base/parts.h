@@ -28,7 +28,8 @@ struct parts {
 
 /* Returns false if more parts are expected. Otherwise sets *ret to the message, or leaves *ret
  * unchanged if a part is missing or the message is invalid or longer than len_max. */
-bool parts_add(struct parts *p, const struct message_part *part, size_t len_max, struct buf *ret);
+bool parts_assemble(struct parts *p, const struct message_part *part, size_t len_max,
+                    struct buf *ret);
 void parts_done(struct parts *p);
 
 #endif

@@ -69,7 +69,7 @@ Skein__HostDetail *detail_parts_receive(struct detail_parts *d, const char *from
         ARRAY_PUSH(d->arriving, d->n, (struct arriving_detail){.host = xstrdup(from)});
         a = &d->arriving[d->n - 1];
     }
-    if (!parts_add(&a->parts, &next, DETAIL_BYTES_MAX, &bytes))
+    if (!parts_assemble(&a->parts, &next, DETAIL_BYTES_MAX, &bytes))
         return NULL;
     remove_arriving(d, a);
 
