@@ -229,6 +229,31 @@ static int send_chunk(const struct host_file *f, const char *chunk, size_t size)
     return 0;
 }
 
+static void set_progress(struct libvirt *lv, const char *uuid, uint64_t size, uint64_t left)
+{
+    pthread_mutex_lock(&lv->lock);
+    for (struct libvirt_move *m = lv->moves; m != NULL; m = m->next) {
+        if (strcmp(m->uuid, uuid) != 0)
+            continue;
+        m->file_bytes = size;
+        m->file_bytes_left = left;
+    }
+    pthread_mutex_unlock(&lv->lock);
+}
+
+void host_file_get_progress(struct libvirt *lv, const char *uuid, struct hv_progress *ret)
+{
+    pthread_mutex_lock(&lv->lock);
+    for (const struct libvirt_move *m = lv->moves; m != NULL; m = m->next) {
+        if (strcmp(m->uuid, uuid) != 0 || m->file_bytes_left == 0)
+            continue;
+        ret->total_mib = m->file_bytes >> 20;
+        ret->remaining_mib = m->file_bytes_left >> 20;
+        ret->transferred_mib = ret->total_mib - ret->remaining_mib;
+    }
+    pthread_mutex_unlock(&lv->lock);
+}
+
 static int send_contents(struct libvirt *lv, const char *uuid, struct host_file *f, struct err *err)
 {
     _cleanup_(freep) char *chunk = xmalloc(CHUNK_BYTES);
@@ -241,6 +266,7 @@ static int send_contents(struct libvirt *lv, const char *uuid, struct host_file 
         if (send_chunk(f, chunk, n) < 0)
             return libvirt_error(err, "cannot write %s", f->path);
         left -= n;
+        set_progress(lv, uuid, f->size, left);
     }
     return finish_stream(f, err);
 }

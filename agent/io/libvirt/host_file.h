@@ -30,4 +30,7 @@ int host_file_upload_if_remote_is_empty(struct libvirt *lv, const char *uuid, vi
 /* Succeeds if the file does not exist. */
 int host_file_delete(virConnectPtr conn, const char *path, struct err *err);
 
+/* Sets the sizes in *ret if the VM's migration is uploading a file. */
+void host_file_get_progress(struct libvirt *lv, const char *uuid, struct hv_progress *ret);
+
 #endif

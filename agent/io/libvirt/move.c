@@ -8,6 +8,7 @@
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/handover.h"
 #include "agent/io/libvirt/host.h"
+#include "agent/io/libvirt/host_file.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "agent/io/libvirt/media.h"
 #include "agent/io/libvirt/site_link.h"
@@ -183,6 +184,8 @@ static unsigned migrate_flags(const struct hv_move *move, const struct libvirt_d
         flags |= VIR_MIGRATE_PAUSED;
     if (move->recover)
         flags |= VIR_MIGRATE_POSTCOPY_RESUME;
+    if (disks->n > 0 && move->synchronous_writes)
+        flags |= VIR_MIGRATE_NON_SHARED_SYNCHRONOUS_WRITES;
     /* Set the copy flag only if disks are listed, or libvirt would copy shared disks too. */
     if (disks->n > 0)
         flags |= move->how.storage == MIGRATE_STORAGE_ALL ? VIR_MIGRATE_NON_SHARED_DISK
@@ -375,6 +378,8 @@ int libvirt_progress(struct hypervisor *hv, const char *uuid, struct hv_progress
     int throttle = 0; /* an int, unlike the others; absent while the guest is not slowed */
     virTypedParamsGetInt(p.items, p.n, VIR_DOMAIN_JOB_AUTO_CONVERGE_THROTTLE, &throttle);
     ret->throttle_percent = (uint32_t)MIN(MAX(throttle, 0), 100);
+    if (!ret->running)
+        host_file_get_progress((struct libvirt *)hv, uuid, ret);
     return 0;
 }
 
