@@ -177,6 +177,26 @@ static bool is_occupied(const struct rolling *v, const char *name, char *ret, si
     return ret[0] != '\0';
 }
 
+/* Returns true if a running plan that involves the host is at work, or if a VM has left the host
+ * within the timeout. Plans that only fail do not keep the update waiting. */
+static bool drain_advances(const struct rolling *v, const char *host)
+{
+    const struct plan *running = find_plan(v, host, true);
+    FOR_EACH_PLAN_NEWEST_FIRST (p, v->state) {
+        for (const struct plan_item *i = p->items; i < p->items + p->body->n_moves; i++) {
+            bool is_recent =
+                i->report != NULL &&
+                sat_sub(v->s->now.wall, (msec)i->report->ended_at_ms) < v->terms->timeout;
+            if (p == running && (plan_item_live(i) || is_recent))
+                return true;
+            if (is_recent && plan_item_state(i) == SKEIN__ACTION_STATE__ACTION_SUCCEEDED &&
+                strcmp(i->move->from, host) == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
 static void tend_draining(const struct rolling *v, Skein__RollHost *h, struct roll_watch *w)
 {
     msec now = v->s->now.mono;
@@ -186,7 +206,8 @@ static void tend_draining(const struct rolling *v, Skein__RollHost *h, struct ro
         advance(v, h, ROLL_STAGE(WAITS), "");
     else if (!is_occupied(v, h->host, w->message, sizeof w->message))
         advance(v, h, ROLL_STAGE(WORKS), "");
-    else if (now - w->began >= v->terms->timeout || now - MAX(w->heard, w->began) >= v->terms->away)
+    else if ((now - w->began >= v->terms->timeout && !drain_advances(v, h->host)) ||
+             now - MAX(w->heard, w->began) >= v->terms->away)
         stop(v, h, false, "could not be drained before the timeout (see skein drain --dry-run)",
              w->message);
 }
