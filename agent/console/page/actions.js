@@ -2,6 +2,7 @@
 import { call } from './api.js'
 import { sentence } from './format.js'
 import { submit } from './parts.js'
+import { lifetimeForWork } from './lifetime.js'
 
 /** @typedef {import('./types.js').View} View @typedef {Pick<import('./types.js').Vm, 'name' | 'uuid' | 'state'>} Vm */
 
@@ -10,14 +11,18 @@ const RESERVE_SECONDS = 60 // the signed request arrives within this time, and t
 /** @param {Vm} vm */
 export const isShutOff = (vm) => vm.state === 'stopped'
 
-/** The command that migrates a running VM, or starts a VM that is shut off. It names the VMs that a must rule takes along. @param {Vm} vm @param {string} to */
+/**
+ * Returns the command that migrates a running VM or starts a VM that is shut off, and the lifetime of its signature. It names the VMs that a must rule takes along.
+ * @param {Vm} vm @param {string} to @returns {Promise<[Record<string, unknown>, number | undefined]>}
+ */
 export async function moveCommand(vm, to) {
   const command = { type: 'migrate', vm: vm.name, uuid: vm.uuid, to }
-  if (isShutOff(vm)) return { ...command, start: true }
-  /** @type {{moves?: {uuid: string}[]}} */
+  if (isShutOff(vm)) return [{ ...command, start: true }, undefined]
+  /** @type {{moves?: {uuid: string, ms?: number, mib?: number}[]}} */
   const { moves = [] } = await call('/v1/previews', { kind: 'moves', moves: [{ vm: vm.uuid, to }] }).catch(() => ({})) // if the preview fails, the real request reports the refusal
   const others = moves.map((move) => move.uuid).filter((uuid) => uuid !== vm.uuid)
-  return others.length > 0 ? { ...command, with: others } : command
+  const forecast = moves.reduce((sum, move) => sum + (move.ms ?? 0), 0)
+  return [others.length > 0 ? { ...command, with: others } : command, lifetimeForWork(0, forecast, moves)]
 }
 
 /** The reservation makes the planner choose other hosts for the next VMs. @param {View} view @param {Vm} vm */
@@ -26,7 +31,7 @@ export async function moveToBestHost(view, vm) {
   if (placed.plan) throw new Error(`Plan ${placed.plan} has already chosen a host for this VM.`)
   if (placed.host === null) throw new Error(sentence(placed.message))
   try {
-    await submit(view, '/v1/migrations', await moveCommand(vm, placed.host))
+    await submit(view, '/v1/migrations', ...await moveCommand(vm, placed.host))
   } catch (error) {
     if (placed.reservation && !placed.renewed) await call('/v1/reservations/release', { reservation: placed.reservation }).catch(() => {}) // it then expires
     throw error

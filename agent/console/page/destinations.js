@@ -35,7 +35,7 @@ function row(view, vm, to, host) {
   const load = (measure, after) => [host && measure.text(host), after !== undefined && ` → ${after} %`]
   let label = isShutOff(vm) ? `Start on ${to.host}` : `Migrate to ${to.host}`
   if (to.rank === undefined && to.against) label += ' anyway'
-  const button = to.possible && actionButton(label, `migrate ${label}`, async () => signed(view, '/v1/migrations', await moveCommand(vm, to.host)))
+  const button = to.possible && actionButton(label, `migrate ${label}`, async () => signed(view, '/v1/migrations', ...await moveCommand(vm, to.host)))
   return [hostLink(to.host), to.rank, load(measures.cpu, to.cpu_percent), load(measures.memory, to.memory_percent), host && measures.heat.text(host), sentence(to.against), button]
 }
 

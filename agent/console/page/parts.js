@@ -144,6 +144,6 @@ export function actionButton(label, key, work, question) {
   return h('button', { type: 'button', 'data-key': key, class: key.split(' ')[0], click: () => void ((!question || confirm(question)) && attempt(work)) }, label)
 }
 
-/** @param {View} view @param {string} label @param {string} path @param {{type: string} & Record<string, unknown>} command @param {string} [question] */
-export const orderButton = (view, label, path, command, question) =>
-  actionButton(label, `${command.type} ${JSON.stringify(command)}`, () => signed(view, path, command), question)
+/** @param {View} view @param {string} label @param {string} path @param {{type: string} & Record<string, unknown>} command @param {string} [question] @param {number} [lifetime] */
+export const orderButton = (view, label, path, command, question, lifetime) =>
+  actionButton(label, `${command.type} ${JSON.stringify(command)}`, () => signed(view, path, command, lifetime), question)

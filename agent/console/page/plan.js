@@ -1,6 +1,7 @@
 /** One plan: what moves, why, in which order; how hosts are before and after; what is not moved; and the signature. */
 import { call } from './api.js'
 import { approval } from './approval.js'
+import { LONGEST, lifetimeForPlan } from './lifetime.js'
 import { digest, hex } from './canon.js'
 import { h } from './dom.js'
 import { count, duration, memory, percent, sentence, share, time } from './format.js'
@@ -120,16 +121,16 @@ function movesBack(plan) {
 
 /** @param {Plan} plan @param {View} view */
 function buttons(plan, view) {
-  /** @param {string} label @param {string} type @param {Record<string, unknown>} [more] */
-  const button = (label, type, path = type, more = {}) =>
-    orderButton(view, label, `/v1/plans/${plan.id}/${path}`, { type, plan: plan.id, digest: plan.digest, ...more })
+  /** @param {string} label @param {string} type @param {Record<string, unknown>} [more] @param {number} [lifetime] */
+  const button = (label, type, path = type, more = {}, lifetime = undefined) =>
+    orderButton(view, label, `/v1/plans/${plan.id}/${path}`, { type, plan: plan.id, digest: plan.digest, ...more }, undefined, lifetime)
   if (plan.state === 'PENDING_APPROVAL') return [approval(plan, view, button('Reject', 'reject', 'approvals'))]
   if (plan.state === 'CANCELLING') return []
   if (!hasEnded(plan.state)) {
     return [plan.state === 'ONGOING' && button('Pause', 'pause'), plan.state === 'PAUSED' && button('Resume', 'resume'), button('Cancel', 'cancel')]
   }
   const moves = plan.state === 'ROLLED_BACK' ? [] : movesBack(plan)
-  return moves.length > 0 ? [button('Roll back', 'rollback', 'rollback', { moves })] : []
+  return moves.length > 0 ? [button('Roll back', 'rollback', 'rollback', { moves }, Math.min(2 * lifetimeForPlan(plan), LONGEST))] : []
 }
 
 /** Nothing can be signed unless the digest is that of what is shown. @param {Plan} plan @param {View} view @param {string} own */

@@ -14,6 +14,7 @@ import { canonical, digest } from './canon.js'
  * @property {string[]} domains      relying parties of the roster's passkeys
  * @property {string} [key]          of `skein console`: what lets this tab in from now on
  * @property {boolean} [changes_users] `skein console` has the identity directory
+ * @property {number} [lifetime_ms]  of every signature, if `skein console` has --lifetime
  * @property {string} challenge      to be signed to begin a session; "" where none is needed
  */
 
@@ -89,10 +90,10 @@ export async function sealByPasskey(command, session, lifetime = HOUR) {
 /**
  * Returns the signed envelope. Members whose value is undefined are left out.
  * @param {Record<string, unknown>} command @param {Session} session
- * @param {number} [lifetime] of a passkey's signature; a key's is that of skein console --lifetime
+ * @param {number} [lifetime] in milliseconds; skein console --lifetime overrides it
  */
 export function seal(command, session, lifetime) {
-  return session.signs === 'key' ? call('/console/sign', command) : sealByPasskey(JSON.parse(JSON.stringify(command)), session, lifetime)
+  return session.signs === 'key' ? call('/console/sign', { ...command, lifetime_ms: lifetime }) : sealByPasskey(JSON.parse(JSON.stringify(command)), session, lifetime)
 }
 
 // COSE algorithm identifiers.

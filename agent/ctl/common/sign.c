@@ -6,6 +6,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/lifetime.h"
 #include "proto/base/clock.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
@@ -15,7 +16,7 @@
 #include "tls/signed/envelope.h"
 
 #define LIFETIME_S 3600
-#define LIFETIME_MAX_S (7 * 86400) /* what the voters accept */
+#define LIFETIME_MAX_S (7 * 86400)
 #define EXPIRY_NOTICE_MS (30 * (msec)86400000)
 #define LEADER_CHANGE_MS 20000 /* how long a command is retried during a leader change */
 
@@ -25,6 +26,7 @@ struct signer {
     char name[NAME_SIZE];
     const char *reason; /* borrowed */
     msec lifetime, backdate;
+    bool is_lifetime_fixed; /* by --lifetime */
 };
 
 static const char *or_environment(const char *option, const char *variable)
@@ -144,6 +146,7 @@ static int open_signer(const struct cli *cli, const struct cluster *known,
     warn_of_expiry(s);
     s->reason = args->reason;
     s->lifetime = (msec)seconds * 1000;
+    s->is_lifetime_fixed = args->lifetime != NULL;
     s->backdate = (msec)args->backdate * 1000;
     *ret = TAKE_PTR(s);
     return 0;
@@ -174,9 +177,36 @@ const char *sign_name(const struct signer *signer)
     return signer->name;
 }
 
-msec sign_get_certificate_lifetime(const struct signer *signer)
+msec sign_get_lifetime(const struct signer *signer, msec needed)
 {
-    return signer->lifetime;
+    if (signer->is_lifetime_fixed)
+        return signer->lifetime;
+    return MAX(signer->lifetime, MIN(needed, ENVELOPE_LIFETIME_MAX - signer->backdate));
+}
+
+bool sign_is_lifetime_fixed(const struct signer *signer)
+{
+    return signer->is_lifetime_fixed;
+}
+
+void sign_print_lifetime(FILE *to, const struct signer *signer, msec needed, msec forecast)
+{
+    msec lifetime = sign_get_lifetime(signer, needed);
+    bool is_hours = lifetime % LIFETIME_HOUR_MS == 0;
+    fprintf(to, "Your approval is valid for %lld %s, until %.19sZ.\n",
+            (long long)(lifetime / (is_hours ? LIFETIME_HOUR_MS : 1000)), is_hours ? "h" : "s",
+            TIME_TEXT(args_now() + lifetime));
+    fflush(to);
+    if (lifetime > forecast)
+        return;
+    fputs("warning: your approval expires before the predicted end, and nothing starts after it "
+          "has expired; ",
+          stderr);
+    if (needed > lifetime)
+        fprintf(stderr, "to avoid that, omit --lifetime, which then defaults to %lldh\n",
+                (long long)(needed / LIFETIME_HOUR_MS));
+    else
+        fputs("the remaining work then needs a new approval\n", stderr);
 }
 
 const char *sign_cluster(const struct signer *signer)
@@ -185,6 +215,12 @@ const char *sign_cluster(const struct signer *signer)
 }
 
 int sign_seal(const struct signer *signer, json_t *command, char **ret, struct err *err)
+{
+    return sign_seal_for(signer, 0, command, ret, err);
+}
+
+int sign_seal_for(const struct signer *signer, msec needed, json_t *command, char **ret,
+                  struct err *err)
 {
     _cleanup_json_ json_t *owned = command;
     uint8_t nonce[ENVELOPE_NONCE_SIZE];
@@ -195,7 +231,7 @@ int sign_seal(const struct signer *signer, json_t *command, char **ret, struct e
         json_object_set_new(owned, "reason", json_string(reason));
     }
     return envelope_sign(owned, signer->identity, &signer->cluster, args_now() - signer->backdate,
-                         signer->backdate + signer->lifetime, nonce, ret, err);
+                         signer->backdate + sign_get_lifetime(signer, needed), nonce, ret, err);
 }
 
 int sign_post_signed_command(const struct cli *cli, const char *path, const char *envelope,
@@ -212,8 +248,14 @@ int sign_post_signed_command(const struct cli *cli, const char *path, const char
 int sign_post(const struct cli *cli, const struct signer *signer, json_t *command, const char *path,
               json_t **ret, struct err *err)
 {
+    return sign_post_for(cli, signer, 0, command, path, ret, err);
+}
+
+int sign_post_for(const struct cli *cli, const struct signer *signer, msec needed, json_t *command,
+                  const char *path, json_t **ret, struct err *err)
+{
     _cleanup_(freep) char *envelope = NULL;
-    int rc = sign_seal(signer, command, &envelope, err);
+    int rc = sign_seal_for(signer, needed, command, &envelope, err);
     return rc < 0 ? rc : sign_post_signed_command(cli, path, envelope, ret, err);
 }
 

@@ -27,7 +27,7 @@ struct sign_args {
         OPTION("--reason TEXT", (a).reason, "record this reason with your signature"),             \
         OPTION("--lifetime TIME", (a).lifetime,                                                    \
                "how long your signature is valid, such as 30m (default: 1h,\n"                     \
-               "unless the command's description gives another default)"),                         \
+               "or longer if the work or the command requires it)"),                               \
         OPTION_SHORT('y', "--yes", (a).yes, "do not ask for confirmation")
 #define SIGNED_BY(a) SIGNING_OPTIONS(a), CHECK_SIGNER(a)
 
@@ -57,9 +57,7 @@ int sign_load_signer_without_agent(const struct cluster *cluster, const struct s
                                    struct signer **ret, struct err *err);
 void sign_close(struct signer *signer);
 DEFINE_CLEANUP(struct signer, sign_close)
-const char *sign_name(const struct signer *signer); /* as the certificate says it */
-msec sign_get_certificate_lifetime(
-    const struct signer *signer);                      /* how long its signatures are valid */
+const char *sign_name(const struct signer *signer);    /* as the certificate says it */
 const char *sign_cluster(const struct signer *signer); /* the name of the cluster it signs for */
 
 /* Adds the reason to command (a type with its fields; taken) and signs it: the envelope, to be
@@ -71,6 +69,16 @@ int sign_post_signed_command(const struct cli *cli, const char *path, const char
 /* Signs the command with sign_seal(), and posts it with sign_post_signed_command(). */
 int sign_post(const struct cli *cli, const struct signer *signer, json_t *command, const char *path,
               json_t **ret, struct err *err);
+
+/* Signatures for long work. `needed` (lifetime.h) raises the default, but --lifetime prevails. */
+msec sign_get_lifetime(const struct signer *signer, msec needed);
+bool sign_is_lifetime_fixed(const struct signer *signer);
+int sign_seal_for(const struct signer *signer, msec needed, json_t *command, char **ret,
+                  struct err *err);
+int sign_post_for(const struct cli *cli, const struct signer *signer, msec needed, json_t *command,
+                  const char *path, json_t **ret, struct err *err);
+/* Prints the lifetime of an approval, and warns if the work is forecast to take longer. */
+void sign_print_lifetime(FILE *to, const struct signer *signer, msec needed, msec forecast);
 
 /* sign_open and sign_post at once, for commands that sign one thing. Takes command. */
 int sign_command(const struct cli *cli, const struct sign_args *args, json_t *command,

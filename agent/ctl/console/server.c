@@ -174,14 +174,17 @@ static enum MHD_Result say_session(struct console_server *s, struct MHD_Connecti
                       "console to get a new one");
     if (cli_call(s->cli, "/v1/status", NULL, &status, &err) < 0)
         return answer_err(c, 502, &err);
+    json_t *lifetime = NULL;
+    if (s->user.signer != NULL && sign_is_lifetime_fixed(s->user.signer))
+        lifetime = json_integer(sign_get_lifetime(s->user.signer, 0));
     return answer_json(c, 200,
-                       json_pack("{s:b, s:s?, s:s, s:O, s:O, s:[s], s:s, s:s}", "changes_users",
-                                 changes_users(s), "person",
+                       json_pack("{s:b, s:s?, s:s, s:O, s:O, s:[s], s:s, s:s, s:o*}",
+                                 "changes_users", changes_users(s), "person",
                                  s->user.signer != NULL ? sign_name(s->user.signer) : NULL, "signs",
                                  s->user.signer != NULL ? "key" : "passkey", "cluster",
                                  json_object_get(status, "cluster"), "cluster_uuid",
                                  json_object_get(status, "cluster_uuid"), "domains", "localhost",
-                                 "challenge", "", "key", new));
+                                 "challenge", "", "key", new, "lifetime_ms", lifetime));
 }
 
 static enum MHD_Result sign(const struct console_server *s, struct MHD_Connection *c,
@@ -194,8 +197,12 @@ static enum MHD_Result sign(const struct console_server *s, struct MHD_Connectio
     if (rc == 0 && s->user.signer == NULL) {
         json_decref(command);
         rc = err_set(&err, ERR_DENIED, "skein console was started without --key");
-    } else if (rc == 0)
-        rc = sign_seal(s->user.signer, command, &envelope, &err);
+    } else if (rc == 0) {
+        /* The page passes the lifetime that the work needs beside the members of the command. */
+        msec needed = json_integer_value(json_object_get(command, "lifetime_ms"));
+        json_object_del(command, "lifetime_ms");
+        rc = sign_seal_for(s->user.signer, needed, command, &envelope, &err);
+    }
     return rc < 0 ? answer_err(c, 400, &err)
                   : answer(c, 200, "application/json", envelope, strlen(envelope));
 }

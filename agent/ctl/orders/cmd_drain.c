@@ -2,6 +2,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
+#include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/orders/drain.h"
 #include "agent/ctl/orders/drain_shut_off.h"
 #include "agent/ctl/orders/host_order.h"
@@ -152,6 +153,12 @@ static int start(const struct cli *cli, struct drain_args *a, const struct drain
     struct self_approval approval = self_approval_open(cli, signer, &a->sign, &a->wait);
     bool ask = approval.enabled && approval.ask;
     drain_print_preview(to, preview, ask);
+    if (ask) {
+        int64_t forecast = number_at(preview, "ms"), mib = 0;
+        JSON_EACH (move, json_object_get(preview, "moves"))
+            mib = sat_add(mib, MAX(number_at(move, "mib"), 0));
+        sign_print_lifetime(to, signer, lifetime_for_work(0, forecast, mib), forecast);
+    }
     if (ask && !confirm("Start the drain and approve its plans as %s?", sign_name(signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
     /* The preview has found every host, so their names are valid UTF-8. */

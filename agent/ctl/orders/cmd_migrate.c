@@ -6,6 +6,7 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
+#include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/vm_connections.h"
 #include "agent/ctl/common/vm_find.h"
@@ -108,8 +109,9 @@ static int losses_read(const char *list, struct migration_choice *c, struct err 
     return 0;
 }
 
-/* Adds the VMs that must migrate together with this VM to the command. Returns false if none. */
-static bool add_group(const struct cli *cli, json_t *command)
+/* Adds the VMs that must migrate together with this VM to the command, and their data to *mib.
+ * Returns false if there are none. */
+static bool add_group(const struct cli *cli, json_t *command, int64_t *mib)
 {
     _cleanup_json_ json_t *preview = NULL, *with = json_array();
     const char *uuid = text_of(command, "uuid");
@@ -123,6 +125,7 @@ static bool add_group(const struct cli *cli, json_t *command)
             continue;
         _cleanup_(freep) char *name = text_escape(text_of(move, "vm"));
         fprintf(stderr, "%s must migrate too, because a rule keeps the VMs together\n", name);
+        *mib = sat_add(*mib, MAX(number_at(move, "mib"), 0));
         json_array_append(with, json_at(move, "uuid"));
     }
     json_object_set(command, "with", with);
@@ -131,15 +134,20 @@ static bool add_group(const struct cli *cli, json_t *command)
 
 /* The signature must cover every VM in the plan. If the leader refuses the request because an
  * affinity rule adds other VMs, a second request includes them. Takes ownership of command. */
-static int post_request(const struct cli *cli, const struct signer *signer, json_t *command,
-                        json_t **ret, struct err *err)
+static int post_request(const struct cli *cli, const struct signer *signer, const json_t *vm,
+                        json_t *command, json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *group = json_deep_copy(command);
     struct err second;
-    int rc = sign_post(cli, signer, command, "/v1/migrations", ret, err);
-    if (rc == 0 || strstr(err->msg, "RULE_AFFINITY") == NULL || !add_group(cli, group))
+    int64_t mib =
+        sat_add(MAX(number_at(vm, "memory_mib"), 0), MAX(number_at(vm, "local_disk_mib"), 0));
+    int64_t mib_s = number_at(command, "parameters.bandwidth_mib_s");
+    int rc = sign_post_for(cli, signer, lifetime_for_request(mib, mib_s), command, "/v1/migrations",
+                           ret, err);
+    if (rc == 0 || strstr(err->msg, "RULE_AFFINITY") == NULL || !add_group(cli, group, &mib))
         return rc;
-    int again = sign_post(cli, signer, TAKE_PTR(group), "/v1/migrations", ret, &second);
+    int again = sign_post_for(cli, signer, lifetime_for_request(mib, mib_s), TAKE_PTR(group),
+                              "/v1/migrations", ret, &second);
     /* An older leader rejects any group as invalid. Report the first error in that case, because it
      * explains the limits on groups. */
     if (again == -ERR_INVALID)
@@ -212,7 +220,7 @@ static int request(const struct cli *cli, const struct sign_args *args, bool has
         return err_set(err, ERR_INVALID, "the host name is not valid UTF-8 text");
     if (has_settings)
         json_object_set_new(command, "parameters", make_safe_parameters(choice, vm));
-    rc = post_request(cli, *signer, command, ret, err);
+    rc = post_request(cli, *signer, vm, command, ret, err);
     if (rc == 0)
         warn_of_side_effects(cli, text_at(*ret, "plan"));
     if (rc < 0 && rc != -ERR_TIMEOUT && chosen != NULL) { /* after a timeout, a plan may follow */

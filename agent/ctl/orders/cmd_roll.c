@@ -3,6 +3,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/duration.h"
+#include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/preview.h"
 #include "agent/ctl/common/windows.h"
 #include "agent/ctl/orders/drain.h"
@@ -15,6 +16,7 @@
 #define HOSTS_MAX 256
 #define N_PLUS_MAX 7
 #define DAY_S 86400
+#define PROGRAM_MS ((msec)15 * 60000) /* assumed for one run of the program, with a reboot */
 
 /* ---- start ---- */
 
@@ -121,9 +123,9 @@ static json_t *forecast_request(const json_t *command, json_t *hosts)
     return request;
 }
 
-/* Gives the command its hosts. */
+/* Gives the command its hosts, and returns the forecast in *ret. */
 static int forecast(const struct cli *cli, const struct start_args *a, json_t *command,
-                    struct err *err)
+                    json_t **ret, struct err *err)
 {
     _cleanup_json_ json_t *snapshot = NULL, *hosts = json_array(), *doc = NULL;
     int rc;
@@ -133,6 +135,7 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
         return rc;
     json_object_set(command, "hosts", hosts);
     text_tidy_json(&doc);
+    *ret = json_incref(doc);
     if (cli->format == CLI_JSON && a->dry_run)
         cli_print_json(doc);
     else
@@ -148,14 +151,30 @@ static int forecast(const struct cli *cli, const struct start_args *a, json_t *c
                    "or --fallback");
 }
 
+static int sign_roll(const struct cli *cli, const struct start_args *a, json_t *command,
+                     const json_t *doc, json_t **ret, struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    int rc = sign_open(cli, &a->sign, &signer, err);
+    if (rc < 0)
+        return rc;
+    msec drains = MAX(number_at(doc, "ms"), 0);
+    msec programs = (msec)json_array_size(json_object_get(doc, "waves")) * PROGRAM_MS;
+    msec needed = lifetime_within_windows(lifetime_for_work(0, sat_add(drains, programs), 0),
+                                          json_object_get(command, "windows"), args_now());
+    needed = MAX(needed, (msec)a->sign.lifetime_default * 1000);
+    sign_print_lifetime(cli->format == CLI_JSON ? stderr : stdout, signer, needed, drains);
+    return sign_post_for(cli, signer, needed, json_incref(command), "/v1/roll", ret, err);
+}
+
 static int start(const struct cli *cli, const struct start_args *a, json_t *command,
                  struct err *err)
 {
-    _cleanup_json_ json_t *answer = NULL;
+    _cleanup_json_ json_t *doc = NULL, *answer = NULL;
     int rc;
     if ((rc = put_fallbacks(cli, a, command, err)) < 0 ||
-        (rc = forecast(cli, a, command, err)) < 0 || a->dry_run ||
-        (rc = sign_command(cli, &a->sign, json_incref(command), "/v1/roll", &answer, err)) < 0)
+        (rc = forecast(cli, a, command, &doc, err)) < 0 || a->dry_run ||
+        (rc = sign_roll(cli, a, command, doc, &answer, err)) < 0)
         return rc;
     if (a->wait.given)
         return roll_follow(cli, wait_limit_ms(&a->wait), err);
@@ -173,8 +192,8 @@ static CLI_COMMAND(
     "stays unreachable. Without HOST, it covers all hosts that are up, cordoned or in standby.\n"
     "Hosts in standby are woken first.\n\n"
     "Requires the admin role, because your signature approves all drains by maintenance_drain.\n"
-    "For this command, the lifetime of the signature defaults to 1 day, or 8 days with --windows\n"
-    "(at most 31 days).\n\n",
+    "By default, the signature lasts four times the forecast, and at least 1 day, or 8 days with\n"
+    "--windows. The maximum is 31 days.\n\n",
     OPTION("--program NAME", a.program,
            "run /etc/skein/hooks/roll/NAME, which root must install on each\n"
            "host; it may reboot the host. If NAME.needed exists and exits with\n"
@@ -189,8 +208,8 @@ static CLI_COMMAND(
            "start drains and programs only within these time windows,\n"
            "such as \"sun 01:00-05:00 Europe/Berlin\" (default: UTC)"),
     OPTION("--timeout TIME", a.timeout,
-           "the time limit for a drain, and separately for the program and the\n"
-           "health check (default: 1h)"),
+           "how long a drain may make no progress, and how long the program\n"
+           "and the health check may take (default: 1h)"),
     OPTION("--away TIME", a.away, "how long a host may be unreachable (default: 15m)"),
     OPTION("--settle TIME", a.settle, "how long a host must stay healthy (default: 10s)"),
     OPTION("--fallback WHAT", a.fallbacks.texts,

@@ -310,8 +310,11 @@ static int start(const struct cli *cli, const struct site_drain_args *a,
     if (a->dry_run)
         return 0;
     int64_t seconds = (time_at(doc, "ends_at") - time_at(doc, "at")) / 1000;
-    if (seconds > LIFETIME_S)
-        fputs("warning: a signature lasts 30 days; run the command again before then\n", stderr);
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    if (sign_open(cli, sign, &signer, err) < 0)
+        return -(int)err->code;
+    sign_print_lifetime(cli->format == CLI_JSON ? stderr : stdout, signer, (msec)LIFETIME_S * 1000,
+                        seconds * 1000);
     if (!sign->yes &&
         !confirm("Move these VMs from %s to %s, without further approvals?", a->site, a->to_site))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
@@ -321,9 +324,7 @@ static int start(const struct cli *cli, const struct site_drain_args *a,
                                   (json_int_t)number_at(doc, "vms"), "mib",
                                   (json_int_t)number_at(doc, "predicted.mib"), "seconds",
                                   (json_int_t)seconds));
-    _cleanup_(sign_closep) struct signer *signer = NULL;
-    if (sign_open(cli, sign, &signer, err) < 0 ||
-        sign_post(cli, signer, json_incref(order), "/v1/orders", &answer, err) < 0 ||
+    if (sign_post(cli, signer, json_incref(order), "/v1/orders", &answer, err) < 0 ||
         move_shut_off(cli, signer, sign, wait, json_object_get(doc, "shut_off"),
                       progress_stream(cli), err) < 0)
         return -(int)err->code;

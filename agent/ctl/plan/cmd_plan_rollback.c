@@ -4,6 +4,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
+#include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/site_command.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
@@ -167,7 +168,9 @@ static int request(const struct cli *cli, const struct rollback_args *args, stru
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%.12s/rollback", digest);
     json_t *command = json_pack("{s:s, s:s%, s:s, s:O}", "type", "rollback", "plan", digest,
                                 (size_t)(PLAN_ID_SIZE - 1), "digest", digest, "moves", moves);
-    return sign_post(cli, *signer, command, path, ret, err);
+    /* The VMs return with the same data, but may get a smaller share of the link. */
+    msec needed = 2 * lifetime_for_plan(0, json_object_get(doc, "body"));
+    return sign_post_for(cli, *signer, needed, command, path, ret, err);
 }
 
 CLI_COMMAND(

@@ -52,17 +52,19 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
     if (rc < 0)
         return rc;
     *ret_drain = json_path_equals(doc, "body.class", "drain");
-    plan_view(cli->format == CLI_JSON ? stderr : stdout, doc, true);
+    FILE *output = cli->format == CLI_JSON ? stderr : stdout;
+    msec needed = 0;
+    plan_view(output, doc, true);
     fflush(stdout);
     if ((rc = sign_open(cli, &args->sign, &signer, err)) < 0)
         return rc;
     if (strcmp(verb->type, "approve") == 0)
-        plan_warn_if_signature_expires_first(doc, signer);
+        needed = plan_announce_approval(output, doc, signer);
     if (!args->sign.yes &&
         !confirm("%s plan %.12s as %s?", verb->type, ret_digest, sign_name(signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
     _cleanup_(freep) char *to = xasprintf("/v1/plans/%.12s/%s", ret_digest, verb->path);
-    return sign_post(cli, signer, command_json(verb, args, ret_digest), to, ret, err);
+    return sign_post_for(cli, signer, needed, command_json(verb, args, ret_digest), to, ret, err);
 }
 
 static void say_done(const struct cli *cli, const struct verb *verb, bool drain, json_t *answer)
@@ -112,7 +114,8 @@ CLI_COMMAND(
     (.name = "plan approve", .formats = CLI_JSON, .min = 1, .max = 1),
     "usage: skein plan approve [--key FILE] [--cert FILE] [--yes] [--wait[=SECONDS]] PLAN\n\n"
     "Show a plan, ask for confirmation, and approve the plan by signing its digest. The approval\n"
-    "covers exactly the actions that are shown. Requires the approver or admin role.\n\n",
+    "covers exactly the actions that are shown. Requires the approver or admin role.\n"
+    "By default, the approval lasts at least four times the plan's predicted duration.\n\n",
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     OPTION("--rollback", a.rollback, "also approve a later rollback of this plan"),

@@ -5,14 +5,13 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/finding.h"
+#include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
-
-#define HOUR_MS ((msec)3600 * 1000)
 
 struct self_approval self_approval_open(const struct cli *cli, const struct signer *signer,
                                         const struct sign_args *sign, const struct wait_args *wait)
@@ -75,25 +74,23 @@ static bool plan_approved_by(const json_t *doc, const char *user)
     return false;
 }
 
-void plan_warn_if_signature_expires_first(const json_t *doc, const struct signer *signer)
+msec plan_announce_approval(FILE *to, const json_t *doc, const struct signer *signer)
 {
-    if (text_at(doc, "gate.delay.until") == NULL)
-        return;
-    msec start = time_at(doc, "gate.delay.until");
-    /* Round the delay up to whole hours, and add one hour for the plan to run. */
-    long long hours = (start - args_now()) / HOUR_MS + 2;
+    msec now = args_now(), delay = 0;
+    if (text_at(doc, "gate.delay.until") != NULL)
+        delay = MAX(sat_sub(time_at(doc, "gate.delay.until"), now), 0);
+    msec forecast = sat_add(delay, MAX(number_at(doc, "body.predicted.makespan_ms"), 0));
+    msec needed = lifetime_for_plan(delay, json_object_get(doc, "body"));
     JSON_EACH (vote, json_object_get(doc, "approvals"))
-        if (time_at(vote, "expires_at") <= start)
+        if (text_at(vote, "expires_at") != NULL &&
+            time_at(vote, "expires_at") <= sat_add(now, forecast))
             fprintf(stderr,
-                    "warning: the signature of %s expires at %.19sZ, before the plan can start; %s "
+                    "warning: the signature of %s expires at %.19sZ, before the plan can end; %s "
                     "must sign a new plan with --lifetime %lldh\n",
                     text_of(vote, "person"), text_of(vote, "expires_at"), text_of(vote, "person"),
-                    hours);
-    if (args_now() + sign_get_certificate_lifetime(signer) <= start)
-        fprintf(stderr,
-                "warning: your approval expires at %.19sZ, before the plan can start, and the plan "
-                "then expires too; to avoid that, use --lifetime %lldh\n",
-                TIME_TEXT(args_now() + sign_get_certificate_lifetime(signer)), hours);
+                    (long long)(needed / LIFETIME_HOUR_MS));
+    sign_print_lifetime(to, signer, needed, forecast);
+    return needed;
 }
 
 static FILE *output(const struct self_approval *a)
@@ -101,7 +98,7 @@ static FILE *output(const struct self_approval *a)
     return a->cli->format == CLI_JSON ? stderr : stdout;
 }
 
-static int post_vote(const struct self_approval *a, const char *digest, bool approve,
+static int post_vote(const struct self_approval *a, const char *digest, bool approve, msec needed,
                      struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
@@ -111,7 +108,7 @@ static int post_vote(const struct self_approval *a, const char *digest, bool app
                                 digest, (size_t)(PLAN_ID_SIZE - 1), "digest", digest);
     if (approve)
         json_object_set_new(command, "rollback", json_false());
-    int rc = sign_post(a->cli, a->signer, command, path, &answer, err);
+    int rc = sign_post_for(a->cli, a->signer, needed, command, path, &answer, err);
     if (rc == 0 && plan_awaits_approval(answer))
         fprintf(stderr, "plan %.12s needs further approvals; see: %s\n", digest,
                 SHELL("skein plan show %.12s", digest));
@@ -170,14 +167,14 @@ bool self_approve_for_hosts(struct self_approval *a, const char *id, const char 
         enum coverage coverage = coverage_of(doc, side, hosts, n_hosts);
         plan_view(output(a), doc, false);
         fflush(output(a));
-        plan_warn_if_signature_expires_first(doc, a->signer);
+        msec needed = plan_announce_approval(output(a), doc, a->signer);
         if (coverage == OTHER_ACTIONS)
             rc = err_set(&err, ERR_DENIED, "the plan has actions that you did not request");
         else if (coverage == OTHER_MIGRATIONS && a->ask &&
                  !confirm("This plan also involves other hosts. Run it?"))
             rc = err_set(&err, ERR_CANCELLED, "you did not confirm the plan");
         else
-            rc = post_vote(a, digest, true, &err);
+            rc = post_vote(a, digest, true, needed, &err);
     }
     if (rc < 0 && follow_may_pass(&err))
         return false;
@@ -209,13 +206,13 @@ int self_approve_request(struct self_approval *a, const json_t *answer,
         puts(id); /* scripts read the ID from the first line */
     plan_view(output(a), doc, true);
     fflush(stdout);
-    plan_warn_if_signature_expires_first(doc, a->signer);
+    msec needed = plan_announce_approval(output(a), doc, a->signer);
     if (a->ask && !confirm("Run plan %s as %s?", id, sign_name(a->signer))) {
-        if (post_vote(a, digest, false, &err) == 0)
+        if (post_vote(a, digest, false, 0, &err) == 0)
             err_set(&err, ERR_CANCELLED, "plan %s was cancelled, and nothing was changed", id);
         return cli_failed(&err);
     }
-    if (plan_awaits_approval(doc) && post_vote(a, digest, true, &err) < 0) {
+    if (plan_awaits_approval(doc) && post_vote(a, digest, true, needed, &err) < 0) {
         report_refusal(id, &err);
         if (!wait->given)
             return 0;

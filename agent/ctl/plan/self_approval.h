@@ -29,8 +29,9 @@ struct self_approval self_approval_open(const struct cli *cli, const struct sign
 /* Fetches a plan and verifies its digest. *ret is safe to print. */
 int plan_fetch_verified(const struct cli *cli, const char *id, json_t **ret,
                         char ret_digest[HASH_HEX_SIZE], struct err *err);
-/* Warns if a signature expires before the plan can start. Call this before an approval. */
-void plan_warn_if_signature_expires_first(const json_t *doc, const struct signer *signer);
+/* Prints the lifetime of the user's approval, and warns if a signature expires before the plan is
+ * predicted to end. Returns the lifetime that the plan needs, for sign_post_for(). */
+msec plan_announce_approval(FILE *to, const json_t *doc, const struct signer *signer);
 
 /* Shows and approves a waiting plan of a drain or restore that the user has confirmed. The
  * confirmation covers the actions whose member `side` ("from" or "to") is one of the hosts; a plan

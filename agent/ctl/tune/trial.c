@@ -2,6 +2,7 @@
 
 #include <poll.h>
 
+#include "agent/ctl/common/lifetime.h"
 #include "agent/ctl/common/vm_find.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
@@ -88,7 +89,9 @@ static int post_vote(const struct trip *trip, const struct signer *who, json_t *
 {
     _cleanup_json_ json_t *answer = NULL;
     _cleanup_(freep) char *path = xasprintf("/v1/plans/%s/%s", trip->id, verb);
-    return sign_post(trip->t->cli, who, command, path, &answer, err);
+    /* The approval also covers the return migration. */
+    msec needed = lifetime_for_plan(0, json_object_get(trip->doc, "body"));
+    return sign_post_for(trip->t->cli, who, needed, command, path, &answer, err);
 }
 
 static int approve(const struct trip *trip, const struct signer *who, struct err *err)

@@ -168,7 +168,7 @@ check "the cluster is frozen" admin cluster freeze --for 3h
 check "a migration mentions the freeze" prints "admin has frozen the cluster" admin migrate --copy-storage files hv1
 check "and waits" plan_waits user
 # shellcheck disable=SC2046
-check "an approval that ends earlier gets a warning" prints "use --lifetime 4h" skein plan approve --yes "$(cat "$WORK/plan")" $(as approver)
+check "an approval that ends earlier gets a warning" prints "omit --lifetime, which then defaults to 4h" skein plan approve --yes --lifetime 1h "$(cat "$WORK/plan")" $(as approver)
 pki=$SIM_FOLDER/clusters/test/pki
 opens=$(date -u -d '+5 hours' +%H)
 printf '[{"name":"night","classes":["user"],"windows":["%s:00-%s:30"]}]' "$opens" "$opens" >"$SIM_FOLDER/gates.json"
