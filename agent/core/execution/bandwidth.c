@@ -47,6 +47,9 @@ bool bandwidth_update_share(const struct exec *e, struct action *a, const struct
              (e->actions[i]->state == EXEC_RUNNING || e->actions[i]->state == EXEC_ADOPTED);
     if (limit > 0) {
         uint32_t part = limit / MAX(n, 1u), excess = migration_multifd_excess_mib_s(&a->move.how);
+        /* The disks are copied first, and keep the limit with which their copy started. */
+        if (a->move.how.storage != MIGRATE_STORAGE_NONE && a->progress.iteration == 0)
+            excess = 0;
         part = part > excess ? part - excess : 1;
         a->move.bandwidth_mib_s = planned == 0 ? part : MIN(planned, part);
     } else if (sends_shaped_data(a)) {

@@ -414,10 +414,12 @@ static void switch_over(struct action *a, struct step *s)
 }
 
 /* Returns false if the migration is being aborted. The leader retries after ERR_HYPERVISOR. */
-static bool guard_key_update(const struct exec *e, struct action *a, struct step *s)
+static bool guard_key_update(const struct exec *e, struct action *a, struct step *s,
+                             msec sample_age)
 {
     const Skein__VmDetail *vm = view_vm_on(e->view, s->conf->host, a->record->uuid);
-    enum rekey_advice advice = rekey_guard_check_progress(&a->move.how, vm, &a->progress);
+    enum rekey_advice advice =
+        rekey_guard_check_progress(&a->move.how, vm, &a->progress, sample_age);
     if (advice == REKEY_CONTINUE || a->ladder.switched)
         return true;
     if (advice == REKEY_SWITCH) {
@@ -430,6 +432,13 @@ static bool guard_key_update(const struct exec *e, struct action *a, struct step
     a->switch_mono = 0; /* this abort cannot wait for a switch that was requested */
     a->run_until_mono = MIN(a->run_until_mono, s->now.mono);
     return false;
+}
+
+/* QEMU keeps sending while libvirt does not answer the polls. */
+static void guard_between_samples(const struct exec *e, struct action *a, struct step *s)
+{
+    if (a->progress.tls_records > 0 && a->ladder.looked != 0 && a->switch_mono == 0)
+        guard_key_update(e, a, s, s->now.mono - a->ladder.looked);
 }
 
 /* The next step of the ladder, or its end. */
@@ -643,9 +652,11 @@ bool move_tick(struct exec *e, struct action *a, struct step *s)
     case EXEC_RUNNING:
         if (bandwidth_update_share(e, a, s))
             action_job(a, s, HV_TUNE);
+        guard_between_samples(e, a, s);
         tick_running(a, s);
         break;
     case EXEC_ADOPTED:
+        guard_between_samples(e, a, s);
         tick_adopted(a, s);
         break;
     case EXEC_TIDY:
@@ -693,7 +704,7 @@ bool move_hv(struct exec *e, struct action *a, struct step *s, const struct hv_r
             measure_setup(a);
             time_limit_follow_progress(e, a, s);
             a->ladder.deadline = time_limit_target(a);
-            if (guard_key_update(e, a, s))
+            if (guard_key_update(e, a, s, 0))
                 climb(a, s);
             convergence_phase(&a->ladder, phase, sizeof phase);
             action_progress(e, a, s, phase);

@@ -29,11 +29,10 @@ uint32_t rekey_guard_choose_connections(const struct migration_choice *how,
 
 enum rekey_advice rekey_guard_check_progress(const struct migration_choice *how,
                                              const Skein__VmDetail *vm,
-                                             const struct hv_progress *progress)
+                                             const struct hv_progress *progress, msec age)
 {
     const struct rekey_vm size = describe_vm(vm);
-    if (progress->postcopy || progress->tls_records == 0 || migration_uses_multifd(how) ||
-        rekey_assess(how, &size) == REKEY_NONE)
+    if (progress->postcopy || progress->tls_records == 0 || rekey_assess(how, &size) == REKEY_NONE)
         return REKEY_CONTINUE;
 
     /* The last phase cannot be aborted, so it counts in advance. Post-copy may have to send every
@@ -42,7 +41,9 @@ enum rekey_advice rekey_guard_check_progress(const struct migration_choice *how,
     uint64_t last_phase_mib = MIN(progress->total_mib, (uint64_t)size.memory_mib);
     if (!is_postcopy)
         last_phase_mib = MIN(last_phase_mib, how->downtime_ms * FASTEST_MIB_PER_MS);
-    uint64_t records = progress->tls_records + last_phase_mib * REKEY_RECORDS_PER_MIB;
+    uint64_t unseen_mib = (uint64_t)sat_mul(age, progress->bandwidth_milli_mib_s) / 1000000;
+    uint64_t records =
+        progress->tls_records + (unseen_mib + last_phase_mib) * REKEY_RECORDS_PER_MIB;
 
     if (records < REKEY_RECORD_BUDGET)
         return REKEY_CONTINUE;
@@ -61,7 +62,7 @@ int rekey_guard_check_source(const struct migration_choice *how, const Skein__Vm
     if (!source->has_speaks) /* the planner does not know either that the source is older */
         refused = REKEY_LIKELY;
     const struct rekey_vm size = describe_vm(vm);
-    if (migration_uses_multifd(how) || rekey_assess(how, &size) < refused)
+    if (rekey_assess(how, &size) < refused)
         return 0;
     return err_set_cause(err, ERR_INCOMPATIBLE, CAUSE_TLS_KEY_UPDATE,
                          "%s cannot migrate on one connection, because " REKEY_REASON

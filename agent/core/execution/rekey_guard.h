@@ -19,10 +19,11 @@ enum rekey_advice {
 uint32_t rekey_guard_choose_connections(const struct migration_choice *how,
                                         const Skein__VmDetail *vm, bool was_aborted);
 
-/* Judges a running migration. `vm` may be NULL if the VM has not been observed yet. */
+/* Judges a running migration, assuming that it has kept its rate for the `age` of the sample.
+ * `vm` may be NULL if the VM has not been observed yet. */
 enum rekey_advice rekey_guard_check_progress(const struct migration_choice *how,
                                              const Skein__VmDetail *vm,
-                                             const struct hv_progress *progress);
+                                             const struct hv_progress *progress, msec age);
 
 /* Fails if the source is too old to count records, and the risk is `refused` or higher. */
 int rekey_guard_check_source(const struct migration_choice *how, const Skein__VmDetail *vm,

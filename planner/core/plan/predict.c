@@ -416,10 +416,14 @@ static bool avoid_key_update(const struct model_vm *vm, struct route r,
     struct planner_estimate memory;
     estimate_memory(vm, expected_kib_s(r, how), setup_ms(r.m, r.from, r.to), how, &memory);
     size.forecast_mib = memory.mib;
-    if (!rekey_avoid(how, &size, r.m->hosts[r.from].counts_tls_records != TRI_NO))
+    struct migration_choice limited = *how;
+    limited.bandwidth_mib_s =
+        speed_lower_limit(how->bandwidth_mib_s, speed_admin_cap(r.m, r.from, r.to));
+    if (!rekey_avoid(&limited, &size, r.m->hosts[r.from].counts_tls_records != TRI_NO))
         return false;
-    uint32_t mib_s = speed_lower_limit(speed_link_mib_s(r.m, r.from, r.to), how->bandwidth_mib_s);
-    how->parallel = MAX(connections_for(mib_s), 2u);
+    uint32_t mib_s =
+        speed_lower_limit(speed_link_mib_s(r.m, r.from, r.to), limited.bandwidth_mib_s);
+    rekey_use_connections(how, MAX(connections_for(mib_s), 2u));
     return true;
 }
 

@@ -155,6 +155,10 @@ static void the_speed_follows_the_link(void **state _unused_)
     assert_int_equal(plan_with_note(&x, "80 % of the link").how.bandwidth_mib_s, 939);
     x.tag = "bandwidth=200";
     assert_int_equal(plan_with_note(&x, "by the tag").how.bandwidth_mib_s, 200);
+    x = usual;
+    x.memory_mib = 4096;
+    x.host_limit_mib_s = 30; /* which parallel connections would exceed */
+    assert_int_equal(plan_with_note(&x, "30 MiB/s").how.parallel, 0);
 }
 
 static void a_request_raises_the_limit_up_to_the_cap(void **state _unused_)
