@@ -32,6 +32,7 @@ static bool probe(struct action *a, struct step *s)
         return false;
     if (a->guest.job == 0 && s->now.mono >= a->guest.retry_mono) {
         struct hv_job job = {.kind = HV_REACH, .definition = xstrdup(addresses)};
+        job.move.arrived = true; /* tests the network, so a stopped service is no failure */
         a->guest.job = effect_job(s, OWNER_EXEC, &job);
     }
     return true;

@@ -11,6 +11,7 @@
 
 #include "proto/base/clock.h"
 #include "proto/base/endpoint.h"
+#include "proto/base/names.h"
 #include "proto/base/util.h"
 
 /* The last part of the handshake is held back, for 200 ms, and a reset takes its place. */
@@ -70,6 +71,19 @@ static enum reach outcome(int fd)
     if (status == 0)
         return REACH_ACCEPTED;
     return status == ECONNREFUSED && !was_barred(fd) ? REACH_REFUSED : REACH_BARRED;
+}
+
+bool reach_host_responds(const char *address, char *const *probed, const enum reach *results,
+                         size_t n)
+{
+    _cleanup_(freep) char *host = address_extract_host(address);
+    for (size_t i = 0; i < n; i++) {
+        _cleanup_(freep) char *other = address_extract_host(probed[i]);
+        if (strcmp(host, other) == 0 &&
+            (results[i] == REACH_ACCEPTED || results[i] == REACH_REFUSED))
+            return true;
+    }
+    return false;
 }
 
 void reach_ask(char *const *addresses, size_t n, msec patience, enum reach *ret)

@@ -23,4 +23,9 @@ enum reach {
  * ms. Those beyond REACH_MAX are not asked: silent. */
 void reach_ask(char *const *addresses, size_t n, msec patience, enum reach *ret);
 
+/* Returns true if any of the n probed ports with the IP address of `address` accepted or refused
+ * the connection. Either proves that the network works. */
+bool reach_host_responds(const char *address, char *const *probed, const enum reach *results,
+                         size_t n);
+
 #endif

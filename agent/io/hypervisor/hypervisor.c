@@ -171,7 +171,7 @@ static int call_fence(struct hypervisor *hv, const struct hv_job *job, struct hv
     return 0;
 }
 
-static int call_reach(const char *text, struct err *err)
+static int call_reach(const char *text, bool after_migration, struct err *err)
 {
     _cleanup_(freep) char *words = xstrdup(text);
     char *addresses[REACH_MAX], *rest = words;
@@ -181,7 +181,8 @@ static int call_reach(const char *text, struct err *err)
         addresses[n++] = strsep(&rest, " ");
     reach_ask(addresses, n, REACH_TIMEOUT_MS, results);
     for (size_t i = 0; i < n; i++)
-        if (results[i] != REACH_ACCEPTED)
+        if (results[i] != REACH_ACCEPTED &&
+            !(after_migration && reach_host_responds(addresses[i], addresses, results, n)))
             return err_set(err, ERR_UNAVAILABLE, "%s does not accept connections", addresses[i]);
     return 0;
 }
@@ -334,7 +335,7 @@ static int call(struct hypervisor *hv, const struct hv_job *job, struct hv_resul
     case HV_ASK:
         return hooks_ask(hv->hooks, job->questions != NULL ? job->questions : "[]", err);
     case HV_REACH:
-        return call_reach(job->definition, err);
+        return call_reach(job->definition, move->arrived, err);
     case HV_OPEN:
         return firewall_open(hv->firewall, move->sources, (msec)move->timeout_ms, err);
     case HV_CLOSE:

@@ -66,9 +66,20 @@ static void who_listens_is_heard(void **state)
     close(fds[1]);
 }
 
+static void a_stopped_service_is_no_lost_network(void **state _unused_)
+{
+    char *const probed[] = {"192.0.2.7:80", "192.0.2.7:443", "192.0.2.70:80"};
+
+    const enum reach results[] = {REACH_SILENT, REACH_REFUSED, REACH_BARRED};
+
+    assert_true(reach_host_responds(probed[0], probed, results, ARRAY_SIZE(probed)));
+    assert_false(reach_host_responds(probed[2], probed, results, ARRAY_SIZE(probed)));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_stopped_service_is_no_lost_network),
         cmocka_unit_test(addresses_are_told_from_names),
         cmocka_unit_test(who_listens_is_heard),
     };
