@@ -15,7 +15,7 @@
 #include "proto/base/shell.h"
 #include "proto/canon.h"
 
-#define TIMEOUT_S 600
+#define STALLED_MS 600000   /* without --timeout: no VM has left for this long */
 #define IDLE_MS 80000       /* without a move: a plan waits for people, say */
 #define BLOCKED_MS 10000    /* ... where the planner has found no place for what is left */
 #define SILENT_MS 20000     /* ... or where there is no planner: all hosts may be going down */
@@ -87,7 +87,7 @@ static msec patience(const json_t *record)
 static int follow(const struct cli *cli, const char *host, msec limit, struct err *err)
 {
     size_t said = SIZE_MAX;
-    for (msec began = args_now(), moved = began, heard = began;; sleep(1)) {
+    for (msec began = args_now(), moved = began, shrank = began, heard = began;; sleep(1)) {
         _cleanup_json_ json_t *record = NULL;
         int rc = find(cli, "/v1/maintenance", "host", host, &record, err);
         size_t left = json_array_size(json_object_get(record, "vms")) +
@@ -103,8 +103,10 @@ static int follow(const struct cli *cli, const char *host, msec limit, struct er
                                     host);
         }
         heard = now;
-        if (left != said)
+        if (left != said) {
             printf("%s: %zu VMs left\n", host, left);
+            shrank = now;
+        }
         fflush(stdout);
         if (left != said || number_at(record, "moving") > 0 || patience(record) == INT64_MAX)
             moved = now;
@@ -112,7 +114,8 @@ static int follow(const struct cli *cli, const char *host, msec limit, struct er
         if (left == 0 && number_at(record, "moving") == 0)
             return 0;
         const json_t *first = json_array_get(json_object_get(record, "blocked"), 0);
-        if (now - began >= limit || now - moved >= patience(record))
+        bool has_stalled = now - shrank >= STALLED_MS && number_at(record, "moving") <= 0;
+        if ((limit > 0 ? now - began >= limit : has_stalled) || now - moved >= patience(record))
             return err_set(
                 err, ERR_TIMEOUT, "%zu VMs remain on %s: %s", left, host,
                 text_or(first, "message", text_or(record, "outcome", "the timeout expired")));
@@ -181,8 +184,8 @@ CLI_COMMAND(
     "the migrations. The host accepts VMs again when its agent restarts. The exit status is 0\n"
     "only if no VM is left running on the host.\n\n",
     OPTION("--timeout TIME", a.timeout,
-           "give up after this time (default: 10m); the command also gives up\n"
-           "when no remaining VM can be migrated"),
+           "give up after this time (default: after 10m without progress); the\n"
+           "command also gives up when no remaining VM can be migrated"),
     OPTION("--at-shutdown", a.at_shutdown,
            "do nothing unless systemd is shutting the machine down, and\n"
            "stop the agent after the drain"),
@@ -190,7 +193,7 @@ CLI_COMMAND(
     EXAMPLES("  skein policy auto --key ada.key maintenance_drain\n"
              "  skein vacate --timeout 20m && systemctl kexec\n"))
 {
-    int64_t seconds = TIMEOUT_S;
+    int64_t seconds = 0;
     if (cli->url != NULL)
         return cli_usage(
             cli, "this command only drains the local host; use skein drain for another host");
