@@ -449,6 +449,21 @@ static void late_migrations_are_aborted(void **state)
     end(&w);
 }
 
+static void a_progress_poll_restarts_the_timeout(void **state _unused_)
+{
+    struct world w;
+    begin(&w, (struct jobs_conf){0});
+    submit(&w, 1, HV_MIGRATE, UUID("1"), 3000);
+    for (uint64_t id = 2; id < 14; id++) {
+        turn(&w, 99, 300);
+        submit(&w, id, HV_PROGRESS, UUID("1"), 0);
+    }
+    assert_int_equal(get(w.fake, &w.fake->aborts), 0);
+    turn(&w, 13, 20000);
+    assert_int_equal(code_of(&w, 1), ERR_TIMEOUT);
+    end(&w);
+}
+
 static void deaf_migrations_are_unknown(void **state)
 {
     (void)state;
@@ -527,6 +542,7 @@ int main(void)
         cmocka_unit_test(a_release_is_not_a_query),
         cmocka_unit_test(some_moves_are_aborted),
         cmocka_unit_test(late_migrations_are_aborted),
+        cmocka_unit_test(a_progress_poll_restarts_the_timeout),
         cmocka_unit_test(deaf_migrations_are_unknown),
         cmocka_unit_test(changes_are_told),
         cmocka_unit_test(close_waits_for_nobody),
