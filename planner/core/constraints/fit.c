@@ -284,7 +284,7 @@ enum fit_code fit_movable(const struct model *m, int v, msec now, msec cooldown_
         c = side_effects_check(m, vm, ret);
     if (c == FIT_OK && !override)
         c = check_times(vm, now, cooldown_ms, ret);
-    if (c == FIT_OK && !override)
+    if (c == FIT_OK && !override && m->is_automatic)
         c = check_handover(vm, ret);
     return c;
 }

@@ -252,6 +252,19 @@ static void one_thing_is_wrong(void **state)
     }
 }
 
+static void a_long_handover_stops_only_automatic_migrations(void **state _unused_)
+{
+    _cleanup_(model_freep) struct model *m =
+        model_with("{'v':{'paused_handover':true,'max_downtime_ms':349}}");
+    struct planner_move move;
+    struct planner_problem p = move_of(m, &move);
+    expect(&p, ""); /* as for the return after a drain */
+    m->is_automatic = true;
+    expect(&p, "DOWNTIME_LIMIT");
+    m->vms[move.vm].max_downtime_ms = 350;
+    expect(&p, "");
+}
+
 #define LOCAL(setting) "{'v':{'storage':['own'],'local_disk_mib':100},'storage_local':" setting "}"
 #define TAGGED(tag, setting)                                                                       \
     "{'v':{'storage':['own'],'local_disk_mib':100,'tags':{'storage.local':'" tag "'}},"            \
@@ -486,6 +499,7 @@ static void accepted_losses_are_part_of_the_signed_parameters(void **state _unus
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_long_handover_stops_only_automatic_migrations),
         cmocka_unit_test(one_thing_is_wrong),
         cmocka_unit_test(the_storage_rule_decides_on_copies),
         cmocka_unit_test(a_drain_copies_only_the_untagged_vm),
