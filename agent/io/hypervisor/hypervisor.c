@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "agent/io/base/module.h"
+#include "agent/io/host/digest.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/host/reach.h"
@@ -99,6 +100,8 @@ int hypervisor_open(const struct hypervisor_conf *conf, struct hypervisor **ret,
     (*ret)->power = conf->power;
     (*ret)->is_local_libvirt =
         strcmp((*ret)->ops->scheme, "libvirt") == 0 && conf->far_mounts == NULL;
+    if ((*ret)->is_local_libvirt && conf->state_dir != NULL)
+        digest_open(conf->state_dir);
     (*ret)->firewall = firewall;
     snprintf((*ret)->host, sizeof(*ret)->host, "%s", conf->host);
     (*ret)->hooks = xstrdup(conf->hooks != NULL ? conf->hooks : HOOKS_DIRECTORY);
@@ -131,6 +134,8 @@ int hypervisor_check_no_active_vms(struct hypervisor *hv, struct err *err)
     int rc = hv->ops->observe(hv, &detail, &clock, err);
     if (rc < 0)
         return rc;
+    if (detail->partial)
+        rc = err_set(err, ERR_UNAVAILABLE, "libvirt cannot list the VMs, so one may be starting");
     for (size_t i = 0; i < detail->n_vms && rc == 0; i++)
         if (!detail->vms[i]->has_state || detail->vms[i]->state != SKEIN__VM_STATE__VM_STOPPED)
             rc = err_set(err, ERR_CONFLICT, "VM %s is active on this host", detail->vms[i]->name);

@@ -11,6 +11,7 @@
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/disks.h"
+#include "agent/io/libvirt/state.h"
 #include "proto/codec.h"
 
 #define HUNG_REMEDY "check the file server and the network path to it"
@@ -344,6 +345,9 @@ static void refresh_read(Skein__VmDetail *vm, const Skein__DiskImage *disk, Skei
 {
     char digest[DIGEST_SIZE];
     free(TAKE_PTR(read->digest));
+    /* A backup's overlay turns the whole disk into a backing file until the backup ends. */
+    if (disk->flattens && state_is_blocked_by(vm, FIT_BACKUP))
+        return;
     if (read->shared || read->path == NULL || !digest_file(read->path, digest))
         return;
     read->digest = xstrdup(digest);

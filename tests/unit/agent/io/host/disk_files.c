@@ -129,6 +129,22 @@ static void checksums_follow_the_contents(void **state)
     assert_false(digest_file(".", a));
 }
 
+static void large_checksums_are_stored(void **state _unused_)
+{
+    char a[DIGEST_SIZE], b[DIGEST_SIZE];
+    digest_open(".");
+    run("truncate -s 70M holes && echo end >>holes && cp --sparse=never holes base");
+    settled_digest("holes", a);
+    settled_digest("base", b); /* this takes several slices */
+    assert_string_equal(a, b);
+    run("mv base aside && touch base"); /* replaces the entry in memory */
+    settled_digest("base", b);
+    run("mv aside base");
+    digest_open(".");
+    assert_true(digest_file("base", b));
+    assert_string_equal(a, b);
+}
+
 static void records_prove_ownership(void **state)
 {
     struct err err;
@@ -180,6 +196,7 @@ int main(void)
         cmocka_unit_test(damaged_headers),
         cmocka_unit_test(blank_images),
         cmocka_unit_test(checksums_follow_the_contents),
+        cmocka_unit_test(large_checksums_are_stored),
         cmocka_unit_test(records_prove_ownership),
         cmocka_unit_test(only_some_file_systems_punch_holes),
         cmocka_unit_test(calls_on_shared_mounts_return_their_result),
