@@ -11,10 +11,11 @@
 #include "proto/base/hash.h"
 #include "proto/base/installed.h"
 #include "proto/base/process.h"
+#include "proto/base/sorted.h"
 #include "proto/base/util.h"
 
-#define CACHE_SLOTS 1021
-#define SETTLED_S 2 /* once a timestamp is this old, any new write is certain to change it */
+#define CACHE_SLOTS 16384 /* of 3 KiB each, allocated on demand; a disk takes up to four */
+#define SETTLED_S 2       /* once a timestamp is this old, any new write is certain to change it */
 
 struct request {
     int fd;
@@ -83,12 +84,46 @@ static bool run_parser(const struct request *r, struct image *ret)
 /* ---- the cache of parsed headers, needed because each poll examines every image ---- */
 
 struct cached {
+    uint64_t id; /* of the file and the flags */
+    time_t used_at;
     uint8_t key[HASH_SIZE];
     struct image image;
 };
 
 static pthread_mutex_t cache_lock = PTHREAD_MUTEX_INITIALIZER;
-static struct cached *cache[CACHE_SLOTS];
+static struct cached **cache; /* sorted by id */
+static size_t n_cached, cap_cached;
+
+/* This function and the next two require the lock. */
+static struct cached *cache_find(uint64_t id)
+{
+    size_t at = LOWER_BOUND(i, n_cached, cache[i]->id < id);
+    return at < n_cached && cache[at]->id == id ? cache[at] : NULL;
+}
+
+static void cache_evict_oldest(void)
+{
+    size_t oldest = 0;
+    for (size_t i = 1; i < n_cached; i++)
+        if (cache[i]->used_at < cache[oldest]->used_at)
+            oldest = i;
+    free(cache[oldest]);
+    n_cached--;
+    memmove(&cache[oldest], &cache[oldest + 1], (n_cached - oldest) * sizeof(struct cached *));
+}
+
+static void cache_put(const struct cached *entry)
+{
+    struct cached *old = cache_find(entry->id);
+    if (old != NULL) {
+        *old = *entry;
+        return;
+    }
+    if (n_cached == CACHE_SLOTS)
+        cache_evict_oldest();
+    size_t at = LOWER_BOUND(i, n_cached, cache[i]->id < entry->id);
+    ARRAY_INSERT(cache, n_cached, cap_cached, at, xmemdup(entry, sizeof *entry));
+}
 
 static void key_of(const struct request *r, uint8_t ret[HASH_SIZE])
 {
@@ -105,13 +140,17 @@ static void key_of(const struct request *r, uint8_t ret[HASH_SIZE])
 
 static bool parse(const struct request *r, struct image *ret)
 {
-    struct cached **slot = &cache[(r->st.st_ino * 16 + r->flags) % CACHE_SLOTS], fresh;
+    struct cached fresh = {.id = hash_fnv(HASH_FNV_START + r->flags, r->path, strlen(r->path)),
+                           .used_at = time(NULL)};
     bool may_keep = (r->flags & IMAGE_BY_HEADER) || r->st.st_ctime + SETTLED_S < time(NULL);
     key_of(r, fresh.key);
     pthread_mutex_lock(&cache_lock);
-    bool is_known = *slot != NULL && memcmp((*slot)->key, fresh.key, HASH_SIZE) == 0;
-    if (is_known)
-        *ret = (*slot)->image;
+    struct cached *known = cache_find(fresh.id);
+    bool is_known = known != NULL && memcmp(known->key, fresh.key, HASH_SIZE) == 0;
+    if (is_known) {
+        *ret = known->image;
+        known->used_at = fresh.used_at;
+    }
     pthread_mutex_unlock(&cache_lock);
     if (is_known)
         return true;
@@ -120,8 +159,7 @@ static bool parse(const struct request *r, struct image *ret)
     *ret = fresh.image;
     if (may_keep && ret->readable) {
         pthread_mutex_lock(&cache_lock);
-        free(*slot);
-        *slot = xmemdup(&fresh, sizeof fresh);
+        cache_put(&fresh);
         pthread_mutex_unlock(&cache_lock);
     }
     return true;
