@@ -40,6 +40,7 @@ target_link_libraries(test_agent_setup_inventory PRIVATE skein_agent_inventory)
 foreach(name test_agent_io_state test_agent_io_needs test_agent_io_needs_files test_agent_io_needs_paths test_agent_io_hypervisor_xml test_agent_io_xml_disk test_agent_io_xml_map test_agent_io_xml_placement test_agent_io_xml_privileges test_agent_io_reachable test_agent_io_replica test_agent_io_uplinks test_agent_io_vm_load)
     target_link_libraries(${name} PRIVATE skein_libvirt)
 endforeach()
+target_link_libraries(test_agent_io_observe PRIVATE skein_libvirt)
 target_link_libraries(test_agent_io_hypervisor PRIVATE PkgConfig::libvirt ${CMAKE_DL_LIBS})
 # It stands in for a call of libvirt's.
 target_link_options(test_agent_io_hypervisor PRIVATE LINKER:--export-dynamic-symbol=virDomainGetState)

@@ -10,6 +10,7 @@
  * listens. */
 struct background {
     pthread_mutex_t lock;
+    pthread_cond_t finished;
     struct background_conf conf;
     uv_async_t *async; /* frees itself when closed; NULL: there is no callback to run */
     struct background **owner;
@@ -25,6 +26,7 @@ static void background_unref(struct background *e)
     pthread_mutex_unlock(&e->lock);
     if (!last)
         return;
+    pthread_cond_destroy(&e->finished);
     pthread_mutex_destroy(&e->lock);
     e->conf.drop(e->work);
     free(e);
@@ -36,6 +38,7 @@ static void *thread_main(void *arg)
     e->conf.run(e->work);
     pthread_mutex_lock(&e->lock);
     e->done = true;
+    pthread_cond_broadcast(&e->finished);
     if (e->async != NULL)
         uv_async_send(e->async);
     pthread_mutex_unlock(&e->lock);
@@ -61,6 +64,7 @@ int background_start(const struct background_conf *conf, void *work, struct back
 {
     struct background *e = xcalloc(1, sizeof *e);
     pthread_mutex_init(&e->lock, NULL);
+    pthread_cond_init(&e->finished, NULL);
     e->conf = *conf;
     e->work = work;
     e->owner = ret;
@@ -91,6 +95,16 @@ void *background_result(struct background *e)
     bool done = e->done;
     pthread_mutex_unlock(&e->lock);
     return done ? e->work : NULL;
+}
+
+void *background_wait(struct background *e, msec until)
+{
+    const struct timespec end = {.tv_sec = until / 1000, .tv_nsec = until % 1000 * 1000000};
+    pthread_mutex_lock(&e->lock);
+    while (!e->done && pthread_cond_clockwait(&e->finished, &e->lock, CLOCK_MONOTONIC, &end) == 0)
+        ;
+    pthread_mutex_unlock(&e->lock);
+    return background_result(e);
 }
 
 void background_end(struct background *e)

@@ -6,6 +6,7 @@
 #include <uv.h>
 
 #include "proto/base/err.h"
+#include "proto/base/units.h"
 
 struct background; /* opaque */
 
@@ -25,6 +26,8 @@ int background_start(const struct background_conf *conf, void *work, struct back
 /* Polls work that has no done callback. Returns NULL until run has returned, and then the work,
  * which is borrowed until background_end(). */
 void *background_result(struct background *e);
+/* Like background_result(), but waits until the monotonic time `until`. Never call it on a loop. */
+void *background_wait(struct background *e, msec until);
 /* Releases the work. A pending done callback is cancelled. NULL is fine. */
 void background_end(struct background *e);
 void background_free_handle_data(uv_handle_t *handle); /* a callback for uv_close() */

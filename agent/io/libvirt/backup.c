@@ -100,7 +100,7 @@ int backup_check_none_in_progress(struct libvirt *lv, virDomainPtr dom, struct e
     _cleanup_(freep) char *evidence = find_evidence(dom, text, &snapshots, libvirt_is_local(lv));
     if (evidence == NULL)
         return 0;
-    libvirt_forget(lv, uuid, false); /* refresh the VM's details, so the leader sees the blocker */
+    libvirt_note_event(lv, uuid, LIBVIRT_EVENT_CHANGED); /* so that the leader sees the blocker */
     return err_set_cause(err, ERR_UNAVAILABLE, "BACKUP",
                          "BACKUP: VM \"%s\" cannot be moved or stopped now: %s; " REMEDY,
                          virDomainGetName(dom), evidence);

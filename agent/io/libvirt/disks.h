@@ -99,9 +99,13 @@ struct leftovers_cache {
     msec scanned_at, retried_at;
 };
 
-/* Updates the records, and adds leftovers, unused files and hung mounts to detail->capability. */
-void leftovers_observe(virConnectPtr conn, const struct host_pools *pools,
-                       struct leftovers_cache *cache, Skein__HostDetail *detail);
+bool leftovers_scan_is_due(const struct leftovers_cache *cache);
+/* Updates the records, deletes obsolete files, and examines the files in the local pools. */
+void leftovers_scan(virConnectPtr conn, const struct host_pools *pools,
+                    const Skein__HostDetail *detail, struct leftovers_cache *cache);
+/* Adds the leftovers and unused files of the last scan, and the hung mounts. */
+void leftovers_report(const struct host_pools *pools, const struct leftovers_cache *cache,
+                      Skein__HostCapability *cap);
 void leftovers_cache_done(struct leftovers_cache *cache);
 
 /* ---- leftovers_release.c ---- */

@@ -176,7 +176,7 @@ void disks_stayed(virDomainPtr dom, const struct hv_move *move)
             file_record_forget(r->path);
 }
 
-/* Marks the files of this kind from the VM's latest migration as obsolete. leftovers_observe()
+/* Marks the files of this kind from the VM's latest migration as obsolete. leftovers_scan()
  * deletes them if this attempt does not. */
 static int retire(virConnectPtr conn, const char *uuid, enum file_kind kind, struct err *err)
 {

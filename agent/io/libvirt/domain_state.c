@@ -15,6 +15,11 @@ bool libvirt_domain_is_running(virDomainPtr dom)
     return virDomainGetState(dom, &state, &reason, 0) == 0 && state == VIR_DOMAIN_RUNNING;
 }
 
+bool libvirt_is_starting(int state, int reason)
+{
+    return state == VIR_DOMAIN_PAUSED && reason == VIR_DOMAIN_PAUSED_STARTING_UP;
+}
+
 bool libvirt_maybe_incoming(int state, int reason)
 {
     return state == VIR_DOMAIN_PAUSED &&
@@ -76,6 +81,7 @@ static const char *reason_text(int state, int reason)
         {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_SHUTDOWN, "shut down"},
         {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_DESTROYED, "destroyed"},
         {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_CRASHED, "crashed"},
+        {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_DAEMON, "killed by libvirt"},
         {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_MIGRATED, "migrated"},
         {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_SAVED, "saved"},
         {VIR_DOMAIN_SHUTOFF, VIR_DOMAIN_SHUTOFF_FAILED, "failed to start"},
@@ -146,7 +152,11 @@ int libvirt_seen(virDomainPtr dom, struct hv_seen *ret, struct err *err)
     int persistent = virDomainIsPersistent(dom);
     if (persistent < 0)
         return libvirt_error(err, "whether the VM is persistent");
-    if (state != VIR_DOMAIN_SHUTOFF)
+    /* A start admits no other job, so the query would wait for up to 30 s. Callers wait for a VM
+     * that starts in the same way as for one that arrives. */
+    if (libvirt_is_starting(state, reason))
+        seen.job = incoming = true;
+    else if (state != VIR_DOMAIN_SHUTOFF)
         seen.job = job_of(dom, &incoming, &seen);
     seen.persistent = persistent != 0;
     int autostart = 0;

@@ -5,12 +5,25 @@
 #include "agent/io/config/host_security.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/pool_list.h"
 #include "agent/io/libvirt/rbd.h"
 #include "proto/base/fd.h"
+#include "proto/base/texts.h"
 #include "tls/pki/file.h"
 
 static void examine_pools(virConnectPtr conn, struct hv_findings *f)
 {
+    _cleanup_(pool_list_done) struct pool_list active = {0};
+    struct err ignored;
+    if (pool_list_get(conn, &active, &ignored) < 0 || active.is_stale) {
+        size_t n;
+        char **hung = pool_list_find_hung(conn, &n);
+        for (size_t i = 0; i < n; i++)
+            finding_advise(f, "STORAGE_HUNG", "check the server or the device behind the pool",
+                           "storage pool %s does not respond", hung[i]);
+        texts_free(hung, n);
+        return; /* the list of inactive pools would hang too */
+    }
     LIBVIRT_EACH (virStoragePool, pool, virConnectListAllStoragePools, conn,
                   VIR_CONNECT_LIST_STORAGE_POOLS_INACTIVE) {
         int wanted = 0;

@@ -10,6 +10,7 @@
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/pool_list.h"
 #include "agent/io/libvirt/state.h"
 #include "planner/core/constraints/physical_memory.h"
 #include "proto/base/clock.h"
@@ -68,8 +69,10 @@ static void forget_models(Skein__HostCapability *cap)
 
 /* There are machines with a /dev/kvm that cannot run the simplest 64-bit model (nested in something
  * that is not quite a processor). Guests there are emulated: that is what counts then. */
-static bool kvm_is_real(const Skein__HostCapability *cap)
+static bool kvm_is_real(const char *domain_capabilities, const Skein__HostCapability *cap)
 {
+    if (strstr(domain_capabilities, ">qemu64<") == NULL && cap->n_usable_models > 0)
+        return true; /* a QEMU that was built without this model */
     return strcmp(cap->arch, "x86_64") != 0 ||
            texts_contain_n(cap->usable_models, cap->n_usable_models, "qemu64");
 }
@@ -107,7 +110,7 @@ static int read_domain_capabilities(virConnectPtr conn, const struct caps_xml *c
                        : libvirt_error(err, "cannot read the domain capabilities");
         if (domcaps_xml_parse(text, cap, &cpu, err) < 0)
             return -(int)err->code;
-        if (i == 0 && !kvm_is_real(cap)) {
+        if (i == 0 && !kvm_is_real(text, cap)) {
             forget_models(cap);
             continue;
         }
@@ -227,18 +230,17 @@ static bool pool_is_shared(const struct host_pools *pools, const struct pool_xml
 
 /* Free space: of local directories from the file system itself (libvirt's number is as old as the
  * pool's last refresh), of all others from libvirt, as a dead server must not hang us. */
-static void pool_space(virStoragePoolPtr pool, const struct host_pool *p, bool far,
+static void pool_space(const struct listed_pool *pool, const struct host_pool *p, bool far,
                        Skein__Pool *out)
 {
     struct statvfs fs;
-    virStoragePoolInfo info;
     bool directory = strcmp(p->xml.type, "dir") == 0 || strcmp(p->xml.type, "fs") == 0;
     if (!far && !p->shared && directory && statvfs(p->xml.path, &fs) == 0) {
         out->free_mib = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
         out->total_mib = (uint64_t)fs.f_blocks * fs.f_frsize >> 20;
-    } else if (virStoragePoolGetInfo(pool, &info) == 0) {
-        out->free_mib = info.available >> 20;
-        out->total_mib = info.capacity >> 20;
+    } else if (pool->has_info) {
+        out->free_mib = pool->info.available >> 20;
+        out->total_mib = pool->info.capacity >> 20;
     } else {
         return;
     }
@@ -257,15 +259,13 @@ static Skein__Pool *add_storage(Skein__HostCapability *cap, const char *name, bo
     return p;
 }
 
-static void add_pool(virStoragePoolPtr pool, Skein__HostCapability *cap, struct host_pools *pools)
+static void add_pool(const struct listed_pool *pool, Skein__HostCapability *cap,
+                     struct host_pools *pools)
 {
     char mount[CODEC_NAME_MAX + 1];
     struct err err = {0};
     struct host_pool p = {0};
-    _cleanup_(freep) char *text = virStoragePoolGetXMLDesc(pool, 0);
-    if (text == NULL)
-        return; /* stopped meanwhile */
-    if (pool_xml_parse(text, &p.xml, &err) < 0) {
+    if (pool_xml_parse(pool->xml, &p.xml, &err) < 0) {
         log_warn("%s", err.msg);
         return;
     }
@@ -306,12 +306,14 @@ DEFINE_TEXT_ORDER(compare_pools, Skein__Pool *, ->name)
 static int read_pools(virConnectPtr conn, Skein__HostCapability *cap, struct host_pools *pools,
                       struct err *err)
 {
-    LIBVIRT_LIST(virStoragePool, list, virConnectListAllStoragePools, conn,
-                 VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE);
-    if (list.n < 0 && !pools->far && virGetLastErrorCode() != VIR_ERR_NO_SUPPORT)
-        return libvirt_error(err, "cannot list the storage pools");
-    for (int i = 0; i < list.n; i++)
-        add_pool(list.items[i], cap, pools);
+    _cleanup_(pool_list_done) struct pool_list list = {0};
+    struct err ignored; /* a survey continues without the pools */
+    if (pools->far)
+        pool_list_read(conn, &list, &ignored);
+    else if (pool_list_get(conn, &list, err) < 0)
+        return -(int)err->code;
+    for (size_t i = 0; i < list.n; i++)
+        add_pool(&list.items[i], cap, pools);
     return 0;
 }
 
@@ -452,7 +454,7 @@ int host_resources(virConnectPtr conn, const char *far_mounts, Skein__HostCapabi
     read_cells(conn, cap);
     if (host_storage(conn, far_mounts, cap, ret, err) < 0)
         return -(int)err->code;
-    host_offers(conn, NULL, cap);
+    host_offers_with_pools(conn, ret, cap);
     if (far_mounts == NULL) {
         host_offers_own(ret, cap);
         contents_offer_own(conn, ret, cap);

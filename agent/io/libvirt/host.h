@@ -63,6 +63,9 @@ int host_resources(virConnectPtr conn, const char *far_mounts, Skein__HostCapabi
  * knows of itself. Each query of another host takes a round trip, so secrets, filters and pools are
  * left out if vm is not NULL and needs none of them. */
 void host_offers(virConnectPtr conn, const Skein__VmDetail *vm, Skein__HostCapability *cap);
+/* Like host_offers() for any VM, with pools that have been read already. */
+void host_offers_with_pools(virConnectPtr conn, const struct host_pools *pools,
+                            Skein__HostCapability *cap);
 void host_offers_own(const struct host_pools *pools, Skein__HostCapability *cap);
 /* The kernel lists sockets slowly, so this does nothing for a VM without a fixed port. */
 void host_offer_busy_ports(const Skein__VmDetail *vm, Skein__HostCapability *cap);

@@ -338,6 +338,14 @@ static const Skein__VmDetail *find_owner(const struct observation *o, const stru
     return FIND_POINTER_BY_TEXT(o->detail->vms, o->detail->n_vms, uuid, r->uuid);
 }
 
+/* Returns true if the record's VM is here, but its disks are not known yet. */
+static bool is_owner_pending(const struct observation *o, const struct file_record *r)
+{
+    const Skein__VmDetail *vm =
+        FIND_POINTER_BY_TEXT(o->detail->vms, o->detail->n_vms, uuid, r->uuid);
+    return vm != NULL && vm->pending;
+}
+
 /* Has the VM settled on this host with the file? Then its definition proves the ownership. */
 static bool is_back_in_use(const struct observation *o, const struct file_record *r)
 {
@@ -452,7 +460,7 @@ static void scan(struct observation *o, struct leftovers_cache *cache)
         _cleanup_(freep) struct file_record *before = file_records_list(&n);
         /* A saved disk may have been completed since the list was made. */
         for (size_t i = 0; i < n; i++)
-            if (!kept_disks_is_writing(before[i].path) &&
+            if (!kept_disks_is_writing(before[i].path) && !is_owner_pending(o, &before[i]) &&
                 file_record_get(before[i].path, &before[i]))
                 update_record(o, &before[i], retry);
         cache->retried_at = retry ? now : cache->retried_at;
@@ -465,7 +473,8 @@ static void scan(struct observation *o, struct leftovers_cache *cache)
     visit_local_pools(o->pools, report_file, o);
     _cleanup_(freep) struct file_record *records = file_records_list(&n);
     for (size_t i = 0; i < n; i++)
-        report_leftover(o, &records[i]);
+        if (!is_owner_pending(o, &records[i]))
+            report_leftover(o, &records[i]);
 }
 
 static void report_hung_storage(Skein__HostCapability *cap)
@@ -493,16 +502,24 @@ void leftovers_offer_directories(const struct host_pools *pools, Skein__HostCapa
     strings_add(&cap->offers, &cap->n_offers, MIGRATION_ACCEPTS_FILES);
 }
 
-void leftovers_observe(virConnectPtr conn, const struct host_pools *pools,
-                       struct leftovers_cache *cache, Skein__HostDetail *detail)
+bool leftovers_scan_is_due(const struct leftovers_cache *cache)
 {
-    struct observation o = {conn, pools, detail, NULL};
-    Skein__HostCapability *cap = detail->capability;
-    if (cache->files == NULL || cache->generation != file_records_generation() ||
-        cache->files->n_disk_files + cache->files->n_leftovers <= FILES_FEW ||
-        clock_mono() - cache->scanned_at >= SCAN_PERIOD)
-        scan(&o, cache);
-    Skein__HostCapability *copy = CODEC_COPY(cache->files);
+    return cache->files == NULL || cache->generation != file_records_generation() ||
+           cache->files->n_disk_files + cache->files->n_leftovers <= FILES_FEW ||
+           clock_mono() - cache->scanned_at >= SCAN_PERIOD;
+}
+
+void leftovers_scan(virConnectPtr conn, const struct host_pools *pools,
+                    const Skein__HostDetail *detail, struct leftovers_cache *cache)
+{
+    scan(&(struct observation){conn, pools, detail, NULL}, cache);
+}
+
+void leftovers_report(const struct host_pools *pools, const struct leftovers_cache *cache,
+                      Skein__HostCapability *cap)
+{
+    static const Skein__HostCapability no_files = SKEIN__HOST_CAPABILITY__INIT;
+    Skein__HostCapability *copy = CODEC_COPY(cache->files != NULL ? cache->files : &no_files);
     cap->disk_files = TAKE_PTR(copy->disk_files);
     cap->n_disk_files = copy->n_disk_files;
     cap->leftovers = TAKE_PTR(copy->leftovers);

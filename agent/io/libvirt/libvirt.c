@@ -100,7 +100,7 @@ static void event_start(void)
 
 /* ---- lifetime ---- */
 
-static void lv_unref(void *arg)
+void libvirt_unref(void *arg)
 {
     struct libvirt *lv = arg;
     pthread_mutex_lock(&lv->lock);
@@ -109,7 +109,7 @@ static void lv_unref(void *arg)
     if (!last)
         return;
     sensors_close(lv->sensors);
-    observer_unref(lv->observer);
+    observer_free(lv->observer);
     pthread_cond_destroy(&lv->cond);
     pthread_mutex_destroy(&lv->lock);
     free(lv->uri);
@@ -120,7 +120,7 @@ static void lv_unref(void *arg)
     free(lv);
 }
 
-static void lv_ref(struct libvirt *lv)
+void libvirt_ref(struct libvirt *lv)
 {
     pthread_mutex_lock(&lv->lock);
     lv->refs++;
@@ -129,7 +129,7 @@ static void lv_ref(struct libvirt *lv)
 
 /* The hook only posts, so it may run under the lock; that is what lets watch() promise that none
  * runs after it. */
-static void tell_changed(struct libvirt *lv)
+void libvirt_request_observation(struct libvirt *lv)
 {
     pthread_mutex_lock(&lv->lock);
     if (lv->changed != NULL)
@@ -151,29 +151,30 @@ static void lv_reset(struct hypervisor *hv)
     struct libvirt *lv = (struct libvirt *)hv;
     pthread_mutex_lock(&lv->lock);
     lv->generation++;
-    struct observer *old = observer_is_busy(lv->observer) ? lv->observer : NULL;
-    if (old != NULL)
-        lv->observer = observer_new();
     pthread_mutex_unlock(&lv->lock);
-    if (old != NULL)
-        observer_unref(old);
+}
+
+bool libvirt_is_local(const struct libvirt *lv)
+{
+    return lv->far_mounts == NULL && strstr(lv->uri, ":///") != NULL &&
+           strncmp(lv->uri, "test:", 5) != 0;
 }
 
 /* ---- events ---- */
 
-static void domain_news(struct libvirt *lv, virDomainPtr dom, bool leaves)
+static void domain_news(struct libvirt *lv, virDomainPtr dom, enum libvirt_event kind)
 {
     char uuid[VIR_UUID_STRING_BUFLEN];
     if (virDomainGetUUIDString(dom, uuid) == 0)
-        libvirt_forget(lv, uuid, leaves);
-    tell_changed(lv);
+        libvirt_note_event(lv, uuid, kind);
+    libvirt_request_observation(lv);
 }
 
 /* Of a migration that leaves, whoever began it. */
 static void on_iteration(virConnectPtr conn _unused_, virDomainPtr dom, int iteration, void *arg)
 {
     if (iteration == 1)
-        domain_news(arg, dom, true);
+        domain_news(arg, dom, LIBVIRT_EVENT_LEAVES);
 }
 
 static void note_pause(struct libvirt *lv, virDomainPtr dom)
@@ -188,52 +189,69 @@ static void note_pause(struct libvirt *lv, virDomainPtr dom)
     pthread_mutex_unlock(&lv->lock);
 }
 
+static enum libvirt_event classify_lifecycle(int event, int detail)
+{
+    switch (event) {
+    case VIR_DOMAIN_EVENT_STARTED:
+    case VIR_DOMAIN_EVENT_RESUMED:
+    case VIR_DOMAIN_EVENT_STOPPED:
+    case VIR_DOMAIN_EVENT_UNDEFINED:
+        return LIBVIRT_EVENT_SETTLED;
+    case VIR_DOMAIN_EVENT_SUSPENDED:
+        if (detail == VIR_DOMAIN_EVENT_SUSPENDED_MIGRATED)
+            return LIBVIRT_EVENT_SWITCHES_OVER;
+        return LIBVIRT_EVENT_CHANGED;
+    default:
+        return LIBVIRT_EVENT_CHANGED;
+    }
+}
+
 static int on_lifecycle(virConnectPtr conn _unused_, virDomainPtr dom, int event, int detail,
                         void *arg)
 {
     if (event == VIR_DOMAIN_EVENT_SUSPENDED && detail == VIR_DOMAIN_EVENT_SUSPENDED_MIGRATED)
         note_pause(arg, dom);
-    domain_news(arg, dom, false);
+    domain_news(arg, dom, classify_lifecycle(event, detail));
     return 0;
 }
 
 static void on_metadata(virConnectPtr conn _unused_, virDomainPtr dom, int type _unused_,
                         const char *uri _unused_, void *arg)
 {
-    domain_news(arg, dom, false);
+    domain_news(arg, dom, LIBVIRT_EVENT_CHANGED);
 }
 
 static void on_device(virConnectPtr conn _unused_, virDomainPtr dom, const char *device _unused_,
                       void *arg)
 {
-    domain_news(arg, dom, false);
+    domain_news(arg, dom, LIBVIRT_EVENT_CHANGED);
 }
 
 static void on_block_job(virConnectPtr conn _unused_, virDomainPtr dom, const char *disk _unused_,
                          int type _unused_, int status _unused_, void *arg)
 {
-    domain_news(arg, dom, false);
+    domain_news(arg, dom, LIBVIRT_EVENT_CHANGED);
 }
 
 static void on_disk(virConnectPtr conn _unused_, virDomainPtr dom, const char *before _unused_,
                     const char *after _unused_, const char *device _unused_, int reason _unused_,
                     void *arg)
 {
-    domain_news(arg, dom, false);
+    domain_news(arg, dom, LIBVIRT_EVENT_CHANGED);
 }
 
 /* The only sign that a medium is put in or ejected. */
 static void on_tray(virConnectPtr conn _unused_, virDomainPtr dom, const char *device _unused_,
                     int reason _unused_, void *arg)
 {
-    domain_news(arg, dom, false);
+    domain_news(arg, dom, LIBVIRT_EVENT_CHANGED);
 }
 
 /* It was pinned anew. */
 static void on_tunable(virConnectPtr conn _unused_, virDomainPtr dom,
                        virTypedParameterPtr params _unused_, int n _unused_, void *arg)
 {
-    domain_news(arg, dom, false);
+    domain_news(arg, dom, LIBVIRT_EVENT_CHANGED);
 }
 
 static void on_job_completed(virConnectPtr conn _unused_, virDomainPtr dom,
@@ -268,7 +286,7 @@ static void on_closed(virConnectPtr conn _unused_, int reason _unused_, void *ar
     pthread_mutex_lock(&lv->lock);
     lv->generation++; /* the others have lost the same libvirtd; the next call connects anew */
     pthread_mutex_unlock(&lv->lock);
-    tell_changed(lv);
+    libvirt_request_observation(lv);
 }
 
 /* ---- the connection ---- */
@@ -294,11 +312,11 @@ static void events_register(struct libvirt *lv, virConnectPtr conn, int ids[LIBV
     for (size_t i = 0; i < LIBVIRT_EVENTS; i++)
         ids[i] = -1;
     for (size_t i = 0; i < ARRAY_SIZE(events); i++) {
-        lv_ref(lv);
+        libvirt_ref(lv);
         ids[i] = virConnectDomainEventRegisterAny(conn, NULL, events[i].id, events[i].callback, lv,
-                                                  lv_unref);
+                                                  libvirt_unref);
         if (ids[i] < 0) /* some drivers lack some; polling sees the change later */
-            lv_unref(lv);
+            libvirt_unref(lv);
     }
     /* Without a reference: some drivers accept it and never free it. None runs any more once it is
      * unregistered. */
@@ -331,13 +349,12 @@ static virConnectPtr open_read_write(const char *uri)
     return virConnectOpenAuth(uri, &auth, 0);
 }
 
-static virConnectPtr connect_to(const struct libvirt *lv, struct err *err)
+virConnectPtr libvirt_connect(const char *uri, bool read_only, struct err *err)
 {
-    virConnectPtr conn =
-        lv->far_mounts != NULL ? virConnectOpenReadOnly(lv->uri) : open_read_write(lv->uri);
+    virConnectPtr conn = read_only ? virConnectOpenReadOnly(uri) : open_read_write(uri);
     if (conn != NULL)
         return conn;
-    libvirt_error(err, "connecting to %s", lv->uri);
+    libvirt_error(err, "connecting to %s", uri);
     if (err->code == ERR_HYPERVISOR || err->code == ERR_UNSUPPORTED)
         err->code = ERR_UNAVAILABLE; /* it is not there: mostly a plain system error */
     return NULL;
@@ -354,12 +371,12 @@ static int events_connect(struct libvirt *lv, struct err *err)
     pthread_mutex_unlock(&lv->lock);
     if (good)
         return 0;
-    virConnectPtr conn = connect_to(lv, err);
+    virConnectPtr conn = libvirt_connect(lv->uri, false, err);
     if (conn == NULL)
         return -(int)err->code;
     events_register(lv, conn, ids);
     virConnectSetKeepAlive(conn, KEEPALIVE_INTERVAL, KEEPALIVE_COUNT);
-    libvirt_forget(lv, NULL, false);
+    libvirt_note_event(lv, NULL, LIBVIRT_EVENT_CHANGED);
     pthread_mutex_lock(&lv->lock);
     virConnectPtr old = lv->events;
     memcpy(old_ids, lv->event_ids, sizeof old_ids);
@@ -378,7 +395,7 @@ static int call_connect(struct libvirt *lv, struct libvirt_call *ret, struct err
     pthread_mutex_unlock(&lv->lock);
     int rc = events_connect(lv, err);
     if (rc == 0) {
-        ret->conn = connect_to(lv, err);
+        ret->conn = libvirt_connect(lv->uri, lv->far_mounts != NULL, err);
         rc = ret->conn != NULL ? 0 : -(int)err->code;
     }
     pthread_mutex_lock(&lv->lock);
@@ -438,6 +455,8 @@ static int call_open(struct libvirt *lv, struct libvirt_call *ret, struct err *e
     while (lv->opening)
         if (!wait_until(lv, end))
             return err_set(err, ERR_UNAVAILABLE, "libvirt at %s is not responding", lv->uri);
+    if (lv->closed)
+        return err_set(err, ERR_UNAVAILABLE, "the agent is stopping");
     if (lv->failures > 0 && clock_mono() < lv->retry_at) {
         *err = lv->last_open;
         return -(int)err->code;
@@ -484,7 +503,7 @@ void libvirt_end(struct libvirt_call *call)
     rpc_failed = false;
     pthread_mutex_lock(&lv->lock);
     lv->generation += stale;
-    good = good && call->generation == lv->generation;
+    good = good && !lv->closed && call->generation == lv->generation;
     for (size_t i = 0; i < LIBVIRT_IDLE && good && conn != NULL; i++) {
         if (lv->idle[i] != NULL)
             continue;
@@ -519,7 +538,7 @@ static int lv_open(const struct hypervisor_conf *conf, const char *uri, struct h
     lv->state_dir = conf->state_dir != NULL ? xstrdup(conf->state_dir) : NULL;
     lv->migration_ip = conf->migration_ip != NULL ? xstrdup(conf->migration_ip) : NULL;
     lv->sensors = conf->sensors;
-    lv->observer = observer_new();
+    lv->observer = observer_new(lv);
     lv->refs = 1;
     pthread_mutex_init(&lv->lock, NULL);
     pthread_condattr_t attr;
@@ -539,12 +558,13 @@ static void lv_close(struct hypervisor *hv)
     memcpy(idle, lv->idle, sizeof idle);
     memset(lv->idle, 0, sizeof lv->idle);
     lv->changed = NULL;
+    lv->closed = true;
     pthread_mutex_unlock(&lv->lock);
     events_drop(events, lv->event_ids);
     for (size_t i = 0; i < LIBVIRT_IDLE; i++)
         if (idle[i] != NULL)
             virConnectClose(idle[i]);
-    lv_unref(lv);
+    libvirt_unref(lv);
 }
 
 const struct hypervisor_ops hypervisor_libvirt_ops = {

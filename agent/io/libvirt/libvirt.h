@@ -27,9 +27,10 @@ extern const struct hypervisor_ops hypervisor_libvirt_ops;
 #define LIBVIRT_TLS_PORT "16514"
 #define LIBVIRT_IDLE 4   /* connections kept for the next calls */
 #define LIBVIRT_LOOKS 16 /* connections to other hosts at once */
+#define LIBVIRT_CONNECTION_LOST "the connection to libvirtd was lost while reading the host's state"
 
 struct subject;  /* libvirt/host.h: a VM that would leave */
-struct observer; /* libvirt/observe.c: what is kept from one observation to the next */
+struct observer; /* libvirt/observer.h: what is kept from one observation to the next */
 
 /* A migration that this process carries out. On the stack of its thread, listed in lv->moves. */
 struct libvirt_move {
@@ -54,11 +55,12 @@ struct libvirt {
     char *state_dir;    /* likewise */
     char *migration_ip; /* likewise */
     struct sensors *sensors;
+    struct observer *observer;
 
     pthread_mutex_t lock;
     pthread_cond_t cond; /* a connection attempt or a migration's job ended */
-    unsigned refs;       /* the owner's and one for each registered callback */
-    struct observer *observer;
+    unsigned refs;       /* the owner's and one for each registered callback and running query */
+    bool closed;         /* only queries that hang still use the struct */
     unsigned generation; /* of connections: older ones are not used again */
     virConnectPtr idle[LIBVIRT_IDLE];
     unsigned idle_generation[LIBVIRT_IDLE];
@@ -75,6 +77,12 @@ struct libvirt {
 };
 
 bool libvirt_is_local(const struct libvirt *lv); /* it manages this very machine */
+void libvirt_ref(struct libvirt *lv);
+void libvirt_unref(void *lv);
+void libvirt_request_observation(struct libvirt *lv);
+
+/* Opens a connection that is not kept for other calls. Returns NULL on failure. */
+virConnectPtr libvirt_connect(const char *uri, bool read_only, struct err *err);
 
 /* A connection for one call. */
 struct libvirt_call {
@@ -155,16 +163,24 @@ void libvirt_compare_pins(virDomainPtr dom, const char *to, virConnectPtr there,
 /* A domain's state and reason in our words. incoming decides between the two ends of a migration.
  */
 Skein__VmState libvirt_vm_state(int state, int reason, bool incoming);
+bool libvirt_is_starting(int state, int reason); /* QEMU starts, also for an incoming migration */
 bool libvirt_maybe_incoming(int state, int reason);
 bool libvirt_paused_by_user(int state, int reason);
 
-/* Events, from libvirt's event thread (libvirt/observe.c). NULL: forget everything.
- * leaves: its migration to another host has begun. */
-void libvirt_forget(struct libvirt *lv, const char *uuid, bool leaves);
+enum libvirt_event {
+    LIBVIRT_EVENT_CHANGED,
+    LIBVIRT_EVENT_SETTLED, /* a start or a stop has ended, so libvirt has released the domain's lock
+                            */
+    LIBVIRT_EVENT_LEAVES,  /* a migration to another host has begun */
+    LIBVIRT_EVENT_SWITCHES_OVER, /* that migration has paused the domain */
+};
 
-struct observer *observer_new(void);
-void observer_unref(struct observer *o);
-bool observer_is_busy(struct observer *o);
+/* Records an event for the next observation, from any thread. uuid NULL: events may have been lost.
+ */
+void libvirt_note_event(struct libvirt *lv, const char *uuid, enum libvirt_event kind);
+
+struct observer *observer_new(struct libvirt *lv);
+void observer_free(struct observer *o);
 
 int libvirt_observe(struct hypervisor *hv, Skein__HostDetail **ret, struct hv_clock *ret_clock,
                     struct err *err);

@@ -12,6 +12,7 @@
 #include "agent/io/host/listener.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
+#include "agent/io/libvirt/pool_list.h"
 #include "agent/io/libvirt/state.h"
 #include "proto/codec.h"
 #include "proto/interfaces.h"
@@ -46,12 +47,13 @@ static void offer_secrets(virConnectPtr conn, Skein__HostCapability *cap)
 
 static void offer_pools(virConnectPtr conn, Skein__HostCapability *cap)
 {
-    LIBVIRT_LIST(virStoragePool, pools, virConnectListAllStoragePools, conn,
-                 VIR_CONNECT_LIST_STORAGE_POOLS_ACTIVE);
-    if (pools.n >= 0)
-        xml_add_host_feature(cap, "pool", NULL);
-    for (int i = 0; i < pools.n; i++)
-        xml_add_host_feature(cap, "pool", virStoragePoolGetName(pools.items[i]));
+    _cleanup_(pool_list_done) struct pool_list pools = {0};
+    struct err ignored; /* without a current list, the destination's own check decides */
+    if (pool_list_get(conn, &pools, &ignored) < 0 || pools.is_stale)
+        return;
+    xml_add_host_feature(cap, "pool", NULL);
+    for (size_t i = 0; i < pools.n; i++)
+        xml_add_host_feature(cap, "pool", pools.items[i].name);
 }
 
 static void offer_network(virNetworkPtr network, Skein__HostCapability *cap)
@@ -99,18 +101,34 @@ static bool may_need(const Skein__VmDetail *vm, const char *prefix)
     return vm == NULL;
 }
 
-void host_offers(virConnectPtr conn, const Skein__VmDetail *vm, Skein__HostCapability *cap)
+static void offer_all_but_pools(virConnectPtr conn, const Skein__VmDetail *vm,
+                                Skein__HostCapability *cap)
 {
     if (may_need(vm, "secret"))
         offer_secrets(conn, cap);
     if (may_need(vm, "filter"))
         contents_offer_filters(conn, cap);
-    if (may_need(vm, "pool"))
-        offer_pools(conn, cap);
     offer_networks(conn, cap);
     offer_labels(conn, cap);
     offer_amount(cap, "processors", (size_t)MAX(virNodeGetCPUMap(conn, NULL, NULL, 0), 0));
     offer_amount(cap, "nodes", cap->n_numa);
+}
+
+void host_offers(virConnectPtr conn, const Skein__VmDetail *vm, Skein__HostCapability *cap)
+{
+    offer_all_but_pools(conn, vm, cap);
+    if (may_need(vm, "pool"))
+        offer_pools(conn, cap);
+}
+
+void host_offers_with_pools(virConnectPtr conn, const struct host_pools *pools,
+                            Skein__HostCapability *cap)
+{
+    offer_all_but_pools(conn, NULL, cap);
+    if (!pools->far || pools->n > 0) /* a survey may not have been allowed to list them */
+        xml_add_host_feature(cap, "pool", NULL);
+    for (size_t i = 0; i < pools->n; i++)
+        xml_add_host_feature(cap, "pool", pools->items[i].xml.name);
 }
 
 /* ---- what only the host itself knows ---- */

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/probe.h"
 #include "proto/base/texts.h"
 
@@ -121,6 +122,27 @@ bool vm_load_read_dirty_rate(struct vm_load *load, const virDomainStatsRecord *r
         load->dirty_mib_s = sat_mul(mib_s, 1000);
     }
     return status != VIR_DOMAIN_DIRTYRATE_MEASURING && now >= load->dirty_due_at;
+}
+
+bool vm_load_may_sample_pages(const char *domain_xml)
+{
+    _cleanup_(xmlFreeDocp) xmlDoc *doc = NULL;
+    struct err ignored;
+    if (xml_parse("domain", domain_xml, "domain", &doc, &ignored) < 0)
+        return false;
+    node_t root = xmlDocGetRootElement(doc), backing = xml_child(root, "memoryBacking");
+    if (xml_child(backing, "hugepages") != NULL || xml_child(backing, "locked") != NULL ||
+        xml_attr_is(xml_child(backing, "allocation"), "mode", "immediate"))
+        return true; /* all pages are allocated already */
+    foreach (cell, xml_child(xml_child(root, "cpu"), "numa"), "cell")
+        if (xml_attr_is(cell, "memAccess", "shared"))
+            return false;
+    foreach (module, xml_child(root, "devices"), "memory")
+        if (xml_attr_is(module, "access", "shared"))
+            return false;
+    node_t source = xml_child(backing, "source");
+    return !xml_attr_is(source, "type", "memfd") && !xml_attr_is(source, "type", "file") &&
+           !xml_attr_is(xml_child(backing, "access"), "mode", "shared");
 }
 
 void vm_load_schedule_dirty_rate(struct vm_load *load, msec now)

@@ -30,6 +30,12 @@ bool vm_load_read_dirty_rate(struct vm_load *load, const virDomainStatsRecord *r
  * during a boot says little about the running guest. */
 void vm_load_schedule_dirty_rate(struct vm_load *load, msec now);
 
+/* QEMU measures the dirty rate by reading random pages. Returns false if that would allocate unused
+ * pages of the VM with this XML, as it does for shared or file-backed memory. The mode dirty-bitmap
+ * is no substitute for a routine measurement, because it write-protects all of the guest's memory.
+ */
+bool vm_load_may_sample_pages(const char *domain_xml);
+
 /* Sets the metrics that are known. */
 void vm_load_fill(const struct vm_load *load, Skein__VmDetail *vm);
 

@@ -74,10 +74,33 @@ static void the_dirty_rate_stays_known_between_results(void **state _unused_)
     assert_int_equal(reported_mib_s(&load), 0);
 }
 
+static void sampling_never_allocates_guest_memory(void **state _unused_)
+{
+    static const struct {
+        const char *elements;
+        bool may_sample;
+    } cases[] = {
+        {"", true},
+        {"<memoryBacking><source type='anonymous'/></memoryBacking>", true},
+        {"<memoryBacking><hugepages/><access mode='shared'/></memoryBacking>", true},
+        {"<memoryBacking><source type='memfd'/></memoryBacking>", false},
+        {"<memoryBacking><source type='file'/></memoryBacking>", false},
+        {"<memoryBacking><access mode='shared'/></memoryBacking>", false},
+        {"<cpu><numa><cell/><cell memAccess='shared'/></numa></cpu>", false},
+        {"<devices><memory model='dimm' access='shared'/></devices>", false},
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
+        _cleanup_(freep) char *xml = xasprintf("<domain>%s</domain>", cases[i].elements);
+        assert_int_equal(vm_load_may_sample_pages(xml), cases[i].may_sample);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_cgroup_of_the_whole_vm_is_found),
+        cmocka_unit_test(sampling_never_allocates_guest_memory),
         cmocka_unit_test(a_booting_vm_is_measured_again_soon),
         cmocka_unit_test(the_dirty_rate_stays_known_between_results),
     };
