@@ -10,13 +10,24 @@ static bool reports_cpu(const struct model_host *h)
     return h->usable_models.known ? h->usable_models.n > 0 : h->cpu_model != NULL;
 }
 
+static bool has_same_cpu(const struct model_host *a, const struct model_host *b)
+{
+    if (a->cpu_class != MODEL_NONE || b->cpu_class != MODEL_NONE)
+        return a->cpu_class == b->cpu_class;
+    /* A host that does not report its features has no class. The model interns all names. */
+    const struct model_strings *x = &a->usable_models, *y = &b->usable_models;
+    return a->cpu_model == b->cpu_model && !a->cpu_features.known && !b->cpu_features.known &&
+           x->known == y->known && x->n == y->n &&
+           (x->n == 0 || memcmp(x->items, y->items, (size_t)x->n * sizeof *x->items) == 0);
+}
+
 /* Selects one host per CPU class, because hosts with the same model and features are equivalent. */
 static int distinct_hosts(const struct model *m, const struct model_host **ret)
 {
     int n = 0;
     for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++) {
         int i = 0;
-        while (i < n && (h->cpu_class == MODEL_NONE || ret[i]->cpu_class != h->cpu_class))
+        while (i < n && !has_same_cpu(ret[i], h))
             i++;
         if (i == n && reports_cpu(h))
             ret[n++] = h;

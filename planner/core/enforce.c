@@ -13,6 +13,7 @@
 #define BATCH_PAIRS 5000
 /* The policy scores this many of a batch's best repairs. */
 #define SCORED_REPAIRS 200
+#define SCORED_REPAIRS_LARGE_FLEET 32
 #define HELD_NAMED 20 /* refusals for VMs that are on hold or in their cooldown */
 
 struct repair {
@@ -39,8 +40,10 @@ static bool mark_concerned(struct enforce *e)
 {
     const struct state *s = e->x->s;
     bool any = false;
+    const int *first_rule = e->must ? e->x->l->place_rule_first : e->x->l->wish_rule_first;
     for (int v = 0; v < s->in->n_vms; v++) {
-        e->concerned[v] = s->at[v] >= 0 && is_wrong(e, wrongs_of_place(e->x->l, v, s->at[v]));
+        e->concerned[v] = s->at[v] >= 0 && first_rule[v + 1] > first_rule[v] &&
+                          is_wrong(e, wrongs_of_place(e->x->l, v, s->at[v]));
         any = any || e->concerned[v];
     }
     for (int i = 0; i < s->in->n_rules; i++) {
@@ -80,16 +83,20 @@ static int64_t gain_of(const struct enforce *e, const int *vms, int n, int host)
     return sat_sub(-price, change.should);
 }
 
-/* Add the VM's moves that repair a rule, without asking the policy. */
-static void list_repairs(struct enforce *e, int vm)
+/* Add the VM's moves that repair a rule, without asking the policy. Returns true if
+ * `sample` made it skip some hosts. */
+static bool list_repairs(struct enforce *e, int vm, bool sample)
 {
     struct solve *x = e->x;
     int n;
     const int *vms = solve_block(x->l, vm, &n);
     if (!e->must && is_held(x, vms, n))
-        return;
+        return false;
     x->l->verdicts->deferred = true;
-    for (int h = 0; h < x->s->in->n_hosts; h++) {
+    struct host_scan scan = solve_scan_hosts(x, vm);
+    size_t enough = sample ? e->n_repairs + (size_t)scan.enough : SIZE_MAX;
+    while (scan.left > 0 && e->n_repairs < enough) {
+        int h = solve_next_host(x, &scan);
         int64_t cost = solve_block_delta(x, vm, h);
         x->s->evaluations += cost != STATE_INFEASIBLE ? 3 : 0; /* gain_of() moves it twice */
         int64_t gain = cost != STATE_INFEASIBLE ? gain_of(e, vms, n, h) : 0;
@@ -98,6 +105,7 @@ static void list_repairs(struct enforce *e, int vm)
                          (struct repair){vm, h, gain, cost});
     }
     x->l->verdicts->deferred = false;
+    return scan.left > 0;
 }
 
 static int by_merit(const void *a, const void *b)
@@ -117,6 +125,8 @@ static struct repair choose_repair(struct enforce *e)
     struct repair best = {.vm = MODEL_NONE};
     bool scores = x->p->judge != NULL && !x->p->judge_only_filters;
     size_t n = e->n_repairs, wanted = scores ? SCORED_REPAIRS : 1;
+    if (scores && x->s->in->n_hosts > LOWER_LARGE_FLEET_HOSTS)
+        wanted = SCORED_REPAIRS_LARGE_FLEET;
     e->n_repairs = 0;
     ARRAY_SORT(e->repairs, n, by_merit);
     verdicts_enter(x->l->verdicts, x->s->at);
@@ -144,11 +154,15 @@ static struct repair best_repair(struct enforce *e, int *first)
         int v = (*first + i) % n;
         if (!e->concerned[v] || x->l->block[v] != v || !solve_may_move(x, v))
             continue;
-        list_repairs(e, v);
+        bool has_more_hosts = list_repairs(e, v, true);
         pairs += x->s->in->n_hosts;
-        if (pairs < BATCH_PAIRS)
+        if (pairs < BATCH_PAIRS && !has_more_hosts)
             continue;
         struct repair best = choose_repair(e);
+        if (best.vm == MODEL_NONE && has_more_hosts) {
+            list_repairs(e, v, false);
+            best = choose_repair(e);
+        }
         if (best.vm != MODEL_NONE) {
             *first = best.vm;
             return best;

@@ -65,6 +65,36 @@ void solve_move_block(struct solve *x, int vm, int host)
  * rejected this many hosts. */
 #define REJECTED_MAX 32
 
+/* The size of a sample of suitable hosts. A fleet of less than twice this size is not sampled. */
+#define SAMPLED_HOSTS 1024
+
+/* Returns true if a rule can make a few hosts much better than all others. A sample would miss
+ * them. */
+static bool prefers_few_hosts(const struct solve *x, int vm)
+{
+    const struct state *s = x->s;
+    const struct lower *l = x->l;
+    for (int i = s->vm_set_first[vm]; i < s->vm_set_first[vm + 1]; i++)
+        for (int k = s->set_rule_first[s->vm_set[i]]; k < s->set_rule_first[s->vm_set[i] + 1];
+             k++) {
+            const struct inst_rule *r =
+                &s->in->rules[s->set_rule[k] < 0 ? ~s->set_rule[k] : s->set_rule[k]];
+            if (r->kind != INST_APART || s->in->sets[r->set].scope != 0)
+                return true;
+        }
+    return l->wish_rule_first[vm + 1] > l->wish_rule_first[vm];
+}
+
+struct host_scan solve_scan_hosts(const struct solve *x, int vm)
+{
+    int n = x->s->in->n_hosts;
+    if (n < 2 * SAMPLED_HOSTS || prefers_few_hosts(x, vm))
+        return (struct host_scan){.left = n, .enough = n};
+    /* Each VM starts at another host, so that the moves spread over the whole fleet. */
+    uint32_t first = (uint32_t)vm * 2654435761U % (uint32_t)n;
+    return (struct host_scan){.next = (int)first, .left = n, .enough = SAMPLED_HOSTS};
+}
+
 struct choice {
     int host;
     int64_t rank, fill; /* the lowest is the best */
@@ -92,12 +122,14 @@ bool solve_policy_accepts(struct solve *x, int vm, int host)
 
 /* The hosts that rules and capacity allow, without the policy; the best one comes first. In a large
  * fleet one move hardly changes the imbalance, so the emptier host wins a tie. */
-static int list_choices(struct solve *x, int vm, bool tight, struct choice *ret)
+static int list_choices(struct solve *x, int vm, bool tight, struct host_scan *scan,
+                        struct choice *ret)
 {
     const struct instance *in = &x->l->in;
     int n = 0;
     x->l->verdicts->deferred = true;
-    for (int h = 0; h < in->n_hosts; h++) {
+    while (scan->left > 0 && n < scan->enough) {
+        int h = solve_next_host(x, scan);
         bool leaves = x->p->exchange && h == in->initial[vm];
         int64_t delta = in->closed[h] || leaves ? STATE_INFEASIBLE : solve_block_delta(x, vm, h);
         if (delta == STATE_INFEASIBLE)
@@ -153,11 +185,11 @@ static struct choice next_choice(struct choice *list, int n, int i)
     return best;
 }
 
-static int choose(struct solve *x, int vm, bool tight)
+static int choose_in_sample(struct solve *x, int vm, bool tight, struct host_scan *scan)
 {
     _cleanup_(freep) struct choice *list = xmalloc(((size_t)x->l->in.n_hosts + 1) * sizeof *list);
     struct choice best = {.host = MODEL_NONE, .rank = STATE_INFEASIBLE};
-    int n = list_choices(x, vm, tight, list);
+    int n = list_choices(x, vm, tight, scan, list);
     bool scores = x->p->judge != NULL && !x->p->judge_only_filters && !tight;
     verdicts_enter(x->l->verdicts, x->s->at);
     int rejections_left = x->l->in.n_hosts > LOWER_LARGE_FLEET_HOSTS ? REJECTED_MAX : n;
@@ -175,6 +207,15 @@ static int choose(struct solve *x, int vm, bool tight)
             best = next;
     }
     return best.host;
+}
+
+static int choose(struct solve *x, int vm, bool tight)
+{
+    struct host_scan scan = solve_scan_hosts(x, vm);
+    int host = MODEL_NONE;
+    while (host == MODEL_NONE && scan.left > 0)
+        host = choose_in_sample(x, vm, tight, &scan);
+    return host;
 }
 
 int solve_best_host(struct solve *x, int vm)

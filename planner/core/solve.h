@@ -49,6 +49,23 @@ const int *solve_block(const struct lower *l, int vm, int *ret_n);
 int64_t solve_block_delta(struct solve *x, int vm, int host);
 void solve_move_block(struct solve *x, int vm, int host);
 
+/* An order in which to try all hosts for one VM. In a very large fleet, the best of a sample is
+ * nearly as good as the best of all, so a search can stop when it has enough suitable hosts. */
+struct host_scan {
+    int next, left;
+    int enough;
+};
+
+struct host_scan solve_scan_hosts(const struct solve *x, int vm);
+
+static inline int solve_next_host(const struct solve *x, struct host_scan *scan)
+{
+    int host = scan->next;
+    scan->next = host + 1 < x->s->in->n_hosts ? host + 1 : 0;
+    scan->left--;
+    return host;
+}
+
 /* The cheapest host for vm's block as things stand, or MODEL_NONE. The policy is asked in this
  * state, about the most promising hosts first. */
 int solve_best_host(struct solve *x, int vm);

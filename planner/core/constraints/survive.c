@@ -153,6 +153,15 @@ bool survive_reserve_may_skip_unmovable_vms(const struct model *m)
     return FIND_BY_VALUE(m->hosts, m->n_hosts, can_wake, TRI_YES) != NULL;
 }
 
+static bool any_host_reports_free_space(const struct model *m)
+{
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+        for (int i = 0; i < h->n_storage; i++)
+            if (h->storage[i].free_mib != QUANTITY_UNKNOWN)
+                return true;
+    return false;
+}
+
 static struct survive *look_with(struct lower *l, const struct state *s, int k, bool with_rules,
                                  bool by_class)
 {
@@ -172,6 +181,7 @@ static struct survive *look_with(struct lower *l, const struct state *s, int k, 
                           .changed = xcalloc(hosts, sizeof(bool)),
                           .tighter = xcalloc(hosts, sizeof(bool)),
                           .by_class = by_class,
+                          .knows_free_space = any_host_reports_free_space(l->m),
                           .restarted = xcalloc(vms, sizeof(int)),
                           .by_size = xcalloc(vms, sizeof(int)),
                           .vms = xcalloc(vms, sizeof(int)),

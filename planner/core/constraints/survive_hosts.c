@@ -119,12 +119,23 @@ static bool is_compatible_if_empty(const struct model *m, int vm, int host, int 
     return code == FIT_OK;
 }
 
+/* Returns true if no host could take a copy of the VM's local disk. Such VMs share no answers, so
+ * each would otherwise be checked against every host. */
+static bool disk_has_no_destination(const struct survive *x, int vm)
+{
+    const struct model_vm *v = &x->l->m->vms[vm];
+    return !x->knows_free_space && v->home != MODEL_NONE &&
+           fit_has_local_disk(v, &x->l->m->hosts[v->home]);
+}
+
 /* Returns true if any other host could run the VM, ignoring the hosts' state and load. */
 static bool has_other_host(const struct survive *x, int vm)
 {
     const struct model *m = x->l->m;
     const struct model_vm *v = &m->vms[vm];
     int suspect = 0;
+    if (disk_has_no_destination(x, vm))
+        return false;
     for (int h = 0; h < m->n_hosts; h++) {
         if (h == v->home || !restart_rules_allow_host(x->rules, vm, h))
             continue;
@@ -426,6 +437,12 @@ static int64_t place_in_one_pass(struct survive *x)
 {
     int64_t sum = 0;
     for (int i = 0; i < x->n_vms; i++) {
+        if (disk_has_no_destination(x, x->vms[i]) && x->lost[x->l->m->vms[x->vms[i]].home]) {
+            x->placed[i] = -1;
+            sum = sat_add(sum, NOWHERE);
+            x->near[x->s->at[x->vms[i]]] |= x->one_pass;
+            continue;
+        }
         int h = x->placed[i] = choose(x, x->vms[i], MOST_LEFT);
         if (h < 0) {
             sum = sat_add(sum, least_lack(x, x->vms[i]));

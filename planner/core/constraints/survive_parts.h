@@ -25,20 +25,21 @@ struct survive {
     struct lower *l;
     const struct state *s;
     int k;
-    bool few;         /* so few sets that each can be looked at */
-    unsigned ways;    /* bits of those that suffice */
-    bool steps;       /* asked of steps: all of them must */
-    bool one_pass;    /* see survive_estimate_n_plus_k_shortfall() */
-    int64_t *left;    /* [host * R + r] */
-    bool *up, *lost;  /* [host] */
-    bool *near;       /* [host] see survive_is_near() */
-    int *order;       /* hosts, those with most memory left first */
-    bool sorted;      /* order is up to date */
-    int *seen_at;     /* [vm] its host when stock was last taken */
-    int *head, *next; /* [host], [vm] lists of the VMs by host; -1 ends a list */
-    bool *changed;    /* [host] since its margin was last looked at */
-    bool *tighter;    /* [host] it has received a VM or gone down since then */
-    int *margin;      /* [host * (PACKING_HOSTS + 1)] see survive_margin.c; NULL: not kept */
+    bool few;              /* so few sets that each can be looked at */
+    bool knows_free_space; /* of any storage of any host */
+    unsigned ways;         /* bits of those that suffice */
+    bool steps;            /* asked of steps: all of them must */
+    bool one_pass;         /* see survive_estimate_n_plus_k_shortfall() */
+    int64_t *left;         /* [host * R + r] */
+    bool *up, *lost;       /* [host] */
+    bool *near;            /* [host] see survive_is_near() */
+    int *order;            /* hosts, those with most memory left first */
+    bool sorted;           /* order is up to date */
+    int *seen_at;          /* [vm] its host when stock was last taken */
+    int *head, *next;      /* [host], [vm] lists of the VMs by host; -1 ends a list */
+    bool *changed;         /* [host] since its margin was last looked at */
+    bool *tighter;         /* [host] it has received a VM or gone down since then */
+    int *margin;           /* [host * (PACKING_HOSTS + 1)] see survive_margin.c; NULL: not kept */
     struct restart_rules *rules; /* NULL: none count */
     int *restarted;              /* [vm] new host of a lost VM, or -1 */
     int n_restarted_linked;      /* restarted VMs that are members of a rule between VMs */
