@@ -1,6 +1,9 @@
 /* The audit: records are the leaves of a Merkle tree whose nodes are kept beside them, so that a
  * root and a proof cost some 20 rows; and the walk that needs nothing but the file. */
+#include "agent/io/store/audit_archive.h"
 #include "agent/io/store/request.h"
+#include "proto/canon.h"
+#include "proto/json_read.h"
 
 /* ---- nodes ---- */
 
@@ -17,13 +20,10 @@ static int node_get(void *arg, unsigned level, uint64_t index, uint8_t ret[HASH_
                     struct err *err)
 {
     struct store_db *db = arg;
-    _cleanup_reset_ sqlite3_stmt *s =
-        store_db_statement(db, level == 0 ? STORE_SQL_AUDIT_LEAF : STORE_SQL_AUDIT_NODE, NULL, err);
+    _cleanup_reset_ sqlite3_stmt *s = store_db_statement(
+        db, STORE_SQL_AUDIT_NODE, SQL_VALUES(SQL_INTEGER(level), SQL_INTEGER(index)), err);
     if (s == NULL)
         return -ERR_IO;
-    sqlite3_bind_int64(s, 1, level == 0 ? (sqlite3_int64)index : (sqlite3_int64)level);
-    if (level > 0)
-        sqlite3_bind_int64(s, 2, (sqlite3_int64)index);
     if (sqlite3_step(s) != SQLITE_ROW || sqlite3_column_bytes(s, 0) != HASH_SIZE)
         return err_set(err, ERR_NOT_FOUND, "%s: the audit log's Merkle tree lacks node %u/%llu",
                        db->path, level, (unsigned long long)index);
@@ -105,23 +105,30 @@ int store_read_audit_proof(struct store_db *db, struct request *r, struct err *e
 struct walk {
     const char *path;
     sqlite3 *db;
-    sqlite3_stmt *rows, *node;
+    sqlite3_stmt *rows, *node, *extent;
     struct merkle_tree tree;
     const struct audit_expect *expect;
     size_t n_expect;
 };
 
+static bool read_node(struct walk *w, unsigned level, uint64_t index, uint8_t ret[HASH_SIZE])
+{
+    sqlite3_bind_int64(w->node, 1, level);
+    sqlite3_bind_int64(w->node, 2, (sqlite3_int64)index);
+    bool found =
+        sqlite3_step(w->node) == SQLITE_ROW && sqlite3_column_bytes(w->node, 0) == HASH_SIZE;
+    if (found)
+        memcpy(ret, sqlite3_column_blob(w->node, 0), HASH_SIZE);
+    sqlite3_reset(w->node);
+    return found;
+}
+
 /* Every node that the records make is the one that is kept: proofs come from those. */
 static int same_node(void *arg, unsigned level, uint64_t index, const uint8_t hash[HASH_SIZE],
                      struct err *err)
 {
-    struct walk *w = arg;
-    sqlite3_bind_int64(w->node, 1, level);
-    sqlite3_bind_int64(w->node, 2, (sqlite3_int64)index);
-    bool same = sqlite3_step(w->node) == SQLITE_ROW &&
-                sqlite3_column_bytes(w->node, 0) == HASH_SIZE &&
-                memcmp(sqlite3_column_blob(w->node, 0), hash, HASH_SIZE) == 0;
-    sqlite3_reset(w->node);
+    uint8_t stored[HASH_SIZE];
+    bool same = read_node(arg, level, index, stored) && memcmp(stored, hash, HASH_SIZE) == 0;
     return same ? 0 : err_set(err, ERR_CONFLICT, "does not match the stored Merkle tree");
 }
 
@@ -162,20 +169,66 @@ static int broken(struct walk *w, uint64_t seq, struct audit_verdict *ret, struc
                    how.msg);
 }
 
-static int walk(struct walk *w, struct audit_verdict *ret, struct err *err)
+static void select_rows(struct walk *w, uint64_t after, uint64_t limit)
+{
+    sqlite3_reset(w->rows);
+    sqlite3_bind_int64(w->rows, 1,
+                       after > 0 ? (sqlite3_int64)after
+                                 : INT64_MIN); /* also finds a record inserted before 1 */
+    sqlite3_bind_int64(w->rows, 2, limit > 0 ? (sqlite3_int64)limit : -1);
+}
+
+/* Returns how many records the mark calls archived, or 0 unless its receipt agrees. The receipt
+ * comes after those records, so the walk verifies it like any other record. */
+static uint64_t count_archived(struct walk *w, const char *mark)
+{
+    char *rest;
+    uint64_t records = strtoull(mark, &rest, 10), receipt = strtoull(rest, NULL, 10);
+    if (receipt <= records || receipt > MERKLE_SIZE_MAX)
+        return 0;
+    select_rows(w, receipt - 1, 1);
+    if (sqlite3_step(w->rows) != SQLITE_ROW)
+        return 0;
+    _cleanup_json_ json_t *record =
+        json_loads((const char *)sqlite3_column_text(w->rows, 2), 0, NULL);
+    bool agrees = json_path_equals(record, "event", AUDIT_RECEIPT_EVENT) &&
+                  (uint64_t)json_integer_at_path(record, "records") == records;
+    return agrees ? records : 0;
+}
+
+/* Starts the tree from the stored nodes, and skips what earlier parts have compared. */
+static int start_part(struct walk *w, struct audit_part *part, struct err *err)
+{
+    const char *mark = (const char *)sqlite3_column_text(w->extent, 1);
+    part->total = (uint64_t)sqlite3_column_int64(w->extent, 0);
+    part->archived = mark != NULL ? count_archived(w, mark) : 0;
+    uint64_t size = w->tree.size = MIN(MAX(part->after, part->archived), part->total);
+    for (unsigned level = 0; level < 63; level++)
+        if ((size >> level & 1) != 0 &&
+            !read_node(w, level, (size >> level) - 1, w->tree.peaks[level]))
+            return err_set(err, ERR_CONFLICT, "is missing from the stored Merkle tree");
+    merkle_root(&w->tree, part->previous_root);
+    for (; w->n_expect > 0 && w->expect->size < MAX(size, 1); w->n_expect--)
+        w->expect++;
+    select_rows(w, size, part->limit);
+    return meet_expectations(w, err);
+}
+
+static int walk(struct walk *w, struct audit_part *part, struct audit_verdict *ret, struct err *err)
 {
     int rc;
+    if (start_part(w, part, err) < 0)
+        return broken(w, w->tree.size, ret, err);
     while ((rc = sqlite3_step(w->rows)) == SQLITE_ROW) {
         uint64_t seq = w->tree.size + 1;
         if (take_row(w, err) < 0 || meet_expectations(w, err) < 0)
             return broken(w, seq, ret, err);
-        ret->entries = seq;
-        merkle_root(&w->tree, ret->root);
     }
+    ret->entries = w->tree.size;
     if (rc != SQLITE_DONE)
         return err_set(err, ERR_IO, "%s: cannot read the audit log: %s", w->path,
                        sqlite3_errmsg(w->db));
-    if (w->n_expect == 0)
+    if (w->n_expect == 0 || w->tree.size < part->total)
         return 0;
     err_set(err, ERR_CONFLICT, "is missing: %llu records are what %s",
             (unsigned long long)w->expect->size, w->expect->who);
@@ -185,22 +238,31 @@ static int walk(struct walk *w, struct audit_verdict *ret, struct err *err)
 int audit_verify(const char *path, const struct audit_expect *expect, size_t n_expect,
                  struct audit_verdict *ret, struct err *err)
 {
-    static const char rows[] = "SELECT seq, hash, record FROM audit ORDER BY seq";
-    static const char node[] = "SELECT hash FROM audit_node WHERE level = ?1 AND idx = ?2";
+    return audit_verify_part(path, &(struct audit_part){0}, expect, n_expect, ret, err);
+}
+
+int audit_verify_part(const char *path, struct audit_part *part, const struct audit_expect *expect,
+                      size_t n_expect, struct audit_verdict *ret, struct err *err)
+{
+    static const char rows[] =
+        "SELECT seq, hash, record FROM audit WHERE seq > ?1 ORDER BY seq LIMIT ?2";
+    static const char extent[] = "SELECT (SELECT max(seq) FROM audit), (SELECT value FROM kv WHERE "
+                                 "key = '" AUDIT_ARCHIVED_KEY "')";
     struct walk w = {.path = path, .expect = expect, .n_expect = n_expect};
     int rv, flags = SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX;
     *ret = (struct audit_verdict){0};
-    merkle_root(&w.tree, ret->root);
-    for (; w.n_expect > 0 && w.expect->size == 0; w.n_expect--)
-        w.expect++;
     if (sqlite3_open_v2(path, &w.db, flags, NULL) != SQLITE_OK ||
         sqlite3_busy_timeout(w.db, 5000) != SQLITE_OK ||
         sqlite3_exec(w.db, "BEGIN", NULL, NULL, NULL) != SQLITE_OK || /* one moment of it */
         sqlite3_prepare_v2(w.db, rows, -1, &w.rows, NULL) != SQLITE_OK ||
-        sqlite3_prepare_v2(w.db, node, -1, &w.node, NULL) != SQLITE_OK)
+        sqlite3_prepare_v2(w.db, SQL_AUDIT_HASH, -1, &w.node, NULL) != SQLITE_OK ||
+        sqlite3_prepare_v2(w.db, extent, -1, &w.extent, NULL) != SQLITE_OK ||
+        sqlite3_step(w.extent) != SQLITE_ROW)
         rv = err_set(err, ERR_IO, "%s: %s", path, sqlite3_errmsg(w.db));
     else
-        rv = walk(&w, ret, err);
+        rv = walk(&w, part, ret, err);
+    merkle_root(&w.tree, ret->root);
+    sqlite3_finalize(w.extent);
     sqlite3_finalize(w.rows);
     sqlite3_finalize(w.node);
     sqlite3_close(w.db);

@@ -32,7 +32,7 @@ static struct store_op *add_op(struct store_batch *b, enum store_op_kind kind, c
     if (len > 0)
         memcpy(op->data, data, len);
     op->data[len] = '\0';
-    b->bytes += len + sizeof *op;
+    b->bytes += (kind == STORE_SNAPSHOT ? 0 : len) + sizeof *op;
     b->raft = b->raft || kind >= STORE_RAFT_SET;
     return op;
 }
@@ -99,11 +99,27 @@ void store_snapshot_put(struct store_batch *b, const char *digest, msec at_wall,
             err_set(&b->err, ERR_INVALID, "a snapshot's digest is not 64 hexadecimal digits");
         return;
     }
-    if (!within(b, "a snapshot", len, STORE_DOCUMENT_MAX))
-        return;
+    b->snapshot_bytes += len;
+    if (b->snapshot_bytes > STORE_SNAPSHOT_MAX)
+        return; /* store_submit() reports this */
     struct store_op *op = add_op(b, STORE_SNAPSHOT, data, len);
     op->key = xstrdup(digest);
     op->at_wall = at_wall;
+}
+
+void store_batch_drop_snapshots(struct store_batch *b)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < b->n; i++) {
+        if (b->ops[i].kind != STORE_SNAPSHOT) {
+            b->ops[kept++] = b->ops[i];
+            continue;
+        }
+        free(b->ops[i].key);
+        free(b->ops[i].data);
+    }
+    b->n = kept;
+    b->snapshot_bytes = 0;
 }
 
 void store_raft_set(struct store_batch *b, uint64_t term, uint64_t vote)

@@ -15,6 +15,8 @@ enum store_op_kind {
     STORE_KV_PUT,
     STORE_KV_DELETE,
     STORE_AUDIT,
+    STORE_AUDIT_MARK,
+    STORE_AUDIT_DELETE,
     STORE_SNAPSHOT,
     STORE_RAFT_SET,
     STORE_RAFT_APPEND,
@@ -25,7 +27,7 @@ enum store_op_kind {
 struct store_op {
     enum store_op_kind kind;
     unsigned type;              /* of a raft entry */
-    uint64_t index, term, vote; /* raft */
+    uint64_t index, term, vote; /* raft; AUDIT_MARK, AUDIT_DELETE: index counts records */
     uint64_t keep_from;         /* RAFT_SNAPSHOT */
     msec at_wall;               /* AUDIT, SNAPSHOT */
     char *key;                  /* owned; journal, kv; SNAPSHOT: digest */
@@ -38,10 +40,19 @@ struct store_op {
 struct store_batch {
     struct store_op *ops;
     size_t n, cap;
-    size_t bytes;   /* of all ops, with something for their bookkeeping */
-    bool raft;      /* has raft's operations, which bound themselves */
-    struct err err; /* the first limit broken; code ERR_OK: none */
+    size_t bytes;          /* of all ops, with something for their bookkeeping */
+    size_t snapshot_bytes; /* of planning snapshots, which have their own limit; not in `bytes` */
+    bool raft;             /* has raft's operations, which bound themselves */
+    struct err err;        /* the first limit broken; code ERR_OK: none */
 };
+
+void store_batch_drop_snapshots(struct store_batch *b);
+
+/* The hash of an archived record is a node of level 0. */
+#define SQL_AUDIT_HASH                                                                             \
+    "SELECT hash FROM audit WHERE ?1 = 0 AND seq = ?2 + 1 UNION ALL SELECT hash FROM audit_node "  \
+    "WHERE level = ?1 AND idx = ?2"
+#define SQL_OLDEST_AUDIT " FROM audit WHERE seq <= min(?1, (SELECT min(seq) FROM audit) + ?2 - 1)"
 
 /* Statements are prepared at first use and kept. */
 #define STORE_STATEMENTS(X)                                                                        \
@@ -59,8 +70,10 @@ struct store_batch {
     X(AUDIT_SIZE, "SELECT coalesce(max(seq), 0) FROM audit")                                       \
     X(AUDIT_FROM, "SELECT seq, at_ms, hash, record FROM audit WHERE seq >= ?1"                     \
                   " ORDER BY seq LIMIT ?2")                                                        \
-    X(AUDIT_LEAF, "SELECT hash FROM audit WHERE seq = ?1 + 1")                                     \
-    X(AUDIT_NODE, "SELECT hash FROM audit_node WHERE level = ?1 AND idx = ?2")                     \
+    X(AUDIT_KEEP_LEAVES,                                                                           \
+      "INSERT OR REPLACE INTO audit_node SELECT 0, seq - 1, hash" SQL_OLDEST_AUDIT)                \
+    X(AUDIT_DELETE, "DELETE" SQL_OLDEST_AUDIT)                                                     \
+    X(AUDIT_NODE, SQL_AUDIT_HASH)                                                                  \
     X(AUDIT_NODE_PUT, "INSERT OR REPLACE INTO audit_node(level, idx, hash) VALUES(?1, ?2, ?3)")    \
     X(SNAPSHOT_PUT, "INSERT OR REPLACE INTO snapshots(digest, at_ms, serial, data)"                \
                     " VALUES(?1, ?2, (SELECT coalesce(max(serial), 0) + 1 FROM snapshots), ?3)")   \
@@ -156,5 +169,7 @@ void store_db_rollback(struct store_db *db);
 
 int store_db_audit_load(struct store_db *db, struct err *err);
 int store_db_audit_append(struct store_db *db, const struct store_op *op, struct err *err);
+int store_db_audit_mark(struct store_db *db, uint64_t records, struct err *err);
+int store_db_audit_delete(struct store_db *db, uint64_t records, struct err *err);
 
 #endif

@@ -30,14 +30,16 @@ struct store {
     pthread_cond_t work, answer;
     struct list queue, answered;
     size_t queued_bytes; /* of batches counted against the bound */
+    size_t queued_snapshot_bytes;
     bool stop;
     uv_async_t async;
 
     /* loop thread only */
     size_t pending;
-    struct err failure; /* code ERR_OK: none */
-    bool announced;     /* on_fail was called */
-    bool closing;       /* nothing is accepted any more */
+    struct err failure;          /* code ERR_OK: none */
+    struct err omitted_snapshot; /* likewise */
+    bool announced;              /* on_fail was called */
+    bool closing;                /* nothing is accepted any more */
     uint64_t audit_size;
     uint8_t audit_root[HASH_SIZE];
     void (*closed)(void *arg);
@@ -82,12 +84,14 @@ static bool take_group(struct store *s, struct list *ret)
     size_t bytes = 0;
     while (s->queue.first != NULL) {
         struct request *r = s->queue.first;
-        if (ret->first != NULL && (!is_write(r) || bytes + r->batch->bytes > GROUP_MAX_BYTES))
+        if (ret->first != NULL &&
+            (!is_write(r) || bytes + r->batch->bytes + r->batch->snapshot_bytes > GROUP_MAX_BYTES))
             break;
         list_add(ret, list_take(&s->queue));
         if (!is_write(r))
             break;
-        bytes += r->batch->bytes;
+        bytes += r->batch->bytes + r->batch->snapshot_bytes;
+        s->queued_snapshot_bytes -= r->batch->snapshot_bytes;
         s->queued_bytes -= r->batch->raft ? 0 : r->batch->bytes;
     }
     pthread_mutex_unlock(&s->lock);
@@ -246,8 +250,28 @@ static bool is_full(struct store *s, size_t bytes)
     return full || s->pending >= PENDING_MAX;
 }
 
+static void omit_excess_snapshots(struct store *s, struct store_batch *b)
+{
+    pthread_mutex_lock(&s->lock);
+    size_t space = STORE_SNAPSHOT_MAX - s->queued_snapshot_bytes;
+    pthread_mutex_unlock(&s->lock);
+    s->omitted_snapshot.code = ERR_OK;
+    if (b->snapshot_bytes <= space)
+        return;
+    err_set(&s->omitted_snapshot, ERR_LIMIT,
+            "a snapshot of %zu MiB was not stored, because the write queue had space for %zu of at "
+            "most %u MiB",
+            b->snapshot_bytes >> 20, space >> 20, STORE_SNAPSHOT_MAX >> 20);
+    store_batch_drop_snapshots(b);
+}
+
+const char *store_snapshot_problem(const struct store *s)
+{
+    return s->omitted_snapshot.code != ERR_OK ? s->omitted_snapshot.msg : NULL;
+}
+
 /* May this be queued? Only the loop thread adds, so that the answer stays true. */
-static int admit(struct store *s, const struct store_batch *b, struct err *err)
+static int admit(struct store *s, struct store_batch *b, struct err *err)
 {
     if (s->closing)
         return err_set(err, ERR_IO, "%s is being closed", s->conf.path);
@@ -258,6 +282,8 @@ static int admit(struct store *s, const struct store_batch *b, struct err *err)
     REQUIRE(!b->raft || s->conf.kind == STORE_OF_CONSENSUS);
     if (!b->raft && is_full(s, b->bytes))
         return err_set(err, ERR_LIMIT, "the write queue for %s is full", s->conf.path);
+    if (b->snapshot_bytes > 0)
+        omit_excess_snapshots(s, b);
     return 0;
 }
 
@@ -267,6 +293,8 @@ static void enqueue(struct store *s, struct request *r)
     list_add(&s->queue, r);
     if (is_write(r) && !r->batch->raft)
         s->queued_bytes += r->batch->bytes;
+    if (is_write(r))
+        s->queued_snapshot_bytes += r->batch->snapshot_bytes;
     pthread_cond_signal(&s->work);
     pthread_mutex_unlock(&s->lock);
 }

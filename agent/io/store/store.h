@@ -27,6 +27,7 @@
 #include "proto/base/err.h"
 #include "proto/base/hash.h"
 #include "proto/base/units.h"
+#include "proto/codec.h"
 #include "proto/merkle.h"
 
 struct store;
@@ -37,9 +38,9 @@ struct store_batch;
 #define STORE_KEY_MAX 255                   /* bytes of a key of journal, kv */
 #define STORE_VALUE_MAX (2u << 20)          /* bytes of a value, an audit record, a raft entry */
 #define STORE_PATIENCE 120000               /* ms that another process may hold the database */
-#define STORE_DOCUMENT_MAX                                                                         \
-    (64u << 20) /* bytes of a snapshot, of either kind, before compression                         \
-                 */
+#define STORE_DOCUMENT_MAX CODEC_IMAGE_MAX  /* bytes of a Raft snapshot, before compression */
+#define STORE_SNAPSHOT_MAX                                                                         \
+    (256u << 20) /* bytes of the planning snapshots that wait to be written */
 
 enum store_kind {
     STORE_OF_HOST,      /* journal, audit, the planner's snapshots, kv */
@@ -78,7 +79,9 @@ void store_journal_delete(struct store_batch *b, const char *key); /* absent: no
 void store_kv_put(struct store_batch *b, const char *key, const void *value, size_t len);
 void store_kv_delete(struct store_batch *b, const char *key);
 void store_audit_append(struct store_batch *b, msec at_wall, const char *record);
-/* Stored compressed under its digest (hex); one that is there already becomes the newest. */
+/* Stored compressed under its digest (hex); one that is there already becomes the newest.
+ * No decision depends on the stored copy, so a snapshot that does not fit is omitted, and the rest
+ * of the batch is written. */
 void store_snapshot_put(struct store_batch *b, const char *digest, msec at_wall, const void *data,
                         size_t len);
 
@@ -92,6 +95,9 @@ int store_submit(struct store *s, struct store_batch *b, store_done_cb cb, void 
 
 /* The same, but returns when it is on the disk. For raft's term and vote, and for tests. */
 int store_submit_wait(struct store *s, struct store_batch *b, struct err *err);
+
+/* Says why the latest planning snapshot was omitted. NULL if it was accepted. */
+const char *store_snapshot_problem(const struct store *s);
 
 bool store_failed(const struct store *s);
 size_t store_pending(const struct store *s); /* requests not yet answered */

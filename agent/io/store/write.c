@@ -87,6 +87,10 @@ int store_db_apply(struct store_db *db, const struct store_op *op, struct err *e
                                 "delete a key", err);
     case STORE_AUDIT:
         return store_db_audit_append(db, op, err);
+    case STORE_AUDIT_MARK:
+        return store_db_audit_mark(db, op->index, err);
+    case STORE_AUDIT_DELETE:
+        return store_db_audit_delete(db, op->index, err);
     case STORE_SNAPSHOT:
         return put_snapshot(db, op, err);
     case STORE_RAFT_SET:

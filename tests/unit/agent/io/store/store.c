@@ -193,6 +193,25 @@ static void test_snapshots_are_kept_by_number(void **state)
     assert_int_equal(k.err.code, ERR_NOT_FOUND);
 }
 
+static void test_an_oversized_snapshot_is_omitted(void **state)
+{
+    struct world *w = *state;
+    char digest[HASH_HEX_SIZE];
+    _cleanup_(freep) char *huge = xcalloc(STORE_SNAPSHOT_MAX + 1, 1);
+    open_store(w);
+    hash_sha256_hex("", 0, digest);
+    struct store_batch *b = store_batch_new();
+    store_snapshot_put(b, digest, 1, huge, STORE_SNAPSHOT_MAX + 1);
+    store_journal_put(b, "a", "1", 1);
+    submit(w, b);
+    settle(w);
+    expect_journal(w, "a=1;");
+    assert_false(store_failed(w->store));
+    assert_non_null(strstr(store_snapshot_problem(w->store), "256 MiB was not stored"));
+    put_snapshot(w, 2, "{}", 2);
+    assert_null(store_snapshot_problem(w->store));
+}
+
 static void test_snapshots_are_kept_by_size(void **state)
 {
     struct world *w = *state;
@@ -388,19 +407,13 @@ static void test_commit_latency(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        T(test_batches_survive_reopening),
-        T(test_closing_answers_everything),
-        T(test_limits_are_refused_at_submit),
-        T(test_a_full_queue_refuses),
-        T(test_snapshots_are_kept_by_number),
-        T(test_snapshots_are_kept_by_size),
-        T(test_raft_log),
-        T(test_damage_of_raft_is_found),
-        T(test_damage_of_the_journal_is_found),
-        T(test_a_second_agent_is_refused),
-        T(test_foreign_files_are_refused),
-        T(test_corrupt_pages_are_an_error),
-        T(test_commit_latency),
+        T(test_batches_survive_reopening),        T(test_closing_answers_everything),
+        T(test_limits_are_refused_at_submit),     T(test_a_full_queue_refuses),
+        T(test_snapshots_are_kept_by_number),     T(test_snapshots_are_kept_by_size),
+        T(test_an_oversized_snapshot_is_omitted), T(test_raft_log),
+        T(test_damage_of_raft_is_found),          T(test_damage_of_the_journal_is_found),
+        T(test_a_second_agent_is_refused),        T(test_foreign_files_are_refused),
+        T(test_corrupt_pages_are_an_error),       T(test_commit_latency),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* The store's audit is a tree: what was changed is found, what is in it can be proved. */
 #include "tests/unit/agent/io/store/store_fixture.h"
 
+#include "agent/io/store/audit_archive.h"
 #include "proto/base/hash.h"
 
 static void listed(void *arg, const struct err *err, const struct store_audit_entry *e, size_t n)
@@ -148,6 +149,48 @@ static void test_proofs(void **state)
     assert_int_equal(p.err.code, ERR_INVALID);
 }
 
+/* Verifies the log in parts of three records, and returns the number of archived records. */
+static uint64_t verify_in_parts(struct world *w)
+{
+    struct audit_expect head = {.who = "the test expects"};
+    struct audit_part part = {.limit = 3};
+    struct audit_verdict v = {0};
+    struct err err;
+    store_audit_head(w->store, &head.size, head.root);
+    while (v.entries < head.size) {
+        struct audit_verdict before = v;
+        part.after = v.entries;
+        assert_ok(audit_verify_part(w->path, &part, &head, 1, &v, &err), &err);
+        assert_int_equal(v.entries, MIN(MAX(part.after, part.archived) + 3, head.size));
+        if (before.entries > 0)
+            assert_memory_equal(part.previous_root, before.root, HASH_SIZE);
+    }
+    assert_memory_equal(v.root, head.root, HASH_SIZE);
+    return part.archived;
+}
+
+static void test_archiving_keeps_the_log_verifiable(void **state)
+{
+    struct world *w = *state;
+    open_store(w);
+    write_audit(w, 10);
+    assert_int_equal(verify_in_parts(w), 0);
+    struct store_batch *b = store_batch_new();
+    store_audit_append(b, 2000, "{\"event\":\"audit.archived\",\"records\":7}");
+    store_audit_mark_archived(b, 7);
+    store_audit_delete(b, 7);
+    submit(w, b);
+    close_store(w);
+    tamper(w, "DELETE FROM audit_node WHERE level > 0"); /* rebuilt from the kept hashes */
+    open_store(w);
+    assert_int_equal(store_audit_load_archived(w->store), 7);
+    assert_int_equal(verify_in_parts(w), 7);
+    close_store(w);
+    expect_broken(w, "DELETE FROM audit WHERE seq = 8", 8, "is missing");
+    expect_broken(w, "DELETE FROM audit WHERE seq = 8; UPDATE kv SET value = '8 21'", 1,
+                  "is missing");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -155,6 +198,7 @@ int main(void)
         T(test_tampering_is_found),
         T(test_what_was_signed_binds),
         T(test_proofs),
+        T(test_archiving_keeps_the_log_verifiable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
