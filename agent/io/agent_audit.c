@@ -160,6 +160,11 @@ bool agent_audit_call(struct agent_audit *a, struct moment now, uint64_t token,
 
 /* ---- opening and closing ---- */
 
+static void record_event(void *agent, const char *event, json_t *fields)
+{
+    agent_record(agent, event, "o", fields);
+}
+
 static int open_notary(struct agent_audit *a, msec wall, struct err *err)
 {
     const struct config *config = a->agent->config;
@@ -200,6 +205,9 @@ int agent_audit_open(struct agent *agent, struct agent_audit **ret, struct err *
         .notary = a->notary,
         .cluster = trust_cluster(agent->trust),
         .host = agent->config->host,
+        .node = agent->node_conf,
+        .record = record_event,
+        .arg = agent,
         .state = node_state(agent->node),
     };
     a->api = api_audit_new(&api);

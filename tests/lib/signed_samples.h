@@ -76,6 +76,7 @@ static const struct {
     {"cluster-shutdown", "'timeout_seconds':60"},
     {"cluster-start", ""},
     {"config-test", ""},
+    {"audit-archive", "'host':'$HOST', 'records':1, 'root':'$DIGEST'"},
     {"leftover-release",
      "'host':'$HOST', 'path':'/a', 'uuid':'$UUID', 'since_ms':1, 'runs_on':'$HOST'"},
 };

@@ -13,7 +13,8 @@
 static bool is_per_host(const char *method, const char *path)
 {
     if (method != NULL && path != NULL && strcmp(method, "POST") == 0)
-        return strcmp(path, LEFTOVER_RELEASE_PATH) == 0; /* the host verifies the signature */
+        return strcmp(path, LEFTOVER_RELEASE_PATH) == 0 ||
+               strcmp(path, "/v1/audit/archive") == 0; /* the host verifies the signature */
     return method != NULL && path != NULL && strcmp(method, "GET") == 0 &&
            (starts_with(path, "/v1/doctor") || starts_with(path, "/v1/audit") ||
             starts_with(path, SNAPSHOTS_PATH));

@@ -155,6 +155,8 @@
  * /v1/config/test also accepts a "config-set", whose values it tests without storing them. */
 #define SHELL_COMMANDS(X) \
     X(SHELL_TEST_SETTINGS, "config-test", "/v1/config/test", BY_OPERATOR, SINCE_ALWAYS, "version") \
+    X(SHELL_ARCHIVE_AUDIT, "audit-archive", "/v1/audit/archive", BY_ADMIN, SINCE_ALWAYS, \
+      "host records root") \
     X(SHELL_RELEASE_LEFTOVER, "leftover-release", "/v1/leftovers/release", BY_OPERATOR, \
       SINCE_ALWAYS, "host path uuid since_ms runs_on")
 

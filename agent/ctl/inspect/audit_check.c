@@ -21,8 +21,10 @@
 /* A checkpoint known from somewhere: what a host signed of its log. */
 struct known {
     struct checkpoint c;
-    char *where;   /* owned; for the message */
-    bool anchored; /* kept outside the cluster */
+    char *where;      /* owned; for the message */
+    bool anchored;    /* kept outside the cluster */
+    bool is_boundary; /* not a checkpoint, but the start of an export that omits archived records */
+    bool is_met;      /* a log has been compared with it */
 };
 
 /* The log that is being read. */
@@ -31,8 +33,9 @@ struct section {
     struct checkpoint c;
     json_t *cosigned_by; /* owned */
     struct merkle_tree tree;
-    json_t *blocks; /* owned */
-    uint64_t good;  /* records before the first block that differs */
+    json_t *blocks;    /* owned */
+    uint64_t archived; /* records that the export omits */
+    uint64_t good;     /* records before the first block that differs */
     bool differs;
 };
 
@@ -228,7 +231,8 @@ static int know_doc(struct check *k, const json_t *doc, const char *where, bool 
                           c.host));
         return 0;
     }
-    ARRAY_APPEND(k->known, k->n_known, k->cap_known, (struct known){c, xstrdup(where), anchored});
+    ARRAY_APPEND(k->known, k->n_known, k->cap_known,
+                 (struct known){.c = c, .where = xstrdup(where), .anchored = anchored});
     return 0;
 }
 
@@ -253,7 +257,8 @@ static int see_node(void *arg, unsigned level, uint64_t index, const uint8_t has
     if (level != AUDIT_BLOCK_LEVEL || s->differs)
         return 0;
     hash_hex(hash, hex);
-    const char *said = json_string_value(json_array_get(s->blocks, index));
+    const char *said =
+        json_string_value(json_array_get(s->blocks, index - s->archived / AUDIT_BLOCK));
     s->differs = said == NULL || strcmp(said, hex) != 0;
     s->good = s->differs ? s->good : (index + 1) * AUDIT_BLOCK;
     return 0;
@@ -277,9 +282,11 @@ static int meet_known(const struct check *k, struct err *err)
     uint8_t root[HASH_SIZE];
     bool computed = false;
     for (size_t i = 0; i < k->n_known; i++) {
-        const struct known *known = &k->known[i];
+        struct known *known = &k->known[i];
         if (known->c.size != s->tree.size || strcmp(known->c.host, s->c.host) != 0)
             continue;
+        if (!known->is_boundary || s->tree.size > s->archived)
+            known->is_met = true;
         if (!computed)
             merkle_root(&s->tree, root);
         computed = true;
@@ -341,7 +348,8 @@ static int end_section(struct check *k, struct err *err)
                 s->c.host);
         return add_place(s, err);
     }
-    if (s->differs || json_array_size(s->blocks) != s->tree.size / AUDIT_BLOCK)
+    if (s->differs ||
+        json_array_size(s->blocks) != s->tree.size / AUDIT_BLOCK - s->archived / AUDIT_BLOCK)
         return err_set(err, ERR_CONFLICT,
                        "the log of %s matches its signed checkpoint, but \"blocks\" in the first "
                        "line of the export was altered",
@@ -367,6 +375,22 @@ static int enough_cosigned(const struct check *k, const struct checkpoint *c,
         json_array_size(cosigned_by), k->args->cosigned);
 }
 
+int audit_read_archived_tree(const json_t *head, struct merkle_tree *ret, struct err *err)
+{
+    const json_t *peaks = json_at(head, "archived.peaks");
+    int64_t records = json_integer_at_path(head, "archived.records");
+    bool is_valid = records >= 0 && records <= json_integer_at_path(head, "checkpoint.body.size");
+    size_t n = 0;
+    *ret = (struct merkle_tree){.size = (uint64_t)records};
+    for (unsigned level = 0; level < 63 && is_valid; level++) {
+        if ((ret->size >> level & 1) == 0)
+            continue;
+        const char *hex = json_string_value(json_array_get(peaks, n++));
+        is_valid = hex != NULL && hash_from_hex(hex, ret->peaks[level]);
+    }
+    return is_valid ? 0 : err_set(err, ERR_INVALID, "\"archived\" in the export is malformed");
+}
+
 static int begin_section(struct check *k, const json_t *doc, struct err *err)
 {
     struct section *s = &k->section;
@@ -381,6 +405,11 @@ static int begin_section(struct check *k, const json_t *doc, struct err *err)
         return err_set(err, ERR_UNAUTHENTICATED,
                        "the export is for host %s, but its checkpoint is for %s",
                        host != NULL ? host : "?", s->c.host);
+    if (audit_read_archived_tree(doc, &s->tree, err) < 0)
+        return -(int)err->code;
+    s->good = s->archived = s->tree.size;
+    if (s->archived > 0 && meet_known(k, err) < 0)
+        return -(int)err->code;
     s->open = true;
     return enough_cosigned(k, &s->c, s->cosigned_by, err);
 }
@@ -516,6 +545,21 @@ static int check_seal(const struct check *k, const json_t *doc, struct err *err)
     return 0;
 }
 
+/* The archive that has the omitted records must arrive at the tree from which the export starts. */
+static int know_boundary(struct check *k, const json_t *doc, struct err *err)
+{
+    struct merkle_tree tree;
+    if (audit_read_archived_tree(doc, &tree, err) < 0)
+        return -(int)err->code;
+    struct known start = {.c = {.size = tree.size, .at = time_at(doc, "checkpoint.body.at")},
+                          .where = xasprintf("%s starts from", k->file),
+                          .is_boundary = true};
+    snprintf(start.c.host, sizeof start.c.host, "%s", text_of(doc, "host"));
+    merkle_root(&tree, start.c.root);
+    ARRAY_APPEND(k->known, k->n_known, k->cap_known, start);
+    return 0;
+}
+
 /* First reading: what all the files, and the anchors, say was signed. */
 static int learn_line(struct check *k, const char *line, size_t len, struct err *err)
 {
@@ -534,7 +578,9 @@ static int learn_line(struct check *k, const char *line, size_t len, struct err 
     JSON_EACH_AT (i, head, json_object_get(doc, "heads"))
         if (know_head(k, head, where, err) < 0)
             return err_wrap(err, "heads[%zu]", i);
-    return 0;
+    bool has_archives =
+        json_path_equals(doc, "schema", EXPORT_SCHEMA) && json_object_get(doc, "archived") != NULL;
+    return has_archives ? know_boundary(k, doc, err) : 0;
 }
 
 static int learn_anchor(struct check *k, const char *line, size_t len, struct err *err)
@@ -657,6 +703,35 @@ static int check_absent(struct check *k, struct err *err)
     return 0;
 }
 
+static bool has_unmet_anchor_before(const struct check *k, const struct checkpoint *start)
+{
+    for (size_t i = 0; i < k->n_known; i++) {
+        const struct known *known = &k->known[i];
+        if (known->anchored && !known->is_met && known->c.size > 0 && known->c.size < start->size &&
+            strcmp(known->c.host, start->host) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A host must not escape its anchors by claiming that the anchored records are archived. */
+static int check_archives(struct check *k, struct err *err)
+{
+    for (size_t i = 0; i < k->n_known; i++) {
+        const struct checkpoint *start = &k->known[i].c;
+        if (!k->known[i].is_boundary || k->known[i].is_met)
+            continue;
+        if (k->args->all || has_unmet_anchor_before(k, start))
+            return err_set(err, ERR_NOT_FOUND,
+                           "%s also requires the archive of %s that has record %" PRIu64,
+                           k->args->all ? "--all" : "--anchors", start->host, start->size);
+        note(k, xasprintf("%s: the archive with the records up to %" PRIu64
+                          " was not given, so they were not verified",
+                          start->host, start->size));
+    }
+    return 0;
+}
+
 int audit_check(const struct audit_check_args *args, char *const *files, int n_files, msec now,
                 json_t **ret, struct err *err)
 {
@@ -665,7 +740,7 @@ int audit_check(const struct audit_check_args *args, char *const *files, int n_f
     k.proofs = json_array();
     k.notes = json_array();
     int rc = read_all(&k, files, n_files, err);
-    if (rc < 0 || (rc = check_absent(&k, err)) < 0)
+    if (rc < 0 || (rc = check_archives(&k, err)) < 0 || (rc = check_absent(&k, err)) < 0)
         return rc;
     if (json_array_size(k.logs) + json_array_size(k.proofs) == 0)
         return err_set(err, ERR_INVALID, "%s contains no audit log or proof to verify", files[0]);

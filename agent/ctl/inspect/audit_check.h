@@ -10,6 +10,7 @@
 
 #include "proto/base/err.h"
 #include "proto/base/units.h"
+#include "proto/merkle.h"
 
 struct audit_check_args {
     const char *roots;   /* machines.pem, or a directory with it (and perhaps cluster.json) */
@@ -22,6 +23,10 @@ struct audit_check_args {
  * where a log is not what was signed. */
 #define AUDIT_BLOCK_LEVEL 4
 #define AUDIT_BLOCK (1u << AUDIT_BLOCK_LEVEL)
+
+/* Reads the tree over the archived records, which an export omits, from the export's first line:
+ * "archived": {"records", "peaks": [the lowest level first]}. Without that, the tree is empty. */
+int audit_read_archived_tree(const json_t *head, struct merkle_tree *ret, struct err *err);
 
 /* {"intact": true, "logs": [{"host", "records", "root", "at", "cosigned_by": [...], "file"}],
  *  "proofs": [{"host", "seq", "record"} ...], "notes": [...]}. The error names file and line. */

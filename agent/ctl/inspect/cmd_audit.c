@@ -4,13 +4,14 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/inspect/audit_check.h"
+#include "agent/ctl/inspect/audit_fetch.h"
+#include "agent/ctl/inspect/cmd_audit_archive.h"
 #include "agent/ctl/inspect/record.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "proto/canon.h"
-#include "proto/merkle.h"
 
-#define PAGE 500      /* entries asked for at once by export */
+#define PAGE 500      /* entries asked for at once by prove */
 #define LIST_MAX 1000 /* the store gives no more at once */
 
 /* ---- list ---- */
@@ -107,7 +108,7 @@ static int verify_here(struct cli *cli)
 {
     _cleanup_json_ json_t *doc = NULL;
     struct err err = {0};
-    if (cli_get(cli, "/v1/audit/verify", &doc, &err) < 0)
+    if (audit_fetch_verdict(cli, NULL, &doc, &err) < 0)
         return cli_failed(&err);
     bool intact = json_is_true(json_object_get(doc, "intact"));
     if (cli->format == CLI_JSON)
@@ -115,6 +116,9 @@ static int verify_here(struct cli *cli)
     else if (intact)
         printf("intact: %lld records, root %s\n", (long long)MAX(number_at(doc, "entries"), 0),
                text_or(doc, "root", "?"));
+    if (intact && cli->format != CLI_JSON && number_at(doc, "archived") > 0)
+        printf("note: the first %lld records are archived; verify their files separately\n",
+               (long long)number_at(doc, "archived"));
     if (intact)
         return 0;
     err_set(&err, ERR_CONFLICT, "the audit log is corrupt at record %lld: %s",
@@ -141,7 +145,7 @@ static CLI_COMMAND(
     OPTION_NUMBER("--cosigned N", args.cosigned, 0, 16,
                   "require cosignatures from N other hosts (default: 0)"),
     OPTION("--all", args.all,
-           "fail if the exports mention a host whose log is not among the files"),
+           "fail if the exports mention a log or archive that is not among the files"),
     EXAMPLES("  skein audit verify\n"
              "  skein audit verify --roots dc1/machines.pem hv1.audit hv2.audit hv3.audit\n"
              "  skein audit verify --roots dc1 --anchors /mnt/worm/skein.anchors hv1.audit\n"))
@@ -154,112 +158,19 @@ static CLI_COMMAND(
 
 /* ---- export ---- */
 
-/* The records while they come: before them stands what is known only at their end. */
-struct export_run {
-    FILE *records; /* owned */
-    struct merkle_tree tree;
-    json_t *blocks; /* owned */
-};
-
-static void export_done(struct export_run *e)
-{
-    if (e->records != NULL)
-        fclose(e->records);
-    json_decref(e->blocks);
-}
-
-static int keep_block(void *arg, unsigned level, uint64_t index _unused_,
-                      const uint8_t hash[HASH_SIZE], struct err *err _unused_)
-{
-    struct export_run *e = arg;
-    char hex[HASH_HEX_SIZE];
-    hash_hex(hash, hex);
-    if (level == AUDIT_BLOCK_LEVEL)
-        json_array_append_new(e->blocks, json_string(hex));
-    return 0;
-}
-
-static int export_record(struct export_run *e, const char *text, struct err *err)
-{
-    uint8_t leaf[HASH_SIZE];
-    merkle_leaf(text, strlen(text), leaf);
-    if (fprintf(e->records, "%s\n", text) < 0)
-        return err_set(err, ERR_IO, "cannot write a temporary file: %m");
-    return merkle_append(&e->tree, leaf, keep_block, e, err);
-}
-
-/* One page of records; those after size came later than the checkpoint. */
-static int export_page(const struct cli *cli, struct export_run *e, uint64_t size, struct err *err)
-{
-    _cleanup_json_ json_t *doc = NULL;
-    uint64_t before = e->tree.size;
-    _cleanup_(freep) char *path = entries_path((int)before + 1, PAGE);
-    int rc = cli_call(cli, path, NULL, &doc, err);
-    JSON_EACH (entry, json_object_get(doc, "entries")) {
-        const char *text = text_at(entry, "text");
-        if (number_at(entry, "seq") != (int64_t)e->tree.size + 1 || text == NULL ||
-            e->tree.size == size)
-            break;
-        if ((rc = export_record(e, text, err)) < 0)
-            return rc;
-    }
-    if (rc == 0 && e->tree.size == before)
-        return err_set(err, ERR_INTERNAL, "the agent has no record %llu",
-                       (unsigned long long)before + 1);
-    return rc;
-}
-
-static int export_records(const struct cli *cli, struct export_run *e, uint64_t size,
-                          struct err *err)
-{
-    e->records = tmpfile();
-    e->blocks = json_array();
-    if (e->records == NULL)
-        return err_set(err, ERR_IO, "cannot create a temporary file: %m");
-    while (e->tree.size < size) {
-        int rc = export_page(cli, e, size, err);
-        if (rc < 0)
-            return rc;
-    }
-    return 0;
-}
-
-static int export_print(const struct export_run *e, json_t *head, struct err *err)
-{
-    char chunk[16384];
-    json_object_set(head, "blocks", e->blocks);
-    json_dumpf(head, stdout, JSON_COMPACT | JSON_SORT_KEYS);
-    putchar('\n');
-    rewind(e->records);
-    for (size_t n; (n = fread(chunk, 1, sizeof chunk, e->records)) > 0;)
-        fwrite(chunk, 1, n, stdout);
-    if (ferror(e->records) != 0)
-        return err_set(err, ERR_IO, "cannot read a temporary file: %m");
-    return fflush(stdout) == 0 && ferror(stdout) == 0
-               ? 0
-               : err_set(err, ERR_IO, "cannot write to standard output: %m");
-}
-
 static CLI_PLAIN_COMMAND(
     cmd_audit_export, (.name = "audit export"),
     "usage: skein audit export [--socket PATH]\n\n"
-    "Export this host's whole audit log, to archive it or to verify it on another machine. The\n"
+    "Export this host's audit log, except for archived records, to verify it elsewhere. The\n"
     "first line has a new checkpoint, cosigned by voters, and the latest checkpoints of the other\n"
     "hosts. Each following line is one record. Do not edit or reformat the file, because the\n"
     "signature covers the exact bytes.\n",
     EXAMPLES("  skein audit export > hv1.audit\n"
              "  skein audit export | jq -c 'select(.event == \"move.failed\")'\n"))
 {
-    _cleanup_json_ json_t *head = NULL;
-    _cleanup_(export_done) struct export_run e = {0};
-    if (cli_call(cli, "/v1/audit/export", NULL, &head, err) < 0)
-        return cli_failed(err);
-    int64_t size = number_at(head, "checkpoint.body.size");
-    if (size < 0 || size > INT32_MAX) {
-        err_set(err, ERR_INTERNAL, "the agent's checkpoint has no size");
-        return cli_failed(err);
-    }
-    if (export_records(cli, &e, (uint64_t)size, err) < 0 || export_print(&e, head, err) < 0)
+    _cleanup_(audit_export_done) struct audit_export e = {0};
+    if (audit_export_fetch(cli, &e, err) < 0 ||
+        audit_export_write(&e, stdout, "standard output", err) < 0)
         return cli_failed(err);
     return 0;
 }
@@ -294,6 +205,7 @@ static int prove_plan(const struct cli *cli, const char *plan, const char *actio
         if (rc < 0)
             return rc;
         JSON_EACH (entry, json_object_get(doc, "entries")) {
+            next = number_at(entry, "seq") + 1; /* the log starts after its archived records */
             if (!is_about(entry, plan, action))
                 continue;
             found = true;
@@ -301,7 +213,6 @@ static int prove_plan(const struct cli *cli, const char *plan, const char *actio
                 return rc;
         }
         n = (int64_t)json_array_size(json_object_get(doc, "entries"));
-        next += n;
     }
     return found ? 0
                  : err_set(err, ERR_NOT_FOUND,
@@ -358,6 +269,7 @@ int cmd_audit(int argc, char **argv)
         {"list", "List the records in this host's audit log", cmd_audit_list},
         {"verify", "Verify this host's log, or verify exported logs offline", cmd_audit_verify},
         {"export", "Export the whole log and its checkpoint as JSON lines", cmd_audit_export},
+        {"archive", "Move old records from a host into a file", cmd_audit_archive},
         {"prove", "Print proof that a record is in the log", cmd_audit_prove},
     };
     return commands_run("skein audit", commands, ARRAY_SIZE(commands), NULL, argc, argv);

@@ -1,20 +1,29 @@
 #include "agent/io/audit/api_audit.h"
 
+#include "agent/io/audit/archiver.h"
 #include "agent/io/base/background.h"
 #include "agent/io/http/json.h"
 #include "agent/io/http/query.h"
+#include "agent/io/store/audit_archive.h"
 #include "proto/base/clock.h"
 #include "proto/base/util.h"
 #include "proto/canon.h"
 #include "tls/signed/checkpoint.h"
 
-#define LIST_LIMIT 100 /* entries when the caller names no limit */
-#define EXPECT_MAX 2   /* own checkpoint, own head in the replicated state */
+#define LIST_LIMIT 100    /* entries when the caller names no limit */
+#define EXPECT_MAX 2      /* own checkpoint, own head in the replicated state */
+#define PART_RECORDS 8192 /* take about 50 ms to verify */
+
+struct verification {
+    uint64_t token;
+    uint64_t after, limit; /* as in struct audit_part */
+};
 
 struct api_audit {
     struct api_audit_conf conf; /* its http: NULL when it is gone; the store may still answer */
     struct background *errand;  /* the verification that runs; NULL: none */
-    uint64_t *verifying;        /* tokens of those who want one, ... */
+    struct archiver archiver;
+    struct verification *verifying;              /* the waiting requests, ... */
     size_t n_verifying, cap_verifying, n_served; /* ... and how many get that which runs */
 };
 
@@ -32,6 +41,7 @@ struct api_audit *api_audit_new(const struct api_audit_conf *conf)
 {
     struct api_audit *a = xcalloc(1, sizeof *a);
     a->conf = *conf;
+    archiver_init(&a->archiver, &a->conf);
     return a;
 }
 
@@ -106,6 +116,7 @@ static void list(struct api_audit *a, uint64_t token, const char *query)
         store_audit_head(a->conf.store, &size, root);
         from = size > limit ? size - limit + 1 : 1;
     }
+    from = MAX(from, a->archiver.archived + 1);
     if (store_audit_list(a->conf.store, from, limit, listed, w, &err) < 0) {
         wait_free(w);
         http_json_err(a->conf.http, token, &err, 500);
@@ -153,6 +164,7 @@ struct work {
     char *path; /* owned */
     struct audit_expect expect[EXPECT_MAX];
     size_t n;
+    struct audit_part part;
     struct audit_verdict verdict;
     struct err err; /* code ERR_OK: intact */
 };
@@ -161,7 +173,7 @@ static void work_run(void *arg)
 {
     struct work *w = arg;
     struct err err = {0};
-    if (audit_verify(w->path, w->expect, w->n, &w->verdict, &err) < 0)
+    if (audit_verify_part(w->path, &w->part, w->expect, w->n, &w->verdict, &err) < 0)
         w->err = err;
 }
 
@@ -179,6 +191,11 @@ static json_t *verdict_json(const struct work *w)
     hash_hex(w->verdict.root, root);
     json_t *body = json_pack("{s:b,s:I,s:s,s:i}", "intact", intact, "entries",
                              (json_int_t)w->verdict.entries, "root", root, "signed", (int)w->n);
+    hash_hex(w->part.previous_root, root);
+    json_object_set_new(body, "total", json_integer((json_int_t)w->part.total));
+    json_object_set_new(body, "archived", json_integer((json_int_t)w->part.archived));
+    if (w->part.limit > 0)
+        json_object_set_new(body, "previous_root", json_string(root));
     if (!intact) {
         json_object_set_new(body, "broken_seq", json_integer((json_int_t)w->verdict.broken_seq));
         json_object_set_new(body, "message", json_string(w->err.msg));
@@ -191,9 +208,9 @@ static void answer_verifying(struct api_audit *a, const struct work *w, const st
 {
     for (size_t i = 0; i < a->n_served; i++)
         if (err->code != ERR_OK && err->code != ERR_CONFLICT)
-            http_json_err(a->conf.http, a->verifying[i], err, 500);
+            http_json_err(a->conf.http, a->verifying[i].token, err, 500);
         else
-            http_json_answer(a->conf.http, a->verifying[i], 200, verdict_json(w));
+            http_json_answer(a->conf.http, a->verifying[i].token, 200, verdict_json(w));
     a->n_verifying -= a->n_served;
     memmove(a->verifying, a->verifying + a->n_served, a->n_verifying * sizeof *a->verifying);
     a->n_served = 0;
@@ -218,14 +235,22 @@ static void verify_next(struct api_audit *a)
     struct work *w = xcalloc(1, sizeof *w);
     w->path = xstrdup(a->conf.path);
     w->n = expectations(a, w->expect);
-    a->n_served = a->n_verifying;
-    if (background_start(&conf, w, &a->errand, &err) < 0)
+    w->part = (struct audit_part){.after = a->verifying[0].after, .limit = a->verifying[0].limit};
+    a->n_served = 1;
+    while (a->n_served < a->n_verifying && a->verifying[a->n_served].after == w->part.after &&
+           a->verifying[a->n_served].limit == w->part.limit)
+        a->n_served++;
+    if (background_start(&conf, w, &a->errand, &err) < 0) {
+        a->n_served = a->n_verifying;
         answer_verifying(a, NULL, &err);
+    }
 }
 
-static void verify(struct api_audit *a, uint64_t token)
+static void verify(struct api_audit *a, uint64_t token, const char *query)
 {
-    ARRAY_APPEND(a->verifying, a->n_verifying, a->cap_verifying, token);
+    struct verification request = {token, query_number(query, "after", 0),
+                                   query_find(query, "after") != NULL ? PART_RECORDS : 0};
+    ARRAY_APPEND(a->verifying, a->n_verifying, a->cap_verifying, request);
     verify_next(a);
 }
 
@@ -242,20 +267,25 @@ static json_t *heads_json(const struct api_audit *a)
     return list;
 }
 
-static void proved(void *arg, const struct err *err, const struct merkle_proof *proof)
+static json_t *proof_json(const struct merkle_proof *proof)
 {
-    _cleanup_(wait_freep) struct waiting *w = arg;
     char hex[HASH_HEX_SIZE];
-    if (err != NULL) {
-        http_json_err(w->audit->conf.http, w->token, err, 500);
-        return;
-    }
     json_t *path = json_array();
     for (size_t i = 0; i < proof->n; i++) {
         hash_hex(proof->hashes[i], hex);
         json_array_append_new(path, json_string(hex));
     }
-    json_object_set_new(w->doc, "proof", path);
+    return path;
+}
+
+static void proved(void *arg, const struct err *err, const struct merkle_proof *proof)
+{
+    _cleanup_(wait_freep) struct waiting *w = arg;
+    if (err != NULL) {
+        http_json_err(w->audit->conf.http, w->token, err, 500);
+        return;
+    }
+    json_object_set_new(w->doc, "proof", proof_json(proof));
     http_json_answer(w->audit->conf.http, w->token, 200, TAKE_PTR(w->doc));
 }
 
@@ -277,6 +307,11 @@ static void record_found(void *arg, const struct err *err, const struct store_au
     struct err none;
     if (err == NULL && n == 0) {
         err_set(&none, ERR_NOT_FOUND, "audit record %llu does not exist",
+                (unsigned long long)w->seq);
+        err = &none;
+    } else if (err == NULL && entries[0].seq != w->seq) {
+        err_set(&none, ERR_NOT_FOUND,
+                "audit record %llu is no longer on this host; look in its archives",
                 (unsigned long long)w->seq);
         err = &none;
     }
@@ -308,19 +343,39 @@ static int begin_doc(struct waiting *w, const char *schema, const char *checkpoi
     return 0;
 }
 
-static void export_fresh(void *arg, const struct err *err, const char *text)
+/* peaks is the Merkle tree over the w->seq archived records, or NULL if there are none. */
+static void seal_export(void *arg, const struct err *err, const struct merkle_proof *peaks)
 {
     _cleanup_(wait_freep) struct waiting *w = arg;
     struct err own = {0};
-    int rc = err != NULL ? -(int)err->code : begin_doc(w, EXPORT_SCHEMA, text, &own);
-    if (rc == 0) {
-        json_object_set_new(w->doc, "heads", heads_json(w->audit));
-        rc = notary_seal(w->audit->conf.notary, w->doc, clock_wall(), &own);
-    }
-    if (rc < 0)
-        http_json_err(w->audit->conf.http, w->token, err != NULL ? err : &own, 500);
-    else
+    if (w->audit->conf.http == NULL)
+        return;
+    if (err == NULL && peaks != NULL)
+        json_object_set_new(
+            w->doc, "archived",
+            json_pack("{s:I, s:o}", "records", (json_int_t)w->seq, "peaks", proof_json(peaks)));
+    if (err == NULL && notary_seal(w->audit->conf.notary, w->doc, clock_wall(), &own) == 0)
         http_json_answer(w->audit->conf.http, w->token, 200, TAKE_PTR(w->doc));
+    else
+        http_json_err(w->audit->conf.http, w->token, err != NULL ? err : &own, 500);
+}
+
+static void export_fresh(void *arg, const struct err *err, const char *text)
+{
+    struct waiting *w = arg;
+    struct err own = {0};
+    if (err != NULL || begin_doc(w, EXPORT_SCHEMA, text, &own) < 0) {
+        seal_export(w, err != NULL ? err : &own, NULL);
+        return;
+    }
+    json_object_set_new(w->doc, "heads", heads_json(w->audit));
+    w->seq = w->audit->archiver.archived;
+    /* The proof for the last record of a log consists of the peaks of the tree before it. */
+    if (w->seq == 0)
+        seal_export(w, NULL, NULL);
+    else if (store_audit_proof(w->audit->conf.store, STORE_PROOF_INCLUSION, w->seq, w->seq + 1,
+                               seal_export, w, &own) < 0)
+        seal_export(w, &own, NULL);
 }
 
 static void proof_fresh(void *arg, const struct err *err, const char *text)
@@ -363,12 +418,16 @@ static void with_proof(struct api_audit *a, struct moment now, uint64_t token, c
 bool api_audit_call(struct api_audit *a, struct moment now, uint64_t token,
                     const Skein__ApiCall *call)
 {
+    if (strcmp(call->method, "POST") == 0 && strcmp(call->path, "/v1/audit/archive") == 0) {
+        archiver_call(&a->archiver, now.wall, token, call);
+        return true;
+    }
     if (strcmp(call->method, "GET") != 0)
         return false;
     if (strcmp(call->path, "/v1/audit") == 0)
         list(a, token, call->query);
     else if (strcmp(call->path, "/v1/audit/verify") == 0)
-        verify(a, token);
+        verify(a, token, call->query);
     else if (strcmp(call->path, "/v1/audit/export") == 0)
         notary_fresh(a->conf.notary, now, export_fresh, wait_new(a, token));
     else if (strcmp(call->path, "/v1/audit/proof") == 0)

@@ -1,10 +1,12 @@
 /* api_audit.h - this host's audit log over the API:
  *   GET /v1/audit?from=SEQ&limit=N     records
  *   GET /v1/audit/verify               recomputed, and held against what was signed
+ *   GET /v1/audit/verify?after=SEQ     the same for one part of the log
  *   GET /v1/audit/export               a fresh checkpoint, the heads of the other logs: what stands
  *                                      before the records in an export
  *   GET /v1/audit/proof?seq=SEQ        a record, with its path to a fresh checkpoint
  *   GET /v1/audit/consistency?from=N   the proof that a fresh checkpoint goes on from N records
+ *   POST /v1/audit/archive             see archiver.h
  * Belongs to the loop thread. */
 #ifndef SKEIN_AGENT_IO_AUDIT_API_AUDIT_H
 #define SKEIN_AGENT_IO_AUDIT_API_AUDIT_H
@@ -26,7 +28,10 @@ struct api_audit_conf {
     struct notary *notary;
     const struct cluster *cluster;
     const char *host;
-    const struct state *state; /* for the heads */
+    const struct state *state;                                    /* for the heads */
+    const struct node_conf *node;                                 /* to verify commands */
+    void (*record)(void *arg, const char *event, json_t *fields); /* takes fields */
+    void *arg;
 };
 
 struct api_audit *api_audit_new(const struct api_audit_conf *conf);

@@ -480,13 +480,23 @@ static void test_support_bundle(void **unused _unused_)
 
 static void test_audit(void **unused _unused_)
 {
-    answer_with("GET", "/v1/audit/verify", 200,
+    answer_with("GET", "/v1/audit/verify?after=0", 200,
                 "{\"intact\":true,\"entries\":12,\"root\":\"00ff\"}");
     expect("audit verify", 0, "intact: 12 records, root 00ff\n", "");
-    answer_with("GET", "/v1/audit/verify", 200,
+    answer_with("GET", "/v1/audit/verify?after=0", 200,
                 "{\"intact\":false,\"entries\":7,\"root\":\"00ff\",\"broken_seq\":8,"
                 "\"message\":\"the record was changed\"}");
     expect_error("audit verify", 1, "corrupt at record 8: the record was changed");
+    answer_with("GET", "/v1/audit/verify?after=0", 200,
+                "{\"intact\":true,\"entries\":8,\"total\":9,\"root\":\"aa\"}");
+    answer_with(
+        "GET", "/v1/audit/verify?after=8", 200,
+        "{\"intact\":true,\"entries\":9,\"total\":9,\"previous_root\":\"aa\",\"root\":\"bb\"}");
+    expect("audit verify", 0, "intact: 9 records, root bb\n", "");
+    answer_with(
+        "GET", "/v1/audit/verify?after=8", 200,
+        "{\"intact\":true,\"entries\":9,\"total\":9,\"previous_root\":\"cc\",\"root\":\"bb\"}");
+    expect_error("audit verify", 1, "the first 8 records were changed");
     answer_with("GET", "/v1/audit?limit=100", 200,
                 "{\"entries\":[{\"seq\":3,\"at\":\"2026-11-22T01:30:00Z\",\"record\":{\"at\":\"x\","
                 "\"event\":\"plan.made\",\"plan\":\"123456789abc\",\"host\":\"hv1\","
