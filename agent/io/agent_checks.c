@@ -108,8 +108,7 @@ static void report_host(const struct agent *a, const struct view_host *h, json_t
     if (theirs->settings_ms < version && lags(a, behind, "settings", h->name))
         health_report(checks, CHECK_SETTINGS_DIFFER, h->name,
                       "host %s has not accepted the latest cluster settings", h->name);
-    if (theirs->settings_ms > version &&
-        json_object_size(settings_values(a->node_conf->settings)) > 0 &&
+    if (theirs->settings_ms > version && settings_count(a->node_conf->settings) > 0 &&
         lags(a, behind, "lost", ""))
         health_report(checks, CHECK_SETTINGS_DIFFER, "lost",
                       "the hosts have newer cluster settings than the voters, which have lost "
@@ -271,6 +270,9 @@ static void report(struct agent *a)
     renewer_report(a->renewer, checks);
     report_crl(a->checks, wall, checks);
     report_users(a, checks);
+    if (a->store != NULL && store_snapshot_problem(a->store) != NULL)
+        health_report(checks, CHECK_SNAPSHOT_NOT_STORED, "snapshot", "%s",
+                      store_snapshot_problem(a->store));
     if (a->backups.failure.code != ERR_OK)
         health_report(checks, CHECK_BACKUP_FAILS, "backup", "cannot write the automatic backup: %s",
                       a->backups.failure.msg);

@@ -10,6 +10,7 @@
 #include "agent/io/agent_priv.h"
 #include "agent/io/certificates/renewer.h"
 #include "agent/io/config/effective.h"
+#include "agent/io/config/settings_file.h"
 #include "agent/io/http/json.h"
 #include "agent/io/http/later.h"
 #include "agent/io/integrations/exporter.h"
@@ -19,11 +20,9 @@
 #include "proto/base/log.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
-#include "tls/pki/file.h"
 
 #define FILE_NAME "cluster-settings" /* contains secrets */
-#define FILE_MAX ((size_t)2 * SETTINGS_BYTES_MAX)
-#define FUTURE_MS ((msec)3600000) /* a version further ahead comes from a wrong clock */
+#define FUTURE_MS ((msec)3600000)    /* a version further ahead comes from a wrong clock */
 #define TEST_VERB "config-test"
 #define TESTS_MAX 2        /* at a time */
 #define TEST_MS 10000      /* for one receiver */
@@ -31,6 +30,7 @@
 
 struct agent_settings {
     struct settings *held;
+    msec stored_base; /* see settings_file.h */
     struct effective *effective;
     char *shown; /* as JSON text, which takes less memory than the values */
     /* The notifier, the exporter and the renewer borrow from the configuration that they were
@@ -103,16 +103,15 @@ static char *file_path(const struct agent *a)
     return xasprintf("%s/" FILE_NAME, a->config->state_dir);
 }
 
-static void changed(struct agent *a)
+/* changes is the message that updated the copy, or NULL. */
+static void changed(struct agent *a, const Skein__Settings *changes)
 {
     struct agent_settings *s = a->settings;
-    size_t len;
-    _cleanup_(freep) uint8_t *bytes = codec_pack(&settings_message(s->held)->base, &len);
     _cleanup_(freep) char *path = file_path(a);
     s->unsaved.code = ERR_OK;
-    if (file_write(path, bytes, len, FILE_KEY_MODE, FILE_ANY_GROUP, &s->unsaved) < 0)
+    if (settings_file_save(path, s->held, &s->stored_base, &s->unsaved) < 0)
         log_err(&s->unsaved, "cannot store the cluster settings");
-    if (hostd_is_connected())
+    if (hostd_is_connected() && (changes == NULL || hostd_send_settings(changes) == -ERR_STALE))
         hostd_send_settings(settings_message(s->held));
     if (compute(a)) {
         s->unopened.code = ERR_OK;
@@ -130,15 +129,8 @@ static int unpack(const void *bytes, size_t len, Skein__Settings **ret, struct e
 
 static int load(struct agent *a, struct err *err)
 {
-    _cleanup_(freep) char *path = file_path(a), *bytes = NULL;
-    Skein__Settings *m = NULL;
-    size_t len;
-    int rc = file_read(path, FILE_MAX, &bytes, &len, err);
-    if (rc < 0 || (rc = unpack(bytes, len, &m, err)) < 0)
-        return rc;
-    rc = settings_restore(a->settings->held, m, err);
-    skein__settings__free_unpacked(m, NULL);
-    return rc;
+    _cleanup_(freep) char *path = file_path(a);
+    return settings_file_load(path, a->settings->held, &a->settings->stored_base, err);
 }
 
 void agent_open_settings(struct agent *a)
@@ -171,11 +163,26 @@ void agent_settings_applied(struct agent *a)
     if (settings_changed_at(agreed) == s->state_version)
         return;
     s->state_version = settings_changed_at(agreed);
-    if (!is_newer(s, s->state_version) ||
-        settings_restore(s->held, settings_message(agreed), &err) < 0)
+    if (!is_newer(s, s->state_version))
         return;
-    s->rejected.code = ERR_OK;
-    changed(a);
+    Skein__Settings *changes = settings_changes(agreed, settings_changed_at(s->held));
+    if (settings_restore(s->held, changes != NULL ? changes : settings_message(agreed), &err) ==
+        0) {
+        s->rejected.code = ERR_OK;
+        changed(a, changes);
+    }
+    skein__settings__free_unpacked(changes, NULL);
+}
+
+static void learn_changes(struct agent *a, const Skein__Settings *changes)
+{
+    struct agent_settings *s = a->settings;
+    struct err err = {0};
+    if (settings_learn(s->held, changes, a->node_conf->trust, a->node_conf->cluster_uuid,
+                       clock_wall(), &err) == -ERR_STALE)
+        return; /* the leader starts again from the version that this host reports */
+    s->rejected = err;
+    changed(a, changes);
 }
 
 static void learn(struct agent *a, const Skein__Settings *offered)
@@ -186,7 +193,7 @@ static void learn(struct agent *a, const Skein__Settings *offered)
     settings_learn(s->held, offered, a->node_conf->trust, a->node_conf->cluster_uuid, clock_wall(),
                    &s->rejected);
     if (!codec_equal(before, &settings_message(s->held)->base))
-        changed(a);
+        changed(a, NULL);
     protobuf_c_message_free_unpacked(before, NULL);
 }
 
@@ -202,7 +209,7 @@ void agent_settings_received(struct agent *a, const Skein__Settings *part)
         s->incoming_version = part->changed_ms;
     }
     if (part->part != s->incoming_parts || part->changed_ms != s->incoming_version ||
-        s->incoming.len > FILE_MAX)
+        s->incoming.len > SETTINGS_PACKED_MAX)
         return; /* the leader sends all parts again */
     size_t len;
     _cleanup_(freep) uint8_t *bytes = codec_pack(&part->base, &len);
@@ -215,7 +222,10 @@ void agent_settings_received(struct agent *a, const Skein__Settings *part)
     s->incoming_parts = 0;
     if (unpack(all, len, &offered, &s->rejected) < 0)
         return;
-    learn(a, offered);
+    if (offered->has_since_ms)
+        learn_changes(a, offered);
+    else
+        learn(a, offered);
     skein__settings__free_unpacked(offered, NULL);
 }
 

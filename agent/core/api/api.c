@@ -259,7 +259,7 @@ static const struct route {
     {"GET", "/v1/policies/*", PLANNER, .show = api_show_policy},
     {"GET", "/v1/rules", PLANNER, .get = api_show_rules},
     {"GET", "/v1/config", BETTER, .get = api_show_config},
-    {"GET", "/v1/tags", PLANNER, .get = api_show_tags},
+    {"GET", "/v1/tags", PLANNER, .show = api_show_tags},
     {"GET", "/v1/tokens", PLANNER, .get = api_show_tokens},
     {"POST", "/v1/tokens/use", PLANNER, .post = api_token_use},
     {"GET", "/v1/timeline", PLANNER, .show = api_show_timeline},

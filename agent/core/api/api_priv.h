@@ -97,7 +97,8 @@ api_show api_show_hosts, api_show_vms, api_show_snapshot, api_show_plans, api_sh
 typedef json_t *api_get(const struct api_context *c);
 api_get api_show_maintenance, api_show_orders, api_show_freezes, api_show_holds,
     api_show_exceptions, api_show_policies, api_show_rules, api_show_tokens, api_show_roll,
-    api_show_leftovers, api_show_tags;
+    api_show_leftovers;
+api_show api_show_tags;
 /* Returns 0 if the request is answered or waits. On failure, api.c responds with err. */
 typedef int api_post(struct api *api, struct api_context *c, const struct caller *caller,
                      const struct api_request *r, struct err *err);

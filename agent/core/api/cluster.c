@@ -1,7 +1,9 @@
 /* api/cluster.c - API for state backups, state loss, and cluster shutdown and start. */
 #include "agent/core/state/cluster.h"
 #include "agent/core/api/api_priv.h"
+#include "agent/core/fleet/reservations.h"
 #include "agent/core/ha/whole.h"
+#include "agent/core/state/capacity.h"
 #include "proto/canon.h"
 
 static const char *stage_name(const struct state *state)
@@ -53,8 +55,35 @@ static void check_shut_down(const struct api_context *c, json_t *health)
                                  still_on.len > 0 ? still_on.data : ""));
 }
 
+static void check_table(void *health, const struct table_usage *t)
+{
+    const double mib = 1 << 20;
+    json_t *message;
+    if ((uint64_t)t->used * 100 < (uint64_t)t->limit * CAPACITY_WARNING_PERCENT)
+        return;
+    if (t->unit == TABLE_BYTES)
+        message = json_sprintf("the %s take %.1f of at most %.0f MiB; %s", t->content,
+                               (double)t->used / mib, (double)t->limit / mib, t->advice);
+    else
+        message = json_sprintf("the cluster has %zu of at most %zu %s; %s", t->used, t->limit,
+                               t->content, t->advice);
+    api_add_finding(health, CHECK_TABLE_FILLING, t->name, message);
+}
+
+static void check_tables(const struct api_context *c, json_t *health)
+{
+    struct table_usage reserved = {"reservations",   "placement reservations", TABLE_ENTRIES, 0,
+                                   RESERVATIONS_MAX, "release the unused ones"};
+    FOR_EACH_OF (Skein__Reservation, r, state_reservations, c->state)
+        reserved.used += (msec)r->expires_at_ms > c->step->now.wall;
+    check_table(health, &reserved);
+    state_visit_tables(c->state, c->step->now.wall, check_table, health);
+}
+
 void api_add_cluster_state_findings(const struct api_context *c, json_t *health)
 {
+    if (api_leads(c))
+        check_tables(c, health);
     if (state_cluster_is_shut_down(c->state))
         check_shut_down(c, health);
     if (state_get_state_loss_time(c->state) != 0) {

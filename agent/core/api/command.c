@@ -12,6 +12,7 @@
 #include "agent/core/orders/start_request.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/backup.h"
+#include "agent/core/state/capacity.h"
 #include "agent/core/state/cluster.h"
 #include "planner/core/model/blocker.h"
 #include "proto/base/shell.h"
@@ -472,11 +473,28 @@ static int admit_cluster(const struct api_context *c, const struct trust_command
     return 0;
 }
 
-static int admit_settings(const struct api_context *c _unused_, const struct trust_command *t,
+/* An older agent rejects a store beyond the shared limits, and would then miss all settings. Once
+ * the store is that large, an older host must not block further changes. */
+static int check_hosts_take_settings(const struct api_context *c, const struct trust_command *t,
+                                     struct err *err)
+{
+    const struct settings *settings = state_settings(c->state);
+    if (settings_count(settings) > SETTINGS_KEYS_MAX)
+        return 0;
+    FOR_EACH_VIEW_HOST (h, c->view)
+        if (view_reachable(h) && h->capability != NULL &&
+            h->capability->speaks < VIEW_SPEAKS_LARGE_TABLES)
+            return settings_check_shared_limits(settings, t, 0, err);
+    return 0;
+}
+
+static int admit_settings(const struct api_context *c, const struct trust_command *t,
                           struct call *call, struct err *err)
 {
     call->answer = receipt(t, NULL, NULL);
-    return settings_check(t, err);
+    if (settings_check(t, err) < 0)
+        return -(int)err->code;
+    return api_leads(c) ? check_hosts_take_settings(c, t, err) : 0;
 }
 
 #define ADMIT(family, rows, admit, apply) [family] = (admit),
@@ -546,6 +564,8 @@ static void propose(struct api *api, struct api_context *c, const struct api_req
     put.has_leaving = put.leaving = 1;
     entry.kind_case = SKEIN__ENTRY__KIND_ENVELOPE;
     entry.envelope = &put;
+    entry.has_with_large_tables = entry.with_large_tables =
+        view_voters_speak(c->view, c->step->conf, VIEW_SPEAKS_LARGE_TABLES);
     call->key = effect_propose(c->step, OWNER_API, &entry);
     api_add_call(api, call);
     call->answer = NULL;

@@ -3,6 +3,7 @@
 
 #include "agent/core/fleet/remembered.h"
 #include "agent/core/ha/protection.h"
+#include "agent/core/state/capacity.h"
 #include "planner/core/model/tag_list.h"
 #include "proto/canon.h"
 
@@ -236,10 +237,10 @@ int api_show_ha(const struct api_context *c, const struct api_request *r, json_t
     FOR_EACH_OF (Skein__HostRecord, host, ha_hosts, ha)
         if (only == NULL || strcmp(only, host->host) == 0)
             json_array_append_new(list, host_json(c, host));
-    json_t *inventory =
-        json_pack("{s:I, s:i, s:I, s:I}", "vms", (json_int_t)ha_vms(ha, &vms), "vms_max",
-                  HA_VMS_MAX, "definition_bytes", (json_int_t)ha_definition_bytes(ha),
-                  "definition_bytes_max", (json_int_t)HA_DEFINITIONS_BYTES);
+    json_t *inventory = json_pack(
+        "{s:I, s:i, s:I, s:I}", "vms", (json_int_t)ha_vms(ha, &vms), "vms_max", HA_VMS_MAX,
+        "definition_bytes", (json_int_t)ha_definition_bytes(ha), "definition_bytes_max",
+        (json_int_t)ha_definition_bytes_max(state_has_large_tables(c->state)));
     *ret = json_pack("{s:b, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o}", "enabled",
                      ha_consent(ha) != NULL, "consent", consent_json(c), "voters",
                      (json_int_t)c->step->conf->n_voters, "old_voters", old_hosts(c, true),

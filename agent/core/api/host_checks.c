@@ -128,7 +128,7 @@ static void gather_differences(const struct api_context *c, json_t *groups)
 
 static void gather_outdated(const struct api_context *c, json_t *groups)
 {
-    bool has_values = json_object_size(settings_values(c->step->conf->settings)) > 0;
+    bool has_values = settings_count(c->step->conf->settings) > 0;
     for (size_t i = 0; has_values && i < view_count(c->view); i++) {
         const struct view_host *h = view_at(c->view, i);
         if (is_current(c, h) && checks_of(c, h) == NULL)

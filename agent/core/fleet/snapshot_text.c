@@ -56,8 +56,8 @@ json_t *snapshot_put_vms(json_t *doc, const struct view *view, const struct stat
     _cleanup_(snapshot_files_done) struct snapshot_files files = {.view = view};
     struct vm_writer w = {view,         state,        s,     with_disk_sizes, as_text, planned,
                           json_array(), json_array(), &files};
-    /* Every batch reads all settings and all plans, which must not outweigh the batch itself. */
-    size_t shared = state != NULL ? json_object_size(settings_values(state_settings(state))) : 0;
+    /* Every batch reads all plans, which must not outweigh the batch itself. */
+    size_t shared = 0;
     FOR_EACH_PLAN_NEWEST_FIRST (p, state) {
         shared += p->body->n_moves;
         for (size_t k = 0; plan_state_running(p->state) && k < p->body->n_moves; k++)

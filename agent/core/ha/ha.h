@@ -20,8 +20,11 @@
 /* These limits keep the Raft snapshot bounded. */
 #define HA_HOSTS_MAX 10000
 #define HA_VMS_MAX 200000
-#define HA_RECORDS_BYTES (48u << 20)        /* without definitions; only very long names reach it */
-#define HA_DEFINITIONS_BYTES (24u << 20)    /* all signed definitions together */
+#define HA_RECORDS_BYTES (48u << 20)     /* without definitions; only very long names reach it */
+#define HA_DEFINITIONS_BYTES (24u << 20) /* all signed definitions together */
+#define HA_LARGE_DEFINITIONS_BYTES                                                                 \
+    (192u << 20)                            /* the same with large tables (state/capacity.h)       \
+                                             */
 #define HA_UNPROTECTED_BYTES (8u << 20)     /* the part that unprotected VMs may use */
 #define HA_DEFINITION_BYTES_MAX (64u << 10) /* one definition, compressed */
 /* Every host's start gate lists all protected VMs as long as hosts times VMs stays below this. */
@@ -65,6 +68,10 @@ size_t ha_hosts(const struct ha *ha, Skein__HostRecord *const **ret);    /* sort
 uint64_t ha_revision(const struct ha *ha, const char *host);
 bool ha_is_full(const struct ha *ha); /* no further VM is recorded */
 size_t ha_definition_bytes(const struct ha *ha);
+size_t ha_definition_bytes_max(bool has_large_tables);
+/* These two do not unpack the records. */
+size_t ha_count_vms(const struct ha *ha);
+size_t ha_record_bytes(const struct ha *ha);
 /* True once an entry has been applied that a voter older than 0.3.0 would ignore. */
 bool ha_is_in_use(const struct ha *ha);
 
@@ -97,6 +104,7 @@ struct ha_time {
     uint64_t index; /* of the log entry */
     msec at;
     const struct ha_rules *rules; /* see failures.h; NULL: behave as version 0.3.0 did */
+    bool has_large_tables;        /* see state/capacity.h */
 };
 
 /* The caller has verified that host signed the statement. */

@@ -135,7 +135,8 @@ static void apply_claim(struct ha *ha, const char *host, uint64_t boot, const Sk
 /* ---- reports ---- */
 
 /* An outdated definition is dropped even if there is no space for the new one. */
-static void take_definition(const struct ha *ha, Skein__VmRecord *vm, const Skein__VmReport *r)
+static void take_definition(const struct ha *ha, Skein__VmRecord *vm, const Skein__VmReport *r,
+                            struct ha_time now)
 {
     if (r->has_fingerprint && (r->fingerprint != vm->fingerprint || r->definition != NULL)) {
         host_signed_free(TAKE_PTR(vm->definition));
@@ -144,13 +145,15 @@ static void take_definition(const struct ha *ha, Skein__VmRecord *vm, const Skei
             vm->definition = CODEC_COPY(r->definition);
     }
     size_t bytes = host_signed_size(vm->definition);
-    if (bytes > HA_DEFINITION_BYTES_MAX || ha->definition_bytes + bytes > HA_DEFINITIONS_BYTES ||
+    if (bytes > HA_DEFINITION_BYTES_MAX ||
+        ha->definition_bytes + bytes > ha_definition_bytes_max(now.has_large_tables) ||
         (!r->protect && ha->unprotected_bytes + bytes > HA_UNPROTECTED_BYTES))
         host_signed_free(TAKE_PTR(vm->definition));
 }
 
 /* A report without a fingerprint leaves the definition and the protection unchanged. */
-static void take_description(const struct ha *ha, Skein__VmRecord *vm, const Skein__VmReport *r)
+static void take_description(const struct ha *ha, Skein__VmRecord *vm, const Skein__VmReport *r,
+                             struct ha_time now)
 {
     if (r->name != NULL) {
         replace_copy(&vm->name, r->name);
@@ -159,7 +162,7 @@ static void take_description(const struct ha *ha, Skein__VmRecord *vm, const Ske
     }
     if (!r->has_fingerprint)
         return;
-    take_definition(ha, vm, r);
+    take_definition(ha, vm, r, now);
     bool wanted = r->protect && ha->consent_vote != NULL && !ha_failed_unprotected(vm);
     HA_SET(vm, protect, wanted && vm->definition != NULL);
     replace_copy(&vm->obstacle, wanted && !vm->protect ? HA_OBSTACLE_NO_SPACE : r->obstacle);
@@ -269,7 +272,7 @@ static void apply_report(struct ha *ha, const char *host, uint64_t boot, const S
         return;
     }
     if (!absent && strcmp(vm->host, host) == 0)
-        take_description(ha, vm, r);
+        take_description(ha, vm, r, now);
     ha_commit(ha, vm, now);
 }
 

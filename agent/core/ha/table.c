@@ -307,9 +307,24 @@ uint64_t ha_revision(const struct ha *ha, const char *host)
     return MAX(MAX(ha->consent_revision, shared_list_revision(ha)), h != NULL ? h->revision : 0);
 }
 
+size_t ha_count_vms(const struct ha *ha)
+{
+    return ha->vms.n + ha->packed.n;
+}
+
+size_t ha_record_bytes(const struct ha *ha)
+{
+    return ha->record_bytes;
+}
+
+size_t ha_definition_bytes_max(bool has_large_tables)
+{
+    return has_large_tables ? HA_LARGE_DEFINITIONS_BYTES : HA_DEFINITIONS_BYTES;
+}
+
 bool ha_is_full(const struct ha *ha)
 {
-    return ha->vms.n + ha->packed.n >= HA_VMS_MAX || ha->record_bytes >= HA_RECORDS_BYTES;
+    return ha_count_vms(ha) >= HA_VMS_MAX || ha->record_bytes >= HA_RECORDS_BYTES;
 }
 
 size_t ha_definition_bytes(const struct ha *ha)

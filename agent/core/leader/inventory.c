@@ -5,6 +5,7 @@
 #include "agent/core/ha/failures.h"
 #include "agent/core/ha/single_copy.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/state/capacity.h"
 #include "agent/core/state/cluster.h"
 
 #define LOSSES_PER_ENTRY 256
@@ -105,6 +106,8 @@ void leader_inventory_sync(struct leader *d, struct step *s, const struct view *
     if (ha_is_lost(ha_host(state_ha(state), host)) && (seen == NULL || !view_reachable(seen)))
         json_object_set_new(d->next_losses, host, json_integer(s->now.mono + RETURNED_HOST_MS));
     Skein__Entry entry = entry_with_rules(d, s, view, state);
+    entry.has_with_large_tables = entry.with_large_tables =
+        view_voters_speak(view, d->conf, VIEW_SPEAKS_LARGE_TABLES);
     entry.kind_case = SKEIN__ENTRY__KIND_STATEMENT;
     entry.statement = sync->statement;
     struct proposal *p = leader_propose(d, s, "statement", &entry);

@@ -187,7 +187,8 @@ struct leader_told { /* what an agent that does not vote was told of people's or
     char *host;      /* owned */
     msec at;         /* mono; 0: never */
     uint8_t hash[HASH_SIZE];
-    msec settings_sent, settings_at; /* which version of the settings, and when (mono) */
+    msec settings_sent, settings_at;    /* which version of the settings, and when (mono) */
+    struct settings_transfer *transfer; /* owned; NULL: none is under way */
 };
 
 struct leader_absence { /* of a voter */

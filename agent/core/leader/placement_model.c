@@ -22,7 +22,6 @@ struct placement_model {
     struct host_watch *hosts; /* in the view's order */
     size_t n_hosts;
     uint64_t shared_hash; /* of the rules and the running migrations */
-    json_t *settings;     /* a copy of the cluster settings, which include the signed tags */
     msec settings_at;
     json_t *sites;        /* the sites, their links and their drains */
     size_t size, garbage; /* bytes of JSON */
@@ -40,7 +39,6 @@ static void clear(struct placement_model *pm)
         host_watch_done(&pm->hosts[i]);
     free(pm->hosts);
     model_base_free(pm->base);
-    json_decref(pm->settings);
     json_decref(pm->sites);
     *pm = (struct placement_model){.tick_at = pm->tick_at, .rebuild_at = pm->rebuild_at};
 }
@@ -102,13 +100,16 @@ static uint64_t shared_hash(const struct placement_model *pm, const struct place
     return hash;
 }
 
-/* Marks the hosts whose own tags or whose VMs' tags are in `settings`, but differ in `others`. */
-static void mark_tagged(struct placement_model *pm, json_t *settings, const json_t *others)
+/* Marks the hosts whose own tags or whose VMs' tags have changed, or all if that is unknown. */
+static void mark_tagged(struct placement_model *pm, const struct settings *settings)
 {
     const struct model *m = model_base_model(pm->base);
-    JSON_EACH_MEMBER (key, value, settings) {
+    _cleanup_(json_decrefp) json_t *changed = settings_changed_keys(settings, pm->settings_at);
+    for (size_t i = 0; changed == NULL && i < pm->n_hosts; i++)
+        pm->hosts[i].changed = true;
+    JSON_EACH_MEMBER (key, unused, changed) {
         struct tag_key tag;
-        if (json_equal(value, json_object_get(others, key)) || !tag_setting_parse(key, &tag))
+        if (!tag_setting_parse(key, &tag))
             continue;
         int vm = tag.kind == TAG_VM ? model_find_vm(m, tag.id) : MODEL_NONE;
         struct host_watch *w = find(pm, vm != MODEL_NONE ? m->hosts[m->vms[vm].host].name : tag.id);
@@ -121,12 +122,8 @@ static void scan_settings(struct placement_model *pm, const struct settings *set
 {
     if (settings_changed_at(settings) == pm->settings_at)
         return;
-    if (pm->base != NULL) {
-        mark_tagged(pm, settings_values(settings), pm->settings);
-        mark_tagged(pm, pm->settings, settings_values(settings));
-    }
-    json_decref(pm->settings);
-    pm->settings = json_copy(settings_values(settings));
+    if (pm->base != NULL)
+        mark_tagged(pm, settings);
     pm->settings_at = settings_changed_at(settings);
 }
 

@@ -3,13 +3,16 @@
  * now and then: about as often as the hosts themselves call with their details, so that a link
  * stands already. */
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/leader/settings_transfer.h"
+#include "agent/core/state/capacity.h"
 #include "proto/base/hash.h"
 #include "proto/base/sorted.h"
 #include "proto/codec.h"
 
 #define TELL_LOOK_MS 1000   /* how often is looked for changes */
 #define TELL_AGAIN_MS 15000 /* likewise for those that have been told: as news.c's details */
-#define SETTINGS_PART_BYTES (CODEC_FRAME_MAX / 4)
+/* Bytes of settings that one turn sends to all hosts together, so that the turn stays short. */
+#define SETTINGS_TURN_BYTES (6u << 20)
 
 static struct leader_told *told_of(struct leader *d, const char *host)
 {
@@ -49,48 +52,65 @@ static void tell_one(struct step *s, const struct state *state, const char *host
     skein__bulletin__free_unpacked(b, NULL);
 }
 
-/* The number of commands, from this one on, that go into one frame. */
-static size_t part_length(const Skein__Settings *all, size_t from)
+static struct settings_transfer *start_full_transfer(const struct leader *d,
+                                                     const struct settings *settings)
 {
-    size_t n = 0;
-    for (size_t bytes = 0; from + n < all->n_commands && bytes < SETTINGS_PART_BYTES; n++)
-        bytes += skein__settings_command__get_packed_size(all->commands[from + n]);
-    return n;
-}
-
-static void send_settings(struct step *s, const char *host, const Skein__Settings *all)
-{
-    Skein__Frame frame = SKEIN__FRAME__INIT;
-    Skein__Settings part = *all;
-    part.has_part = part.has_parts = 1;
-    part.parts = all->n_commands == 0;
-    for (size_t from = 0; from < all->n_commands; from += part_length(all, from))
-        part.parts++;
-    frame.kind_case = SKEIN__FRAME__KIND_SETTINGS;
-    frame.settings = &part;
-    for (size_t from = 0; part.part < part.parts; from += part.n_commands, part.part++) {
-        part.n_commands = part_length(all, from);
-        part.commands = part.n_commands > 0 ? &all->commands[from] : NULL;
-        effect_send(s, host, &frame);
-        part.n_revoked = 0;
+    for (size_t i = 0; i < d->n_told; i++) {
+        const struct settings_transfer *other = d->told[i].transfer;
+        if (other != NULL && !settings_transfer_message(other)->has_since_ms)
+            return settings_transfer_share(other); /* if it is outdated, the changes follow */
     }
+    return settings_transfer_new((Skein__Settings *)codec_copy(&settings_message(settings)->base));
 }
 
-/* The cluster settings are sent until the host reports that it has accepted them. */
-static void tell_settings(struct step *s, const struct settings *settings,
-                          const struct view_host *h, struct leader_told *t)
+/* The cluster settings are sent until the host reports that it has accepted them. Returns NULL if
+ * nothing is due. */
+static struct settings_transfer *start_transfer(const struct leader *d, const struct step *s,
+                                                const struct settings *settings,
+                                                const struct view_host *h, struct leader_told *t)
 {
     const Skein__HostChecks *checks = h->capability != NULL ? h->capability->checks : NULL;
     msec version = settings_changed_at(settings);
     if (checks == NULL || version == 0 || checks->settings_ms == (uint64_t)version) {
         t->settings_sent = 0;
-        return;
+        return NULL;
     }
-    if (t->settings_sent == version && s->now.mono - t->settings_at < TELL_AGAIN_MS)
+    bool awaits_report = t->settings_sent != 0 && s->now.mono - t->settings_at < TELL_AGAIN_MS;
+    if (awaits_report && t->settings_sent == version)
+        return NULL;
+    if (h->capability->speaks < VIEW_SPEAKS_LARGE_TABLES)
+        return start_full_transfer(d, settings);
+    Skein__Settings *changes = settings_changes(settings, (msec)checks->settings_ms);
+    if (changes == NULL && awaits_report)
+        changes = settings_changes(settings, t->settings_sent);
+    return changes != NULL ? settings_transfer_new(changes) : start_full_transfer(d, settings);
+}
+
+static void continue_transfer(struct step *s, struct leader_told *t, size_t *sent)
+{
+    if (t->transfer == NULL || !settings_transfer_continue(t->transfer, s, t->host, sent))
         return;
-    t->settings_sent = version;
+    t->settings_sent = (msec)settings_transfer_message(t->transfer)->changed_ms;
     t->settings_at = s->now.mono;
-    send_settings(s, h->name, settings_message(settings));
+    settings_transfer_free(TAKE_PTR(t->transfer));
+}
+
+/* Transfers that are under way come first, so that few copies of the settings exist at a time. */
+static void tell_settings(struct leader *d, struct step *s, const struct view *view,
+                          const struct settings *settings)
+{
+    size_t sent = 0;
+    for (size_t i = 0; i < d->n_told && sent < SETTINGS_TURN_BYTES; i++)
+        continue_transfer(s, &d->told[i], &sent);
+    FOR_EACH_VIEW_HOST (h, view) {
+        if (sent >= SETTINGS_TURN_BYTES || !view_reachable(h) || step_votes(d->conf, h->name))
+            continue;
+        struct leader_told *t = told_of(d, h->name);
+        if (t->transfer != NULL || (t->settings_sent != 0 && t->settings_at == s->now.mono))
+            continue;
+        t->transfer = start_transfer(d, s, settings, h, t);
+        continue_transfer(s, t, &sent);
+    }
 }
 
 void leader_tell_others(struct leader *d, struct step *s, const struct view *view,
@@ -107,14 +127,16 @@ void leader_tell_others(struct leader *d, struct step *s, const struct view *vie
         struct leader_told *t = told_of(d, h->name);
         if (changed || t->at == 0 || s->now.mono - t->at >= TELL_AGAIN_MS)
             tell_one(s, state, h->name, t);
-        tell_settings(s, state_settings(state), h, t);
     }
+    tell_settings(d, s, view, state_settings(state));
 }
 
 void leader_told_clear(struct leader *d)
 {
-    for (size_t i = 0; i < d->n_told; i++)
+    for (size_t i = 0; i < d->n_told; i++) {
         free(d->told[i].host);
+        settings_transfer_free(d->told[i].transfer);
+    }
     free(TAKE_PTR(d->told));
     d->n_told = d->cap_told = 0;
 }

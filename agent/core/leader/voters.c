@@ -4,6 +4,7 @@
 #include "agent/core/fleet/sites.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/state/capacity.h"
 
 #define LOOK_MS 1000
 #define AGAIN_MS 5000 /* after a change was proposed: the group may end with it */
@@ -61,6 +62,8 @@ static struct voters_host describe(struct leader *d, const struct step *s,
         v.fit =
             h->capability->speaks >=
             (ha_failure_rules_were_used(state_ha(state)) ? VIEW_SPEAKS_HA_RULES : VIEW_SPEAKS_HA);
+    if (v.fit && !votes && state_has_large_tables(state)) /* an old voter would refuse entries */
+        v.fit = h->capability->speaks >= VIEW_SPEAKS_LARGE_TABLES;
     if (h->summary != NULL && h->summary->has_incarnation)
         v.settled = MAX(s->now.wall - (msec)h->summary->incarnation, (msec)0);
     return v;

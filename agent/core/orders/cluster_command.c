@@ -1,6 +1,7 @@
 #include "agent/core/orders/cluster_command.h"
 
 #include "agent/core/orders/admin.h"
+#include "proto/backup_limit.h"
 #include "proto/json_read.h"
 
 static int read_restore(const json_t *command, struct cluster_command *c, struct err *err)

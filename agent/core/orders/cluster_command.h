@@ -4,7 +4,6 @@
 
 #include "agent/core/orders/command.h"
 
-#define CLUSTER_BACKUP_BYTES_MAX (64 << 20)
 /* A shutdown must finish while its signature is valid, which is one hour by default. */
 #define CLUSTER_TIMEOUT_MAX_S 2700
 

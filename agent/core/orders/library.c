@@ -208,7 +208,7 @@ static size_t version_size(const Skein__PolicyVersion *v)
     return v != NULL ? v->source.len : 0;
 }
 
-static size_t bytes_in_use(const struct library *l)
+size_t library_bytes(const struct library *l)
 {
     size_t bytes = 0;
     for (size_t i = 0; i < l->n; i++)
@@ -219,7 +219,7 @@ static size_t bytes_in_use(const struct library *l)
 
 static int check_room(const struct library *l, bool is_new, size_t more, struct err *err)
 {
-    size_t bytes = bytes_in_use(l) + more;
+    size_t bytes = library_bytes(l) + more;
     if (is_new && l->n >= LIBRARY_POLICIES_MAX)
         return err_set(err, ERR_LIMIT, "the cluster already stores %d policies, which is the limit",
                        LIBRARY_POLICIES_MAX);
@@ -234,7 +234,7 @@ static int check_room(const struct library *l, bool is_new, size_t more, struct 
  * because older voters keep no retired versions and would accept it. */
 static void drop_retired_beyond_limit(struct library *l)
 {
-    size_t bytes = bytes_in_use(l);
+    size_t bytes = library_bytes(l);
     for (size_t i = 0; i < l->n; i++) {
         if (bytes + version_size(l->items[i]->retired) > LIBRARY_BYTES_MAX)
             set_version(&l->items[i]->retired, NULL);

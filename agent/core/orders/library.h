@@ -55,6 +55,7 @@ void library_free(struct library *l);
 
 /* All policies, sorted by name; borrowed until the next change. */
 size_t library_records(const struct library *l, Skein__PolicyRecord *const **ret);
+size_t library_bytes(const struct library *l); /* that count against LIBRARY_BYTES_MAX */
 const Skein__PolicyRecord *library_find(const struct library *l, const char *name);
 /* Returns the signed command that paused the policies, or NULL. */
 const Skein__Vote *library_get_policy_pause_command(const struct library *l);

@@ -7,7 +7,7 @@
 const char *tags_get(const struct settings *settings, enum tag_kind kind, const char *id,
                      const char *key)
 {
-    if (id == NULL || json_object_size(settings_values(settings)) == 0)
+    if (id == NULL || settings_get_usage(settings).tags == 0)
         return NULL;
     _cleanup_(freep) char *setting = tag_setting(kind, id, key);
     return settings_get(settings, setting);
@@ -36,20 +36,32 @@ static json_t *member_object(json_t *parent, const char *key)
     return json_object_get(parent, key);
 }
 
+size_t tags_list(const struct settings *settings, enum tag_kind kind, const char *id,
+                 const struct settings_entry **ret)
+{
+    *ret = NULL;
+    if (id == NULL || settings_get_usage(settings).tags == 0)
+        return 0;
+    _cleanup_(freep) char *prefix = tag_setting(kind, id, "");
+    return settings_list_prefix(settings, prefix, ret);
+}
+
+/* Returns the tag's own key for a result of tags_list(). The key is empty if the tag is invalid. */
+static const char *key_of(const struct settings_entry *tag)
+{
+    return strchr(tag->value->key, '/') + 1;
+}
+
 void tags_add_to_list(const struct settings *settings, enum tag_kind kind, json_t *list)
 {
-    _cleanup_json_ json_t *by_id = json_object();
-    JSON_EACH_MEMBER (setting, value, settings_values(settings)) {
-        struct tag_key tag;
-        if (tag_setting_parse(setting, &tag) && tag.kind == kind)
-            json_object_set(member_object(by_id, tag.id), tag.key, value);
-    }
-    for (size_t i = 0; json_object_size(by_id) > 0 && i < json_array_size(list); i++) {
-        json_t *item = json_array_get(list, i);
+    JSON_EACH (item, list) {
+        const struct settings_entry *tags;
         const char *id = json_string_value(json_object_get(item, kind == TAG_VM ? "uuid" : "name"));
-        json_t *tags = id != NULL ? json_object_get(by_id, id) : NULL;
-        if (tags != NULL)
-            json_object_update(member_object(item, "tags"), tags);
+        size_t n = tags_list(settings, kind, id, &tags);
+        for (size_t i = 0; i < n; i++)
+            if (key_of(&tags[i])[0] != '\0')
+                json_object_set_new(member_object(item, "tags"), key_of(&tags[i]),
+                                    json_string(tags[i].value->setting));
     }
 }
 
@@ -68,15 +80,15 @@ static void set_tag(Skein__VmDetail *vm, const char *key, const char *value)
 
 Skein__VmDetail *tags_add_to_vm(const struct settings *settings, const Skein__VmDetail *vm)
 {
-    _cleanup_(freep) char *prefix = tag_setting(TAG_VM, vm->uuid, "");
-    size_t n = strlen(prefix);
+    const struct settings_entry *tags;
+    size_t n = tags_list(settings, TAG_VM, vm->uuid, &tags);
     Skein__VmDetail *copy = NULL;
-    JSON_EACH_MEMBER (setting, value, settings_values(settings)) {
-        if (strncmp(setting, prefix, n) != 0 || setting[n] == '\0')
+    for (size_t i = 0; i < n; i++) {
+        if (key_of(&tags[i])[0] == '\0')
             continue;
         if (copy == NULL)
             copy = CODEC_COPY(vm);
-        set_tag(copy, setting + n, json_string_value(value));
+        set_tag(copy, key_of(&tags[i]), tags[i].value->setting);
     }
     return copy;
 }

@@ -12,6 +12,10 @@
 
 /* Every `settings` below may be NULL. */
 
+/* Lists the signed tags of one host or VM, sorted by key. id may be NULL. */
+size_t tags_list(const struct settings *settings, enum tag_kind kind, const char *id,
+                 const struct settings_entry **ret);
+
 /* Adds the signed tags to "tags" of each host or VM in a list, as in a snapshot. */
 void tags_add_to_list(const struct settings *settings, enum tag_kind kind, json_t *list);
 

@@ -4,9 +4,6 @@
 #include "agent/core/state/state_priv.h"
 #include "proto/base/sorted.h"
 
-#define HEADS_MAX 10000
-#define HEAD_BYTES_MAX (8u << 10)
-
 static int check(const Skein__AuditHead *head, struct err *err)
 {
     if (head->host == NULL || head->host[0] == '\0' || !head->has_size || !head->has_document)

@@ -9,8 +9,7 @@
 #include "proto/canon.h"
 #include "proto/json_read.h"
 
-#define IMAGE_BYTES_MAX (128u << 20) /* the same limit as for a Raft snapshot */
-#define COMPRESSION_LEVEL 1          /* fastest level, because compression blocks the main loop */
+#define COMPRESSION_LEVEL 1 /* fastest level, because compression blocks the main loop */
 
 /* The files that must be backed up separately. Most of them contain private keys, so the backup
  * lists them without including them. */
@@ -76,7 +75,7 @@ static json_t *describe_contents(const struct state *st)
                      "vms", (int)ha_vms(st->ha, &vms), "fence_devices",
                      (int)state_fence_devices(st, NULL, &devices), "rules",
                      (int)rulebook_rules(st->rulebook, &rules), "settings",
-                     (int)json_object_size(settings_values(st->settings)), "orders", orders);
+                     (int)settings_count(st->settings), "orders", orders);
 }
 
 int backup_create_from_cluster_state(const struct state *st, const json_t *hosts, msec wall,
@@ -114,7 +113,7 @@ static int decode_state(const char *text, Skein__StateImage **ret, struct err *e
     if (!base64_decode(text, &compressed))
         return err_set(err, ERR_INVALID, "the state is not valid base64");
     size_t len = (size_t)MIN(ZSTD_getFrameContentSize(compressed.data, compressed.len),
-                             (unsigned long long)IMAGE_BYTES_MAX);
+                             (unsigned long long)CODEC_IMAGE_MAX);
     _cleanup_(freep) uint8_t *bytes = xmalloc(len + 1);
     size_t found = ZSTD_decompress(bytes, len, compressed.data, compressed.len);
     if (found != len)

@@ -29,6 +29,7 @@ Skein__StateImage *state_image(const struct state *st)
     Skein__StateImage *m = codec_new_message(&skein__state_image__descriptor);
     CODEC_SET(m, index, st->index);
     CODEC_SET(m, term, st->term);
+    m->has_large_tables = m->large_tables = st->has_large_tables;
     m->plans = xcalloc(st->n_plans, sizeof(Skein__PlanRecord *));
     for (size_t i = 0; i < st->n_plans; i++)
         m->plans[m->n_plans++] = plan_record(st->plans[i]);
@@ -155,6 +156,7 @@ int state_restore(struct state *st, const Skein__StateImage *image, struct err *
     _cleanup_(state_freep) struct state *fresh = state_new(st->conf);
     fresh->index = image->index;
     fresh->term = image->term;
+    fresh->has_large_tables = image->large_tables;
     for (size_t i = 0; i < image->n_plans; i++)
         if (restore_plan(fresh, image->plans[i], err) < 0)
             return err_wrap(err, "state image: plans[%zu]", i);

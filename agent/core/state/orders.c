@@ -4,7 +4,6 @@
 #include "agent/core/state/state_priv.h"
 #include "proto/canon.h"
 
-#define ORDERS_MAX 64
 #define HOUR ((msec)3600000)
 
 static bool is_order(const Skein__Vote *v)

@@ -4,7 +4,6 @@
 
 /* The leader stays below these limits. Beyond them, the oldest reservations are dropped. */
 #define RECORDS_MAX 4096
-#define BYTES_MAX (8u << 20)
 
 static void drop_key(struct state *st, uint64_t key)
 {
@@ -20,7 +19,7 @@ static void apply_limits(struct state *st)
     size_t bytes = 0;
     for (size_t i = 0; i < st->n_reservations; i++)
         bytes += st->reservations[i]->vm.len;
-    while (st->n_reservations > RECORDS_MAX || bytes > BYTES_MAX) {
+    while (st->n_reservations > RECORDS_MAX || bytes > STATE_RESERVATION_BYTES) {
         bytes -= st->reservations[0]->vm.len;
         messages_remove(st->reservations, &st->n_reservations, 0);
     }

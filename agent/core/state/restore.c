@@ -16,6 +16,10 @@
 #define UPLOAD_TIME_DIGITS 19
 /* An incomplete upload expires after this time. A client sends each part within seconds. */
 #define UPLOAD_KEPT_MS 300000
+/* The limits of a voter without large tables (capacity.h). */
+#define SMALL_BACKUP_BYTES (64u << 20)
+#define SMALL_IMAGE_BYTES (128u << 20)
+#define NEEDS_LARGE_TABLES "a backup of this size requires version 0.5.0 or later on all voters"
 
 static void image_free(Skein__StateImage *image)
 {
@@ -179,6 +183,8 @@ static void keep_current(const struct state *st, Skein__StateImage *m)
     Skein__FenceChange *const *devices;
     EXCHANGE(m, now, index);
     EXCHANGE(m, now, term);
+    EXCHANGE(m, now, has_large_tables);
+    EXCHANGE(m, now, large_tables);
     EXCHANGE(m, now, roots);
     EXCHANGE(m, now, roll);
     EXCHANGE(m, now, reservations);
@@ -234,8 +240,7 @@ static int check_can_restore(const struct state *st, bool replace, struct err *e
     if (!roll_is_over(st->roll))
         return err_set(err, ERR_CONFLICT, "a rolling update is open; try: skein roll cancel");
     if (!replace && (ha_consent(st->ha) != NULL || st->n_orders > 0 ||
-                     rulebook_rules(st->rulebook, &rules) > 0 ||
-                     json_object_size(settings_values(st->settings)) > 0))
+                     rulebook_rules(st->rulebook, &rules) > 0 || settings_count(st->settings) > 0))
         return err_set(err, ERR_CONFLICT,
                        "the cluster is already configured; to overwrite its settings, tags, rules "
                        "and policies with those of the backup, use --replace");
@@ -252,9 +257,13 @@ static int restore_file(struct state *st, const json_t *file, const struct clust
         backup_verify_and_unpack(file, st->conf->cluster_uuid, c->unverified ? NULL : trust, &image,
                                  err) < 0)
         return -(int)err->code;
+    size_t image_bytes = skein__state_image__get_packed_size(image);
     skein__roots__free_unpacked(TAKE_PTR(image->roots), NULL);
     if (state_restore(backup, image, err) < 0) /* also validates the image for the steps below */
         return err_wrap(err, "the backup is damaged");
+    if (!st->has_large_tables &&
+        (settings_count(backup->settings) > SETTINGS_KEYS_MAX || image_bytes > SMALL_IMAGE_BYTES))
+        return err_set(err, ERR_LIMIT, NEEDS_LARGE_TABLES);
 
     _cleanup_json_ json_t *hosts = json_array();
     json_array_extend(hosts, (json_t *)c->hosts);
@@ -306,14 +315,24 @@ int state_apply_backup_restore_chunk(struct state *st, const struct cluster_comm
 {
     _cleanup_(buf_done) struct buf text = {0};
     _cleanup_json_ json_t *file = NULL;
+    if (!st->has_large_tables && c->size > SMALL_BACKUP_BYTES)
+        return err_set(err, ERR_LIMIT, NEEDS_LARGE_TABLES);
     if (c->offset > 0 &&
         (st->cluster == NULL || st->cluster->upload.len != UPLOAD_TIME_DIGITS + c->offset))
         return err_set(err, ERR_CONFLICT,
                        "the earlier parts of the backup have expired, or another restore has "
                        "replaced them; try again");
-    buf_addf(&text, "%0*lld", UPLOAD_TIME_DIGITS, (long long)st->last.at);
-    if (c->offset > 0)
-        buf_add(&text, st->cluster->upload.data + UPLOAD_TIME_DIGITS, c->offset);
+    char digits[UPLOAD_TIME_DIGITS + 1];
+    snprintf(digits, sizeof digits, "%0*lld", UPLOAD_TIME_DIGITS, (long long)st->last.at);
+    if (c->offset >
+        0) { /* extend the upload in place, because a large backup has thousands of parts */
+        text.len = st->cluster->upload.len;
+        text.cap = text.len + strlen(c->part) + 1;
+        text.data = xrealloc(TAKE_PTR(st->cluster->upload.data), text.cap, 1);
+        memcpy(text.data, digits, UPLOAD_TIME_DIGITS);
+    } else {
+        buf_adds(&text, digits);
+    }
     buf_adds(&text, c->part);
     drop_upload(st);
     if (check_can_restore(st, c->replace, err) < 0)

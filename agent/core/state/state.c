@@ -282,6 +282,7 @@ static int apply(struct state *st, const Skein__Entry *entry, struct err *err)
 int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uint64_t term,
                 struct err *err)
 {
+    bool had_large_tables = st->has_large_tables;
     int rc;
     st->index = index;
     st->last = (struct state_change){.index = index, .term = term};
@@ -295,9 +296,11 @@ int state_apply(struct state *st, const Skein__Entry *entry, uint64_t index, uin
         st->term = term;
         st->last.at = (msec)entry->at_ms;
         state_expire_backup_upload(st);
+        st->has_large_tables = had_large_tables || entry->with_large_tables;
         rc = apply(st, entry, err);
     }
     if (rc < 0) {
+        st->has_large_tables = had_large_tables;
         st->last.kind = STATE_REFUSED;
         st->last.err = *err;
         return rc;

@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "agent/core/base/messages.h"
+#include "agent/core/state/capacity.h"
 #include "agent/core/state/state.h"
 #include "agent/core/state/timeline.h"
 #include "proto/codec.h"
@@ -15,7 +16,8 @@
 struct state {
     const struct node_conf *conf;
     uint64_t index, term;
-    struct plan **plans; /* oldest first */
+    bool has_large_tables; /* see capacity.h */
+    struct plan **plans;   /* oldest first */
     size_t n_plans, cap_plans;
     Skein__RequestRecord **requests; /* oldest first */
     size_t n_requests, cap_requests;

@@ -2,6 +2,7 @@
 #include "agent/core/ha/failures.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/orders/tags.h"
+#include "agent/core/state/replay_list.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"
@@ -180,39 +181,14 @@ void state_add_vote(struct plan *p, Skein__Vote *vote)
 
 /* ---- people's commands ---- */
 
-/* Later than this after its expiry no proposer's clock accepts an envelope any more. */
-#define USED_SLACK_MS (5 * 60000)
-
-static void forget_used(struct state *st)
-{
-    for (size_t i = st->n_used; i-- > 0;)
-        if (sat_add((msec)st->used[i]->expires_at_ms, USED_SLACK_MS) <= st->last.at)
-            messages_remove(st->used, &st->n_used, i);
-}
-
 static int check_unused(const struct state *st, const struct trust_command *c, struct err *err)
 {
-    for (size_t i = 0; i < st->n_used; i++)
-        if (strcmp(st->used[i]->digest, c->digest) == 0)
-            return err_set(err, ERR_EXISTS, "this signed command from %s was already submitted",
-                           c->person);
+    if (replay_list_contains(st, c))
+        return err_set(err, ERR_EXISTS, "this signed command from %s was already submitted",
+                       c->person);
     if (state_reject_stale_command(st, c, err) < 0)
         return -(int)err->code;
-    if (st->n_used >= STATE_USED_MAX)
-        return err_set(
-            err, ERR_LIMIT,
-            "too many signed commands are still valid; try again after some have expired");
-    return 0;
-}
-
-static void remember_used(struct state *st, const struct trust_command *c)
-{
-    Skein__UsedCommand u = SKEIN__USED_COMMAND__INIT;
-    u.digest = (char *)c->digest;
-    u.has_expires_at_ms = 1;
-    bool lasts = json_is_true(json_object_get(c->command, "until_revoked"));
-    u.expires_at_ms = (uint64_t)(lasts ? sat_add(c->issued_at, ORDER_SUBMIT_MS) : c->expires_at);
-    ARRAY_APPEND(st->used, st->n_used, st->cap_used, CODEC_COPY(&u));
+    return replay_list_check_space(st, c, err);
 }
 
 static int make_room_for_request(struct state *st, struct err *err)
@@ -512,6 +488,8 @@ static int apply_settings(struct state *st, const struct trust_command *c,
 {
     _cleanup_(buf_done) struct buf keys = {0};
     if (tags_check_command(state_gates(st), c, err) < 0 ||
+        (!st->has_large_tables &&
+         settings_check_shared_limits(st->settings, c, put->envelope.len, err) < 0) ||
         settings_apply(st->settings, c, &put->envelope, st->last.at, err) < 0)
         return -(int)err->code;
     /* For the audit log, which must not contain the values. */
@@ -587,10 +565,10 @@ int state_apply_envelope(struct state *st, const Skein__EnvelopePut *put, struct
                      st->last.at, &c, err) < 0)
         return -(int)err->code;
     set_text(st->last.who, sizeof st->last.who, c.person);
-    forget_used(st);
+    replay_list_expire(st);
     int rc = apply_command(st, &c, put, err);
     if (rc == 0) {
-        remember_used(st, &c);
+        replay_list_add(st, &c);
         timeline_add_command(st, &c);
     }
     return rc;

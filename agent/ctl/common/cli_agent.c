@@ -9,14 +9,15 @@
 #include "agent/ctl/common/cert_args.h"
 #include "agent/ctl/common/cli_context.h"
 #include "agent/ctl/show/text.h"
+#include "proto/backup_limit.h"
 #include "proto/base/fd.h"
 #include "proto/base/file_read.h"
 #include "proto/canon.h"
 #include "tls/pki/identity.h"
 
 #define PEM_FILE_MAX (1 << 20)
-#define ANSWER_MAX ((size_t)64 << 20) /* bytes; a fleet's snapshot fits */
-#define TIMEOUT_S 30L                 /* the agent itself gives up after 10 */
+#define ANSWER_MAX ((size_t)CLUSTER_BACKUP_BYTES_MAX) /* a backup is the largest response */
+#define TIMEOUT_S 30L                                 /* the agent itself gives up after 10 */
 #define CONNECT_TIMEOUT_S 4L /* until the next server is tried; includes the TLS handshake */
 /* libcurl decrypts the key during the handshake, which takes seconds on a slow or busy CPU. */
 #define ENCRYPTED_KEY_CONNECT_TIMEOUT_S 15L

@@ -5,10 +5,10 @@
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/orders/cmd_cluster.h"
 #include "agent/ctl/show/text.h"
+#include "proto/backup_limit.h"
 #include "proto/canon.h"
 #include "tls/pki/file.h"
 
-#define FILE_BYTES_MAX (64u << 20) /* the largest backup that the voters accept */
 #define PART_BYTES (96u << 10) /* upload size; leaves room for 1,000 host names in the command */
 
 static void describe(const json_t *file, FILE *to)
@@ -33,7 +33,7 @@ static int read_backup(const char *path, json_t **ret, struct err *err)
 {
     _cleanup_(freep) char *text = NULL;
     size_t len;
-    if (file_read_text(path, FILE_BYTES_MAX, &text, &len, err) < 0 ||
+    if (file_read_text(path, CLUSTER_BACKUP_BYTES_MAX, &text, &len, err) < 0 ||
         canon_check_size(text, len, path, err) < 0)
         return -(int)err->code;
     if (canon_parse(text, len, path, ret, err) < 0)

@@ -256,13 +256,15 @@ int hostd_write_cluster_membership_file(struct err *err)
 
 /* ---- other privileged operations ---- */
 
-void hostd_send_settings(const Skein__Settings *settings)
+int hostd_send_settings(const Skein__Settings *settings)
 {
     MESSAGE m = {.call = HOSTD_SETTINGS};
     struct err err;
     hostd_message_pack_protobuf(&m, 0, settings);
-    if (call(&m, NULL, &err) < 0)
+    int rc = call(&m, NULL, &err);
+    if (rc < 0 && rc != -ERR_STALE) /* it has missed earlier changes, and needs a full copy */
         log_err(&err, "skein-hostd has not accepted all cluster settings");
+    return rc;
 }
 
 int hostd_record_ha_enable_command(const Skein__Vote *vote, struct err *err)

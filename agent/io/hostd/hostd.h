@@ -13,6 +13,7 @@ struct hostd {
     const char *config_path;
     struct config *config;
     struct guard guard;        /* guard.lock also protects the members below */
+    msec settings_base;        /* see settings_file.h */
     struct settings *settings; /* owned; guard.conf.settings points to it */
     struct issuer *issuer;     /* NULL until the agent first needs it */
 };

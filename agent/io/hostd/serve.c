@@ -10,6 +10,7 @@
 #include "agent/io/certificates/renewer.h"
 #include "agent/io/certificates/revoker.h"
 #include "agent/io/config/devices.h"
+#include "agent/io/config/settings_file.h"
 #include "agent/io/effects/roll_program.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/unapplied_edits.h"
@@ -158,15 +159,13 @@ static int serve_settings(struct hostd *h, struct call *c, struct err *err)
     const struct node_conf *conf = &h->guard.conf;
     _cleanup_(decoded_freep) ProtobufCMessage *offered = NULL;
     _cleanup_(freep) char *path = xasprintf("%s/" SETTINGS_FILE, h->guard.ledger);
-    size_t len;
     if (hostd_request_unpack_protobuf(c->in, 0, &skein__settings__descriptor, &offered, err) < 0 ||
         offered == NULL)
         return malformed(err);
     guard_lock_and_reload_roster(&h->guard);
     int rc = settings_learn(h->settings, (const Skein__Settings *)offered, conf->trust,
                             conf->cluster_uuid, clock_wall(), err);
-    _cleanup_(freep) uint8_t *bytes = codec_pack(&settings_message(h->settings)->base, &len);
-    if (file_write(path, bytes, len, FILE_KEY_MODE, FILE_ANY_GROUP, err) < 0)
+    if (rc != -ERR_STALE && settings_file_save(path, h->settings, &h->settings_base, err) < 0)
         rc = -(int)err->code;
     guard_unlock(&h->guard);
     return rc;
@@ -182,15 +181,9 @@ static int serve_consent(struct hostd *h, struct call *c, struct err *err)
 
 static int load_settings(struct hostd *h, struct err *err)
 {
-    _cleanup_(freep) char *path = xasprintf("%s/" SETTINGS_FILE, h->guard.ledger), *bytes = NULL;
-    _cleanup_(decoded_freep) ProtobufCMessage *stored = NULL;
-    size_t len;
+    _cleanup_(freep) char *path = xasprintf("%s/" SETTINGS_FILE, h->guard.ledger);
     h->guard.conf.settings = h->settings = settings_new();
-    int rc = file_read(path, (size_t)2 * SETTINGS_BYTES_MAX, &bytes, &len, err);
-    if (rc == 0)
-        rc = codec_unpack(&skein__settings__descriptor, path, (uint8_t *)bytes, len, &stored, err);
-    if (rc == 0)
-        rc = settings_restore(h->settings, (const Skein__Settings *)stored, err);
+    int rc = settings_file_load(path, h->settings, &h->settings_base, err);
     return rc == -ERR_NOT_FOUND ? 0 : rc;
 }
 

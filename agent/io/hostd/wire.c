@@ -8,7 +8,7 @@
 #include "proto/fence.pb-c.h"
 
 #define ABSENT UINT32_MAX
-#define MESSAGE_MAX (64u << 20) /* ample: the status of a large host takes only a few MiB */
+#define MESSAGE_MAX (128u << 20) /* the largest message is a full copy of the settings and tags */
 
 struct header {
     uint32_t call, len[HOSTD_PARTS];

@@ -639,6 +639,10 @@ static void unprotected_vms_leave_space_for_protected_ones(void **arg)
     assert_int_equal(stored[0] + stored[1], fitting);
     assert_false(ha_vm(f->ha, uuid)->protect);
     assert_string_equal(ha_vm(f->ha, uuid)->obstacle, HA_OBSTACLE_NO_SPACE);
+
+    f->now.has_large_tables = true;
+    report_vm(f, "hv1", uuid, HA_PRESENCE(RUNS), true);
+    assert_true(ha_vm(f->ha, uuid)->protect);
 }
 
 static void assert_dictionary(const struct fixture *f, const char *uuid, const char *expected)

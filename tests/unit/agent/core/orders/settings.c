@@ -1,8 +1,10 @@
 /* The signed key-value store: roles, limits, replication, and what other hosts accept. */
 #include "tests/lib/test.h"
 
+#include "agent/core/leader/settings_transfer.h"
 #include "agent/core/permits/verify.h"
 #include "tests/lib/deciders.h"
+#include "tests/lib/rng.h"
 
 static json_t *set(const char *values)
 {
@@ -92,6 +94,17 @@ static void a_host_accepts_only_signed_values(void **state _unused_)
     assert_ok(settings_learn(held, settings_message(agreed(&w)), &test_trust, "", wall(&w), &err),
               &err);
     assert_null(settings_get(held, "a"));
+
+    say(&w, "anna", TRUST_ADMIN, set("{\"b\": \"3\"}"));
+    Skein__Settings *changes = settings_changes(agreed(&w), settings_changed_at(held));
+    assert_int_equal(settings_learn(fresh, changes, &test_trust, "", wall(&w), &err), -ERR_STALE);
+    assert_int_equal(settings_learn(held, changes, &after_removal, "", wall(&w), &err),
+                     -ERR_DENIED);
+    assert_string_equal(settings_get(held, "b"), "2");
+    assert_int_equal(settings_changed_at(held), changes->since_ms);
+    assert_ok(settings_learn(held, changes, &test_trust, "", wall(&w), &err), &err);
+    assert_string_equal(settings_get(held, "b"), "3");
+    skein__settings__free_unpacked(changes, NULL);
 }
 
 static void a_full_store_still_accepts_changes_and_removals(void **state _unused_)
@@ -113,6 +126,84 @@ static void a_full_store_still_accepts_changes_and_removals(void **state _unused
     assert_ok(settings_apply(s, &c, &envelope, 1, &err), &err);
     json_decref(c.command);
     assert_int_equal(json_object_size(settings_values(s)), SETTINGS_KEYS_MAX);
+}
+
+static void change_at_random(struct settings *s, struct rng *r, int n, int subjects)
+{
+    struct trust_command c = {.roles = TRUST_ADMIN, .command = set("{}")};
+    static uint8_t envelope[8000];
+    struct err err;
+    for (int i = 0; i < n; i++) {
+        _cleanup_(freep) char *key =
+            xasprintf("%s%d/k%d", rng_below(r, 20) == 0 ? "other." : "tag.host.h",
+                      (int)rng_below(r, (uint64_t)subjects), (int)rng_below(r, 3));
+        json_object_set_new(settings_command_values(&c), key,
+                            rng_below(r, 4) == 0 ? json_null() : json_sprintf("%d", i));
+    }
+    assert_ok(settings_apply(s, &c, &(ProtobufCBinaryData){sizeof envelope, envelope}, 1, &err),
+              &err);
+    json_decref(c.command);
+}
+
+/* Takes the message. Passes it to the copy in frames, and returns the number of turns. */
+static int transfer(Skein__Settings *message, struct settings *copy)
+{
+    const struct node_conf conf = {.host = "hv1"};
+    struct effects out = {0};
+    struct step step = {.conf = &conf, .out = &out};
+    struct settings_transfer *t = settings_transfer_new(message);
+    _cleanup_(buf_done) struct buf all = {0};
+    struct err err;
+    size_t sent = 0, len;
+    int turns = 1;
+    while (!settings_transfer_continue(t, &step, "hv2", &sent))
+        turns++;
+    for (size_t i = 0; i < out.n; i++) {
+        Skein__Frame *frame;
+        assert_ok(codec_frame(out.items[i].data, out.items[i].len, &frame, &err), &err);
+        const Skein__Settings *part = frame->settings;
+        _cleanup_(freep) uint8_t *bytes = codec_pack(&part->base, &len);
+        assert_true(part->part == i && part->parts == out.n);
+        buf_add(&all, bytes, len);
+        skein_frame_free(frame);
+    }
+    Skein__Settings *received = skein__settings__unpack(NULL, all.len, (uint8_t *)all.data);
+    assert_ok(settings_restore(copy, received, &err), &err);
+    skein__settings__free_unpacked(received, NULL);
+    settings_transfer_free(t);
+    effects_clear(&out);
+    return turns;
+}
+
+static void assert_same(const struct settings *a, const struct settings *b)
+{
+    struct settings_usage x = settings_get_usage(a), y = settings_get_usage(b);
+    assert_true(codec_equal(&settings_message(a)->base, &settings_message(b)->base));
+    assert_memory_equal(&x, &y, sizeof x);
+}
+
+static void changes_and_full_copies_give_the_same_store(void **state _unused_)
+{
+    _cleanup_(settings_freep) struct settings *s = settings_new(), *copy = settings_new();
+    _cleanup_(settings_freep) struct settings *full = settings_new();
+    struct rng r = {1};
+    msec reported = 0;
+    for (int i = 0; i < 200; i++) {
+        change_at_random(s, &r, 5, 10);
+        if (rng_below(&r, 2) == 0)
+            continue;
+        transfer(settings_changes(s, reported), copy);
+        transfer((Skein__Settings *)codec_copy(&settings_message(s)->base), full);
+        assert_same(s, copy);
+        assert_same(s, full);
+        if (rng_below(&r, 2) == 0) /* a host's report can lag behind its copy */
+            reported = settings_changed_at(copy);
+    }
+    while (settings_get_usage(s).tags < 50000)
+        change_at_random(s, &r, 100, 1000000);
+    assert_null(settings_changes(s, reported));
+    assert_true(transfer((Skein__Settings *)codec_copy(&settings_message(s)->base), copy) > 1);
+    assert_same(s, copy);
 }
 
 static json_t *automatic(int moves_per_hour)
@@ -193,6 +284,7 @@ int main(void)
         cmocka_unit_test(values_are_replicated_and_not_audited),
         cmocka_unit_test(a_host_accepts_only_signed_values),
         cmocka_unit_test(a_full_store_still_accepts_changes_and_removals),
+        cmocka_unit_test(changes_and_full_copies_give_the_same_store),
         cmocka_unit_test(a_host_never_accepts_a_revoked_order_again),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
