@@ -3,6 +3,7 @@
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/subject.h"
 #include "agent/ctl/orders/cmd_cluster.h"
+#include "agent/ctl/orders/tag_catalog.h"
 #include "agent/ctl/plan/placement.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
@@ -11,56 +12,11 @@
 #include "planner/core/model/way.h"
 #include "proto/canon.h"
 
-#define OPERANDS_MAX 200
-#define CHANGES_MAX 100 /* in one signed command */
+#define OPERANDS_MAX 100000
+#define CHANGES_MAX 100    /* in one signed command */
+#define CHANGES_BYTES 8192 /* of their JSON; leaves room for the certificate and a reason */
 
 /* ---- the list ---- */
-
-/* Adds a row for each tag of the hosts or VMs to rows, by the name of the tag's setting. */
-static int add_effective(const struct cli *cli, enum tag_kind kind, json_t *rows, struct err *err)
-{
-    _cleanup_json_ json_t *doc = NULL;
-    bool vm = kind == TAG_VM;
-    if (cli_call(cli, vm ? "/v1/vms?fields=name,uuid,tags" : "/v1/hosts?fields=name,tags", NULL,
-                 &doc, err) < 0)
-        return -(int)err->code;
-    const json_t *list = json_object_get(doc, vm ? "vms" : "hosts");
-    JSON_EACH (item, list) {
-        const char *id = text_or(item, vm ? "uuid" : "name", "");
-        JSON_EACH_MEMBER (key, value, json_object_get(item, "tags")) {
-            _cleanup_(freep) char *setting = tag_setting(kind, id, key);
-            json_object_set_new(rows, setting,
-                                json_pack("{s:s, s:s, s:s, s:s, s:O, s:s}", "kind",
-                                          tag_kind_name(kind), "id", id, "name",
-                                          text_or(item, "name", id), "key", key, "value", value,
-                                          "source", vm ? "metadata" : "agent.conf"));
-        }
-    }
-    return 0;
-}
-
-/* All tags by the names of their settings, including signed tags of hosts and VMs that are gone. */
-static int fetch_tags(const struct cli *cli, json_t *rows, struct err *err)
-{
-    _cleanup_json_ json_t *doc = NULL;
-    int rc = cli_call(cli, "/v1/tags", NULL, &doc, err);
-    if (rc == -ERR_NOT_FOUND)
-        return err_set(err, ERR_UNSUPPORTED,
-                       "skein tag requires version 0.3.0 or later on this agent and on the voters");
-    if (rc < 0 || add_effective(cli, TAG_HOST, rows, err) < 0 ||
-        add_effective(cli, TAG_VM, rows, err) < 0)
-        return -(int)err->code;
-    const json_t *list = json_object_get(doc, "tags");
-    JSON_EACH (tag, list) {
-        enum tag_kind kind = json_path_equals(tag, "kind", "vm") ? TAG_VM : TAG_HOST;
-        _cleanup_(freep) char *setting = tag_setting(kind, text_of(tag, "id"), text_of(tag, "key"));
-        const char *name = text_at(json_object_get(rows, setting), "name");
-        json_object_set_new(tag, "name", json_string(name != NULL ? name : text_or(tag, "id", "")));
-        json_object_set_new(tag, "source", json_string("signed"));
-        json_object_set(rows, setting, tag);
-    }
-    return 0;
-}
 
 static int compare_rows(const void *a, const void *b)
 {
@@ -91,18 +47,20 @@ static const struct table_column columns[] = {
 };
 
 /* Prints the tags of the subjects, or all tags. `kind` is "vm/", "host/", or "" for both. */
-static int list_tags(const struct cli *cli, const char *kind, const json_t *subjects,
-                     struct err *err)
+static int list_tags(const struct cli *cli, struct tag_catalog *catalog, const char *kind,
+                     const json_t *subjects, struct err *err)
 {
-    _cleanup_json_ json_t *rows = json_object(), *list = json_array();
-    if (fetch_tags(cli, rows, err) < 0)
+    _cleanup_json_ json_t *ids = json_object(), *list = json_array();
+    const json_t *rows = catalog->rows;
+    if (tag_catalog_add_signed(cli, catalog, subjects, err) < 0)
         return -(int)err->code;
+    JSON_EACH (subject, subjects)
+        json_object_set_new(ids, text_of(subject, "id"), json_true());
     _cleanup_(freep) json_t **sorted = xcalloc(json_object_size(rows) + 1, sizeof(json_t *));
     size_t n = 0;
     JSON_EACH_MEMBER (setting, row, rows) {
         if (is_of_kind(row, kind) &&
-            (json_array_size(subjects) == 0 ||
-             json_find_object_by_string(subjects, "id", text_at(row, "id")) != NULL))
+            (json_array_size(subjects) == 0 || json_object_get(ids, text_of(row, "id")) != NULL))
             sorted[n++] = row;
     }
     qsort(sorted, n, sizeof(json_t *), compare_rows);
@@ -163,17 +121,26 @@ static bool find_gone(const json_t *rows, const char *kind, struct subject_ref *
 }
 
 /* Resolves the operands to hosts and VMs. `kind` is "vm/", "host/", or "" for both. */
-static int find_subjects(const struct cli *cli, const char *kind, const json_t *rows,
+static int find_subjects(const struct cli *cli, const char *kind, struct tag_catalog *catalog,
                          json_t *subjects, struct err *err)
 {
+    bool has_all_tags = false;
     for (int i = 0; i < cli->n_operands; i++) {
         _cleanup_(subject_ref_done) struct subject_ref subject = {0};
         if (strchr(cli->operands[i], '=') != NULL)
             continue;
         bool has_kind = strncmp(cli->operands[i], kind, strlen(kind)) == 0;
         _cleanup_(freep) char *word = xasprintf("%s%s", has_kind ? "" : kind, cli->operands[i]);
+        if (json_is_object(json_object_get(catalog->subjects, word))) {
+            json_array_append(subjects, json_object_get(catalog->subjects, word));
+            continue;
+        }
+        /* The name is escaped, ambiguous, misspelt or gone. */
+        if (!has_all_tags && tag_catalog_add_signed(cli, catalog, NULL, err) < 0)
+            return -(int)err->code;
+        has_all_tags = true;
         int rc = subject_find(cli, word, &subject, err);
-        if (rc == -ERR_NOT_FOUND && !find_gone(rows, kind, &subject))
+        if (rc == -ERR_NOT_FOUND && !find_gone(catalog->rows, kind, &subject))
             return cli->n_operands > 1 ? err_wrap(err, "expected HOST|VM... KEY=VALUE...") : rc;
         if (rc < 0 && rc != -ERR_NOT_FOUND)
             return rc;
@@ -198,12 +165,48 @@ static int check_removal(const json_t *row, const json_t *subject, const char *k
                                               : "the VM's libvirt metadata (virsh metadata)");
 }
 
+/* Moves as many values as fit into one signed command to a new object. */
+static json_t *take_batch(json_t *values)
+{
+    json_t *batch = json_object();
+    size_t bytes = 0;
+    JSON_EACH_MEMBER (setting, value, values) {
+        if (json_object_size(batch) == CHANGES_MAX || bytes >= CHANGES_BYTES)
+            break;
+        bytes += strlen(setting) + json_dumpb(value, NULL, 0, JSON_ENCODE_ANY);
+        json_object_set(batch, setting, value);
+    }
+    JSON_EACH_MEMBER (setting, value, batch)
+        json_object_del(values, setting);
+    return batch;
+}
+
+/* Signs and sends the values, and leaves the object empty. */
+static int send_changes(const struct cli *cli, const struct sign_args *sign, json_t *values,
+                        struct err *err)
+{
+    _cleanup_(sign_closep) struct signer *signer = NULL;
+    size_t total = json_object_size(values);
+    if (sign_open(cli, sign, &signer, err) < 0)
+        return -(int)err->code;
+    for (size_t commands = 0; json_object_size(values) > 0; commands++) {
+        _cleanup_json_ json_t *answer = NULL;
+        size_t done = total - json_object_size(values);
+        if (commands > 0 && commands % 10 == 0)
+            fprintf(stderr, "changed %zu of %zu tags\n", done, total);
+        json_t *command =
+            json_pack("{s:s, s:o}", "type", "config-set", "values", take_batch(values));
+        int rc = sign_post(cli, signer, command, "/v1/config", &answer, err);
+        if (rc < 0)
+            return done > 0 ? err_wrap(err, "only %zu of %zu tags were changed", done, total) : rc;
+    }
+    return 0;
+}
+
 static int change_tags(const struct cli *cli, const struct sign_args *sign, const json_t *rows,
                        const json_t *subjects, json_t *changes, struct err *err)
 {
-    _cleanup_json_ json_t *values = json_object(), *answer = NULL;
-    if (json_array_size(subjects) * json_object_size(changes) > CHANGES_MAX)
-        return err_set(err, ERR_LIMIT, "one command can change at most %d tags", CHANGES_MAX);
+    _cleanup_json_ json_t *values = json_object();
     JSON_EACH (subject, subjects) {
         enum tag_kind kind = json_is_true(json_object_get(subject, "is_host")) ? TAG_HOST : TAG_VM;
         if (kind == TAG_VM)
@@ -219,18 +222,54 @@ static int change_tags(const struct cli *cli, const struct sign_args *sign, cons
             json_object_set(values, setting, value);
         }
     }
-    json_t *command = json_pack("{s:s, s:O}", "type", "config-set", "values", values);
-    return sign_command(cli, sign, command, "/v1/config", &answer, err);
+    return send_changes(cli, sign, values, err);
+}
+
+/* Removes the signed tags of VMs that are neither in the inventory nor on a host. Returns the exit
+ * status. */
+static int prune_tags(const struct cli *cli, const struct sign_args *sign, struct err *err)
+{
+    _cleanup_(tag_catalog_done) struct tag_catalog catalog = {0};
+    _cleanup_json_ json_t *values = json_object(), *removed = json_array();
+    if (tag_catalog_load(cli, &catalog, err) < 0 ||
+        tag_catalog_add_signed(cli, &catalog, NULL, err) < 0)
+        return cli_failed(err);
+    /* List the VMs after the tags, so that a VM that was created meanwhile keeps its tags. */
+    _cleanup_json_ json_t *rows = TAKE_PTR(catalog.rows);
+    if (tag_catalog_load(cli, &catalog, err) < 0)
+        return cli_failed(err);
+    JSON_EACH_MEMBER (setting, row, rows) {
+        if (!json_path_is_true(row, "orphaned") ||
+            json_object_get(catalog.subjects, text_of(row, "id")) != NULL)
+            continue;
+        json_object_set_new(values, setting, json_null());
+        json_array_append(removed, row);
+    }
+    _cleanup_json_ json_t *result = json_pack("{s:O}", "removed", removed);
+    if (json_array_size(removed) == 0)
+        return cli_print_result(cli, result, "No deleted VM has a tag.\n");
+    if (cli->format != CLI_JSON) {
+        text_tidy_json(&removed);
+        table_print_all(stdout, columns, ARRAY_SIZE(columns), removed, false);
+    }
+    int rc = sign_prompt_for_confirmation(cli, sign, "Remove the tags of the deleted VMs?");
+    if (rc != 0)
+        return rc;
+    if (send_changes(cli, sign, values, err) < 0)
+        return cli_failed(err);
+    return cli_print_result(cli, result, "The tags are removed.\n");
 }
 
 struct tag_args {
     struct sign_args sign;
     const char *removals[CLI_MANY_MAX + 1];
+    bool prune;
 };
 
 static int run(struct cli *cli, struct tag_args *a, const char *kind, struct err *err)
 {
-    _cleanup_json_ json_t *changes = json_object(), *rows = json_object(), *subjects = json_array();
+    _cleanup_json_ json_t *changes = json_object(), *subjects = json_array();
+    _cleanup_(tag_catalog_done) struct tag_catalog catalog = {0};
     if (cli->n_operands == 1 && strcmp(cli->operands[0], "list") == 0)
         cli->n_operands = 0; /* as in skein rule list; a VM of that name is vm/list */
     if (read_changes(cli, a->removals, changes, err) < 0)
@@ -238,13 +277,21 @@ static int run(struct cli *cli, struct tag_args *a, const char *kind, struct err
     bool changing = json_object_size(changes) > 0;
     if (changing && sign_check(cli, &a->sign) != 0)
         return 2;
-    if (cli->n_operands > 0 &&
-        (fetch_tags(cli, rows, err) < 0 || find_subjects(cli, kind, rows, subjects, err) < 0))
+    if (changing && cli->n_operands == 0)
+        return cli_usage(cli, "specify the hosts or VMs to tag");
+    if (tag_catalog_load(cli, &catalog, err) < 0 ||
+        find_subjects(cli, kind, &catalog, subjects, err) < 0)
         return cli_failed(err);
     if (changing && json_array_size(subjects) == 0)
         return cli_usage(cli, "specify the hosts or VMs to tag");
-    if ((changing && change_tags(cli, &a->sign, rows, subjects, changes, err) < 0) ||
-        list_tags(cli, kind, subjects, err) < 0)
+    bool removes = a->removals[0] != NULL;
+    if (removes && tag_catalog_add_signed(cli, &catalog, subjects, err) < 0)
+        return cli_failed(err);
+    if (changing && change_tags(cli, &a->sign, catalog.rows, subjects, changes, err) < 0)
+        return cli_failed(err);
+    /* A removal can uncover a local tag with the same key. */
+    if ((removes && tag_catalog_load(cli, &catalog, err) < 0) ||
+        list_tags(cli, &catalog, kind, subjects, err) < 0)
         return cli_failed(err);
     return 0;
 }
@@ -277,13 +324,19 @@ CLI_COMMAND(
 
 CLI_COMMAND(cmd_vm_tag, struct tag_args, a,
             (.name = "vm tag", .formats = CLI_JSON, .max = OPERANDS_MAX),
-            "usage: skein vm tag [--remove KEY]... [VM]... [KEY=VALUE]...\n\n"
+            "usage: skein vm tag [--remove KEY]... [VM]... [KEY=VALUE]...\n"
+            "       skein vm tag --prune\n\n"
             "List, set or remove the tags of VMs.\n" TAG_HELP START_ORDER_HELP "\n",
-            TAG_OPTIONS(a),
+            OPTION("--prune", a.prune, "remove all tags of deleted VMs"), TAG_OPTIONS(a),
             EXAMPLES("  skein vm tag db1 db2 role=db\n"
-                     "  skein vm tag db1 --remove role\n"))
+                     "  skein vm tag db1 --remove role\n"
+                     "  skein vm tag --prune\n"))
 {
-    return run(cli, &a, "vm/", err);
+    if (!a.prune)
+        return run(cli, &a, "vm/", err);
+    if (cli->n_operands > 0 || a.removals[0] != NULL)
+        return cli_usage(cli, "--prune cannot be used with VMs, tags or --remove");
+    return sign_check(cli, &a.sign) != 0 ? 2 : prune_tags(cli, &a.sign, err);
 }
 
 CLI_COMMAND(cmd_host_tag, struct tag_args, a,
