@@ -13,7 +13,8 @@ struct obsolete_copy {
     struct hv_move move; /* uuid, vm and forget; to is the host of the VM's record */
     uint64_t job;
     msec due_mono;
-    bool found; /* in this tick */
+    enum err_code last_error; /* a repeated error is logged once */
+    bool found;               /* in this tick */
 };
 
 static enum hv_forget judge(const Skein__VmRecord *record, const Skein__VmDetail *vm,
@@ -104,8 +105,10 @@ void obsolete_hv(struct obsolete *o, struct step *s, const struct hv_result *res
             effect_audit(s, "ha.copy_removed", "{s:s, s:s, s:s, s:s}", "vm", c->move.vm, "uuid",
                          c->move.uuid, "removed", removed[c->move.forget], "belongs_to",
                          c->move.to);
-        else if (result->err.code != ERR_CONFLICT && result->err.code != ERR_NOT_FOUND)
+        else if (result->err.code != ERR_CONFLICT && result->err.code != ERR_NOT_FOUND &&
+                 result->err.code != c->last_error)
             effect_notice(s, "cannot remove the obsolete copy of VM %s: %s", c->move.vm,
                           result->err.msg);
+        c->last_error = result->err.code;
     }
 }

@@ -97,14 +97,18 @@ static char *with_console_password(const char *definition)
 
 /* libvirt refuses a definition whose UUID it knows under another name. That happens if the VM has
  * left a definition on this host, and was renamed later. */
-static int rename_old_definition(virConnectPtr conn, const struct hv_move *move, struct err *err)
+static int rename_old_definition(virConnectPtr conn, const struct hv_job *job, struct err *err)
 {
-    _cleanup_dom_ virDomainPtr old = virDomainLookupByUUIDString(conn, move->uuid);
+    _cleanup_(domain_xml_done) struct domain_xml d = {0};
+    _cleanup_dom_ virDomainPtr old = virDomainLookupByUUIDString(conn, job->move.uuid);
     if (old == NULL)
         return 0;
+    /* The name in the definition is signed, unlike the one in the plan. */
+    if (domain_xml_parse(job->definition, &d, err) < 0)
+        return -(int)err->code;
     _cleanup_(freep) char *name = text_label(virDomainGetName(old), CODEC_NAME_MAX);
-    if (strcmp(name, move->vm) != 0 && virDomainRename(old, move->vm, 0) < 0)
-        return libvirt_error(err, "renaming the old definition of VM %s", move->vm);
+    if (strcmp(name, d.vm->name) != 0 && virDomainRename(old, d.vm->name, 0) < 0)
+        return libvirt_error(err, "renaming the old definition of VM %s", d.vm->name);
     return 0;
 }
 
@@ -115,7 +119,7 @@ static int define(virConnectPtr conn, const struct hv_job *job, virDomainPtr *re
                                       : xstrdup(job->definition);
     if (text == NULL)
         return err_set(err, ERR_IO, "cannot generate a console password for VM %s", job->move.vm);
-    if (job->move.restarts && rename_old_definition(conn, &job->move, err) < 0)
+    if (job->move.restarts && rename_old_definition(conn, job, err) < 0)
         return -(int)err->code;
     *ret = virDomainDefineXML(conn, text);
     return *ret != NULL ? 0 : libvirt_error(err, "defining VM %s", job->move.vm);
@@ -169,7 +173,9 @@ static int undefine_obsolete(const struct libvirt *lv, virDomainPtr dom, const s
                            VIR_DOMAIN_UNDEFINE_KEEP_TPM | VIR_DOMAIN_UNDEFINE_SNAPSHOTS_METADATA |
                            VIR_DOMAIN_UNDEFINE_CHECKPOINTS_METADATA;
     if (has_shared_save_image(dom))
-        return err_set(err, ERR_CONFLICT, "VM %s has saved memory on shared storage", move->vm);
+        return err_set(
+            err, ERR_UNAVAILABLE,
+            "the definition is kept while the shared save directory has an image of the VM");
     if (kept_metadata_save(lv, dom, move, err) < 0)
         return -(int)err->code;
     if (virDomainUndefineFlags(dom, flags) < 0)
@@ -193,8 +199,12 @@ static int forget(const struct libvirt *lv, virConnectPtr conn, const struct hv_
         return err_set(err, ERR_CONFLICT, "VM %s has changed its state", move->vm);
     if (active && virDomainDestroy(dom) < 0)
         return libvirt_error(err, "stopping the obsolete copy of VM %s", move->vm);
-    if (seen.persistent && undefines)
+    if (!seen.persistent || !undefines)
+        return 0;
+    if (!active)
         return undefine_obsolete(lv, dom, move, err);
+    /* The stop must be audited in any case. If the definition remains, a later job reports why. */
+    undefine_obsolete(lv, dom, move, &(struct err){0});
     return 0;
 }
 
