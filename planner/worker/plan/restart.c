@@ -5,6 +5,7 @@
 #include "planner/core/recovery.h"
 #include "planner/worker/plan/planning_priv.h"
 #include "proto/base/shell.h"
+#include "proto/base/texts.h"
 
 #define HOSTS_PREVIEWED_MAX 64 /* a preview checks this many hosts, the fullest first */
 /* If the check only serves a warning, it stops once this many hosts have needed the slow search. */
@@ -176,6 +177,9 @@ static void assume_down(const struct check *c, int v)
         vm->state = VM_STOPPED;
     if (c->definitions[v] != NULL)
         take_needs(vm, c->definitions[v]);
+    /* The leader appends a need for each host with an old definition, which a restart replaces. */
+    while (vm->n_needs > 0 && starts_with(vm->needs[vm->n_needs - 1].kind, "stale/"))
+        vm->n_needs--;
     vm->memory_used_mib = vm->memory_mib;
     vm->dirty_mib_s = QUANTITY_UNKNOWN;
     vm->max_downtime_ms = QUANTITY_UNKNOWN;

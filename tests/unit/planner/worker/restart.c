@@ -61,6 +61,8 @@ static void a_restart_has_the_needs_of_the_definition(void **state _unused_)
 {
     const char *shrinks = DEFINED_AS(TWO_VMS, VM("db", "hv1", 100, ""));
     const char *grows = DEFINED_AS(VM("db", "hv1", 100, ""), VM("db", "hv1", 90000, ""));
+    const char *renamed = VM("db", "hv1", 100, ", \"needs\": [\"stale/name@old:hv2\"]");
+    assert_shortfalls(shortfalls(TWO_HOSTS, renamed, "", CHECK_ALL), 0, NULL, NULL);
     assert_shortfalls(shortfalls(TWO_HOSTS, shrinks, "", CHECK_ALL), 1, "MEMORY", "add a host");
     assert_shortfalls(shortfalls(TWO_HOSTS, grows, "", CHECK_ALL), 1, "MEMORY", "add a host");
 }
