@@ -2,6 +2,7 @@
 #include "tests/lib/test.h"
 
 #include <fcntl.h>
+#include <grp.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -131,7 +132,12 @@ static void host_gets_what_libvirt_and_qemu_look_for(void **state)
         assert_int_equal(mode_of(name), 0600);
     }
     assert_int_equal(mode_of("hv1/qemu"), 0700);
-    expect(cmd_cert, "cert issue --directory @/ca --host hv2 --out @/hv2 --qemu-group root", 0, "");
+    /* An ordinary user can give a file only to one of the user's own groups. */
+    const struct group *own_group = getgrgid(getegid());
+    assert_non_null(own_group);
+    _cleanup_(freep) char *with_group = xasprintf(
+        "cert issue --directory @/ca --host hv2 --out @/hv2 --qemu-group %s", own_group->gr_name);
+    expect(cmd_cert, with_group, 0, "");
     assert_int_equal(mode_of("hv2/qemu"), 0750);
     assert_int_equal(mode_of("hv2/qemu/server-key.pem"), 0640);
     assert_int_equal(mode_of("hv2/libvirt/private/serverkey.pem"), 0600);
