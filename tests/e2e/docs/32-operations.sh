@@ -131,7 +131,7 @@ check "restore: the cluster is healthy again" wait_until 60 healthy
 check "restore: and has kept its rules" eval 'EYE=hv2 wait_until 20 prints db-apart skein rule list'
 # The leader has added hv2 to the voters again, and hv4 remembers that change.
 check "restore: all voters lose their state" lose_state_of hv1 hv2 hv3
-cannot_vote() { EYE=$1 skein status | has "3 of 3 voters have lost their state and cannot vote"; }
+cannot_vote() { EYE=$1 prints "3 of 3 voters have lost their state and cannot vote" skein status; }
 check "restore: a voter names the cause" wait_until 20 cannot_vote hv1
 check "restore: so does the surviving host" wait_until 20 cannot_vote hv4
 forget_voters() { sim agent stop hv{1..4} && as_user rm "$cluster"/hosts/hv{1..4}/state/consensus.db* && sim agent start hv{1..4}; }
