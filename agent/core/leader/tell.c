@@ -57,8 +57,9 @@ static struct settings_transfer *start_full_transfer(const struct leader *d,
 {
     for (size_t i = 0; i < d->n_told; i++) {
         const struct settings_transfer *other = d->told[i].transfer;
-        if (other != NULL && !settings_transfer_message(other)->has_since_ms)
-            return settings_transfer_share(other); /* if it is outdated, the changes follow */
+        const Skein__Settings *m = other != NULL ? settings_transfer_message(other) : NULL;
+        if (m != NULL && !m->has_since_ms && (msec)m->changed_ms == settings_changed_at(settings))
+            return settings_transfer_share(other);
     }
     return settings_transfer_new((Skein__Settings *)codec_copy(&settings_message(settings)->base));
 }
@@ -81,7 +82,9 @@ static struct settings_transfer *start_transfer(const struct leader *d, const st
     if (h->capability->speaks < VIEW_SPEAKS_LARGE_TABLES)
         return start_full_transfer(d, settings);
     Skein__Settings *changes = settings_changes(settings, (msec)checks->settings_ms);
-    if (changes == NULL && awaits_report)
+    /* Continue from the copy that was just sent. A host has ignored that copy if its own is newer,
+     * as after a loss of the voters' state. */
+    if (changes == NULL && awaits_report && checks->settings_ms < (uint64_t)t->settings_sent)
         changes = settings_changes(settings, t->settings_sent);
     return changes != NULL ? settings_transfer_new(changes) : start_full_transfer(d, settings);
 }
