@@ -23,6 +23,26 @@ static const char snapshot[] =
     "{\"name\":\"big1\",\"uuid\":\"" UUID_BIG "\",\"host\":\"hv1\",\"state\":\"running\","
     "\"vcpus\":1,\"memory_mib\":12288}]}";
 
+/* a is on a host but not yet in the inventory, and b is only in the inventory. */
+static void test_prune_removes_only_tags_of_deleted_vms(void **unused _unused_)
+{
+    can_status();
+    answer_with("GET", "/v1/hosts?fields=name,tags", 200, "{\"hosts\":[]}");
+    answer_with("GET", "/v1/vms?fields=name,uuid,tags", 200,
+                "{\"vms\":[{\"name\":\"new\",\"uuid\":\"a\"}]}");
+    answer_with(
+        "GET", "/v1/tags?cursor=0", 200,
+        "{\"next\":7,\"tags\":[{\"kind\":\"vm\",\"id\":\"a\",\"key\":\"k\",\"orphaned\":true},"
+        "{\"kind\":\"vm\",\"id\":\"b\",\"key\":\"k\"}]}");
+    answer_with("GET", "/v1/tags?cursor=7", 200,
+                "{\"tags\":[{\"kind\":\"vm\",\"id\":\"c\",\"key\":\"k\",\"orphaned\":true}]}");
+    answer_with("POST", "/v1/config", 200, "{}");
+    assert_int_equal(skein("vm tag --prune --yes --key @olga.key"), 0);
+    _cleanup_json_ json_t *command = posted_command("olga");
+    _cleanup_json_ json_t *expected = json_pack("{s:n}", "tag.vm.c/k");
+    assert_true(json_equal(json_object_get(command, "values"), expected));
+}
+
 static void test_cordon_and_restore(void **unused _unused_)
 {
     can_status();
@@ -480,6 +500,7 @@ int main(int argc, char **argv)
     worker_main_if_asked(argc, argv);
     const struct CMUnitTest tests[] = {
         TEST(test_cordon_and_restore),
+        TEST(test_prune_removes_only_tags_of_deleted_vms),
         TEST(test_a_command_outlasts_a_leader_change),
         TEST(test_config_dry_run),
         TEST(test_maintenance_wants_an_empty_host),
