@@ -24,6 +24,7 @@
 #include "agent/io/config/devices.h"
 #include "agent/io/config/policy_files.h"
 #include "agent/io/consensus/voter_groups.h"
+#include "agent/io/effects/child_tasks.h"
 #include "agent/io/effects/evaluate.h"
 #include "agent/io/effects/jobs.h"
 #include "agent/io/effects/performer.h"
@@ -407,6 +408,7 @@ static int open_all(struct agent *a, struct err *err)
     if ((rc = open_jobs(a, err)) < 0)
         return rc;
     open_evaluator(a);
+    agent_open_tasks(a);
     if ((rc = agent_open_mesh(a, err)) < 0 || (rc = agent_open_http(a, err)) < 0 ||
         (rc = agent_audit_open(a, &a->audit, err)) < 0)
         return rc;
@@ -480,6 +482,7 @@ static void stop(struct agent *a)
     history_calls_close(TAKE_PTR(a->history));
     if (a->http != NULL)
         http_close(a->http, NULL, NULL);
+    child_tasks_close(TAKE_PTR(a->children));
     if (a->evaluator != NULL)
         evaluator_close(a->evaluator);
     if (a->jobs != NULL) {

@@ -9,6 +9,7 @@
 #include "agent/io/agent_priv.h"
 #include "agent/io/base/state_file.h"
 #include "agent/io/certificates/trust_store.h"
+#include "agent/io/effects/child_tasks.h"
 #include "proto/base/clock.h"
 #include "proto/base/log.h"
 #include "proto/canon.h"
@@ -78,24 +79,51 @@ static void delete_old(const char *prefix, const char *written)
     globfree(&found);
 }
 
-static int write_backup(const struct agent *a, struct err *err)
-{
+struct backup_job {
+    const struct agent *agent;
+    msec wall;
     char stamp[sizeof "YYYYmmddTHHMMSSZ"];
-    struct tm utc;
-    msec wall = clock_wall();
-    strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){wall / 1000}, &utc));
+};
+
+/* May run in a child process; see child_tasks.h. */
+static int write_backup(void *input, struct buf *result _unused_, struct err *err)
+{
+    const struct backup_job *job = input;
+    const struct agent *a = job->agent;
     _cleanup_(freep) char *directory = state_file_get_backup_dir(a->config->host_dir);
     _cleanup_(freep) char *prefix = xasprintf("%s/%s-", directory, a->config->cluster);
-    _cleanup_(freep) char *path = xasprintf("%s%s.json", prefix, stamp);
+    _cleanup_(freep) char *path = xasprintf("%s%s.json", prefix, job->stamp);
     _cleanup_json_ json_t *hosts = view_list_host_names(node_view(a->node)), *file = NULL;
     if (file_make_directory(directory, 0700, err) < 0 ||
-        backup_create_from_cluster_state(node_state(a->node), hosts, wall, &file, err) < 0)
+        backup_create_from_cluster_state(node_state(a->node), hosts, job->wall, &file, err) < 0)
         return -(int)err->code;
     _cleanup_(freep) char *text = json_dumps(file, JSON_INDENT(1));
     if (file_write(path, text, strlen(text), FILE_KEY_MODE, FILE_ANY_GROUP, err) < 0)
         return -(int)err->code;
     delete_old(prefix, path);
     return 0;
+}
+
+static void on_backup_ended(void *arg, const struct err *err, struct buf *result _unused_)
+{
+    struct agent *a = arg;
+    if (a->stopping)
+        return;
+    if (err->code != ERR_OK) {
+        a->backups.due = 0;
+        if (strcmp(err->msg, a->backups.failure.msg) != 0)
+            log_err(err, "cannot write the automatic backup");
+    }
+    a->backups.failure = *err;
+}
+
+/* Only the leader has the VMs themselves, but every voter has the hosts' summaries. */
+static size_t count_reported_vms(const struct view *view)
+{
+    size_t n = 0;
+    FOR_EACH_VIEW_HOST (host, view)
+        n += host->summary != NULL ? host->summary->vms : 0;
+    return n;
 }
 
 /* Makes no backup after a state loss, so that an empty state cannot replace the old backups. */
@@ -107,10 +135,15 @@ void agent_write_and_prune_state_backups(struct agent *a)
     if (!step_votes(a->node_conf, a->config->host) || state_roots(state) == NULL ||
         state_get_state_loss_time(state) != 0 || clock_since_power() < a->backups.due)
         return;
-    bool failed = write_backup(a, &err) < 0;
-    if (failed && strcmp(err.msg, a->backups.failure.msg) != 0)
-        log_err(&err, "cannot write the automatic backup");
-    a->backups.failure = err;
-    if (!failed)
-        a->backups.due = clock_since_power() + BACKUP_EVERY_MS;
+    struct backup_job job = {.agent = a, .wall = clock_wall()};
+    struct tm utc;
+    strftime(job.stamp, sizeof job.stamp, "%Y%m%dT%H%M%SZ",
+             gmtime_r(&(time_t){job.wall / 1000}, &utc));
+    a->backups.due = clock_since_power() + BACKUP_EVERY_MS;
+    if (count_reported_vms(node_view(a->node)) >= a->task_runner.min_vms &&
+        child_tasks_start(a->children, write_backup, &job, on_backup_ended, a, &(struct err){0}) ==
+            0)
+        return;
+    write_backup(&job, NULL, &err);
+    on_backup_ended(a, &err, NULL);
 }

@@ -91,7 +91,8 @@ static void do_job(struct agent *a, struct effect *e)
 static void do_evaluate(struct agent *a, struct effect *e)
 {
     const struct evaluation *question = e->evaluation;
-    if (!question->is_trial && question->request == NULL && question->validate == NULL)
+    if (question->snapshot != NULL && !question->is_trial && question->request == NULL &&
+        question->validate == NULL)
         recorder_offer(a->recorder, (msec)uv_now(&a->loop), clock_wall(), question->snapshot,
                        question->snapshot_len);
     evaluator_run(a->evaluator, e->token, TAKE_PTR(e->evaluation));

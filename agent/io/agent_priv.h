@@ -10,6 +10,7 @@
 #include <uv.h>
 
 #include "agent/core/base/pace.h"
+#include "agent/core/base/task.h"
 #include "agent/core/node.h"
 #include "agent/core/orders/leftover_release.h"
 #include "agent/io/agent.h"
@@ -39,6 +40,8 @@ struct agent {
     struct jobs *jobs;
     struct mesh *mesh;
     struct evaluator *evaluator;
+    struct child_tasks *children; /* NULL once the agent is stopping */
+    struct task_runner task_runner;
     struct recorder *recorder;
     struct http *http;
     struct console *console;
@@ -107,6 +110,7 @@ void agent_fail(struct agent *a, const struct err *err, const char *what);
 void agent_store_failed(void *arg, const struct err *err);
 
 /* Each opens its own part, after those that it uses. */
+void agent_open_tasks(struct agent *a); /* in agent_tasks.c */
 void agent_open_performer(struct agent *a);
 int agent_open_mesh(struct agent *a, struct err *err);
 int agent_open_http(struct agent *a, struct err *err);

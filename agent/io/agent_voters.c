@@ -6,6 +6,7 @@
 #include "agent/io/agent_roots.h"
 #include "agent/io/certificates/trust_store.h"
 #include "agent/io/consensus/voter_groups.h"
+#include "agent/io/effects/child_tasks.h"
 #include "agent/io/mesh.h"
 #include "agent/io/node_conf.h"
 #include "proto/base/clock.h"
@@ -73,6 +74,21 @@ static int state_bytes(void *arg, void **ret, size_t *ret_len, struct err *err _
     struct agent *a = arg;
     *ret = node_image(a->node, ret_len);
     return 0;
+}
+
+static int pack_state_image(void *node, struct buf *result, struct err *err _unused_)
+{
+    result->data = (char *)node_image(node, &result->len);
+    result->cap = result->len;
+    return 0;
+}
+
+static bool start_state_image(void *arg, consensus_snapshot_cb *done, void *done_arg)
+{
+    struct agent *a = arg;
+    struct err ignored; /* the image is then packed on the main loop */
+    return !a->stopping &&
+           child_tasks_start(a->children, pack_state_image, a->node, done, done_arg, &ignored) == 0;
 }
 
 static int state_replace(void *arg, uint64_t index, const void *bytes, size_t len, struct err *err)
@@ -155,6 +171,7 @@ int agent_open_council(struct agent *a, struct err *err)
         .on_apply = applied,
         .on_role = role_changed,
         .snapshot = state_bytes,
+        .start_snapshot = start_state_image,
         .restore = state_replace,
         .on_fail = consensus_failed,
         .on_group = group_changed,

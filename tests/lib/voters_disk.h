@@ -62,6 +62,14 @@ struct node {
     unsigned n_leaderless; /* so often it knew of none */
     uint64_t slow_until, void_since;
     uint64_t stopped_until; /* its process stands still; what arrives waits */
+
+    struct {
+        consensus_snapshot_cb *done; /* NULL: no image is being packed */
+        void *arg;
+        struct buf bytes;
+        uint64_t due;
+        unsigned n_packed;
+    } image;
 };
 
 struct letter {

@@ -206,6 +206,28 @@ static int node_snapshot(void *arg, void **ret, size_t *ret_len, struct err *err
     return 0;
 }
 
+static bool node_start_snapshot(void *arg, consensus_snapshot_cb *done, void *done_arg)
+{
+    struct node *n = arg;
+    if (n->image.done != NULL)
+        return false;
+    n->image.done = done;
+    n->image.arg = done_arg;
+    n->image.due = n->w->now + 2 * ELECTION_MS;
+    buf_add(&n->image.bytes, n->log, n->log_n * sizeof *n->log);
+    return true;
+}
+
+static void finish_image(struct node *n)
+{
+    if (n->image.done == NULL)
+        return;
+    _cleanup_(buf_done) struct buf bytes = n->image.bytes;
+    n->image.bytes = (struct buf){0};
+    n->image.n_packed++;
+    TAKE_PTR(n->image.done)(n->image.arg, &(struct err){0}, &bytes);
+}
+
 static int node_restore(void *arg, uint64_t index, const void *bytes, size_t len,
                         struct err *err _unused_)
 {
@@ -254,6 +276,7 @@ static void start(struct node *n)
                                         .on_apply = node_apply,
                                         .on_role = node_role,
                                         .snapshot = node_snapshot,
+                                        .start_snapshot = node_start_snapshot,
                                         .restore = node_restore,
                                         .on_fail = node_fail,
                                         .vouch = node_vouch,
@@ -280,6 +303,7 @@ static void end_node(struct node *n)
         disk_answer(n);
     assert_null(n->c);
     n->leader = false;
+    finish_image(n);
 }
 
 /* Some of what was being written arrives, the rest never does. */
@@ -333,6 +357,8 @@ static void step(struct world *w)
         if (n->c == NULL || w->now < n->stopped_until)
             continue;
         disk_run(n);
+        if (w->now >= n->image.due)
+            finish_image(n);
         if ((w->now + i) % TICK_MS == 0 || w->now == n->stopped_until) /* before it reads */
             voter_groups_tick(n->c);
     }

@@ -301,6 +301,7 @@ void agent_up(struct sim *s, struct sim_host *h)
     h->conf.incarnation = (uint64_t)agent_time(s, h).wall;
     h->own_summary.incarnation = h->conf.incarnation;
     h->started = s->now;
+    tasks_attach(s, h);
     h->last = &h->first;
     if (!s->failed &&
         node_new(&h->conf, rng_next(&s->rng), records, h->n_journal, &h->node, &err) < 0)

@@ -354,7 +354,9 @@ static void evaluated(struct sim *s, struct later *l)
     struct evaluation *e = (struct evaluation *)(uintptr_t)l->b;
     struct event event = {.kind = EVENT_EVALUATED, .token = l->a};
     struct evaluated answer = {0};
-    if (s->faults && sim_chance(s, 5000))
+    if (e->failure.code != ERR_OK)
+        event.err = e->failure;
+    else if (s->faults && sim_chance(s, 5000))
         err_set(&event.err, ERR_TIMEOUT, "the worker took too long");
     else if (e->validate != NULL)
         answer.refusals = (char *)"[]";

@@ -18,6 +18,7 @@
 
 #include <stdio.h>
 
+#include "agent/core/base/task.h"
 #include "agent/core/node.h"
 #include "agent/core/state/state.h"
 #include "proto/codec.h"
@@ -111,6 +112,12 @@ struct cancelled {
 
 #define DECISIONS 64 /* moves that are decided and not yet handed to the hypervisor, by token */
 
+struct sim_tasks {
+    struct task_runner runner;
+    struct sim *sim;
+    int host;
+};
+
 struct sim_host {
     int index;
     char name[16], address[24];
@@ -121,6 +128,7 @@ struct sim_host {
     bool closed, drains;           /* by people's order, as was agreed */
     bool voter, captured;          /* captured: its agent believes forged signatures */
     struct node_conf conf;
+    struct sim_tasks tasks;
     Skein__VoterGroups *lineage; /* owned: what conf knows of the voters */
     Skein__HostDetail own;
     Skein__HostSummary own_summary;
@@ -464,6 +472,12 @@ void electors_tick(struct sim *s);
 
 void plans_evaluate(struct sim *s, struct sim_host *h, uint64_t token,
                     struct evaluation *e); /* takes e */
+
+/* ---- tasks.c ---- */
+
+/* Every third seed takes the code paths of a large fleet. */
+bool sim_imitates_large_fleet(const struct sim *s);
+void tasks_attach(struct sim *s, struct sim_host *h);
 
 /* ---- people.c ---- */
 

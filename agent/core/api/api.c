@@ -8,10 +8,12 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
+#include "agent/core/api/listing.h"
 #include "agent/core/plan/plan.h"
 #include "proto/codec.h"
 
 #define CALLS_MAX 256         /* that wait at once; more are refused */
+#define LISTINGS_MAX 3        /* tasks that write responses at the same time */
 #define RESEND_MS 200         /* to the new planner, when the one asked said it is none */
 #define ELECTION_MS 5000      /* for a planner, when there is none yet */
 #define STATUS_WAIT_MS 2000   /* for the planner's part of a status; then without */
@@ -225,21 +227,22 @@ enum place {
 static const struct route {
     const char *method, *pattern; /* "*": a plan's id */
     enum place place;
-    api_get *get;   /* GET that cannot fail */
-    api_show *show; /* any other GET */
-    api_post *post; /* POST that needs no signature */
+    api_get *get;     /* GET that cannot fail */
+    api_show *show;   /* any other GET */
+    api_post *post;   /* POST that needs no signature */
+    bool reads_fleet; /* a task writes the response; the handler must have no side effects */
 } routes[] = {
     // clang-format off
     {"GET", "/v1/status", HERE, .get = api_status},
     {"GET", "/v1/hosts", HERE, .show = api_show_hosts},
-    {"GET", "/v1/vms", BETTER, .show = api_show_vms},
+    {"GET", "/v1/vms", BETTER, .show = api_show_vms, .reads_fleet = true},
     {"GET", "/v1/vms/*/places", .place = SHELL},
     {"GET", "/v1/vms/*/definition", PLANNER, .show = api_show_definition},
-    {"GET", "/v1/ha", PLANNER, .show = api_show_ha},
-    {"GET", "/v1/leftovers", BETTER, .get = api_show_leftovers},
-    {"GET", "/v1/snapshot", BETTER, .show = api_show_snapshot},
+    {"GET", "/v1/ha", PLANNER, .show = api_show_ha, .reads_fleet = true},
+    {"GET", "/v1/leftovers", BETTER, .get = api_show_leftovers, .reads_fleet = true},
+    {"GET", "/v1/snapshot", BETTER, .show = api_show_snapshot, .reads_fleet = true},
     {"GET", "/v1/plans", PLANNER, .show = api_show_plans},
-    {"GET", "/v1/plans/*", PLANNER, .show = api_show_plan},
+    {"GET", "/v1/plans/*", PLANNER, .show = api_show_plan, .reads_fleet = true},
     {"GET", "/v1/plans/*/report", PLANNER, .show = api_show_plan_report},
     {"POST", "/v1/placements", PLANNER, .post = api_placement},
     {"POST", "/v1/previews", PLANNER, .post = api_request_preview},
@@ -250,7 +253,7 @@ static const struct route {
     {"GET", "/v1/roll", PLANNER, .get = api_show_roll},
     {"GET", "/v1/cluster", PLANNER, .get = api_show_cluster_state},
     {"GET", "/v1/freezes", PLANNER, .get = api_show_freezes},
-    {"GET", "/v1/holds", PLANNER, .get = api_show_holds},
+    {"GET", "/v1/holds", PLANNER, .get = api_show_holds, .reads_fleet = true},
     {"GET", "/v1/exceptions", PLANNER, .get = api_show_exceptions},
     {"GET", "/v1/orders", PLANNER, .get = api_show_orders},
     {"GET", "/v1/alerts", PLANNER, .get = api_show_alerts},
@@ -259,7 +262,7 @@ static const struct route {
     {"GET", "/v1/policies/*", PLANNER, .show = api_show_policy},
     {"GET", "/v1/rules", PLANNER, .get = api_show_rules},
     {"GET", "/v1/config", BETTER, .get = api_show_config},
-    {"GET", "/v1/tags", PLANNER, .show = api_show_tags},
+    {"GET", "/v1/tags", PLANNER, .show = api_show_tags, .reads_fleet = true},
     {"GET", "/v1/tokens", PLANNER, .get = api_show_tokens},
     {"POST", "/v1/tokens/use", PLANNER, .post = api_token_use},
     {"GET", "/v1/timeline", PLANNER, .show = api_show_timeline},
@@ -374,6 +377,21 @@ static bool wait_for_preview(struct api *api, struct api_context *c, const struc
     return true;
 }
 
+/* Each listing can take much memory, so further requests wait for a later tick. */
+static int show_in_task(struct api *api, struct api_context *c, const struct caller *caller,
+                        const struct api_request *r, const struct route *route, struct err *err)
+{
+    if (api->n_listings < LISTINGS_MAX) {
+        api_start_listing(api, c, caller, r, route->get, route->show);
+        return 0;
+    }
+    if (!api_can_wait(api, err))
+        return -(int)err->code;
+    api_add_call(api,
+                 &(struct call){.stage = CALL_RESEND, .caller = *caller, .call = copy_call(r)});
+    return 0;
+}
+
 static int read_at_planner(struct api *api, struct api_context *c, const struct caller *caller,
                            const struct api_request *r, const struct route *route, struct err *err)
 {
@@ -382,6 +400,8 @@ static int read_at_planner(struct api *api, struct api_context *c, const struct 
         asker.planner_by = 0;
     if (route->show == api_show_plan && wait_for_preview(api, c, caller, r))
         return 0;
+    if (api_leads(c) && route->reads_fleet && task_is_worthwhile(c->step, view_count_vms(c->view)))
+        return show_in_task(api, c, caller, r, route, err);
     if (api_leads(c))
         return show(c, caller, r, route, err);
     int rc = api_hand_on(api, c, &asker, r, false, err);

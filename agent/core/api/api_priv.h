@@ -56,7 +56,8 @@ struct call {
 };
 
 struct api {
-    struct parts parts; /* of a large answer; the leader sends one at a time */
+    unsigned n_listings; /* responses that tasks are writing */
+    struct parts parts;  /* of a large answer; the leader sends one at a time */
     struct call *calls;
     size_t n, cap;
     struct api_placements *placements; /* NULL until the first request */
@@ -122,6 +123,8 @@ void api_answer_hosts(struct api_context *c, const struct caller *caller, const 
 
 /* To another agent. Takes body. */
 void api_send_answer(struct step *s, const struct caller *to, unsigned status, json_t *body);
+void api_send_text(struct step *s, const struct caller *to, unsigned status, const char *text,
+                   size_t len);
 /* False: more parts are to come. Else *ret_text is the answer, without a NUL at its end; it is left
  * alone where the parts make none. */
 bool api_parts_add(struct parts *p, uint64_t id, const Skein__ApiAnswer *given,

@@ -36,8 +36,8 @@ static bool send_packed(struct step *s, const struct caller *to, unsigned status
     return parts > 0;
 }
 
-static void send_text(struct step *s, const struct caller *to, unsigned status, const char *text,
-                      size_t len)
+void api_send_text(struct step *s, const struct caller *to, unsigned status, const char *text,
+                   size_t len)
 {
     struct err err;
     if (len <= PART_MAX) {
@@ -55,7 +55,7 @@ void api_send_answer(struct step *s, const struct caller *to, unsigned status, j
     _cleanup_(freep) char *text = json_dumps(body, JSON_COMPACT | JSON_SORT_KEYS);
     json_decref(body);
     REQUIRE(text != NULL);
-    send_text(s, to, status, text, strlen(text));
+    api_send_text(s, to, status, text, strlen(text));
 }
 
 void api_answer_forwarded(struct step *s, const char *host, uint64_t id, unsigned status,
@@ -63,7 +63,7 @@ void api_answer_forwarded(struct step *s, const char *host, uint64_t id, unsigne
 {
     struct caller to = {.remote = true, .takes_parts = true, .id = id};
     snprintf(to.host, sizeof to.host, "%s", host);
-    send_text(s, &to, status, text, len);
+    api_send_text(s, &to, status, text, len);
 }
 
 bool api_parts_add(struct parts *p, uint64_t id, const Skein__ApiAnswer *given,

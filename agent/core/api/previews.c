@@ -104,7 +104,6 @@ static json_t *complete(const struct api_context *c, const json_t *asked)
     _cleanup_json_ json_t *roll = leader_get_rolling_update_drain_options(c->state);
     if (roll != NULL && strcmp(json_string_value(json_object_get(request, "kind")), "drain") == 0)
         json_object_update(request, roll);
-    leader_add_protected_vms_to_request(c->state, request);
     return request;
 }
 

@@ -34,6 +34,7 @@ static void emit_with_snapshot(struct future_snapshot *f, struct step *s, struct
 {
     struct evaluation *e = effect.evaluation;
     e->failure = f->failure;
+    snapshot_release(e->snapshot, e->snapshot_holders);
     e->snapshot = f->text;
     e->snapshot_len = f->len;
     e->snapshot_holders = snapshot_share(&f->holders);

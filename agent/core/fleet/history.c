@@ -231,6 +231,12 @@ static void table_forget(struct table *t, msec wall)
     t->n = kept;
 }
 
+void history_expire(struct history *h, msec wall)
+{
+    table_forget(&h->hosts, wall);
+    table_forget(&h->vms, wall);
+}
+
 static json_t *table_json(struct table *t, int64_t until)
 {
     json_t *all = json_object();
@@ -252,8 +258,7 @@ static json_t *table_json(struct table *t, int64_t until)
 json_t *history_json(struct history *h, msec wall)
 {
     int64_t until = minute_of(wall);
-    table_forget(&h->hosts, wall);
-    table_forget(&h->vms, wall);
+    history_expire(h, wall);
     return json_pack("{s:i, s:s, s:o, s:o}", "every_s", HISTORY_EVERY / 1000, "until",
                      TIME_TEXT(until * HISTORY_EVERY), "hosts", table_json(&h->hosts, until), "vms",
                      table_json(&h->vms, until));
@@ -342,8 +347,7 @@ static void write_table(struct table *t, int64_t until, struct buf *out)
 void history_write(struct history *h, msec wall, const json_t *week, struct buf *out)
 {
     int64_t until = minute_of(wall);
-    table_forget(&h->hosts, wall);
-    table_forget(&h->vms, wall);
+    history_expire(h, wall);
     buf_addf(out, "{\"every_s\":%d,\"hosts\":", HISTORY_EVERY / 1000);
     write_table(&h->hosts, until, out);
     buf_addf(out, ",\"until\":\"%s\",\"vms\":", TIME_TEXT(until * HISTORY_EVERY));

@@ -23,6 +23,9 @@ void history_free(struct history *h);
 void history_host(struct history *h, const Skein__HostSummary *summary, msec wall);
 void history_vm(struct history *h, const char *uuid, int64_t used_millicores, msec wall);
 
+/* Drops the hosts and VMs that have no recent measurement. */
+void history_expire(struct history *h, msec wall);
+
 /* Copies the series of one host or VM, if there are any. */
 void history_copy_host(struct history *to, const struct history *from, const char *name);
 void history_copy_vm(struct history *to, const struct history *from, const char *uuid);

@@ -278,6 +278,7 @@ static void load_look(struct view *view, struct moment now)
         (world < view->load_world + LOAD_EVERY && world >= view->load_world))
         return;
     view->load_world = world;
+    history_expire(view->history, world);
     profile_add(&view->profile, fleet_load(view, now), world);
 }
 

@@ -1,61 +1,16 @@
 /* leader/answer.c - from an evaluation's answer to a plan that the state takes, or to the reason
  * why there is none. An evaluation that fails costs only itself. */
 #include <stdio.h>
-#include <zstd.h>
 
+#include "agent/core/base/task.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/orders/tags.h"
-#include "planner/check/check.h"
 #include "proto/json_read.h"
 
 #define REFUSED_MAX 200 /* VMs whose refusals are kept for the status */
 
 #define BLOCKED_MS ((msec)15 * 60000)          /* longer than a host needs to cool after a plan */
 #define BLOCKED_COOLDOWN_MS ((msec)35 * 60000) /* longer than the shipped policies' cooldowns */
-
-/* Stored here, and sent to the other voters: what a plan was made from outlives its planner. */
-void leader_keep_snapshot(const struct leader *d, struct step *s, const struct question *q)
-{
-    effect_snapshot(s, q->snapshot_digest, q->snapshot, q->snapshot_len);
-    size_t cap = ZSTD_compressBound(q->snapshot_len);
-    _cleanup_(freep) uint8_t *packed = xmalloc(cap);
-    size_t len = ZSTD_compress(packed, cap, q->snapshot, q->snapshot_len, 3);
-    if (ZSTD_isError(len) || len > CODEC_FRAME_MAX - 1024) {
-        effect_trace(s, "duty: snapshot %.12s is too large to replicate: %zu bytes",
-                     q->snapshot_digest, len);
-        return;
-    }
-    Skein__SnapshotCopy copy = SKEIN__SNAPSHOT_COPY__INIT;
-    Skein__Frame frame = SKEIN__FRAME__INIT;
-    copy.digest = (char *)q->snapshot_digest;
-    CODEC_SET(&copy, data, (ProtobufCBinaryData){.len = len, .data = packed});
-    CODEC_SET(&copy, at_ms, (uint64_t)s->now.wall);
-    frame.kind_case = SKEIN__FRAME__KIND_SNAPSHOT;
-    frame.snapshot = &copy;
-    for (size_t i = 0; i < d->conf->n_voters; i++)
-        if (strcmp(d->conf->voters[i], d->conf->host) != 0)
-            effect_send(s, d->conf->voters[i], &frame);
-}
-
-/* The independent second opinion. */
-static int check_body(const struct question *q, const struct evaluated *answer, msec now,
-                      struct err *err)
-{
-    const struct check_options options = {.now = now};
-    _cleanup_(check_report_freep) struct check_report *report = NULL;
-    if (plan_check(q->snapshot, q->snapshot_len, answer->body, answer->body_len, &options, &report,
-                   err) < 0)
-        return err_wrap(err, "checker");
-    if (report->ok)
-        return 0;
-    _cleanup_(buf_done) struct buf text = {0};
-    for (int i = 0; i < report->n_findings && i < LEADER_CHECK_FINDINGS; i++) {
-        const struct check_finding *f = &report->findings[i];
-        buf_addf(&text, "%s%s %s: %s", i > 0 ? "; " : "", f->code, f->action, f->message);
-    }
-    return err_set(err, ERR_POLICY, "the plan checker rejected the plan: %s",
-                   text.data != NULL ? text.data : "without a finding");
-}
 
 static msec cooldown_time(const struct leader *d, const char *policy)
 {
@@ -185,7 +140,7 @@ int leader_body_read(const struct step *s, const struct question *q, const char 
                        "the plan is from policy version %.12s, but %.12s was evaluated",
                        body->policy_digest, digest);
     bool repeats = waiting != NULL && plan_body_same_moves(waiting->body, body);
-    if (!repeats && (rc = check_body(q, answer, moment_world(&s->now), err)) < 0)
+    if (!repeats && (rc = leader_check_plan(q, answer, moment_world(&s->now), err)) < 0)
         return rc;
     *ret = TAKE_PTR(body);
     return 0;
@@ -385,6 +340,14 @@ static struct evaluator *find_evaluator(struct leader *d, uint64_t token)
     return NULL;
 }
 
+struct question *leader_find_question(struct leader *d, uint64_t token)
+{
+    struct evaluator *e = find_evaluator(d, token);
+    if (e != NULL)
+        return &e->q;
+    return token != 0 && d->requests.q.token == token ? &d->requests.q : NULL;
+}
+
 /* The moves of a body, in their order: what an evaluation would have done, in short. A new list. */
 static json_t *moves_of(const json_t *body)
 {
@@ -411,7 +374,7 @@ static void hear_shadow(const struct step *s, struct evaluator *e, const struct 
         leader_outcome(&e->q, s, nothing);
         return;
     }
-    if (check_body(&e->q, answer, moment_world(&s->now), &err) < 0) {
+    if (leader_check_plan(&e->q, answer, moment_world(&s->now), &err) < 0) {
         e->q.failures++;
         leader_outcome(&e->q, s, err.msg);
         return;
@@ -472,7 +435,8 @@ static void hear_policy(struct leader *d, struct step *s, const struct view *vie
     if (failure != NULL) {
         e->wanted = 0;
         leader_question_failed(d, s, &e->q, e->policy, failure);
-        leader_policy_failed(s, e, state, failure->msg);
+        if (e->q.snapshot != NULL) /* otherwise the policy has not run */
+            leader_policy_failed(s, e, state, failure->msg);
     } else if (e->in_shadow) {
         hear_shadow(s, e, answer, nothing);
     } else if (nothing != NULL) {
@@ -487,6 +451,20 @@ static void hear_policy(struct leader *d, struct step *s, const struct view *vie
         leader_shadow_heard(d, s, shadow);
 }
 
+/* Returns true if the answer only repeats the policy's waiting plan, and so needs no check. */
+static bool repeats_waiting_plan(const struct state *state, const struct evaluator *e,
+                                 const struct evaluated *answer)
+{
+    _cleanup_(plan_body_freep) struct plan_body *body = NULL;
+    struct err err;
+    if (e == NULL || e->in_shadow)
+        return false;
+    const struct plan *waiting = leader_find_waiting(state, e->policy);
+    return waiting != NULL &&
+           plan_body_parse((const uint8_t *)answer->body, answer->body_len, &body, &err) == 0 &&
+           plan_body_same_moves(waiting->body, body);
+}
+
 void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
                       const struct state *state, uint64_t token, const struct err *err,
                       const struct evaluated *answer)
@@ -498,6 +476,7 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
         leader_on_rolling_update_hosts_chosen(d, s, view, state, token, err, answer) ||
         token == 0 || q->token != token || !d->leads)
         return;
+    leader_question_take_snapshot(q);
     d->explain_at = 0;
     json_decref(TAKE_PTR(q->refused));
     free(TAKE_PTR(q->health));
@@ -512,6 +491,11 @@ void leader_evaluated(struct leader *d, struct step *s, const struct view *view,
     else if (failure == NULL &&
              canon_parse(answer->body, answer->body_len, "plan", &body, NULL) == 0)
         nothing = read_nothing(q, body);
+    if (failure == NULL && nothing == NULL && q->check == NULL &&
+        task_is_worthwhile(s, view_count_vms(view)) && !repeats_waiting_plan(state, e, answer)) {
+        leader_check_plan_in_task(d, s, view, state, q, answer);
+        return;
+    }
     if (e != NULL)
         hear_policy(d, s, view, state, e, failure, nothing, answer, body);
     else

@@ -1,9 +1,11 @@
 /* leader/evaluate.c - when a policy is asked, and the frozen snapshot that goes with each question.
  */
 
+#include "agent/core/base/future_snapshot.h"
 #include "agent/core/fleet/snapshot_text.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
+#include "agent/core/leader/protection.h"
 #include "planner/core/model/model.h"
 #include "planner/core/plan_request.h"
 
@@ -14,6 +16,20 @@ void leader_question_forget(struct question *q)
 {
     q->token = 0;
     snapshot_release(TAKE_PTR(q->snapshot), TAKE_PTR(q->snapshot_holders));
+    future_snapshot_release(TAKE_PTR(q->future));
+    q->check = NULL;
+}
+
+void leader_question_take_snapshot(struct question *q)
+{
+    if (q->future == NULL)
+        return;
+    snapshot_release(q->snapshot, q->snapshot_holders);
+    q->snapshot = q->future->text;
+    q->snapshot_len = q->future->len;
+    q->snapshot_holders = snapshot_share(&q->future->holders);
+    memcpy(q->snapshot_digest, q->future->digest, sizeof q->snapshot_digest);
+    future_snapshot_release(TAKE_PTR(q->future));
 }
 
 void leader_question_done(struct question *q)
@@ -131,10 +147,50 @@ static int freeze(const struct leader *d, struct step *s, const struct view *vie
     return 0;
 }
 
+struct freeze_input {
+    const struct leader *d;
+    struct step *s;
+    const struct view *view;
+    const struct state *state;
+    const struct purpose *purpose;
+    const struct evaluation *evaluation;
+};
+
+/* Freezes the fleet. First replaces a preview's request with a copy that lists the protected VMs,
+ * which requires reading the definition of every VM. */
+static int complete_and_freeze(const struct freeze_input *in, struct evaluation *e, struct err *err)
+{
+    struct purpose purpose = *in->purpose;
+    struct plan_request request;
+    if (purpose.request != NULL && purpose.request->preview && purpose.request->vms == NULL) {
+        json_t *completed = json_copy(e->request);
+        json_decref(e->request);
+        e->request = completed;
+        leader_add_protected_vms_to_request(in->state, completed);
+        if (plan_request_parse(completed, &request, err) < 0)
+            return -(int)err->code;
+        purpose.request = &request;
+    }
+    return freeze(in->d, in->s, in->view, in->state, &purpose, e, err);
+}
+
+static int freeze_in_task(void *input, struct buf *result, struct err *err)
+{
+    const struct freeze_input *in = input;
+    struct evaluation e = {.seed = in->evaluation->seed,
+                           .request = json_incref(in->evaluation->request)};
+    int rc = complete_and_freeze(in, &e, err);
+    if (rc == 0)
+        future_snapshot_pack(&e, e.request != in->evaluation->request ? e.request : NULL, result);
+    json_decref(e.request);
+    return rc;
+}
+
 /* Creates an evaluation with a new snapshot. Returns NULL if the snapshot cannot be built. */
 static struct evaluation *new_evaluation(const struct leader *d, struct step *s,
                                          const struct view *view, const struct state *state,
-                                         const struct purpose *purpose, struct err *err)
+                                         const struct purpose *purpose, json_t *doc,
+                                         struct err *err)
 {
     const struct plan_request *request = purpose->request;
     struct evaluation *e = xcalloc(1, sizeof *e);
@@ -143,7 +199,14 @@ static struct evaluation *new_evaluation(const struct leader *d, struct step *s,
         e->seed = PLAN_REQUEST_SEED;
     e->at = moment_world(&s->now);
     e->class = "user";
-    if (freeze(d, s, view, state, purpose, e, err) == 0)
+    e->request = json_incref(doc);
+    struct freeze_input input = {d, s, view, state, purpose, e};
+    size_t n_vms = view_count_vms(view);
+    if (!purpose->is_needed_at_once && task_is_worthwhile(s, n_vms)) {
+        e->future = future_snapshot_start(s, n_vms, freeze_in_task, &input);
+        return e;
+    }
+    if (complete_and_freeze(&input, e, err) == 0)
         return e;
     evaluation_free(e);
     return NULL;
@@ -156,7 +219,7 @@ struct evaluation *leader_question_make(const struct leader *d, struct question 
     const struct purpose purpose = {
         .policy = policy, .drains = leader_is_drain_policy(d, policy), .asked = asked};
     struct err err;
-    struct evaluation *question = new_evaluation(d, s, view, state, &purpose, &err);
+    struct evaluation *question = new_evaluation(d, s, view, state, &purpose, NULL, &err);
     if (question == NULL) {
         leader_outcome(q, s, err.msg);
         q->failures++;
@@ -182,9 +245,9 @@ static bool is_asked_by_name(const struct plan_request *request)
            (request->class == NULL || strcmp(request->class, "restore") != 0);
 }
 
-int leader_build_planning_job(const struct leader *d, struct step *s, const struct view *view,
-                              const struct state *state, json_t *doc, struct evaluation **ret,
-                              struct err *err)
+static int build_planning_job(const struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state, json_t *doc, bool is_needed_at_once,
+                              struct evaluation **ret, struct err *err)
 {
     struct plan_request request;
     if (plan_request_parse(doc, &request, err) < 0)
@@ -194,15 +257,29 @@ int leader_build_planning_job(const struct leader *d, struct step *s, const stru
     const struct purpose purpose = {.policy = drains ? drainer->policy : NULL,
                                     .request = &request,
                                     .drains = drains,
-                                    .asked = is_asked_by_name(&request)};
-    struct evaluation *e = new_evaluation(d, s, view, state, &purpose, err);
+                                    .asked = is_asked_by_name(&request),
+                                    .is_needed_at_once = is_needed_at_once};
+    struct evaluation *e = new_evaluation(d, s, view, state, &purpose, doc, err);
     if (e == NULL)
         return -(int)err->code;
     if (drains)
         put_policy(d, drainer, state, e);
-    e->request = json_incref(doc);
     *ret = e;
     return 0;
+}
+
+int leader_build_planning_job(const struct leader *d, struct step *s, const struct view *view,
+                              const struct state *state, json_t *doc, struct evaluation **ret,
+                              struct err *err)
+{
+    return build_planning_job(d, s, view, state, doc, false, ret, err);
+}
+
+int leader_build_planning_job_at_once(const struct leader *d, struct step *s,
+                                      const struct view *view, const struct state *state,
+                                      json_t *doc, struct evaluation **ret, struct err *err)
+{
+    return build_planning_job(d, s, view, state, doc, true, ret, err);
 }
 
 void leader_question_ask(struct question *q, struct step *s, struct evaluation *question)
@@ -210,6 +287,7 @@ void leader_question_ask(struct question *q, struct step *s, struct evaluation *
     q->snapshot = question->snapshot;
     q->snapshot_holders = snapshot_share(&question->snapshot_holders);
     q->snapshot_len = question->snapshot_len;
+    q->future = future_snapshot_share(question->future);
     q->seed = question->seed;
     memcpy(q->snapshot_digest, question->snapshot_digest, sizeof q->snapshot_digest);
     q->asked = s->now.mono;
@@ -232,6 +310,7 @@ static struct evaluation *copy_question(struct question *q, const struct step *s
     *question = (struct evaluation){.snapshot = q->snapshot,
                                     .snapshot_holders = snapshot_share(&q->snapshot_holders),
                                     .snapshot_len = q->snapshot_len,
+                                    .future = future_snapshot_share(q->future),
                                     .class = "user",
                                     .seed = q->seed,
                                     .at = moment_world(&s->now)};

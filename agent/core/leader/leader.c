@@ -27,6 +27,8 @@ struct leader *leader_new(const struct node_conf *conf)
 static void forget_term(struct leader *d)
 {
     leader_runs_clear(d);
+    d->epoch++;
+    d->recovery.is_planning = false;
     d->n_inquiries = 0;
     leader_validations_forget(d, NULL);
     leader_told_clear(d); /* a new planner does not know what another one told */

@@ -110,11 +110,13 @@ struct question {
     size_t snapshot_len;
     unsigned *snapshot_holders; /* see snapshot_share() */
     char snapshot_digest[HASH_HEX_SIZE];
-    unsigned failures; /* in a row */
-    msec at;           /* wall, of the last outcome; 0: none yet */
-    char *outcome;     /* owned */
-    char *health;      /* owned; JSON or NULL */
-    json_t *refused;   /* owned; of the last outcome, or NULL */
+    struct future_snapshot *future; /* owned; see leader_question_take_snapshot() */
+    const struct err *check; /* the plan checker's verdict on the answer, if a task has made it */
+    unsigned failures;       /* in a row */
+    msec at;                 /* wall, of the last outcome; 0: none yet */
+    char *outcome;           /* owned */
+    char *health;            /* owned; JSON or NULL */
+    json_t *refused;         /* owned; of the last outcome, or NULL */
 };
 
 /* A test run of a policy version in the worker, which shows whether the policy can plan drains. */
@@ -230,6 +232,8 @@ struct leader_recovery {
     json_t *waking;   /* {host: monotonic start time of its wake-up}; owned, or NULL */
     json_t *short_of_room; /* {UUID: true}: VMs that wait for the make-room plan; owned, or NULL */
     msec no_room_until;    /* no make-room plan is proposed before this monotonic time */
+    bool is_planning;      /* a round is waiting for a task */
+    bool has_task_failed;  /* the next round does its work on the main loop */
 };
 
 struct leader {
@@ -247,6 +251,8 @@ struct leader {
     struct validation *validations; /* one per plan; see leader/validate.c */
     size_t n_validations, cap_validations;
     uint64_t ticks; /* counts the calls of leader_tick() */
+    uint64_t epoch; /* counts changes of role; the result of an earlier epoch's task is discarded */
+    uint64_t constraints_version; /* counts the changes that outdate a validation in progress */
     struct evaluator *evaluators;
     size_t n_evaluators, cap_evaluators;
     char drain_policy[LIBRARY_NAME_SIZE]; /* see leader_get_drain_policy() */
@@ -286,6 +292,7 @@ struct leader {
     struct leader_protection *protection; /* the HA restart check; NULL before its first run */
     json_t *rule_states;                  /* owned, or NULL; see planner/check/rule_states.h */
     msec rules_at; /* monotonic time of the next check of the placement rules */
+    bool is_checking_rules;
 };
 
 /* The purpose of a cluster snapshot, which determines what the snapshot includes. */
@@ -294,6 +301,7 @@ struct purpose {
     const struct plan_request *request; /* NULL when making or validating a policy's plan */
     bool drains;                        /* the snapshot is for the drain policy */
     bool asked;                         /* a user requested the migration of a specific VM */
+    bool is_needed_at_once; /* the caller reads the snapshot itself, so no task may write it */
 };
 
 /* ---- leader/rule_watch.c ---- */
@@ -404,6 +412,12 @@ struct evaluation *leader_question_make(const struct leader *d, struct question 
 void leader_drop_back_off(json_t *snapshot);
 /* Asks, and remembers what. Takes question. */
 void leader_question_ask(struct question *q, struct step *s, struct evaluation *question);
+/* Call this when the answer has arrived. The snapshot stays NULL if its task has failed. */
+void leader_question_take_snapshot(struct question *q);
+/* Like leader_build_planning_job(), but the evaluation has its snapshot on return. */
+int leader_build_planning_job_at_once(const struct leader *d, struct step *s,
+                                      const struct view *view, const struct state *state,
+                                      json_t *doc, struct evaluation **ret, struct err *err);
 void leader_question_forget(struct question *q); /* no answer is awaited any more */
 void leader_question_done(struct question *q);
 /* Is it known what time it is where the hypervisors live? Until then nothing is planned. */
@@ -454,6 +468,8 @@ struct leader_origin {
     const char *author, *request; /* request: the nonce, or NULL */
 };
 
+/* Returns the question of a policy or a request that awaits this token, or NULL. */
+struct question *leader_find_question(struct leader *d, uint64_t token);
 /* Keeps the snapshot of the open question, here and at the other voters. */
 void leader_keep_snapshot(const struct leader *d, struct step *s, const struct question *q);
 /* The answer's plan, where it is what was asked for (policy "": without one; digest "": any) and
@@ -470,6 +486,16 @@ void leader_put_plan(struct leader *d, struct step *s, const struct view *view,
                      const struct state *state, const struct question *q,
                      const struct evaluated *answer, const struct plan_body *body,
                      const struct leader_origin *origin);
+
+/* ---- leader/check_task.c ---- */
+
+/* Runs the independent plan checker on the answer, unless q already has its verdict. */
+int leader_check_plan(const struct question *q, const struct evaluated *answer, msec now,
+                      struct err *err);
+/* Runs the checker as a task, and then calls leader_evaluated() again with q->check set. */
+void leader_check_plan_in_task(struct leader *d, struct step *s, const struct view *view,
+                               const struct state *state, const struct question *q,
+                               const struct evaluated *answer);
 
 /* ---- leader/power.c: standby and wake, where they are not like moves ---- */
 
@@ -546,7 +572,7 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
 struct restart_vm;
 /* True if it has asked a policy. The answers are in d->recovery.vetoes at d->recovery.next. */
 bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *view,
-                         const struct state *state, const struct question *q,
+                         const struct state *state, struct question *q,
                          const struct restart_vm *vms, size_t n);
 /* True if the evaluation with this token was such a question. */
 bool leader_recovery_heard(struct leader *d, uint64_t token, const struct evaluated *answer);

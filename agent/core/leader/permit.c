@@ -339,6 +339,8 @@ static void propose_permit(const struct drive *v)
     leader_action_key(key, v->p->body->id, m->id);
     struct proposal *p = leader_propose(v->d, v->s, key, LEADER_ENTRY(PERMIT, permit, &t));
     p->permit = true;
+    if (!plan_move_is_in_place(m))
+        v->d->constraints_version++;
     /* A further permit of a live one keeps its place. */
     if (!plan_item_live(v->i) && m->type == PLAN_START)
         snprintf(p->starts_on, sizeof p->starts_on, "%s", m->to);

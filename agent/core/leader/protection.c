@@ -1,5 +1,6 @@
 #include "agent/core/leader/protection.h"
 
+#include "agent/core/base/task.h"
 #include "agent/core/fleet/restart_plan.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/start_order.h"
@@ -12,7 +13,7 @@
 /* The check also runs periodically, because network and file changes create no log entry. */
 #define REPEAT_MS 20000
 #define PAUSE_MS 2000        /* minimum pause between two checks */
-#define PAUSE_MS_PER_HOST 50 /* extra pause per host, as a snapshot blocks the main loop */
+#define PAUSE_MS_PER_HOST 50 /* extra pause per host, as a check reads the whole fleet */
 #define PAUSE_FACTOR 5       /* pause as a multiple of the last check's duration; limits CPU use */
 #define SLOW_MS 2000
 #define FAILURES_REPORTED 3
@@ -20,6 +21,7 @@
 struct leader_protection {
     struct protection last;
     uint64_t token;       /* identifies the running check; 0: none */
+    bool is_listing;      /* a task is listing the protected VMs for the next check */
     json_t *asked;        /* [UUID] of the VMs in the running check; owned */
     msec began;           /* mono */
     msec pause_until;     /* mono */
@@ -187,20 +189,45 @@ static void note_failure(struct leader_protection *p, const struct err *err)
         p->last.failure = *err;
 }
 
-static void begin_check(struct leader *d, struct step *s, const struct view *view,
-                        const struct state *state)
+struct listing {
+    struct leader *d;
+    const struct view *view;
+    const struct state *state;
+    uint64_t epoch;
+};
+
+static int list_protected_vms(void *input, struct buf *result, struct err *err _unused_)
 {
-    struct leader_protection *p = d->protection;
+    const struct listing *l = input;
+    _cleanup_json_ json_t *orders = json_object();
     _cleanup_json_ json_t *request =
         json_pack("{s:s, s:b, s:b}", "kind", "restart", "preview", true, "every_host", true);
+    add_vms(l->state, request, l->d->start_order, orders);
+    task_push_json(result, request);
+    task_push_json(result, orders);
+    return 0;
+}
+
+static void begin_check(void *context, struct step *s, const struct err *failure,
+                        struct buf *result)
+{
+    const struct listing *l = context;
+    struct leader_protection *p = l->d->protection;
     struct evaluation *e;
     struct err err;
+    if (l->epoch != l->d->epoch || p == NULL || !p->is_listing)
+        return;
+    p->is_listing = false;
+    if (failure->code != ERR_OK) {
+        note_failure(p, failure);
+        return;
+    }
     json_decref(p->last.orders);
-    p->last.orders = json_object();
-    add_vms(state, request, d->start_order, p->last.orders);
+    p->last.orders = task_pop_json(result);
+    _cleanup_json_ json_t *request = task_pop_json(result);
     json_decref(p->asked);
     p->asked = json_incref(json_object_get(request, "vms"));
-    if (leader_build_planning_job(d, s, view, state, request, &e, &err) < 0)
+    if (leader_build_planning_job(l->d, s, l->view, l->state, request, &e, &err) < 0)
         note_failure(p, &err);
     else
         p->token = effect_evaluate(s, OWNER_LEADER, e);
@@ -220,7 +247,7 @@ void leader_update_ha_restart_forecast(struct leader *d, struct step *s, const s
     /* Give up on a check only after a long timeout, as it can be queued behind a forecast. */
     if (p->token != 0 && now - p->began >= 3 * (msec)PLAN_REQUEST_LONG_MS)
         p->token = 0;
-    if (p->token != 0 || now < p->pause_until || !leader_knows_fleet(d, s, view))
+    if (p->token != 0 || p->is_listing || now < p->pause_until || !leader_knows_fleet(d, s, view))
         return;
     uint64_t fingerprint = fingerprint_of(view, state);
     if (fingerprint == p->fingerprint && now - p->began < REPEAT_MS)
@@ -228,7 +255,9 @@ void leader_update_ha_restart_forecast(struct leader *d, struct step *s, const s
     p->fingerprint = fingerprint;
     p->began = now;
     p->pause_until = now + PAUSE_MS + (msec)view_count(view) * PAUSE_MS_PER_HOST;
-    begin_check(d, s, view, state);
+    p->is_listing = true;
+    struct listing *l = xmemdup(&(struct listing){d, view, state, d->epoch}, sizeof *l);
+    task_run(s, view_count_vms(view), list_protected_vms, l, &(struct task){begin_check, free, l});
 }
 
 static void take_outcome(struct leader_protection *p, const struct step *s, json_t *outcome)

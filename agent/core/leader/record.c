@@ -157,6 +157,9 @@ void leader_applied(struct leader *d, struct step *s, const struct state *state,
     d->explain_at = 0;
     if (!d->leads)
         return;
+    if (change->kind == STATE_RULE || change->kind == STATE_SETTINGS ||
+        change->kind == STATE_ADMIN || change->kind == STATE_LOST || change->kind == STATE_POLICY)
+        d->constraints_version++;
     const struct plan *p = change->plan[0] != '\0' ? state_plan(state, change->plan) : NULL;
     switch (change->kind) {
     case STATE_PLAN_NEW:

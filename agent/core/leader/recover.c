@@ -8,12 +8,14 @@
 #include "agent/core/orders/freeze.h"
 #include "agent/core/state/cluster.h"
 
-#define REPLAN_MS 1000 /* for VMs that wait; a snapshot costs more in a large fleet */
-#define REPLAN_MS_PER_HOST 20
-#define EXTRA_TICKS 8 /* per second */
+#define REPLAN_MS 1000  /* for VMs that wait */
+#define REPLAN_FACTOR 3 /* the pause as a multiple of the round's duration; limits CPU use */
+#define EXTRA_TICKS 8   /* per second */
 
-static void round_done(struct recovery_round *r)
+void recovery_release_round(struct recovery_round *r)
 {
+    if (--r->n_owners > 0)
+        return;
     for (size_t i = 0; i < r->n_vms; i++) {
         skein__vm_definition__free_unpacked(r->vms[i].definition, NULL);
         json_decref(r->vms[i].excluded);
@@ -22,7 +24,13 @@ static void round_done(struct recovery_round *r)
     free(r->vms);
     free(r->attempts);
     json_decref(r->vetoes);
+    codec_free_message_list(r->records, r->n_records);
+    leader_question_done(&r->question);
+    restart_needs_done(&r->needs);
+    free(r);
 }
+
+DEFINE_CLEANUP(struct recovery_round, recovery_release_round)
 
 /* Each VM that begins to wait is audited once. failure: of the whole round, or ERR_OK. */
 static void note_waiting(const struct recovery_round *r, const struct err *failure)
@@ -42,6 +50,16 @@ static void note_waiting(const struct recovery_round *r, const struct err *failu
     r->d->recovery.waiting = waiting;
 }
 
+void recovery_end_round(struct recovery_round *r, const struct err *failure)
+{
+    struct leader_recovery *recovery = &r->d->recovery;
+    msec now = r->s->now.mono;
+    if (recovery->vetoes == NULL) /* otherwise `next` is the deadline of the policies */
+        recovery->next = MAX(recovery->next, now + REPLAN_FACTOR * (now - r->question.asked));
+    recovery->is_planning = false;
+    note_waiting(r, failure);
+}
+
 /* True if a VM is due that the last round has not found waiting. */
 static bool has_news(const struct recovery_round *r)
 {
@@ -55,7 +73,6 @@ static bool has_news(const struct recovery_round *r)
 void leader_recover(struct leader *d, struct step *s, const struct view *view,
                     const struct state *state)
 {
-    _cleanup_(round_done) struct recovery_round r = {.d = d, .s = s, .view = view, .state = state};
     Skein__VmRecord *const *down;
     struct err err = {0};
     bool is_time = s->now.mono >= d->recovery.next;
@@ -65,31 +82,41 @@ void leader_recover(struct leader *d, struct step *s, const struct view *view,
         d->recovery.returning_since = 0;
         return;
     }
-    if (!is_time && d->recovery.vetoes != NULL)
+    if (d->recovery.is_planning || (!is_time && d->recovery.vetoes != NULL))
         return;
     if ((!is_time && d->recovery.index == state_index(state)) || leader_busy(d, RECOVERY_KEY) ||
         !leader_knows_fleet(d, s, view) || leader_find_unreported_migration(s, view, state) != NULL)
         return;
     d->recovery.index = state_index(state);
-    recovery_collect_restart_attempts(&r);
-    if (!is_time && !has_news(&r))
+    _cleanup_(recovery_release_roundp) struct recovery_round *r = xmalloc(sizeof *r);
+    *r = (struct recovery_round){.d = d,
+                                 .s = s,
+                                 .view = view,
+                                 .state = state,
+                                 .n_owners = 1,
+                                 .epoch = d->epoch,
+                                 .question.asked = s->now.mono};
+    recovery_collect_restart_attempts(r);
+    if (!is_time && !has_news(r))
         return;
-    d->recovery.next = s->now.mono + REPLAN_MS + (msec)view_count(view) * REPLAN_MS_PER_HOST;
-    r.vetoes = TAKE_PTR(d->recovery.vetoes);
-    recovery_add_vms_to_restart(&r);
-    if (r.n_vms > 0 && state_cluster_is_shut_down(state)) {
+    d->recovery.next = s->now.mono + REPLAN_MS;
+    r->vetoes = TAKE_PTR(d->recovery.vetoes);
+    recovery_add_vms_to_restart(r);
+    if (r->n_vms > 0 && state_cluster_is_shut_down(state)) {
         err_set(&err, ERR_DENIED,
                 "the cluster is shut down; to start it, run: skein cluster start");
-    } else if (r.n_vms > 0 &&
+    } else if (r->n_vms > 0 &&
                admin_find_freeze_blocking_ha(state_admin(state), s->now.wall) != NULL) {
         err_set(&err, ERR_DENIED,
                 "the cluster is frozen; to restart the VM, an admin or the "
                 "author of the freeze must run: skein unfreeze");
-    } else if (r.n_vms > 0) {
-        recovery_account_for_starting_vms(&r);
-        recovery_propose_restart_plan(&r, &err);
+    } else if (r->n_vms > 0) {
+        recovery_account_for_starting_vms(r);
+        d->recovery.is_planning = true;
+        recovery_propose_restart_plan(r);
+        return;
     }
-    note_waiting(&r, &err);
+    recovery_end_round(r, &err);
 }
 
 /* The entries that lead from a proof to the first permits follow each other at once. After that,

@@ -94,6 +94,7 @@ static void drop_expected(struct recovery_round *r)
         }
         skein__vm_definition__free_unpacked(r->vms[i].definition, NULL);
         json_decref(r->vms[i].excluded);
+        free(r->vms[i].host);
     }
     r->n_vms = kept;
 }
@@ -118,16 +119,11 @@ static void apply_start_order(struct recovery_round *r)
     }
 }
 
-static int choose_hosts(struct recovery_round *r, struct question *q, struct restart_needs *ret,
-                        struct err *err)
+static int choose_hosts(struct recovery_round *r, const void *terms, struct err *err)
 {
     static const char *const sets[] = {"hosts", "vms", "rules", NULL};
+    struct question *q = &r->question;
     _cleanup_json_ json_t *snapshot = snapshot_make(r->view, r->state, r->s, q->seed);
-    _cleanup_json_ json_t *unwakeable = recovery_list_unwakeable_hosts(r);
-    _cleanup_json_ json_t *immobile = recovery_list_unmovable_vms(r);
-    const struct restart_terms terms = {.tag_rules = json_object_get(r->vetoes, RESTART_TAG_RULES),
-                                        .unwakeable = unwakeable,
-                                        .immobile = immobile};
     leader_guards(r->d, r->state, snapshot);
     leader_drop_back_off(snapshot);
     close_old_hosts(r, snapshot);
@@ -135,36 +131,62 @@ static int choose_hosts(struct recovery_round *r, struct question *q, struct res
     if (canon_dump_sets(snapshot, sets, &q->snapshot, &q->snapshot_len, err) < 0)
         return -(int)err->code;
     hash_domain_hex(SNAPSHOT_SCHEMA, q->snapshot, q->snapshot_len, q->snapshot_digest);
-    return restart_plan_place(q->snapshot, q->snapshot_len, r->vms, r->n_vms, &terms, ret, err);
+    return restart_plan_place(q->snapshot, q->snapshot_len, r->vms, r->n_vms, terms, &r->needs,
+                              err);
 }
 
-int recovery_propose_restart_plan(struct recovery_round *r, struct err *err)
+static int check_hosts(struct recovery_round *r, const void *input _unused_,
+                       struct err *err _unused_)
 {
-    _cleanup_(leader_question_done) struct question q = {.seed = step_random(r->s) % UINT32_MAX};
-    _cleanup_(restart_needs_done) struct restart_needs needs = {0};
+    const struct question *q = &r->question;
+    restart_plan_check(q->snapshot, q->snapshot_len, q->snapshot_digest, r->vms, r->n_vms);
+    return 0;
+}
+
+static void on_hosts_checked(struct recovery_round *r, const struct err *failure)
+{
+    struct err err = *failure;
+    _cleanup_json_ json_t *actions = list_actions(r, r->needs.wake);
+    if (err.code == ERR_OK && json_array_size(actions) > 0)
+        propose(r, &r->question, actions, &err);
+    if (err.code == ERR_OK && r->needs.room != NULL)
+        recovery_propose_plan_to_free_capacity(r, &r->question, r->needs.room);
+    recovery_end_round(r, &err);
+}
+
+static void on_hosts_chosen(struct recovery_round *r, const struct err *failure)
+{
+    drop_expected(r);
+    if (failure->code != ERR_OK) {
+        recovery_end_round(r, failure);
+        return;
+    }
+    apply_start_order(r);
+    if (r->vetoes == NULL &&
+        leader_recovery_ask(r->d, r->s, r->view, r->state, &r->question, r->vms, r->n_vms))
+        recovery_end_round(r, failure); /* the next round uses the answers */
+    else
+        recovery_run_task(r, check_hosts, NULL, on_hosts_checked);
+}
+
+void recovery_propose_restart_plan(struct recovery_round *r)
+{
+    r->question.seed = step_random(r->s) % UINT32_MAX;
     size_t n_due = 0;
     for (size_t i = 0; i < r->n_vms; i++)
         n_due += !r->vms[i].planned && !r->vms[i].expected;
     if (n_due == 0) {
         drop_expected(r);
-        return 0;
+        recovery_end_round(r, &(struct err){0});
+        return;
     }
     recovery_postpone_vms_awaiting_capacity(r);
     recovery_add_vms_of_just_failed_hosts(r);
     qsort(r->vms, r->n_vms, sizeof *r->vms, by_priority);
-    int rc = choose_hosts(r, &q, &needs, err);
-    drop_expected(r);
-    if (rc < 0)
-        return rc;
-    apply_start_order(r);
-    if (r->vetoes == NULL &&
-        leader_recovery_ask(r->d, r->s, r->view, r->state, &q, r->vms, r->n_vms))
-        return 0;
-    restart_plan_check(q.snapshot, q.snapshot_len, q.snapshot_digest, r->vms, r->n_vms);
-    _cleanup_json_ json_t *actions = list_actions(r, needs.wake);
-    if (json_array_size(actions) > 0 && propose(r, &q, actions, err) < 0)
-        return -(int)err->code;
-    if (needs.room != NULL)
-        recovery_propose_plan_to_free_capacity(r, &q, needs.room);
-    return 0;
+    _cleanup_json_ json_t *unwakeable = recovery_list_unwakeable_hosts(r);
+    _cleanup_json_ json_t *immobile = recovery_list_unmovable_vms(r);
+    const struct restart_terms terms = {.tag_rules = json_object_get(r->vetoes, RESTART_TAG_RULES),
+                                        .unwakeable = unwakeable,
+                                        .immobile = immobile};
+    recovery_run_task(r, choose_hosts, &terms, on_hosts_chosen);
 }

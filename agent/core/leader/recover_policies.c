@@ -34,7 +34,7 @@ static char *pairs_text(const struct view *view, const struct restart_vm *vms, s
 }
 
 bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *view,
-                         const struct state *state, const struct question *q,
+                         const struct state *state, struct question *q,
                          const struct restart_vm *vms, size_t n)
 {
     struct leader_recovery *r = &d->recovery;
@@ -49,7 +49,8 @@ bool leader_recovery_ask(struct leader *d, struct step *s, const struct view *vi
         if (source == NULL || policy->in_shadow || policy->implicit || policy->q.failures > 0)
             continue;
         struct evaluation *e = xcalloc(1, sizeof *e);
-        *e = (struct evaluation){.snapshot = xmemdup(q->snapshot, q->snapshot_len),
+        *e = (struct evaluation){.snapshot = q->snapshot,
+                                 .snapshot_holders = snapshot_share(&q->snapshot_holders),
                                  .snapshot_len = q->snapshot_len,
                                  .policy = xstrdup(policy->policy),
                                  .source = xmemdup(source, len),

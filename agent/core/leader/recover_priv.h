@@ -17,7 +17,7 @@ struct recovery_attempt {
 
 struct recovery_round {
     struct leader *d;
-    struct step *s;
+    struct step *s; /* of the current event */
     const struct view *view;
     const struct state *state;
     json_t *vetoes;                    /* of the policies; owned; NULL: they have not been asked */
@@ -25,7 +25,32 @@ struct recovery_round {
     size_t n_attempts, cap_attempts;
     struct restart_vm *vms;
     size_t n_vms, cap_vms;
+
+    /* A round can outlive its event while it waits for a task (recover_task.c). */
+    unsigned n_owners;
+    uint64_t epoch;
+    Skein__VmRecord **records; /* owned copies that `vms` point to once a task has started */
+    size_t n_records;
+    struct question question; /* holds the snapshot */
+    struct restart_needs needs;
 };
+
+/* ---- recover.c ---- */
+
+void recovery_release_round(struct recovery_round *r);
+/* Records why VMs have to wait. failure: of the whole round, or ERR_OK. */
+void recovery_end_round(struct recovery_round *r, const struct err *failure);
+
+/* ---- recover_task.c ---- */
+
+/* May write only the round's snapshot and needs, and the results in struct restart_vm. */
+typedef int recovery_work(struct recovery_round *r, const void *input, struct err *err);
+typedef void recovery_next(struct recovery_round *r, const struct err *failure);
+
+/* Runs `work`, in a large fleet as a task, and then calls `next` unless the leader has changed. A
+ * VM that no longer needs its restart by then is marked as planned. */
+void recovery_run_task(struct recovery_round *r, recovery_work *work, const void *input,
+                       recovery_next *next);
 
 /* ---- recover_attempts.c ---- */
 
@@ -66,7 +91,7 @@ void recovery_propose_plan_to_free_capacity(struct recovery_round *r, const stru
 
 /* ---- recover_plan.c ---- */
 
-/* Chooses hosts for r->vms, and proposes the plan. */
-int recovery_propose_restart_plan(struct recovery_round *r, struct err *err);
+/* Chooses hosts for r->vms, proposes the plan and ends the round, possibly in a later event. */
+void recovery_propose_restart_plan(struct recovery_round *r);
 
 #endif

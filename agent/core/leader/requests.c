@@ -166,11 +166,16 @@ static json_t *users_request(const struct state *state, const Skein__RequestReco
 
 /* Builds the worker's job and consumes `request`. On failure, records why and returns NULL. */
 static struct evaluation *evaluation_for(struct leader *d, struct step *s, const struct view *view,
-                                         const struct state *state, json_t *request)
+                                         const struct state *state, json_t *request, bool is_start)
 {
     struct evaluation *e = NULL;
     struct err err;
-    if (leader_build_planning_job(d, s, view, state, request, &e, &err) < 0) {
+    int rc;
+    if (is_start)
+        rc = leader_build_planning_job_at_once(d, s, view, state, request, &e, &err);
+    else
+        rc = leader_build_planning_job(d, s, view, state, request, &e, &err);
+    if (rc < 0) {
         leader_outcome(&d->requests.q, s, err.msg);
         d->requests.q.failures++;
     }
@@ -190,7 +195,7 @@ static void ask_wave(struct leader *d, struct step *s, const struct view *view,
         json_sprintf(SITE_DRAIN_REASON, text_at(drain, "site"), text_at(drain, "to_site"));
     json_t *request = json_pack("{s:s, s:s, s:O, s:o}", "kind", "wave", "class", "drain", "order",
                                 drain, "reason", reason);
-    struct evaluation *q = evaluation_for(d, s, view, state, request);
+    struct evaluation *q = evaluation_for(d, s, view, state, request, false);
     if (q == NULL)
         return;
     r->nonce[0] = r->home[0] = '\0';
@@ -236,8 +241,10 @@ void leader_requests_tick(struct leader *d, struct step *s, const struct view *v
     r->q.next = s->now.mono + LEADER_RESEND_MS;
     if (home != NULL)
         d->return_at = s->now.mono + LEADER_HOME_MS;
+    bool is_start = request != NULL && start_request_is(request->parameters);
     struct evaluation *q = evaluation_for(
-        d, s, view, state, request != NULL ? users_request(state, request) : return_request(home));
+        d, s, view, state, request != NULL ? users_request(state, request) : return_request(home),
+        is_start);
     if (q == NULL) {
         if (request != NULL)
             leader_close_request(d, s, request->nonce, r->q.outcome);
@@ -247,7 +254,7 @@ void leader_requests_tick(struct leader *d, struct step *s, const struct view *v
     snprintf(r->home, sizeof r->home, "%s", home != NULL ? home->host : "");
     if (home != NULL)
         snprintf(r->home_person, sizeof r->home_person, "%s", home->vote->person);
-    if (request != NULL && start_request_is(request->parameters))
+    if (is_start)
         plan_start(d, s, view, state, request, q);
     else
         leader_question_ask(&r->q, s, q);

@@ -1,15 +1,46 @@
 /* leader/rule_watch.c - checks whether the placement rules are satisfied, for skein rule list and
  * the status. The result does not depend on any policy. */
+#include "agent/core/base/task.h"
 #include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
 #include "planner/check/rule_states.h"
 
-#define RULES_MS 2000     /* minimum interval between checks; hosts sample VMs every 3 s */
-#define RULES_MS_PER_VM 3 /* a check reads every VM, so a large cluster is checked less often */
+#define RULES_MS 2000   /* minimum interval between checks; hosts sample VMs every 3 s */
+#define PAUSE_FACTOR 20 /* the interval as a multiple of a check's duration; limits CPU use */
+
+struct rule_check {
+    struct leader *d;
+    const struct view *view;
+    const struct state *state;
+    const struct step *step; /* valid only for the task's work */
+    msec began;              /* mono */
+};
 
 const json_t *leader_get_rule_state(const struct leader *d, const char *rule)
 {
     return json_object_get(d->rule_states, rule);
+}
+
+static int compute_states(void *input, struct buf *result, struct err *err _unused_)
+{
+    const struct rule_check *c = input;
+    _cleanup_json_ json_t *snapshot =
+        snapshot_build_for_placement_rules(c->view, c->state, c->step);
+    _cleanup_json_ json_t *states = rule_states_compute(snapshot);
+    task_push_json(result, states != NULL ? states : json_null());
+    return 0;
+}
+
+static void take_states(void *context, struct step *s, const struct err *err, struct buf *result)
+{
+    const struct rule_check *c = context;
+    struct leader *d = c->d;
+    d->is_checking_rules = false;
+    if (err->code != ERR_OK || d->rules_at == 0) /* 0: a rule or the leader has changed meanwhile */
+        return;
+    json_decref(d->rule_states);
+    d->rule_states = task_pop_json(result);
+    d->rules_at = MAX(d->rules_at, c->began + PAUSE_FACTOR * (s->now.mono - c->began));
 }
 
 void leader_update_rule_states(struct leader *d, struct step *s, const struct view *view,
@@ -17,12 +48,13 @@ void leader_update_rule_states(struct leader *d, struct step *s, const struct vi
 {
     Skein__Rule *const *rules;
     size_t n_fresh, n_all;
-    if (s->now.mono < d->rules_at || rulebook_rules(state_rulebook(state), &rules) == 0 ||
+    if (d->is_checking_rules || s->now.mono < d->rules_at ||
+        rulebook_rules(state_rulebook(state), &rules) == 0 ||
         !leader_data_fresh(d, s, view, state, &n_fresh, &n_all))
         return;
-    _cleanup_json_ json_t *snapshot = snapshot_build_for_placement_rules(view, state, s);
-    msec n_vms = (msec)json_array_size(json_object_get(snapshot, "vms"));
-    json_decref(d->rule_states);
-    d->rule_states = rule_states_compute(snapshot);
-    d->rules_at = s->now.mono + RULES_MS + RULES_MS_PER_VM * n_vms;
+    struct rule_check *c = xmalloc(sizeof *c);
+    *c = (struct rule_check){d, view, state, s, s->now.mono};
+    d->is_checking_rules = true;
+    d->rules_at = s->now.mono + RULES_MS;
+    task_run(s, view_count_vms(view), compute_states, c, &(struct task){take_states, free, c});
 }

@@ -1,17 +1,19 @@
 /* leader/validate.c - validation of an action immediately before its permit, and of waiting plans
  * for their approvers (docs/concepts/validation.md).
  *
- * Placement rules and N+1 are checked here, in the tick that proposes the permit. The policy's
- * filter needs a worker, so its answer may be up to ANSWER_FRESH_MS old. Without an answer, nothing
- * starts. */
+ * Placement rules and N+1 are checked here, in the tick that proposes the permit. In a large fleet,
+ * a task checks them, and its verdicts serve one tick unless they are outdated by then. The
+ * policy's filter needs a worker, so its answer may be up to ANSWER_FRESH_MS old. Without an
+ * answer, nothing starts. */
 
+#include "agent/core/base/task.h"
 #include "agent/core/execution/rekey_guard.h"
 #include "agent/core/fleet/defined_twice.h"
 #include "agent/core/fleet/disk_check.h"
 #include "agent/core/fleet/idle_guards.h"
 #include "agent/core/fleet/judge.h"
 #include "agent/core/fleet/shared_files.h"
-#include "agent/core/fleet/snapshot.h"
+#include "agent/core/fleet/snapshot_text.h"
 #include "agent/core/leader/drive_pass.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
@@ -29,6 +31,16 @@
 #define PREVIEW_WAIT_MS 3000 /* the reader waits at most this long for the worker */
 #define PREVIEW_MOVES_MAX 50 /* later migrations are not shown to the filter until their turn */
 
+#define VERDICT_TICKS 2 /* a task's verdicts are dropped if no action uses them this soon */
+
+enum verdicts_stage {
+    VERDICTS_NONE,
+    VERDICTS_AWAITED, /* a task is making them */
+    VERDICTS_ARRIVED, /* in `tick`; they may be outdated */
+    VERDICTS_IN_USE,  /* they are valid during `tick` */
+    VERDICTS_FAILED,  /* the task has failed, so the next ones are made on the main loop */
+};
+
 struct validation {
     char plan[PLAN_ID_SIZE];
     struct question q;
@@ -36,7 +48,11 @@ struct validation {
     size_t ended;       /* actions of the plan that had ended when the policy was asked */
     json_t *vetoes;     /* {action: sentence}; owned; NULL: the last question failed */
     struct err failure; /* of the last question */
-    uint64_t tick;      /* in which the verdicts were made */
+    enum verdicts_stage stage;
+    uint64_t tick;
+    msec checked_at;                 /* mono: the verdicts describe the fleet at this time */
+    uint64_t constraints_version;    /* the leader's, at that time */
+    bool is_filtered;                /* the verdicts include a current answer of the policy */
     struct recheck_action *verdicts; /* the plan's actions first, in their order; owned */
 };
 
@@ -285,7 +301,7 @@ static struct recheck_action *recheck(const struct leader *d, const struct step 
     size_t n;
     struct err err;
     struct recheck_action *list = list_actions(d, state, p, &n);
-    _cleanup_json_ json_t *snapshot = snapshot_make(view, state, s, 0);
+    _cleanup_json_ json_t *snapshot = snapshot_begin(view, state, s, 0);
     leader_drop_back_off(snapshot);
     reservations_put(d->reservations, view, s->now.mono, snapshot);
     for (size_t i = 0; i < p->body->n_moves; i++)
@@ -293,6 +309,90 @@ static struct recheck_action *recheck(const struct leader *d, const struct step 
     int rc = plan_recheck(snapshot, &options, list, n, &err);
     REQUIRE(rc == 0); /* our own snapshot always has its lists */
     return list;
+}
+
+struct recheck_task {
+    struct leader *d;
+    uint64_t epoch;
+    char plan[PLAN_ID_SIZE];
+};
+
+static int make_verdicts(void *input, struct buf *result, struct err *err _unused_)
+{
+    const struct drive *v = input;
+    const struct validation *x = find_validation(v->d, v->p->body->id);
+    _cleanup_(freep) struct recheck_action *list =
+        recheck(v->d, v->s, v->view, v->state, v->p, x->vetoes);
+    buf_add(result, list, v->p->body->n_moves * sizeof *list);
+    return 0;
+}
+
+static void take_verdicts(void *context, struct step *s _unused_, const struct err *err,
+                          struct buf *result)
+{
+    const struct recheck_task *task = context;
+    struct validation *x = find_validation(task->d, task->plan);
+    if (task->epoch != task->d->epoch || x == NULL || x->stage != VERDICTS_AWAITED)
+        return;
+    free(x->verdicts);
+    x->verdicts = (void *)buf_take(result);
+    x->stage = err->code == ERR_OK ? VERDICTS_ARRIVED : VERDICTS_FAILED;
+    x->tick = task->d->ticks;
+}
+
+static bool has_unused_verdicts(const struct leader *d, const struct validation *x)
+{
+    return x->stage == VERDICTS_ARRIVED && d->ticks - x->tick <= VERDICT_TICKS &&
+           x->constraints_version == d->constraints_version;
+}
+
+/* Plans take turns, because a permit of one plan outdates the verdicts of all others. */
+static void request_verdicts(const struct drive *v, struct validation *x, bool is_filtered)
+{
+    struct leader *d = v->d;
+    for (const struct validation *o = d->validations; o < d->validations + d->n_validations; o++)
+        if (o->stage == VERDICTS_AWAITED || has_unused_verdicts(d, o))
+            return;
+    size_t n_vms = x->stage == VERDICTS_FAILED ? 0 : view_count_vms(v->view);
+    struct recheck_task *task = xmalloc(sizeof *task);
+    *task = (struct recheck_task){.d = d, .epoch = d->epoch};
+    memcpy(task->plan, x->plan, sizeof task->plan);
+    x->stage = VERDICTS_AWAITED;
+    x->checked_at = v->s->now.mono;
+    x->constraints_version = d->constraints_version;
+    x->is_filtered = is_filtered;
+    task_run(v->s, n_vms, make_verdicts, (void *)v, &(struct task){take_verdicts, free, task});
+}
+
+/* Returns true if a VM outside the plan has begun to run on the action's destination. */
+static bool destination_has_new_vm(const struct drive *v, msec since)
+{
+    const struct view_host *to = view_find(v->view, v->i->move->to);
+    for (size_t i = 0; to != NULL && i < to->n_vms; i++) {
+        if (to->runs_since[i] <= since)
+            continue;
+        const struct plan_move vm = {.type = PLAN_MIGRATE, .uuid = to->vms[i]->uuid};
+        if (plan_body_next_of_subject(v->p->body, &vm, NULL) == NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Returns the action's verdict, or NULL if there is none that still applies. */
+static const struct recheck_action *find_verdict(const struct drive *v, struct validation *x,
+                                                 bool needs_filter)
+{
+    if (has_unused_verdicts(v->d, x)) {
+        x->stage = VERDICTS_IN_USE;
+        x->tick = v->d->ticks;
+    }
+    if (x->stage != VERDICTS_IN_USE || x->tick != v->d->ticks || (needs_filter && !x->is_filtered))
+        return NULL;
+    const struct recheck_action *a = &x->verdicts[v->i - v->p->items];
+    /* An action that was running or belonged to a later step has not been judged. */
+    if (a->phase != RECHECK_OPEN || destination_has_new_vm(v, x->checked_at))
+        return NULL;
+    return a;
 }
 
 bool leader_knows_fleet(const struct leader *d, const struct step *s, const struct view *view)
@@ -465,6 +565,35 @@ static int check_other_plans(const struct drive *v, struct err *err)
     return 0;
 }
 
+/* Returns true if the policy has answered recently. Otherwise asks it, or holds the action back. */
+static bool has_policy_answer(const struct drive *v, struct validation *x)
+{
+    if (!answer_is_current(x, v->s, v->pass->n_ended)) {
+        ask_policy(v->d, v->s, v->view, v->state, v->p, x);
+        return false;
+    }
+    if (x->vetoes != NULL)
+        return true;
+    struct err why = x->failure;
+    err_wrap(&why, "policy %s could not validate moving VM %s to %s", v->p->body->policy,
+             v->i->move->vm, v->i->move->to);
+    return hold_back(v, RECHECK_REFUSED, why.msg);
+}
+
+static bool policy_and_rules_allow(const struct drive *v)
+{
+    struct validation *x = validation_of(v->d, v->p);
+    bool needs_filter = v->i->move->type == PLAN_MIGRATE && has_policy(v->d, v->state, v->p);
+    const struct recheck_action *a = find_verdict(v, x, needs_filter);
+    if (a == NULL && x->stage != VERDICTS_AWAITED && (!needs_filter || has_policy_answer(v, x))) {
+        request_verdicts(v, x, needs_filter);
+        a = find_verdict(v, x, needs_filter);
+    }
+    if (a == NULL)
+        return false;
+    return a->verdict == RECHECK_ALLOWED || hold_back(v, a->verdict, a->message);
+}
+
 bool leader_validate(const struct drive *v)
 {
     const struct plan_move *m = v->i->move;
@@ -499,26 +628,8 @@ bool leader_validate(const struct drive *v)
          check_replaced_disks(v, &why) < 0 || leader_check_link(v, &why) < 0 ||
          check_single_connection(v, &why) < 0))
         return hold_back_after_check(v, &why);
-    struct validation *x = validation_of(v->d, v->p);
-    bool filtered = m->type == PLAN_MIGRATE && has_policy(v->d, v->state, v->p);
-    if (filtered && !answer_is_current(x, v->s, v->pass->n_ended)) {
-        ask_policy(v->d, v->s, v->view, v->state, v->p, x);
+    if (!policy_and_rules_allow(v))
         return false;
-    }
-    if (filtered && x->vetoes == NULL) {
-        why = x->failure;
-        err_wrap(&why, "policy %s could not validate moving VM %s to %s", v->p->body->policy, m->vm,
-                 m->to);
-        return hold_back(v, RECHECK_REFUSED, why.msg);
-    }
-    if (x->verdicts == NULL || x->tick != v->d->ticks) {
-        free(x->verdicts);
-        x->verdicts = recheck(v->d, v->s, v->view, v->state, v->p, x->vetoes);
-        x->tick = v->d->ticks;
-    }
-    const struct recheck_action *a = &x->verdicts[v->i - v->p->items];
-    if (a->verdict != RECHECK_ALLOWED)
-        return hold_back(v, a->verdict, a->message);
     v->run->invalid.code = ERR_OK;
     v->run->invalid_since = 0;
     return true;

@@ -7,11 +7,13 @@
 #include "agent/io/consensus/consensus.h"
 
 #include "agent/io/consensus/consensus_impl.h"
+#include "agent/io/consensus/raft_backend.h"
 #include "proto/base/log.h"
 #include "proto/base/texts.h"
 
 #define GROUP_BYTES (1u << 20)
 #define ANY_VOTER UINT64_MAX
+#define BACKGROUND_IMAGE_MIN (1u << 20) /* a smaller state is packed within milliseconds */
 
 static void settle(struct consensus *c);
 static void end(struct consensus *c);
@@ -79,6 +81,23 @@ static int fsm_apply(struct raft_fsm *fsm, const struct raft_buffer *buf, void *
     return 0;
 }
 
+/* libraft gets an empty placeholder, which raft_disk_snapshot_put() replaces with the image. */
+static bool snapshot_in_background(struct consensus *c, struct raft_buffer *bufs[],
+                                   unsigned *n_bufs)
+{
+    size_t expected = MAX(c->state_bytes, c->restored_bytes);
+    /* Only fsm_snapshot() can refuse an oversized image without stopping the voter. */
+    bool surely_fits = expected + c->log_bytes < CONSENSUS_SNAPSHOT_MAX / 2;
+    if (expected < BACKGROUND_IMAGE_MIN || !surely_fits || !raft_disk_start_image(c->backend))
+        return false;
+    consensus_fit_log(c, expected);
+    *bufs = raft_malloc(sizeof **bufs);
+    REQUIRE(*bufs != NULL);
+    **bufs = (struct raft_buffer){raft_malloc(1), 0};
+    *n_bufs = 1;
+    return true;
+}
+
 static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsigned *n_bufs)
 {
     struct consensus *c = fsm->data;
@@ -87,6 +106,8 @@ static int fsm_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsign
     size_t len = 0;
     if (c->no_snapshot_at == c->raft.last_applied)
         return RAFT_BUSY; /* libraft 0.22 asks at every event */
+    if (snapshot_in_background(c, bufs, n_bufs))
+        return 0;
     int rv = c->cb.snapshot(c->cb.arg, &bytes, &len, &err);
     if (rv >= 0 && len > CONSENSUS_SNAPSHOT_MAX)
         rv = err_set(&err, ERR_LIMIT, "the replicated state is too large (%zu bytes)", len);
@@ -111,6 +132,7 @@ static int fsm_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
     struct consensus *c = fsm->data;
     struct err err;
     uint64_t index = c->backend->restoring;
+    c->restored_bytes = buf->len;
     if (c->cb.restore(c->cb.arg, index, buf->base, buf->len, &err) < 0) {
         err_wrap(&err, "cannot restore the replicated state at log entry %llu",
                  (unsigned long long)index);

@@ -28,6 +28,9 @@
 
 struct consensus;
 
+struct buf;
+typedef void consensus_snapshot_cb(void *arg, const struct err *err, struct buf *image);
+
 #define CONSENSUS_VOTERS_MAX 7
 #define CONSENSUS_HOST_MAX 255                    /* bytes of a host's name */
 #define CONSENSUS_ENTRY_MAX (2u << 20)            /* bytes of a proposal */
@@ -68,6 +71,10 @@ struct consensus_callbacks {
 
     /* The whole state as of the last on_apply, in malloc memory that is handed over. */
     int (*snapshot)(void *arg, void **ret_bytes, size_t *ret_len, struct err *err);
+
+    /* Optional, for a large state. Freezes the state now, and later calls done() exactly once, also
+     * after the consensus was closed. Returns false if it cannot start. */
+    bool (*start_snapshot)(void *arg, consensus_snapshot_cb *done, void *done_arg);
 
     /* Replace the whole state; index is the last entry that it holds. A failure ends this voter. */
     int (*restore)(void *arg, uint64_t index, const void *bytes, size_t len, struct err *err);

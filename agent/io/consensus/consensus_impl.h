@@ -41,6 +41,7 @@ struct consensus {
 
     uint64_t no_snapshot_at; /* last_applied when one was refused */
     size_t state_bytes;      /* of the last snapshot */
+    size_t restored_bytes;   /* of the last snapshot that was loaded or installed */
     size_t log_bytes;        /* applied since the last snapshot */
     unsigned log_entries;    /* applied since the last snapshot */
 

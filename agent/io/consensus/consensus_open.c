@@ -98,9 +98,11 @@ void consensus_count_entry(struct consensus *c, size_t len)
 void consensus_fit_log(struct consensus *c, size_t state_bytes)
 {
     unsigned entries = (unsigned)MIN(state_bytes / ENTRY_BYTES, (size_t)SNAPSHOT_THRESHOLD_MOST);
+    /* Writing a large image delays the log's appends, so it must not recur every few seconds. */
+    unsigned large_state_entries = (unsigned)(state_bytes / LOG_SHARE_OF_STATE / ENTRY_BYTES);
     unsigned threshold = c->conf.snapshot_threshold, trailing = c->conf.snapshot_trailing;
     if (threshold == 0)
-        threshold = MAX(entries, (unsigned)SNAPSHOT_THRESHOLD_LEAST);
+        threshold = MAX(MAX(entries, large_state_entries), (unsigned)SNAPSHOT_THRESHOLD_LEAST);
     if (trailing == 0)
         trailing = MAX(entries * SNAPSHOT_TRAILING_MOST / SNAPSHOT_THRESHOLD_MOST,
                        (unsigned)SNAPSHOT_TRAILING_LEAST);

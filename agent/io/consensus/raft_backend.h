@@ -68,6 +68,7 @@ struct raft_backend {
     struct later *later, **later_end;
     struct disk_work *stuck; /* the disk failed: answered at close */
     size_t disk_busy, appends_busy;
+    struct awaited_image *awaited_image; /* see raft_disk_start_image(); NULL: none */
     bool drain; /* truncated while appends were under way: take no entries until they are done */
     struct err failure; /* the code is ERR_OK until the disk fails */
     uint64_t refused;
@@ -115,6 +116,9 @@ int raft_disk_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
 int raft_disk_append(struct raft_io *io, struct raft_io_append *req,
                      const struct raft_entry entries[], unsigned n, raft_io_append_cb cb);
 int raft_disk_truncate(struct raft_io *io, raft_index index);
+/* Starts to pack the state in the background. The next snapshot that libraft stores waits for that
+ * image. Returns false if the caller must pack the state itself. */
+bool raft_disk_start_image(struct raft_backend *b);
 int raft_disk_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *req,
                            const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb cb);
 int raft_disk_snapshot_get(struct raft_io *io, struct raft_io_snapshot_get *req,

@@ -154,12 +154,90 @@ static void *join(const struct raft_buffer *bufs, unsigned n, size_t *ret_len)
     return buf_take(&all);
 }
 
+/* ---- images that are packed in the background ---- */
+
+struct awaited_image {
+    struct raft_backend *b; /* NULL after the backend was closed */
+    struct disk_work *work; /* libraft's request to store the snapshot */
+    uint64_t index, term, keep_from;
+};
+
+/* Until the snapshot is stored, libraft keeps its log and installs no other snapshot. libraft 0.22
+ * aborts if a snapshot fails, so a failure stops this voter as a failed write does. */
+static void store_image(const struct awaited_image *awaited, const struct err *err,
+                        struct buf *image)
+{
+    struct raft_backend *b = awaited->b;
+    if (b->closing) {
+        answer_work(awaited->work, RAFT_CANCELED);
+        return;
+    }
+    if (err->code != ERR_OK) {
+        struct err failure = *err;
+        err_wrap(&failure, "cannot take a Raft snapshot");
+        set_aside(awaited->work, &failure);
+        return;
+    }
+    REQUIRE(b->restoring < awaited->index);
+    b->conf.consensus->state_bytes = image->len;
+    struct store_batch *batch = store_batch_new();
+    store_raft_snapshot_put(batch, awaited->index, awaited->term, b->wire.encoded.base,
+                            b->wire.encoded.len, NULL, 0, awaited->keep_from);
+    store_batch_take_data(batch, image);
+    submit_work(b, batch, awaited->work);
+}
+
+static void on_image_packed(void *arg, const struct err *err, struct buf *image)
+{
+    _cleanup_(freep) struct awaited_image *awaited = arg;
+    if (awaited->b == NULL)
+        return;
+    struct consensus *c = awaited->b->conf.consensus;
+    awaited->b->awaited_image = NULL;
+    consensus_enter(c);
+    if (awaited->work != NULL)
+        store_image(awaited, err, image);
+    consensus_leave(c);
+}
+
+bool raft_disk_start_image(struct raft_backend *b)
+{
+    const struct consensus *c = b->conf.consensus;
+    REQUIRE(b->awaited_image == NULL); /* libraft takes one snapshot at a time */
+    if (c->cb.start_snapshot == NULL)
+        return false;
+    b->awaited_image = xmemdup(&(struct awaited_image){.b = b}, sizeof *b->awaited_image);
+    if (!c->cb.start_snapshot(c->cb.arg, on_image_packed, b->awaited_image))
+        free(TAKE_PTR(b->awaited_image));
+    return b->awaited_image != NULL;
+}
+
+static void abandon_image(struct raft_backend *b)
+{
+    struct awaited_image *awaited = TAKE_PTR(b->awaited_image);
+    if (awaited == NULL)
+        return;
+    awaited->b = NULL;
+    if (awaited->work != NULL)
+        answer_work(awaited->work, RAFT_CANCELED);
+}
+
+/* ---- snapshots, the term and the vote ---- */
+
 /* trailing 0: the snapshot came from the leader and replaces the whole log. */
 int raft_disk_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *req,
                            const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb cb)
 {
     struct raft_backend *b = backend_of(io);
     uint64_t keep_from = snapshot->index > trailing ? snapshot->index - trailing + 1 : 1;
+    struct disk_work *w = work_new(b, WORK_SNAPSHOT_PUT);
+    req->cb = cb;
+    w->put = req;
+    if (trailing > 0 && b->awaited_image != NULL) {
+        *b->awaited_image =
+            (struct awaited_image){b, w, snapshot->index, snapshot->term, keep_from};
+        return 0;
+    }
     size_t len;
     _cleanup_(freep) void *data = join(snapshot->bufs, snapshot->n_bufs, &len);
     struct store_batch *batch = store_batch_new();
@@ -167,9 +245,6 @@ int raft_disk_snapshot_put(struct raft_io *io, unsigned trailing, struct raft_io
         store_raft_truncate(batch, 1);
     store_raft_snapshot_put(batch, snapshot->index, snapshot->term, b->wire.encoded.base,
                             b->wire.encoded.len, data, len, keep_from);
-    struct disk_work *w = work_new(b, WORK_SNAPSHOT_PUT);
-    req->cb = cb;
-    w->put = req;
     w->installed = trailing == 0 ? snapshot->bufs : NULL;
     submit_work(b, batch, w);
     if (trailing == 0) {
@@ -241,6 +316,7 @@ int raft_disk_set_vote(struct raft_io *io, raft_id server_id)
 
 void raft_disk_answer_stuck(struct raft_backend *b)
 {
+    abandon_image(b);
     while (b->stuck != NULL) {
         struct disk_work *w = b->stuck;
         b->stuck = w->next;

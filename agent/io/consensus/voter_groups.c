@@ -214,6 +214,13 @@ static int snapshot(void *arg, void **ret_bytes, size_t *ret_len, struct err *er
     return c->cb.snapshot(c->cb.arg, ret_bytes, ret_len, err);
 }
 
+static bool start_snapshot(void *arg, consensus_snapshot_cb *done, void *done_arg)
+{
+    struct voter_groups *c = arg;
+    return !c->switching && !c->reached && c->cb.start_snapshot != NULL &&
+           c->cb.start_snapshot(c->cb.arg, done, done_arg);
+}
+
 static int restore(void *arg, uint64_t index, const void *bytes, size_t len, struct err *err)
 {
     struct voter_groups *c = arg;
@@ -256,6 +263,7 @@ int voter_groups_open_group(struct voter_groups *c, struct err *err)
                                      .on_apply = applied,
                                      .on_role = role,
                                      .snapshot = snapshot,
+                                     .start_snapshot = start_snapshot,
                                      .restore = restore,
                                      .on_fail = fail};
     c->opening = true;

@@ -40,6 +40,7 @@ struct voter_groups_callbacks {
                      struct voter_group *ret_next);
     void (*on_role)(void *arg, uint64_t term, bool is_leader, const char *leader);
     int (*snapshot)(void *arg, void **ret_bytes, size_t *ret_len, struct err *err);
+    bool (*start_snapshot)(void *arg, consensus_snapshot_cb *done, void *done_arg); /* optional */
     int (*restore)(void *arg, uint64_t index, const void *bytes, size_t len, struct err *err);
     void (*on_fail)(void *arg, const struct err *err);
     /* This host's word that the group with this digest is agreed on, in malloc memory; and whether

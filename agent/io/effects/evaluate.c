@@ -306,6 +306,8 @@ static int start_worker(struct lane *l, const struct pending *p, struct err *err
         e->policy != NULL ? xasprintf("%s.lua", e->policy) : xstrdup("planner");
     _cleanup_(freep) char *planning_request = NULL;
     int rc;
+    if (e->failure.code != ERR_OK)
+        return err_set(err, e->failure.code, "%s", e->failure.msg);
     if (e->policy != NULL && e->source == NULL)
         return err_set(err, ERR_NOT_FOUND,
                        "policy %s: the cluster stores no version of this policy; try: skein policy "

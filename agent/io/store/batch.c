@@ -37,6 +37,15 @@ static struct store_op *add_op(struct store_batch *b, enum store_op_kind kind, c
     return op;
 }
 
+void store_batch_take_data(struct store_batch *b, struct buf *data)
+{
+    struct store_op *op = &b->ops[b->n - 1];
+    b->bytes = b->bytes - op->len + data->len;
+    free(op->data);
+    op->len = data->len;
+    op->data = (void *)buf_take(data);
+}
+
 /* Remember the first limit that a batch breaks. */
 static bool within(struct store_batch *b, const char *what, size_t len, size_t max)
 {

@@ -203,6 +203,9 @@ void store_raft_truncate(struct store_batch *b, uint64_t from_index); /* it and 
 void store_raft_snapshot_put(struct store_batch *b, uint64_t index, uint64_t term,
                              const void *config, size_t config_len, const void *data, size_t len,
                              uint64_t keep_from);
+/* Replaces the data of the batch's last operation without copying it, and leaves `data` empty. */
+struct buf;
+void store_batch_take_data(struct store_batch *b, struct buf *data);
 
 int store_raft_load(struct store *s, struct store_raft_state *ret, struct err *err);
 void store_raft_state_done(struct store_raft_state *state);

@@ -73,11 +73,6 @@ const json_t *leader_get_rule_state(const struct leader *d _unused_, const char 
     return NULL;
 }
 
-void leader_add_protected_vms_to_request(const struct state *state _unused_,
-                                         json_t *request _unused_)
-{
-}
-
 void leader_filter_preexisting_ha_risks(const struct leader *d _unused_,
                                         const json_t *request _unused_, json_t *outcome _unused_)
 {

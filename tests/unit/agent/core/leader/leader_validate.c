@@ -1,6 +1,8 @@
 /* The leader validates each action again before it proposes a permit. */
 #include "tests/unit/agent/core/leader/leader_fixture.h"
 
+#include "agent/core/base/task.h"
+
 #define TOO_HOT "[{\"action\":\"%s\",\"code\":\"NO_HEADROOM\",\"message\":\"hv3 is too hot\"}]"
 
 /* The plan of vm0 to hv3 waits for approval, and its policy has a text that can be asked. */
@@ -49,6 +51,66 @@ static void a_vm_that_starts_after_planning_stops_the_migration(void **state _un
     assert_string_equal(first_item(&w)->report->cause, CAUSE_NO_LONGER_VALID);
     assert_string_equal(first_item(&w)->report->message,
                         "moving VM vm0 to hv3 would break placement rule apart (anti-affinity)");
+}
+
+/* The first task of the running plan, whose result is delivered by hand. Other tasks run at once.
+ */
+struct held_task {
+    struct world *world;
+    struct task_runner runner;
+    struct task task;
+    struct buf result;
+};
+
+static bool hold_task(void *arg, task_work *work, void *input, const struct task *task)
+{
+    struct held_task *held = arg;
+    struct err err;
+    if (held->task.finish != NULL || newest(held->world)->state != S(ONGOING))
+        return false;
+    assert_ok(work(input, &held->result, &err), &err);
+    held->task = *task;
+    return true;
+}
+
+enum change { NO_CHANGE, NEW_RULE, VM_STARTS, TASK_FAILS };
+
+static unsigned count_starts_after(enum change change)
+{
+    WITH_WORLD(10);
+    struct held_task held = {.world = &w,
+                             .runner = {.min_vms = 1, .start = hold_task, .arg = &held}};
+    w.vm_at[1] = 2;
+    w.stopped[1] = change == VM_STARTS;
+    if (change == VM_STARTS)
+        keep_apart(&w, 0, 1);
+    world_run(&w, 2000);
+    want_one(&w);
+    run_until(&w, S(PENDING_APPROVAL), 10000);
+    w.voters[w.leader].conf.tasks = &held.runner;
+    approve(&w);
+    w.n_wanted = 0;
+    run_until(&w, S(ONGOING), 2000);
+    world_run(&w, 1000);
+    if (change == NEW_RULE)
+        keep_apart(&w, 0, 1);
+    w.stopped[1] = false;
+    world_run(&w, 3000);
+    assert_null(first_item(&w)->permit);
+    const struct err outcome = {.code = change == TASK_FAILS ? ERR_TIMEOUT : ERR_OK};
+    WITH_STEP(&w, w.leader, held.task.finish(held.task.context, s, &outcome, &held.result));
+    held.task.release(held.task.context);
+    buf_done(&held.result);
+    world_run(&w, 3000);
+    return w.starts;
+}
+
+static void a_verdict_is_discarded_if_the_fleet_changed_during_its_task(void **state _unused_)
+{
+    assert_int_equal(count_starts_after(NO_CHANGE), 1);
+    assert_int_equal(count_starts_after(TASK_FAILS), 1);
+    assert_int_equal(count_starts_after(NEW_RULE), 0);
+    assert_int_equal(count_starts_after(VM_STARTS), 0);
 }
 
 static void a_lasting_refusal_by_the_policy_cancels(void **state _unused_)
@@ -129,6 +191,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_vm_that_starts_after_planning_stops_the_migration),
+        cmocka_unit_test(a_verdict_is_discarded_if_the_fleet_changed_during_its_task),
         cmocka_unit_test(a_lasting_refusal_by_the_policy_cancels),
         cmocka_unit_test(a_brief_refusal_only_delays),
         cmocka_unit_test(a_policy_that_cannot_answer_allows_nothing),

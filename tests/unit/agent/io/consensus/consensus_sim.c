@@ -294,6 +294,28 @@ static void test_a_large_snapshot_goes_in_parts(void **state _unused_)
     world_free(w);
 }
 
+static void test_a_large_image_is_packed_while_entries_are_applied(void **state _unused_)
+{
+    struct world *w = world_new(3, 3);
+    struct node *leader = wait_for_leader(w, 20 * ELECTION_MS);
+    struct node *follower = &w->nodes[(leader->n + 1) % 3];
+    propose_some(w, 2);
+    run_for(w, ELECTION_MS);
+    for (struct node *n = w->nodes; n < w->nodes + 3; n++)
+        for (size_t k = 0; k < 50000; k++)
+            add_record(n, n->log[n->log_n - 1]);
+    for (int i = 0; i < 1000 && (follower->image.n_packed < 2 || follower->image.done == NULL); i++)
+        propose_some(w, 1);
+    assert_int_equal(follower->image.n_packed, 2);
+    crash(follower); /* it returns with the second image, and without the third */
+    start(follower);
+    run_for(w, 20 * ELECTION_MS);
+    assert_true(leader->leader);
+    assert_int_equal(follower->log_n, leader->log_n);
+    assert_memory_equal(follower->log, leader->log, leader->log_n * sizeof *leader->log);
+    world_free(w);
+}
+
 static void test_large_entries_go_in_parts(void **state _unused_)
 {
     struct world *w = world_new(4, 3);
@@ -370,6 +392,7 @@ int main(void)
         cmocka_unit_test(test_an_outdated_voter_makes_the_majority),
         cmocka_unit_test(test_a_laggard_gets_the_snapshot),
         cmocka_unit_test(test_large_entries_are_compacted_early),
+        cmocka_unit_test(test_a_large_image_is_packed_while_entries_are_applied),
         cmocka_unit_test(test_a_large_snapshot_goes_in_parts),
         cmocka_unit_test(test_large_entries_go_in_parts),
         cmocka_unit_test(test_a_steady_stream_commits),

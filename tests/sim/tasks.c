@@ -1,0 +1,58 @@
+/* tasks.c - runs the agents' tasks. The work is done at once, and its result is delayed or lost. */
+#include "tests/sim/sim.h"
+
+#define FAILURES_PER_MILLION 20000
+
+struct delayed_task {
+    struct task task;
+    struct err err;
+    struct buf result;
+};
+
+static void forget(struct later *l)
+{
+    struct delayed_task *t = l->data;
+    t->task.release(t->task.context);
+    buf_done(&t->result);
+}
+
+static void orphaned(struct sim *s _unused_, struct later *l)
+{
+    forget(l);
+}
+
+static void deliver(struct sim *s, struct later *l)
+{
+    struct delayed_task *t = l->data;
+    if (s->faults && sim_chance(s, FAILURES_PER_MILLION))
+        err_set(&t->err, ERR_UNAVAILABLE, "the task was killed");
+    const struct event event = {
+        .kind = EVENT_TASK, .task = &t->task, .err = t->err, .task_result = &t->result};
+    agent_step(s, &s->hosts[l->host], &event);
+    forget(l);
+}
+
+static bool start(void *arg, task_work *work, void *input, const struct task *task)
+{
+    const struct sim_tasks *tasks = arg;
+    struct delayed_task *t = xcalloc(1, sizeof *t);
+    t->task = *task;
+    if (work(input, &t->result, &t->err) == 0)
+        t->err = (struct err){0};
+    struct later *l = sim_later(tasks->sim, sim_between(tasks->sim, 5, 300), tasks->host, deliver);
+    l->data = t;
+    l->orphaned = orphaned;
+    l->forget = forget;
+    return true;
+}
+
+bool sim_imitates_large_fleet(const struct sim *s)
+{
+    return s->conf.seed % 3 == 0 && s->conf.scenario == NULL;
+}
+
+void tasks_attach(struct sim *s, struct sim_host *h)
+{
+    h->tasks = (struct sim_tasks){{.min_vms = 1, .start = start, .arg = &h->tasks}, s, h->index};
+    h->conf.tasks = sim_imitates_large_fleet(s) ? &h->tasks.runner : NULL;
+}
