@@ -3,6 +3,7 @@
 
 #include "agent/core/api/metrics.h"
 #include "agent/core/base/task.h"
+#include "agent/core/execution/stored_plans.h"
 #include "agent/core/fleet/site_mapping.h"
 #include "proto/codec.h"
 
@@ -36,7 +37,9 @@ int node_new(const struct node_conf *conf, uint64_t seed,
     node->electorate = voter_discovery_new();
     node->fence = fence_new();
     for (size_t i = 0; i < n_journal; i++) {
-        exec_load(node->exec, journal[i]);
+        const Skein__JournalRecord whole =
+            stored_plans_complete_record(journal[i], journal, n_journal);
+        exec_load(node->exec, &whole);
         reserve_load(node->reserve, journal[i]);
         manual_moves_load(node->handmade, journal[i]);
         if (node->holder != NULL)
@@ -67,6 +70,7 @@ void node_free(struct node *node)
     detail_parts_done(&node->detail_parts);
     sought_free(node->sought);
     tally_done(&node->tally);
+    plan_cache_done(&node->plans);
     refusals_done(&node->refusals);
     view_free(node->view);
     free(node);
@@ -210,6 +214,7 @@ static void tick(struct node *node, struct step *s)
     if (s->now.mono >= node->tidy_at) {
         node->tidy_at = s->now.mono + HA_TIDY_EVERY_MS;
         state_tidy(node->state);
+        plan_cache_expire(&node->plans, s->now.mono);
     }
     membership_tick(node->membership, s);
     voter_discovery_tick(node->electorate, s, node->leader[0] != '\0');
@@ -453,6 +458,7 @@ void node_step(struct node *node, const struct event *event, struct moment now, 
         .out = out,
         .rng = &node->rng,
         .next_token = &node->next_token,
+        .plans = &node->plans,
         .refusals = event->kind == EVENT_FRAME || event->kind == EVENT_API ? &node->refusals : NULL,
     };
     s.now.clock = node->clock;

@@ -171,12 +171,48 @@ static void look_asked(struct node *node, struct step *s, const char *from,
     reserve_look(node->reserve, s, from, request->id, look, journal);
 }
 
+/* Fills in a plan's body that the request has omitted. If this host does not have the plan, asks
+ * the sender for it and returns false. */
+static bool complete_body(struct node *node, struct step *s, const char *from, uint64_t id,
+                          const Skein__Permit *permit, ProtobufCBinaryData *body)
+{
+    if (permit == NULL || permit->digest == NULL)
+        return true; /* the handler refuses the permit */
+    if (body->len > 0) {
+        _cleanup_(plan_body_freep) struct plan_body *parsed = NULL;
+        if (body->len >= PLAN_LARGE_BYTES) /* the handler of a query would not keep it */
+            plan_cache_parse(&node->plans, body, s->now.mono, &parsed, &(struct err){0});
+        return true;
+    }
+    const ProtobufCBinaryData *known = plan_cache_find(&node->plans, permit->digest, s->now.mono);
+    if (known != NULL) {
+        *body = *known;
+        return true;
+    }
+    struct err err;
+    err_set_cause(&err, ERR_UNAVAILABLE, PLAN_BODY_NEEDED, "%s does not have plan %.12s",
+                  s->conf->host, permit->digest);
+    effect_reply(s, from, id, NULL, &err);
+    return false;
+}
+
+static void start_asked(struct node *node, struct step *s, const char *from,
+                        const Skein__Request *request)
+{
+    bool is_query = request->kind_case == SKEIN__REQUEST__KIND_QUERY;
+    Skein__StartAction start = is_query ? *request->query : *request->start;
+    if (complete_body(node, s, from, request->id, start.permit, &start.body))
+        exec_start(node->exec, s, from, request->id, &start, is_query);
+}
+
 static void reserve_asked(struct node *node, struct step *s, const char *from,
                           const Skein__Request *request)
 {
     struct err err;
     if (!exec_is_closed(node->exec)) {
-        reserve_request(node->reserve, s, from, request->id, request->reserve);
+        Skein__Reserve reserve = *request->reserve;
+        if (complete_body(node, s, from, request->id, reserve.permit, &reserve.body))
+            reserve_request(node->reserve, s, from, request->id, &reserve);
         exec_arrivals(node->exec, reserve_count(node->reserve));
         return;
     }
@@ -190,10 +226,8 @@ static void request_received(struct node *node, struct step *s, const char *from
     struct api_context context = node_api_context(node, s);
     switch (request->kind_case) {
     case SKEIN__REQUEST__KIND_START:
-        exec_start(node->exec, s, from, request->id, request->start, false);
-        break;
     case SKEIN__REQUEST__KIND_QUERY:
-        exec_start(node->exec, s, from, request->id, request->query, true);
+        start_asked(node, s, from, request);
         break;
     case SKEIN__REQUEST__KIND_CONFIRM:
         confirm_asked(node, s, from, request);

@@ -17,6 +17,7 @@
 #include "agent/core/managers/holder.h"
 #include "agent/core/managers/member.h"
 #include "agent/core/node.h"
+#include "agent/core/plan/cache.h"
 #include "proto/base/hash.h"
 
 struct node {
@@ -37,6 +38,7 @@ struct node {
     struct fence *fence;
     struct detail_parts detail_parts;
     struct tally tally;
+    struct plan_cache plans;
     uint64_t rng, next_token;
 
     char leader[HV_NAME_MAX]; /* "" when nobody is known to plan */

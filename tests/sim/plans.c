@@ -2,6 +2,7 @@
  * sound; some are what a defective planner might make, for the checker and the agents to refuse.
  * With an even seed and without high availability, the real planning function answers the requests
  * and the drains. */
+#include "agent/core/plan/cache.h"
 #include "proto/canon.h"
 #include "tests/sim/ha.h"
 #include "tests/sim/real_plans.h"
@@ -349,6 +350,16 @@ static void check_restarts(struct sim *s, const struct evaluation *e, struct eva
         ha_shortage_predicted(s, json_object_get(outcome, "shortfalls"));
 }
 
+/* Pads a plan, so that the hosts cache it and store it separately. */
+static void enlarge_plan(struct evaluated *answer)
+{
+    struct err err;
+    _cleanup_json_ json_t *body = json_loadb(answer->body, answer->body_len, 0, NULL);
+    json_object_set_new(body, "padding", json_sprintf("%*s", (int)PLAN_LARGE_BYTES, ""));
+    free(answer->body);
+    REQUIRE(canon_dump(body, &answer->body, &answer->body_len, &err) == 0);
+}
+
 static void evaluated(struct sim *s, struct later *l)
 {
     struct evaluation *e = (struct evaluation *)(uintptr_t)l->b;
@@ -369,6 +380,8 @@ static void evaluated(struct sim *s, struct later *l)
         ask_real_planner(s, e, &answer, &event.err);
     else
         make_plan(s, e, &answer);
+    if (answer.body != NULL && sim_imitates_large_fleet(s))
+        enlarge_plan(&answer);
     event.evaluated = &answer;
     evaluation_free(e);
     agent_step(s, &s->hosts[l->host], &event);

@@ -552,19 +552,24 @@ void witness_job(struct sim *s, struct sim_host *h, const struct hv_job *job)
 
 /* ---- the end ---- */
 
+/* A stored plan may remain only for an action that needs an operator. */
 static bool journal_is_quiet(const struct sim_host *h)
 {
+    size_t n_plans = 0, n_unresolved = 0;
     for (size_t i = 0; i < h->n_journal; i++) {
         Skein__JournalRecord *r;
         struct err err;
         if (codec_journal(h->journal[i].data, h->journal[i].len, &r, &err) < 0)
             return false;
-        bool quiet = !r->acts_as_destination && r->reported;
+        bool is_plan = r->action == NULL && r->has_body;
+        bool quiet = is_plan || (!r->acts_as_destination && r->reported);
+        n_plans += is_plan;
+        n_unresolved += r->state == SKEIN__JOURNAL_STATE__JOURNAL_NEEDS_OPERATOR;
         skein__journal_record__free_unpacked(r, NULL);
         if (!quiet)
             return false;
     }
-    return true;
+    return n_plans <= n_unresolved;
 }
 
 const char *witness_open(const struct sim *s)

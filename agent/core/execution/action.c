@@ -80,7 +80,10 @@ void action_journal(struct action *a, struct step *s, Skein__JournalState state)
     journal_key(a, key, sizeof key);
     CODEC_SET(a->record, state, state);
     a->journaled = true;
-    effect_journal(s, key, a->record);
+    Skein__JournalRecord record = *a->record;
+    if (a->is_plan_stored)
+        record.has_body = 0;
+    effect_journal(s, key, &record);
 }
 
 void action_job_over(struct action *a, struct step *s)

@@ -5,6 +5,7 @@
 #include "agent/core/execution/convergence.h"
 #include "agent/core/execution/exec.h"
 #include "agent/core/execution/headway.h"
+#include "agent/core/execution/stored_plans.h"
 #include "agent/core/permits/budget.h"
 #include "agent/core/permits/confirm.h"
 #include "agent/core/permits/verify.h"
@@ -127,7 +128,9 @@ struct action {
     struct budget_order order; /* the standing order that approves it, if it is one */
 
     /* of the plan */
-    struct hv_move move; /* without the address */
+    bool is_plan_stored;       /* the journal has the body in a separate record (stored_plans.h) */
+    bool destination_has_plan; /* assumed until the destination asks for it (plan/cache.h) */
+    struct hv_move move;       /* without the address */
     msec estimate_ms;
     bool ejects;
 
@@ -223,6 +226,7 @@ struct exec {
     struct forgotten *forgotten; /* owned: a ring of EXEC_FORGOTTEN; NULL until it is needed */
     unsigned next_forgotten;
     struct verify_refusals refusals;
+    struct stored_plans plans;
     struct budget *budget; /* owned */
     size_t arrivals;       /* VMs for which this host holds room, or checks whether it can */
 };

@@ -6,6 +6,7 @@
 #include "agent/core/execution/action.h"
 #include "agent/core/execution/guest_check.h"
 #include "agent/core/fleet/concurrency.h"
+#include "agent/core/plan/cache.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/qemu_defects.h"
 #include "planner/core/model/rekey.h"
@@ -35,6 +36,7 @@ void exec_free(struct exec *e)
     for (size_t i = 0; i < e->n; i++)
         action_free(e->actions[i]);
     budget_free(e->budget);
+    stored_plans_done(&e->plans);
     free(e->actions);
     free(e->forgotten);
     free(e);
@@ -117,6 +119,7 @@ static enum exec_state state_to_load(Skein__JournalState state)
 void exec_load(struct exec *e, const Skein__JournalRecord *record)
 {
     budget_load(e->budget, record);
+    stored_plans_load(&e->plans, record);
     bool usable = !record->acts_as_destination && record->plan != NULL && record->action != NULL &&
                   record->uuid != NULL && record->vm != NULL && record->from != NULL &&
                   record->to != NULL && record->permit != NULL && record->permit->digest != NULL &&
@@ -214,13 +217,17 @@ static void cancel(struct exec *e, struct step *s, const char *plan, const char 
 static void look_for_cancel(struct exec *e, struct step *s, const struct action *a,
                             const Skein__StartAction *start)
 {
-    char digest[HASH_HEX_SIZE] = "";
+    _cleanup_(plan_body_freep) struct plan_body *body = NULL;
+    struct err err;
     struct gate_verdict verdict = {0};
     if (action_is_terminal(a) || start->n_approvals == a->record->n_approvals)
         return;
-    gate_check(s->conf->trust, s->conf->cluster_uuid, start->body.data, start->body.len,
-               start->approvals, start->n_approvals, NULL, s->now.wall, digest, &verdict, NULL);
-    if (strcmp(digest, a->record->permit->digest) == 0 && (verdict.cancelled || verdict.rejected))
+    if (plan_cache_parse(s->plans, &start->body, s->now.mono, &body, &err) < 0)
+        return;
+    gate_check_parsed(s->conf->trust, s->conf->cluster_uuid, body, start->approvals,
+                      start->n_approvals, NULL, s->now.wall, &verdict, &err);
+    if (strcmp(body->digest, a->record->permit->digest) == 0 &&
+        (verdict.cancelled || verdict.rejected))
         cancel(e, s, a->record->plan, "a user cancelled the plan");
 }
 
@@ -397,6 +404,8 @@ void exec_start(struct exec *e, struct step *s, const char *from, uint64_t id,
     if (a != NULL) /* what became of the earlier attempt is told and audited */
         action_remove(e, s, a);
     a = action_add(e, record_new(body, move, start));
+    a->is_plan_stored = stored_plans_keep(&e->plans, s, a->record);
+    a->destination_has_plan = verify_can_omit_body(e->view, move->to, &start->body);
     a->record->has_deadline_mono_ms = deadline > 0;
     a->record->deadline_mono_ms = (uint64_t)deadline;
     a->order = budget_order_of(&verdict);
@@ -564,6 +573,9 @@ static void find_cancelled(struct exec *e, struct step *s)
 void exec_tick(struct exec *e, struct step *s)
 {
     find_cancelled(e, s);
+    for (size_t i = 0; i < e->n; i++)
+        stored_plans_keep(&e->plans, s, e->actions[i]->record);
+    stored_plans_expire(&e->plans, s);
     for (size_t i = e->n; i-- > 0;) {
         if (action_is_terminal(e->actions[i]))
             restart_end_claim(e, e->actions[i]);

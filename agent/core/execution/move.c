@@ -7,6 +7,7 @@
 #include "agent/core/fleet/site_mapping.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/permits/hook.h"
+#include "agent/core/plan/cache.h"
 #include "agent/core/state/state.h"
 #include "proto/base/cause.h"
 #include "proto/base/shell.h"
@@ -186,7 +187,7 @@ bool move_ask_hooks(const struct exec *e, struct action *a, struct step *s)
     if (a->hooks_asked)
         return false;
     a->hooks_asked = true;
-    if (plan_body_parse(a->record->body.data, a->record->body.len, &body, &err) < 0)
+    if (plan_cache_parse(s->plans, &a->record->body, s->now.mono, &body, &err) < 0)
         return false; /* it was read before */
     const struct plan_move *move = plan_body_move(body, a->record->action);
     char *questions =
@@ -248,7 +249,8 @@ void move_request_dest_reservation(struct action *a, struct step *s, Skein__VmDe
                                    const char *sources)
 {
     Skein__Reserve reserve = SKEIN__RESERVE__INIT;
-    CODEC_SET(&reserve, body, a->record->body);
+    if (!a->destination_has_plan)
+        CODEC_SET(&reserve, body, a->record->body);
     reserve.n_approvals = a->record->n_approvals;
     reserve.approvals = a->record->approvals;
     reserve.permit = a->record->permit;
@@ -323,6 +325,11 @@ bool move_keep_reservation(struct action *a, struct step *s, const Skein__Reply 
 {
     struct err err = {0};
     a->request = 0;
+    if (text_is(reply->cause, PLAN_BODY_NEEDED)) {
+        a->destination_has_plan = false;
+        a->retry_mono = s->now.mono;
+        return false;
+    }
     if (reply->code != NULL && reply->code[0] != '\0') {
         err_set_cause(&err, MAX(err_from_name(reply->code), ERR_INVALID),
                       cause_received(reply->cause), "%s refuses: %s", a->record->to,

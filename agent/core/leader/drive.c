@@ -5,6 +5,7 @@
 
 #include "agent/core/leader/drive_pass.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/permits/verify.h"
 
 #define PENDING SKEIN__ACTION_STATE__ACTION_PENDING
 #define PERMITTED SKEIN__ACTION_STATE__ACTION_PERMITTED
@@ -80,6 +81,19 @@ static bool permit_expired(const struct drive *v)
     return v->s->now.wall >= (msec)v->i->permit->expires_at_ms + v->d->conf->clock_skew_limit;
 }
 
+/* A host gets a large plan with its first request, and again only if it asks for it. */
+static void add_body_if_needed(const struct drive *v, Skein__StartAction *question)
+{
+    json_t *sent_to = leader_find_plan_runs(v->d, v->p->body->id)->sent_to;
+    const char *host = leader_actor(v->i);
+    if (!v->run->needs_body && json_object_get(sent_to, host) != NULL &&
+        verify_can_omit_body(v->view, host, &v->p->put->body))
+        return;
+    CODEC_SET(question, body, v->p->put->body);
+    json_object_set_new(sent_to, host, json_true());
+    v->run->needs_body = false;
+}
+
 /* Start while that is allowed, else ask. Both name the permit, so that the source knows of what. */
 static void ask_source(const struct drive *v)
 {
@@ -95,7 +109,7 @@ static void ask_source(const struct drive *v)
     Skein__StartAction question = SKEIN__START_ACTION__INIT;
     Skein__Request request = SKEIN__REQUEST__INIT;
     _cleanup_(freep) ProtobufCBinaryData *envelopes = plan_envelopes(v->p);
-    CODEC_SET(&question, body, v->p->put->body);
+    add_body_if_needed(v, &question);
     question.n_approvals = v->p->n_votes;
     question.approvals = envelopes;
     question.permit = v->i->permit;

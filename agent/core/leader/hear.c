@@ -3,6 +3,7 @@
 
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/plan/cache.h"
 
 #define PENDING SKEIN__ACTION_STATE__ACTION_PENDING
 #define PERMITTED SKEIN__ACTION_STATE__ACTION_PERMITTED
@@ -152,7 +153,10 @@ static void hear_source(struct leader *d, struct step *s, const struct view *vie
                         bool final, const char *host, const Skein__Reply *reply)
 {
     r->answered = s->now.mono;
-    if (reply->code != NULL && reply->code[0] != '\0') {
+    if (text_is(reply->cause, PLAN_BODY_NEEDED)) {
+        r->needs_body = true;
+        r->next_ask = s->now.mono;
+    } else if (reply->code != NULL && reply->code[0] != '\0') {
         err_set_cause(&r->err, err_from_name(reply->code), cause_received(reply->cause), "%s: %s",
                       host, reply->message != NULL ? reply->message : "refused");
         r->stop = r->stop || is_final_refusal(r->err.code);

@@ -61,6 +61,7 @@ struct run {
     bool lost;        /* it should know the action and does not */
     bool stop;        /* it refused for good */
     struct err err;   /* its last refusal */
+    bool needs_body;  /* the source does not have the plan */
     struct side from, to;
     bool transient;       /* its source, when the VM was last there, had no definition of it */
     int agreed;           /* what both sides show: Skein__ActionState, or -1 */
@@ -83,6 +84,7 @@ struct run {
 struct plan_runs {
     struct plan_body *body; /* shared with the plan */
     struct run **of_action; /* in the order of the actions; owned; NULL: not driven yet, or ended */
+    json_t *sent_to;        /* {host: true}: these hosts were sent the body; owned */
 };
 
 /* Between two looks at newer files; one that finds none costs nothing. */

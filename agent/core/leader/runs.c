@@ -25,6 +25,7 @@ struct run *leader_find_or_add_run(struct leader *d, const struct step *s, const
     if (runs == NULL) {
         runs = ARRAY_APPEND(d->runs, d->n_runs, d->cap_runs, (struct plan_runs){0});
         runs->body = plan_body_share(p->body);
+        runs->sent_to = json_object();
         runs->of_action = xcalloc(p->body->n_moves, sizeof(struct run *));
     }
     struct run *r = runs->of_action[item - p->items];
@@ -52,6 +53,7 @@ static void plan_runs_done(struct plan_runs *runs)
     for (size_t i = 0; i < runs->body->n_moves; i++)
         run_free(runs->of_action[i]);
     free(runs->of_action);
+    json_decref(runs->sent_to);
     plan_body_free(runs->body);
 }
 

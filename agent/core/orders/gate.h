@@ -150,5 +150,10 @@ int gate_check(const struct trust *trust, const char *cluster_uuid, const uint8_
                size_t body_len, const ProtobufCBinaryData *approvals, size_t n,
                const struct gate_facts *facts, msec wall, char ret_digest[HASH_HEX_SIZE],
                struct gate_verdict *ret, struct err *err);
+/* The same, for a body that is already parsed. */
+int gate_check_parsed(const struct trust *trust, const char *cluster_uuid,
+                      const struct plan_body *b, const ProtobufCBinaryData *approvals, size_t n,
+                      const struct gate_facts *facts, msec wall, struct gate_verdict *ret,
+                      struct err *err);
 
 #endif

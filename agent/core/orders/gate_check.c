@@ -45,6 +45,15 @@ int gate_check(const struct trust *trust, const char *cluster_uuid, const uint8_
     if (plan_body_parse(body, body_len, &b, err) < 0)
         return -(int)err->code;
     memcpy(ret_digest, b->digest, HASH_HEX_SIZE);
+    return gate_check_parsed(trust, cluster_uuid, b, approvals, n, facts, wall, ret, err);
+}
+
+int gate_check_parsed(const struct trust *trust, const char *cluster_uuid,
+                      const struct plan_body *b, const ProtobufCBinaryData *approvals, size_t n,
+                      const struct gate_facts *facts, msec wall, struct gate_verdict *ret,
+                      struct err *err)
+{
+    *ret = (struct gate_verdict){.needed = 1};
     if (n > GATE_VOTES_MAX)
         return err_set(err, ERR_LIMIT, "plan %s has more than %d signed commands", b->id,
                        GATE_VOTES_MAX);

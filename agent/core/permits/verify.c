@@ -5,6 +5,7 @@
 #include "agent/core/ha/restart.h"
 #include "agent/core/orders/storage.h"
 #include "agent/core/orders/tags.h"
+#include "agent/core/plan/cache.h"
 
 static int check_permit_form(const Skein__Permit *p, struct err *err)
 {
@@ -34,11 +35,10 @@ static int check_permit_time(const struct step *s, const Skein__Permit *p, struc
     return 0;
 }
 
-static int check_move(const struct plan_body *body, const char *digest, const Skein__Permit *p,
+static int check_move(const struct plan_body *body, const Skein__Permit *p,
                       const struct plan_move **ret, struct err *err)
 {
-    if (strcmp(digest, p->digest) != 0 || strcmp(body->digest, p->digest) != 0 ||
-        strcmp(body->id, p->plan) != 0)
+    if (strcmp(body->digest, p->digest) != 0 || strcmp(body->id, p->plan) != 0)
         return err_set(
             err, ERR_DENIED,
             "permit %s is for plan %s (%.12s), which does not match the supplied plan %s", p->id,
@@ -190,27 +190,26 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
                   struct gate_verdict *ret_verdict, struct plan_body **ret_body,
                   const struct plan_move **ret_move, struct err *err)
 {
-    char digest[HASH_HEX_SIZE];
     struct gate_verdict verdict = {0};
     struct gate_facts facts;
     char *tagged_rules[GATES_MAX];
     _cleanup_(plan_body_freep) struct plan_body *parsed = NULL;
     const struct plan_move *move = NULL;
     int rc = check_permit_form(permit, err);
-    if (rc < 0 || (rc = plan_body_parse(body->data, body->len, &parsed, err)) < 0 ||
+    if (rc < 0 || (rc = plan_cache_parse(s->plans, body, s->now.mono, &parsed, err)) < 0 ||
         (rc = find_facts(s, parsed, permit, known, &facts, err)) < 0)
         return rc;
     add_tagged_rules(s, &facts, tagged_rules);
     _cleanup_(freep) ProtobufCBinaryData *valid = without_revoked(s, approvals, &n_approvals);
-    rc = gate_check(s->conf->trust, s->conf->cluster_uuid, body->data, body->len, valid,
-                    n_approvals, &facts, s->now.wall, digest, &verdict, err);
+    rc = gate_check_parsed(s->conf->trust, s->conf->cluster_uuid, parsed, valid, n_approvals,
+                           &facts, s->now.wall, &verdict, err);
     if (ret_verdict != NULL)
         *ret_verdict = verdict;
     if (rc < 0)
         return rc;
     if (!verdict.open)
         return err_set(err, ERR_DENIED, "the plan lacks the required approvals");
-    rc = check_move(parsed, digest, permit, &move, err);
+    rc = check_move(parsed, permit, &move, err);
     if (rc < 0)
         return rc;
     if (!known->signatures_only && ha_permit_uses_wall_clock(parsed, move) &&
@@ -228,6 +227,14 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
     *ret_move = move;
     *ret_body = TAKE_PTR(parsed);
     return 0;
+}
+
+bool verify_can_omit_body(const struct view *view, const char *host,
+                          const ProtobufCBinaryData *body)
+{
+    const struct view_host *h = view_find(view, host);
+    return body->len >= PLAN_LARGE_BYTES && h != NULL && h->capability != NULL &&
+           h->capability->speaks >= VIEW_SPEAKS_PLAN_CACHE;
 }
 
 int verify_orders(const struct step *s, const struct state *state, const struct plan_body *body,

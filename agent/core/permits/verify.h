@@ -33,6 +33,10 @@ int verify_action(const struct step *s, const ProtobufCBinaryData *body,
                   struct gate_verdict *ret_verdict, struct plan_body **ret_body,
                   const struct plan_move **ret_move, struct err *err);
 
+/* Returns true if a request to this host may omit the plan's body (plan/cache.h). */
+bool verify_can_omit_body(const struct view *view, const char *host,
+                          const ProtobufCBinaryData *body);
+
 /* A host lets a policy shut down or start a VM only if the VM's tag TAG_POWER_POLICY names that
  * policy. The voters do not know a VM's metadata, so this check on the VM's host is the one that
  * limits a faulty leader. Returns 0 for any other kind of action. settings and vm may be NULL. */

@@ -11,6 +11,7 @@
 
 #include "agent/core/base/roll_task.h"
 #include "agent/core/base/step.h"
+#include "agent/core/plan/cache.h"
 #include "agent/io/hostd/ledger.h"
 #include "agent/io/hypervisor/hypervisor.h"
 
@@ -22,6 +23,7 @@ struct guard {
     struct node_conf conf;     /* only host, cluster_uuid, own, trust and settings are set */
     struct trust_store *store; /* provides conf.trust; NULL in tests, where no seal is valid */
     const char *ledger;        /* path of the ledger's directory (ledger.h) */
+    struct plan_cache plans;
 };
 
 /* Takes the lock, and reloads the roster, because root may have replaced the roster's file. */

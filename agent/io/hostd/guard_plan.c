@@ -8,6 +8,7 @@
 #include "agent/io/hostd/guard_priv.h"
 #include "planner/core/model/rekey.h"
 #include "planner/core/model/shipped.h"
+#include "proto/base/clock.h"
 #include "proto/base/texts.h"
 
 #define TYPE(name) (1u << PLAN_##name)
@@ -143,7 +144,9 @@ static int verify_signatures(struct check *c, const Skein__VmDetail *vm, struct 
 {
     const struct node_conf *conf = &c->guard->conf;
     const Skein__StartAction *a = c->job->action;
-    const struct step step = {.now = {.wall = c->wall}, .conf = conf};
+    const struct step step = {
+        .now = {.mono = clock_mono(), .wall = c->wall}, .conf = conf, .plans = &c->guard->plans};
+    plan_cache_expire(step.plans, step.now.mono);
     const struct verify_facts known = {.vm = vm, .signatures_only = true};
     _cleanup_(plan_body_freep) struct plan_body *body = NULL;
     const struct plan_move *move;
