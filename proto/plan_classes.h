@@ -11,4 +11,7 @@
     "safety", "drain", "thermal", "user", "optimise", "restore", "rollback", "drill",              \
         PLAN_CLASS_RECOVERY, PLAN_CLASS_MAKE_ROOM
 
+/* The most VMs that one plan returns to a restored host. Later plans return the others. */
+#define PLAN_RETURN_MOVES_MAX 500
+
 #endif

@@ -379,6 +379,11 @@ static int admit_vote(const struct api_context *c, const struct trust_command *t
     memcpy(call->plan, vote->plan, sizeof call->plan);
     memcpy(call->nonce, vote->nonce, sizeof call->nonce);
     memcpy(call->digest, vote->envelope_digest, sizeof call->digest);
+    if (api_leads(c) && vote->later_plans.kind != LATER_PLANS_NONE &&
+        view_check_min_protocol_version(c->view, c->step->conf, VIEW_SPEAKS_LATER_PLANS,
+                                        "approvals of later plans", "use --this-plan-only",
+                                        err) < 0)
+        return -(int)err->code;
     return api_leads(c) ? check_request(c, vote, err) : 0;
 }
 

@@ -96,10 +96,12 @@ void leader_outcome(struct question *q, const struct step *s, const char *text)
     q->at = s->now.wall;
 }
 
-/* A drain's own bound on moves at once, where it is the tighter. */
+/* Adds the size limits of a plan, and a drain's own limit on concurrent migrations. */
 static void limit_drain(json_t *doc, const struct state *state)
 {
     json_t *limits = json_object_get(doc, "limits");
+    json_object_set_new(limits, "plan_actions", json_integer(PLAN_MOVES_MAX));
+    json_object_set_new(limits, "plan_bytes", json_integer(PLAN_BODY_MAX));
     FOR_EACH_OF_REVERSED (Skein__HostAdmin, host, admin_hosts, state_admin(state))
         if (host->has_concurrency && admin_drains(state_admin(state), host->host) &&
             host->concurrency < json_integer_value(json_object_get(limits, "total")))

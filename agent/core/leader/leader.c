@@ -7,6 +7,7 @@
 #include "agent/core/orders/freeze.h"
 #include "agent/core/orders/start_request.h"
 #include "agent/core/state/cluster.h"
+#include "agent/core/state/later_plans.h"
 #include "proto/base/tidy.h"
 
 #define BACKLOG_PROPOSALS 8 /* more than the permits and reports of a few concurrent actions */
@@ -246,17 +247,18 @@ static bool drain_taken_back(const struct leader *d, const struct state *state,
            roll_is_over(state_roll(state));
 }
 
-/* A plan within a standing order's bounds, budget included, waits for nobody. */
+/* Approves a plan that a standing order or the approval of an earlier plan covers. */
 static void use_order(struct leader *d, struct step *s, const struct state *state,
                       const struct plan *p)
 {
     struct err why;
     const Skein__Vote *order = state_order_for(state, p, s->now.wall, &why);
-    if (order == NULL || leader_busy(d, p->body->id))
+    const struct plan *earlier = state_find_plan_with_approval_for(state, p, s->now.wall);
+    if ((order == NULL && earlier == NULL) || leader_busy(d, p->body->id))
         return;
     Skein__OrderUse use = SKEIN__ORDER_USE__INIT;
     use.plan = p->body->id;
-    use.order = order->key;
+    use.order = earlier != NULL ? earlier->body->digest : order->key;
     leader_propose(d, s, p->body->id, LEADER_ENTRY(ORDER_USE, order_use, &use));
 }
 

@@ -115,7 +115,7 @@ static void add_move(json_t *moves, const char *uuid, const char *to)
 static json_t *return_request(const Skein__HostAdmin *home)
 {
     json_t *moves = json_array();
-    for (size_t i = 0; i < home->n_departures && i < PLAN_MOVES_MAX; i++)
+    for (size_t i = 0; i < home->n_departures && i < PLAN_RETURN_MOVES_MAX; i++)
         add_move(moves, home->departures[i]->uuid, home->host);
     return moves_request("restore", moves,
                          json_sprintf("%s was restored by %s, so the drained VMs migrate back",

@@ -49,7 +49,7 @@
 
 #define GATE_VERBS(X) \
     X(GATE_APPROVE, "approve", "/v1/plans/*/approvals", BY_APPROVER, SINCE_ALWAYS, \
-      "plan digest ticket rollback") \
+      "plan digest ticket rollback later_plans") \
     X(GATE_REJECT, "reject", "/v1/plans/*/approvals", BY_APPROVER, SINCE_ALWAYS, \
       "plan digest ticket") \
     X(GATE_CANCEL, "cancel", "/v1/plans/*/cancel", BY_ANY_SIGNER, SINCE_ALWAYS, \

@@ -109,6 +109,7 @@ static int read_command(const json_t *command, struct gate_vote *v, struct err *
     if (v->verb == GATE_ORDER_REMOVE)
         return command_text(command, "order", true, v->digest, sizeof v->digest, err);
     if (command_flag(command, "rollback", &v->rollback, err) < 0 ||
+        later_plans_read(json_object_get(command, "later_plans"), &v->later_plans, err) < 0 ||
         command_text(command, "ticket", false, v->ticket, sizeof v->ticket, err) < 0 ||
         command_text(command, "plan", true, v->plan, sizeof v->plan, err) < 0 ||
         command_text(command, "digest", true, v->digest, sizeof v->digest, err) < 0)
@@ -222,6 +223,8 @@ static bool counts(const struct gate_vote *v, const struct plan_body *body, msec
         return gate_plan_matches_power_command(gate_verb_name(v->verb), body, v->to);
     if (v->verb == GATE_ROLLBACK) /* that it names the moves is seen to elsewhere */
         return strcmp(body->class, "rollback") == 0;
+    if (v->verb == GATE_APPROVE && later_plans_cover(&v->later_plans, body))
+        return true;
     return strcmp(v->digest, body->digest) == 0 && strcmp(v->plan, body->id) == 0;
 }
 

@@ -22,6 +22,7 @@
 #include "agent/core/base/trust.h"
 #include "agent/core/orders/admin.h"
 #include "agent/core/orders/command.h"
+#include "agent/core/orders/later_plans.h"
 #include "agent/core/orders/order.h"
 #include "agent/core/plan/plan.h"
 #include "proto/base/err.h"
@@ -58,6 +59,7 @@ struct gate_vote {
     bool privileged;              /* the VM gets host access, so several admins may have to sign */
     char reason[GATE_REASON_MAX]; /* may be empty */
     char ticket[GATES_TICKET_MAX + 1]; /* approve; may be empty */
+    struct later_plans later_plans;    /* approve */
     struct order order;                /* order; order-remove: its id is in digest */
 };
 

@@ -1,6 +1,7 @@
 /* state/orders.c - standing orders: given, taken back, and used for plans that wait. */
 #include "agent/core/orders/site_drain.h"
 #include "agent/core/state/automation.h"
+#include "agent/core/state/later_plans.h"
 #include "agent/core/state/state_priv.h"
 #include "proto/canon.h"
 
@@ -256,6 +257,9 @@ int state_apply_order_use(struct state *st, const Skein__OrderUse *use, struct e
     size_t i = 0;
     if (use->order == NULL || strlen(use->order) != HASH_HEX_SIZE - 1)
         return err_set(err, ERR_INVALID, "order: a field is missing");
+    const struct plan *earlier = state_plan(st, use->order);
+    if (earlier != NULL)
+        return state_extend_approval(st, earlier, use->plan, err);
     forget_expired(st);
     if (state_need_plan(st, use->plan, &p, err) < 0 || find_order(st, use->order, &i, err) < 0 ||
         check_use(st, p, st->orders[i], st->last.at, err) < 0)

@@ -18,6 +18,12 @@ Skein__Vote *state_vote_record(const struct gate_vote *v, const ProtobufCBinaryD
     CODEC_SET(&r, rollback, v->rollback);
     r.has_privileged = r.privileged = v->privileged;
     r.ticket = v->ticket[0] != '\0' ? (char *)v->ticket : NULL;
+    _cleanup_(freep) char *scope = NULL;
+    if (v->later_plans.kind != LATER_PLANS_NONE) {
+        _cleanup_json_ json_t *member = later_plans_to_json(&v->later_plans);
+        scope = json_dumps(member, JSON_COMPACT | JSON_SORT_KEYS);
+        CODEC_SET(&r, command, (ProtobufCBinaryData){strlen(scope), (uint8_t *)scope});
+    }
     if (v->verb == GATE_ROLLBACK) {
         r.plan = (char *)v->plan;
         r.digest = (char *)v->digest;
@@ -104,8 +110,12 @@ int state_gate(const struct state *st, const struct plan *p, msec wall, struct g
 static msec approved_at(const struct plan *p)
 {
     msec at = 0;
-    for (size_t i = 0; i < p->n_votes; i++)
-        at = MAX(at, (msec)p->votes[i]->at_ms);
+    for (size_t i = 0; i < p->n_votes; i++) {
+        const Skein__Vote *vote = p->votes[i];
+        at = MAX(at, (msec)vote->at_ms);
+        if (vote->has_command && strcmp(vote->verdict, gate_verb_name(GATE_APPROVE)) == 0)
+            at = MAX(at, p->made_at); /* an approval of later plans can be older than the plan */
+    }
     return at;
 }
 

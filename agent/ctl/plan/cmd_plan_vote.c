@@ -6,6 +6,7 @@
 #include "agent/ctl/common/declare.h"
 #include "agent/ctl/common/dispatch.h"
 #include "agent/ctl/common/fetch.h"
+#include "agent/ctl/plan/later_plans.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/plan/self_approval.h"
 #include "agent/ctl/plan/wait.h"
@@ -27,17 +28,20 @@ struct vote_args {
     struct sign_args sign;
     struct wait_args wait;
     const char *ticket;
-    bool rollback;
+    bool rollback, this_plan_only;
 };
 
 static json_t *command_json(const struct verb *verb, const struct vote_args *args,
-                            const char *digest)
+                            const json_t *doc, const char *digest)
 {
     char id[PLAN_ID_SIZE];
     plan_id(digest, id);
     json_t *o = json_pack("{s:s, s:s, s:s}", "type", verb->type, "plan", id, "digest", digest);
     if (strcmp(verb->type, "approve") == 0)
         json_object_set_new(o, "rollback", json_boolean(args->rollback));
+    json_t *later_plans = plan_get_later_plans(doc);
+    if (later_plans != NULL)
+        json_object_set_new(o, "later_plans", later_plans);
     if (args->ticket != NULL)
         json_object_set_new(o, "ticket", json_string(args->ticket));
     return o;
@@ -51,6 +55,8 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
     int rc = plan_fetch_verified(cli, cli->operands[0], &doc, ret_digest, err);
     if (rc < 0)
         return rc;
+    if (args->this_plan_only || strcmp(verb->type, "approve") != 0)
+        json_object_del(json_object_get(doc, "gate"), "later_plans");
     *ret_drain = json_path_equals(doc, "body.class", "drain");
     FILE *output = cli->format == CLI_JSON ? stderr : stdout;
     msec needed = 0;
@@ -64,7 +70,8 @@ static int sign_vote(const struct cli *cli, const struct verb *verb, const struc
         !confirm("%s plan %.12s as %s?", verb->type, ret_digest, sign_name(signer)))
         return err_set(err, ERR_CANCELLED, "nothing was signed");
     _cleanup_(freep) char *to = xasprintf("/v1/plans/%.12s/%s", ret_digest, verb->path);
-    return sign_post_for(cli, signer, needed, command_json(verb, args, ret_digest), to, ret, err);
+    return sign_post_for(cli, signer, needed, command_json(verb, args, doc, ret_digest), to, ret,
+                         err);
 }
 
 static void say_done(const struct cli *cli, const struct verb *verb, bool drain, json_t *answer)
@@ -115,10 +122,13 @@ CLI_COMMAND(
     "usage: skein plan approve [--key FILE] [--cert FILE] [--yes] [--wait[=SECONDS]] PLAN\n\n"
     "Show a plan, ask for confirmation, and approve the plan by signing its digest. The approval\n"
     "covers exactly the actions that are shown. Requires the approver or admin role.\n"
+    "If a drain or a return needs several plans, the approval also covers its later plans.\n"
     "By default, the approval lasts at least four times the plan's predicted duration.\n\n",
     SIGNING_OPTIONS(a.sign), WAIT_OPTION(a.wait),
     HELP_ENTRY("-o json", "print the agent's response, or with --wait the finished plan"),
     OPTION("--rollback", a.rollback, "also approve a later rollback of this plan"),
+    OPTION("--this-plan-only", a.this_plan_only,
+           "do not approve the later plans of a drain or return"),
     OPTION("--ticket TEXT", a.ticket, "the change ticket, if an approval rule requires one"),
     EXAMPLES("  skein plan approve --key ~/.skein/anna.key 3f2a9c1b7d10\n"
              "  SKEIN_KEY=anna.key skein plan approve --yes --wait=300 3f2a9c1b7d10\n"))

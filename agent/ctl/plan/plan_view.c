@@ -1,6 +1,7 @@
 #include "agent/ctl/plan/plan_view.h"
 
 #include "agent/ctl/plan/cmd_plan_offline.h"
+#include "agent/ctl/plan/later_plans.h"
 #include "agent/ctl/show/table.h"
 #include "agent/ctl/show/text.h"
 #include "agent/survey/domain_file.h"
@@ -437,5 +438,6 @@ void plan_view(FILE *to, const json_t *doc, bool full)
     view_approvals(to, doc);
     view_differences(to, doc);
     view_sum(to, doc);
+    plan_print_later_plans(to, doc);
     fprintf(to, "digest %s\n", text_or(doc, "digest", "?"));
 }

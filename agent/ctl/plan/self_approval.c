@@ -6,6 +6,7 @@
 #include "agent/ctl/common/fetch.h"
 #include "agent/ctl/common/finding.h"
 #include "agent/ctl/common/lifetime.h"
+#include "agent/ctl/plan/later_plans.h"
 #include "agent/ctl/plan/plan_view.h"
 #include "agent/ctl/show/text.h"
 #include "planner/core/plan/plan_doc.h"
@@ -80,7 +81,8 @@ msec plan_announce_approval(FILE *to, const json_t *doc, const struct signer *si
     if (text_at(doc, "gate.delay.until") != NULL)
         delay = MAX(sat_sub(time_at(doc, "gate.delay.until"), now), 0);
     msec forecast = sat_add(delay, MAX(number_at(doc, "body.predicted.makespan_ms"), 0));
-    msec needed = lifetime_for_plan(delay, json_object_get(doc, "body"));
+    msec needed = lifetime_for_plan(sat_add(delay, plan_get_later_plans_lifetime(doc)),
+                                    json_object_get(doc, "body"));
     JSON_EACH (vote, json_object_get(doc, "approvals"))
         if (text_at(vote, "expires_at") != NULL &&
             time_at(vote, "expires_at") <= sat_add(now, forecast))
@@ -98,8 +100,8 @@ static FILE *output(const struct self_approval *a)
     return a->cli->format == CLI_JSON ? stderr : stdout;
 }
 
-static int post_vote(const struct self_approval *a, const char *digest, bool approve, msec needed,
-                     struct err *err)
+static int post_vote(const struct self_approval *a, const json_t *doc, const char *digest,
+                     bool approve, msec needed, struct err *err)
 {
     _cleanup_json_ json_t *answer = NULL;
     _cleanup_(freep) char *path =
@@ -108,6 +110,9 @@ static int post_vote(const struct self_approval *a, const char *digest, bool app
                                 digest, (size_t)(PLAN_ID_SIZE - 1), "digest", digest);
     if (approve)
         json_object_set_new(command, "rollback", json_false());
+    json_t *later_plans = approve ? plan_get_later_plans(doc) : NULL;
+    if (later_plans != NULL)
+        json_object_set_new(command, "later_plans", later_plans);
     int rc = sign_post_for(a->cli, a->signer, needed, command, path, &answer, err);
     if (rc == 0 && plan_awaits_approval(answer))
         fprintf(stderr, "plan %.12s needs further approvals; see: %s\n", digest,
@@ -165,6 +170,10 @@ bool self_approve_for_hosts(struct self_approval *a, const char *id, const char 
         return true;
     if (rc == 0) {
         enum coverage coverage = coverage_of(doc, side, hosts, n_hosts);
+        JSON_EACH (host,
+                   json_at(doc, "body.operation.hosts")) /* another user may drain hosts too */
+            if (!texts_contain_n(hosts, n_hosts, or_empty(json_string_value(host))))
+                json_object_del(json_object_get(doc, "gate"), "later_plans");
         plan_view(output(a), doc, false);
         fflush(output(a));
         msec needed = plan_announce_approval(output(a), doc, a->signer);
@@ -174,7 +183,7 @@ bool self_approve_for_hosts(struct self_approval *a, const char *id, const char 
                  !confirm("This plan also involves other hosts. Run it?"))
             rc = err_set(&err, ERR_CANCELLED, "you did not confirm the plan");
         else
-            rc = post_vote(a, digest, true, needed, &err);
+            rc = post_vote(a, doc, digest, true, needed, &err);
     }
     if (rc < 0 && follow_may_pass(&err))
         return false;
@@ -208,11 +217,11 @@ int self_approve_request(struct self_approval *a, const json_t *answer,
     fflush(stdout);
     msec needed = plan_announce_approval(output(a), doc, a->signer);
     if (a->ask && !confirm("Run plan %s as %s?", id, sign_name(a->signer))) {
-        if (post_vote(a, digest, false, 0, &err) == 0)
+        if (post_vote(a, doc, digest, false, 0, &err) == 0)
             err_set(&err, ERR_CANCELLED, "plan %s was cancelled, and nothing was changed", id);
         return cli_failed(&err);
     }
-    if (plan_awaits_approval(doc) && post_vote(a, digest, true, needed, &err) < 0) {
+    if (plan_awaits_approval(doc) && post_vote(a, doc, digest, true, needed, &err) < 0) {
         report_refusal(id, &err);
         if (!wait->given)
             return 0;

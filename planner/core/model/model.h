@@ -309,6 +309,7 @@ struct model_link {
 struct model_limits {
     int64_t total, inflow_per_host, outflow_per_host; /* migrations in one step */
     int64_t drain_concurrency; /* if not 0, a drain may raise the three limits above to this */
+    int64_t plan_actions, plan_bytes; /* if not 0, a larger drain is planned in parts */
     int64_t n_plus;
     int64_t moves_per_hour; /* that no one waits for; QUANTITY_UNKNOWN: see allowance.h */
     milli min_gain;         /* what moves must save for what they cost */

@@ -68,6 +68,8 @@ static const struct field limit_fields[] = {
     {"inflow_per_host", FIELD_FLOOR, offsetof(struct model_limits, inflow_per_host), NULL},
     {"outflow_per_host", FIELD_FLOOR, offsetof(struct model_limits, outflow_per_host), NULL},
     {"drain_concurrency", FIELD_FLOOR, offsetof(struct model_limits, drain_concurrency), NULL},
+    {"plan_actions", FIELD_FLOOR, offsetof(struct model_limits, plan_actions), NULL},
+    {"plan_bytes", FIELD_FLOOR, offsetof(struct model_limits, plan_bytes), NULL},
     {"n_plus", FIELD_FLOOR, offsetof(struct model_limits, n_plus), NULL},
     {"moves_per_hour", FIELD_FLOOR, offsetof(struct model_limits, moves_per_hour), NULL},
     {"min_gain", FIELD_MILLI, offsetof(struct model_limits, min_gain), NULL},

@@ -24,6 +24,7 @@ struct evaluation {
 
     /* May be set beforehand: it is then borrowed, and unchanged after evaluation_done(). */
     struct model *model;
+    int64_t part_moves; /* if not 0, plan only this many of the migrations */
 
     /* The rest is evaluation_run()'s. */
     struct policy policy;

@@ -173,6 +173,8 @@ static void set_bounds(const struct evaluation *e, struct planner_problem *p)
 {
     int64_t left = e->allowance.left;
     p->max_moves = e->objective.max_moves;
+    if (e->part_moves > 0 && (p->max_moves == 0 || p->max_moves > e->part_moves))
+        p->max_moves = e->part_moves;
     if (e->none_moves)
         p->candidate = e->nobody;
     if (left == INT64_MAX || (p->max_moves > 0 && p->max_moves <= left))
