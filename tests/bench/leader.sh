@@ -1,0 +1,130 @@
+#!/usr/bin/env bash
+# leader.sh - the leader's longest turn and its memory during a drain and the loss of many VMs.
+set -euo pipefail
+shopt -s inherit_errexit
+
+help() {
+    cat <<'END'
+usage: tests/bench/leader.sh [--hosts N] [--vms N] [--drain N] [--lose N] [--no-tags] [--timeout SECONDS]
+
+Runs --hosts (40) real agents, three of them voters, on simulated hosts with --vms (10000) VMs of
+different sizes. Tags and protects all VMs. Then drains a host with --drain (100) of the VMs under one
+approval, and at the same time powers off hosts with --lose (2000) of them, at most 500 on each.
+Each phase may take --timeout (900) seconds. Prints one JSON document, and exits with status 1 if the
+work did not finish or an election took place. Set SKEIN_BUILD to choose the build.
+END
+}
+
+hosts=40 vms=10000 drain=100 lose=2000 tags=yes timeout=900
+while [ $# -gt 0 ]; do
+    case $1 in
+    --hosts) hosts=$2 && shift 2 ;;
+    --vms) vms=$2 && shift 2 ;;
+    --drain) drain=$2 && shift 2 ;;
+    --lose) lose=$2 && shift 2 ;;
+    --no-tags) tags=no && shift ;;
+    --timeout) timeout=$2 && shift 2 ;;
+    -h | --help) help && exit 0 ;;
+    *) help >&2 && exit 2 ;;
+    esac
+done
+say() { echo "leader.sh: ${SECONDS} s: $*" >&2; }
+lost_hosts=$(((lose + 499) / 500))
+survivors=$((hosts - lost_hosts - 1))
+if ((survivors < 3 || drain + lose > vms)); then
+    say "this needs at least $((lost_hosts + 4)) hosts and $((drain + lose)) VMs"
+    exit 2
+fi
+
+repo=$(readlink -f "$(dirname "$0")/../..")
+work=$(mktemp -d)
+cluster=$work/leader$$
+export SKEIN_BUILD=${SKEIN_BUILD:-$repo/build} SKEIN_SIM=leader$$ SKEIN_SIM_ROOT=$work SKEIN_CONFIG=/dev/null
+sim() { "$repo/deploy/sim" "$@"; }
+trap 'sim down >/dev/null 2>&1; rm -rf "$work"' EXIT
+trap 'exit 1' INT TERM
+
+host_name() { printf 'hv%04d\n' "$1"; }
+as() { SKEIN_KEY=$cluster/people/$1.key "$SKEIN_BUILD/bin/skein" --socket "$cluster/hosts/hv0001/agent.sock" "${@:2}" </dev/null; }
+shows() { as admin "${@:2}" | grep -E "$1"; }
+metric() { curl -sf --unix-socket "$cluster/hosts/$1/agent.sock" http://localhost/metrics | awk -v name="$2" '$1 == name { print $2 }'; }
+running_on_survivors() { sim ctl status -o json | jq "[.hosts | sort_by(.name)[:$survivors][].running] | add"; }
+
+await() {
+    local end=$((SECONDS + timeout))
+    until "$@" >"$work/output" 2>&1; do
+        ((SECONDS < end)) || { say "timed out: $*: $(tail -n 3 "$work/output")" && return 1; }
+        sleep 3
+    done
+}
+
+# The surviving hosts come first, then the drained host, and then the hosts that fail.
+write_fleet() {
+    jq -n --argjson n "{\"hosts\": $hosts, \"vms\": $vms, \"drain\": $drain, \"lose\": $lose, \"survivors\": $survivors}" '
+        def pad($width): ("000000000000" + tostring)[-$width:];
+        def host: if . < $n.drain then $n.survivors
+            elif . < $n.drain + $n.lose then $n.survivors + 1 + ((. - $n.drain) / 500 | floor)
+            else . % $n.survivors end;
+        {schema: "skein.snapshot/1", taken_at: (now | floor | todate),
+         hosts: [range($n.hosts) | {name: "hv\(. + 1 | pad(4))", state: "up", cpu: {cores: 512, overcommit: 8},
+            memory: {total_mib: 4194304}, migration_mbps: 25000, storage: [{name: "ceph", shared: true}], networks: ["br0"]}],
+         vms: [range($n.vms) | {name: "vm\(pad(6))", uuid: "\(. * 7919 % 100000000 | pad(8))-0000-4000-8000-\(pad(12))",
+            host: "hv\(host + 1 | pad(4))", state: "running", vcpus: (1 + . % 3), cpu_used_cores: (. % 19 / 100),
+            memory_mib: (512 + . % 31 * 64), memory_used_mib: (128 + . % 257), dirty_mib_s: (1 + . % 5), wset_mib: 64,
+            storage: ["ceph"], networks: ["br0"]}]}' >"$work/fleet.json"
+}
+
+tag_vms() {
+    local names n=0
+    while read -ra names; do
+        n=$((n + 1))
+        await as admin tag --yes "${names[@]}" "group=g$n"
+    done < <(jq -r '.vms[].name' "$work/fleet.json" | xargs -n 500)
+}
+
+# The metric covers five minutes, so the voters are sampled throughout the run.
+sample_voters() {
+    local host
+    for host in hv0001 hv0002 hv0003; do
+        metric "$host" skein_loop_longest_turn_seconds >>"$work/turns"
+        metric "$host" process_resident_memory_bytes >>"$work/memory"
+    done
+}
+
+has_finished() {
+    sample_voters
+    (($(running_on_survivors) == vms))
+}
+
+write_fleet
+sim up --snapshot "$work/fleet.json" --voters 3 --policies balance --evaluate 30 >&2
+await shows "VMs $vms\b" status
+say "tagging and protecting the VMs"
+[ "$tags" = no ] || tag_vms
+await as admin ha enable --yes
+await shows "\b$vms VMs protected" status
+first_term=$(metric hv0001 skein_raft_term)
+sample_voters
+
+say "draining $drain VMs, and losing $lose"
+if ((drain > 0)); then
+    await as operator drain --yes "$(host_name $((survivors + 1)))"
+    await shows 'PENDING_APPROVAL.*drain' plan list
+    as approver plan approve --yes "$(awk '{ print $1; exit }' "$work/output")" >/dev/null
+fi
+began=$SECONDS
+for ((i = survivors + 2; i <= hosts; i++)); do
+    sim power "$(host_name $i)" off >&2
+done
+for ((i = survivors + 2; i <= hosts; i++)); do
+    await as admin ha confirm --yes "$(host_name $i)"
+done
+await has_finished || as admin status >&2 || true
+
+unfinished=$((vms - $(running_on_survivors)))
+elections=$(($(metric hv0001 skein_raft_term) - first_term))
+jq -n --slurpfile turns "$work/turns" --slurpfile memory "$work/memory" \
+    "{hosts: $hosts, vms: $vms, drained: $drain, lost: $lose, unfinished: $unfinished, elections: $elections,
+      seconds: $((SECONDS - began)), longest_turn_ms: (\$turns | max * 1000 | round),
+      voter_memory_mib: (\$memory | max / 1048576 | round)}"
+((unfinished == 0 && elections == 0))
