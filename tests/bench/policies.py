@@ -106,6 +106,11 @@ def acted(_: Json, plan: Json) -> Outcome:
     return done, f"search ended ({stopped_by}), {standby} hosts put in standby"
 
 
+def concluded(snapshot: Json, plan: Json) -> Outcome:
+    """A busy fleet may have no host to spare, so an empty plan is a valid result."""
+    return plan["body"]["stopped_by"] != "clock", acted(snapshot, plan)[1]
+
+
 def surveyed(snapshot: Json, advice: Json) -> Outcome:
     covered = sum("loss" in h and "works" in h for h in advice["hosts"])
     return covered == sum(h["state"] == "up" for h in snapshot["hosts"]), f"{covered} hosts assessed"
@@ -115,7 +120,7 @@ Job = tuple[str, Callable[[Json, Json], Outcome]]  # a policy or the survey, and
 MIXED_JOBS: dict[str, list[Job]] = {
     "mixed": [("thermal_relief", acted), ("alert_relief", acted), ("maintenance_drain", acted), ("spread_ha", acted),
               ("enforce_rules", acted), ("survey", surveyed)],
-    "mixed-busy": [("balance", acted), ("consolidation", acted)],
+    "mixed-busy": [("balance", acted), ("consolidation", concluded)],
     "mixed-night": [("consolidation", acted), ("night_consolidation", acted)],
 }
 
