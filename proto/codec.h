@@ -11,8 +11,8 @@
 #include "proto/base/texts.h"
 #include "proto/skein.pb-c.h"
 
-#define CODEC_IMAGE_MAX                                                                            \
-    (640u << 20) /* bytes of the replicated state; see agent/core/state/capacity.c */
+/* Bytes of the replicated state; see agent/core/state/capacity.c. */
+#define CODEC_IMAGE_MAX (640u << 20)
 #define CODEC_FRAME_MAX (1u << 20) /* bytes of a frame on the wire */
 /* Memory a decoded message may take, times its bytes: a VM of which little is said takes 9 times
  * (each string has an allocator's 16 bytes, the struct 344), empty submessages would take 84. */

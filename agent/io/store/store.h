@@ -39,8 +39,8 @@ struct store_batch;
 #define STORE_VALUE_MAX (2u << 20)          /* bytes of a value, an audit record, a raft entry */
 #define STORE_PATIENCE 120000               /* ms that another process may hold the database */
 #define STORE_DOCUMENT_MAX CODEC_IMAGE_MAX  /* bytes of a Raft snapshot, before compression */
-#define STORE_SNAPSHOT_MAX                                                                         \
-    (256u << 20) /* bytes of the planning snapshots that wait to be written */
+/* Bytes of the planning snapshots that wait to be written. */
+#define STORE_SNAPSHOT_MAX (256u << 20)
 
 enum store_kind {
     STORE_OF_HOST,      /* journal, audit, the planner's snapshots, kv */
