@@ -38,6 +38,9 @@ static const char *find_copy(const struct api_context *c, const struct view_host
     else if (sharer != NULL)
         err_set(why, ERR_CONFLICT,
                 "VM %s uses a file of that name on shared storage, which may be this file", sharer);
+    else if (shared_file_unexamined_vm(shared) != NULL)
+        err_set(why, ERR_UNAVAILABLE, "the disks of VM %s are not known yet; try again shortly",
+                shared_file_unexamined_vm(shared));
     else if (!is_reachable || (there == host && l->copy[0] == '/') ||
              (vm->state != SKEIN__VM_STATE__VM_RUNNING && !vm->paused_by_user))
         err_set(why, ERR_CONFLICT, "the VM is not running on another host");

@@ -2,6 +2,8 @@
 
 #include "proto/canon.h"
 
+#define UNEXAMINED "*" /* the keys of files begin with a slash */
+
 static void note_shared_path(json_t *paths, const char *path, bool shared,
                              const Skein__VmDetail *vm)
 {
@@ -16,6 +18,10 @@ json_t *shared_file_names(const struct view *view)
     FOR_EACH_VIEW_HOST (host, view)
         for (size_t v = 0; v < host->n_vms; v++) {
             const Skein__VmDetail *vm = host->vms[v];
+            /* The source describes an incoming VM, and a host that is gone never finishes. */
+            if (vm->pending && vm->state != SKEIN__VM_STATE__VM_INCOMING && !host->gone)
+                json_object_set_new(paths, UNEXAMINED,
+                                    json_string(vm->name != NULL ? vm->name : "?"));
             for (size_t i = 0; i < vm->n_disks; i++) {
                 const Skein__DiskImage *disk = vm->disks[i];
                 note_shared_path(paths, disk->path, disk->shared, vm);
@@ -30,6 +36,11 @@ const char *shared_file_user(const json_t *names, const char *path)
 {
     const char *name = strrchr(path, '/');
     return name != NULL ? json_string_value(json_object_get(names, name)) : NULL;
+}
+
+const char *shared_file_unexamined_vm(const json_t *names)
+{
+    return json_string_value(json_object_get(names, UNEXAMINED));
 }
 
 /* Each of the two lists has a size limit, so the file may be in only one of them. */
@@ -65,6 +76,11 @@ int shared_files_check_return(const struct view *view, const struct disk_move *m
                                  "of that name on shared storage; if that is another file, delete "
                                  "the kept disk, and otherwise give VM %s its own copy",
                                  path, move->to, user, user);
+        if (shared_file_unexamined_vm(names) != NULL)
+            return err_set_cause(err, ERR_UNAVAILABLE, "UNKNOWN_VM_STATE",
+                                 "UNKNOWN_VM_STATE: cannot replace %s on %s until the disks of VM "
+                                 "%s are known; try again shortly",
+                                 path, move->to, shared_file_unexamined_vm(names));
     }
     return 0;
 }

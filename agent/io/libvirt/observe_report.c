@@ -182,6 +182,9 @@ static Skein__VmDetail *report_domain(const struct observer *o, struct known_dom
         vm = describe_pending(o, k);
     else
         vm = describe_unreadable(o, k);
+    /* While the list hangs, a change such as a new disk may stay unread for minutes. */
+    if (o->partial_since != 0 && k->need == DESCRIBE_CHANGED && !k->is_leaving)
+        CODEC_SET(vm, pending, 1);
     fill_state(k, vm);
     add_temporary_blocker(o, k, vm);
     backup_drop_other_blockers_if_active(vm);

@@ -19,7 +19,8 @@ static struct world *moved_world(void)
     return w;
 }
 
-/* Reports a host with one VM. With a backing file, which is shared, the VM is a shut-off clone. */
+/* Reports a host with one VM. With a backing file, which is shared, the VM is a shut-off clone.
+ * Without a path, the VM has not been examined yet. */
 static void report(struct world *w, const char *host, const char *path, const char *backing)
 {
     Skein__HostDetail detail = SKEIN__HOST_DETAIL__INIT;
@@ -44,7 +45,9 @@ static void report(struct world *w, const char *host, const char *path, const ch
     vm.disks = disks;
     detail.summary = &summary;
     detail.vms = vms;
-    vm.n_disks = detail.n_vms = 1;
+    vm.has_pending = vm.pending = path == NULL;
+    vm.n_disks = !vm.pending;
+    detail.n_vms = 1;
     view_detail(w->view, &detail, w->step.now, strcmp(host, w->conf.host) == 0);
 }
 
@@ -72,6 +75,9 @@ static void a_return_does_not_replace_an_exported_backing_file(void **state _unu
     report(w, "hv3", "/images/clone.img", "/mnt/hv2/web.img");
     assert_err(shared_files_check_return(w->view, &move, &err), &err, ERR_INCOMPATIBLE,
                "cannot replace /old/web.img on hv2, because VM clone");
+    report(w, "hv3", NULL, "/mnt/hv2/web.img");
+    assert_err(shared_files_check_return(w->view, &move, &err), &err, ERR_UNAVAILABLE,
+               "until the disks of VM clone are known");
     world_free(w);
 }
 

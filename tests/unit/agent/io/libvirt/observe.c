@@ -158,6 +158,10 @@ static void events_update_the_list_while_a_domain_is_locked(void **state _unused
     _cleanup_dom_ virDomainPtr dom = virDomainLookupByName(other_client, "other");
     virDomainDestroy(dom);
     OBSERVE_UNTIL(vm("other") == NULL);
+    assert_false(vm("test")->pending);
+    libvirt_note_event((struct libvirt *)hv, vm("test")->uuid, LIBVIRT_EVENT_CHANGED);
+    observe();
+    assert_true(vm("test")->pending);
     assert_int_equal(n_hung, 1);
     start_other_vm();
     hanging = CALL_NONE;
