@@ -58,9 +58,14 @@ static void finish(void *context, struct step *s, const struct err *err, struct 
     struct question *q = leader_find_question(task->d, task->token);
     if (q == NULL) /* the question has timed out, or the policy or the leader has changed */
         return;
-    if (err->code == ERR_OK)
-        q->check = (const void *)result->data;
-    leader_evaluated(task->d, s, task->view, task->state, task->token, err, &task->answer);
+    _cleanup_(buf_done) struct buf own_result = {0};
+    if (err->code != ERR_OK) { /* a failed child process must not count against the policy */
+        result = &own_result;
+        check(&(struct check_input){q, &task->answer, moment_world(&s->now)}, result, NULL);
+    }
+    q->check = (const void *)result->data;
+    leader_evaluated(task->d, s, task->view, task->state, task->token, &(struct err){0},
+                     &task->answer);
     q->check = NULL;
 }
 

@@ -32,6 +32,7 @@
 #define PREVIEW_MOVES_MAX 50 /* later migrations are not shown to the filter until their turn */
 
 #define VERDICT_TICKS 2 /* a task's verdicts are dropped if no action uses them this soon */
+#define OUTDATED_MAX 3
 
 enum verdicts_stage {
     VERDICTS_NONE,
@@ -50,9 +51,10 @@ struct validation {
     struct err failure; /* of the last question */
     enum verdicts_stage stage;
     uint64_t tick;
-    msec checked_at;                 /* mono: the verdicts describe the fleet at this time */
-    uint64_t constraints_version;    /* the leader's, at that time */
-    bool is_filtered;                /* the verdicts include a current answer of the policy */
+    msec checked_at;              /* mono: the verdicts describe the fleet at this time */
+    uint64_t constraints_version; /* the leader's, at that time */
+    unsigned n_outdated; /* consecutive results that a change of constraints made useless */
+    bool is_filtered;    /* the verdicts include a current answer of the policy */
     struct recheck_action *verdicts; /* the plan's actions first, in their order; owned */
 };
 
@@ -353,7 +355,12 @@ static void request_verdicts(const struct drive *v, struct validation *x, bool i
     for (const struct validation *o = d->validations; o < d->validations + d->n_validations; o++)
         if (o->stage == VERDICTS_AWAITED || has_unused_verdicts(d, o))
             return;
-    size_t n_vms = x->stage == VERDICTS_FAILED ? 0 : view_count_vms(v->view);
+    bool is_outdated =
+        x->stage == VERDICTS_ARRIVED && x->constraints_version != d->constraints_version;
+    x->n_outdated = is_outdated ? x->n_outdated + 1 : 0;
+    /* Nothing can change during a check on the main loop, so the plan always makes progress. */
+    bool runs_on_loop = x->stage == VERDICTS_FAILED || x->n_outdated >= OUTDATED_MAX;
+    size_t n_vms = runs_on_loop ? 0 : view_count_vms(v->view);
     struct recheck_task *task = xmalloc(sizeof *task);
     *task = (struct recheck_task){.d = d, .epoch = d->epoch};
     memcpy(task->plan, x->plan, sizeof task->plan);
