@@ -84,8 +84,11 @@ static int add_record(struct audit_export *e, const char *text, msec at, struct 
     merkle_leaf(text, strlen(text), leaf);
     if (fprintf(e->records, "%s\n", text) < 0)
         return err_set(err, ERR_IO, "cannot write a temporary file: %m");
-    if (e->n_old == e->tree.size && at != QUANTITY_UNKNOWN && at < e->cutoff)
+    if (e->n_old == e->tree.size && at != QUANTITY_UNKNOWN && at < e->cutoff) {
+        if (merkle_append(&e->old_tree, leaf, NULL, NULL, err) < 0)
+            return -(int)err->code;
         e->n_old++;
+    }
     return merkle_append(&e->tree, leaf, keep_block, e, err);
 }
 
@@ -123,6 +126,7 @@ int audit_export_fetch(const struct cli *cli, struct audit_export *e, struct err
     if (audit_read_archived_tree(e->head, &e->tree, err) < 0)
         return -(int)err->code;
     e->n_old = e->n_archived = e->tree.size;
+    e->old_tree = e->tree;
     json_object_set_new(e->head, "blocks", json_array());
     e->records = tmpfile();
     if (e->records == NULL)

@@ -26,6 +26,7 @@ struct audit_export {
     struct merkle_tree tree;
     uint64_t n_archived; /* records that the export omits */
     uint64_t n_old;      /* records before the first one at or after the cutoff, including those */
+    struct merkle_tree old_tree; /* of the first n_old records */
 };
 
 void audit_export_done(struct audit_export *e);

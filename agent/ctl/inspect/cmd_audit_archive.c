@@ -20,12 +20,17 @@ struct archive_args {
     const char *host, *keep;
 };
 
-static int check_export(const struct audit_export *e, struct err *err)
+static void format_root(const struct merkle_tree *tree, char ret[HASH_HEX_SIZE])
 {
     uint8_t root[HASH_SIZE];
+    merkle_root(tree, root);
+    hash_hex(root, ret);
+}
+
+static int check_export(const struct audit_export *e, struct err *err)
+{
     char hex[HASH_HEX_SIZE];
-    merkle_root(&e->tree, root);
-    hash_hex(root, hex);
+    format_root(&e->tree, hex);
     if (json_path_equals(e->head, "checkpoint.body.root", hex))
         return 0;
     return err_set(err, ERR_CONFLICT,
@@ -67,9 +72,11 @@ static int delete_records(const struct cli *cli, const struct signer *signer,
 {
     _cleanup_json_ json_t *answer = NULL;
     _cleanup_(freep) char *route = audit_path(e->host, "/archive");
-    json_t *command = json_pack("{s:s, s:s, s:I, s:s}", "type", "audit-archive", "host",
-                                text_of(e->head, "host"), "records", (json_int_t)e->n_old, "root",
-                                text_of(e->head, "checkpoint.body.root"));
+    char root[HASH_HEX_SIZE];
+    format_root(&e->old_tree, root);
+    json_t *command =
+        json_pack("{s:s, s:s, s:I, s:s}", "type", "audit-archive", "host", text_of(e->head, "host"),
+                  "records", (json_int_t)e->n_old, "root", root);
     int rc = sign_post(cli, signer, command, route, &answer, err);
     if (rc == -ERR_NOT_FOUND)
         return err_set(err, ERR_UNSUPPORTED,

@@ -10,10 +10,20 @@
 #define TYPE "audit-archive"
 
 struct archive_command {
+    struct archiver *archiver;
+    struct trust_command envelope;
     int64_t records;          /* to delete, counted from the first */
-    char root[HASH_HEX_SIZE]; /* of the export that has them */
+    char root[HASH_HEX_SIZE]; /* of those records, computed from the export */
+    uint64_t log_size;        /* when the command arrived */
+    uint8_t log_root[HASH_SIZE];
     char reason[COMMAND_REASON_MAX];
 };
+
+static void archive_command_free(struct archive_command *c)
+{
+    trust_command_done(&c->envelope);
+    free(c);
+}
 
 void archiver_init(struct archiver *a, const struct api_audit_conf *conf)
 {
@@ -25,8 +35,6 @@ static int read_command(const struct archiver *a, const struct trust_command *c,
                         struct archive_command *ret, struct err *err)
 {
     char host[CODEC_NAME_MAX + 1];
-    uint8_t root[HASH_SIZE];
-    uint64_t size;
     if (!text_is(command_type(c), TYPE))
         return err_set(err, ERR_INVALID, "command: the type is not \"" TYPE "\"");
     if (command_validate(c, FAMILY_SHELL, ret->reason, err) < 0 ||
@@ -37,12 +45,12 @@ static int read_command(const struct archiver *a, const struct trust_command *c,
     if (strcmp(host, a->conf->host) != 0)
         return err_set(err, ERR_DENIED, "the command archives the log of %s, not of %s", host,
                        a->conf->host);
-    store_audit_head(a->conf->store, &size, root);
-    if (ret->records <= (int64_t)a->archived || ret->records > (int64_t)size)
+    store_audit_head(a->conf->store, &ret->log_size, ret->log_root);
+    if (ret->records <= (int64_t)a->archived || ret->records > (int64_t)ret->log_size)
         return err_set(err, ERR_CONFLICT,
                        "only the records %" PRIu64 " to %" PRIu64 " can be archived",
-                       a->archived + 1, size);
-    if (a->batches_left > 0)
+                       a->archived + 1, ret->log_size);
+    if (a->token != 0 || a->batches_left > 0)
         return err_set(err, ERR_UNAVAILABLE,
                        "%s is still deleting archived records; try again shortly", host);
     return 0;
@@ -72,35 +80,58 @@ static void on_stored(void *arg, const struct err *failure)
     }
 }
 
-static int start(struct archiver *a, msec wall, const Skein__ApiCall *call, struct err *err)
+static int start_deletion(const struct archive_command *c, const struct merkle_proof *proof,
+                          struct err *err)
 {
-    _cleanup_(trust_command_done) struct trust_command c = {0};
-    struct archive_command command = {0};
-    const struct node_conf *node = a->conf->node;
-    if (command_open(node->trust, node->cluster_uuid, call->body.data, call->body.len, wall, &c,
-                     err) < 0 ||
-        read_command(a, &c, &command, err) < 0)
-        return -(int)err->code;
+    struct archiver *a = c->archiver;
+    uint8_t root[HASH_SIZE];
+    if (!hash_from_hex(c->root, root) ||
+        !merkle_continues((uint64_t)c->records, root, c->log_size, c->log_root, proof))
+        return err_set(err, ERR_CONFLICT, "the export does not match the log of %s", a->conf->host);
     /* The store writes in order, so the receipt is the newest record when the mark is written. */
     a->conf->record(a->conf->arg, AUDIT_RECEIPT_EVENT,
-                    json_pack("{s:I, s:s, s:s, s:s, s:s}", "records", (json_int_t)command.records,
-                              "export_root", command.root, "person", c.person, "command", c.digest,
-                              "reason", command.reason));
+                    json_pack("{s:I, s:s, s:s, s:s, s:s}", "records", (json_int_t)c->records,
+                              "root", c->root, "person", c->envelope.person, "command",
+                              c->envelope.digest, "reason", c->reason));
     struct store_batch *batch = store_batch_new();
-    store_audit_mark_archived(batch, (uint64_t)command.records);
-    store_audit_delete(batch, (uint64_t)command.records);
+    store_audit_mark_archived(batch, (uint64_t)c->records);
+    store_audit_delete(batch, (uint64_t)c->records);
     if (store_submit(a->conf->store, batch, on_stored, a, err) < 0)
         return -(int)err->code;
-    a->archived = (uint64_t)command.records;
+    a->archived = (uint64_t)c->records;
     a->batches_left = a->archived / AUDIT_DELETED_AT_ONCE + 1;
     return 0;
 }
 
+static void on_proof(void *arg, const struct err *failure, const struct merkle_proof *proof)
+{
+    struct archive_command *c = arg;
+    struct archiver *a = c->archiver;
+    struct err err;
+    bool is_stopping = a->conf->http == NULL;
+    if (!is_stopping && failure == NULL && start_deletion(c, proof, &err) < 0)
+        failure = &err;
+    if (!is_stopping && failure != NULL) {
+        http_json_err(a->conf->http, a->token, failure, api_status_of(failure->code));
+        a->token = 0;
+    }
+    archive_command_free(c);
+}
+
 void archiver_call(struct archiver *a, msec wall, uint64_t token, const Skein__ApiCall *call)
 {
+    const struct node_conf *node = a->conf->node;
+    struct archive_command *c = xcalloc(1, sizeof *c);
     struct err err;
-    if (start(a, wall, call, &err) < 0)
+    c->archiver = a;
+    if (command_open(node->trust, node->cluster_uuid, call->body.data, call->body.len, wall,
+                     &c->envelope, &err) < 0 ||
+        read_command(a, &c->envelope, c, &err) < 0 ||
+        store_audit_proof(a->conf->store, STORE_PROOF_CONSISTENCY, (uint64_t)c->records,
+                          c->log_size, on_proof, c, &err) < 0) {
         http_json_err(a->conf->http, token, &err, api_status_of(err.code));
-    else
-        a->token = token;
+        archive_command_free(c);
+        return;
+    }
+    a->token = token;
 }
