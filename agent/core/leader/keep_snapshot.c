@@ -7,8 +7,8 @@
 
 #define PACKED_MAX (CODEC_FRAME_MAX - 1024)
 #define COMPRESSION_LEVEL 3
-#define BYTES_PER_VM_OF_WORK 4096 /* compressing this much takes as long as a task needs for a VM  \
-                                   */
+/* Compressing this much takes as long as a task needs for one VM. */
+#define BYTES_PER_VM_OF_WORK 4096
 
 static int compress(void *input, struct buf *result, struct err *err)
 {
