@@ -92,10 +92,14 @@ static void put_files(json_t *o, const struct model *m, const struct planner_act
     }
 }
 
+/* Agents refuse a whole plan if one estimate is larger. */
+#define ESTIMATE_MAX_MS ((int64_t)30 * 86400000)
+
 static json_t *estimate_json(const struct planner_estimate *e)
 {
-    return json_pack("{s:I, s:I, s:I}", "ms", (json_int_t)e->ms, "downtime_ms",
-                     (json_int_t)e->downtime_ms, "mib", (json_int_t)e->mib);
+    return json_pack("{s:I, s:I, s:I}", "ms", (json_int_t)MIN(e->ms, ESTIMATE_MAX_MS),
+                     "downtime_ms", (json_int_t)MIN(e->downtime_ms, ESTIMATE_MAX_MS), "mib",
+                     (json_int_t)e->mib);
 }
 
 /* Other hosts, and not moving; the chosen one costs 0. */

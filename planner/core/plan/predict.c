@@ -477,13 +477,20 @@ void predict_move(const struct model *m, int v, int from, int to, bool copy_stor
     complete_settings(&m->vms[v], r, how, ret);
 }
 
+static bool is_optional_work(const struct planner_problem *p)
+{
+    if (p->job_class != NULL)
+        return text_is(p->job_class, "optimise");
+    return p->mode == PLANNER_BALANCE || p->mode == PLANNER_CONSOLIDATE;
+}
+
 void predict_action(const struct planner_problem *p, bool copy_storage, int64_t out_count,
                     int64_t in_count, struct planner_action *a)
 {
     const struct model_vm *vm = &p->model->vms[a->vm];
     const struct route r = route_of(p->model, a->from, a->to, out_count, in_count);
     a->how = basic_settings(vm, r, copy_storage);
-    if (text_is(p->job_class, "optimise") && !vm->carried) {
+    if (is_optional_work(p) && !vm->carried) {
         a->optional_limit_mib_s = speed_optional_limit(p->model, a, out_count, in_count);
         a->how.bandwidth_mib_s = speed_lower_limit(a->how.bandwidth_mib_s, a->optional_limit_mib_s);
     }

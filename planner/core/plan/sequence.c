@@ -213,6 +213,27 @@ static void refuse_order(struct fit_refusal *why, enum fit_code now, const char 
     *why = first;
 }
 
+static void refuse_deadline(const struct worker *w, int vm, int to, struct fit_refusal *why)
+{
+    const struct planner_problem *p = w->l->p;
+    const struct model *m = w->l->m;
+    const char *name = vm_label(&m->vms[vm]), *host = m->hosts[to].name;
+    if (p->how == NULL || p->how->deadline_s == 0) {
+        fit_refuse(why, FIT_DEADLINE,
+                   "the migration of %s to %s would not finish before the deadline", name, host);
+        return;
+    }
+    struct migration_choice how;
+    struct planner_estimate estimate;
+    predict_move(m, vm, m->vms[vm].home, to, p->copy_storage, 1, 1, &how, &estimate);
+    predict_as_asked(m, vm, m->vms[vm].home, to, p->how, &how, &estimate);
+    fit_refuse(why, FIT_DEADLINE,
+               "the migration of %s to %s would not finish before the deadline of %u s: by itself "
+               "it needs about %lld s",
+               name, host, p->how->deadline_s, (long long)(estimate.ms / 1000 + 1));
+    fit_relax(why, FIT_DEADLINE, NULL, QUANTITY_UNKNOWN, NULL, "raise or omit --deadline");
+}
+
 static void explain_left_out(struct worker *w, int b)
 {
     struct fit_refusal why;
@@ -225,8 +246,7 @@ static void explain_left_out(struct worker *w, int b)
         fit_refuse(&why, FIT_LIMIT,
                    "%s cannot move, because a concurrency limit is set to 0 migrations", name);
     else if (!step_in_time(&w->step, b, to))
-        fit_refuse(&why, FIT_DEADLINE,
-                   "the migration of %s to %s would not finish before the deadline", name, host);
+        refuse_deadline(w, vm, to, &why);
     else if (c == FIT_OK && w->l->m->vms[vm].numa_nodes > 0)
         fit_refuse(&why, FIT_NUMA,
                    "the NUMA nodes of %s cannot hold %s together with the other incoming VMs", host,

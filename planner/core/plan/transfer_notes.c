@@ -9,6 +9,7 @@
 
 /* Of each kind, so that a plan of a thousand migrations stays readable. */
 #define NOTES_MAX 4
+#define DISK_THREAD_MIB_S 1200 /* as add_storage() in predict.c assumes */
 
 /* Each of these functions returns a new JSON string, or NULL if there is nothing to say. */
 typedef json_t *describe_action(const struct model *m, const struct planner_action *a);
@@ -49,6 +50,32 @@ static json_t *describe_long_handover(const struct model *m, const struct planne
                         "handover without disk locks adds about %lld ms",
                         vm_label(vm), (long long)vm->max_downtime_ms,
                         (long long)handover_time_ms(vm));
+}
+
+static json_t *describe_likely_abort(const struct model *m, const struct planner_action *a)
+{
+    if (!is_live_migration(m, a))
+        return NULL;
+    const struct model_vm *vm = &m->vms[a->vm];
+    if (!a->how.auto_converge && vm->dirty_mib_s > 0 && !predict_converges(m, a, 1))
+        return json_sprintf(
+            "warning: %s writes memory too fast for a downtime of %u ms, so its "
+            "migration will probably be aborted; allow auto-converge or a longer downtime",
+            vm_label(vm), a->how.downtime_ms);
+    if (a->how.deadline_s > 0 && a->estimate.ms / 1000 > a->how.deadline_s)
+        return json_sprintf("warning: the migration of %s needs about %lld s, and will be aborted "
+                            "at its deadline of %u s",
+                            vm_label(vm), (long long)(a->estimate.ms / 1000), a->how.deadline_s);
+    return NULL;
+}
+
+static json_t *describe_disk_speed(const struct model *m, const struct planner_action *a)
+{
+    if (!is_live_migration(m, a) || a->how.storage == MIGRATE_STORAGE_NONE ||
+        predict_link_mib_s(m, a) <= DISK_THREAD_MIB_S)
+        return NULL;
+    return json_sprintf("disks are copied at up to %d MiB/s, because QEMU uses one thread for them",
+                        DISK_THREAD_MIB_S);
 }
 
 static json_t *describe_speed(const struct model *m, const struct planner_action *a)
@@ -110,8 +137,10 @@ void transfer_notes_write(const struct model *m, const struct planner_result *r,
     json_t *notes = json_array();
     add_notes(m, r, describe_copy_defect, notes);
     add_notes(m, r, describe_long_handover, notes);
+    add_notes(m, r, describe_likely_abort, notes);
     add_notes(m, r, describe_replaced_settings, notes);
     add_notes(m, r, describe_speed, notes);
+    add_notes(m, r, describe_disk_speed, notes);
     if (json_array_size(notes) > 0)
         json_object_set(forecast, "transfer_notes", notes);
     json_decref(notes);

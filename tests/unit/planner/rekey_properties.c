@@ -81,6 +81,20 @@ static struct planner_action plan_with_note(const struct situation *x, const cha
     return a;
 }
 
+static void a_hopeless_migration_has_a_warning_and_a_valid_estimate(void **state _unused_)
+{
+    struct situation x = usual;
+    struct planner_action a;
+    x.memory_mib = 1 << 20;
+    x.dirty_mib_s = 100;
+    x.tag = "bandwidth=1,no-auto-converge";
+    plan_with_note(&x, "db1 writes memory too fast");
+    _cleanup_json_ json_t *body = plan(&x, &a);
+    json_int_t ms = 0;
+    json_unpack(body, "{s:[{s:[{s:{s:I}}]}]}", "steps", "actions", "estimate", "ms", &ms);
+    assert_int_equal(ms, 30 * INT64_C(86400000));
+}
+
 static struct situation draw(struct rng *rng)
 {
     static const char *const versions[] = {NULL, "7.2.22", "8.2.2", "9.1.0", "10.0.13", "10.1.0"};
@@ -194,6 +208,7 @@ static void records_are_counted_by_pages(void **state _unused_)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_hopeless_migration_has_a_warning_and_a_valid_estimate),
         cmocka_unit_test(no_plan_comes_near_the_key_update),
         cmocka_unit_test(postcopy_of_a_large_vm_requires_a_fixed_qemu),
         cmocka_unit_test(the_speed_follows_the_link),
