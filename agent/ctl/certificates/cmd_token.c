@@ -190,6 +190,7 @@ static CLI_COMMAND(
              "  skein token create --host hv4 --lifetime 10m --key anna.key >/run/token\n"))
 {
     int rc;
+    args.sign.lifetime_max = 7 * 86400;
     if ((!args.dry_run && (rc = sign_check(cli, &args.sign)) != 0))
         return rc;
     if (args.host == NULL)

@@ -16,7 +16,7 @@
 #include "tls/signed/envelope.h"
 
 #define LIFETIME_S 3600
-#define LIFETIME_MAX_S (7 * 86400)
+#define LIFETIME_MAX_S ((int)(ENVELOPE_LIFETIME_MAX / 1000))
 #define EXPIRY_NOTICE_MS (30 * (msec)86400000)
 #define LEADER_CHANGE_MS 20000 /* how long a command is retried during a leader change */
 

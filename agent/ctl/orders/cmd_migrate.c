@@ -266,8 +266,8 @@ CLI_COMMAND(
            "limit the downtime to MS milliseconds; the VM's own limit also\n"
            "applies"),
     OPTION("--deadline TIME", a.args.deadline,
-           "abort the migration after TIME (30s, 5m, 2h), and do not start it\n"
-           "if it is predicted to take longer"),
+           "abort the migration after TIME (30s, 5m, 2h; at most 7d), and do\n"
+           "not start it if it is predicted to take longer"),
     OPTION_MAYBE("--copy-storage[=WHICH]", a.args.copies, a.args.storage,
                  "copy the VM's local disks: all (default) or incremental"),
     OPTION("--disks LIST", a.args.disks, "copy only these disks, for example vda,vdb"),

@@ -132,6 +132,19 @@ void plan_print_transfer_notes(FILE *to, const json_t *forecast)
     }
 }
 
+/* Omits the routine notes, which every plan has. */
+static void print_unusual_transfer_notes(FILE *to, const json_t *body)
+{
+    JSON_EACH (note, json_at(body, "predicted.transfer_notes")) {
+        const char *text = or_empty(json_string_value(note));
+        struct buf line = {0};
+        if (starts_with(text, "the speed is limited"))
+            continue;
+        buf_addf(&line, "  %s", text);
+        put_line(to, &line);
+    }
+}
+
 void plan_print(FILE *to, const struct plan_doc *plan)
 {
     struct buf line = {0};
@@ -148,6 +161,7 @@ void plan_print(FILE *to, const struct plan_doc *plan)
         print_action(to, plan->body, &plan->actions[i], (size_t)(i - first));
     }
     plan_print_cautions(to, plan->body, "  ");
+    print_unusual_transfer_notes(to, plan->body);
     plan_print_rules(to, plan->body, "  ");
     plan_print_note_if_search_cut_short(to, plan->body, "  ");
     const json_t *refused = json_object_get(plan->body, "refused");

@@ -29,6 +29,7 @@
 #define FAILURES_MAX 3 /* five would stop the moves of the whole fleet's policies */
 #define FOR_S 3600
 #define DEADLINE_S 600
+#define DEFAULT_TIMES_MIB 16384 /* both defaults apply to each 16 GiB of the VM's memory */
 #define HALVED_TIMES 4 /* at half the bandwidth: twice the time, and as much again for rounds */
 #define HALVED_LEAST_S 30
 
@@ -169,6 +170,15 @@ static bool is_halved(const struct programme *p, size_t way)
     return p->halves && way == p->n_ways - 1;
 }
 
+static void scale_default_times(const struct tune_args *a, const json_t *vm, struct programme *p)
+{
+    int64_t factor = (MAX(number_at(vm, "memory_mib"), 1) - 1) / DEFAULT_TIMES_MIB + 1;
+    if (a->deadline == NULL)
+        p->deadline_s = MIN(sat_mul(DEADLINE_S, factor), MIGRATION_DEADLINE_MAX_S);
+    if (a->span == NULL)
+        p->for_s = MIN(sat_mul(FOR_S, factor), MIGRATION_DEADLINE_MAX_S);
+}
+
 static void forecast(FILE *to, const struct programme *p, const json_t *vm)
 {
     char words[WAY_SIZE];
@@ -183,7 +193,11 @@ static void forecast(FILE *to, const struct programme *p, const json_t *vm)
             MS_TEXT(p->for_s * 1000), MS_TEXT(p->deadline_s * 1000));
     for (size_t i = 0; i < p->n_ways; i++) {
         way_write(&p->ways[i], words);
-        fprintf(to, "  %s\n", is_halved(p, i) ? "half the bandwidth of the first" : words);
+        struct migration_choice how = p->ways[i];
+        bool is_skipped =
+            vm_choose_connections(vm, &how) && rekey_needs_one_connection(&p->ways[i]);
+        fprintf(to, "  %s%s\n", is_halved(p, i) ? "half the bandwidth of the first" : words,
+                is_skipped ? " (skipped: the VM is too large for one TLS connection)" : "");
     }
 }
 
@@ -345,6 +359,7 @@ static int run(const struct cli *cli, const struct tune_args *a, struct programm
         vm_find(json_object_get(vms, "vms"), cli->operands[0], &vm, err) < 0 ||
         programme_fit(cli, p, vm, err) < 0)
         return -(int)err->code;
+    scale_default_times(a, vm, p);
     forecast(a->dry_run ? stdout : stderr, p, vm);
     if (a->dry_run)
         return 0;
@@ -393,8 +408,9 @@ CLI_COMMAND(
     OPTION("--rounds N", a.rounds, "try each profile N times per host (default: 1)"),
     OPTION("--bandwidth MIB", a.bandwidth, "limit each trial to this many MiB/s"),
     OPTION("--downtime MS", a.downtime, "limit the downtime of each trial"),
-    OPTION("--deadline TIME", a.deadline, "limit the duration of each trial (default: 10m)"),
-    OPTION("--for TIME", a.span, "start no more trials after this time (default: 1h)"),
+    OPTION("--deadline TIME", a.deadline,
+           "limit the duration of each trial (default: 10m per 16 GiB)"),
+    OPTION("--for TIME", a.span, "start no more trials after this time (default: 1h per 16 GiB)"),
     OPTION("--page FILE", a.page, "also write an HTML report with charts"),
     OPTION("--dry-run", a.dry_run, "show the trials without running them"),
     OPTION("--approver-key FILE", a.approver.key,

@@ -104,7 +104,8 @@ static void test_approve_refuses(void **unused _unused_)
     expect_error("plan approve abc --yes", 2, "--key (or SKEIN_KEY) is missing");
     expect_error("plan approve --yes --key x --wait=soon abc", 2, "--wait");
     expect_error("plan approve --yes --key x --lifetime 0 abc", 2, "--lifetime");
-    expect_error("plan approve --yes --key x --lifetime 8d abc", 2, "between 1 second and 7 days");
+    expect_error("plan approve --yes --key x --lifetime 32d abc", 2,
+                 "between 1 second and 31 days");
     expect_error("plan reject --rollback --yes --key x abc", 2,
                  "--rollback and --ticket can only be used with skein plan approve");
 }
