@@ -9,7 +9,7 @@
 /* Options that every signing command takes. */
 struct sign_args {
     const char *key, *certificate, *passphrase_file, *reason, *lifetime;
-    int lifetime_default, lifetime_max; /* seconds; 0: an hour, a week */
+    int lifetime_default, lifetime_max; /* seconds; 0: an hour, 31 days */
     int backdate; /* seconds by which the signature is backdated, for slow clocks */
     bool yes;     /* what would be asked is not */
 };

@@ -65,6 +65,13 @@ static const struct qemu_defect defects[QEMU_DEFECT_COUNT] = {
             .reference = "QEMU commit a5382214d8",
             .response = "Skein refuses --rdma",
         },
+    [QEMU_EMULATION_LOSES_WRITES] =
+        {
+            .versions = {{"0", "9.0"}},
+            .effect = "a migration can lose memory writes of a guest that runs without KVM",
+            .reference = "QEMU commit 03bfc2188f06",
+            .response = "use KVM; skein doctor reports NO_KVM",
+        },
 };
 
 const struct qemu_defect *qemu_defect_get(enum qemu_defect_id id)
