@@ -280,15 +280,18 @@ check "so is what no board survives" summary 'has("cpu_millicelsius") | not'
 degrees -5 --inlet
 check "so is frost" summary 'has("inlet_millicelsius") | not'
 sensors_come_and_go() {
+    : >"$WORK/said"
     {
         lab heat hv1 60
         lab heat hv1 auto --inlet
         printf 'observe\nwait\n'
-        sleep 0.5
+        answered 1 observe
         lab heat hv1 gone
         printf 'observe\nwait\n'
+        answered 2 observe
         sleep 3
         printf 'observe\nwait\n'
+        answered 3 observe
         lab heat hv1 61
         lab heat hv1 25 --inlet
         sleep 3
