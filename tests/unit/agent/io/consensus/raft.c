@@ -94,8 +94,13 @@ static void open_voter(struct voter *v, unsigned election_ms)
                                   .election_timeout_ms = election_ms,
                                   .snapshot_threshold = 8,
                                   .snapshot_trailing = 2};
-    struct consensus_callbacks cb = {
-        v, node_send, node_apply, node_role, node_snapshot, node_restore, node_fail};
+    struct consensus_callbacks cb = {.arg = v,
+                                     .send = node_send,
+                                     .on_apply = node_apply,
+                                     .on_role = node_role,
+                                     .snapshot = node_snapshot,
+                                     .restore = node_restore,
+                                     .on_fail = node_fail};
     assert_ok(consensus_open(&conf, v->store, &v->loop, &cb, &v->c, &err), &err);
 }
 
