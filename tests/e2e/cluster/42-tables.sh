@@ -16,23 +16,29 @@ mapfile -t VMS < <(world | jq -r '.guests[].name')
 
 # ---- tags
 tags_number() { skein vm tag -o json | jq -e --argjson n "$1" '[.tags[] | select(.source == "signed")] | length == $n'; }
-# A host answers this request from its own copy of the settings.
+# The leader's view is shown while there is a leader, so only the host's files prove an arrival.
+is_stored() { grep -qaF "$1" "$CLUSTER"/hosts/hv2/state/cluster-settings*; }
+restart_without_voter() { sim agent stop hv1 hv2 && sim agent start hv2; } >/dev/null
 room_is() { skein hosts -o json | jq -e --argjson room "$1" '.hosts[] | select(.name == "hv2") | .tags.room == $room'; }
 
 check "one command sets 4,200 tags" skein vm tag "${VMS[@]}" key{1..210}=value
 check "the list has all of them" tags_number 4200
 check "a setting can still be changed" skein config set --yes limits.total 8
-check "a host is tagged" skein host tag hv2 room=a
-check "the other host receives the changes" wait_until 30 room_is '"a"'
-check "the tag is changed" skein host tag hv2 room=b
-check "and arrives" wait_until 30 room_is '"b"'
-sim agent stop hv1 hv2 >/dev/null
-sim agent start hv2 >/dev/null
-check "the host keeps the tag over a restart without the voter" wait_until 30 room_is '"b"'
+check "a host is tagged" skein host tag hv2 room=north-hall
+check "the other host receives the changes" wait_until 30 is_stored north-hall
+check "the tag is changed" skein host tag hv2 room=south-hall
+check "and arrives" wait_until 30 is_stored south-hall
+restart_without_voter
+check "the host keeps the tag over a restart without the voter" wait_until 30 room_is '"south-hall"'
 sim agent start hv1 >/dev/null
 check "the leader returns" wait_until 60 guests_known 20
 check "the tag is removed" skein host tag hv2 --remove room
-check "the removal arrives" wait_until 30 room_is null
+check "another tag follows" skein host tag hv2 row=last-row
+check "both changes arrive" wait_until 30 is_stored last-row
+restart_without_voter
+check "the host has removed the tag" wait_until 30 room_is null
+sim agent start hv1 >/dev/null
+check "the leader returns again" wait_until 60 guests_known 20
 
 check "--prune keeps the tags of existing VMs" prints "No deleted VM" skein vm tag --prune --yes
 
