@@ -59,6 +59,8 @@ int rekey_guard_check_source(const struct migration_choice *how, const Skein__Vm
 {
     if (vm == NULL || vm->carried || source == NULL || source->speaks >= VIEW_SPEAKS_REKEY)
         return 0;
+    if (!vm->has_memory_mib) /* no destination accepts the VM until its size is known */
+        return 0;
     if (!source->has_speaks) /* the planner does not know either that the source is older */
         refused = REKEY_LIKELY;
     const struct rekey_vm size = describe_vm(vm);
