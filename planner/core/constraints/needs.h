@@ -101,8 +101,8 @@
       "(virsh undefine --keep-nvram --keep-tpm {of})")                                             \
     X("stale/state", STALE_DEFINITION,                                                             \
       "{host} has an old definition of {vm} with outdated state ({of})",                           \
-      "only {host} has that state, so save what you need (virsh dumpxml, snapshot-dumpxml, "       \
-      "checkpoint-dumpxml) before you undefine {vm} there; see skein status")                      \
+      "only {host} has that state, so save what you need (virsh dumpxml {vm}), including "         \
+      "snapshots and checkpoints, before you undefine it there; see skein status")                 \
     X("stale/nvram", NVRAM_IN_USE,                                                                 \
       "VM {of} on {host} keeps its UEFI variables at the same path as {vm}",                       \
       "give one of the two VMs another <nvram> path (virsh edit)")                                 \
