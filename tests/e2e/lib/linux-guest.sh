@@ -79,7 +79,7 @@ start_cluster_with_guest() {
     machines up --suite "$SUITE" hv1 hv2
     together "hv1 hv2" prepare_host
     mkdir "$WORK/guest"
-    (cd "$WORK/guest"; build_guest)
+    (cd "$WORK/guest" || exit; build_guest)
     tar -C "$WORK/guest" -cf - vmlinuz initrd guest-verifier | on hv1 tar -C /srv/vms -xf -
     on hv1 sh -c 'cd /root && skein setup --cluster dc1 --admin admin --storage-local always --yes hv1 hv2'
     on hv1 /srv/vms/guest-verifier fill "$GUEST_DISK" "$DISK_MIB"

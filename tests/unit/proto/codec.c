@@ -66,6 +66,7 @@ static void a_summary_takes_200_bytes(void **state)
         if (f->type != PROTOBUF_C_TYPE_STRING)
             *(protobuf_c_boolean *)((char *)&s + f->quantifier_offset) = 1;
     }
+    s.has_witness = 0; /* only a host without a hypervisor and VMs sends this field */
     s.host = s.planner = (char *)(uintptr_t) "hv-room2-rack07x";
     s.incarnation = s.observed_at_ms = s.told_at_ms = 1795000000000;
     s.sequence = 10000000; /* two years */
