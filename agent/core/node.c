@@ -4,7 +4,7 @@
 #include "agent/core/api/metrics.h"
 #include "agent/core/base/task.h"
 #include "agent/core/execution/stored_plans.h"
-#include "agent/core/fleet/site_mapping.h"
+#include "agent/core/sites/site_mapping.h"
 #include "proto/codec.h"
 
 #define CHANGED_DELAY_MS 200 /* changes come in bursts: one observation after the first of them */

@@ -9,15 +9,15 @@
 #include "agent/core/execution/start_gate.h"
 #include "agent/core/fence/fence.h"
 #include "agent/core/fleet/detail_parts.h"
-#include "agent/core/fleet/news.h"
-#include "agent/core/fleet/reporter.h"
-#include "agent/core/fleet/sought.h"
 #include "agent/core/gossip/membership.h"
+#include "agent/core/gossip/news.h"
 #include "agent/core/gossip/voter_discovery.h"
+#include "agent/core/inventory/reporter.h"
 #include "agent/core/managers/holder.h"
 #include "agent/core/managers/member.h"
 #include "agent/core/node.h"
 #include "agent/core/plan/cache.h"
+#include "agent/core/storage/sought.h"
 #include "proto/base/hash.h"
 
 struct node {

@@ -2,9 +2,9 @@
  * certificates that it has seen, its round-trip times to other sites, and problems with receivers,
  * issuers and the revocation list. */
 #include "agent/core/base/health_report.h"
-#include "agent/core/fleet/quorum.h"
-#include "agent/core/fleet/sites.h"
+#include "agent/core/findings/quorum.h"
 #include "agent/core/orders/settings.h"
+#include "agent/core/sites/sites.h"
 #include "agent/core/state/state.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/base/state_file.h"

@@ -1,7 +1,7 @@
 /* agent_peers.c - links to the other hosts, and what comes over them. */
 #include <zstd.h>
 
-#include "agent/core/fleet/snapshot.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/io/agent_audit.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/agent_roots.h"

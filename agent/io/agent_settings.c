@@ -5,8 +5,8 @@
  * receivers to report that. */
 #include "agent/core/api/api.h"
 #include "agent/core/base/health_report.h"
-#include "agent/core/fleet/sites.h"
 #include "agent/core/orders/storage.h"
+#include "agent/core/sites/sites.h"
 #include "agent/io/agent_priv.h"
 #include "agent/io/certificates/renewer.h"
 #include "agent/io/config/effective.h"

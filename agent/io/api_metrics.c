@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "agent/core/api/metrics.h"
-#include "agent/core/fleet/sites.h"
+#include "agent/core/sites/sites.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "proto/base/fd.h"
 #include "proto/base/version.h"

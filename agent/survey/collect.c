@@ -5,8 +5,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "agent/core/fleet/snapshot.h"
 #include "agent/core/fleet/view.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/core/state/state.h"
 #include "agent/survey/look.h"
 #include "planner/core/model/migration.h"

@@ -18,7 +18,7 @@
 struct site_waves; /* opaque */
 
 /* command: the signed order (agent/core/orders/site_drain.h), optionally with "refusals"
- * (agent/core/fleet/site_refusals.h). Borrows the command, and borrows and modifies the model. */
+ * (agent/core/sites/site_refusals.h). Borrows the command, and borrows and modifies the model. */
 struct site_waves *site_waves_new(struct model *m, const json_t *command);
 void site_waves_free(struct site_waves *w);
 DEFINE_CLEANUP(struct site_waves, site_waves_free)

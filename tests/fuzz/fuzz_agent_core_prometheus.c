@@ -1,6 +1,6 @@
 /* The data of a response from Prometheus. Only numbers and null become values. */
-#include "agent/core/fleet/external.h"
 #include "agent/core/fleet/view.h"
+#include "agent/core/model/external.h"
 #include "proto/canon.h"
 #include "tests/fuzz/fuzz.h"
 

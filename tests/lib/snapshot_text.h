@@ -5,7 +5,7 @@
 
 #include "tests/lib/test.h"
 
-#include "agent/core/fleet/snapshot_text.h"
+#include "agent/core/model/snapshot_text.h"
 #include "proto/canon.h"
 
 /* The text must also contain `part`. */

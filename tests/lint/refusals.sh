@@ -60,7 +60,7 @@ fi
 of_hosts() {
     cat agent/io/*/*.c | tr -d '\n' | grep -oE '(finding_(add|advise)|xml_add_blocker)\( *(&?[a-z]+(->(vm|f))?), *[^,]+,' | sed 's/^[^,]*,//' | grep -oE '"[A-Z_]+"' | tr -d '"'
     grep -ohE '"[A-Z]+(_[A-Z]+)*: |err_wrap\(err, "[A-Z_]+"' agent/io/libvirt/*.c | grep -oE '"[A-Z_]+' | tr -d '"'
-    in_code agent/core/fleet/disk_check.c
+    in_code agent/core/storage/disk_check.c
 }
 
 of_needs() { sed -nE 's/^    X\("[^"]*", ([A-Z_]+),.*/\1/p' planner/core/constraints/needs.h; }
@@ -89,7 +89,7 @@ check() { # WHAT BY TEST...: the codes that BY names (a pattern); those given ar
     for code in $(comm -12 <(echo "$declared") <(echo "$given") | comm -23 - <(provoked "$@")); do say "no test provokes $code, of the $what"; done
 }
 
-tests_of_hosts=(tests/unit/agent/core/fleet/disk_check.c tests/unit/agent/io/{http/doctor,hypervisor/hypervisor,libvirt/*}.c tests/e2e/*/{62-doctor,65-san,40-definitions,71-vm-state,78-ceph}.sh)
+tests_of_hosts=(tests/unit/agent/core/storage/disk_check.c tests/unit/agent/io/{http/doctor,hypervisor/hypervisor,libvirt/*}.c tests/e2e/*/{62-doctor,65-san,40-definitions,71-vm-state,78-ceph}.sh)
 check planner BY_PLANNER tests/unit/planner/*.c tests/unit/planner/*/*.c tests/lua/*.sh policies/*_test.lua < <(of_planner)
 check checker BY_CHECKER tests/unit/planner/check/*.c < <(in_code planner/check)
 check host 'BY_(DOCTOR|PRECHECK|DESTINATION)' "${tests_of_hosts[@]}" < <(of_hosts)

@@ -10,7 +10,7 @@ function='planner/worker/plan/ planner/worker/evaluate/search.c planner/worker/e
 # The searches themselves.
 searches='planner/core/planner.c planner/core/wake.c planner/core/place.c planner/core/site_waves.c planner/core/recovery.c'
 # Exception 1: a restart after a host failure must not depend on the worker.
-restarts='agent/core/fleet/restart_plan.c'
+restarts='agent/core/restart/restart_plan.c'
 # Exception 2: a placement uses the leader's cached model, which keeps it fast.
 placement='agent/core/api/placements.c agent/core/api/placement_shortlist.c agent/core/leader/start_plan.c
     planner/worker/evaluate/placement.c agent/ctl/plan/placement.c'

@@ -4,7 +4,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/fleet/label_index.h"
-#include "agent/core/fleet/snapshot.h"
+#include "agent/core/model/snapshot.h"
 #include "proto/base/quantity.h"
 #include "proto/base/shell.h"
 #include "proto/base/tidy.h"

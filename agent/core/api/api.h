@@ -7,8 +7,8 @@
 #include "agent/core/base/step.h"
 #include "agent/core/execution/exec.h"
 #include "agent/core/execution/reserve.h"
-#include "agent/core/fleet/reporter.h"
 #include "agent/core/fleet/view.h"
+#include "agent/core/inventory/reporter.h"
 #include "agent/core/leader/leader.h"
 #include "agent/core/state/state.h"
 

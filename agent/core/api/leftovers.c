@@ -1,8 +1,8 @@
 /* api/leftovers.c - GET /v1/leftovers: the files that migrations have left on the hosts. */
 #include "agent/core/api/api_priv.h"
-#include "agent/core/fleet/shared_files.h"
-#include "agent/core/fleet/sites.h"
 #include "agent/core/orders/leftover_release.h"
+#include "agent/core/sites/sites.h"
+#include "agent/core/storage/shared_files.h"
 #include "proto/json_write.h"
 
 /* ---- whether a file can be released ---- */

@@ -2,8 +2,8 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/ha.h"
-#include "agent/core/fleet/snapshot.h"
 #include "agent/core/gossip/membership.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/automation.h"
 #include "planner/core/model/metrics.h"

@@ -1,6 +1,6 @@
 #include "agent/core/api/network_health.h"
 
-#include "agent/core/fleet/connectivity.h"
+#include "agent/core/model/connectivity.h"
 #include "planner/core/model/network.h"
 #include "proto/canon.h"
 #include "proto/json_read.h"

@@ -1,7 +1,7 @@
 /* api/orders.c - what people have ordered, as JSON: hosts that are not up and how far their drains
  * are, freezes, holds, standing orders, rules. Answered by the planner, which knows every VM. */
 #include "agent/core/api/api_priv.h"
-#include "agent/core/fleet/snapshot.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
 #include "agent/core/state/backoff.h"

@@ -8,7 +8,7 @@
 
 #include "agent/core/api/api_priv.h"
 #include "agent/core/api/placement_shortlist.h"
-#include "agent/core/fleet/defined_twice.h"
+#include "agent/core/findings/defined_twice.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/placement_model.h"
 #include "agent/core/plan/plan.h"

@@ -7,9 +7,9 @@
  * A request of the kind "version" only loads a policy with new parameters, so that a client without
  * Lua, such as the console, can validate a policy version before a user signs it. */
 #include "agent/core/api/api_priv.h"
-#include "agent/core/fleet/site_refusals.h"
 #include "agent/core/leader/placement.h"
 #include "agent/core/leader/protection.h"
+#include "agent/core/sites/site_refusals.h"
 #include "planner/core/model/settings.h"
 #include "planner/core/model/shipped.h"
 #include "planner/core/plan_request.h"

@@ -1,6 +1,6 @@
 #include "agent/core/api/status_definitions.h"
 
-#include "agent/core/fleet/defined_twice.h"
+#include "agent/core/findings/defined_twice.h"
 
 #define FINDINGS_MAX 10
 

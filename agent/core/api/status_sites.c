@@ -1,8 +1,8 @@
 /* api/status_sites.c - sites, their links and their drains in the status. */
 
 #include "agent/core/api/api_priv.h"
-#include "agent/core/fleet/sites.h"
 #include "agent/core/orders/site_drain.h"
+#include "agent/core/sites/sites.h"
 #include "agent/core/state/automation.h"
 #include "planner/core/model/site_map.h"
 #include "planner/core/model/sites.h"

@@ -1,6 +1,6 @@
 /* execution/bandwidth.c - shares a host's limit and a link's budget among migrations. */
 #include "agent/core/execution/action.h"
-#include "agent/core/fleet/disk_check.h"
+#include "agent/core/storage/disk_check.h"
 #include "planner/core/model/sites.h"
 
 static bool sends_shaped_data(const struct action *a)

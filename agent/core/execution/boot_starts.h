@@ -6,7 +6,7 @@
 #ifndef SKEIN_AGENT_CORE_EXECUTION_BOOT_STARTS_H
 #define SKEIN_AGENT_CORE_EXECUTION_BOOT_STARTS_H
 
-#include "agent/core/fleet/reporter.h"
+#include "agent/core/inventory/reporter.h"
 
 struct boot_starts {
     struct hv_move *vms; /* uuid and vm; the first one is being started; owned */

@@ -5,7 +5,7 @@
 
 #include "agent/core/execution/action.h"
 #include "agent/core/execution/guest_check.h"
-#include "agent/core/fleet/concurrency.h"
+#include "agent/core/model/concurrency.h"
 #include "agent/core/plan/cache.h"
 #include "agent/core/state/state.h"
 #include "planner/core/model/qemu_defects.h"

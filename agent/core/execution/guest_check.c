@@ -1,6 +1,6 @@
 #include "agent/core/execution/guest_check.h"
 
-#include "agent/core/fleet/connectivity.h"
+#include "agent/core/model/connectivity.h"
 #include "planner/core/model/network.h"
 #include "proto/codec.h"
 

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "agent/core/fleet/snapshot.h" /* SNAPSHOT_HUMAN_MS */
+#include "agent/core/model/snapshot.h" /* SNAPSHOT_HUMAN_MS */
 #include "proto/codec.h"
 
 struct manual_moves {

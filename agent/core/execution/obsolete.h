@@ -10,7 +10,7 @@
 #ifndef SKEIN_AGENT_CORE_EXECUTION_OBSOLETE_H
 #define SKEIN_AGENT_CORE_EXECUTION_OBSOLETE_H
 
-#include "agent/core/fleet/reporter.h"
+#include "agent/core/inventory/reporter.h"
 
 /* Initialise it with zeros. */
 struct obsolete {

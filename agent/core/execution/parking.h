@@ -3,7 +3,7 @@
 #ifndef SKEIN_AGENT_CORE_EXECUTION_PARKING_H
 #define SKEIN_AGENT_CORE_EXECUTION_PARKING_H
 
-#include "agent/core/fleet/reporter.h"
+#include "agent/core/inventory/reporter.h"
 
 /* Concurrent requests to shut down. A request to a guest agent occupies one of libvirtd's 20
  * workers for up to a second. */

@@ -3,8 +3,8 @@
 
 #include "agent/core/execution/rekey_guard.h"
 #include "agent/core/execution/reserve_priv.h"
-#include "agent/core/fleet/concurrency.h"
-#include "agent/core/fleet/site_mapping.h"
+#include "agent/core/model/concurrency.h"
+#include "agent/core/sites/site_mapping.h"
 #include "agent/core/state/state.h"
 #include "proto/codec.h"
 

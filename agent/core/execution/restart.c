@@ -8,8 +8,8 @@
 #include "agent/core/ha/restart.h"
 
 #include "agent/core/execution/action.h"
-#include "agent/core/fleet/reporter.h"
 #include "agent/core/ha/protection.h"
+#include "agent/core/inventory/reporter.h"
 #include "proto/codec.h"
 
 int restart_verify(const struct exec *e, const struct step *s, const struct plan_body *body,

@@ -7,7 +7,7 @@
 #ifndef SKEIN_AGENT_CORE_EXECUTION_START_GATE_H
 #define SKEIN_AGENT_CORE_EXECUTION_START_GATE_H
 
-#include "agent/core/fleet/reporter.h"
+#include "agent/core/inventory/reporter.h"
 
 /* Marks the tokens of the hook's questions among those of EVENT_API. */
 #define START_GATE_TOKEN (UINT64_C(1) << 59)

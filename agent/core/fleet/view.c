@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "agent/core/fleet/history.h"
-#include "agent/core/fleet/snapshot_text.h"
 #include "agent/core/fleet/vm_index.h"
 #include "planner/core/model/profile.h"
 #include "proto/base/sorted.h"

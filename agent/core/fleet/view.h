@@ -136,6 +136,8 @@ bool view_prefers(const Skein__VmDetail *a, const struct view_host *a_host,
 
 /* What was measured of hosts and VMs before: the snapshot's `history`, a new reference. */
 json_t *view_history(const struct view *view, struct moment now);
+/* Appends view_history() as canonical JSON. */
+void view_write_history(const struct view *view, struct moment now, struct buf *out);
 
 /* The fleet's week as it is known (planner/core/model/profile.h), where that has changed since
  * *seen was set here (0: ever): a new reference, or NULL. And what an earlier life knew, before

@@ -2,10 +2,10 @@
  */
 
 #include "agent/core/base/future_snapshot.h"
-#include "agent/core/fleet/snapshot_text.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
 #include "agent/core/leader/protection.h"
+#include "agent/core/model/snapshot_text.h"
 #include "planner/core/model/model.h"
 #include "planner/core/plan_request.h"
 

@@ -2,8 +2,8 @@
  * was made within it, but knows nothing of those that were made or approved beside it: so it begins
  * when what it moves still fits. Which moves count is as in planner/worker/evaluate/allowance.h.
  * A plan that relieves an urgent host never waits. */
-#include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/model/snapshot.h"
 
 static bool counts_for(const struct plan *p, const struct plan *other)
 {

@@ -3,8 +3,8 @@
 #ifndef SKEIN_AGENT_CORE_LEADER_LEADER_PRIV_H
 #define SKEIN_AGENT_CORE_LEADER_LEADER_PRIV_H
 
-#include "agent/core/fleet/reservations.h"
 #include "agent/core/leader/leader.h"
+#include "agent/core/model/reservations.h"
 #include "proto/canon.h"
 #include "proto/codec.h"
 
@@ -455,7 +455,7 @@ int leader_check_link(const struct drive *v, struct err *err);
 bool leader_link_has_room(const struct drive *v);
 /* Two such migrations share one bandwidth limit, and count as one arrival on a destination. */
 bool leader_shares_shaper(const struct plan_move *a, const struct plan_move *b);
-/* A drain (fleet/sites.h) whose next wave is due, as a new reference; or NULL. */
+/* A drain (sites/sites.h) whose next wave is due, as a new reference; or NULL. */
 json_t *leader_next_site_drain(struct leader *d, const struct step *s, const struct view *view,
                                const struct state *state);
 /* Is the host part of one of these drains, and has that drain moved all VMs? */

@@ -1,7 +1,7 @@
 #include "agent/core/leader/needed.h"
 
-#include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/core/state/automation.h"
 #include "proto/base/shell.h"
 #include "proto/base/texts.h"

@@ -2,11 +2,11 @@
  * and the gate rules, and the permit that lets it. */
 #include <stdio.h>
 
-#include "agent/core/fleet/concurrency.h"
-#include "agent/core/fleet/connectivity.h"
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/drive_pass.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/model/concurrency.h"
+#include "agent/core/model/connectivity.h"
 #include "planner/core/model/manager.h"
 #include "planner/core/plan/predict.h"
 

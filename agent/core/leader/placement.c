@@ -1,8 +1,8 @@
 #include "agent/core/leader/placement.h"
 
-#include "agent/core/fleet/snapshot_text.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
+#include "agent/core/model/snapshot_text.h"
 #include "planner/core/model/shipped.h"
 
 struct reservations *leader_reservations(const struct leader *d)

@@ -2,8 +2,8 @@
 #ifndef SKEIN_AGENT_CORE_LEADER_PLACEMENT_H
 #define SKEIN_AGENT_CORE_LEADER_PLACEMENT_H
 
-#include "agent/core/fleet/reservations.h"
 #include "agent/core/leader/leader.h"
+#include "agent/core/model/reservations.h"
 
 struct reservations *leader_reservations(const struct leader *d);
 /* Takes over the stored reservations in a new term, and renews those that plans hold. */

@@ -1,10 +1,10 @@
 #include "agent/core/leader/placement_model.h"
 
-#include "agent/core/fleet/sites.h"
-#include "agent/core/fleet/snapshot_priv.h"
-#include "agent/core/fleet/snapshot_text.h"
+#include "agent/core/model/snapshot_priv.h"
+#include "agent/core/model/snapshot_text.h"
 #include "agent/core/orders/tags.h"
 #include "agent/core/plan/plan.h"
+#include "agent/core/sites/sites.h"
 #include "proto/canon.h"
 
 /* Between requests. A request applies the changes since the last tick itself. */

@@ -1,7 +1,7 @@
 #include "agent/core/leader/placement_watch.h"
 
 #include "agent/core/fleet/remembered.h"
-#include "agent/core/fleet/snapshot.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/core/orders/storage.h"
 #include "proto/base/sorted.h"
 #include "proto/codec.h"

@@ -1,9 +1,9 @@
 #include "agent/core/leader/protection.h"
 
 #include "agent/core/base/task.h"
-#include "agent/core/fleet/restart_plan.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/start_order.h"
+#include "agent/core/restart/restart_plan.h"
 #include "planner/core/plan_request.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"

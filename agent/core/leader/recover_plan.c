@@ -1,7 +1,7 @@
 /* leader/recover_plan.c - chooses hosts for the VMs of a recovery round, and proposes the plan. */
-#include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/recover_priv.h"
 #include "agent/core/leader/start_order.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/core/state/cluster.h"
 
 #define STARTS_MAX 500 /* in one plan */

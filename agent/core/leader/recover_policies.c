@@ -1,8 +1,8 @@
 /* leader/recover_policies.c - asks the active policies which hosts they refuse for the VMs that are
  * about to restart, and which rules they derive from tags. A policy that fails or is late has no
  * say. */
-#include "agent/core/fleet/restart_plan.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/restart/restart_plan.h"
 
 #define ANSWER_MS 500  /* the longest delay that policies can add to a restart */
 #define PAIRS_MAX 5000 /* the VMs with the highest priority come first */

@@ -2,9 +2,9 @@
 #ifndef SKEIN_AGENT_CORE_LEADER_RECOVER_PRIV_H
 #define SKEIN_AGENT_CORE_LEADER_RECOVER_PRIV_H
 
-#include "agent/core/fleet/restart_plan.h"
 #include "agent/core/ha/restart.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/restart/restart_plan.h"
 
 #define RECOVERY_KEY "recovery"
 

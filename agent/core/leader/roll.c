@@ -3,9 +3,9 @@
  * are made by the drains' policy, and approved by the roll as a standing order. */
 #include <stdio.h>
 
-#include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/needed.h"
+#include "agent/core/model/snapshot.h"
 #include "planner/core/round.h"
 #include "proto/base/shell.h"
 #include "proto/json_read.h"

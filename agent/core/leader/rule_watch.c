@@ -1,8 +1,8 @@
 /* leader/rule_watch.c - checks whether the placement rules are satisfied, for skein rule list and
  * the status. The result does not depend on any policy. */
 #include "agent/core/base/task.h"
-#include "agent/core/fleet/snapshot.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/model/snapshot.h"
 #include "planner/check/rule_states.h"
 
 #define RULES_MS 2000   /* minimum interval between checks; hosts sample VMs every 3 s */

@@ -2,11 +2,11 @@
  * when a site drain needs its next wave. */
 #include <stdio.h>
 
-#include "agent/core/fleet/site_mapping.h"
-#include "agent/core/fleet/site_refusals.h"
-#include "agent/core/fleet/sites.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/orders/site_drain.h"
+#include "agent/core/sites/site_mapping.h"
+#include "agent/core/sites/site_refusals.h"
+#include "agent/core/sites/sites.h"
 #include "planner/core/model/sites.h"
 
 /* ---- links ---- */

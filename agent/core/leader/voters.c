@@ -1,10 +1,10 @@
 /* Voters replaced: who is away for long, being emptied or has lost its store makes way for another,
  * by an entry that names the next group (group.h). What is asked for follows from voters.h. */
-#include "agent/core/voters/voters.h"
-#include "agent/core/fleet/sites.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/sites/sites.h"
 #include "agent/core/state/capacity.h"
+#include "agent/core/voters/voters.h"
 
 #define LOOK_MS 1000
 #define AGAIN_MS 5000 /* after a change was proposed: the group may end with it */

@@ -1,7 +1,7 @@
 /* Planning handed to another voter before this host is emptied or stops: a planner that is missed
  * costs an election's timeouts, one that hands over a few milliseconds. */
-#include "agent/core/fleet/sites.h"
 #include "agent/core/leader/leader_priv.h"
+#include "agent/core/sites/sites.h"
 
 /* One that did not take it (it lacked entries, or was cut off) is not asked all the time. */
 #define LEADER_YIELD_MS 10000

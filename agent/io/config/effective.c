@@ -2,11 +2,11 @@
 
 #include <math.h>
 
-#include "agent/core/fleet/sites.h"
 #include "agent/core/ha/failures.h"
 #include "agent/core/leader/leader.h"
 #include "agent/core/notices/forms.h"
 #include "agent/core/orders/settings.h"
+#include "agent/core/sites/sites.h"
 #include "agent/io/config/check_values.h"
 #include "agent/io/config/keys.h"
 #include "agent/io/integrations/notifier.h"

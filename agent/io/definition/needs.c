@@ -61,7 +61,7 @@ static void tell_nic(const struct need_nic *nic, bool active, const Skein__HostC
 /* Media are needed wherever they are from, and what a shared disk is based on; that of a disk which
  * is its host's own is copied with it. All else is held to the lists where those can be expected to
  * have it. What no list has, or only that of a pool which others may lack, hosts are asked for
- * (agent/core/fleet/sought.h), unless agents cannot see it. */
+ * (agent/core/storage/sought.h), unless agents cannot see it. */
 static void tell_file(const struct need_file *f, const Skein__HostCapability *home, needs_file file,
                       const void *arg, Skein__VmDetail *vm)
 {

@@ -3,7 +3,7 @@
 #include <strings.h>
 
 #include "agent/core/base/health_report.h"
-#include "agent/core/fleet/quorum.h"
+#include "agent/core/findings/quorum.h"
 #include "agent/core/notices/forms.h"
 #include "agent/core/notices/ledger.h"
 #include "agent/core/notices/wanted.h"

@@ -3,7 +3,7 @@
  * nothing.
  *
  * The planner sends them, and has the voters keep what was taken. One surviving host reports that
- * there is no leader (agent/core/fleet/quorum.h). Belongs to the loop thread. */
+ * there is no leader (agent/core/findings/quorum.h). Belongs to the loop thread. */
 #ifndef SKEIN_AGENT_IO_INTEGRATIONS_NOTIFIER_H
 #define SKEIN_AGENT_IO_INTEGRATIONS_NOTIFIER_H
 

@@ -1,8 +1,8 @@
 #include "agent/io/integrations/prometheus.h"
 
 #include "agent/core/base/health_report.h"
-#include "agent/core/fleet/external.h"
 #include "agent/core/fleet/view.h"
+#include "agent/core/model/external.h"
 #include "agent/io/base/background.h"
 #include "agent/io/integrations/rest.h"
 #include "agent/io/integrations/webhook.h"

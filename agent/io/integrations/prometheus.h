@@ -1,4 +1,4 @@
-/* prometheus.h - runs the queries for external values (agent/core/fleet/external.h).
+/* prometheus.h - runs the queries for external values (agent/core/model/external.h).
  *
  * Each query runs in a thread of its own, and nothing waits for it. The functions belong to the
  * loop thread. No message contains the token, or more of the URL than the server's name. */

@@ -2,7 +2,7 @@
 
 #include "agent/core/base/hv_needs.h"
 #include "agent/core/base/memory.h"
-#include "agent/core/fleet/judge.h"
+#include "agent/core/model/judge.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/disks.h"

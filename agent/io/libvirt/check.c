@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/core/fleet/disk_check.h"
-#include "agent/core/fleet/judge.h"
+#include "agent/core/model/judge.h"
+#include "agent/core/storage/disk_check.h"
 #include "agent/io/config/libvirt_conf.h"
 #include "agent/io/libvirt/disks.h"
 #include "agent/io/libvirt/host.h"

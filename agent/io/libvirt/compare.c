@@ -6,7 +6,7 @@
  */
 #include <net/if.h>
 
-#include "agent/core/fleet/judge.h"
+#include "agent/core/model/judge.h"
 #include "agent/io/definition/needs.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/host.h"

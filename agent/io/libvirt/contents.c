@@ -274,7 +274,7 @@ static void require(const Skein__HostCapability *home, const char *kind, const c
     }
 }
 
-/* Every host meets an "unverified" need. Only agent/core/fleet/disk_check.c acts on it. */
+/* Every host meets an "unverified" need. Only agent/core/storage/disk_check.c acts on it. */
 static void mark_private(const Skein__HostCapability *home, const char *of, const char *name,
                          Skein__VmDetail *vm)
 {

@@ -2,7 +2,7 @@
  * what is left over is removed. The copy's name tells whose job it is. */
 #include <stdio.h>
 
-#include "agent/core/fleet/disk_check.h"
+#include "agent/core/storage/disk_check.h"
 #include "agent/io/host/image.h"
 #include "agent/io/host/mounts.h"
 #include "agent/io/host/probe.h"

@@ -1,5 +1,5 @@
 /* disks.h - the disks of VMs and the files that their copies create or leave behind.
- * The decisions are in agent/core/fleet/disk_check.h; these functions supply the facts and act. */
+ * The decisions are in agent/core/storage/disk_check.h; these functions supply facts and act. */
 #ifndef SKEIN_AGENT_IO_LIBVIRT_DISKS_H
 #define SKEIN_AGENT_IO_LIBVIRT_DISKS_H
 

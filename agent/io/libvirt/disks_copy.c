@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <sys/statvfs.h>
 
-#include "agent/core/fleet/disk_check.h"
+#include "agent/core/storage/disk_check.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/probe.h"
 #include "agent/io/libvirt/disks.h"

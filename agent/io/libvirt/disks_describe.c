@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 
-#include "agent/core/fleet/disk_check.h"
+#include "agent/core/storage/disk_check.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/digest.h"
 #include "agent/io/host/files.h"

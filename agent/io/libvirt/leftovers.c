@@ -6,8 +6,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "agent/core/fleet/disk_check.h"
 #include "agent/core/orders/leftover_release.h"
+#include "agent/core/storage/disk_check.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/files.h"
 #include "agent/io/host/image.h"

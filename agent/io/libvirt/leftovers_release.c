@@ -1,6 +1,6 @@
 /* libvirt/leftovers_release.c - deletes a source disk that was kept after a move to another site.
  * This host asks the other host's libvirt itself whether the VM runs there with its own copy. */
-#include "agent/core/fleet/disk_check.h"
+#include "agent/core/storage/disk_check.h"
 #include "agent/io/libvirt/disks.h"
 #include "proto/base/log.h"
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "agent/core/fleet/judge.h"
+#include "agent/core/model/judge.h"
 #include "agent/io/definition/needs.h"
 #include "agent/io/definition/xml_priv.h"
 #include "agent/io/host/files.h"

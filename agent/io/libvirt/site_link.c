@@ -1,6 +1,6 @@
 #include "agent/io/libvirt/site_link.h"
 
-#include "agent/core/fleet/disk_check.h"
+#include "agent/core/storage/disk_check.h"
 #include "agent/io/host/shaper.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/state.h"

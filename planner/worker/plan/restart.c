@@ -169,7 +169,7 @@ static void take_needs(struct model_vm *vm, const struct model_vm *definition)
     vm->n_devices = definition->n_devices;
 }
 
-/* Models the VM as down, in the same way as the leader (agent/core/fleet/restart_snapshot.c). */
+/* Models the VM as down, in the same way as the leader (agent/core/restart/restart_snapshot.c). */
 static void assume_down(const struct check *c, int v)
 {
     struct model_vm *vm = &c->m->vms[v];

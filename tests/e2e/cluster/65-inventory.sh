@@ -4,7 +4,7 @@
 #
 # needs: lab
 # duration: 60
-# covers: agent/core/ha/ agent/core/fleet/re agent/core/leader/inventory
+# covers: agent/core/ha/ agent/core/inventory/ agent/core/restart/ agent/core/fleet/remembered agent/core/leader/inventory
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"
 . "$(dirname "$0")/../lib/lab.sh"

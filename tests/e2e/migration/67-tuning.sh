@@ -5,7 +5,7 @@
 # needs: lab
 # duration: 200
 # timeout: 1200
-# covers: planner/core/plan/tuning. agent/core/fleet/concurrency. deploy/labs/lab.d/debian13.sh
+# covers: planner/core/plan/tuning. agent/core/model/concurrency. deploy/labs/lab.d/debian13.sh
 # shellcheck disable=SC2046 # `as` prints several words
 set -eu
 . "$(dirname "$0")/../lib/lib.sh"

@@ -1,5 +1,5 @@
 /* Alertmanager's webhook: who may send it, which host is meant, and who sees an alert how long. */
-#include "agent/core/fleet/snapshot.h"
+#include "agent/core/model/snapshot.h"
 #include "tests/unit/agent/core/api/api_fixture.h"
 
 #define DIGEST "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"

@@ -1,7 +1,7 @@
 /* When a disk that was kept after a move to another site may be released or replaced. */
 #include "tests/unit/agent/core/api/api_fixture.h"
 
-#include "agent/core/fleet/shared_files.h"
+#include "agent/core/storage/shared_files.h"
 
 /* web1 runs on the leader hv1, and hv2 has kept its disk. */
 static struct world *moved_world(void)

@@ -1,9 +1,9 @@
 /* Placements in a cluster that is large enough for the leader's model and for shortlists. */
 #include "tests/lib/test.h"
 
-#include "agent/core/fleet/external.h"
 #include "agent/core/leader/leader_priv.h"
 #include "agent/core/leader/placement_model.h"
+#include "agent/core/model/external.h"
 #include "proto/json_read.h"
 #include "tests/lib/placement_cluster.h"
 #include "tests/lib/snapshot_text.h"

@@ -3,7 +3,7 @@
 #ifndef SKEIN_TESTS_UNIT_AGENT_CORE_EXECUTION_ACTING_AGENTS_H
 #define SKEIN_TESTS_UNIT_AGENT_CORE_EXECUTION_ACTING_AGENTS_H
 
-#include "agent/core/fleet/snapshot.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/core/permits/confirm.h"
 #include "tests/unit/agent/core/execution/acting_hypervisors.h"
 #include "tests/unit/agent/core/execution/acting_plans.h"

@@ -1,6 +1,6 @@
 /* A VM that a person has moved past Skein is left where it is for a while. */
 #include "agent/core/execution/manual_moves.h"
-#include "agent/core/fleet/snapshot.h"
+#include "agent/core/model/snapshot.h"
 #include "tests/unit/agent/core/execution/acting_world.h"
 
 struct desk {

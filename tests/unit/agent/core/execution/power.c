@@ -3,7 +3,7 @@
 #include "tests/lib/test.h"
 
 #include "agent/core/execution/exec.h"
-#include "agent/core/fleet/snapshot.h"
+#include "agent/core/model/snapshot.h"
 #include "tests/lib/plans.h"
 
 #define A(x) SKEIN__ACTION_STATE__ACTION_##x

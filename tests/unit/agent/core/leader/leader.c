@@ -1,5 +1,5 @@
 /* What the planner on duty makes of policies and people, in single situations. */
-#include "agent/core/fleet/snapshot.h"
+#include "agent/core/model/snapshot.h"
 #include "tests/unit/agent/core/leader/leader_fixture.h"
 
 static void a_hot_host_is_relieved(void **state)

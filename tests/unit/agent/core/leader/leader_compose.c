@@ -1,7 +1,7 @@
 /* Two policies that want things of the same VMs and hosts. */
 #include "tests/lib/test.h"
 
-#include "agent/core/fleet/snapshot.h"
+#include "agent/core/model/snapshot.h"
 #include "proto/canon.h"
 #include "tests/lib/deciders.h"
 

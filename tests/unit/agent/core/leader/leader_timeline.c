@@ -1,5 +1,5 @@
 /* What the leader and the voters record for skein history. */
-#include "agent/core/fleet/snapshot.h"
+#include "agent/core/model/snapshot.h"
 #include "agent/core/state/timeline.h"
 #include "tests/unit/agent/core/leader/leader_fixture.h"
 

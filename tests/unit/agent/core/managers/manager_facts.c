@@ -1,10 +1,10 @@
 /* What a manager knows, on its way from the holder through each host into the planner's model. */
 #include "tests/lib/test.h"
 
-#include "agent/core/fleet/snapshot.h"
 #include "agent/core/managers/holder.h"
 #include "agent/core/managers/member.h"
 #include "agent/core/managers/part.h"
+#include "agent/core/model/snapshot.h"
 #include "planner/core/constraints/fit.h"
 #include "proto/canon.h"
 #include "proto/codec.h"

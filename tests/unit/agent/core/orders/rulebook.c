@@ -1,8 +1,8 @@
 /* Rules that people give: who may, what is a rule, that planners and images hold them. */
 #include "tests/lib/test.h"
 
-#include "agent/core/fleet/snapshot.h"
 #include "agent/core/fleet/view.h"
+#include "agent/core/model/snapshot.h"
 #include "tests/lib/deciders.h"
 
 #define VM_A "0f5b9a70-1f7c-4c1e-9c8b-3d1b6a2e4f01"

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #include "agent/core/base/hv_needs.h"
-#include "agent/core/fleet/judge.h"
+#include "agent/core/model/judge.h"
 #include "agent/io/definition/needs.h"
 #include "planner/core/model/blocker.h"
 

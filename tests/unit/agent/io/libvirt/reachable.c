@@ -5,7 +5,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "agent/core/fleet/judge.h"
+#include "agent/core/model/judge.h"
 #include "agent/io/libvirt/host.h"
 #include "agent/io/libvirt/libvirt.h"
 #include "proto/base/texts.h"

@@ -1,7 +1,7 @@
 /* What a host reports about its bridges, bonds, VLANs and libvirt networks. */
 #include "tests/lib/test.h"
 
-#include "agent/core/fleet/connectivity.h"
+#include "agent/core/model/connectivity.h"
 #include "agent/io/definition/networks.h"
 #include "agent/io/host/uplink.h"
 #include "agent/io/libvirt/host.h"

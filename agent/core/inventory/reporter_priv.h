@@ -1,0 +1,94 @@
+/* reporter_priv.h - what reporter.c (requests and claims) and reporter_vms.c (what to report about
+ * each VM) share. */
+#ifndef SKEIN_AGENT_CORE_INVENTORY_REPORTER_PRIV_H
+#define SKEIN_AGENT_CORE_INVENTORY_REPORTER_PRIV_H
+
+#include "agent/core/inventory/reporter.h"
+#include "proto/codec.h"
+
+/* A VM that is on this host, or that has disappeared and still has a record. */
+struct local_vm {
+    char uuid[UUID_SIZE];
+    Skein__VmPresence presence;
+    Skein__VmFault fault;
+    uint64_t observed;       /* the last observation that listed it */
+    Skein__VmDetail *detail; /* owned: without measurements; NULL if the VM has disappeared */
+    uint64_t fingerprint;    /* of the current definition and detail */
+
+    /* From the last HV_DEFINITION job. */
+    uint64_t read_fingerprint; /* 0: never read */
+    const char *read_obstacle;
+    Skein__HostSigned *definition; /* owned; NULL: it could not be read */
+    msec read_again_at;            /* mono; not before */
+
+    bool recorded_as_running;
+    uint64_t down_since_ms; /* of the last interruption in the VM's record */
+    uint64_t doubted_in;    /* the number of observations that had begun when that was revoked */
+
+    msec ungated_since; /* mono: since when it waits for the start gate; 0: it does not */
+    msec offered_at;    /* mono: when its definition was last sent */
+};
+
+enum claim_state { CLAIM_WAITING, CLAIM_GRANTED, CLAIM_REFUSED };
+
+struct claim {
+    uint64_t handle;
+    char uuid[UUID_SIZE];
+    Skein__ClaimKind kind;
+    uint64_t fingerprint;
+    enum claim_state state;
+    struct err refusal;
+    bool ended;
+    uint64_t ended_in; /* the number of observations that had begun by then */
+};
+
+struct reporter {
+    const struct view *view;
+    char leader[HV_NAME_MAX];
+
+    struct local_vm *vms; /* sorted by UUID */
+    size_t n_vms, cap_vms;
+    uint64_t begun, observed; /* the numbers of the last observation that began, and that worked */
+    bool compared;            /* an observation has been taken before */
+    uint64_t job;             /* of HV_DEFINITION; 0: none */
+    char job_uuid[UUID_SIZE];
+    uint64_t job_fingerprint;
+    ProtobufCBinaryData dictionary; /* owned: for the next definition; empty: none yet */
+
+    Skein__InventorySynced *synced; /* owned, its records sorted by UUID; NULL: none yet */
+    bool has_foreign;               /* it was asked for the records of other hosts' VMs too */
+    bool outdated;                  /* it must be requested again before the next statement */
+    uint64_t announced;             /* a newer revision that has been heard of; 0: none */
+    msec synced_at;                 /* mono */
+    struct ha_consent *consent;     /* owned; NULL: none, or not accepted */
+    struct err consent_problem;
+    uint64_t consent_trust;   /* the trust number that it was verified with */
+    struct buf all_protected; /* the UUIDs of all protected VMs, one per line ... */
+    uint64_t all_revision;    /* ... as of this revision */
+    char *gate_list;          /* owned: what is on disk; NULL: nothing */
+
+    struct claim *claims;
+    size_t n_claims, cap_claims;
+    uint64_t last_handle;
+
+    uint64_t request, request_claim; /* the token, and the claim that it carries; 0: none */
+    bool request_is_statement;
+    msec request_deadline;   /* mono */
+    bool dirty;              /* something has changed since the last comparison */
+    msec next_at, backoff;   /* mono: reports wait until then; how long after the next failure */
+    msec claim_next_at;      /* mono: claims wait until then */
+    uint64_t applied_digest; /* of the reports of the last statement that was applied */
+    uint64_t request_digest; /* likewise, of the one that is under way */
+    msec repeat_at;          /* mono: the same reports are not sent again before */
+};
+
+/* Takes the view's newest observation of this host. */
+void reporter_vms_observe(struct reporter *r, const struct step *s);
+/* Starts a job for the next definition that must be read, if there is one. */
+void reporter_vms_read(struct reporter *r, struct step *s);
+/* Adds the reports that are due to m, which owns them afterwards. */
+void reporter_vms_report(struct reporter *r, const struct step *s, Skein__HostStatement *m);
+void reporter_vms_free(struct reporter *r);
+uint64_t reporter_digest(const ProtobufCMessage *message);
+
+#endif

@@ -1,0 +1,264 @@
+/* What past moves teach: VMs by the mean of their newest moves, links by the fastest. */
+#include "tests/lib/test.h"
+
+#include "agent/core/model/learn.h"
+#include "agent/core/state/state.h"
+#include "tests/lib/plans.h"
+
+static const struct node_conf conf = {
+    .cluster_uuid = "cluster", .host = "hv1", .trust = &test_trust};
+
+struct fixture {
+    struct state *st;
+    uint64_t index, seed;
+    msec now;
+    int nonce;
+    int zstd_level, concurrent; /* of the next moves */
+    uint64_t setup_ms;          /* as the source reports it for the next moves */
+    bool is_unlimited;          /* the next moves have no bandwidth limit */
+};
+
+static void apply(struct fixture *f, Skein__Entry *e)
+{
+    struct err err = {0};
+    assert_ok(state_apply(f->st, e, ++f->index, 3, &err), &err);
+    skein_entry_free(e);
+}
+
+/* Starts a plan of one step. Its migrations get the fixture's parameters. */
+static const struct plan *start(struct fixture *f, const struct test_move *moves, size_t n)
+{
+    struct plan *const *plans;
+    size_t len;
+    _cleanup_(freep) char *plain = test_body("p", "optimise", ++f->seed, NULL, moves, n, &len);
+    _cleanup_json_ json_t *doc = json_loadb(plain, len, 0, NULL);
+    json_t *actions = json_object_get(json_array_get(json_object_get(doc, "steps"), 0), "actions");
+    for (size_t i = 0; i < n; i++)
+        json_object_update_new(
+            json_object_get(json_array_get(actions, i), "parameters"),
+            json_pack("{s:i, s:i}", "zstd_level", f->zstd_level, "concurrent", f->concurrent));
+    if (f->is_unlimited)
+        json_object_del(json_object_get(json_array_get(actions, 0), "parameters"),
+                        "bandwidth_mib_s");
+    _cleanup_(freep) char *body = json_dumps(doc, JSON_COMPACT | JSON_SORT_KEYS);
+    apply(f, test_put(f->now, body, strlen(body), NULL, NULL));
+    const struct plan *p = (state_plans(f->st, &plans), plans[state_plans(f->st, &plans) - 1]);
+    apply(f,
+          test_said(f->now, test_envelope("anna", TRUST_APPROVER, ++f->nonce, f->now + 60 * MINUTE,
+                                          test_vote("approve", p->body->digest))));
+    apply(f, test_change(f->now, p->body->id, SKEIN__PLAN_STATE__PLAN_ONGOING));
+    return p;
+}
+
+/* Reports a migration that starts now. */
+static void succeed(struct fixture *f, const struct plan *p, const char *action, msec ms,
+                    uint64_t mib)
+{
+    apply(f, test_permit(f->now, p, action, 3, 1));
+    apply(f, test_report(f->now, p->body->id, action, SKEIN__ACTION_STATE__ACTION_RUNNING));
+    Skein__Entry *e =
+        test_report(f->now, p->body->id, action, SKEIN__ACTION_STATE__ACTION_SUCCEEDED);
+    Skein__ActionReport *r = e->report;
+    r->has_started_at_ms = r->has_ended_at_ms = r->has_downtime_ms = r->has_transferred_mib = 1;
+    r->started_at_ms = (uint64_t)f->now;
+    r->ended_at_ms = (uint64_t)(f->now + ms);
+    r->downtime_ms = (uint32_t)(ms / 100);
+    r->transferred_mib = mib;
+    CODEC_SET(r, setup_ms, f->setup_ms);
+    apply(f, e);
+}
+
+/* One move of this VM that took so long and sent so much. */
+static void moved(struct fixture *f, int vm, const char *from, const char *to, msec ms,
+                  uint64_t mib)
+{
+    const struct plan *p = start(f, &(struct test_move){0, vm, from, to}, 1);
+    succeed(f, p, "s1-0", ms, mib);
+    apply(f, test_change(f->now, p->body->id, plan_outcome(p)));
+    f->now += ms + 1000;
+}
+
+static void what_was_measured_is_learnt(void **state)
+{
+    (void)state;
+    struct fixture f = {.st = state_new(&conf), .now = NOW};
+    struct learnt l;
+    char uuid[UUID_SIZE];
+    learn(NULL, &l);
+    assert_int_equal(l.n_vms, 0);
+    moved(&f, 1, "hv1", "hv2", 90000, 9000); /* pushed out by the four newer ones */
+    for (int i = 0; i < LEARN_MOVES; i++)
+        moved(&f, 1, "hv1", "hv2", 11500, 100 + 10 * (uint64_t)i);
+    moved(&f, 2, "hv3", "hv2", 11500, 800);
+    moved(&f, 2, "hv2", "hv3", 2000, 1); /* too short to say anything of the links */
+    learn(f.st, &l);
+    const struct learnt_vm *vm = learnt_vm(&l, test_uuid(1, uuid));
+    assert_non_null(vm);
+    assert_int_equal(vm->n, LEARN_MOVES);
+    assert_int_equal(vm->ms, 11500);
+    assert_int_equal(vm->mib, 115);
+    assert_int_equal(vm->downtime_ms, 115);
+    assert_null(learnt_vm(&l, test_uuid(9, uuid)));
+    /* 10 s of copying: 800 MiB are 671 Mbit/s */
+    assert_in_range(learnt_link(&l, "hv2")->in_mbps, 851,
+                    855); /* the long one: 9000 MiB in 88.5 s */
+    assert_in_range(learnt_link(&l, "hv3")->out_mbps, 668, 673);
+    assert_int_equal(learnt_link(&l, "hv3")->in_mbps, 0);
+    learnt_done(&l);
+    json_t *vms = json_pack("[{s:s}]", "uuid", test_uuid(2, uuid));
+    json_t *hosts = json_pack("[{s:s}, {s:s}]", "name", "hv3", "name", "hv9");
+    const struct moment now = {.wall = f.now};
+    learn_put(f.st, &now, vms, hosts);
+    assert_int_equal(json_integer_value(json_object_get(json_array_get(vms, 0), "moved_mib")), 400);
+    assert_non_null(json_object_get(json_array_get(hosts, 0), "measured_out_mbps"));
+    assert_null(json_object_get(json_array_get(hosts, 0), "measured_in_mbps"));
+    assert_null(json_object_get(json_array_get(hosts, 1), "measured_out_mbps"));
+    json_decref(vms);
+    json_decref(hosts);
+    state_free(f.st);
+}
+
+/* Seven seconds and 1000 MiB/s, which is what they were allowed. */
+static void what_moves_take_besides_copying_is_told_apart(void **state)
+{
+    (void)state;
+    struct fixture f = {.st = state_new(&conf), .now = NOW};
+    struct learnt l;
+    for (int i = 0; i < 3; i++)
+        moved(&f, i, "hv1", "hv2", 12000, 5000);
+    learn(f.st, &l);
+    assert_int_equal(l.setup_ms, 0); /* all alike */
+    learnt_done(&l);
+    for (int i = 0; i < 3; i++)
+        moved(&f, i, "hv1", "hv2", 7000 + 10000 * (i + 1), 10000 * (uint64_t)(i + 1));
+    learn(f.st, &l);
+    assert_in_range(l.setup_ms, 6990, 7010);
+    assert_int_equal(learnt_link(&l, "hv1")->out_mbps, 0); /* as fast as it is said to be */
+    learnt_done(&l);
+    json_t *vms = json_array(), *hosts = json_pack("[{s:s}]", "name", "hv9");
+    const struct moment now = {.wall = f.now};
+    learn_put(f.st, &now, vms, hosts);
+    assert_in_range(
+        json_integer_value(json_object_get(json_array_get(hosts, 0), "measured_setup_ms")), 6990,
+        7010);
+    json_decref(vms);
+    json_decref(hosts);
+    state_free(f.st);
+}
+
+/* Two VMs that leave at once share the source's link, which says nothing against the destinations.
+ */
+static void moves_at_once_share_a_link(void **state)
+{
+    (void)state;
+    struct fixture f = {.st = state_new(&conf), .now = NOW};
+    struct learnt l;
+    moved(&f, 1, "hv1", "hv2", 11500, 400);
+    f.now -= 12500;
+    moved(&f, 2, "hv1", "hv3", 11500, 400);
+    learn(f.st, &l);
+    assert_in_range(learnt_link(&l, "hv1")->out_mbps, 668, 673);
+    assert_in_range(learnt_link(&l, "hv2")->in_mbps, 668, 673);
+    learnt_done(&l);
+    state_free(f.st);
+}
+
+static void a_fast_compressed_move_does_not_show_the_limit_of_its_link(void **state _unused_)
+{
+    struct fixture f = {.st = state_new(&conf), .now = NOW, .zstd_level = 1};
+    struct learnt l;
+    char uuid[UUID_SIZE];
+    moved(&f, 1, "hv1", "hv2", 11500, 800); /* 671 Mbit/s */
+    moved(&f, 2, "hv3", "hv4", 11500, 100); /* 84 Mbit/s */
+    learn(f.st, &l);
+    assert_in_range(learnt_link(&l, "hv1")->out_mbps, 1336, 1346);
+    assert_in_range(learnt_link(&l, "hv3")->out_mbps, 82, 85);
+    assert_int_equal(learnt_vm(&l, test_uuid(1, uuid))->zstd_mib, 800);
+    assert_int_equal(learnt_vm(&l, test_uuid(1, uuid))->downtime_ms, 115);
+    assert_int_equal(learnt_vm(&l, test_uuid(1, uuid))->n, 0);
+    learnt_done(&l);
+    state_free(f.st);
+}
+
+static void a_rolling_step_counts_only_the_time_of_its_copies(void **state _unused_)
+{
+    static const struct test_move moves[] = {
+        {0, 1, "hv1", "hv2"}, {0, 2, "hv1", "hv3"}, {0, 3, "hv1", "hv2"}};
+    struct fixture f = {.st = state_new(&conf), .now = NOW, .concurrent = 8};
+    struct learnt l;
+    const struct plan *p = start(&f, moves, ARRAY_SIZE(moves));
+    succeed(&f, p, "s1-0", 2500, 40);
+    f.now += 1000;
+    succeed(&f, p, "s1-1", 2500, 40);
+    f.now += MINUTE;
+    succeed(&f, p, "s1-2", 2300, 40);
+    learn(f.st, &l);
+    assert_int_equal(learnt_link(&l, "hv1")->out_mbps, 239); /* 120 MiB in 2.7 + 1.5 s */
+    assert_int_equal(learnt_link(&l, "hv3")->in_mbps, 239);
+    learnt_done(&l);
+    state_free(f.st);
+}
+
+static void a_slow_setup_does_not_lower_the_link_speed(void **state _unused_)
+{
+    static const struct test_move moves[] = {{0, 1, "hv1", "hv2"}, {0, 2, "hv1", "hv3"}};
+    struct fixture f = {.st = state_new(&conf), .now = NOW, .setup_ms = 4000};
+    struct learnt l;
+    moved(&f, 3, "hv4", "hv5", 7000, 72);
+    f.concurrent = 2;
+    const struct plan *p = start(&f, moves, ARRAY_SIZE(moves));
+    succeed(&f, p, "s1-0", 7000, 72);
+    f.now += 6000;
+    succeed(&f, p, "s1-1", 7000, 72);
+    learn(f.st, &l);
+    assert_int_equal(learnt_link(&l, "hv1")->out_mbps, 201); /* 72 MiB in 3 s */
+    assert_int_equal(learnt_link(&l, "hv4")->out_mbps, 201);
+    assert_int_equal(l.setup_ms, 4000);
+    learnt_done(&l);
+    state_free(f.st);
+}
+
+static void unequal_shares_do_not_overstate_the_link(void **state _unused_)
+{
+    static const struct test_move moves[] = {{0, 1, "hv1", "hv2"}, {0, 2, "hv1", "hv3"}};
+    struct fixture f = {.st = state_new(&conf), .now = NOW};
+    struct learnt l;
+    const struct plan *p = start(&f, moves, ARRAY_SIZE(moves));
+    succeed(&f, p, "s1-0", 4800, 76);
+    succeed(&f, p, "s1-1", 7600, 76);
+    learn(f.st, &l);
+    assert_int_equal(learnt_link(&l, "hv1")->out_mbps, 187); /* 152 MiB in 7.6 - 0.8 s */
+    learnt_done(&l);
+    state_free(f.st);
+}
+
+static void a_limited_move_does_not_erase_what_a_drain_measured(void **state _unused_)
+{
+    struct fixture f = {.st = state_new(&conf), .now = NOW, .is_unlimited = true};
+    struct learnt l;
+    moved(&f, 0, "hv1", "hv2", 11500, 10000);
+    /* Its estimate of 4 s for 512 MiB may have relied on the speed of an interface. */
+    FOR_EACH_PLAN (p, f.st)
+        assert_int_equal(p->body->moves[0].slow_estimate_ms, 512 * 9);
+    f.is_unlimited = false;
+    moved(&f, 1, "hv1", "hv2", 11500, 10000);
+    learn(f.st, &l);
+    assert_int_equal(learnt_link(&l, "hv1")->out_mbps, 8389);
+    learnt_done(&l);
+    state_free(f.st);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(what_was_measured_is_learnt),
+        cmocka_unit_test(what_moves_take_besides_copying_is_told_apart),
+        cmocka_unit_test(a_rolling_step_counts_only_the_time_of_its_copies),
+        cmocka_unit_test(a_slow_setup_does_not_lower_the_link_speed),
+        cmocka_unit_test(moves_at_once_share_a_link),
+        cmocka_unit_test(a_limited_move_does_not_erase_what_a_drain_measured),
+        cmocka_unit_test(unequal_shares_do_not_overstate_the_link),
+        cmocka_unit_test(a_fast_compressed_move_does_not_show_the_limit_of_its_link),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
