@@ -82,6 +82,14 @@ void arena_done(struct arena *a)
     free(TAKE_PTR(a->blocks));
 }
 
+size_t arena_size(const struct arena *a)
+{
+    size_t size = 0;
+    for (const struct arena_block *b = a->blocks; b != NULL; b = b->next)
+        size += b->size;
+    return size;
+}
+
 struct intern_slot {
     const char *text; /* NULL: free */
     size_t len;

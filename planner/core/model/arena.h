@@ -20,6 +20,7 @@ void *arena_copy_array(struct arena *a, const void *items, int n, int more, size
 char *arena_copy(struct arena *a, const char *s, size_t len); /* with a NUL added */
 void arena_reset(struct arena *a);                            /* keeps one block */
 void arena_done(struct arena *a);
+size_t arena_size(const struct arena *a); /* the bytes of all blocks */
 
 /* Strings by content; the table is needed only while interning, the strings live in the arena. */
 struct intern {

@@ -188,7 +188,7 @@ struct model_host {
 
 struct model_device {
     const char *type;
-    bool migratable;
+    enum tri migratable; /* never unknown in a struct model */
 };
 
 /* "secret@vda:UUID" */
@@ -216,12 +216,14 @@ struct model_vm {
     const char *id;          /* the uuid, or where there is none the name: unique, never NULL */
     int host;                /* index, or MODEL_NONE */
     int home;                /* the snapshot's host, whatever moves were applied since */
+    const char *home_name;   /* the name of that host, or NULL */
     const int *namesakes;    /* all VMs of its name, where there are several */
     int n_namesakes;
     enum vm_state state;
     const char *owner;
     const char *manager; /* who else runs it, and alone may move or stop it; or NULL */
     bool carried;        /* ... and is asked for its moves: the snapshot names him as "carrier" */
+    const char *carrier; /* as stated; the planner reads `manager` and `carried` instead */
     int64_t priority;    /* 50 where absent */
     struct model_tags tags;
     enum tri persistent, autostart;
@@ -248,7 +250,8 @@ struct model_vm {
     int64_t numa_nodes;               /* nodes it is bound to, 0 or unknown: none */
     struct model_device *devices;
     int n_devices;
-    struct model_strings blockers; /* model/blocker.h */
+    struct model_strings blockers;   /* model/blocker.h */
+    struct model_strings need_texts; /* as stated; the planner reads `needs` instead */
     struct model_need *needs;
     int n_needs;
     int64_t max_downtime_ms;
@@ -363,6 +366,8 @@ void model_list_vms_by_host(struct model *m);
 /* MODEL_NONE where there is none. A VM is found by uuid, or by its name where that is unique. */
 int model_find_host(const struct model *m, const char *name);
 int model_find_vm(const struct model *m, const char *name_or_uuid);
+/* A binary search, which does not find the VMs that model_extend() has added. */
+int model_find_vm_by_id(const struct model *m, const char *id);
 
 const char *model_tag(const struct model_tags *tags, const char *key); /* value or NULL */
 

@@ -183,7 +183,7 @@ static void index_names(struct parser *p, struct name_index *ret)
     }
 }
 
-static int find_vm_by_id(const struct model *m, const char *id)
+int model_find_vm_by_id(const struct model *m, const char *id)
 {
     int at = LOWER_BOUND(i, m->n_vms, strcmp(m->vms[i].id, id) < 0);
     return at < m->n_vms && strcmp(m->vms[at].id, id) == 0 ? at : MODEL_NONE;
@@ -193,7 +193,7 @@ static int find_vm_by_id(const struct model *m, const char *id)
 
 static int find_named(const struct name_index *names, const char *name)
 {
-    int v = find_vm_by_id(names->m, name);
+    int v = model_find_vm_by_id(names->m, name);
     if (v != MODEL_NONE)
         return v;
     v = name_table_get(&names->first, name);
