@@ -198,6 +198,7 @@ struct action {
 
     /* standby and wake */
     char mac[HV_MAC_SIZE]; /* of the host to be woken; "": not known */
+    bool wake_sent;        /* a wake command has succeeded */
     msec ordered_mono;
     bool away;      /* standby: said goodbye to the mesh */
     msec seen_wall; /* of the last tick since the order; 0: none */

@@ -163,6 +163,8 @@ struct model_host {
     msec woken_at;          /* when Skein last woke the host, unless that was a wake test */
     int64_t wakes_24h;      /* number of wake-ups in the last 24 hours, without wake tests */
     const char *needed_for; /* the reason to stay up: "plan", "roll", "placement" or NULL */
+    /* The duty or missing wake path that forbids standby, as a clause, or NULL. */
+    const char *stays_awake;
 
     struct model_storage *storage;
     int n_storage;
