@@ -384,6 +384,7 @@ void node_frame_received(struct node *node, struct step *s, const char *from,
     case SKEIN__FRAME__KIND_AUDIT:    /* the shell's */
     case SKEIN__FRAME__KIND_EVENT:    /* the shell's */
     case SKEIN__FRAME__KIND_SETTINGS: /* the shell's */
+    case SKEIN__FRAME__KIND_ARCHIVE:  /* the shell's */
     case SKEIN__FRAME__KIND_ROOTS:    /* the shell's */
     case SKEIN__FRAME__KIND_SNAPSHOT: /* the shell's: it is stored, not understood */
     case SKEIN__FRAME__KIND_RAFT:     /* the shell's */

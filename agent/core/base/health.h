@@ -42,6 +42,8 @@
       "undefine unused VMs, or delete the VMs of scrapped hosts with skein ha forget")             \
     X(TABLE_FILLING, "warning", "a table of the cluster state is nearly full",                     \
       "remove unused entries, as the message describes")                                           \
+    X(HISTORY_NOT_STORED, "warning", "a host cannot store measurements and events",                \
+      "check the free space and the file system of the agent's state directory")                   \
     X(SNAPSHOT_NOT_STORED, "warning", "the snapshot of a plan was not stored",                     \
       "the plan still runs, but cannot be replayed; if the snapshot was not too large, check the " \
       "disk of the agent's state directory")                                                       \

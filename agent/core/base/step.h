@@ -113,6 +113,7 @@ struct node_conf {
     struct node_manager manager;
     const struct settings *settings; /* this host's copy (orders/settings.h); may be NULL */
     const char *shown_settings;      /* JSON for GET /v1/config, without secrets; may be NULL */
+    json_t *day_history;             /* the last day, from the archive; may be NULL */
     json_t *external;                /* query results (model/external.h); may be NULL */
     const struct trust *trust;
     const struct task_runner *tasks; /* base/task.h; NULL: all work is done at once */
