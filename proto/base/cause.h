@@ -13,6 +13,9 @@
 #define CAUSE_TWO_COPIES "two-copies"
 #define CAUSE_HOST_AWAY "host-away"
 #define CAUSE_NO_POWER_DRIVER "no-power-driver"
+/* The host is up, but every wake command failed, or none is known to have powered it on. */
+#define CAUSE_WAKE_COMMAND_FAILED "wake-command-failed"
+#define CAUSE_WAKE_UNPROVEN "wake-unproven"
 #define CAUSE_DEADLINE "deadline"
 #define CAUSE_MANAGER "manager"
 #define CAUSE_POSTCOPY_REFUSED "post-copy-refused"
