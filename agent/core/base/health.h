@@ -107,6 +107,14 @@
       "approve a plan that moves VMs off the host (skein plan list), or run: skein drain @")       \
     X(NO_TEMPERATURE, "info", "some hosts have no temperature sensor",                             \
       "on each of these hosts, run: skein sensors")                                                \
+    X(HOST_SATURATED, "warning", "the VMs of a host lack CPU time or memory",                      \
+      "approve a waiting plan (skein plan list), or find out why no VM moves: skein why @")        \
+    X(WAKE_FAILED, "warning", "a host did not wake from standby",                                  \
+      "check the host and its BMC or wake command, then repeat the wake test: skein host drill @") \
+    X(STANDBY_FAILED, "warning", "a host did not enter standby",                                   \
+      "read the agent's log on @, then repeat the wake test: skein host drill @")                  \
+    X(STANDBY_TOO_LONG, "warning", "a host in standby has missed its regular wake-up",             \
+      "let it renew its certificates and install updates: skein host wake @")                      \
     X(DEFINED_TWICE, "warning", "a VM is defined on two hosts",                                    \
       "on the host with the outdated definition, run: virsh undefine --keep-nvram --keep-tpm @")   \
     X(DEFINED_ELSEWHERE, "warning", "a VM is transient, and its definition is on another host",    \
@@ -119,6 +127,10 @@
       "for details, run: skein report @")                                                          \
     X(POLICY_FAILS, "warning", "a policy is failing",                                              \
       "fix the policy, or run: skein policy revert @")                                             \
+    X(GUARD_FAILS, "warning", "a guard policy fails when it checks migrations",                    \
+      "fix the policy, or run: skein policy off @")                                                \
+    X(POLICIES_CONFLICT, "warning", "two policies undo each other's plans",                        \
+      "give both policies the same limits, or run: skein policy manual @")                         \
     X(POLICY_BLOCKED, "warning", "a thermal or safety policy cannot move any VM",                  \
       "for a VM that should move, run: skein policy explain VM")                                   \
     X(ORDER_EXPIRES, "warning", "a standing order expires soon",                                   \
