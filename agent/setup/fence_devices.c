@@ -27,6 +27,11 @@ bool fence_option_is_secret(const char *key)
     return contains_any(key, secrets) && !contains_any(key, paths);
 }
 
+static bool is_skein_option(const char *key)
+{
+    return strcmp(key, FENCE_OPTION_FENCING) == 0 || strcmp(key, FENCE_OPTION_CERTIFICATE) == 0;
+}
+
 bool fence_name_is_valid(const char *name)
 {
     return consists_of(name, WORD_CHARACTERS ".", FENCE_NAME_MAX) && strchr(".-", name[0]) == NULL;
@@ -174,6 +179,9 @@ int fence_device_set(struct fence_device *device, const char *key, const char *v
         return err_set(err, ERR_INVALID,
                        "remove the option %s: a missing plug does not prove that a host is off",
                        name);
+    /* Without one of its parts, a device would report a running host as off. */
+    if (strcmp(name, FENCE_OPTION_FENCING) == 0 && strchr(device->name, '/') != NULL)
+        return err_set(err, ERR_INVALID, "a part of a device cannot have the option %s", name);
     if (fence_device_get(device, name) != NULL)
         return err_set(err, ERR_INVALID, "the option %s is set twice", name);
     if (device->n_options == FENCE_OPTIONS_MAX)
@@ -305,7 +313,8 @@ void fence_device_id(const struct fence_device *device, char *ret, size_t size)
     qsort(sorted, device->n_options, sizeof *sorted, compare_options);
     buf_addf(&text, "%s\n", device->agent);
     for (size_t i = 0; i < device->n_options; i++)
-        if (!fence_option_is_secret(sorted[i].key) && !contains_any(sorted[i].key, ignored))
+        if (!fence_option_is_secret(sorted[i].key) && !contains_any(sorted[i].key, ignored) &&
+            !is_skein_option(sorted[i].key))
             buf_addf(&text, "%s=%s\n", sorted[i].key, sorted[i].value);
     hash_domain_hex("skein.fence-device/1", text.data, text.len, hex);
     snprintf(ret, size, "%s", hex);
@@ -338,7 +347,7 @@ static const char *agent_name(const struct fence_device *device)
     return slash != NULL ? slash + 1 : device->agent;
 }
 
-static bool runs_ipmitool(const struct fence_device *device)
+bool fence_device_uses_ipmi(const struct fence_device *device)
 {
     static const char *const agents[] = {
         "fence_ipmilan", "fence_ipmilanplus", "fence_idrac", "fence_ilo3",
@@ -346,9 +355,24 @@ static bool runs_ipmitool(const struct fence_device *device)
     return texts_contain(agents, agent_name(device));
 }
 
-/* alias: the option's older name, or NULL. */
-static const char *option_or(const struct fence_device *device, const char *key, const char *alias,
-                             const char *fallback)
+bool fence_device_uses_redfish(const struct fence_device *device)
+{
+    return strcmp(agent_name(device), "fence_redfish") == 0;
+}
+
+bool fence_value_is_true(const char *value)
+{
+    return strcmp(value, "1") == 0 || strcasecmp(value, "yes") == 0 ||
+           strcasecmp(value, "on") == 0 || strcasecmp(value, "true") == 0;
+}
+
+bool fence_device_may_fence(const struct fence_device *device)
+{
+    return fence_value_is_true(fence_device_get_or(device, FENCE_OPTION_FENCING, NULL, "yes"));
+}
+
+const char *fence_device_get_or(const struct fence_device *device, const char *key,
+                                const char *alias, const char *fallback)
 {
     const char *value = fence_device_get(device, key);
     if (value == NULL && alias != NULL)
@@ -356,14 +380,17 @@ static const char *option_or(const struct fence_device *device, const char *key,
     return value != NULL ? value : fallback;
 }
 
-/* An IPMI address names one machine, whatever the other options are. */
+/* A BMC's address names one machine, whatever the other options are. */
 static char *target_of(const struct fence_device *device)
 {
     char id[HASH_HEX_SIZE];
-    const char *ip = option_or(device, "ip", "ipaddr", NULL);
-    if (runs_ipmitool(device) && ip != NULL)
-        return xasprintf("%s %s %s", ip, option_or(device, "ipport", NULL, "623"),
-                         option_or(device, "target", NULL, ""));
+    const char *ip = fence_device_get_or(device, "ip", "ipaddr", NULL);
+    if (fence_device_uses_ipmi(device) && ip != NULL)
+        return xasprintf("%s %s %s", ip, fence_device_get_or(device, "ipport", NULL, "623"),
+                         fence_device_get_or(device, "target", NULL, ""));
+    if (fence_device_uses_redfish(device) && ip != NULL)
+        return xasprintf("%s %s %s", ip, fence_device_get_or(device, "ipport", NULL, "443"),
+                         fence_device_get_or(device, "systems_uri", NULL, ""));
     fence_device_id(device, id, sizeof id);
     return xstrdup(id);
 }
@@ -399,7 +426,7 @@ static struct agent_traits traits_of(const struct fence_device *device)
 /* Reads a count or a number of seconds. The fence agent itself reports a malformed value. */
 static msec number_or(const struct fence_device *device, const char *key, const char *fallback)
 {
-    long long number = strtoll(option_or(device, key, NULL, fallback), NULL, 10);
+    long long number = strtoll(fence_device_get_or(device, key, NULL, fallback), NULL, 10);
     return MIN(MAX(number, 0), FENCE_AGENT_TIMEOUT_MAX_MS / 1000);
 }
 
@@ -407,7 +434,7 @@ static msec number_or(const struct fence_device *device, const char *key, const 
 static msec timeout_of(const struct fence_device *device, const char *action)
 {
     const char *usual = traits_of(device).power_timeout;
-    const char *power_timeout = option_or(device, "power_timeout", NULL, usual);
+    const char *power_timeout = fence_device_get_or(device, "power_timeout", NULL, usual);
     if (power_timeout != NULL && strcmp(power_timeout, "0") == 0) /* 0 disables the timeout */
         return FENCE_AGENT_TIMEOUT_MAX_MS;
     /* Fence agents treat power_timeout as a number of polls, each a query plus a sleep. */
@@ -432,10 +459,18 @@ struct fence_command fence_command_make(const struct fence_device *device, const
     struct buf input = {0};
     const char *known_states = traits_of(device).known_states;
     /* These agents would put the password on ipmitool's command line. */
-    bool wraps = wrappers != NULL && runs_ipmitool(device) &&
+    bool wraps = wrappers != NULL && fence_device_uses_ipmi(device) &&
                  fence_device_get(device, "ipmitool_path") == NULL;
+    const char *certificate = fence_device_get(device, FENCE_OPTION_CERTIFICATE);
+    if (certificate != NULL && wrappers != NULL && fence_device_uses_redfish(device)) {
+        command.wrapper = xasprintf("%s/fence-redfish", wrappers);
+        /* The wrapper's comparison replaces the check of the CA and the name. */
+        buf_addf(&input, "%s\n%s\nssl_insecure=1\n", command.program, certificate);
+    }
     for (size_t i = 0; i < device->n_options; i++) {
         const struct fence_option *option = &device->options[i];
+        if (is_skein_option(option->key))
+            continue;
         if (wraps && command.password_variable == NULL && texts_contain(passwords, option->key)) {
             command.password_variable = xasprintf("IPMI_PASSWORD=%s", option->value);
             buf_addf(&input, "ipmitool_path=%s/fence-ipmitool\n", wrappers);
@@ -445,12 +480,12 @@ struct fence_command fence_command_make(const struct fence_device *device, const
     }
     /* The agents poll the status after a command, and so does the fencer. Their fixed wait of 2 to
      * 4 s before the first poll would only delay the restart. */
-    if (runs_ipmitool(device) && fence_device_get(device, "power_wait") == NULL)
+    if (fence_device_uses_ipmi(device) && fence_device_get(device, "power_wait") == NULL)
         add_option(&input, "power_wait", "=", "0");
     /* If an option is given twice, the fence agent uses the last value. */
     if (wrappers != NULL && known_states != NULL && strcmp(action, "status") == 0)
         buf_addf(&input, "snmpget_path=%s/fence-snmpget %s %s\n", wrappers, known_states,
-                 option_or(device, "snmpget_path", NULL, "snmpget"));
+                 fence_device_get_or(device, "snmpget_path", NULL, "snmpget"));
     add_option(&input, "action", "=", action);
     command.input = buf_take(&input);
     return command;
@@ -459,6 +494,7 @@ struct fence_command fence_command_make(const struct fence_device *device, const
 void fence_command_done(struct fence_command *command)
 {
     free(command->program);
+    free(command->wrapper);
     free(command->input);
     free(command->password_variable);
     *command = (struct fence_command){0};
@@ -498,6 +534,17 @@ int fence_command_result(const struct fence_device *device, int status, const ch
         *ret_on = !off;
         return 0;
     }
+    if (fence_device_uses_redfish(device) && strstr(output, "Fingerprints did not match") != NULL)
+        return err_set(err, ERR_IO,
+                       "the BMC's certificate has changed; if you expect that, accept it with "
+                       "skein bmc add --new-certificate");
+    if (fence_device_uses_redfish(device) && strstr(output, "CERTIFICATE_VERIFY_FAILED") != NULL)
+        return err_set(err, ERR_IO,
+                       "the BMC's certificate is not trusted; skein bmc add can pin it");
+    /* fence_redfish ignores the HTTP status, and then fails to parse the error document. */
+    if (fence_device_uses_redfish(device) && strstr(output, "KeyError: 'Members'") != NULL)
+        return err_set(err, ERR_IO,
+                       "the BMC refuses to list its systems for this user and password");
     _cleanup_(freep) char *line = last_line(device, output);
     return err_set(err, ERR_IO, "%s failed with exit status %d%s%s", device->agent, status,
                    line[0] != '\0' ? ": " : "", line);

@@ -34,6 +34,10 @@
 #define FENCE_AGENT_TIMEOUT_MS 60000 /* longer than the fence agents' own default timeouts */
 #define FENCE_AGENT_TIMEOUT_MAX_MS 600000
 
+/* Options that Skein interprets itself, and does not pass to the fence agent. */
+#define FENCE_OPTION_FENCING "fencing"                /* "no": the device only wakes the host */
+#define FENCE_OPTION_CERTIFICATE "pinned_certificate" /* Redfish; base64 of DER */
+
 struct fence_option {
     char *key, *value; /* owned */
 };
@@ -63,6 +67,13 @@ bool fence_devices_remove(struct fence_devices *devices, const char *name);
 int fence_device_set(struct fence_device *device, const char *key, const char *value,
                      struct err *err);
 const char *fence_device_get(const struct fence_device *device, const char *key); /* or NULL */
+/* alias: the option's older name, or NULL. */
+const char *fence_device_get_or(const struct fence_device *device, const char *key,
+                                const char *alias, const char *fallback);
+bool fence_device_may_fence(const struct fence_device *device);
+bool fence_device_uses_ipmi(const struct fence_device *device);
+bool fence_device_uses_redfish(const struct fence_device *device);
+bool fence_value_is_true(const char *value); /* as the fence agents read a flag */
 bool fence_option_is_secret(const char *key);
 bool fence_name_is_valid(const char *name);         /* of a host or a device */
 bool fence_section_name_is_valid(const char *name); /* DEVICE or DEVICE/PART */
@@ -90,6 +101,7 @@ bool fence_device_same_target(const struct fence_device *a, const struct fence_d
 /* How to run the agent for one action. */
 struct fence_command {
     char *program;
+    char *wrapper; /* if not NULL, run this instead; it starts the program */
     char *input;
     char *password_variable; /* "NAME=VALUE" for its environment, or NULL */
     msec timeout; /* derived from the device's options, such as power_timeout and delay */

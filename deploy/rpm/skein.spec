@@ -135,6 +135,7 @@ fi
 %{_prefix}/sbin/skein-agent
 %{_prefix}/sbin/skein-hostd
 %{_prefix}/lib/skein/fence-ipmitool
+%{_prefix}/lib/skein/fence-redfish
 %{_prefix}/lib/skein/fence-snmpget
 %{_prefix}/lib/skein/libvirt-listen
 %{_prefix}/lib/skein/single-process*

@@ -42,7 +42,7 @@ static int query_status(const struct fence_device *device, bool *ret_on, struct 
     _cleanup_(fence_command_done) struct fence_command command =
         fence_command_make(device, "status", wrappers);
     _cleanup_(freep) char *out = NULL, *errors = NULL;
-    const char *const argv[] = {command.program, NULL};
+    const char *const argv[] = {command.wrapper != NULL ? command.wrapper : command.program, NULL};
     struct run run;
     if (access(command.program, X_OK) < 0)
         return err_set(err, ERR_NOT_FOUND,

@@ -1,39 +1,30 @@
 #include "agent/io/hypervisor/fence_driver.h"
 
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/io/base/command_run.h"
-#include "agent/setup/fence_devices.h"
-#include "proto/base/fd.h"
+#include "agent/io/host/device_files.h"
 #include "proto/base/installed.h"
-#include "proto/base/sorted.h"
 #include "proto/base/texts.h"
 #include "proto/base/tidy.h"
 #include "proto/codec.h"
 #include "proto/fence.pb-c.h"
-#include "tls/pki/file.h"
 
 #define OUTPUT_MAX 8192
 #define MESSAGE_MAX 400
 
+/* Loads the devices that may fence the host. No fencing job can reach any other device. */
 static int load(const char *directory, const char *host, struct fence_devices *ret,
                 uint64_t *ret_version, struct err *err)
 {
-    struct stat st;
-    _cleanup_(freep) char *text = NULL;
-    if (!fence_name_is_valid(host))
-        return err_set(err, ERR_INVALID, "\"%s\" is not a valid host name", host);
-    _cleanup_(freep) char *path = xasprintf("%s/%s" FENCE_FILE_SUFFIX, directory, host);
-    if (stat(path, &st) < 0)
-        return err_set(err, ERR_NOT_FOUND, "%s: %m", path);
-    *ret_version = (uint64_t)st.st_ctim.tv_sec * 1000000000u + (uint64_t)st.st_ctim.tv_nsec;
-    if ((st.st_uid != 0 && st.st_uid != geteuid()) || (st.st_mode & 077) != 0)
-        return err_set(err, ERR_DENIED,
-                       "%s holds credentials, so it must belong to root and have mode 600", path);
-    if (file_read_text(path, FENCE_FILE_MAX, &text, NULL, err) < 0)
+    if (device_files_load(directory, host, ret, ret_version, err) < 0)
         return -(int)err->code;
-    return fence_devices_parse(text, ret, err) < 0 ? err_wrap(err, "%s", path) : 0;
+    for (size_t i = ret->n; i-- > 0;) {
+        _cleanup_(freep) char *name = xstrdup(ret->items[i].name);
+        if (!fence_device_may_fence(&ret->items[i]))
+            fence_devices_remove(ret, name);
+    }
+    return 0;
 }
 
 static Skein__FenceDevice *add_device(Skein__FenceReport *report, size_t *cap, const char *host,
@@ -69,17 +60,7 @@ static Skein__FenceReport *list(const char *directory)
 {
     Skein__FenceReport *report = codec_new_message(&skein__fence_report__descriptor);
     char **hosts = NULL;
-    size_t n = 0, cap_hosts = 0, cap = 0;
-    FOR_EACH_DIR_ENTRY (entry, dir, directory) {
-        _cleanup_(freep) char *host = xstrdup(entry->d_name);
-        char *suffix = strrchr(host, '.');
-        if (suffix == NULL || strcmp(suffix, FENCE_FILE_SUFFIX) != 0)
-            continue;
-        *suffix = '\0';
-        if (fence_name_is_valid(host))
-            ARRAY_APPEND(hosts, n, cap_hosts, TAKE_PTR(host));
-    }
-    ARRAY_SORT(hosts, n, compare_texts);
+    size_t n = device_files_list_hosts(directory, &hosts), cap = 0;
     for (size_t i = 0; i < n; i++)
         list_host(directory, hosts[i], report, &cap);
     texts_free(hosts, n);
@@ -94,7 +75,7 @@ static int run_agent(const struct fence_device *device, enum fence_op op, bool *
     _cleanup_(freep) char *wrappers = installed_path("lib/skein");
     _cleanup_(fence_command_done) struct fence_command command =
         fence_command_make(device, actions[op], wrappers);
-    const char *const argv[] = {command.program, NULL};
+    const char *const argv[] = {command.wrapper != NULL ? command.wrapper : command.program, NULL};
     char output[OUTPUT_MAX];
     int status = 0;
     if (access(command.program, F_OK) < 0)
@@ -127,6 +108,27 @@ static int run_parts(const struct fence_group *group, enum fence_op op, bool *re
     if (rc == 0)
         *ret_on = any_on;
     return rc;
+}
+
+int fence_driver_wake(const char *directory, const char *host, struct err *err)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    uint64_t version;
+    bool on = false;
+    if (device_files_load(directory, host, &devices, &version, err) < 0)
+        return -(int)err->code;
+    const struct fence_device *bmc = bmc_find_device(&devices);
+    if (bmc == NULL)
+        return err_set(err, ERR_NOT_FOUND, "the BMC of %s was removed", host);
+    /* A fence agent reports success for a machine that is already on, even for the wrong one. */
+    if (run_agent(bmc, FENCE_OP_STATUS, &on, err) < 0)
+        return -(int)err->code;
+    if (on)
+        return err_set(err, ERR_EXISTS,
+                       "the BMC of %s reports that the power is still on; the host has not shut "
+                       "down, or the address belongs to another machine",
+                       host);
+    return run_agent(bmc, FENCE_OP_ON, &on, err);
 }
 
 int fence_driver_call(const char *directory, const char *host, const struct fence_call *call,

@@ -12,6 +12,9 @@
 int fence_driver_call(const char *directory, const char *host, const struct fence_call *call,
                       struct fence_result *ret, struct err *err);
 
+/* Powers the host on through its BMC. Returns ERR_EXISTS if the power was not off. */
+int fence_driver_wake(const char *directory, const char *host, struct err *err);
+
 /* FENCE_OP_PROBE. port: libvirt's TLS port. Fails if the host cannot be probed at all. */
 int fence_probe(const char *host, const char *port, const struct fence_call *call,
                 struct fence_result *ret, struct err *err);

@@ -1,5 +1,5 @@
 /* Fence device files, and the interface of the fence agents. */
-#include "agent/setup/fence_devices.h"
+#include "agent/setup/bmc_record.h"
 
 #include "proto/base/util.h"
 #include "tests/lib/test.h"
@@ -106,6 +106,25 @@ static void one_bmc_or_outlet_is_recognised(void **state _unused_)
     assert_false(have_same_target(PDU("a") "plug=7\n" PDU("b") "plug=8"));
 }
 
+static void a_pinned_bmc_runs_in_the_wrapper_and_keeps_its_id(void **state _unused_)
+{
+    _cleanup_(fence_devices_done) struct fence_devices devices = {0};
+    parse("[pdu]\nagent=fence_apc\n[bmc]\nagent=fence_redfish\nip=2001:db8::7\nipport=8443\n"
+          "fencing=no\npinned_certificate=QUJD\n",
+          &devices);
+    const struct fence_device *bmc = bmc_find_device(&devices);
+    assert_ptr_equal(bmc, &devices.items[1]);
+    assert_false(fence_device_may_fence(bmc));
+    _cleanup_(bmc_record_done) struct bmc_record record = bmc_record_from_device(bmc);
+    assert_string_equal(record.endpoint, "[2001:db8::7]:8443");
+    _cleanup_(fence_command_done) struct fence_command command =
+        fence_command_make(bmc, "on", "/lib");
+    assert_string_equal(command.wrapper, "/lib/fence-redfish");
+    assert_string_equal(command.input, "/usr/sbin/fence_redfish\nQUJD\nssl_insecure=1\n"
+                                       "ip=2001:db8::7\nipport=8443\naction=on\n");
+    assert_true(has_same_id(BMC "fencing=yes\npinned_certificate=QUJD"));
+}
+
 static void the_ipmi_password_goes_into_the_environment(void **state _unused_)
 {
     _cleanup_(fence_devices_done) struct fence_devices devices = {0};
@@ -199,6 +218,7 @@ int main(void)
         cmocka_unit_test(errors_name_the_line_but_no_value),
         cmocka_unit_test(only_the_outlet_decides_the_id),
         cmocka_unit_test(one_bmc_or_outlet_is_recognised),
+        cmocka_unit_test(a_pinned_bmc_runs_in_the_wrapper_and_keeps_its_id),
         cmocka_unit_test(the_ipmi_password_goes_into_the_environment),
         cmocka_unit_test(off_needs_both_the_exit_status_and_the_text),
         cmocka_unit_test(the_timeout_follows_the_options),
