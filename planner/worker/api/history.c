@@ -11,6 +11,7 @@
 
 #include <lauxlib.h>
 
+#include "planner/core/model/json_scan.h"
 #include "proto/base/texts.h"
 #include "proto/canon.h"
 
@@ -21,27 +22,6 @@ const char *const api_vm_series[] = {"cpu.used", NULL};
 
 /* ---- The history of a large cluster has megabytes, and a policy reads a few series. The canonical
  * text is therefore parsed on demand: an integer in a->history is the offset of unparsed text. */
-
-static const char *skip_string(const char *at)
-{
-    for (at++; *at != '"'; at++)
-        at += *at == '\\';
-    return at + 1;
-}
-
-/* Returns the comma, bracket or NUL that follows the value. */
-static const char *skip_value(const char *at)
-{
-    for (int depth = 0;; at++) {
-        at += strcspn(at, depth > 0 ? "\"[]{}" : "\"[]{},");
-        if (*at == '"')
-            at = skip_string(at) - 1;
-        else if (*at == '[' || *at == '{')
-            depth++;
-        else if (depth-- == 0)
-            return at;
-    }
-}
 
 /* Never returns an integer. */
 static json_t *parse_value(const char *at, const char *end)
@@ -54,17 +34,14 @@ static json_t *parse_value(const char *at, const char *end)
 static json_t *index_object(const char *text, const char *at)
 {
     json_t *object = json_object();
-    while (*at != '}' && at[1] == '"') {
-        const char *key = at + 1, *colon = skip_string(key);
-        size_t len = (size_t)(colon - key) - 2;
-        json_t *offset = json_integer(colon + 1 - text);
-        if (memchr(key + 1, '\\', len) == NULL) {
-            json_object_setn_new_nocheck(object, key + 1, len, offset);
+    for (struct json_scan_member m = {0}; json_scan_member(at, &m); at = json_scan_skip(m.value)) {
+        json_t *offset = json_integer(m.value - text);
+        if (memchr(m.key, '\\', m.key_len) == NULL) {
+            json_object_setn_new_nocheck(object, m.key, m.key_len, offset);
         } else {
-            _cleanup_json_ json_t *decoded = parse_value(key, colon);
+            _cleanup_json_ json_t *decoded = parse_value(m.key - 1, m.value - 1);
             json_object_set_new(object, json_string_value(decoded), offset);
         }
-        at = skip_value(colon + 1);
     }
     return object;
 }
@@ -76,7 +53,7 @@ static json_t *member_of(struct api *a, json_t *object, const char *key, bool wh
     if (!json_is_integer(value))
         return value;
     const char *text = a->model->history_json, *at = text + json_integer_value(value);
-    value = *at == '{' && !whole ? index_object(text, at) : parse_value(at, skip_value(at));
+    value = *at == '{' && !whole ? index_object(text, at) : parse_value(at, json_scan_skip(at));
     json_object_set_new(object, key, value);
     return value;
 }
