@@ -7,6 +7,11 @@
 /* The class of migrations that make room for HA restarts. Enabling HA approves these plans. */
 #define PLAN_CLASS_MAKE_ROOM "make-room"
 
+/* In a standing order, this word selects the plans of the class "thermal" that respond to a cooling
+ * failure. They keep their class, so that approval rules for "thermal" still apply to them. */
+#define PLAN_CLASS_EMERGENCY "emergency"
+#define VIEW_SPEAKS_EMERGENCY 15
+
 #define PLAN_CLASSES                                                                               \
     "safety", "drain", "thermal", "user", "optimise", "restore", "rollback", "drill",              \
         PLAN_CLASS_RECOVERY, PLAN_CLASS_MAKE_ROOM

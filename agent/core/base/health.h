@@ -101,6 +101,13 @@
     X(CLOCK_SKEW, "warning", "a host's clock is out of sync",                                      \
       "on @, check time synchronisation: timedatectl")                                             \
     X(FEW_FILES, "warning", "an agent's open file limit is too low", "on @, run: skein doctor")    \
+    X(COOLING_FAILURE, "error", "a rack or a room is losing its cooling",                          \
+      "restore the cooling, and approve the evacuation if it is waiting (skein plan list); for "   \
+      "details, run: skein cooling")                                                               \
+    X(PART_FAILED, "warning", "a fan or a power supply has failed",                                \
+      "replace the part; to empty the host first, run: skein drain @")                             \
+    X(SENSOR_SUSPECT, "warning", "a temperature sensor is implausible",                            \
+      "on @, run: skein sensors")                                                                  \
     X(HOT_INLET, "warning", "a host's inlet temperature is too high",                              \
       "cool the room, or run: skein drain @")                                                      \
     X(HOT_CPU, "warning", "a host's CPU temperature is too high",                                  \

@@ -74,6 +74,7 @@ struct plan_body {
     int64_t n_plus_asked; /* and those that the policy asked for */
     bool skips_tied;      /* the N+k check excludes VMs that no other host could run */
     bool urgent;          /* it relieves a host that its policy calls urgent */
+    bool emergency;       /* it responds to a cooling failure; only in the class "thermal" */
     bool vm_power;        /* its policy shuts VMs down or starts them */
     msec patience;        /* how long the policy waits for them; 0: as long as for any plan */
 

@@ -17,6 +17,7 @@
 #include "planner/core/model/metrics.h"
 #include "planner/core/model/rule_types.h"
 #include "planner/core/model/storage_rule.h"
+#include "planner/core/model/thermal.h"
 #include "proto/base/err.h"
 #include "proto/base/hash.h"
 #include "proto/base/units.h"
@@ -138,6 +139,11 @@ struct model_host {
     HOST_METRICS(METRIC_MEMBER)
     struct model_values external;
 
+    milli cpu_throttle_celsius;           /* the temperature at which the CPU throttles */
+    milli throttled_percent, fan_percent; /* of the time, and of the fastest fan's full speed */
+    const char *failed_parts;             /* fans and power supplies, by name; or NULL */
+    struct thermal thermal;
+
     milli cores;
     milli cpu_overcommit; /* a setting: 1000 where absent */
     const char *cpu_model;
@@ -162,6 +168,7 @@ struct model_host {
     msec last_wake_proof;
     msec woken_at;          /* when Skein last woke the host, unless that was a wake test */
     int64_t wakes_24h;      /* number of wake-ups in the last 24 hours, without wake tests */
+    const char *standby_by; /* the policy that put the host into standby, or NULL */
     const char *needed_for; /* the reason to stay up: "plan", "roll", "placement" or NULL */
     /* The duty or missing wake path that forbids standby, as a clause, or NULL. */
     const char *stays_awake;

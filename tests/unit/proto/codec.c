@@ -79,7 +79,8 @@ static void a_summary_takes_200_bytes(void **state)
     s.pressure_cpu_milli = s.pressure_memory_milli = s.pressure_io_milli = 100000;
     s.inlet_millicelsius = s.inlet_max_millicelsius = s.outlet_millicelsius = 45000;
     s.cpu_millicelsius = s.cpu_max_millicelsius = 105000;
-    s.trend_millicelsius_per_min = -5000;
+    s.cpu_throttle_celsius = 110;
+    s.has_trend_millicelsius_per_min = 0; /* no host sends it: each receiver computes it */
     s.power_milliwatts = 3000000;
     s.net_kbps = 200000000;
     s.vms = 1000;
