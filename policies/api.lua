@@ -206,6 +206,18 @@ function Memory:pct() end
 ---@field rise celsius? cpu - inlet
 ---@field trend number? degrees per minute
 
+---@class skein.Thermal The state of a host's cooling. The planner already keeps VMs away from hot hosts.
+---@field state "ok"|"suspect"|"strained"|"overheating"|"failing"
+---@field cause "none"|"sensor"|"cpu"|"fans"|"part"|"recovery"|"inlet"|"zone"|"last_reading" the evidence that decided the state
+---@field reason string? the explanation for users, unless the state is "ok"
+---@field zone string? the host's tag `cooling_zone`, or else its failure domain
+---@field hot_air boolean a cooling failure affects the host
+---@field cpu_limit celsius the CPU temperature from which the host is overheating
+---@field minutes_left number? the time until hot inlet air reaches its limit
+---@field refill_cores number? the load that a host may take now, if it has overheated within the last hour
+---@field fan percent? the speed of the fastest fan
+---@field throttled percent? the share of time in which a CPU is throttled
+
 ---@class skein.Power
 ---@field watts number? the measured power; a projection adjusts it for the change in CPU usage
 ---@field idle number? watts without load, from the power curve
@@ -214,6 +226,7 @@ function Memory:pct() end
 ---@field wake_seconds integer?
 ---@field wakes_24h integer? wake-ups within the last 24 hours; after two, no plan of a policy puts the host into standby
 ---@field standby_allowed boolean?
+---@field standby_by string? for a host in standby: the policy that powered it down
 ---@field last_wake_proof seconds?
 
 ---@class skein.Projection The predicted state of a host after a move.
@@ -234,6 +247,7 @@ function Memory:pct() end
 ---@field mem skein.Memory
 ---@field temp skein.Temperature
 ---@field power skein.Power
+---@field thermal skein.Thermal
 ---@field psi_io percent? pressure: the share of time in which a task waited for I/O
 ---@field net_mbps number? the traffic on the physical network interfaces, received plus sent, in Mbit/s
 ---@field numa { cores: number?, memory_mib: mib?, free_mib: mib? }[]? the NUMA nodes, as measured before the plan
@@ -499,7 +513,9 @@ function List:all(spec) end
 ---@field effort? integer the maximum number of evaluations in the search
 ---@field wake? skein.Host|skein.Host[]|skein.Hosts hosts in standby to wake in the first step, even if no VM moves to them
 ---@field awake? skein.Host|skein.Host[]|skein.Hosts hosts that are neither emptied nor put on standby
----@field stop? skein.Vm|skein.Vm[]|skein.Vms VMs to shut down; requires the class "safety" and the VM tag `power_policy`
+---@field emergency? boolean the plan responds to a cooling failure (class "thermal"): VMs move as in a drain, also into hot air, and `stop` and `start` apply if nothing else is planned
+---@field standby? skein.Host|skein.Host[]|skein.Hosts hosts to power down if they are empty at the end of the plan; requires `emergency`
+---@field stop? skein.Vm|skein.Vm[]|skein.Vms VMs to shut down; requires the class "safety" or `emergency`, and the VM tag `power_policy`
 ---@field start? skein.Vm|skein.Vm[]|skein.Vms VMs to start on their current hosts, with the same requirements as `stop`
 ---@field among? skein.Host|skein.Host[]|skein.Hosts restricts the moves and the imbalance to these hosts
 ---@field even? "cpu"|"mem" balances CPU usage or allocated memory (default: both equally)

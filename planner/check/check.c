@@ -238,11 +238,16 @@ static void check_start(struct checker *c, const char *id, const json_t *a)
     c->to[v] = to;
 }
 
+static bool is_emergency(const struct checker *c)
+{
+    return json_path_equals(c->body, "class", "thermal") && json_path_is_true(c->body, "emergency");
+}
+
 /* Does the VM's tag allow the plan's policy to shut the VM down? */
 static bool policy_may_stop(const struct checker *c, const json_t *vm)
 {
     const char *policy = text_of(json_object_get(c->body, "policy"), "name");
-    return json_path_equals(c->body, "class", "safety") && policy[0] != '\0' &&
+    return (json_path_equals(c->body, "class", "safety") || is_emergency(c)) && policy[0] != '\0' &&
            strcmp(text_of(json_object_get(vm, "tags"), "power_policy"), policy) == 0;
 }
 
@@ -678,7 +683,8 @@ static void find_reserve(struct checker *c)
     const json_t *reserve = json_object_get(json_object_get(c->body, "predicted"), "n_plus");
     const json_t *for_others = json_object_get(reserve, "kept_without_tied");
     int64_t k = c->w.n_plus;
-    if (k <= 0 || json_path_equals(c->body, "class", "recovery")) /* restarts may use the reserve */
+    /* Restarts and evacuations may use the reserve. */
+    if (k <= 0 || json_path_equals(c->body, "class", "recovery") || is_emergency(c))
         return;
     c->promises_n_plus = json_integer_at_path(reserve, "asked") >= k;
     c->n_plus_with_rules = world_survives(&c->w, k, true);

@@ -6,6 +6,7 @@
 #include "planner/core/constraints/survive.h"
 #include "planner/core/gaps.h"
 #include "planner/core/wake.h"
+#include "proto/base/texts.h"
 #include "proto/base/util.h"
 
 /* The effort budget for defragmenting free memory (gaps.h), about 0.3 s. It is separate from the
@@ -14,9 +15,8 @@
 /* Above this many hosts, freeing one more host is not worth the search. */
 #define GAPS_HOSTS_MAX 100
 
-static bool is_awaited(const struct solve *x, int host)
+static bool is_awaited(const struct model *m, int host)
 {
-    const struct model *m = x->l->m;
     for (int v = 0; v < m->n_vms; v++)
         if (m->vms[v].in_flight && m->vms[v].in_flight_to == host)
             return true;
@@ -29,7 +29,7 @@ static bool may_sleep(const struct solve *x, int host)
     const struct model_host *h = &x->l->m->hosts[host];
     return h->state == HOST_UP && (x->p->awake == NULL || !x->p->awake[host]) &&
            h->implausible == NULL && x->s->n_on[host] == 0 && h->standby_allowed == TRI_YES &&
-           h->can_wake == TRI_YES && h->voter != TRI_YES && !is_awaited(x, host) &&
+           h->can_wake == TRI_YES && h->voter != TRI_YES && !is_awaited(x->l->m, host) &&
            !wake_host_must_stay_up(x->l->m, host, x->p->now);
 }
 
@@ -75,9 +75,41 @@ static struct sleeper *find_sleepers(const struct solve *x, const struct planner
     return list;
 }
 
+void power_add_emergency_standby(const struct model *m, const bool *wanted,
+                                 struct planner_result *r)
+{
+    int step = r->n_steps, spare = spare_hosts(m, 0);
+    for (int i = 0; i < m->n_hosts && spare > 0; i++) {
+        const struct model_host *h = &m->hosts[i];
+        bool can_return = h->standby_allowed == TRI_YES && h->can_wake == TRI_YES;
+        bool must_stay_up = h->voter == TRI_YES || h->needed_for != NULL ||
+                            text_is(model_tag(&h->tags, "standby"), "never");
+        if (!wanted[i] || h->state != HOST_UP || r->after[i].vms > 0 || !can_return ||
+            must_stay_up || is_awaited(m, i))
+            continue;
+        spare--;
+        r->actions = xrealloc(r->actions, (size_t)r->n_actions + 1, sizeof *r->actions);
+        struct planner_action *a = &r->actions[r->n_actions++];
+        *a = (struct planner_action){
+            .type = PLAN_STANDBY, .vm = MODEL_NONE, .from = MODEL_NONE, .to = i, .step = step};
+        snprintf(a->reason, sizeof a->reason, "%s is empty, and would only heat its zone", h->name);
+        r->n_steps = step + 1;
+    }
+}
+
+/* An evacuation may soon need every host. */
+static bool has_vms_in_hot_air(const struct model *m)
+{
+    for (const struct model_host *h = m->hosts; h < m->hosts + m->n_hosts; h++)
+        for (int i = 0; h->thermal.air == THERMAL_AIR_HOT && i < h->n_vms; i++)
+            if (vm_takes_resources(&m->vms[h->vms[i]]))
+                return true;
+    return false;
+}
+
 void power_add_standby(const struct solve *x, struct planner_result *r)
 {
-    if (wake_any_drain_has_vms_to_move(x->l->m, x->p->now))
+    if (wake_any_drain_has_vms_to_move(x->l->m, x->p->now) || has_vms_in_hot_air(x->l->m))
         return;
     struct survive *survive = r->n_plus > 0 ? survive_new(x->l, x->s, (int)r->n_plus) : NULL;
     int n, step = r->n_steps, spare = spare_hosts(x->l->m, r->n_plus);

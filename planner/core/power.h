@@ -8,6 +8,11 @@
  * spare room the loss of hosts would need stay up. */
 void power_add_standby(const struct solve *x, struct planner_result *r);
 
+/* Powers down those of the wanted hosts that r leaves empty and that can wake again. Neither the
+ * reserve nor the minimum uptime keeps a host up in a zone without cooling. */
+void power_add_emergency_standby(const struct model *m, const bool *wanted,
+                                 struct planner_result *r);
+
 /* Moves VMs in x->s so that an empty host need not stay up for the N+k reserve (gaps.h). Returns
  * true if any VM has moved. r has the measurements from before the plan. */
 bool power_repack_vms_to_free_spare_hosts(struct solve *x, const struct planner_result *r);

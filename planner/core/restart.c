@@ -136,15 +136,19 @@ static bool put(struct restart *r, const struct unit *u, int host, bool last)
     return false;
 }
 
-/* Returns the state's cost plus the policy's score costs for the n VMs from r->vms[first] on. */
+/* Returns the state's cost plus the score and thermal costs for the n VMs from r->vms[first] on. */
 static int64_t cost_with_scores(const struct restart *r, int first, int n)
 {
     const struct state *s = r->x->s;
     int64_t cost = s->cost;
     bool has_scores = r->x->p->judge != NULL && !r->x->p->judge_only_filters;
-    for (int i = first; has_scores && i < first + n; i++)
-        if (s->at[r->vms[i]] >= 0)
-            cost += s->in->pair_cost(s->in->pair_ctx, r->vms[i], s->at[r->vms[i]]);
+    for (int i = first; i < first + n; i++) {
+        int vm = r->vms[i], host = s->at[vm];
+        if (host >= 0 && has_scores)
+            cost += s->in->pair_cost(s->in->pair_ctx, vm, host);
+        else if (host >= 0)
+            cost += lower_thermal_cost(r->x->l, vm, host);
+    }
     return cost;
 }
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "planner/core/constraints/survive.h"
+#include "planner/core/model/thermal_model.h"
 #include "planner/core/plan/applied.h"
 #include "planner/core/planner.h"
 #include "planner/core/power.h"
@@ -35,7 +36,7 @@ static bool can_be_woken(const struct model *m, const struct model_host *h)
 
 bool wake_host_may_be_woken(const struct model *m, int host)
 {
-    return can_be_woken(m, &m->hosts[host]) &&
+    return can_be_woken(m, &m->hosts[host]) && m->hosts[host].thermal.air != THERMAL_AIR_HOT &&
            !text_is(model_tag(&m->hosts[host].tags, "standby"), "keep");
 }
 
@@ -58,6 +59,8 @@ static int by_thrift(const void *a, const void *b, void *hosts)
     int p = *(const int *)a, q = *(const int *)b;
     const struct model_host *x = (struct model_host *)hosts + p,
                             *y = (struct model_host *)hosts + q;
+    if (host_thermal_rank(x) != host_thermal_rank(y))
+        return host_thermal_rank(x) - host_thermal_rank(y);
     if (idle_watts(x) != idle_watts(y))
         return idle_watts(x) < idle_watts(y) ? -1 : 1;
     if (x->total_mib != y->total_mib)

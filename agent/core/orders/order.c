@@ -3,6 +3,7 @@
 #include "agent/core/orders/admin.h"
 #include "agent/core/orders/site_drain.h"
 #include "proto/canon.h"
+#include "proto/plan_classes.h"
 
 /* The i-th text of a list; absent lists are empty. */
 static int list_text(const json_t *command, const char *key, size_t i, size_t max, size_t size,
@@ -99,6 +100,11 @@ static bool names_class(const struct order *o, const char *class)
     return texts_contain_n(o->classes, o->n_classes, class) || o->n_classes == 0;
 }
 
+bool order_names_emergencies(const struct order *o)
+{
+    return texts_contain_n(o->classes, o->n_classes, PLAN_CLASS_EMERGENCY);
+}
+
 /* Checks that the plan only wakes hosts or evacuates the hosts of the rolling update. */
 static int roll_covers(const struct order *o, const struct plan_body *body, struct err *err)
 {
@@ -138,7 +144,7 @@ int order_covers(const struct order *o, const struct plan_body *body, msec wall,
                        o->name, o->policy, o->policy_digest, body->policy_digest);
     if (o->moves_per_hour == 0)
         return err_set(err, ERR_DENIED, "standing order %s only allows alerts", o->name);
-    if (!names_class(o, body->class))
+    if (!names_class(o, body->class) && !(body->emergency && order_names_emergencies(o)))
         return err_set(err, ERR_DENIED, "standing order %s does not cover plans of class %s",
                        o->name, body->class);
     if (o->max_actions > 0 && body->n_moves > o->max_actions)

@@ -49,6 +49,7 @@ struct order {
 /* Every field well formed, nothing unknown. */
 int order_read(const json_t *command, struct order *ret, struct err *err);
 bool order_names_host(const struct order *o, const char *host); /* or none at all */
+bool order_names_emergencies(const struct order *o);            /* among its classes */
 /* Is this plan within its bounds (budget apart) at wall? 0, or ERR_DENIED and why not. */
 int order_covers(const struct order *o, const struct plan_body *body, msec wall, struct err *err);
 

@@ -336,6 +336,7 @@ static int read_body(const json_t *json, struct plan_body *b, struct err *err)
     b->n_plus = MIN(MAX(kept, 0), N_PLUS_MAX);
     b->n_plus_asked = MIN(MAX(json_integer_at_path(reserve, "asked"), 0), N_PLUS_MAX);
     b->urgent = json_is_true(json_object_get(json, "urgent"));
+    b->emergency = json_path_is_true(json, "emergency") && text_is(b->class, "thermal");
     b->vm_power = json_is_true(json_object_get(json, "vm_power"));
     if (b->n_moves > 0) /* voters keep hundreds of ended plans, most of them of one move */
         b->moves = xrealloc(b->moves, b->n_moves, sizeof *b->moves);
@@ -407,7 +408,7 @@ bool plan_move_is_power(const struct plan_move *m)
 bool plan_move_is_policy_power(const struct plan_body *b, const struct plan_move *m)
 {
     return b->vm_power && (m->type == PLAN_SHUTDOWN || m->type == PLAN_START) &&
-           b->policy[0] != '\0' && strcmp(b->class, "safety") == 0;
+           b->policy[0] != '\0' && (strcmp(b->class, "safety") == 0 || b->emergency);
 }
 
 bool plan_move_stops(const struct plan_move *m)
@@ -463,7 +464,7 @@ static const struct plan_class classes[] = {
     {"make-room", 0, false, false}, /* Migrate VMs so that the VMs of a failed host can restart */
     {"safety", 0, false, true},     /* Repair rule violations */
     {"drain", 1, false, true},      /* Empty hosts */
-    {"thermal", 2, false, false},   /* Cool hot hosts */
+    {"thermal", 2, false, false},   /* Cool hot hosts, or evacuate a hot zone */
     {"user", 3, true, true},        /* Migrate or start a VM at a user's request */
     {"rollback", 3, true, false},   /* Undo a plan */
     {"drill", 3, true, false},      /* Test that a host wakes from standby */

@@ -144,6 +144,7 @@ int64_t lower_wishes(const struct lower *l, int vm, int host);
 
 /* What should rules of placement cost more (or less) where the VM is on host, not at home. */
 int64_t lower_wish_cost(const struct lower *l, int vm, int host);
+int64_t lower_thermal_cost(const struct lower *l, int vm, int host);
 
 /* ---- lower_objective.c: the parts of a policy's objective that are data ---- */
 

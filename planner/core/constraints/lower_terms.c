@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "planner/core/model/thermal_model.h"
 #include "proto/base/util.h"
 
 struct planner_weights lower_default_weights(enum planner_mode mode)
@@ -268,13 +269,28 @@ int64_t lower_wish_cost(const struct lower *l, int vm, int host)
     return lower_wishes(l, vm, host) - lower_wishes(l, vm, l->m->vms[vm].host);
 }
 
+/* Twice the whole range of a policy's score, so that a poorly cooled host is the last choice. */
+#define THERMAL_RANK_COST 200000
+
+int64_t lower_thermal_cost(const struct lower *l, int vm, int host)
+{
+    if (l->m->hosts[host].thermal.state == THERMAL_OK)
+        return 0;
+    int rank = host_thermal_rank(&l->m->hosts[host]);
+    /* An optional move pays only for the difference, so equal hosts can still be balanced. */
+    if (l->p->mode != PLANNER_DRAIN && l->p->mode != PLANNER_RELIEVE &&
+        l->p->mode != PLANNER_RESTART)
+        rank -= host_thermal_rank(&l->m->hosts[l->m->vms[vm].host]);
+    return (int64_t)THERMAL_RANK_COST * MAX(rank, 0);
+}
+
 static int64_t pair_cost(void *ctx, int vm, int host)
 {
     struct lower *l = ctx;
     const struct planner_weights *w = &l->weights;
     int home = l->m->vms[vm].host;
     int64_t cost = w->distance != 0 ? w->distance * levels_apart(l, home, host) : 0;
-    cost += lower_wish_cost(l, vm, host);
+    cost += lower_wish_cost(l, vm, host) + lower_thermal_cost(l, vm, host);
     if (l->p->judge != NULL && l->p->judge_only_filters)
         return cost + w->score * 100;
     const struct planner_verdict *v = w->score != 0 ? verdicts_ask(l->verdicts, vm, host) : NULL;

@@ -19,7 +19,7 @@
 #define THROTTLED_PERCENT 2000
 #define FULL_FAN_PERCENT 98000
 #define NEAR_LIMIT 5000
-#define IMPOSSIBLY_ABOVE_THROTTLE 5000
+#define IMPOSSIBLY_ABOVE_THROTTLE 10000
 #define FROZEN_UTIL_RANGE 40000
 
 /* A refill adds this share of the host's cores, and then waits for the temperature to follow. */
@@ -100,11 +100,15 @@ static milli util_percent(const struct thermal_host *h)
 /* Returns true if other evidence contradicts the CPU sensor. */
 static bool check_cpu_sensor(struct thermal_host *h)
 {
-    if (h->cpu_throttle != QUANTITY_UNKNOWN && h->throttled_percent == 0 &&
+    /* The throttle counter advances only when an episode ends, so the fans must agree too. */
+    bool fans_are_calm =
+        h->failed_parts == NULL && h->fan_percent > 0 && h->fan_percent < FULL_FAN_PERCENT;
+    if (h->cpu_throttle != QUANTITY_UNKNOWN && h->throttled_percent == 0 && fans_are_calm &&
         h->cpu >= h->cpu_throttle + IMPOSSIBLY_ABOVE_THROTTLE) {
-        thermal_raise(h, THERMAL_SUSPECT, THERMAL_BY_SENSOR,
-                      "the CPU sensor reads %.0f °C, but the CPU does not throttle",
-                      thermal_units(h->cpu));
+        thermal_raise(
+            h, THERMAL_SUSPECT, THERMAL_BY_SENSOR,
+            "the CPU sensor reads %.0f °C, but neither the fans nor throttling confirm it",
+            thermal_units(h->cpu));
         return true;
     }
     /* A throttling CPU also has a constant temperature, so a hot reading is never dismissed. */

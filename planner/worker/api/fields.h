@@ -10,6 +10,7 @@ extern const char *const api_cpu_fields[], *const api_mem_fields[], *const api_t
 extern const char *const api_window_fields[], *const api_utc_fields[], *const api_limits_fields[];
 extern const char *const api_move_fields[], *const api_plan_fields[], *const api_why_fields[];
 extern const char *const api_recent_fields[];
+extern const char *const api_thermal_fields[];
 extern const char *const api_host_series[], *const api_vm_series[]; /* what :history() takes */
 
 #endif

@@ -244,7 +244,7 @@ static void l_take_vms(lua_State *L, struct call *c, const char *field, bool **m
 {
     int top = lua_gettop(L);
     if (lua_getfield(L, -1, field) != LUA_TNIL) {
-        if (strcmp(c->k->policy->class, "safety") != 0)
+        if (strcmp(c->k->policy->class, "safety") != 0 && !c->objective->is_emergency)
             luaL_error(L, "objective: `%s` requires class = \"safety\"", field);
         *marks = xcalloc((size_t)c->k->model->n_vms + 1, sizeof **marks);
         c->marks = *marks;
@@ -273,6 +273,17 @@ static void l_take_power(lua_State *L, struct call *c)
     lua_pop(L, 1);
 }
 
+static void l_take_emergency(lua_State *L, struct call *c)
+{
+    struct objective *o = c->objective;
+    o->is_emergency = l_hook_flag(L, "emergency");
+    l_take_hosts(L, c, "standby", &o->standby);
+    if (o->is_emergency && strcmp(c->k->policy->class, "thermal") != 0)
+        luaL_error(L, "objective: `emergency` requires class = \"thermal\"");
+    if (o->standby != NULL && !o->is_emergency)
+        luaL_error(L, "objective: `standby` requires emergency = true");
+}
+
 /* among: the hosts that take part; even: what of them is evened out. */
 static void l_take_evenness(lua_State *L, struct call *c)
 {
@@ -294,7 +305,8 @@ static int l_objective(lua_State *L)
         "copy_storage", "deadline",  "n_plus",       "wake",      "awake",  "goal",
         "move_cost",    "order",     "at_once",      "among",     "even",   "limits",
         "host_cost",    "exclude",   "tier",         "host_tier", "urgent", "make_room",
-        "exchange",     "no_return", "empty_spares", "stop",      "start",  NULL};
+        "exchange",     "no_return", "empty_spares", "stop",      "start",  "emergency",
+        "standby",      NULL};
     struct call *c = lua_touserdata(L, 1);
     struct objective *o = c->objective;
     l_hook_begin(L, c);
@@ -323,6 +335,7 @@ static int l_objective(lua_State *L)
     o->ref_host_tier = l_hook_function(L, "host_tier");
     o->ref_exclude = l_hook_function(L, "exclude");
     l_take_power(L, c);
+    l_take_emergency(L, c);
     l_take_vms(L, c, "stop", &o->stop);
     l_take_vms(L, c, "start", &o->start);
     l_take_evenness(L, c);

@@ -48,11 +48,13 @@ struct objective {
     int64_t deadline_s; /* from now, by when every move must have ended; 0 = none */
     int64_t n_plus;     /* QUANTITY_UNKNOWN: the snapshot's limit */
     bool copy_storage;
-    bool *wake;  /* [n_hosts] to be woken first; owned, or NULL */
-    bool *awake; /* [n_hosts] that stay awake; likewise */
-    bool *among; /* [n_hosts] between which VMs move; likewise */
-    bool *stop;  /* [n_vms] to be shut down; likewise */
-    bool *start; /* [n_vms] to be started; likewise */
+    bool *wake;        /* [n_hosts] to be woken first; owned, or NULL */
+    bool *awake;       /* [n_hosts] that stay awake; likewise */
+    bool *among;       /* [n_hosts] between which VMs move; likewise */
+    bool *stop;        /* [n_vms] to be shut down; likewise */
+    bool *start;       /* [n_vms] to be started; likewise */
+    bool *standby;     /* [n_hosts] to be powered down once they are empty; likewise */
+    bool is_emergency; /* the plan responds to a cooling failure */
     enum planner_even even;
     enum planner_mode goal; /* of this run; the policy's where it names none */
     char unit[64];

@@ -4,6 +4,7 @@
 
 #include <lauxlib.h>
 
+#include "planner/core/model/thermal_model.h"
 #include "proto/base/texts.h"
 
 /* ---- lists */
@@ -181,6 +182,28 @@ static void l_fill_alerts(lua_State *L, const struct model_host *h)
     }
 }
 
+const char *const api_thermal_fields[] = {
+    "state",        "cause",        "reason", "zone",      "hot_air", "cpu_limit",
+    "minutes_left", "refill_cores", "fan",    "throttled", NULL};
+
+static void l_push_thermal(lua_State *L, const struct model_host *h)
+{
+    const struct thermal *t = &h->thermal;
+    lua_createtable(L, 0, 5);
+    l_put_text(L, "state", thermal_state_names[t->state]);
+    l_put_text(L, "cause", thermal_cause_names[t->cause]);
+    l_put_text(L, "reason", t->state != THERMAL_OK ? host_thermal_reason(h) : NULL);
+    l_put_text(L, "zone", host_cooling_zone(h));
+    lua_pushboolean(L, t->air == THERMAL_AIR_HOT);
+    lua_setfield(L, -2, "hot_air");
+    l_put_milli(L, "cpu_limit", host_cpu_limit(h));
+    l_put_milli(L, "minutes_left", t->minutes_left);
+    l_put_milli(L, "refill_cores", t->refill_cores);
+    l_put_milli(L, "fan", h->fan_percent);
+    l_put_milli(L, "throttled", h->throttled_percent);
+    l_freeze_named(L, "thermal", api_thermal_fields);
+}
+
 /* Parts of an object that are made when first read; 1 pushed, or 0. */
 static int l_host_part(struct api *a, struct object o, const char *key)
 {
@@ -194,6 +217,8 @@ static int l_host_part(struct api *a, struct object o, const char *key)
         l_freeze(L, key, 0);
         return 1;
     }
+    if (strcmp(key, "thermal") == 0)
+        return l_push_thermal(L, h), 1;
     if (strcmp(key, "heat") == 0)
         return api_push_milli(L, a->views[o.view].figures[o.index].cpu_celsius), 1;
     if (strcmp(key, "tags") == 0)
@@ -305,14 +330,35 @@ static int l_context_part(struct api *a, struct object o, const char *key)
     return 1;
 }
 
-const char *const api_host_fields[] = {
-    "name",        "state", "tags",       "failure_domain",
-    "site",        "voter", "age",        "cpu",
-    "mem",         "temp",  "power",      "storage",
-    "networks",    "vms",   "neighbours", "qemu",
-    "libvirt",     "arch",  "numa",       "migration_mbps",
-    "implausible", "after", "without",    "history",
-    "alerts",      "heat",  "external",   HOST_METRICS(NAME_METRIC) NULL};
+const char *const api_host_fields[] = {"name",
+                                       "state",
+                                       "tags",
+                                       "failure_domain",
+                                       "site",
+                                       "voter",
+                                       "age",
+                                       "cpu",
+                                       "mem",
+                                       "temp",
+                                       "power",
+                                       "storage",
+                                       "networks",
+                                       "vms",
+                                       "neighbours",
+                                       "qemu",
+                                       "libvirt",
+                                       "arch",
+                                       "numa",
+                                       "migration_mbps",
+                                       "implausible",
+                                       "after",
+                                       "without",
+                                       "history",
+                                       "alerts",
+                                       "heat",
+                                       "external",
+                                       "thermal",
+                                       HOST_METRICS(NAME_METRIC) NULL};
 const char *const api_vm_fields[] = {"name",       "uuid",
                                      "host",       "state",
                                      "owner",      "priority",

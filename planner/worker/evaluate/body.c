@@ -205,6 +205,8 @@ int evaluation_body(struct evaluation *e, json_t **ret, struct err *err)
         name_repaired_rules(*ret);
     if (rc == 0 && is_urgent(e)) /* the leader does not hold it back for the hourly bound */
         json_object_set_new(*ret, "urgent", json_true());
+    if (rc == 0 && e->objective.is_emergency)
+        json_object_set_new(*ret, "emergency", json_true());
     if (rc == 0 && (e->objective.stop != NULL || e->objective.start != NULL))
         json_object_set_new(*ret, "vm_power", json_true());
     return rc;

@@ -4,6 +4,7 @@
 #include "planner/core/planner.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/evaluate/thermal.h"
 #include "proto/base/clock.h"
 #include "proto/base/order.h"
 #include "proto/canon.h"
@@ -163,6 +164,9 @@ static int take_objective(struct evaluation *e, struct err *err)
         e->candidate[v] = e->candidate[v] || may_make_room(e, v);
     for (int v = 0; rc == 0 && e->objective.among != NULL && v < e->model->n_vms; v++)
         e->candidate[v] = e->candidate[v] && e->objective.among[e->model->vms[v].host];
+    /* As in a drain, broken connections or a longer downtime are better than losing the VM. */
+    if (e->objective.is_emergency)
+        e->model->is_automatic = false;
     return rc;
 }
 
@@ -373,9 +377,11 @@ static int evaluate(struct evaluation *e, struct err *err)
     if ((rc = take_sources(e, err)) < 0 || (rc = take_objective(e, err)) < 0 ||
         (rc = evaluation_numbers(e, e->candidate, err)) < 0)
         return rc;
-    if (e->objective.stop != NULL || e->objective.start != NULL)
+    if (!e->objective.is_emergency && (e->objective.stop != NULL || e->objective.start != NULL))
         return evaluation_plan_vm_power(e, err);
     if ((rc = evaluation_plan(e, err)) < 0)
+        return rc;
+    if (e->objective.is_emergency && (rc = evaluation_finish_emergency(e, err)) < 0)
         return rc;
     if ((rc = ask_accept(e, err)) < 0)
         return rc;

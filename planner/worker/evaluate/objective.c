@@ -4,6 +4,7 @@
 #include "planner/core/constraints/lower.h"
 #include "planner/worker/evaluate/evaluate_priv.h"
 #include "planner/worker/evaluate/guard.h"
+#include "planner/worker/evaluate/thermal.h"
 
 static void limit_done(struct planner_limit *limit)
 {
@@ -18,7 +19,7 @@ void evaluation_objective_done(struct evaluation *e)
     void *const owned[] = {e->vm_load,  e->host_room, e->host_relief, e->host_gain, e->vm_cost,
                            e->vm_order, e->vm_tier,   e->host_tier,   e->excluded,  o->awake,
                            o->wake,     o->among,     o->urgent,      o->cpu_cost,  o->memory_cost,
-                           o->stop,     o->start};
+                           o->stop,     o->start,     o->standby};
     for (size_t i = 0; i < ARRAY_SIZE(owned); i++)
         free(owned[i]);
     for (int i = 0; i < e->n_limits; i++)
@@ -156,11 +157,16 @@ int evaluation_numbers(struct evaluation *e, const bool *wanted, struct err *err
                                                 &e->host_tier, err)) < 0 ||
         (rc = add_limits(e, false, wanted, err)) < 0)
         return rc;
+    evaluation_limit_refills(e);
     e->n_firm_limits = e->n_limits;
-    if ((rc = add_limits(e, true, wanted, err)) < 0 || o->ref_exclude < 0)
+    if ((rc = add_limits(e, true, wanted, err)) < 0)
         return rc;
-    e->excluded = xcalloc((size_t)e->model->n_hosts, sizeof *e->excluded);
-    return hook_exclude(k, o->ref_exclude, e->excluded, err);
+    if (o->ref_exclude >= 0) {
+        e->excluded = xcalloc((size_t)e->model->n_hosts, sizeof *e->excluded);
+        rc = hook_exclude(k, o->ref_exclude, e->excluded, err);
+    }
+    evaluation_exclude_hot_hosts(e);
+    return rc;
 }
 
 bool evaluation_objective_refuses(struct evaluation *e, int vm, int host,
@@ -205,6 +211,7 @@ int evaluation_prepare_may_move(struct evaluation *e, const bool *wanted, struct
     if ((rc = hook_objective(&e->hooks, &e->objective, err)) == 0 &&
         e->objective.n_limits + (e->objective.ref_exclude >= 0) > 0)
         rc = evaluation_numbers(e, wanted, err);
+    evaluation_exclude_hot_hosts(e); /* also if the objective has no limits */
     if (rc < 0 && !e->triggered) {
         e->objective.n_limits = 0;
         for (; e->n_limits > 0; e->n_limits--)

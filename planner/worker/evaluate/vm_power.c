@@ -157,7 +157,7 @@ int evaluation_plan_vm_power(struct evaluation *e, struct err *err)
         if (needs_action(e, v))
             vms[n++] = v;
     qsort_r(vms, n, sizeof *vms, by_falling_priority, e->model);
-    e->allowance = allowance_of(&e->policy, m, e->now);
+    e->allowance.left = INT64_MAX; /* the hourly limit counts only migrations */
     int64_t most = e->objective.max_moves > 0 ? e->objective.max_moves : ACTIONS_MAX;
     int rc = evaluation_propose_nothing(e, "no VM needs to be stopped or started", err);
     for (size_t i = 0; rc == 0 && i < n && e->result->n_actions < MIN(most, ACTIONS_MAX); i++) {

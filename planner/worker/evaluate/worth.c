@@ -9,7 +9,7 @@
 
 milli evaluation_min_gain(const struct evaluation *e)
 {
-    if (policy_overrides_holds(&e->policy))
+    if (policy_overrides_holds(&e->policy) || e->objective.is_emergency)
         return 0;
     return MAX(e->policy.min_gain, e->model->limits.min_gain);
 }
@@ -75,6 +75,8 @@ static int plan_within_bounds(struct evaluation *e, struct err *err)
     struct fit_refusal why;
     char text[FIT_TEXT_MAX];
     e->allowance = allowance_of(&e->policy, e->model, e->now);
+    if (e->objective.is_emergency)
+        e->allowance.left = INT64_MAX;
     if (e->allowance.left == 0) {
         allowance_say(&e->allowance, &e->policy, &why);
         return plan_without_moves(e, why.message, err);

@@ -1,0 +1,16 @@
+/* evaluate/thermal.h - applies the thermal state of hosts to an evaluation. */
+#ifndef SKEIN_PLANNER_WORKER_EVALUATE_THERMAL_H
+#define SKEIN_PLANNER_WORKER_EVALUATE_THERMAL_H
+
+#include "planner/worker/evaluate/evaluate.h"
+
+/* These add to the objective's own exclusions and limits, so that no policy has to remember them.
+ */
+void evaluation_exclude_hot_hosts(struct evaluation *e);
+void evaluation_limit_refills(struct evaluation *e);
+
+/* Completes the search's result for an emergency with the objective's `standby`. Its `stop` and
+ * `start` apply only if the plan would otherwise be empty. */
+int evaluation_finish_emergency(struct evaluation *e, struct err *err);
+
+#endif
