@@ -61,6 +61,7 @@ endforeach()
 pkg_search_module(lua5_4 REQUIRED IMPORTED_TARGET lua5.4 lua>=5.4) # Debian's name, Fedora's name
 pkg_check_modules(yaml REQUIRED IMPORTED_TARGET yaml-0.1)
 find_library(SENSORS_LIBRARY sensors REQUIRED)
+find_file(UTHASH_HEADER uthash.h REQUIRED)
 
 # Every build checks the commit, which is part of the programs' version (proto/base/version.h).
 add_custom_target(version BYPRODUCTS version.c version.txt

@@ -36,6 +36,7 @@ BuildRequires:  pkgconfig(raft) >= 0.22
 BuildRequires:  pkgconfig(smartcols)
 BuildRequires:  pkgconfig(sqlite3)
 BuildRequires:  pkgconfig(yajl)
+BuildRequires:  uthash-devel
 BuildRequires:  pkgconfig(yaml-0.1)
 Requires:       diffutils
 Requires:       tzdata
